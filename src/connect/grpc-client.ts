@@ -3,6 +3,7 @@ import { checkServerIdentity, createSecureContext, type SecureContext } from "no
 import { ChannelCredentials, type ChannelOptions, Client, Metadata, type ServiceError } from "@grpc/grpc-js";
 import { type Codec, decode, encode } from "../../proto/codec.ts";
 import { type Address, parseAddress } from "../platform/address.ts";
+import { proxyFor } from "./proxy.ts";
 
 export interface GrpcClientOptions {
   /** For URLs that use TLS. Default: the authorities of Node, and no certificate. */
@@ -20,8 +21,12 @@ export interface GrpcClientOptions {
 export function openGrpcClient(endpoint: string, options: GrpcClientOptions): Client {
   const address = parseAddress(endpoint);
   const { shown, channel } = address?.isSecure ? secured(address, options) : PLAIN;
-  return new Client(address === undefined ? endpoint : targetOf(address), shown, {
+  const { target, tunnel } = routeTo(endpoint, address);
+  return new Client(target, shown, {
     ...channel,
+    ...tunnel,
+    // The rules of grpc-js differ from those of etcd's client. For example, it uses a proxy for loopback addresses.
+    "grpc.enable_http_proxy": 0,
     "grpc.max_receive_message_length": -1,
     "grpc.keepalive_time_ms": options.keepaliveMs,
     "grpc.keepalive_timeout_ms": options.keepaliveTimeoutMs,
@@ -70,7 +75,10 @@ export function metadataOf(token: string | undefined): Metadata {
 /** The message of a failed call, without the name of its status and without an empty note of grpc-js. */
 export function grpcErrorText(error: unknown): string {
   const { details, message } = error as Partial<ServiceError>;
-  return (details ?? message ?? String(error)).replace(/ Resolution note: $/, "");
+  // grpc-js has no reason for a failure only if it comes from a proxy.
+  return (details ?? message ?? String(error))
+    .replace(/ Resolution note: $/, "")
+    .replace("Last error: undefined", "Last error: the proxy of HTTPS_PROXY opened no tunnel");
 }
 
 interface Security {
@@ -88,6 +96,20 @@ function secured(address: Address, { secureContext, verifiesServer = true }: Grp
   });
   // grpc-js would send an IP address as the name of the server. Node prints a warning about that.
   return { shown, channel: isIP(host) === 0 ? {} : { "grpc.ssl_target_name_override": "localhost" } };
+}
+
+/** Returns where grpc-js connects to, and for a proxy the options with which it opens a tunnel to the endpoint. */
+function routeTo(endpoint: string, address: Address | undefined): { target: string; tunnel: ChannelOptions } {
+  const target = address === undefined ? endpoint : targetOf(address);
+  const place = address ?? parseAddress(`http://${endpoint}`);
+  const proxy = place?.kind === "tcp" ? proxyFor(place, process.env) : undefined;
+  if (proxy === undefined) return { target, tunnel: {} };
+  const tunnel = {
+    "grpc.default_authority": target,
+    "grpc.http_connect_target": `dns:${target}`,
+    ...(proxy.credentials !== undefined && { "grpc.http_connect_creds": proxy.credentials }),
+  };
+  return { target: `dns:${proxy.address}`, tunnel };
 }
 
 /** Returns the address in gRPC's notation. */

@@ -23,9 +23,9 @@ export class DnsServer {
     socket.on("message", (question, from) => socket.send(this.#answer(question), from.port, from.address));
   }
 
-  static async open(records: Readonly<Record<string, readonly ServiceRecord[]>> = {}): Promise<DnsServer> {
+  static async open(records: Readonly<Record<string, readonly ServiceRecord[]>> = {}, port = 0): Promise<DnsServer> {
     const socket = createSocket("udp4");
-    socket.bind(0, "127.0.0.1");
+    socket.bind(port, "127.0.0.1");
     await once(socket, "listening");
     return new DnsServer(socket, new Map(Object.entries(records)));
   }
