@@ -14,6 +14,8 @@ const RANGES: Readonly<Record<string, { readonly min: bigint; readonly max: bigi
   uint64: UINT64,
 };
 const MAX_DIGITS = 20;
+/** The value of a name that its enum does not have. Like etcd, the reader leaves it out. */
+const UNKNOWN_NAME = Symbol("unknown name");
 
 /** The fields of a message by their names in JSON, in both spellings. */
 const tables = new Map<string, ReadonlyMap<string, JsonField>>();
@@ -75,15 +77,14 @@ class MessageReader {
 
   #field(name: string, message: Record<string, unknown>, field: JsonField, token: Token): void {
     const { oneof } = field;
-    if (oneof === undefined) {
-      message[field.name] = field.repeated ? this.#list(field) : this.#value(field);
-      return;
-    }
-    if (message[oneof] !== undefined) {
+    if (oneof !== undefined && message[oneof] !== undefined) {
       const union = `${name}.${snakeOf(oneof)}`;
       throw this.#tokens.error(token.at, `error parsing ${token.raw}, oneof ${union} is already set`);
     }
-    message[oneof] = { kind: field.name, value: this.#value(field) };
+    const value = field.repeated ? this.#list(field) : this.#value(field);
+    if (value === UNKNOWN_NAME) return;
+    if (oneof === undefined) message[field.name] = value;
+    else message[oneof] = { kind: field.name, value };
   }
 
   #list(field: JsonField): unknown[] {
@@ -92,7 +93,7 @@ class MessageReader {
     const values: unknown[] = [];
     while (this.#tokens.peek().kind !== "]") values.push(this.#value(field));
     this.#tokens.read();
-    return values;
+    return values.filter((value) => value !== UNKNOWN_NAME);
   }
 
   #value(field: JsonField): unknown {
@@ -120,8 +121,10 @@ class MessageReader {
       case "key":
         return isString ? bytesOf(this.#tokens.stringOf(token))?.toString("latin1") : undefined;
       case "enum": {
-        // Like etcd, ignore unknown names.
-        if (isString) return values[this.#tokens.stringOf(token)] ?? 0;
+        if (isString) {
+          const name = this.#tokens.stringOf(token);
+          return Object.hasOwn(values, name) ? values[name] : UNKNOWN_NAME;
+        }
         const number = token.kind === "number" ? integerOf(token.raw, "int32") : undefined;
         return number === undefined ? undefined : Number(number);
       }

@@ -42,6 +42,13 @@ describe("requests", () => {
     expect(messageOf(RANGE, '{"sort_order":"NEW", "\\u006bey" : "YQ=="}')).toMatchObject({ key: "a", sortOrder: 0 });
   });
 
+  test.each(["NO_PUT", "noput", "", "constructor", "__proto__"])("the unknown enum name '%s' is left out", (name) => {
+    const filters = (list: string) => messageOf("etcdserverpb.WatchCreateRequest", `{"filters":[${list}]}`)["filters"];
+    expect(filters(`"${name}"`)).toEqual([]);
+    expect(filters(`"NODELETE","${name}",0`)).toEqual([1, 0]);
+    expect(messageOf(RANGE, `{"sort_order":"${name}"}`)["sortOrder"]).toBe(0);
+  });
+
   test.each(["/+8=", "/+8", "_-8=", "_-8", "/+8=\\n\\n\\n\\n"])("the base64 %s", (text) => {
     expect(messageOf(RANGE, `{"key":"${text}"}`)).toMatchObject({ key: "\xff\xef" });
   });
