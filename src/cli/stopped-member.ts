@@ -1,7 +1,8 @@
 /** Reads the state of a stopped member. Changes nothing in its directories. */
 import type { Backend } from "../../storage/backend.ts";
 import type { Disk } from "../../storage/disk/disk.ts";
-import { type LockedFile, nodeDiskUsage } from "../../storage/disk/disk-usage.ts";
+import { nodeDiskUsage } from "../../storage/disk/disk-usage.ts";
+import type { LockedFile } from "../../storage/disk/kernel-locks.ts";
 import { hasOpenFilesIn, lockHolder } from "../../storage/disk/node-lock.ts";
 import { openLevelShadow } from "../../storage/store/level-backend.ts";
 import { lookAtWal, readWal } from "../../storage/wal/wal-look.ts";
