@@ -1,3 +1,4 @@
+import { inspect, types } from "node:util";
 import type { Logger } from "../platform/log.ts";
 import { printable } from "../platform/log-fields.ts";
 import type { LogLevel } from "../platform/log-writer.ts";
@@ -15,11 +16,28 @@ const LEVELS = ["debug", "info", "warn", "error", "fatal"] as const satisfies re
 
 const nothing = (): void => undefined;
 
-/** Passes lines of at least this level on to the logger of the program. Without a logger, the member logs nothing. */
+/**
+ * Passes lines of at least this level on to the logger of the program. Without a logger, the member logs nothing. If the
+ * logger fails, only that line is lost. Its first failure becomes a warning of the process.
+ */
 export function programLog(logger: Logger | undefined, level: LogLevel): Logger {
+  let hasFailed = false;
+  const failed = (error: unknown): void => {
+    if (hasFailed) return;
+    hasFailed = true;
+    const text = "the logger of a member of Quorate has failed; the member continues without the lines that fail";
+    process.emitWarning(text, { code: "QUORATE_LOGGER_FAILED", detail: inspect(error) });
+  };
   const at = (name: Exclude<LogLevel, "fatal">): Logger["info"] =>
     logger === undefined || LEVELS.indexOf(name) < LEVELS.indexOf(level)
       ? nothing
-      : (fields, msg) => logger[name](printable(fields), msg);
+      : (fields, msg) => {
+          try {
+            const result: unknown = logger[name](printable(fields), msg);
+            if (types.isPromise(result)) result.catch(failed);
+          } catch (error) {
+            failed(error);
+          }
+        };
   return { debug: at("debug"), info: at("info"), warn: at("warn"), error: at("error") };
 }

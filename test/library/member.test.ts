@@ -1,7 +1,7 @@
 import { mkdtemp, rm } from "node:fs/promises";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import { afterEach, beforeEach, describe, expect, test } from "vitest";
+import { afterEach, beforeEach, describe, expect, onTestFinished, test, vi } from "vitest";
 import { parseConfig } from "../../src/config/config.ts";
 import { type EmbeddedMember, type MemberOptions, startMember } from "../../src/library/member.ts";
 import { configOf } from "../../src/library/member-options.ts";
@@ -145,4 +145,27 @@ test("a start that fails releases everything, and the program continues", async 
   const alone = { initialCluster: `y=${second.initialAdvertisePeerUrls}` };
   await expect(startMember({ ...samePort, ...alone })).rejects.toThrow("EADDRINUSE");
   await start({ ...second, ...alone });
+});
+
+test.each([
+  [
+    "throws",
+    (): never => {
+      throw new Error("the log is full");
+    },
+  ],
+  ["rejects", () => Promise.reject(new Error("the log is full"))],
+])("a member whose logger %s serves and stops as usual, with one warning", async (_, write) => {
+  const warn = vi.spyOn(process, "emitWarning").mockReturnValue();
+  onTestFinished(() => warn.mockRestore());
+  const [options] = await optionsOf(["a"]);
+  const member = await start({ ...options, logger: { debug: write, info: write, warn: write, error: write } });
+  await using db = member.connect();
+  await db.put("k", "v");
+  expect((await db.get("k"))?.value).toBe("v");
+  await member.stop();
+  expect(await member.ended).toEqual({ reason: "stopped" });
+  expect(warn.mock.calls).toEqual([
+    [expect.any(String), { code: "QUORATE_LOGGER_FAILED", detail: expect.stringContaining("the log is full") }],
+  ]);
 });
