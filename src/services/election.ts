@@ -156,12 +156,17 @@ class Observer implements RequestReceiver<{ readonly name: string }> {
     this.#tell();
   }
 
+  /** Runs outside of any request, where an exception would end the process. A damaged row ends only this call. */
   #changed(): void {
     if (this.#isOver) return;
-    for (const { canceled, cancelReason } of this.#watch.take(TAKE_BYTES)) {
-      if (canceled) this.#end(new ApiError(Code.Unknown, cancelReason));
+    try {
+      for (const { canceled, cancelReason } of this.#watch.take(TAKE_BYTES)) {
+        if (canceled) this.#end(new ApiError(Code.Unknown, cancelReason));
+      }
+      this.#tell();
+    } catch (error) {
+      this.#end(error as Error);
     }
-    this.#tell();
   }
 
   /**
