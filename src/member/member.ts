@@ -85,13 +85,31 @@ export interface Member {
  * when this function rejects.
  */
 export async function startMember(config: Config, data: MemberData, deps: MemberDeps): Promise<Member> {
-  const { env, clock = env, log, onFatal, heapBytes = Number.POSITIVE_INFINITY } = deps;
-  const { machine, memberId } = data;
-  const inbox = new PeerInbox(new Admission(memberId, machine, data.ahead));
-  const transport = await deps.createTransport(identityOf(config, data), inbox).catch(async (error: unknown) => {
-    await release(data).catch((reason: unknown) => log.warn({ error: String(reason) }, "could not clean up"));
+  /** Closes all that is open so far. */
+  let close = (): Promise<void> => release(data);
+  try {
+    const inbox = new PeerInbox(new Admission(data.memberId, data.machine, data.ahead));
+    const transport = await deps.createTransport(identityOf(config, data), inbox);
+    close = () => transport.close().finally(() => release(data));
+    const parts = createParts(config, data, deps, transport, inbox);
+    close = () => parts.replica.stop();
+    return run(config, deps, parts);
+  } catch (error) {
+    await close().catch((reason: unknown) => deps.log.warn({ error: String(reason) }, "could not clean up"));
     throw error;
-  });
+  }
+}
+
+/** Creates the replica and its parts, and connects them with the messages of other members. Starts nothing. */
+function createParts(
+  config: Config,
+  data: MemberData,
+  deps: MemberDeps,
+  transport: PeerTransport,
+  inbox: PeerInbox,
+): MemberParts {
+  const { env, clock = env, log, onFatal, heapBytes = Number.POSITIVE_INFINITY } = deps;
+  const { machine } = data;
   const replica: Replica = new Replica(config, data, {
     ...deps,
     transport,
@@ -124,7 +142,12 @@ export async function startMember(config: Config, data: MemberData, deps: Member
     routes: routesOf(config, env, parts),
     onRefused: () => cluster.departure.leave("refused"),
   });
-  replica.run([access, watches, leases, upkeep, cluster, roles, new CountedChanges(deps.observer)]);
+  return parts;
+}
+
+function run(config: Config, { env, log, observer }: MemberDeps, parts: MemberParts): Member {
+  const { replica, access, watches, leases, upkeep, cluster, roles } = parts;
+  replica.run([access, watches, leases, upkeep, cluster, roles, new CountedChanges(observer)]);
   const ready = config.initialCorruptCheck ? cluster.ready.then(() => upkeep.checkOwnStore()) : cluster.ready;
   // If the member stops before it is ready, only callers that await `ready` get the error.
   ready.catch(() => undefined);

@@ -6,6 +6,7 @@ import { basename, join } from "node:path";
 import { afterEach, beforeEach, expect, test } from "vitest";
 import { parseConfig } from "../../src/config/config.ts";
 import { bootstrap } from "../../src/datadir/bootstrap.ts";
+import type { MemberData } from "../../src/datadir/member-data.ts";
 import { type Member, startMember } from "../../src/member/member.ts";
 import { openPeerTransport } from "../../src/peer/http-transport.ts";
 import { createNodeEnv } from "../../src/platform/node-env.ts";
@@ -29,7 +30,7 @@ beforeEach(async () => {
 afterEach(() => rm(directory, { recursive: true, force: true }));
 
 /** A member on the real disk, with a real peer port. */
-async function start(): Promise<Member> {
+async function start(change = (data: MemberData) => data): Promise<Member> {
   const env = createNodeEnv();
   const url = `http://127.0.0.1:${port}`;
   const flags = [`--data-dir=${directory}`, `--listen-peer-urls=${url}`, `--initial-advertise-peer-urls=${url}`];
@@ -44,7 +45,7 @@ async function start(): Promise<Member> {
     askPeer: () => Promise.reject(new Error("there is nobody else")),
     resolveHost: async (host) => host,
   });
-  return await startMember(config, booted, {
+  return await startMember(config, change(booted), {
     env,
     log: silent,
     disk: nodeDisk,
@@ -92,6 +93,22 @@ test("a start with an occupied peer port releases the store, the log and the loc
   await new Promise((resolve) => other.close(resolve));
   await startAndStop();
   expect(await held()).toEqual([]);
+});
+
+test.each([
+  ["before the peer port opens", "ahead"],
+  ["in the constructor of the replica", "restored"],
+  ["in the constructor of a part", "isFounding"],
+  ["while the replica starts", "joined"],
+  ["while a part starts", "forcedBehind"],
+])("a start that throws %s releases the port, the store, the log and the locks", async (_, field) => {
+  const error = new Error("a bug");
+  const get = (): never => {
+    throw error;
+  };
+  await expect(start((data) => Object.defineProperty({ ...data }, field, { get }))).rejects.toBe(error);
+  expect(await held()).toEqual([]);
+  await startAndStop();
 });
 
 test.each([
