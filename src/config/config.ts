@@ -1,5 +1,5 @@
 import { ETCD_RELEASES } from "../api/versions.ts";
-import { isSamePlace } from "../platform/address.ts";
+import { isSamePlace, isSecureUrl } from "../platform/address.ts";
 import type { LogSettings } from "../platform/log-outputs.ts";
 import { canSharePorts } from "../platform/shared-ports.ts";
 import type { TlsConfig } from "../platform/tls/tls-config.ts";
@@ -307,6 +307,12 @@ function metricsUrls(flags: FlagReader, others: readonly string[]): string[] {
   const urls = flags.text("listen-metrics-urls") === "" ? [] : flags.urls("listen-metrics-urls");
   for (const url of urls) {
     checkListenUrl("listen-metrics-urls", url);
+    if (isSecureUrl(url) && flags.text("cert-file") === "" && !flags.bool("auto-tls")) {
+      throw new ConfigError(
+        `client TLS key/cert (--cert-file, --key-file) must be provided for metrics secure url ${url}: ` +
+          "give both, or use http in --listen-metrics-urls",
+      );
+    }
     if (!others.some((other) => isSamePlace(url, other))) continue;
     throw new ConfigError(`--listen-metrics-urls: ${url} is used for clients or members too: choose another port`);
   }

@@ -107,6 +107,9 @@ describe("the command line", () => {
     expect(refused(["--discovery=http://x/1"]).message).toMatch(
       /^--discovery is not supported yet .* use --discovery-endpoints and --discovery-token/,
     );
+    expect(config(["--v2-deprecation=not-yet"]).warnings).toEqual([
+      expect.stringContaining("etcd 3.6 and newer refuse"),
+    ]);
     expect(config(["--logger=zap"]).warnings).toEqual(["--logger has no effect in Quorate and is ignored"]);
   });
 });

@@ -205,6 +205,16 @@ test("HTTP can have its own addresses, with the same certificate", () => {
   );
 });
 
+test("an address for metrics with TLS needs the certificate for clients, and is named in the error", () => {
+  const metrics = "--listen-metrics-urls=https://127.0.0.1:2";
+  expect(refused([metrics]).message).toBe(
+    "client TLS key/cert (--cert-file, --key-file) must be provided for metrics secure url https://127.0.0.1:2: " +
+      "give both, or use http in --listen-metrics-urls",
+  );
+  expect(config([metrics, "--cert-file=c", "--key-file=k"]).clientTls).toBeDefined();
+  expect(config([metrics, "--auto-tls"]).clientTls).toBeDefined();
+});
+
 test("the scheme https may be in upper case", () => {
   const upper = ["--listen-client-urls=HTTPS://127.0.0.1:1", "--advertise-client-urls=https://a.example:1"];
   expect(config([...upper, "--cert-file=c", "--key-file=k"]).clientTls).toBeDefined();
