@@ -3,6 +3,7 @@ import { type CallLimits, withLimits } from "../api/call-limits.ts";
 import { ANONYMOUS, type Credentials } from "../api/caller.ts";
 import type { Waiter } from "../api/waiter.ts";
 import type { Env } from "../platform/env.ts";
+import type { Logger } from "../platform/log.ts";
 import type { Replica } from "../replica/replica.ts";
 import type { Command } from "../state/command.ts";
 import { quotaBytes } from "../state/commands/lookup.ts";
@@ -18,12 +19,13 @@ export class ClientWrites {
   readonly #upkeep: Upkeep;
   readonly #submissions: SubmissionDeps;
 
-  constructor(env: Env, replica: Replica, access: AccessControl, upkeep: Upkeep) {
+  constructor(env: Env, log: Logger, replica: Replica, access: AccessControl, upkeep: Upkeep) {
     this.#env = env;
     this.#replica = replica;
     this.#access = access;
     this.#upkeep = upkeep;
     this.#submissions = {
+      log,
       acceptance: (costs) => upkeep.acceptance(costs),
       complete: (header) => this.#complete(header),
     };

@@ -47,7 +47,7 @@ export class RoleListeners implements Part {
 export function createServer(config: Config, env: Env, log: Logger, parts: MemberParts): Server {
   const { replica, access, watches, leases, upkeep, cluster, roles } = parts;
   const { machine, backend, reads } = replica;
-  const writes = new ClientWrites(env, replica, access, upkeep);
+  const writes = new ClientWrites(env, log, replica, access, upkeep);
   const propose: Server["propose"] = (command, limits) => promised((waiter) => writes.submit(command, limits, waiter));
   const versions: Server["versions"] = () => versionsOf(machine.cluster, config.etcdVersion);
   const readBarrier: Server["readBarrier"] = (limits) => reads.barrier(limits);

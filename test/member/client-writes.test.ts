@@ -2,6 +2,7 @@ import { expect, test } from "vitest";
 import { PutRequest } from "../../proto/generated/etcdserverpb.ts";
 import { PATIENT } from "../../src/api/call-limits.ts";
 import { errors } from "../../src/api/errors.ts";
+import { programLog } from "../../src/library/program-log.ts";
 import type { AccessControl } from "../../src/member/auth/access-control.ts";
 import { ClientWrites } from "../../src/member/client-writes.ts";
 import type { Upkeep } from "../../src/member/upkeep/upkeep.ts";
@@ -25,6 +26,7 @@ test("G-8: a command that is refused for the backlog is not checked against the 
   };
   const writes = new ClientWrites(
     new FakeEnv(),
+    programLog(undefined, "info"),
     replica as unknown as Replica,
     noUsers as AccessControl,
     upkeep as unknown as Upkeep,

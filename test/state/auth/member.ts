@@ -132,7 +132,7 @@ export class Member {
         waiter.succeed(this.#submit(command, caller)),
     };
     const upkeep = { hasRoom: () => true, acceptance: () => undefined };
-    const writes = new ClientWrites(env, replica as unknown as Replica, this.#access, upkeep as unknown as Upkeep);
+    const writes = new ClientWrites(env, log, replica as unknown as Replica, this.#access, upkeep as unknown as Upkeep);
     return {
       ...base,
       access: this.#access,
