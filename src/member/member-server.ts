@@ -50,6 +50,7 @@ export function createServer(config: Config, env: Env, log: Logger, parts: Membe
   const writes = new ClientWrites(env, log, replica, access, upkeep);
   const propose: Server["propose"] = (command, limits) => promised((waiter) => writes.submit(command, limits, waiter));
   const versions: Server["versions"] = () => versionsOf(machine.cluster, config.etcdVersion);
+  const lowestReported = () => cluster.version.lowestReported();
   const readBarrier: Server["readBarrier"] = (limits) => reads.barrier(limits);
   return {
     memberId: replica.memberId,
@@ -81,7 +82,12 @@ export function createServer(config: Config, env: Env, log: Logger, parts: Membe
     compactionFinished: (limits) => withLimits(env, upkeep.compacted(), limits),
     defragment: (limits) => withLimits(env, upkeep.defragmenter.defragment(), limits),
     downgrade: (action, version, limits) =>
-      downgrade({ log, cluster: machine.cluster, versions, readBarrier, propose }, action, version, limits),
+      downgrade(
+        { log, cluster: machine.cluster, versions, lowestReported, readBarrier, propose },
+        action,
+        version,
+        limits,
+      ),
     isCorrupt: () => upkeep.corruptionAlarm.isCorrupt,
     onCorrupt: (callback) => upkeep.corruptionAlarm.onCorrupt(callback),
     status: () => statusOf(config, replica, upkeep),

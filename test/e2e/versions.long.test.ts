@@ -82,6 +82,19 @@ describe.skipIf(!isPossible)("the version of a cluster of Quorate and etcd 3.5",
     await agreed("3.6.0");
   });
 
+  test("is restored when a downgrade is cancelled, during which the members keep their own version", async () => {
+    await restart();
+    const leader = await cluster.leader();
+    const client = cluster.client(quorates().find((member) => member !== leader) as MemberProcess);
+    await client.unary(rpcs.MaintenanceDowngrade, { action: Action.ENABLE, version: "3.5" });
+    await agreed("3.5.0");
+    for (const member of quorates()) {
+      expect(await versions(member)).toMatchObject({ etcdserver: "3.6.14", etcdcluster: "3.5.0", storage: "3.5.0" });
+    }
+    await client.unary(rpcs.MaintenanceDowngrade, { action: Action.CANCEL, version: "" });
+    await agreed("3.6.0");
+  });
+
   test("is lowered by a downgrade, which ends when all members report its target", async () => {
     const [first] = quorates() as [MemberProcess];
     const enable = { action: Action.ENABLE, version: "3.5" };
@@ -92,7 +105,9 @@ describe.skipIf(!isPossible)("the version of a cluster of Quorate and etcd 3.5",
       storageVersion: "3.5.0",
       downgradeInfo: { enabled: true, targetVersion: "3.5.0" },
     });
-    await restart();
+    await joinEtcd("during-downgrade");
+    await removeMember(cluster, etcd);
+    await restart("--etcd-version=3.5");
     await Promise.any(quorates().map((member) => member.logged("the cluster has been downgraded")));
   });
 

@@ -73,7 +73,7 @@ export class FakeServer {
       state,
       watch: {} as WatchHub,
       access: noUsers,
-      versions: () => versionsOf({ version: this.version }, undefined),
+      versions: () => versionsOf(cluster, undefined),
       header: (revision) =>
         ResponseHeader.create({ clusterId: CLUSTER_ID, memberId: MEMBER_ID, revision, raftTerm: 5 }),
       submit: (command, limits, waiter) => settle(this.server.propose(command, limits), waiter),

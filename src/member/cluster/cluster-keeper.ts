@@ -34,11 +34,11 @@ export interface ClusterKeeperDeps {
 export class ClusterKeeper implements Part {
   readonly leadership: Leadership;
   readonly membership: Membership;
+  readonly version: ClusterVersion;
   readonly departure: Departure;
   readonly #config: Config;
   readonly #data: MemberData;
   readonly #deps: ClusterKeeperDeps;
-  readonly #version: ClusterVersion;
   readonly #versionLog: VersionLog;
   #isLeading = false;
   #setReady: (ready: Promise<void>) => void = () => undefined;
@@ -72,7 +72,7 @@ export class ClusterKeeper implements Part {
       strict: config.strictReconfigCheck,
       requestTimeoutMs: requestTimeoutMs(config),
     });
-    this.#version = new ClusterVersion({
+    this.version = new ClusterVersion({
       ...common,
       versions: () => versionsOf(cluster, config.etcdVersion),
       pollMs: config.limits.versionPollMs,
@@ -146,15 +146,15 @@ export class ClusterKeeper implements Part {
     if (isLeading) {
       const id = hexId(this.#deps.replica.memberId);
       this.#deps.log.info({ term }, `${id} became leader at term ${term}`);
-      this.#version.lead();
+      this.version.lead();
     } else {
-      this.#version.stop();
+      this.version.stop();
     }
   }
 
   stop(): void {
     this.#deps.formerLife.stop();
-    this.#version.stop();
+    this.version.stop();
   }
 
   #membersChanged(change: ConfChange): void {

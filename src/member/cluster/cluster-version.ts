@@ -27,6 +27,7 @@ const UNDECIDED = "3.0.0";
  *
  * - It is the lowest version that members report, so it is raised when the last member was upgraded.
  * - It is lowered only by a downgrade, as soon as that is enabled. The downgrade ends when all members report its target.
+ * - A downgrade that is cancelled before a member reports its target is undone (downgrade.ts).
  */
 export class ClusterVersion {
   readonly #deps: ClusterVersionDeps;
@@ -64,17 +65,31 @@ export class ClusterVersion {
       });
   }
 
+  /** Returns the lowest version that the members report, as X.Y.0. Undefined if one of them does not answer. */
+  async lowestReported(): Promise<string | undefined> {
+    // A client waits for this, by default for five seconds.
+    const lowest = lowestOf(await this.#reported(this.#deps.pollMs / 2));
+    return lowest && withoutPatch(lowest);
+  }
+
+  #reported(timeoutMs: number): Promise<(string | undefined)[]> {
+    return Promise.all(this.#deps.cluster.members().map((member) => this.#versionOf(member.id, timeoutMs)));
+  }
+
   async #decide(): Promise<void> {
-    const { cluster, log, propose } = this.#deps;
-    const versions = await Promise.all(cluster.members().map((member) => this.#versionOf(member.id)));
+    const { cluster, log, propose, pollMs } = this.#deps;
+    const versions = await this.#reported(pollMs);
     if (!this.#leading) return;
     const { enabled, targetVersion } = cluster.downgrade;
-    const known = versions.filter((version) => version !== undefined);
-    const lowest = known.length < versions.length ? undefined : known.sort(compareVersions)[0];
+    const lowest = lowestOf(versions);
     const next = cluster.version === undefined || !enabled ? this.#raised(lowest) : this.#lowered(lowest);
     if (next !== undefined) {
       await propose({ clusterVersionSet: { ver: next } });
-    } else if (enabled && lowest !== undefined && known.every((version) => isSameMinor(version, targetVersion))) {
+    } else if (
+      enabled &&
+      lowest !== undefined &&
+      versions.every((version = "") => isSameMinor(version, targetVersion))
+    ) {
       await propose({ downgradeInfoSet: { enabled: false, ver: "" } });
       log.info({ "cluster-version": targetVersion }, "the cluster has been downgraded");
     }
@@ -82,8 +97,7 @@ export class ClusterVersion {
 
   #raised(lowest: string | undefined): string | undefined {
     const { version } = this.#deps.cluster;
-    const [major, minor] = (lowest ?? UNDECIDED).split(".");
-    const next = `${major}.${minor}.0`;
+    const next = withoutPatch(lowest ?? UNDECIDED);
     if (version === undefined) return next;
     return lowest !== undefined && compareVersions(lowest, version) > 0 ? next : undefined;
   }
@@ -105,10 +119,10 @@ export class ClusterVersion {
     return undefined;
   }
 
-  async #versionOf(id: bigint): Promise<string | undefined> {
+  async #versionOf(id: bigint, timeoutMs: number): Promise<string | undefined> {
     if (id === this.#deps.memberId) return this.#deps.versions().server;
     try {
-      const request = { method: "GET", path: "/version", timeoutMs: this.#deps.pollMs } as const;
+      const request = { method: "GET", path: "/version", timeoutMs } as const;
       const answer = await this.#deps.transport.request(id, request);
       const { etcdserver } = JSON.parse(answer.body.toString("utf8")) as { etcdserver?: unknown };
       return typeof etcdserver === "string" && /^\d+\.\d+\.\d+/.test(etcdserver) ? etcdserver : undefined;
@@ -117,6 +131,15 @@ export class ClusterVersion {
       return undefined;
     }
   }
+}
+
+function lowestOf(versions: readonly (string | undefined)[]): string | undefined {
+  const known = versions.filter((version) => version !== undefined);
+  return known.length < versions.length ? undefined : known.sort(compareVersions)[0];
+}
+
+function withoutPatch(version: string): string {
+  return `${version.split(".", 2).join(".")}.0`;
 }
 
 function isSameMinor(a: string, b: string): boolean {

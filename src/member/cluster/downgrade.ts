@@ -12,17 +12,20 @@ export interface DowngradeDeps {
   readonly cluster: Cluster;
   /** What this member reports. */
   readonly versions: () => Versions;
+  /** See ClusterVersion.lowestReported. */
+  readonly lowestReported: () => Promise<string | undefined>;
   readonly readBarrier: (limits: CallLimits) => Promise<void>;
   readonly propose: (command: Command, limits: CallLimits) => Promise<unknown>;
 }
 
 /** Validates, starts or cancels a downgrade (N-15). Returns the cluster version in the form of that version. */
 export async function downgrade(
-  { log, cluster, versions, readBarrier, propose }: DowngradeDeps,
+  deps: DowngradeDeps,
   action: number,
   version: string,
   callLimits: CallLimits,
 ): Promise<string> {
+  const { log, cluster, versions, readBarrier, propose } = deps;
   /** Some responses differ between etcd 3.5 and 3.6. */
   const isOf36 = (): boolean => compareVersions(versions().server, "3.6") >= 0;
   switch (action) {
@@ -37,7 +40,7 @@ export async function downgrade(
     }
     case Action.CANCEL:
       await readBarrier(callLimits);
-      if (cluster.downgrade.enabled) await propose({ downgradeInfoSet: { enabled: false, ver: "" } }, callLimits);
+      if (cluster.downgrade.enabled) await cancel(deps, callLimits);
       else if (!isOf36()) throw errors.downgradeNotInflight;
       else log.warn({ error: errors.downgradeNotInflight.message }, "failed to cancel downgrade");
       break;
@@ -46,6 +49,18 @@ export async function downgrade(
   }
   const { version: current = "" } = cluster;
   return isOf36() ? current.split(".", 2).join(".") : current;
+}
+
+/**
+ * Ends the downgrade, and restores the cluster version if no member was replaced yet. The leader cannot do that afterwards,
+ * because the members then report the lowered version of the cluster.
+ */
+async function cancel({ cluster, lowestReported, propose }: DowngradeDeps, callLimits: CallLimits): Promise<void> {
+  const lowest = await lowestReported();
+  await propose({ downgradeInfoSet: { enabled: false, ver: "" } }, callLimits);
+  const { version = "" } = cluster;
+  if (lowest === undefined || compareVersions(lowest, version) <= 0) return;
+  await propose({ clusterVersionSet: { ver: lowest } }, callLimits);
 }
 
 /** Throws unless the target is the version before that of the cluster. Members cannot report one before 3.5. */

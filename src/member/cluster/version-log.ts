@@ -32,6 +32,9 @@ export class VersionLog {
     }
     log.info({ ...ids, from, to, "cluster-version": to }, "updated cluster version");
     const { enabled, targetVersion } = cluster.downgrade;
-    if (enabled && to === targetVersion) log.info({ "target-version": to }, "The server is ready to downgrade");
+    if (!enabled || to !== targetVersion) return;
+    const flag = `--etcd-version=${targetVersion.split(".", 2).join(".")}`;
+    const advice = `the downgrade ends when each member was restarted with ${flag}, or replaced by an etcd of that version`;
+    log.info({ "target-version": to, advice }, "The server is ready to downgrade");
   }
 }

@@ -39,10 +39,12 @@ async function propose({ downgradeInfoSet, clusterVersionSet }: Command): Promis
   info = { enabled: downgradeInfoSet?.enabled ?? false, targetVersion: downgradeInfoSet?.ver ?? "" };
 }
 
-const versions = () => versionsOf({ version }, undefined);
+const versions = () => versionsOf(cluster, undefined);
+let lowest: string | undefined;
+const lowestReported = async () => lowest;
 const ask = (action: number, target = ""): Promise<string> =>
   downgrade(
-    { log: silent, cluster, versions, readBarrier: async () => void asked.push("barrier"), propose },
+    { log: silent, cluster, versions, lowestReported, readBarrier: async () => void asked.push("barrier"), propose },
     action,
     target,
     PATIENT,
@@ -52,6 +54,7 @@ beforeEach(() => {
   version = "3.6.0";
   info = { enabled: false, targetVersion: "" };
   asked = [];
+  lowest = undefined;
 });
 
 test("N-15: VALIDATE accepts X.Y or X.Y.Z one minor version below, and changes nothing", async () => {
@@ -75,6 +78,18 @@ test("N-15: ENABLE starts a downgrade, only once; CANCEL ends it", async () => {
   await expect(ask(VALIDATE, "3.4")).rejects.toBe(errors.downgradeInvalidTarget);
   expect(await ask(CANCEL)).toBe("3.6");
   expect(info).toEqual({ enabled: false, targetVersion: "" });
+});
+
+test.each([
+  // cluster, lowest version of the members, commands
+  ["3.5.0", "3.6.0", ["set false ", "version 3.6.0"]],
+  ["3.6.0", "3.6.0", ["set false "]],
+  ["3.5.0", "3.5.0", ["set false "]],
+  ["3.5.0", undefined, ["set false "]],
+])("N-15: CANCEL in a cluster of version %s whose lowest member reports %s", async (current, reported, commands) => {
+  [version, lowest, info] = [current, reported, { enabled: true, targetVersion: "3.5.0" }];
+  await ask(CANCEL);
+  expect(asked).toEqual(["barrier", ...commands]);
 });
 
 test("N-15: CANCEL without a downgrade changes nothing, and is an error in 3.5", async () => {
@@ -154,6 +169,13 @@ describe("the leader", () => {
     other = "3.5.1";
     expect(await decided()).toEqual(["set false "]);
     expect(await decided()).toEqual([]);
+  });
+
+  test("knows the lowest version only if all members answer", async () => {
+    [own, other] = ["3.7.4", "3.6.17"];
+    expect(await decider.lowestReported()).toBe("3.6.0");
+    other = undefined;
+    expect(await decider.lowestReported()).toBeUndefined();
   });
 
   test("N-15: ignores a target that is not the version before, or that no member can report", async () => {
