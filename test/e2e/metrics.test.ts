@@ -94,7 +94,7 @@ describe("/metrics of three members", () => {
           return await metricForms(each.member(0));
         }),
       );
-      const wanted = [...(theirs ?? [])].filter(([name]) => !/^(go|promhttp)_/.test(name));
+      const wanted = [...(theirs ?? [])];
       const missing = wanted.map(([name]) => name).filter((name) => ours?.has(name) !== true);
       expect(missing.filter((name) => !missingMetrics.test(name))).toEqual([]);
       expect([...(ours?.keys() ?? [])].filter((name) => missingMetrics.test(name))).toEqual([]);
@@ -117,13 +117,30 @@ describe("/metrics of three members", () => {
       const metrics = await metricsOf(member);
       expect(sumOf(metrics, "etcd_server_is_leader")).toBe(member === leader ? 1 : 0);
       expect(sumOf(metrics, "etcd_server_has_leader")).toBe(1);
-      expect(sumOf(metrics, "etcd_network_known_peers")).toBe(2);
+      expect(sumOf(metrics, "etcd_network_known_peers")).toBe(3);
       expect(metrics.get("etcd_network_peer_sent_bytes_total")).toHaveLength(2);
     }
     const metrics = await metricsOf(leader);
     for (const { value } of metrics.get("etcd_network_peer_sent_bytes_total") ?? []) expect(value).toBeGreaterThan(100);
     expect(sumOf(metrics, "etcd_disk_wal_fsync_duration_seconds_count")).toBeGreaterThan(0);
   });
+});
+
+test("the known peers are a single member itself, and a removed member with the value 0", async () => {
+  const cluster = await startCluster(1);
+  try {
+    const client = cluster.client(cluster.member(0));
+    const known = async () => (await metricsOf(cluster.member(0))).get("etcd_network_known_peers");
+    const Local = (await client.status()).header?.memberId.toString(16);
+    const itself = { labels: { Local, Remote: Local }, value: 1 };
+    expect(await known()).toEqual([itself]);
+    const peerURLs = (await freePorts(1)).map((port) => `http://127.0.0.1:${port}`);
+    const ID = (await client.unary(rpcs.ClusterMemberAdd, { peerURLs, isLearner: true })).member?.ID ?? 0n;
+    await client.unary(rpcs.ClusterMemberRemove, { ID });
+    expect(await known()).toEqual([itself, { labels: { Local, Remote: ID.toString(16) }, value: 0 }]);
+  } finally {
+    await cluster.destroy();
+  }
 });
 
 describe("/debug", () => {

@@ -44,8 +44,12 @@ function addReachability(page: MetricPage, server: Server): void {
     server.measure().peers.map((peer) => ({ labels: { Local, Remote: hexId(peer.id) }, value: read(peer) }));
   page.gauge(
     "etcd_network_known_peers",
-    "1 for each other member.",
-    each(() => 1),
+    "1 for each member, including this one, and 0 for each removed member.",
+    () => {
+      const { cluster } = server.state;
+      const sample = (id: bigint, value: number): Sample => ({ labels: { Local, Remote: hexId(id) }, value });
+      return [...cluster.members().map(({ id }) => sample(id, 1)), ...cluster.removed().map((id) => sample(id, 0))];
+    },
   );
   page.gauge(
     "etcd_network_active_peers",
