@@ -64,8 +64,8 @@ export interface Backend {
   measure(): Promise<BackendSize>;
 
   /**
-   * Rows that were deleted since the store was opened or `compact` last started. They show how much space `compact` may
-   * reclaim.
+   * Rows that were deleted since the store was opened, without those that were durable when `compact` last started.
+   * They show how much space `compact` may reclaim.
    */
   readonly deletedRows: number;
   /**

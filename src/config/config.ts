@@ -73,7 +73,11 @@ export interface Config extends AddressConfig, AuthConfig, ClusterConfig, Timing
   readonly allowedOrigins: readonly string[];
   readonly hasExtensiveMetrics: boolean;
   readonly hasProfiles: boolean;
-  readonly autoDisarmNospace: boolean;
+  /**
+   * Which NOSPACE alarms the member clears. Undefined: one that it has raised itself, and those of removed members. True:
+   * also those that an operator has raised for it or for an unknown id. False: none, as etcd.
+   */
+  readonly autoDisarmNospace: boolean | undefined;
   readonly autoCompaction: AutoCompactionConfig;
   /** 0 turns the check off. */
   readonly corruptCheckMs: number;
@@ -236,7 +240,7 @@ function build(settings: Settings, warnings: string[]): Config {
     allowedOrigins: parseOrigins(flags.text("cors")),
     hasProfiles: flags.bool("enable-pprof"),
     hasExtensiveMetrics: isExtensive(flags.text("metrics"), warnings),
-    autoDisarmNospace: flags.bool("auto-disarm-nospace"),
+    autoDisarmNospace: flags.isSet("auto-disarm-nospace") ? flags.bool("auto-disarm-nospace") : undefined,
     autoCompaction: parseAutoCompaction(flags.text("auto-compaction-mode"), flags.text("auto-compaction-retention")),
     corruptCheckMs: flags.ms("corrupt-check-time"),
     compactHashCheckMs: gates.get("CompactHashCheck") === false ? 0 : flags.ms("compact-hash-check-time"),

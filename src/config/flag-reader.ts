@@ -48,7 +48,7 @@ export class FlagReader {
   }
 
   #valueOf(name: string, kind: FlagKind): unknown {
-    if (kind === "bool") return this.bool(name);
+    if (kind === "bool" && this.text(name) !== "") return this.bool(name);
     if (kind === "int") return Number(this.text(name));
     if (name === "discovery-password") return this.isSet(name) ? "(hidden)" : "";
     if (name === "discovery-user") return this.text(name).replace(/:.*/s, "");

@@ -149,7 +149,12 @@ export const flags: readonly Flag[] = [
   flag("max-wals", "int", "5", "files of the log that are kept for members that were away (0: all)"),
   flag("wal-segment-bytes", "int", "64000000", "size of a file of the log in bytes (not in etcd)"),
   flag("quota-backend-bytes", "int", "0", "maximum size of the state store in bytes; 0 is 2 GiB, negative is no limit"),
-  flag("auto-disarm-nospace", "bool", "false", "clear the NOSPACE alarm when space is free again (not in etcd)"),
+  flag(
+    "auto-disarm-nospace",
+    "bool",
+    "",
+    "clear NOSPACE alarms when space is free again; unset: only those that members raised, false: none (not in etcd)",
+  ),
   flag("auto-compaction-mode", "text", "periodic", "'periodic' or 'revision'"),
   flag("auto-compaction-retention", "text", "0", "history to keep: 90m, 2 (hours) or a number of revisions; 0 is all"),
   flag("corrupt-check-time", "durationMs", "1m", "how often the leader compares the stores of all members; 0 is never"),

@@ -31,8 +31,12 @@ const defaults = {
   applyTurnMs: 10,
   /** A member may clear its own NOSPACE alarm when it uses less than this share of its quota. */
   disarmShare: 0.9,
-  /** Interval at which a member checks whether it may clear its NOSPACE alarm. */
-  disarmCheckMs: 1_000,
+  /** Interval at which a member checks its quota again while it is exceeded, or while there is a NOSPACE alarm. */
+  quotaCheckMs: 1_000,
+  /** Longest time that a member above its quota waits for the removal of compacted revisions before it raises NOSPACE. */
+  freeWaitMs: 120_000,
+  /** It also stops waiting when it has grown by this share of its quota. In memory, it must stop at twice the quota. */
+  freeGrowthShare: 0.25,
   /** Largest share of the time that the comparison of all stores may take, however short its interval is. */
   corruptCheckShare: 0.05,
   /** Delay before the leader repeats a comparison that found a difference. */

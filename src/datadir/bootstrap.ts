@@ -30,6 +30,7 @@ import {
 } from "./join.ts";
 import type { MemberData } from "./member-data.ts";
 import { membersAfter } from "./members-ahead.ts";
+import { openNospaceNote } from "./nospace-note.ts";
 import { reportEvery } from "./report-every.ts";
 import { restoreMachine } from "./restored-machine.ts";
 import { openIndex, saveIndex } from "./saved-index.ts";
@@ -137,7 +138,8 @@ async function openData(
   }
   const opened = await openOrCreateLog(config, deps, backend, machine, planned);
   resources.wal = opened.wal;
-  return { ...opened, saveIndex: (options) => saveIndex(disk, memberDir, backend, machine, options) };
+  const nospaceNote = await openNospaceNote(disk, memberDir);
+  return { ...opened, nospaceNote, saveIndex: (options) => saveIndex(disk, memberDir, backend, machine, options) };
 }
 
 function walOptionsOf(config: Config, deps: BootDeps): WalOptions {
@@ -178,7 +180,7 @@ async function openOrCreateLog(
   backend: Backend,
   machine: StateMachine,
   planned: Start | undefined,
-): Promise<Omit<MemberData, "unlock" | "saveIndex">> {
+): Promise<Omit<MemberData, "unlock" | "saveIndex" | "nospaceNote">> {
   const applied = { index: machine.appliedIndex, term: machine.appliedTerm };
   const replay = await openWal(deps.disk, config.walDir, applied, walOptionsOf(config, deps));
   if (replay === undefined)
@@ -220,7 +222,7 @@ async function createLog(
   backend: Backend,
   machine: StateMachine,
   { log: first, ...start }: Start,
-): Promise<Omit<MemberData, "unlock" | "saveIndex">> {
+): Promise<Omit<MemberData, "unlock" | "saveIndex" | "nospaceNote">> {
   const metadata = { nodeID: start.memberId, clusterID: start.clusterId };
   const { hardState = NO_HARD_STATE, entries } = first;
   const batch = { ...first, mustSync: true };

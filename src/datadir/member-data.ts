@@ -4,6 +4,7 @@ import type { MemberRecord } from "../../storage/stored-json.ts";
 import type { LogPoint, Wal } from "../../storage/wal/wal.ts";
 import type { StateMachine } from "../state/machine.ts";
 import type { MembershipFrom } from "./members-ahead.ts";
+import type { NospaceNote } from "./nospace-note.ts";
 import type { SaveOptions } from "./saved-index.ts";
 
 /** The data of this member, opened at its start. */
@@ -30,6 +31,7 @@ export interface MemberData {
   readonly forcedBehind: LogPoint | undefined;
   /** Makes the next start faster. Without options, the member must have stopped, and the whole state must be on disk. */
   readonly saveIndex: (options?: SaveOptions) => Promise<void>;
+  readonly nospaceNote: NospaceNote;
   /** Releases the locks of the data and WAL directories. Must be called last. */
   readonly unlock: () => Promise<void>;
 }

@@ -160,7 +160,7 @@ export interface MemberFlags {
   readonly walSegmentBytes?: number | undefined;
   /** Maximum size of the state store in bytes; 0 is 2 GiB, negative is no limit. Default: `0` */
   readonly quotaBackendBytes?: number | undefined;
-  /** Clear the NOSPACE alarm when space is free again (not in etcd). Default: `false` */
+  /** Clear NOSPACE alarms when space is free again; unset: only those that members raised, false: none (not in etcd) */
   readonly autoDisarmNospace?: boolean | undefined;
   /** 'periodic' or 'revision'. Default: `periodic` */
   readonly autoCompactionMode?: string | undefined;

@@ -43,9 +43,13 @@ export class ClientWrites {
       return;
     }
     replica.checkBacklog();
-    withLimits(this.#env, this.#upkeep.admit(costs), call)
-      .then(() => replica.submit(command, call, submission, 0, caller))
-      .catch((error: unknown) => waiter.fail(error));
+    const admitted = async (): Promise<void> => {
+      // Many commands may wait for the same space, and the first ones take it.
+      do await withLimits(this.#env, this.#upkeep.admit(costs), call);
+      while (!this.#upkeep.hasRoom(costs));
+      replica.submit(command, call, submission, 0, caller);
+    };
+    admitted().catch((error: unknown) => waiter.fail(error));
   };
 
   header(revision: number): ResponseHeader {

@@ -130,7 +130,15 @@ function createParts(
   });
   const watches = new Watches({ env, mvcc: machine.mvcc, limits: limitsOfWatches, onFatal });
   const leases = new LeaseKeeper(config, replica, { env, clock, log });
-  const upkeep = new Upkeep(config, replica, { env, clock, log, heapBytes, freeBytes: deps.freeBytes, onFatal });
+  const upkeep = new Upkeep(config, replica, {
+    env,
+    clock,
+    log,
+    heapBytes,
+    freeBytes: deps.freeBytes,
+    nospaceNote: data.nospaceNote,
+    onFatal,
+  });
   const cluster = new ClusterKeeper(config, data, { ...deps, replica, formerLife });
   const roles = new RoleListeners();
   const parts = { replica, access, watches, leases, upkeep, cluster, roles };

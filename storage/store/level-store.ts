@@ -42,7 +42,8 @@ export class LevelStore implements Backend {
   readonly #cache = new RowCache(CACHE_BYTES);
   readonly #listed = new ListedRows();
   #flush: Promise<void> | undefined;
-  #deletedRows = 0;
+  /** Deletes since the store was opened: all, the durable ones, and those that a compaction has seen. */
+  readonly #deletes = { staged: 0, flushed: 0, compacted: 0 };
   #compaction: Promise<void> | undefined;
   /** The compaction for calls that are made while another one runs. */
   #nextCompaction: Promise<void> | undefined;
@@ -171,7 +172,7 @@ export class LevelStore implements Backend {
       this.#listed.delete(key);
     }
     this.#overlay.set(bucket, key, null);
-    this.#deletedRows++;
+    this.#deletes.staged++;
   }
 
   get stagedBytes(): number {
@@ -183,6 +184,7 @@ export class LevelStore implements Backend {
     assert(this.#flush === undefined, "a flush was started while another one runs");
     const layers = this.#overlay.beginFlush();
     if (layers.length === 0) return;
+    const deletes = this.#deletes.staged;
     this.#flush = this.#writer.write(layers);
     try {
       await this.#flush;
@@ -194,6 +196,7 @@ export class LevelStore implements Backend {
     }
     for (const layer of layers) this.#size.flushed(layer.bytes);
     this.#overlay.flushed();
+    this.#deletes.flushed = deletes;
     this.#measureIfDue();
   }
 
@@ -288,7 +291,7 @@ export class LevelStore implements Backend {
   }
 
   get deletedRows(): number {
-    return this.#deletedRows;
+    return this.#deletes.staged - this.#deletes.compacted;
   }
 
   compact(): Promise<void> {
@@ -303,7 +306,7 @@ export class LevelStore implements Backend {
   }
 
   #startCompaction(): Promise<void> {
-    this.#deletedRows = 0;
+    this.#deletes.compacted = this.#deletes.flushed;
     this.#compaction = this.#compactAll()
       .catch((error: unknown) => {
         throw this.#fault(error);

@@ -126,7 +126,7 @@ const boolFlags: readonly { flag: string; key?: keyof Config; fallback?: boolean
   { flag: "initial-election-tick-advance", key: "initialElectionTickAdvance", fallback: true },
   { flag: "pre-vote", key: "preVote", fallback: true },
   { flag: "strict-reconfig-check", key: "strictReconfigCheck", fallback: true },
-  { flag: "auto-disarm-nospace", key: "autoDisarmNospace", fallback: false },
+  { flag: "auto-disarm-nospace", key: "autoDisarmNospace" },
   { flag: "enable-pprof", key: "hasProfiles", fallback: false },
   { flag: "enable-grpc-gateway" },
   { flag: "unsafe-no-fsync", key: "unsafeNoFsync", fallback: false },
@@ -231,7 +231,7 @@ test("N-12: a quota of 0 is 2 GiB, a negative one is no limit, and more than 8 G
   expect(config([])).toMatchObject({
     quotaBytes: 2_147_483_648,
     reportedQuotaBytes: 2_147_483_648,
-    autoDisarmNospace: false,
+    autoDisarmNospace: undefined,
   });
   expect(config(["--quota-backend-bytes", "-1"])).toMatchObject({ quotaBytes: undefined, reportedQuotaBytes: -1 });
   expect(config(["--quota-backend-bytes=16777216"])).toMatchObject({ quotaBytes: 16_777_216, warnings: [] });

@@ -9,6 +9,7 @@ import { markOf, sealed, sealedWithMark, unsealed } from "../../storage/store/le
 import type { ApiClient, ServiceError } from "./client.ts";
 import { type Cluster, type MemberProcess, quorate, startCluster } from "./cluster.ts";
 import { etcdctl, hasEtcdctl, run, tryEtcdctl } from "./etcdctl.ts";
+import { addMember } from "./reconfigure.ts";
 import { until } from "./until.ts";
 
 let cluster: Cluster;
@@ -110,16 +111,49 @@ describe("N-11, N-12: a reached quota", () => {
     expect(dbSize).toBeLessThan(QUOTA);
   });
 
-  test("--auto-disarm-nospace clears the alarm automatically", async () => {
-    cluster = await startCluster(1, [`--quota-backend-bytes=${QUOTA}`, "--auto-disarm-nospace"]);
+  test("a member clears its alarm when it has room again, also after a restart", async () => {
+    cluster = await startCluster(1, [`--quota-backend-bytes=${QUOTA}`]);
     const [client] = clients() as [ApiClient];
     expect((await fill(client, 256 << 10)).error).toEqual(NO_SPACE);
+    await cluster.member(0).kill();
+    cluster.member(0).start();
+    await cluster.ready();
     expect((await client.status()).errors).toHaveLength(1);
     await deleteAll(client);
     const { revision = 0 } = (await client.range({ key: "x" })).header ?? {};
     await client.unary(rpcs.KVCompact, { revision });
     await until("a put is served again", async () => (await outcome(client.put("small", "x"))) === "done");
     expect((await client.status()).errors).toEqual([]);
+  });
+
+  test.skipIf(!hasEtcdctl)("a learner that replays five times its quota raises no alarm", async () => {
+    const extraFlags = [`--quota-backend-bytes=${QUOTA}`];
+    cluster = await startCluster(1, extraFlags);
+    const [client] = clients() as [ApiClient];
+    for (let round = 0; round < 14; round++) {
+      for (let key = 0; key < 6; key++) await client.put(`key/${key}`, "", { value: randomBytes(1_000_000) });
+      await client.unary(rpcs.KVCompact, { revision: (await client.status()).header?.revision ?? 0 });
+    }
+    const learner = await addMember(cluster, "learner", { learner: true, extraFlags });
+    await cluster.ready();
+    await until("the learner is small again", async () => {
+      await client.put("small", "x");
+      return (await cluster.client(learner).status()).dbSizeInUse < QUOTA / 2;
+    });
+    for (const { log } of cluster.members) expect(log).not.toContain("raising the alarm");
+  });
+
+  test.skipIf(!hasEtcdctl)("the alarm of a full member ends with its removal", async () => {
+    cluster = await startCluster(1);
+    const [client] = clients() as [ApiClient];
+    const extraFlags = [`--quota-backend-bytes=${QUOTA}`];
+    const learner = await addMember(cluster, "learner", { learner: true, extraFlags });
+    await cluster.ready();
+    expect((await fill(client, 256 << 10, 1)).error).toEqual(NO_SPACE);
+    const ID = (await cluster.client(learner).status()).header?.memberId ?? 0n;
+    await learner.kill();
+    await client.unary(rpcs.ClusterMemberRemove, { ID });
+    await until("a put is served again", async () => (await outcome(client.put("small", "x"))) === "done");
   });
 
   test.skipIf(!hasEtcdctl)(
@@ -137,7 +171,8 @@ describe("N-11, N-12: a reached quota", () => {
       await etcdctl(all, "compaction", String(status[0]?.Status.header.revision));
       expect(await etcdctl(all, "defrag")).toMatch(/^(Finished defragmenting etcd member\[[\d.:]+\].*\n){3}$/);
       expect(await isSmall()).toBe(true);
-      expect(await etcdctl(all, "alarm", "disarm")).toMatch(/^(memberID:\d+ alarm:NOSPACE \n){1,3}$/);
+      // Members may have cleared their alarms already.
+      expect(await etcdctl(all, "alarm", "disarm")).toMatch(/^(memberID:\d+ alarm:NOSPACE \n){0,3}$/);
       expect(await etcdctl(all, "put", "a", "1")).toBe("OK\n");
       expect(await etcdctl(all, "alarm", "list")).toBe("");
     },

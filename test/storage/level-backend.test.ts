@@ -163,6 +163,15 @@ describe("level backend", () => {
     await backend.close();
   });
 
+  test("deleted rows that were not durable when `compact` started still count", async () => {
+    const backend = await open();
+    backend.delete("key", revisionKey(2, 0));
+    await backend.flush();
+    backend.delete("key", revisionKey(3, 0));
+    await backend.compact();
+    expect(backend.deletedRows).toBe(1);
+  });
+
   test("N-3: compact reclaims space without blocking reads and writes, and calls during a compaction share the next one", async () => {
     const backend = await open();
     for (let n = 0; n < 8_000; n++) {

@@ -40,6 +40,9 @@ export class Defragmenter {
   #reclaiming: Promise<void> | undefined;
   #isAskedAgain = false;
   #reclaimedAt = Number.NEGATIVE_INFINITY;
+  /** The store does not know which rows were deleted before it was opened. */
+  #hasCompacted = false;
+  #compactions = 0;
   #stopped = false;
 
   constructor(deps: DefragmenterDeps) {
@@ -55,7 +58,7 @@ export class Defragmenter {
     await this.#removedSoon();
     await this.#deps.flushed();
     try {
-      await this.#deps.compact();
+      await this.#compact();
     } catch (error) {
       if (this.#stopped) throw errors.stopped;
       throw error;
@@ -80,7 +83,7 @@ export class Defragmenter {
   }
 
   /**
-   * Called after a compaction of the history, and when the quota is reached. Starts in the background if it is worth
+   * Called after a compaction of the history, and during the alarm NOSPACE. Starts in the background if it is worth
    * it.
    */
   consider(): void {
@@ -89,6 +92,18 @@ export class Defragmenter {
       this.#isAskedAgain = true;
       return;
     }
+    this.#start();
+  }
+
+  /** Resolves when the space of all rows that were deleted before the call is reclaimed, however few they are. */
+  async reclaim(): Promise<void> {
+    await this.#reclaiming;
+    const isNeeded = !this.#hasCompacted || this.#compactions > 0 || this.#deps.deletedRows() > 0;
+    if (isNeeded && this.#reclaiming === undefined && !this.#stopped) this.#start();
+    await this.#reclaiming;
+  }
+
+  #start(): void {
     this.#isAskedAgain = false;
     this.#reclaiming = this.#reclaim().finally(() => {
       this.#reclaiming = undefined;
@@ -110,12 +125,22 @@ export class Defragmenter {
     const { quotaBytes = Number.POSITIVE_INFINITY, keyCount, isNospace } = this.#deps;
     const deleted = this.#deps.deletedRows();
     const { inUse } = this.#deps.size();
-    if (deleted === 0) return false;
-    // Clients repeat refused writes. The store must not be rewritten for a few rows each time.
+    // The quota asks every second during an alarm. The store must not be rewritten for a few rows each time.
     const isRare = this.#deps.env.now() >= this.#reclaimedAt + FEW_ROWS_EVERY_MS;
+    if (deleted === 0) return !this.#hasCompacted && this.#compactions === 0 && isRare && isNospace();
     if (isNospace() || inUse >= quotaBytes * 0.9) return deleted >= keyCount() / 100 || isRare;
     if (inUse >= quotaBytes * 0.5) return deleted >= keyCount() / 20;
     return inUse >= MIN_STORE_BYTES && deleted >= MIN_ROWS && deleted >= keyCount() / 4;
+  }
+
+  async #compact(): Promise<void> {
+    this.#compactions++;
+    try {
+      await this.#deps.compact();
+      this.#hasCompacted = true;
+    } finally {
+      this.#compactions--;
+    }
   }
 
   async #reclaim(): Promise<void> {
@@ -125,7 +150,7 @@ export class Defragmenter {
     this.#reclaimedAt = startedAt;
     try {
       await this.#deps.flushed();
-      await this.#deps.compact();
+      await this.#compact();
     } catch (error) {
       // The member stops, or its disk failed. The store reports a failed disk to the member.
       log.debug({ error: String(error) }, "the space of deleted rows was not given back");

@@ -39,9 +39,9 @@ export class MemoryQuota {
     return this.#use.stateBytes() < this.quotaBytes;
   }
 
-  /** Whether the state takes less than this share of the quota. */
-  isBelow(share: number): boolean {
-    return this.#use.stateBytes() < this.quotaBytes * share;
+  /** The share of the quota that the state takes. */
+  get share(): number {
+    return this.#use.stateBytes() / this.quotaBytes;
   }
 
   /** For operators: the cause, the figures and the remedy. */

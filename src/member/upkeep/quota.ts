@@ -1,12 +1,11 @@
-import { AlarmRequest, AlarmRequestAlarmAction, AlarmType } from "../../../proto/generated/etcdserverpb.ts";
 import { errors } from "../../api/errors.ts";
 import { hexId } from "../../api/ids.ts";
 import type { Limits } from "../../config/limits.ts";
 import type { Env, Timer } from "../../platform/env.ts";
 import type { Logger } from "../../platform/log.ts";
-import type { Command } from "../../state/command.ts";
-import type { Alarms } from "../../state/machine.ts";
+import type { Defragmenter } from "./defragmenter.ts";
 import type { MemoryQuota } from "./memory-quota.ts";
+import type { NospaceAlarm } from "./nospace-alarm.ts";
 
 export interface QuotaDeps {
   readonly env: Env;
@@ -14,192 +13,245 @@ export interface QuotaDeps {
   readonly memberId: bigint;
   /** Undefined: no limit. */
   readonly quotaBytes: number | undefined;
-  readonly alarms: Alarms;
+  readonly alarm: NospaceAlarm;
   readonly memory: MemoryQuota;
   /** Size of the store without a new measurement of the disk. Includes applied changes that are not flushed. */
   readonly knownBytes: () => number;
   /** Size of the proposals that are not applied. */
   readonly pendingBytes: () => number;
-  /** Flushes the store and measures it on disk. Returns the new value of `knownBytes`. */
-  readonly measure: () => Promise<number>;
-  readonly propose: (command: Command) => Promise<unknown>;
-  /** The store is full. The callback may reclaim disk space. */
-  readonly onFull: () => void;
-  readonly autoDisarm: boolean;
-  /** Removed members, and those of the cluster from which the data was restored, cannot clear their own alarms. */
-  readonly isMember: (id: bigint) => boolean;
+  /** Flushes the store and measures it on disk, which updates `knownBytes`. */
+  readonly measure: () => Promise<unknown>;
+  /** Resolves when this member has applied all entries that the cluster has committed before the call. */
+  readonly caughtUp: () => Promise<void>;
+  /** `pendingCompaction` is defined while compacted revisions are being removed. */
+  readonly history: { readonly compactRevision: number; readonly pendingCompaction: number | undefined };
+  readonly defragmenter: Pick<Defragmenter, "consider" | "reclaim">;
+  readonly requestTimeoutMs: number;
   readonly limits: Limits;
 }
 
 /** After a measurement that found the store full, the shortest time until the next one. */
 const REMEASURE_MS = 500;
+/** Space is freed again if another compaction arrives meanwhile, but only this often: they may never stop. */
+const FREE_ROUNDS = 3;
+/** The response to an applied command waits at most this long for a member that frees space. */
+const RESPONSE_WAIT_MS = 1_000;
+/** Interval at which the wait for a removal checks its limits. */
+const REMOVAL_CHECK_MS = 20;
 
 /**
  * Enforces the quotas of this member's store, on disk (N-11, N-12) and in memory (memory-quota.ts).
  *
  * The disk quota counts the files of LevelDB, except those that wait for deletion, and the applied changes that are not
- * flushed. For a new request, it also counts the proposals that are not applied. Changes since the last measurement
- * count uncompressed. So when the quota seems to be exceeded, the store is measured again before a request is refused.
- * A member that exceeds its quota raises the alarm NOSPACE.
+ * flushed. For a new request, it also counts the proposals that are not applied.
  *
- * The quota is checked again after a command was applied. This check does not change the replicated state, because
- * members may differ in size. Only the caller on this member gets the error, although the command took effect.
+ * The alarm NOSPACE stops the writes of the whole cluster. So a member that seems to be full first does what it can:
+ *
+ * 1. It measures the store, because changes since the last measurement count uncompressed.
+ * 2. It catches up with the cluster, because the entries that it has not applied may contain compactions.
+ * 3. It waits until the compacted revisions are removed.
+ * 4. It reclaims their disk space.
+ *
+ * Its clients wait meanwhile. The other members are not affected.
  */
 export class Quota {
   readonly #deps: QuotaDeps;
-  #measuring: Promise<number> | undefined;
+  readonly #quotaBytes: number;
+  #measuring: Promise<unknown> | undefined;
   #fullUntil = 0;
-  #raising: Promise<void> | undefined;
+  /** An alarm that a single large request has caused stays for one interval, so that its client can see it. */
+  #clearFrom = 0;
+  #removal: Promise<boolean> | undefined;
+  /** Whether a check in the background runs, or the pause after one. */
+  #isChecking = false;
   #timer: Timer | undefined;
   #stopped = false;
 
   constructor(deps: QuotaDeps) {
     this.#deps = deps;
+    this.#quotaBytes = deps.quotaBytes ?? Number.POSITIVE_INFINITY;
   }
 
   start(): void {
-    if (this.#deps.autoDisarm) this.#watch();
+    this.observe();
   }
 
-  stop(): void {
+  async stop(): Promise<void> {
     this.#stopped = true;
     this.#timer?.cancel();
+    await this.#deps.alarm.stop();
   }
 
   /** Whether a command of this cost may be proposed without a new measurement. */
   hasRoom(costBytes: number): boolean {
-    const { quotaBytes, knownBytes, pendingBytes, memory } = this.#deps;
-    if (!memory.hasRoom) return false;
-    return quotaBytes === undefined || knownBytes() + pendingBytes() + costBytes < quotaBytes;
+    const { knownBytes, pendingBytes, memory } = this.#deps;
+    return memory.hasRoom && knownBytes() + pendingBytes() + costBytes < this.#quotaBytes;
   }
 
   /**
-   * Called if `hasRoom` is false. Resolves if the command may be proposed after all. Rejects with noSpace otherwise.
+   * Called if `hasRoom` is false. Resolves when it is true. Rejects with noSpace if the member is full, and with timeout if
+   * it is still freeing space after the time that a request may take.
    */
-  async admit(costBytes: number): Promise<void> {
-    const isFull = !this.#deps.memory.hasRoom || (await this.#isFull(() => this.#deps.pendingBytes() + costBytes));
-    if (isFull) await this.#refuse();
+  admit(costBytes: number): Promise<void> {
+    return this.#admitWithin(this.#deps.requestTimeoutMs, () => this.hasRoom(costBytes));
+  }
+
+  #admitWithin(ms: number, fits: () => boolean): Promise<void> {
+    return new Promise((resolve, reject) => {
+      const timer = this.#deps.env.setTimer(() => reject(errors.timeout), ms);
+      this.#admit(fits)
+        .finally(() => timer.cancel())
+        .then(resolve, reject);
+    });
+  }
+
+  async #admit(fits: () => boolean): Promise<void> {
+    if (await this.#fitsMeasured(fits)) return;
+    // With an alarm, the command would be refused anyway.
+    if (!this.#deps.alarm.isActive) {
+      if (await this.#fitsFreed(fits)) return;
+      await this.#raise();
+    }
+    throw errors.noSpace;
   }
 
   /** Whether the store is within its quotas according to the last measurement. */
   get isWithin(): boolean {
-    const { quotaBytes, knownBytes, memory } = this.#deps;
-    return memory.isWithin && (quotaBytes === undefined || knownBytes() < quotaBytes);
+    const { knownBytes, memory } = this.#deps;
+    return memory.isWithin && knownBytes() < this.#quotaBytes;
   }
 
   /**
-   * Called after a command of a local caller was applied while `isWithin` was false. Rejects with noSpace if it is
-   * full.
+   * Called after a command of a local caller was applied while `isWithin` was false. Rejects with noSpace if the member is
+   * full, although the command took effect, as in etcd. This does not change the replicated state, because members may
+   * differ in size.
    */
   async applied(): Promise<void> {
-    if (await this.#isFull(nothing)) await this.#refuse();
+    try {
+      await this.#admitWithin(RESPONSE_WAIT_MS, () => this.isWithin);
+    } catch (error) {
+      // The command has succeeded if the check cannot decide. `observe` repeats the check and logs its errors.
+      if (error === errors.noSpace) throw error;
+    }
   }
 
   /** Called after every applied entry, also without a local caller, because every member checks its own store. */
   observe(): void {
-    if (this.isWithin || this.#stopped || this.#raising !== undefined || this.#isOwnAlarmActive()) return;
-    if (this.#deps.env.now() < this.#fullUntil) return;
-    this.#isFull(nothing)
-      .then((isFull) => (isFull ? this.#raise() : undefined))
-      // The disk failed. The node reports that.
-      .catch(() => undefined);
+    const { alarm, env, log, limits } = this.#deps;
+    alarm.applied();
+    if (this.#isChecking || this.#stopped || (this.isWithin && !alarm.isActive && !alarm.hasUnusedNote)) return;
+    this.#isChecking = true;
+    const again = (): void => {
+      this.#isChecking = false;
+      this.observe();
+    };
+    this.#check()
+      .catch((error: unknown) => {
+        if (!this.#stopped && error !== errors.stopped) {
+          log.warn({ error: String(error) }, "could not check the quota; trying again");
+        }
+      })
+      .then(() => {
+        if (!this.#stopped) this.#timer = env.setTimer(again, limits.quotaCheckMs);
+      });
   }
 
   /** The reason for this member's own alarm, if that is a lack of memory that persists. */
   get memoryShortage(): string | undefined {
-    const { memory, limits } = this.#deps;
-    return this.#isOwnAlarmActive() && !memory.isBelow(limits.disarmShare) ? memory.explanation : undefined;
+    const { alarm, memory, limits } = this.#deps;
+    return alarm.isOwnActive && memory.share >= limits.disarmShare ? memory.explanation : undefined;
   }
 
-  async #refuse(): Promise<never> {
-    this.#deps.onFull();
-    await this.#raise();
-    throw errors.noSpace;
-  }
-
-  async #isFull(moreBytes: () => number): Promise<boolean> {
-    const { env, quotaBytes, knownBytes, memory } = this.#deps;
-    if (!memory.isWithin) return true;
-    if (quotaBytes === undefined) return false;
-    if (env.now() < this.#fullUntil && knownBytes() + moreBytes() >= quotaBytes) return true;
-    this.#measuring ??= this.#deps.measure().finally(() => {
-      this.#measuring = undefined;
-    });
-    const isFull = (await this.#measuring) + moreBytes() >= quotaBytes;
-    this.#fullUntil = isFull ? env.now() + REMEASURE_MS : 0;
-    return isFull;
-  }
-
-  /**
-   * Raises the alarm once for all requests that find the store full. They are refused when the alarm is in the list.
-   */
-  async #raise(): Promise<void> {
-    if (this.#isOwnAlarmActive() || this.#stopped) return;
-    this.#raising ??= this.#raiseOnce().finally(() => {
-      this.#raising = undefined;
-    });
-    await this.#raising;
-  }
-
-  #raiseOnce(): Promise<void> {
-    const { log, memberId, quotaBytes, knownBytes, memory } = this.#deps;
-    const member = { "local-member-id": hexId(memberId) };
-    if (memory.hasRoom) {
-      log.warn(
-        { ...member, "quota-bytes": quotaBytes, "store-bytes": knownBytes() },
-        "the store has reached its quota; raising the alarm NOSPACE",
-      );
-    } else log.warn(member, `${memory.explanation}; raising the alarm NOSPACE`);
-    return this.#proposeAlarm(AlarmRequestAlarmAction.ACTIVATE, memberId, "failed to raise the alarm NOSPACE");
-  }
-
-  #watch(): void {
-    this.#timer = this.#deps.env.setTimer(() => {
-      this.#disarmIfRoom()
-        .catch(() => undefined)
-        .finally(() => {
-          if (!this.#stopped) this.#watch();
-        });
-    }, this.#deps.limits.disarmCheckMs);
-  }
-
-  async #disarmIfRoom(): Promise<void> {
-    const { log, memberId, quotaBytes = Number.POSITIVE_INFINITY, knownBytes, memory, isMember } = this.#deps;
-    const { disarmShare } = this.#deps.limits;
-    const enough = quotaBytes * disarmShare;
-    for (const id of this.#alarmed().filter((alarmed) => !isMember(alarmed))) {
-      log.info({ "alarmed-member-id": hexId(id) }, "clearing the alarm NOSPACE of a member that no longer exists");
-      await this.#proposeAlarm(AlarmRequestAlarmAction.DEACTIVATE, id, "failed to clear an alarm NOSPACE");
+  /** Alarms are only cleared after catching up, because an old entry can contain an alarm that was cleared long ago. */
+  async #check(): Promise<void> {
+    const { alarm, caughtUp } = this.#deps;
+    const isWithin = (): boolean => this.isWithin;
+    if (alarm.isOwnActive) await this.#clearIfRoom();
+    else if (!isWithin() && !(await this.#fitsMeasured(isWithin)) && !(await this.#fitsFreed(isWithin))) {
+      await this.#raise();
     }
-    if (!this.#isOwnAlarmActive() || !memory.isBelow(disarmShare)) return;
-    if (knownBytes() >= enough || (await this.#deps.measure()) >= enough) return;
+    if (alarm.orphans.length === 0 && !alarm.hasUnusedNote) return;
+    await caughtUp();
+    if (alarm.hasUnusedNote) await alarm.note(false);
+    await alarm.clearOrphans();
+  }
+
+  async #clearIfRoom(): Promise<void> {
+    const { log, memberId, quotaBytes, alarm, memory, knownBytes, defragmenter, caughtUp, limits } = this.#deps;
+    const hasRoom = (): boolean =>
+      memory.share < limits.disarmShare && knownBytes() < this.#quotaBytes * limits.disarmShare;
+    // This also has the store measured again.
+    defragmenter.consider();
+    if (!alarm.mayClearOwn || !hasRoom() || this.#deps.env.now() < this.#clearFrom) return;
+    await caughtUp();
+    if (!alarm.mayClearOwn || !hasRoom()) return;
     log.info(
       { "local-member-id": hexId(memberId), "quota-bytes": quotaBytes, "store-bytes": knownBytes() },
       "the store has room again; clearing the alarm NOSPACE",
     );
-    await this.#proposeAlarm(AlarmRequestAlarmAction.DEACTIVATE, memberId, "failed to clear the alarm NOSPACE");
+    await alarm.clearOwn();
   }
 
-  async #proposeAlarm(action: number, memberID: bigint, failure: string): Promise<void> {
-    const { log } = this.#deps;
-    try {
-      await this.#deps.propose({ alarm: AlarmRequest.create({ action, memberID, alarm: AlarmType.NOSPACE }) });
-    } catch (error) {
-      // For example, there is no leader now. The next request tries again.
-      log.warn({ error: String(error) }, failure);
+  /** Step 1. */
+  async #fitsMeasured(fits: () => boolean): Promise<boolean> {
+    const { env, quotaBytes, measure } = this.#deps;
+    if (quotaBytes === undefined || env.now() < this.#fullUntil) return fits();
+    this.#measuring ??= measure().finally(() => {
+      this.#measuring = undefined;
+    });
+    await this.#measuring;
+    if (fits()) return true;
+    this.#fullUntil = env.now() + REMEASURE_MS;
+    return false;
+  }
+
+  /** Steps 2 to 4. Concurrent callers share each step. */
+  async #fitsFreed(fits: () => boolean): Promise<boolean> {
+    const { caughtUp, history, memory, defragmenter } = this.#deps;
+    for (let round = 0; round < FREE_ROUNDS; round++) {
+      await caughtUp();
+      this.#removal ??= this.#removed().finally(() => {
+        this.#removal = undefined;
+      });
+      const isRemoved = await this.#removal;
+      const { compactRevision } = history;
+      if (!fits() && memory.hasRoom) await defragmenter.reclaim();
+      if (this.#stopped) throw errors.stopped;
+      this.#fullUntil = 0;
+      if (await this.#fitsMeasured(fits)) return true;
+      if (!isRemoved || history.compactRevision === compactRevision) break;
     }
+    return false;
   }
 
-  #isOwnAlarmActive(): boolean {
-    return this.#alarmed().includes(this.#deps.memberId);
+  /**
+   * Step 3. Gives up and returns false if the removal takes too long, for example behind a slow backup. Also gives up if
+   * members with higher quotas fill this member meanwhile.
+   */
+  async #removed(): Promise<boolean> {
+    const { env, history, knownBytes, memory, limits } = this.#deps;
+    const deadline = env.now() + limits.freeWaitMs;
+    const maxBytes = knownBytes() + this.#quotaBytes * limits.freeGrowthShare;
+    const maxShare = memory.share + limits.freeGrowthShare;
+    while (history.pendingCompaction !== undefined) {
+      if (this.#stopped) throw errors.stopped;
+      if (env.now() >= deadline || knownBytes() > maxBytes || memory.share > maxShare) return false;
+      await new Promise<void>((resolve) => env.setTimer(resolve, REMOVAL_CHECK_MS));
+    }
+    return true;
   }
 
-  #alarmed(): bigint[] {
-    const { alarms } = this.#deps;
-    return alarms.isActive(AlarmType.NOSPACE) ? alarms.list(AlarmType.NOSPACE).map(({ memberID }) => memberID) : [];
+  #raise(): Promise<void> {
+    const { log, memberId, quotaBytes, knownBytes, memory, alarm } = this.#deps;
+    const member = { "local-member-id": hexId(memberId) };
+    return alarm.raise(() => {
+      this.#clearFrom = this.#deps.env.now() + this.#deps.limits.quotaCheckMs;
+      if (memory.hasRoom) {
+        log.warn(
+          { ...member, "quota-bytes": quotaBytes, "store-bytes": knownBytes() },
+          "the store has reached its quota; raising the alarm NOSPACE",
+        );
+      } else log.warn(member, `${memory.explanation}; raising the alarm NOSPACE`);
+    });
   }
-}
-
-function nothing(): number {
-  return 0;
 }

@@ -1,6 +1,7 @@
 import { AlarmType } from "../../../proto/generated/etcdserverpb.ts";
 import { hashCompaction, hashKv, hashStore } from "../../../storage/mvcc-walk.ts";
 import { type Config, requestTimeoutMs } from "../../config/config.ts";
+import type { NospaceNote } from "../../datadir/nospace-note.ts";
 import type { Distribution } from "../../platform/distribution.ts";
 import type { Env } from "../../platform/env.ts";
 import type { Logger } from "../../platform/log.ts";
@@ -15,6 +16,7 @@ import { Defragmenter } from "./defragmenter.ts";
 import { IndexSaver, type IndexSaverDeps } from "./index-saver.ts";
 import { KvHashes } from "./kv-hashes.ts";
 import { MemoryQuota } from "./memory-quota.ts";
+import { NospaceAlarm } from "./nospace-alarm.ts";
 import { Quota } from "./quota.ts";
 
 export interface UpkeepDeps {
@@ -25,6 +27,7 @@ export interface UpkeepDeps {
   /** Heap limit of this process. */
   readonly heapBytes: number;
   readonly freeBytes: (() => Promise<number>) | undefined;
+  readonly nospaceNote: NospaceNote;
   readonly onFatal: (error: unknown) => void;
 }
 
@@ -87,8 +90,14 @@ export class Upkeep implements Part {
   }
 
   async stop(): Promise<void> {
-    for (const duty of [this.#quota, this.#autoCompaction, this.#corruptionCheck, this.defragmenter]) duty.stop();
-    await Promise.all([this.hashes.stop(), this.databases.stop(), this.#compactor.stop(), this.#indexSaver.stop()]);
+    for (const duty of [this.#autoCompaction, this.#corruptionCheck, this.defragmenter]) duty.stop();
+    await Promise.all([
+      this.#quota.stop(),
+      this.hashes.stop(),
+      this.databases.stop(),
+      this.#compactor.stop(),
+      this.#indexSaver.stop(),
+    ]);
   }
 
   /** Rejects if the store of this member differs from those of the others. */
@@ -117,7 +126,7 @@ export class Upkeep implements Part {
     return costBytes === 0 || this.#quota.hasRoom(costBytes);
   }
 
-  /** Called if `hasRoom` is false. Resolves if the command may be proposed after all. Rejects with noSpace otherwise. */
+  /** See Quota.admit. */
   admit(costBytes: number): Promise<void> {
     return this.#quota.admit(costBytes);
   }
@@ -227,31 +236,41 @@ function createCompactor(
 }
 
 function createQuota(
-  { quotaBytes, autoDisarmNospace, limits }: Config,
+  config: Config,
   replica: Replica,
-  { env, log }: UpkeepDeps,
+  { env, log, nospaceNote }: UpkeepDeps,
   memory: MemoryQuota,
   defragmenter: Defragmenter,
 ): Quota {
   const { memberId, machine, backend, proposals } = replica;
+  const alarm = new NospaceAlarm({
+    log,
+    memberId,
+    alarms: machine.alarms,
+    note: nospaceNote,
+    propose: (command) => replica.propose(command),
+    autoDisarm: config.autoDisarmNospace,
+    isMember: (id) => machine.cluster.member(id) !== undefined,
+    isRemoved: (id) => machine.cluster.isRemoved(id),
+  });
   return new Quota({
     env,
     log,
     memberId,
-    quotaBytes,
-    alarms: machine.alarms,
+    quotaBytes: config.quotaBytes,
+    alarm,
     memory,
     knownBytes: () => backend.inUseBytes + backend.stagedBytes,
     pendingBytes: () => proposals.bytes,
     measure: async () => {
       await replica.flushed();
-      return (await backend.measure()).inUse + backend.stagedBytes;
+      await backend.measure();
     },
-    propose: (command) => replica.propose(command),
-    onFull: () => defragmenter.consider(),
-    autoDisarm: autoDisarmNospace,
-    isMember: (id) => machine.cluster.member(id) !== undefined,
-    limits,
+    caughtUp: () => replica.reads.sharedBarrier(),
+    history: machine.mvcc,
+    defragmenter,
+    requestTimeoutMs: requestTimeoutMs(config),
+    limits: config.limits,
   });
 }
 

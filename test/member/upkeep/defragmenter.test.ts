@@ -118,3 +118,18 @@ test("a client does not wait long for the end of a large compaction", async () =
   finish[0]?.();
   await done;
 });
+
+test("`reclaim` rewrites the store for a single row, and once for rows that were deleted before the start", async () => {
+  const defragmenter = open(100 * MIB);
+  const compactions = async (): Promise<number> => {
+    const reclaimed = Promise.all([defragmenter.reclaim(), defragmenter.reclaim()]);
+    await env.settle();
+    const running = finish.splice(0);
+    for (const end of running) end();
+    await reclaimed;
+    return running.length;
+  };
+  expect([await compactions(), await compactions()]).toEqual([1, 0]);
+  deleted = 1;
+  expect([await compactions(), await compactions()]).toEqual([1, 0]);
+});

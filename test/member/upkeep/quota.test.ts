@@ -2,60 +2,112 @@ import { beforeEach, expect, test } from "vitest";
 import { type AlarmMember, AlarmRequestAlarmAction, AlarmType } from "../../../proto/generated/etcdserverpb.ts";
 import { errors } from "../../../src/api/errors.ts";
 import { DEFAULT_LIMITS } from "../../../src/config/limits.ts";
+import { type NospaceNote, openNospaceNote } from "../../../src/datadir/nospace-note.ts";
 import { MemoryQuota } from "../../../src/member/upkeep/memory-quota.ts";
+import { NospaceAlarm } from "../../../src/member/upkeep/nospace-alarm.ts";
 import { Quota } from "../../../src/member/upkeep/quota.ts";
 import { checkHeap } from "../../../src/platform/heap-limit.ts";
 import type { Command } from "../../../src/state/command.ts";
+import { MemoryDisk } from "../../../storage/disk/memory-disk.ts";
 import { FakeEnv } from "../../platform/fake-env.ts";
 
 const ID = 5n;
-const silent = { debug: () => undefined, info: () => undefined, warn: () => undefined, error: () => undefined };
+const REMOVED = 100n;
+const UNKNOWN = 101n;
+const TIMEOUT_MS = 7_000;
+const HEAP_BYTES = 256 << 20;
+const { quotaCheckMs, freeWaitMs } = DEFAULT_LIMITS;
+const of = (memberID: bigint): AlarmMember => ({ memberID, alarm: AlarmType.NOSPACE });
+
 let env: FakeEnv;
-/** The bytes on disk, the estimated bytes, and the bytes of pending proposals. */
+/** The bytes on disk, the part of them in deleted rows, the estimated bytes, and the bytes of pending proposals. */
 let disk: number;
+let garbage: number;
 let known: number;
 let pending: number;
+let history: { compactRevision: number; pendingCompaction: number | undefined };
 let active: AlarmMember[];
 let asked: string[];
+let warnings: string[];
 let failure: Error | undefined;
+let measureFailure: Error | undefined;
+let caughtUp: () => Promise<void>;
+let onReclaim: () => void;
 /** The heap that the state takes, and that pending proposals may add. */
 let heap: { state: number; pending: number };
-const HEAP_BYTES = 256 << 20;
+let files: MemoryDisk;
+let note: NospaceNote;
 
-function open(quotaBytes: number | undefined, autoDisarm = false): Quota {
+function open(quotaBytes: number | undefined, autoDisarm?: boolean): Quota {
+  const warn = (fields: object, message: string): void => void warnings.push(`${message} ${JSON.stringify(fields)}`);
+  const log = { debug: () => undefined, info: () => undefined, warn, error: warn };
+  const alarm = new NospaceAlarm({
+    log,
+    memberId: ID,
+    alarms: { list: () => active, isActive: () => active.length > 0 },
+    note,
+    propose: async ({ alarm }: Command) => {
+      if (alarm === undefined) throw new Error("no alarm");
+      const { action, memberID } = alarm;
+      asked.push(`${action === AlarmRequestAlarmAction.ACTIVATE ? "raise" : "disarm"} ${memberID}`);
+      if (failure !== undefined) throw failure;
+      const others = active.filter((each) => each.memberID !== memberID);
+      active = action === AlarmRequestAlarmAction.ACTIVATE ? [...others, of(memberID)] : others;
+      quota.observe();
+    },
+    autoDisarm,
+    isMember: (id) => id < REMOVED,
+    isRemoved: (id) => id === REMOVED,
+  });
   const quota = new Quota({
     env,
-    log: silent,
+    log,
     memberId: ID,
     quotaBytes,
-    alarms: { list: () => active, isActive: () => active.length > 0 },
+    alarm,
     memory: new MemoryQuota(HEAP_BYTES, { stateBytes: () => heap.state, pendingBytes: () => heap.pending }),
     knownBytes: () => known,
     pendingBytes: () => pending,
     measure: async () => {
       asked.push("measure");
+      if (measureFailure !== undefined) throw measureFailure;
       known = disk;
-      return disk;
     },
-    propose: async ({ alarm }: Command) => {
-      if (alarm === undefined) throw new Error("no alarm");
-      asked.push(`${alarm.action === AlarmRequestAlarmAction.ACTIVATE ? "raise" : "disarm"} ${alarm.memberID}`);
-      if (failure !== undefined) throw failure;
-      const { memberID } = alarm;
-      const others = active.filter((each) => each.memberID !== memberID);
-      const raised = { memberID, alarm: AlarmType.NOSPACE };
-      active = alarm.action === AlarmRequestAlarmAction.ACTIVATE ? [...others, raised] : others;
+    caughtUp: () => caughtUp(),
+    history,
+    defragmenter: {
+      consider: () => undefined,
+      reclaim: async () => {
+        asked.push("reclaim");
+        disk -= garbage;
+        garbage = 0;
+        onReclaim();
+      },
     },
-    onFull: () => asked.push("full"),
-    autoDisarm,
-    isMember: (id) => id < 100n,
+    requestTimeoutMs: TIMEOUT_MS,
     limits: DEFAULT_LIMITS,
   });
   quota.start();
   return quota;
 }
 
-beforeEach(() => {
+function resize(bytes: number): void {
+  disk = bytes;
+  known = bytes;
+}
+
+const alarmChanges = (): string[] => asked.filter((each) => /^(raise|disarm)/.test(each));
+
+beforeEach(async () => {
+  files = new MemoryDisk();
+  await files.makeDirectory("/member");
+  note = await openNospaceNote(files, "/member");
+  garbage = 0;
+  history = { compactRevision: 0, pendingCompaction: undefined };
+  warnings = [];
+  measureFailure = undefined;
+  caughtUp = async () => undefined;
+  onReclaim = () => undefined;
   env = new FakeEnv();
   disk = 0;
   known = 0;
@@ -90,12 +142,13 @@ test("N-11: a full store refuses, and raises the alarm for this member once for 
   disk = 990;
   const outcomes = await Promise.all([1, 2, 3].map(() => quota.admit(10).catch((error: unknown) => error)));
   expect(outcomes).toEqual([errors.noSpace, errors.noSpace, errors.noSpace]);
-  expect(asked.filter((each) => each !== "full")).toEqual(["measure", "raise 5"]);
+  expect(alarmChanges()).toEqual(["raise 5"]);
+  asked = [];
   // The alarm is active when they get their error.
   expect(active).toEqual([{ memberID: ID, alarm: AlarmType.NOSPACE }]);
   // Repeated requests do not measure each time.
   await expect(quota.admit(10)).rejects.toBe(errors.noSpace);
-  expect(asked.filter((each) => each === "measure")).toHaveLength(1);
+  expect(asked).toEqual([]);
 });
 
 test("N-11: a cleared alarm is raised again while the store is full, and not when there is room", async () => {
@@ -143,34 +196,141 @@ test("N-11: a command that was applied above the limit returns NoSpace; commands
   expect(asked).toEqual([]);
 });
 
-test("N-11: the alarm stays when there is room again, unless it is to be cleared automatically: then only this member's own", async () => {
-  const alarms = [ID, 9n].map((memberID) => ({ memberID, alarm: AlarmType.NOSPACE }));
-  active = alarms;
-  known = 100;
-  disk = 100;
-  open(1_000);
-  await env.advance(10_000);
-  expect([active, asked]).toEqual([alarms, []]);
-
-  known = 950;
-  disk = 950;
-  const quota = open(1_000, true);
-  await env.advance(10_000);
-  expect(active).toEqual(alarms);
-  disk = 899;
-  known = 899;
-  await env.advance(1_000);
-  expect([active, asked]).toEqual([[alarms[1]], ["measure", "disarm 5"]]);
-  quota.stop();
+test("a member that replays the log raises no alarm before it has caught up, removed the history and reclaimed its space", async () => {
+  const quota = open(1_000);
+  caughtUp = () => Promise.reject(errors.timeout);
+  resize(3_000);
+  quota.observe();
+  await env.advance(10 * quotaCheckMs);
+  history.pendingCompaction = 9;
+  caughtUp = async () => undefined;
+  await env.advance(10 * quotaCheckMs);
+  expect(asked).not.toContain("reclaim");
+  history.pendingCompaction = undefined;
+  garbage = 2_100;
+  await env.advance(10 * quotaCheckMs);
+  expect([known, alarmChanges()]).toEqual([900, []]);
 });
 
-test("N-11, automatic: members clear the alarms of removed members, which cannot do so", async () => {
-  const of = (memberID: bigint): AlarmMember => ({ memberID, alarm: AlarmType.NOSPACE });
-  active = [of(100n), of(6n), of(101n)];
-  const quota = open(1_000, true);
-  await env.advance(DEFAULT_LIMITS.disarmCheckMs);
-  expect([asked, active]).toEqual([["disarm 100", "disarm 101"], [of(6n)]]);
-  quota.stop();
+test("a client waits while its member frees space, and gets a timeout instead of NoSpace if that takes long", async () => {
+  const quota = open(1_000);
+  resize(1_100);
+  history.pendingCompaction = 9;
+  const early = quota.admit(10).catch((error: unknown) => error);
+  const applied = quota.applied();
+  await env.advance(TIMEOUT_MS);
+  expect([await early, await applied]).toEqual([errors.timeout, undefined]);
+  const late = quota.admit(10);
+  garbage = 500;
+  history.pendingCompaction = undefined;
+  await env.advance(quotaCheckMs);
+  await late;
+  expect(alarmChanges()).toEqual([]);
+});
+
+test.each([
+  [2, []],
+  [Number.POSITIVE_INFINITY, ["raise 5"]],
+])(
+  "space is freed again after compactions that arrive meanwhile, but not for ever: %d",
+  async (compactions, changes) => {
+    resize(1_500);
+    onReclaim = () => {
+      if (history.compactRevision < compactions) history.compactRevision++;
+      else disk = 500;
+    };
+    open(1_000);
+    await env.advance(quotaCheckMs);
+    expect(alarmChanges()).toEqual(changes);
+  },
+);
+
+test.each<[string, () => unknown]>([
+  ["takes too long", () => env.advance(freeWaitMs)],
+  ["lets the store grow", () => resize(1_400)],
+  ["lets the heap grow", () => Object.assign(heap, { state: HEAP_BYTES / 2 })],
+])("the alarm is raised if the removal of the history %s", async (_, happen) => {
+  resize(1_100);
+  history.pendingCompaction = 9;
+  open(1_000);
+  await env.advance(10 * quotaCheckMs);
+  expect(active).toEqual([]);
+  await happen();
+  await env.advance(quotaCheckMs);
+  expect(active).toEqual([of(ID)]);
+});
+
+test("a failed measurement is logged, reaches the client, raises no alarm, and is repeated", async () => {
+  resize(1_100);
+  measureFailure = new Error("too many open files");
+  const quota = open(1_000);
+  await expect(quota.admit(1)).rejects.toBe(measureFailure);
+  await env.settle();
+  expect(warnings).toEqual(['could not check the quota; trying again {"error":"Error: too many open files"}']);
+  expect(active).toEqual([]);
+  measureFailure = undefined;
+  await env.advance(quotaCheckMs);
+  expect(active).toEqual([of(ID)]);
+});
+
+test.each([
+  [undefined, []],
+  [true, []],
+  [false, [of(ID)]],
+])("--auto-disarm-nospace=%s: a member's own alarm below 90 %% of its quota, after a restart", async (flag, left) => {
+  resize(1_000);
+  const first = open(1_000, flag);
+  await env.settle();
+  await first.stop();
+  note = await openNospaceNote(files, "/member");
+  resize(900);
+  open(1_000, flag);
+  await env.advance(10 * quotaCheckMs);
+  expect(active).toEqual([of(ID)]);
+  resize(899);
+  await env.advance(quotaCheckMs);
+  expect(active).toEqual(left);
+  expect(await files.list("/member")).toHaveLength(left.length);
+});
+
+test.each([
+  [undefined, [ID, 6n, UNKNOWN]],
+  [true, [6n]],
+  [false, [ID, 6n, REMOVED, UNKNOWN]],
+])("--auto-disarm-nospace=%s: alarms that the member has not raised", async (flag, left) => {
+  active = [ID, 6n, REMOVED, UNKNOWN].map(of);
+  open(1_000, flag);
+  await env.advance(10 * quotaCheckMs);
+  expect(active).toEqual(left.map(of));
+});
+
+test("an alarm that an operator raises stays, also directly after one that the member has raised", async () => {
+  resize(1_000);
+  const quota = open(1_000);
+  await env.settle();
+  resize(100);
+  for (active of [[], [of(ID)]]) quota.observe();
+  await env.advance(10 * quotaCheckMs);
+  expect(alarmChanges()).toEqual(["raise 5"]);
+});
+
+test("a member clears no alarm before it has caught up", async () => {
+  active = [of(ID), of(REMOVED)];
+  caughtUp = () => Promise.reject(errors.timeout);
+  open(1_000, true);
+  await env.advance(10 * quotaCheckMs);
+  expect(alarmChanges()).toEqual([]);
+});
+
+test("memory: history that is being removed raises no alarm", async () => {
+  heap.state = HEAP_BYTES / 2;
+  history.pendingCompaction = 9;
+  open(1_000);
+  await env.advance(10 * quotaCheckMs);
+  heap.state = HEAP_BYTES / 8;
+  history.pendingCompaction = undefined;
+  await env.advance(10 * quotaCheckMs);
+  expect(alarmChanges()).toEqual([]);
 });
 
 test("memory: writes are refused long before the heap is full, whatever the disk has, and pending proposals count", async () => {
@@ -186,7 +346,7 @@ test("memory: writes are refused long before the heap is full, whatever the disk
 });
 
 test("memory: the alarm is explained until there is room, and cleared only then", async () => {
-  const quota = open(1_000, true);
+  const quota = open(1_000);
   heap.state = HEAP_BYTES / 2;
   quota.observe();
   await env.settle();
@@ -194,11 +354,11 @@ test("memory: the alarm is explained until there is room, and cleared only then"
   expect(quota.memoryShortage).toMatch(
     /out of memory, not of disk space.* 256 MiB allows \d+ MiB; delete keys and compact/,
   );
-  await env.advance(10 * DEFAULT_LIMITS.disarmCheckMs);
+  await env.advance(10 * quotaCheckMs);
   expect(active).toHaveLength(1);
   heap.state = HEAP_BYTES / 8;
   expect(quota.memoryShortage).toBeUndefined();
-  await env.advance(DEFAULT_LIMITS.disarmCheckMs);
+  await env.advance(quotaCheckMs);
   expect(active).toEqual([]);
   quota.stop();
 });
