@@ -161,12 +161,13 @@ async function openTokenSigner({ authToken }: Config): Promise<TokenSigner | und
 /** Only a new member needs these modules. */
 async function discoverMembers(config: Config, env: Env, log: Logger): Promise<Config> {
   const { discover } = await import("./datadir/discovery/discover.ts");
+  const { resolveService } = await import("./platform/service-records.ts");
   const { GrpcRegistry } = await import("./clients/rpc/grpc-registry.ts");
   return await discover(config, {
     env,
     log,
     resolveHost,
-    resolveService: (name) => dns.resolveSrv(name),
+    resolveService,
     openRegistry: (registry) => new GrpcRegistry(registry, new TlsFiles(registry.tls, log).current().client),
   });
 }

@@ -1,8 +1,10 @@
 import { ETCD_RELEASES } from "../api/versions.ts";
 import { isSamePlace, isSecureUrl } from "../platform/address.ts";
+import { defaultRouteAddress } from "../platform/default-route.ts";
 import type { LogSettings } from "../platform/log-outputs.ts";
 import { canSharePorts } from "../platform/shared-ports.ts";
 import type { TlsConfig } from "../platform/tls/tls-config.ts";
+import { requireAdvertisedClientUrls, withAdvertisedHost } from "./advertised.ts";
 import { type AuthTokenConfig, parseAuthToken } from "./auth-token.ts";
 import { readConfigFile } from "./config-file.ts";
 import { type Discovery, discoveryConfig } from "./discovery.ts";
@@ -154,19 +156,23 @@ export type ParsedConfig =
   | { readonly kind: "version" }
   | { readonly kind: "help"; readonly text: string };
 
-/** Reads --config-file with `readFile`. Throws ConfigError. */
+/** Reads --config-file with `readFile`. `findHost` returns the address of this machine. Throws ConfigError. */
 export function parseConfig(
   argv: readonly string[],
   env: Environment,
   readFile: (path: string) => string,
+  findHost: () => string | undefined = defaultRouteAddress,
 ): ParsedConfig {
   const commandLine = readCommandLine(argv);
   if (commandLine.has("help")) return { kind: "help", text: usage() };
   if (parseBool({ name: "version" }, commandLine.get("version")?.value ?? "false")) return { kind: "version" };
   const warnings: string[] = [];
-  const settings = withPresentNames(readSettings(commandLine, env, readFile, warnings));
+  const configFile = commandLine.get("config-file")?.value || (env["ETCD_CONFIG_FILE"] ?? "");
+  const settings = withPresentNames(readSettings(commandLine, env, { configFile, readFile }, warnings));
   try {
-    return { kind: "run", config: build(settings, warnings) };
+    const config = build(withAdvertisedHost(settings, findHost, warnings), warnings);
+    if (configFile === "") requireAdvertisedClientUrls(settings);
+    return { kind: "run", config };
   } catch (error) {
     const wrong = error instanceof FlagValueError ? settings.get(error.flag) : undefined;
     throw wrong === undefined ? error : valueError(error as FlagValueError, wrong);
@@ -177,10 +183,9 @@ export function parseConfig(
 function readSettings(
   commandLine: Settings,
   env: Environment,
-  readFile: (path: string) => string,
+  { configFile, readFile }: { readonly configFile: string; readonly readFile: (path: string) => string },
   warnings: string[],
 ): Settings {
-  const configFile = commandLine.get("config-file")?.value || (env["ETCD_CONFIG_FILE"] ?? "");
   if (configFile === "") return new Map([...commandLine, ...readEnvironment(env, commandLine, warnings)]);
   const others = [...commandLine, ...readEnvironment(env, new Map(), [])]
     .filter(([name]) => name !== "config-file" && name !== "version")
@@ -282,9 +287,6 @@ function addressConfig(flags: FlagReader, dataDir: string, warnings: string[]): 
   // Node always allows this, so the flag has no field.
   flags.bool("socket-reuse-address");
   const source = { flags, protocols: tlsProtocols(flags, warnings), dataDir, warnings };
-  if (flags.isSet("listen-client-urls") && !flags.isSet("advertise-client-urls")) {
-    throw new ConfigError("--advertise-client-urls is required when --listen-client-urls is set explicitly");
-  }
   return {
     listenPeerUrls,
     listenClientUrls,

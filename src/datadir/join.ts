@@ -4,7 +4,7 @@ import { compareVersions, NEWEST_ETCD_VERSION } from "../api/versions.ts";
 import type { Config } from "../config/config.ts";
 import { ConfigError, type PeerSpec } from "../config/flag-values.ts";
 import { PeerCallError, type PeerResponse } from "../peer/transport.ts";
-import { parseAddress } from "../platform/address.ts";
+import { formatUrl, parseAddress } from "../platform/address.ts";
 import type { Logger } from "../platform/log.ts";
 
 export interface ResolveDeps {
@@ -125,7 +125,7 @@ export async function resolvedUrl(text: string, { resolveHost, log }: ResolveDep
   const address = parseAddress(text);
   if (address?.kind !== "tcp") return text;
   try {
-    return `${address.isSecure ? "https" : "http"}://${await resolveHost(address.host)}:${address.port}`;
+    return formatUrl({ ...address, host: await resolveHost(address.host) });
   } catch (error) {
     log.warn({ url: text, error: String(error) }, "failed to resolve a peer URL's host");
     return text;

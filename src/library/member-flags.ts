@@ -18,9 +18,9 @@ export interface MemberFlags {
   readonly listenClientHttpUrls?: string | readonly string[] | undefined;
   /** Further addresses for /metrics, /health, /livez and /readyz */
   readonly listenMetricsUrls?: string | readonly string[] | undefined;
-  /** Addresses that other members connect to. Default: `http://localhost:2380` */
+  /** Addresses that other members connect to; with 0.0.0.0 as listen address, that of the default route replaces localhost. Default: `http://localhost:2380` */
   readonly initialAdvertisePeerUrls?: string | readonly string[] | undefined;
-  /** Addresses that clients connect to. Default: `http://localhost:2379` */
+  /** Addresses that clients connect to; with 0.0.0.0 as listen address, that of the default route replaces localhost. Default: `http://localhost:2379` */
   readonly advertiseClientUrls?: string | readonly string[] | undefined;
   /** Certificate (PEM) for the https:// addresses in --listen-client-urls */
   readonly certFile?: string | undefined;

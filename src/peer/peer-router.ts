@@ -2,6 +2,7 @@ import type * as http from "node:http";
 import { DecodeError } from "../../proto/codec.ts";
 import { unreachable } from "../../raft/assert.ts";
 import type { Message, NodeId } from "../../raft/types.ts";
+import { sourceOf } from "../platform/address.ts";
 import type { Env } from "../platform/env.ts";
 import type { Logger } from "../platform/log.ts";
 import { QuietLog } from "../platform/quiet-log.ts";
@@ -268,7 +269,7 @@ export class PeerRouter {
   ): void {
     this.#quietLog.warn(
       {
-        "remote-address": request.socket.remoteAddress,
+        "remote-address": sourceOf(request.socket),
         from: header(request.headers, "x-server-from"),
         path: request.url,
         status,

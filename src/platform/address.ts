@@ -50,12 +50,24 @@ function decoded(path: string): string {
   }
 }
 
-/** Returns the address of the other side, for logs. Clients at a Unix socket have none. */
-export function remoteOf({ remoteAddress, remotePort }: Socket): string {
-  return remoteAddress === undefined ? "@" : `${remoteAddress}:${remotePort}`;
+/** Returns the IP address of the other side. A socket that listens on IPv6 reports IPv4 addresses with a prefix. */
+export function sourceOf({ remoteAddress }: Socket): string | undefined {
+  return remoteAddress?.replace(/^::ffff:(?=[\d.]+$)/, "");
 }
 
-/** Returns "host:port" or a path, for logs. */
-export function formatAddress(address: Address): string {
-  return address.kind === "unix" ? address.path : `${address.host}:${address.port}`;
+/** Returns the address of the other side, for logs. Clients at a Unix socket have none. */
+export function remoteOf(socket: Socket): string {
+  const source = sourceOf(socket);
+  return source === undefined ? "@" : `${bracketed(source)}:${socket.remotePort}`;
 }
+
+/** Returns "host:port" or a path. */
+export function formatAddress(address: Address): string {
+  return address.kind === "unix" ? address.path : `${bracketed(address.host)}:${address.port}`;
+}
+
+export function formatUrl(address: Extract<Address, { kind: "tcp" }>): string {
+  return `${address.isSecure ? "https" : "http"}://${formatAddress(address)}`;
+}
+
+const bracketed = (host: string): string => (host.includes(":") ? `[${host}]` : host);

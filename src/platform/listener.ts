@@ -1,6 +1,7 @@
+import { once } from "node:events";
 import { lstat, unlink } from "node:fs/promises";
-import { connect, createServer, type Server, type Socket } from "node:net";
-import { type Address, isSamePlace, parseAddress, placeOf, remoteOf, type SocketPlace } from "./address.ts";
+import { connect, createServer, isIPv6, type Server, type Socket } from "node:net";
+import { type Address, isSamePlace, parseAddress, remoteOf, sourceOf } from "./address.ts";
 import type { Env } from "./env.ts";
 import { IdleConnections } from "./idle-connections.ts";
 import type { KeptPorts } from "./kept-ports.ts";
@@ -52,6 +53,8 @@ interface Place {
   readonly address: Address;
   readonly urls: readonly string[];
   readonly schemes: "plain" | "tls" | "both";
+  /** The socket also accepts IPv6 if the machine has it. */
+  readonly isDualStack: boolean;
 }
 
 type Serve = (socket: Socket) => void;
@@ -150,20 +153,17 @@ export class Listener {
     await Promise.all([this.#closed, ...gone]);
   }
 
-  async #open(
-    { address, urls, schemes }: Place,
-    start: Serve,
-    passOn: ((socket: Socket) => boolean) | undefined,
-  ): Promise<Address[]> {
+  async #open(place: Place, start: Serve, passOn: ((socket: Socket) => boolean) | undefined): Promise<Address[]> {
+    const { address, urls, schemes } = place;
     const accept: Serve = (socket) => {
       if (passOn?.(socket) !== true) this.#accept(socket, start);
     };
     const name = `${this.#servers.length} ${urls.join()}`;
-    const { endpoint, logger, keptPorts } = this.#options;
+    const { endpoint, logger, keptPorts, sharesPorts } = this.#options;
     let server = keptPorts?.take(name, accept);
     if (server === undefined) {
       server = createServer({ noDelay: true, pauseOnConnect: passOn !== undefined }, accept);
-      await this.#bind(server, address);
+      await bind(server, place, sharesPorts === true);
       logFailures(server, urls, endpoint, logger);
     }
     this.#servers.push({ name, server });
@@ -171,18 +171,6 @@ export class Listener {
     return schemes === "both"
       ? [false, true].map((isSecure) => ({ ...actual, isSecure }))
       : [{ ...actual, isSecure: schemes === "tls" }];
-  }
-
-  async #bind(server: Server, address: Address): Promise<void> {
-    if (address.kind === "unix") await removeStaleSocket(address.path);
-    await new Promise<void>((resolve, reject) => {
-      server.once("error", reject);
-      const sharing = address.kind === "tcp" && this.#options.sharesPorts === true && { reusePort: true };
-      server.listen({ ...localPlace(address), backlog: BACKLOG, ...sharing }, () => {
-        server.off("error", reject);
-        resolve();
-      });
-    });
   }
 
   /** Returns a function that says what happens to accepted connections of an address. */
@@ -234,12 +222,13 @@ export class Listener {
    * Returns false if too many connections are open, and all of them are in use. A new connection replaces an idle one,
    * because otherwise connections that never send a request could keep out all clients.
    */
-  #makeRoomFor({ remoteAddress: source }: Socket): boolean {
+  #makeRoomFor(socket: Socket): boolean {
+    const source = socket.remoteAddress;
     const { endpoint, maxConnections: limit, maxIdlePerSource = IDLE_PER_SOURCE } = this.#options;
     let replaced: Socket | undefined;
     if (this.#idle.countFrom(source) >= maxIdlePerSource) {
       replaced = this.#idle.takeOldest(source);
-      const fields = { "remote-addr": source, limit: maxIdlePerSource };
+      const fields = { "remote-addr": sourceOf(socket), limit: maxIdlePerSource };
       this.#quietLog.warn(fields, `closed a ${endpoint} connection: too many of its address send no request`);
     } else if (this.#sockets.size >= limit) {
       replaced = this.#idle.takeOldest();
@@ -275,7 +264,7 @@ function protocolOf(seen: Buffer): "tls" | "other" | undefined {
 
 /** Two URLs of the same address share a socket if one of them uses TLS and the other does not, as in etcd. */
 function placesOf(urls: readonly string[]): readonly Place[] {
-  const places: Place[] = [];
+  const places: Omit<Place, "isDualStack">[] = [];
   for (const url of urls) {
     const address = parseAddress(url);
     if (address === undefined) throw new Error(`cannot listen on ${url}: it is no URL with an address`);
@@ -284,10 +273,17 @@ function placesOf(urls: readonly string[]): readonly Place[] {
     if (found === undefined) places.push({ address, urls: [url], schemes: address.isSecure ? "tls" : "plain" });
     else places[at] = { ...found, urls: [...found.urls, url], schemes: "both" };
   }
-  return places;
+  const addresses = places.map(({ address }) => address);
+  return places.map((place) => ({ ...place, isDualStack: isDualStack(place.address, addresses) }));
 }
 
-function isShared({ address, urls, schemes }: Place, url: string, other: Address): boolean {
+/** As in etcd, 0.0.0.0 includes IPv6. It does not if another URL has an IPv6 address with this port, which would be in use. */
+function isDualStack(address: Address, all: readonly Address[]): boolean {
+  if (address.kind !== "tcp" || address.host !== "0.0.0.0") return false;
+  return !all.some((other) => other.kind === "tcp" && other.port === address.port && isIPv6(other.host));
+}
+
+function isShared({ address, urls, schemes }: Omit<Place, "isDualStack">, url: string, other: Address): boolean {
   if (schemes === "both" || address.isSecure === other.isSecure) return false;
   if (other.kind === "tcp" && other.port === 0) return false;
   return urls.some((one) => isSamePlace(one, url));
@@ -295,20 +291,34 @@ function isShared({ address, urls, schemes }: Place, url: string, other: Address
 
 /** Rejects with Node's error if another process listens on one of the URLs, or if this machine does not have its address. */
 export async function checkFree(urls: readonly string[]): Promise<void> {
-  for (const { address } of placesOf(urls)) {
+  for (const place of placesOf(urls)) {
     // A stale Unix socket looks like one in use. It is removed when the member listens.
-    if (address.kind === "unix") continue;
+    if (place.address.kind === "unix") continue;
     const server = createServer();
-    await new Promise<void>((resolve, reject) => {
-      server.once("error", reject);
-      server.listen(localPlace(address), () => server.close(() => resolve()));
-    });
+    await bind(server, place, false);
+    await once(server.close(), "close");
   }
 }
 
-/** As in etcd, "localhost" means the IPv4 address. */
-function localPlace(address: Address): SocketPlace {
-  return placeOf(address.kind === "tcp" && address.host === "localhost" ? { ...address, host: "127.0.0.1" } : address);
+async function bind(server: Server, { address, isDualStack }: Place, isShared: boolean): Promise<void> {
+  const listen = async (where: object): Promise<void> => {
+    await once(server.listen({ ...where, backlog: BACKLOG }), "listening");
+  };
+  if (address.kind === "unix") {
+    await removeStaleSocket(address.path);
+    return await listen({ path: address.path });
+  }
+  const port = { port: address.port, ...(isShared && { reusePort: true }) };
+  if (isDualStack) {
+    try {
+      return await listen({ ...port, host: "::" });
+    } catch (error) {
+      // Every other error either means that IPv6 is not available, or happens again with IPv4.
+      if ((error as NodeJS.ErrnoException).code === "EADDRINUSE") throw error;
+    }
+  }
+  // As in etcd, "localhost" means the IPv4 address.
+  await listen({ ...port, host: address.host === "localhost" ? "127.0.0.1" : address.host });
 }
 
 function actualAddress(address: Address, server: Server): Address {

@@ -1,8 +1,9 @@
 import { spawnSync } from "node:child_process";
 import { existsSync, readFileSync } from "node:fs";
-import { connect, type Socket } from "node:net";
+import { connect, type ListenOptions, Server, type Socket } from "node:net";
 import { connect as connectTls } from "node:tls";
-import { afterAll, afterEach, describe, expect, test } from "vitest";
+import { afterAll, afterEach, describe, expect, onTestFinished, test, vi } from "vitest";
+import { remoteOf } from "../../src/platform/address.ts";
 import { KeptPorts } from "../../src/platform/kept-ports.ts";
 import { Listener, type ListenerOptions } from "../../src/platform/listener.ts";
 import { createNodeEnv } from "../../src/platform/node-env.ts";
@@ -57,6 +58,25 @@ const plainly = (port: number): Promise<string> => ask(connect({ host: "127.0.0.
 const securely = (port: number): Promise<string> => ask(connectTls({ host: "127.0.0.1", port, ...shown }));
 
 describe("a listener", () => {
+  test("at 0.0.0.0 reports a client of IPv4 with its usual address", async () => {
+    const port = await freePort();
+    await create().listen([`http://0.0.0.0:${port}`], (socket) => void socket.end(remoteOf(socket)));
+    expect(await plainly(port)).toMatch(/^127\.0\.0\.1:\d+$/);
+  });
+
+  test("at 0.0.0.0 uses only IPv4 if the kernel has no IPv6", async () => {
+    const port = await freePort();
+    const { listen } = Server.prototype;
+    const spy = vi.spyOn(Server.prototype, "listen").mockImplementation(function (this: Server, where: unknown) {
+      if ((where as ListenOptions).host !== "::") return listen.call(this, where);
+      process.nextTick(() => this.emit("error", Object.assign(new Error("no IPv6"), { code: "EAFNOSUPPORT" })));
+      return this;
+    });
+    onTestFinished(() => spy.mockRestore());
+    expect(await create().listen([`http://0.0.0.0:${port}`], greet)).toMatchObject([{ host: "0.0.0.0", port }]);
+    expect(await plainly(port)).toBe("in plain text");
+  });
+
   test("serves http:// and https:// on one port", async () => {
     const port = await freePort();
     const urls = [`http://127.0.0.1:${port}`, `https://127.0.0.1:${port}`];

@@ -1,5 +1,5 @@
-import { resolveSrv } from "node:dns/promises";
 import type { Logger } from "../../platform/log.ts";
+import { resolveService } from "../../platform/service-records.ts";
 import { CommandFailure, Exit, messageOf } from "./failure.ts";
 import type { Flags } from "./flags.ts";
 
@@ -17,7 +17,7 @@ export async function discoveredEndpoints(flags: Flags, log: Logger): Promise<re
   ]) {
     const record = `_${service}${suffix}._tcp.${domain}`;
     try {
-      for (const { name, port } of await resolveSrv(record)) {
+      for (const { name, port } of await resolveService(record)) {
         found.push(`${scheme}://${name.replace(/\.$/, "")}:${port}`);
       }
     } catch (error) {
