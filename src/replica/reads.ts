@@ -10,10 +10,12 @@ export interface ReadOptions {
   readonly requestTimeoutMs: number;
   readonly electionMs: number;
   readonly limits: Limits;
-  /** Called when the leader has not answered the round with this id for `afterMs`, before it is asked again. */
+  /** Called when the leader has not answered the request with this id for `afterMs`, before it is asked again. */
   readonly onRetry?: (id: string, afterMs: number) => void;
   readonly observer: Pick<Observer, "failedReads" | "slowReadRounds" | "steps">;
 }
+
+const ID_BYTES = 8;
 
 interface Reader {
   readonly limits: CallLimits;
@@ -22,8 +24,8 @@ interface Reader {
 }
 
 interface Round {
-  /** The id of all its requests to Raft. */
-  readonly id: Uint8Array;
+  /** The ids of its requests to Raft are consecutive, from this one to `#lastId`. */
+  readonly firstId: bigint;
   readonly startedAt: number;
   askedAt: number;
   readers: readonly Reader[];
@@ -42,7 +44,11 @@ interface ConfirmedRound {
  * read. So a reader may only join a round that has not started. Only one round is in flight at a time.
  *
  * An unanswered request is repeated, because it may be lost. The answer to any of the requests of a round will do, because
- * all of them were sent after its readers arrived.
+ * all of them were sent after its readers arrived. Each request has its own id, because a leader of etcd uses the id to
+ * recognize the responses to its heartbeats. With the same id, it could answer a read of another member with an old index:
+ * 1. The leader answers request A. A second response to the heartbeats for A is delayed.
+ * 2. Another member is elected and commits a write. The old leader gets request B, and then A again.
+ * 3. The delayed response arrives. It confirms A and all requests before it, including B.
  */
 export class Reads {
   readonly #env: Env;
@@ -54,7 +60,7 @@ export class Reads {
   readonly #onRetry: ReadOptions["onRetry"];
   readonly #ask: (id: Uint8Array) => void;
   readonly #appliedIndex: () => number;
-  #nextId = 0n;
+  #lastId: bigint;
   #waiting: Reader[] = [];
   #round: Round | undefined;
   /** How long the last answered round took. */
@@ -79,7 +85,7 @@ export class Reads {
     this.#ask = ask;
     this.#appliedIndex = appliedIndex;
     // After a restart, answers to requests of the previous process may still arrive. Their ids must not match new ones.
-    this.#nextId = (BigInt(env.wallClock()) << 20n) | BigInt(env.random(1 << 20));
+    this.#lastId = (BigInt(env.wallClock()) << 20n) | BigInt(env.random(1 << 20));
   }
 
   /** Notifies `waiter` when a local read is linearizable. Throws an ApiError if the read is refused at once. */
@@ -112,7 +118,7 @@ export class Reads {
   points(points: readonly ReadPoint[]): void {
     for (const point of points) {
       const round = this.#round;
-      if (round === undefined || keyOf(point.id) !== keyOf(round.id)) {
+      if (round === undefined || !this.#isOf(round, point)) {
         this.#observer.slowReadRounds++;
         continue;
       }
@@ -159,24 +165,25 @@ export class Reads {
       this.#startScheduled = false;
       if (this.#stopped || this.#round !== undefined || this.#waiting.length === 0) return;
       const now = this.#env.now();
-      this.#round = { id: this.#newId(), startedAt: now, askedAt: now, readers: this.#waiting };
+      this.#round = { firstId: this.#lastId + 1n, startedAt: now, askedAt: now, readers: this.#waiting };
       this.#waiting = [];
       this.#shared = undefined;
-      this.#ask(this.#round.id);
+      this.#request(this.#round);
       this.#watchTime();
     });
   }
 
-  #newId(): Uint8Array {
-    const id = new Uint8Array(8);
-    this.#nextId = BigInt.asUintN(64, this.#nextId + 1n);
-    new DataView(id.buffer).setBigUint64(0, this.#nextId);
-    return id;
+  #isOf(round: Round, { id }: ReadPoint): boolean {
+    if (id.byteLength !== ID_BYTES) return false;
+    const number = new DataView(id.buffer, id.byteOffset, ID_BYTES).getBigUint64(0);
+    return number >= round.firstId && number <= this.#lastId;
   }
 
   #request(round: Round): void {
     round.askedAt = this.#env.now();
-    this.#ask(round.id);
+    const id = new Uint8Array(ID_BYTES);
+    new DataView(id.buffer).setBigUint64(0, ++this.#lastId);
+    this.#ask(id);
   }
 
   /** An answer from a distant leader may regularly take longer than `readRetryMs`. */
@@ -191,7 +198,7 @@ export class Reads {
       const now = this.#env.now();
       const retryMs = this.#retryAfterMs();
       if (this.#round !== undefined && now - this.#round.askedAt >= retryMs) {
-        this.#onRetry?.(keyOf(this.#round.id), retryMs);
+        this.#onRetry?.(this.#lastId.toString(16).padStart(2 * ID_BYTES, "0"), retryMs);
         this.#request(this.#round);
       }
       this.#waiting = this.#waiting.filter((reader) => !this.#expired(reader, now));
@@ -232,8 +239,4 @@ export class Reads {
       for (const { waiter } of readers) waiter.succeed();
     });
   }
-}
-
-function keyOf(id: Uint8Array): string {
-  return Buffer.from(id.buffer, id.byteOffset, id.byteLength).toString("hex");
 }

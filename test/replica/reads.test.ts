@@ -85,6 +85,8 @@ test("an unanswered round is repeated, and the answer to any of its requests cou
   await env.settle();
   await env.advance(600);
   expect(asked).toHaveLength(2);
+  // A leader of etcd would take a late response to its heartbeats for the first request as one for the second.
+  expect(asked[1]).not.toEqual(asked[0]);
   const next = track(reads.barrier(PATIENT));
   answer(0, 10);
   await env.settle();
