@@ -17,8 +17,9 @@ import type { Host } from "./member/life.ts";
 import { PeerDialer } from "./peer/dialer.ts";
 import { PeerHttpClient } from "./peer/http-client.ts";
 import { openPeerTransport } from "./peer/http-transport.ts";
-import { DEFAULT_PEER_LIMITS } from "./peer/limits.ts";
+import { DEFAULT_PEER_LIMITS, timeoutsFor } from "./peer/limits.ts";
 import { NameLookup } from "./peer/name-lookup.ts";
+import { forDistance } from "./platform/distance.ts";
 import type { Env } from "./platform/env.ts";
 import { heapLimitBytes } from "./platform/heap-limit.ts";
 import { KeptPorts } from "./platform/kept-ports.ts";
@@ -93,7 +94,8 @@ export async function createNodeHost(config: Config, log: Logger, processMetrics
           kept: false,
         },
       );
-      return await client.call(url, { method: "GET", path, timeoutMs }).finally(() => client.close());
+      const request = { method: "GET", path, timeoutMs: forDistance(timeoutMs, config.electionMs) } as const;
+      return await client.call(url, request).finally(() => client.close());
     },
     createTransport: (identity, callbacks) =>
       openPeerTransport({
@@ -105,7 +107,7 @@ export async function createNodeHost(config: Config, log: Logger, processMetrics
         ownAddress: config.ownAddress,
         tls: peers,
         callbacks,
-        limits: { connections: room.peers, callSockets: room.calls },
+        limits: { ...timeoutsFor(config.electionMs), connections: room.peers, callSockets: room.calls },
       }),
     serveMetrics: ({ server }) => serveMetrics(config, server, { ...ports, maxConnections: forMetrics }),
     serveClients: ({ server }, stopping) =>

@@ -7,8 +7,8 @@ export type Limits = { readonly [Name in keyof typeof defaults]: number };
 const defaults = {
   /** Entries of one MsgApp, as in etcd. A larger message would delay the other messages on a peer's stream. */
   raftMessageBytes: 1 << 20,
-  /** MsgApps in flight to one follower. Four are enough on a LAN; a connection with more latency needs more. */
-  raftInflight: 16,
+  /** MsgApps in flight to one follower, as in etcd. With fewer, writes would wait for acknowledgements of a distant one. */
+  raftInflight: 512,
   /**
    * Longest time until an idle leader tells the followers that an entry is committed. Under load, the next entries carry
    * the commit index.

@@ -33,7 +33,8 @@ export class PeerHttpClient {
     this.#dialer = dialer;
     this.#agent = new DialerAgent(dialer, {
       keepAlive: sockets.kept,
-      maxFreeSockets: 8,
+      // A new connection to a distant member takes longer than the call itself.
+      maxFreeSockets: sockets.perHost,
       maxSockets: sockets.perHost,
       maxTotalSockets: sockets.total,
     });

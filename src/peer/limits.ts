@@ -1,11 +1,15 @@
+import { forDistance } from "../platform/distance.ts";
+
 /** The limits of the peer transport, each with its reason. */
 export interface PeerLimits {
   /** A stream that delivers nothing for this long is dead. Its writer sends link heartbeats three times as often. */
   readonly readTimeoutMs: number;
   /** Timeout of a write to a stream. If the kernel does not accept it, the peer does not read. */
   readonly writeTimeoutMs: number;
-  /** Timeout for the connection and the response headers of a stream. */
+  /** Timeout for the TCP connection of a stream. It is short, so that a stream is back soon after a partition. */
   readonly dialTimeoutMs: number;
+  /** Timeout of a probe, and for the TLS handshake and the response headers of a stream. They take several round trips. */
+  readonly answerTimeoutMs: number;
   /** Minimum interval between two attempts to dial a stream. */
   readonly dialIntervalMs: number;
   readonly probeIntervalMs: number;
@@ -70,6 +74,7 @@ export const DEFAULT_PEER_LIMITS: PeerLimits = {
   readTimeoutMs: 5_000,
   writeTimeoutMs: 5_000,
   dialTimeoutMs: 2_000,
+  answerTimeoutMs: 5_000,
   dialIntervalMs: 100,
   probeIntervalMs: 4_000,
   streamQueueMessages: 4_096,
@@ -92,3 +97,12 @@ export const DEFAULT_PEER_LIMITS: PeerLimits = {
   snapshotMessageBytes: 64 * MIB,
   snapshotIdleMs: 30_000,
 };
+
+/**
+ * The limits that depend on the round trip. `readTimeoutMs` does not, because the distance delays all link heartbeats by the
+ * same time.
+ */
+export function timeoutsFor(electionMs: number): Partial<PeerLimits> {
+  const names = ["writeTimeoutMs", "dialTimeoutMs", "answerTimeoutMs", "headerTimeoutMs", "snapshotIdleMs"] as const;
+  return Object.fromEntries(names.map((name) => [name, forDistance(DEFAULT_PEER_LIMITS[name], electionMs)]));
+}

@@ -285,7 +285,7 @@ export class Peer {
     const startedAt = env.now();
     try {
       const url = this.#urls.current() ?? "";
-      const timeoutMs = limits.probeIntervalMs;
+      const timeoutMs = limits.answerTimeoutMs;
       const { status } = await probeClient.call(url, { method: "GET", path: "/raft/probing", timeoutMs });
       this.#roundTripMs = status === 200 ? env.now() - startedAt : undefined;
       if (this.#roundTripMs !== undefined) this.#roundTrips.observe(this.#roundTripMs / 1_000);

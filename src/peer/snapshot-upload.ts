@@ -258,7 +258,7 @@ class Attempt {
     const { env, limits, reachability } = this.#options;
     switch (this.#phase) {
       case "dialling":
-        return this.#movedAt + limits.dialTimeoutMs;
+        return this.#movedAt + limits.answerTimeoutMs;
       case "uploading":
       case "answered":
         return this.#movedAt + limits.snapshotIdleMs;

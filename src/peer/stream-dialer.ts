@@ -97,6 +97,7 @@ export class StreamDialer {
       hooks: {
         onConnect: () => {
           this.#closedPorts = 0;
+          this.#giveUpIn(request, limits.answerTimeoutMs);
         },
         onHead: (head) => this.#answered(request, head),
         onFailure: (error: NodeJS.ErrnoException) => {
@@ -107,7 +108,12 @@ export class StreamDialer {
       },
     });
     this.#request = request;
-    this.#timer = env.setTimer(() => this.#ended(request, "dial timed out"), limits.dialTimeoutMs);
+    this.#giveUpIn(request, limits.dialTimeoutMs);
+  }
+
+  #giveUpIn(request: StreamGet, ms: number): void {
+    this.#timer?.cancel();
+    this.#timer = this.#options.env.setTimer(() => this.#ended(request, "dial timed out"), ms);
   }
 
   #answered(request: StreamGet, head: ResponseHead): BodyTaker {

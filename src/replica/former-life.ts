@@ -3,6 +3,7 @@ import { type MemberRecord, StoredJsonError } from "../../storage/stored-json.ts
 import { hexId } from "../api/ids.ts";
 import { parseMembersResponse } from "../datadir/join.ts";
 import { PeerCallError, type PeerTransport } from "../peer/transport.ts";
+import { forDistance } from "../platform/distance.ts";
 import type { Env, Timer } from "../platform/env.ts";
 import type { Logger } from "../platform/log.ts";
 import { decodeCommand } from "../state/entry.ts";
@@ -10,7 +11,7 @@ import { decodeCommand } from "../state/entry.ts";
 export interface FormerLifeDeps {
   readonly env: Env;
   readonly log: Logger;
-  /** A lost request is repeated after this time, so that it does not delay an election for longer. */
+  /** The first request is repeated after this time, so that its loss does not delay an election for longer. */
   readonly electionMs: number;
   readonly transport: () => PeerTransport;
   /** Whether the log contains only the first entries of the cluster, which add its first members. */
@@ -46,7 +47,8 @@ export function withAnnounced(
 }
 
 const ASK_AGAIN_MS = 250;
-const ASK_LIMIT_MS = 2_000;
+/** Every second request to a peer may take this long, because a call to a distant one takes several round trips. */
+const PATIENT_MS = 5_000;
 
 /**
  * Detects whether this member has run before and lost its disk, with its votes and acknowledged entries. Its log then
@@ -75,7 +77,7 @@ export class FormerLife {
   }
 
   start(): void {
-    for (const id of [...this.#unasked]) void this.#ask(id);
+    for (const id of [...this.#unasked]) void this.#ask(id, false);
   }
 
   stop(): void {
@@ -105,9 +107,9 @@ export class FormerLife {
     }
   }
 
-  async #ask(id: NodeId): Promise<void> {
+  async #ask(id: NodeId, isPatient: boolean): Promise<void> {
     const { transport, log, onRefused, electionMs } = this.#deps;
-    const timeoutMs = Math.min(ASK_LIMIT_MS, electionMs);
+    const timeoutMs = isPatient ? forDistance(PATIENT_MS, electionMs) : electionMs;
     let known: readonly MemberRecord[];
     try {
       known = parseMembersResponse(
@@ -117,7 +119,7 @@ export class FormerLife {
       // The peer is down or still starting.
       if (!(error instanceof PeerCallError) && !(error instanceof StoredJsonError)) return onRefused(error);
       log.debug({ "peer-id": hexId(id), error: error.message }, "could not ask a peer for its members");
-      this.#askLater(id);
+      this.#askLater(id, !isPatient);
       return;
     }
     if (this.#stopped) return;
@@ -125,11 +127,11 @@ export class FormerLife {
     else this.stop();
   }
 
-  #askLater(id: NodeId): void {
+  #askLater(id: NodeId, isPatient: boolean): void {
     if (this.#stopped) return;
     const timer = this.#deps.env.setTimer(() => {
       this.#timers.delete(timer);
-      void this.#ask(id);
+      void this.#ask(id, isPatient);
     }, ASK_AGAIN_MS);
     this.#timers.add(timer);
   }

@@ -11,7 +11,7 @@ export interface LeadershipDeps {
   readonly log: Logger;
   readonly memberId: bigint;
   readonly raft: Raft;
-  readonly transport: Pick<PeerTransport, "activeSince">;
+  readonly transport: Pick<PeerTransport, "activeSince" | "roundTripMs">;
   readonly softState: () => SoftState;
   readonly enqueue: (input: Input) => void;
   /** Raft gives up a transfer after this time. */
@@ -19,6 +19,8 @@ export interface LeadershipDeps {
 }
 
 const POLL_MS = 2;
+/** After the leader has told a voter to campaign, the election and the first message of the new leader take this many. */
+const ELECTION_ROUND_TRIPS = 2;
 
 /** Transfers the leadership, so that the cluster does not have to wait for an election timeout. */
 export class Leadership {
@@ -52,7 +54,7 @@ export class Leadership {
 
   /**
    * Transfers the leadership to a voter and resolves when it leads (N-14). Rejects if that takes longer than an
-   * election timeout. The transfer is not repeated, so that the caller does not wait for a member that cannot lead.
+   * election timeout and the election itself. The transfer is not repeated, so that the caller does not wait for a member that cannot lead.
    */
   async moveTo(target: bigint): Promise<void> {
     const { raft, memberId, softState, log } = this.#deps;
@@ -70,7 +72,8 @@ export class Leadership {
     const { env, log, memberId, transport, softState, enqueue, electionMs } = this.#deps;
     const { term } = softState();
     enqueue({ kind: "transferLeader", to });
-    const end = env.now() + electionMs;
+    const roundTripMs = transport.roundTripMs(to === memberId ? from : to) ?? 0;
+    const end = env.now() + electionMs + ELECTION_ROUND_TRIPS * roundTripMs;
     while (env.now() < end) {
       const now = softState();
       if (now.term > term && now.leader !== 0n && now.leader !== from) return;

@@ -286,7 +286,7 @@ describe("a member is not harmed by a peer that it dials and that sends", () => 
     await new Promise<void>((resolve) => server.listen(0, "127.0.0.1", resolve));
     cleanups.push(() => server.close());
     const member = await dialling(`http://127.0.0.1:${(server.address() as net.AddressInfo).port}`, {
-      dialTimeoutMs: 100,
+      answerTimeoutMs: 100,
     });
     await until(logs(member, "dial timed out"), "given up");
     expect(member.transport.activeSince(2n)).toBeUndefined();

@@ -213,9 +213,15 @@ describe("a dialled stream", () => {
 
   it("times out if the text of a refusal does not end", async () => {
     const peer = await fakePeer((socket) => socket.write("HTTP/1.1 404 No\r\nContent-Length: 40\r\n\r\nno"));
-    const member = await dialling(peer.url, { dialTimeoutMs: 100 });
+    const member = await dialling(peer.url, { answerTimeoutMs: 100 });
     await until(() => peer.dials.length >= 2, "it is dialled again");
     expect(reasons(member)[0]).toBe("dial timed out");
+  });
+
+  it("waits longer for the response of a distant peer than for the connection", async () => {
+    const peer = await fakePeer((socket) => void setTimeout(() => socket.write(HEAD), 600));
+    const member = await dialling(peer.url, { dialTimeoutMs: 300 });
+    await until(() => member.transport.activeSince(2n) !== undefined, "the stream is established");
   });
 
   it("delivers nothing after it was closed, not even messages of the same piece", async () => {

@@ -11,11 +11,13 @@ const OTHERS = [2n, 3n];
 const CLUSTER = { "x-etcd-cluster-id": "cdf818194e3a8c32" };
 
 /** Peers that are down until they get a response to give. */
-function setUp() {
+function setUp(callMs = 0) {
   const env = new FakeEnv();
   const answers = new Map<bigint, PeerResponse>();
   const refused: unknown[] = [];
-  const request: PeerTransport["request"] = async (id) => {
+  const request: PeerTransport["request"] = async (id, { timeoutMs }) => {
+    if (callMs > 0) await new Promise<void>((resolve) => env.setTimer(resolve, Math.min(callMs, timeoutMs)));
+    if (callMs > timeoutMs) throw new PeerCallError("no answer in time", true);
     const answer = answers.get(id);
     if (answer === undefined) throw new PeerCallError("connection refused", false);
     return answer;
@@ -53,6 +55,14 @@ describe("a member with only the first entries of the cluster in its log", () =>
     await env.advance(250);
     expect(OTHERS.map((id) => formerLife.admits(id))).toEqual([true, true]);
     expect(refused).toEqual([]);
+  });
+
+  test("gets the answer of a peer whose connection and response take several election timeouts", async () => {
+    const { env, formerLife, knows } = setUp(4_000);
+    knows(2n, []);
+    formerLife.start();
+    await env.advance(5_500);
+    expect(formerLife.admits(2n)).toBe(true);
   });
 
   test("stops when a peer knows that it has run before, however late that peer starts", async () => {

@@ -76,6 +76,7 @@ export class ClusterKeeper implements Part {
       ...common,
       versions: () => versionsOf(cluster, config.etcdVersion),
       pollMs: config.limits.versionPollMs,
+      electionMs: config.electionMs,
       propose: (command) => replica.propose(command),
     });
     this.#versionLog = new VersionLog({ log, memberId, clusterId: replica.clusterId, cluster });

@@ -1,6 +1,7 @@
 import { hexId } from "../../api/ids.ts";
 import { compareVersions, OLDEST_ETCD_VERSION } from "../../api/versions.ts";
 import type { PeerTransport } from "../../peer/transport.ts";
+import { forDistance } from "../../platform/distance.ts";
 import type { Env, Timer } from "../../platform/env.ts";
 import type { Logger } from "../../platform/log.ts";
 import type { Command } from "../../state/command.ts";
@@ -16,6 +17,7 @@ export interface ClusterVersionDeps {
   readonly cluster: Cluster;
   readonly transport: Pick<PeerTransport, "request">;
   readonly pollMs: number;
+  readonly electionMs: number;
   readonly propose: (command: Command) => Promise<unknown>;
 }
 
@@ -122,7 +124,11 @@ export class ClusterVersion {
   async #versionOf(id: bigint, timeoutMs: number): Promise<string | undefined> {
     if (id === this.#deps.memberId) return this.#deps.versions().server;
     try {
-      const request = { method: "GET", path: "/version", timeoutMs } as const;
+      const request = {
+        method: "GET",
+        path: "/version",
+        timeoutMs: forDistance(timeoutMs, this.#deps.electionMs),
+      } as const;
       const answer = await this.#deps.transport.request(id, request);
       const { etcdserver } = JSON.parse(answer.body.toString("utf8")) as { etcdserver?: unknown };
       return typeof etcdserver === "string" && /^\d+\.\d+\.\d+/.test(etcdserver) ? etcdserver : undefined;

@@ -132,6 +132,7 @@ describe("the leader", () => {
         },
       },
       pollMs: 4_000,
+      electionMs: 1_000,
       propose,
     });
   });

@@ -286,13 +286,16 @@ describe("a leader transfers the leadership before its removal", () => {
     expect(transfers).toEqual([]);
   });
 
-  const transfer = (softState: () => SoftState, enqueued: unknown[], isActive = () => true) =>
+  const transfer = (softState: () => SoftState, enqueued: unknown[], isActive = () => true, roundTripMs = 0) =>
     new Leadership({
       env,
       log: silent,
       memberId: SELF,
       raft,
-      transport: { activeSince: (id) => (isActive() ? activeSince.get(id) : undefined) },
+      transport: {
+        activeSince: (id) => (isActive() ? activeSince.get(id) : undefined),
+        roundTripMs: () => roundTripMs,
+      },
       softState,
       enqueue: (input) => void enqueued.push(input),
       electionMs: 1_000,
@@ -344,6 +347,15 @@ describe("a leader transfers the leadership before its removal", () => {
     soft = { role: "follower", term: 3, leader: 3n };
     await env.advance(10);
     expect(overtaken.state).toBe(errors.timeoutLeaderTransfer);
+  });
+
+  test("N-14: waits for the election of a distant voter, which takes longer than an election timeout", async () => {
+    lead();
+    const call = track(transfer(() => soft, [], undefined, 600).moveTo(2n));
+    await env.advance(1_800);
+    soft = { role: "follower", term: 3, leader: 2n };
+    await env.advance(10);
+    expect(call.state).toBeUndefined();
   });
 
   test("a follower requests it, and gives up after an election timeout", async () => {
