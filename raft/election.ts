@@ -248,7 +248,10 @@ function settle(raft: Raft): void {
 function becomeLeader(raft: Raft): void {
   const { log } = raft;
   const pendingConfIndex = lastConfChangeBetween(log, log.applied + 1, lastIndex(log));
+  const votes = new Map(raft.votes);
   const leadership = assumeLeadership(raft, pendingConfIndex);
+  // The votes count for the first check of the quorum. The next response of a distant voter may come after that check.
+  for (const pr of leadership.progress) pr.recentActive = votes.has(pr.id);
   appendProposals(raft, leadership, [{ type: ENTRY_NORMAL, data: NO_DATA }]);
   onOwnProgress(raft, leadership);
 }

@@ -29,6 +29,7 @@ import type { ConfState, Entry, Input, NodeId, RaftConfig, Ready, Restored, Role
 import { NONE } from "./types.ts";
 
 export { canPropose } from "./proposals.ts";
+export { isConfirmedBy } from "./read-index.ts";
 export { isCommitUntold } from "./replication.ts";
 export type { Raft } from "./state.ts";
 

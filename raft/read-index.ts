@@ -17,10 +17,10 @@
  */
 
 import { termAt } from "./log.ts";
-import { majorityIndex } from "./quorum.ts";
+import { isMajority, majorityIndex } from "./quorum.ts";
 import { sendHeartbeat } from "./replication.ts";
 import type { Leadership, Raft, ReadRound } from "./state.ts";
-import { progressOf } from "./state.ts";
+import { isVoter, progressOf } from "./state.ts";
 import type { NodeId } from "./types.ts";
 import { NONE } from "./types.ts";
 
@@ -40,6 +40,17 @@ export function requestRead(raft: Raft, id: Uint8Array): void {
 
 export function enqueueRead(leadership: Leadership, from: NodeId, id: Uint8Array): void {
   if (leadership.waitingReads.length < MAX_WAITING_READS) leadership.waitingReads.push({ from, id });
+}
+
+/**
+ * Whether the commit index of this leader is recent enough, without a round, for a request that `follower` received and
+ * then forwarded in `term`. The forwarded request shows as much as a response to a round: the follower had not voted in a later
+ * term when the request arrived. That is enough if the two members are a majority.
+ */
+export function isConfirmedBy(raft: Raft, follower: NodeId, term: number): boolean {
+  if (raft.leadership === undefined || term !== raft.term || termAt(raft.log, raft.log.commit) !== term) return false;
+  const voters = [...new Set([raft.id, follower])].filter((id) => isVoter(raft, id));
+  return isMajority(voters.length, raft.voters.length);
 }
 
 /** Starts a round for the waiting reads. */

@@ -47,9 +47,9 @@ export function createPeerRoutes(deps: PeerRouteDeps): PeerHttpHandler {
       case "/version":
         return method === "GET" ? versionAnswer(deps) : wrongMethod("GET");
       case "/leases":
-        return method === "POST" ? keepAliveAnswer(deps, body) : wrongMethod("POST");
+        return method === "POST" ? keepAliveAnswer(deps, body, headers) : wrongMethod("POST");
       case "/leases/internal":
-        return method === "POST" ? timeToLiveAnswer(deps, body) : wrongMethod("POST");
+        return method === "POST" ? timeToLiveAnswer(deps, body, headers) : wrongMethod("POST");
       case "/members/hashkv":
         // A hash of another cluster's data would look like corruption. etcd 3.5 does not send its cluster id.
         if ((headers["x-etcd-cluster-id"] ?? hexId(deps.clusterId)) !== hexId(deps.clusterId)) {
@@ -107,21 +107,21 @@ function versionAnswer({ versions }: PeerRouteDeps): PeerHttpAnswer {
   return json(JSON.stringify(versionsJson(versions())));
 }
 
-async function keepAliveAnswer(deps: PeerRouteDeps, body: Buffer): Promise<PeerHttpAnswer> {
+async function keepAliveAnswer(deps: PeerRouteDeps, body: Buffer, headers: HttpHeaders): Promise<PeerHttpAnswer> {
   return leaseAnswer(async () => {
     const { ID } = decode(LeaseKeepAliveRequest, body);
-    const TTL = await deps.leases.renewHere(ID);
+    const TTL = await deps.leases.renewHere(ID, headers);
     if (TTL === 0) return text(404, "lease not found");
     const response = LeaseKeepAliveResponse.create({ ID, TTL });
     return { status: 200, contentType: PROTOBUF, body: encode(LeaseKeepAliveResponse, response) };
   });
 }
 
-async function timeToLiveAnswer(deps: PeerRouteDeps, body: Buffer): Promise<PeerHttpAnswer> {
+async function timeToLiveAnswer(deps: PeerRouteDeps, body: Buffer, headers: HttpHeaders): Promise<PeerHttpAnswer> {
   return leaseAnswer(async () => {
     const request = decode(LeaseInternalRequest, body).leaseTimeToLiveRequest;
     if (request === undefined) return text(400, "lease request is missing");
-    const found = await deps.leases.timeToLiveHere(request.ID, request.keys);
+    const found = await deps.leases.timeToLiveHere(request.ID, request.keys, headers);
     if (found === undefined) return text(404, "lease not found");
     const leaseTimeToLiveResponse = LeaseTimeToLiveResponse.create({
       header: ResponseHeader.create(),

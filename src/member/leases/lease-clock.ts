@@ -50,8 +50,6 @@ interface Start {
 
 interface Renewal {
   readonly id: bigint;
-  /** When the request arrived (env.now()). */
-  readonly startedAt: number;
   readonly waiter: Waiter<number>;
 }
 
@@ -219,10 +217,25 @@ export class LeaseClock {
    * does not lead.
    */
   renew(id: bigint, waiter: Waiter<number>): void {
-    const startedAt = this.#deps.env.now();
+    this.#extend(id);
     const confirmed = this.#deps.confirmLeadership();
     if (this.#group?.confirmed !== confirmed) this.#group = this.#newGroup(confirmed);
-    this.#group.renewals.push({ id, startedAt, waiter });
+    this.#group.renewals.push({ id, waiter });
+  }
+
+  /** Like `renew`, if a quorum has already confirmed this leader since the client sent the renewal. */
+  renewConfirmed(id: bigint, waiter: Waiter<number>): void {
+    this.#extend(id);
+    this.#answer({ id, waiter });
+  }
+
+  /** A renewal counts from its arrival. Otherwise the lease could expire while a distant quorum confirms this leader. */
+  #extend(id: bigint): void {
+    const now = this.#deps.env.now();
+    const deadline = this.#deadlineOf(id);
+    const lease = this.#deps.leases.get(id);
+    if (deadline === undefined || lease === undefined || now >= deadline.expiresAt) return;
+    deadline.expiresAt = Math.max(deadline.expiresAt, now + this.ttlSeconds(lease) * 1000);
   }
 
   /** Subscribes only once to the promise that many renewals share. */
@@ -233,13 +246,13 @@ export class LeaseClock {
       for (const renewal of group.renewals) tell(renewal);
     };
     confirmed.then(
-      () => ended((renewal) => this.#renewConfirmed(renewal)),
+      () => ended((renewal) => this.#answer(renewal)),
       (error: unknown) => ended(({ waiter }) => waiter.fail(error)),
     );
     return group;
   }
 
-  #renewConfirmed({ id, startedAt, waiter }: Renewal): void {
+  #answer({ id, waiter }: Renewal): void {
     const { env, leases, observer } = this.#deps;
     const deadline = this.#deadlineOf(id);
     const lease = leases.get(id);
@@ -258,10 +271,8 @@ export class LeaseClock {
         (error: unknown) => waiter.fail(error),
       );
     } else {
-      const ttlSeconds = this.ttlSeconds(lease);
-      deadline.expiresAt = Math.max(deadline.expiresAt, startedAt + ttlSeconds * 1000);
       observer.leasesRenewed++;
-      waiter.succeed(ttlSeconds);
+      waiter.succeed(this.ttlSeconds(lease));
     }
   }
 

@@ -1,4 +1,4 @@
-import { commitIndex } from "../../../raft/raft.ts";
+import { commitIndex, isConfirmedBy } from "../../../raft/raft.ts";
 import type { Entry, SoftState } from "../../../raft/types.ts";
 import { errors } from "../../api/errors.ts";
 import { hexId } from "../../api/ids.ts";
@@ -69,6 +69,8 @@ export class LeaseKeeper implements Part {
       transport,
       softState: () => replica.role,
       confirmLeadership: () => replica.confirmLeadership(),
+      memberId: replica.memberId,
+      isConfirmedBy: (follower, term) => isConfirmedBy(raft, follower, term),
       commitIndex: () => commitIndex(raft),
       appliedIndex: () => machine.appliedIndex,
       requestTimeoutMs: requestTimeoutMs(config),

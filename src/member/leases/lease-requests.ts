@@ -8,8 +8,9 @@ import { LeaseInternalRequest, LeaseInternalResponse } from "../../../proto/gene
 import type { SoftState } from "../../../raft/types.ts";
 import type { CallLimits } from "../../api/call-limits.ts";
 import { ApiError, errors } from "../../api/errors.ts";
+import { hexId } from "../../api/ids.ts";
 import { promised, type Waiter } from "../../api/waiter.ts";
-import { PeerCallError, type PeerTransport } from "../../peer/transport.ts";
+import { type HttpHeaders, PeerCallError, type PeerResponse, type PeerTransport } from "../../peer/transport.ts";
 import type { Env } from "../../platform/env.ts";
 import { waitUntilApplied } from "../../replica/applied-wait.ts";
 import type { Leases } from "../../state/machine.ts";
@@ -19,9 +20,12 @@ export interface LeaseRequestsDeps {
   readonly env: Env;
   readonly clock: LeaseClock;
   readonly leases: Leases;
-  readonly transport: Pick<PeerTransport, "request">;
+  readonly transport: Pick<PeerTransport, "request" | "roundTripMs">;
   readonly softState: () => SoftState;
   readonly confirmLeadership: () => Promise<void>;
+  readonly memberId: bigint;
+  /** See raft/read-index.ts. */
+  readonly isConfirmedBy: (follower: bigint, term: number) => boolean;
   readonly commitIndex: () => number;
   readonly appliedIndex: () => number;
   readonly requestTimeoutMs: number;
@@ -36,6 +40,10 @@ export interface LeaseTime {
 const RETRY_MS = 50;
 /** The timeout of one request to a leader. If that leader hangs, there is time left to ask its successor. */
 const ATTEMPT_MS = 3_000;
+/** The same for a distant leader: up to three for a new connection, one for the request, and two for the confirmation. */
+const ATTEMPT_ROUND_TRIPS = 7;
+/** Has the id and the term of the member that forwards a request. A leader of etcd ignores it. */
+const FOLLOWER_HEADER = "x-quorate-follower";
 
 /** Renews leases and gets their remaining time. Only the leader can do that, so a follower forwards requests (G-13). */
 export class LeaseRequests {
@@ -59,9 +67,9 @@ export class LeaseRequests {
       limits,
       end,
       () => this.renewHere(id),
-      async (leader, timeoutMs) => {
+      async () => {
         const body = encode(LeaseKeepAliveRequest, LeaseKeepAliveRequest.create({ ID: id }));
-        const answer = await this.#deps.transport.request(leader, { method: "POST", path: "/leases", body, timeoutMs });
+        const answer = await this.#forward("/leases", body, end);
         if (answer.status === 404) return 0;
         if (answer.status !== 200) throw errors.notLeader;
         return decode(LeaseKeepAliveResponse, answer.body).TTL;
@@ -70,15 +78,15 @@ export class LeaseRequests {
   }
 
   timeToLive(id: bigint, withKeys: boolean, limits: CallLimits): Promise<LeaseTime | undefined> {
+    const end = this.#endOf(limits);
     return this.#ask(
       limits,
-      this.#endOf(limits),
+      end,
       () => this.timeToLiveHere(id, withKeys),
-      async (leader, timeoutMs) => {
+      async () => {
         const leaseTimeToLiveRequest = LeaseTimeToLiveRequest.create({ ID: id, keys: withKeys });
         const body = encode(LeaseInternalRequest, LeaseInternalRequest.create({ leaseTimeToLiveRequest }));
-        const path = "/leases/internal";
-        const answer = await this.#deps.transport.request(leader, { method: "POST", path, body, timeoutMs });
+        const answer = await this.#forward("/leases/internal", body, end);
         if (answer.status === 404) return undefined;
         if (answer.status !== 200) throw errors.notLeader;
         const found = decode(LeaseInternalResponse, answer.body).leaseTimeToLiveResponse;
@@ -88,17 +96,35 @@ export class LeaseRequests {
     );
   }
 
-  /** Renews a lease if this member leads. Rejects with errors.notLeader otherwise. */
-  async renewHere(id: bigint): Promise<number> {
+  #forward(path: string, body: Buffer, end: number): Promise<PeerResponse> {
+    const { env, transport, memberId, softState } = this.#deps;
+    const { leader, term } = softState();
+    const attemptMs = Math.max(ATTEMPT_MS, ATTEMPT_ROUND_TRIPS * (transport.roundTripMs(leader) ?? 0));
+    const timeoutMs = Math.max(1, Math.min(end - env.now(), attemptMs));
+    const headers = { [FOLLOWER_HEADER]: `${hexId(memberId)} ${term}` };
+    return transport.request(leader, { method: "POST", path, headers, body, timeoutMs });
+  }
+
+  /** Whether a forwarded request with these headers confirms by itself that this member leads. That saves a round trip. */
+  #confirms(headers: HttpHeaders): boolean {
+    const [, id, term] = /^([0-9a-f]{1,16}) (\d{1,15})$/.exec(String(headers[FOLLOWER_HEADER])) ?? [];
+    return id !== undefined && this.#deps.isConfirmedBy(BigInt(`0x${id}`), Number(term));
+  }
+
+  /** Renews a lease if this member leads. Rejects with errors.notLeader otherwise. `headers`: of a forwarded request. */
+  async renewHere(id: bigint, headers: HttpHeaders = {}): Promise<number> {
+    const { clock } = this.#deps;
+    const isConfirmed = this.#confirms(headers);
     await this.#ready();
-    return await promised((waiter) => this.#deps.clock.renew(id, waiter));
+    return await promised((waiter) => (isConfirmed ? clock.renewConfirmed(id, waiter) : clock.renew(id, waiter)));
   }
 
   /** Gets the remaining time if this member leads. Rejects with errors.notLeader otherwise. */
-  async timeToLiveHere(id: bigint, withKeys: boolean): Promise<LeaseTime | undefined> {
+  async timeToLiveHere(id: bigint, withKeys: boolean, headers: HttpHeaders = {}): Promise<LeaseTime | undefined> {
     const { clock, leases } = this.#deps;
+    const isConfirmed = this.#confirms(headers);
     await this.#ready();
-    await this.#deps.confirmLeadership();
+    if (!isConfirmed) await this.#deps.confirmLeadership();
     const lease = leases.get(id);
     if (lease === undefined) return undefined;
     const remainingSeconds = clock.remainingSeconds(id);
@@ -122,19 +148,14 @@ export class LeaseRequests {
   }
 
   /** Asks the current leader until one answers or the time is over. Both requests can be repeated without harm. */
-  async #ask<T>(
-    limits: CallLimits,
-    end: number,
-    here: () => Promise<T>,
-    there: (leader: bigint, timeoutMs: number) => Promise<T>,
-  ): Promise<T> {
+  async #ask<T>(limits: CallLimits, end: number, here: () => Promise<T>, there: () => Promise<T>): Promise<T> {
     const { env } = this.#deps;
     for (;;) {
       if (limits.aborted) throw errors.canceled;
       const { role, leader } = this.#deps.softState();
       try {
         if (role === "leader") return await here();
-        if (leader !== 0n) return await there(leader, Math.max(1, Math.min(end - env.now(), ATTEMPT_MS)));
+        if (leader !== 0n) return await there();
       } catch (error) {
         if (isFinal(error)) throw error;
       }

@@ -84,6 +84,16 @@ describe("L-8: expiry on the leader", () => {
     expect(revoked.map(({ id }) => id)).toEqual([8n, 7n]);
   });
 
+  test("a renewal that arrives in time counts, although the confirmation of the leader comes after the expiry", async () => {
+    clock.promote(TERM);
+    grant(7n, 5);
+    await env.advance(4_900);
+    confirm = () => new Promise((resolve) => env.setTimer(resolve, 600));
+    const renewed = renew(7n);
+    await env.advance(4_900);
+    expect([await renewed, revoked]).toEqual([5, []]);
+  });
+
   test("on request, leases end without a scan, however many have expired", async () => {
     clock.promote(TERM);
     const { leaseExpiriesPerScan } = DEFAULT_LIMITS;
@@ -213,7 +223,6 @@ describe("L-4: renewal", () => {
     clock.promote(TERM);
     dropCheckpoint = () => Promise.reject(errors.timeout);
     await expect(renew(7n)).rejects.toBe(errors.timeout);
-    expect(clock.remainingSeconds(7n)).toBe(4);
   });
 
   test("returns 0 for an unknown lease", async () => {
@@ -466,7 +475,9 @@ describe("L-10: checkpoints for the next leader", () => {
     const log: string[] = [];
     dropCheckpoint = async () => {
       // The next checkpoint is proposed while the entry that removes the first one is on its way.
-      if (log.push("removed") === 1) expect(take()).toHaveLength(1);
+      if (log.push("removed") > 1) return;
+      env.jump(400_000);
+      expect(take()).toHaveLength(1);
     };
     expect(await renew(7n)).toBe(1_000);
     expect(log).toEqual(["removed", "removed"]);

@@ -31,6 +31,9 @@ let revoked: bigint[];
 let asked: string[];
 let answer: (request: PeerRequest) => Promise<PeerResponse>;
 let confirm: () => Promise<void>;
+let roundTripMs: number | undefined;
+/** The term in which the follower and the leader are a majority. */
+let confirmingTerm: number | undefined;
 
 beforeEach(() => {
   env = new FakeEnv();
@@ -39,6 +42,8 @@ beforeEach(() => {
   appliedIndex = 10;
   revoked = [];
   asked = [];
+  roundTripMs = undefined;
+  confirmingTerm = undefined;
   confirm = async () => undefined;
   seen = { role: "follower", term: 2, leader: LEADER };
   const leads: SoftState = { role: "leader", term: 2, leader: LEADER };
@@ -50,8 +55,8 @@ beforeEach(() => {
     () => seen,
   );
   const routes = createPeerRoutes({ leases: leader } as PeerRouteDeps);
-  answer = async ({ method, path, body }) => {
-    const served = await routes(method, path, Buffer.from(body ?? []), {});
+  answer = async ({ method, path, body, headers = {} }) => {
+    const served = await routes(method, path, Buffer.from(body ?? []), headers);
     return { status: served?.status ?? 404, headers: {}, body: Buffer.from(served?.body ?? "") };
   };
 });
@@ -81,9 +86,12 @@ function requestsOf(ownClock: LeaseClock, softState: () => SoftState): LeaseRequ
         asked.push(`${request.method} ${request.path} of ${to}`);
         return answer(request);
       },
+      roundTripMs: () => roundTripMs,
     },
     softState,
-    confirmLeadership: async () => undefined,
+    confirmLeadership: () => confirm(),
+    memberId: 0xf2n,
+    isConfirmedBy: (id, term) => id === 0xf2n && term === confirmingTerm,
     commitIndex: () => commitIndex,
     appliedIndex: () => appliedIndex,
     requestTimeoutMs: REQUEST_MS,
@@ -129,6 +137,28 @@ describe("G-13: a follower asks the leader", () => {
     expect(await follower.timeToLive(8n, true, PATIENT)).toBeUndefined();
     expect(await keepAlive(follower, 8n, PATIENT)).toBe(0);
     expect(asked).toEqual([...Array(3).fill("POST /leases/internal of 1"), "POST /leases of 1"]);
+  });
+
+  test("a follower that is a majority with the leader confirms it by its request, but only in the leader's term", async () => {
+    grant(7n, 5);
+    confirm = () => new Promise(() => undefined);
+    confirmingTerm = 2;
+    expect(await keepAlive(follower, 7n, PATIENT)).toBe(5);
+    expect((await follower.timeToLive(7n, false, PATIENT))?.grantedSeconds).toBe(5);
+    confirmingTerm = 3;
+    const calls = [track(keepAlive(follower, 7n, PATIENT)), track(follower.timeToLive(7n, false, PATIENT))];
+    await env.advance(100);
+    expect(calls.map(({ state }) => state)).toEqual(["waiting", "waiting"]);
+  });
+
+  test("a distant leader gets the time for a new connection and a confirmation", async () => {
+    const timeouts: number[] = [];
+    answer = async ({ timeoutMs }) => {
+      timeouts.push(timeoutMs);
+      return { status: 404, headers: {}, body: Buffer.alloc(0) };
+    };
+    for (roundTripMs of [1, 800]) await keepAlive(follower, 7n, PATIENT);
+    expect(timeouts).toEqual([3_000, 5_600]);
   });
 
   test("repeats the request while there is no leader or the member no longer leads, until a leader responds", async () => {
