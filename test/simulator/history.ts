@@ -370,6 +370,8 @@ export interface RunFacts {
   readonly maxDrift: number;
   /** The maximum of leases that expire per second on a leader. Further ones have to wait. */
   readonly expiriesPerSecond: number;
+  /** The time that a message between two members takes, if they are distant. */
+  readonly distanceMs?: number;
 }
 
 export interface Violation {

@@ -18,7 +18,7 @@ import { Roster } from "./roster.ts";
 import { expiriesPerSecond, limitsOfPlan } from "./sim-limits.ts";
 import { Network } from "./sim-network.ts";
 import { ClientPort } from "./sim-rpc.ts";
-import { describePlan, type Plan } from "./swarm.ts";
+import { describePlan, distanceMsOf, type Plan } from "./swarm.ts";
 import { UserAdmin } from "./user-admin.ts";
 import { userOfClient, Workload } from "./workload.ts";
 import { World } from "./world.ts";
@@ -132,6 +132,7 @@ class Run {
         electionMs: plan.electionMs,
         heartbeatMs: plan.heartbeatMs,
         maxDrift: plan.drift,
+        distanceMs: distanceMsOf(plan),
         expiriesPerSecond: expiriesPerSecond(plan),
       },
       () => world.now,
@@ -149,6 +150,7 @@ class Run {
       world,
       random: random.split("network"),
       counts,
+      distanceMs: distanceMsOf(plan),
       onSend: (host, message) => {
         const life = this.#cluster.machines[host - 1]?.life;
         if (life !== undefined) observeMessage(message, life.observer);

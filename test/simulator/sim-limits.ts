@@ -1,5 +1,5 @@
 import { DEFAULT_LIMITS, type Limits } from "../../src/config/limits.ts";
-import type { Plan } from "./swarm.ts";
+import { distanceMsOf, type Plan } from "./swarm.ts";
 
 /** With a slower store, the few entries that SLOW_APPLY allows at a time would block the cluster for good. */
 const QUICK_STORE_MS = 20;
@@ -46,7 +46,6 @@ export function stallsApply({ tinyLimits, membership, storeFlushMs }: Plan): boo
 
 /** What happens within minutes. */
 const OFTEN = {
-  leaseCheckpointSeconds: 1,
   leaseCheckpointScanMs: 200,
   indexNewerRows: 10,
   indexSliceMs: 0,
@@ -56,7 +55,15 @@ const OFTEN = {
 
 /** The limits of every member of the run. */
 export function limitsOfPlan(plan: Plan): Limits {
-  return { ...DEFAULT_LIMITS, ...OFTEN, ...(stallsApply(plan) && SLOW_APPLY), ...(plan.tinyLimits && TINY) };
+  // A renewal must be able to remove a checkpoint before the next one is due, which takes three round trips.
+  const leaseCheckpointSeconds = 1 + Math.ceil((6 * distanceMsOf(plan)) / 1_000);
+  return {
+    ...DEFAULT_LIMITS,
+    ...OFTEN,
+    leaseCheckpointSeconds,
+    ...(stallsApply(plan) && SLOW_APPLY),
+    ...(plan.tinyLimits && TINY),
+  };
 }
 
 export function expiriesPerSecond(plan: Plan): number {

@@ -77,6 +77,8 @@ export interface NetworkDeps {
   readonly world: World;
   readonly random: Random;
   readonly counts: FaultCounts;
+  /** Added to the transit time between two members. */
+  readonly distanceMs: number;
   /** Called for each message that a member sends. */
   readonly onSend: (host: number, message: Message) => void;
   /** Called for each message that a member has just received. */
@@ -154,7 +156,7 @@ export class Network {
   unlag(from: number, to: number): void {
     const { world } = this.#deps;
     const key = direction(from, to);
-    const leftMs = this.#lagOf(from, to) + 2 * this.weather.meanMs;
+    const leftMs = this.#lagOf(from, to) + 2 * this.weather.meanMs + this.#deps.distanceMs;
     const over = { since: world.now, maxMs: 0 };
     this.#lags.set(key, over);
     world.schedule(undefined, leftMs, "lag is over", () => {
@@ -228,7 +230,7 @@ export class Network {
         const to = this.#hostOf(station, id);
         return to === undefined ? undefined : station.activeSince.get(to);
       },
-      roundTripMs: () => 2 * this.weather.meanMs,
+      roundTripMs: () => 2 * (this.weather.meanMs + this.#deps.distanceMs),
       traffic: () => undefined,
       request: (id, request) => this.#request(station, id, request),
       close: async () => {
@@ -270,7 +272,8 @@ export class Network {
     if (this.isCut(from, to)) return undefined;
     const spike = delay > 0 && random.chance(delay) ? random.real(0, delayMs) : 0;
     this.#lastSpike = Math.max(this.#lastSpike, this.#deps.world.now + spike);
-    return meanMs * (0.5 + random.fraction()) + spike + this.#lagOf(from, to);
+    const distanceMs = from > 0 && to > 0 ? this.#deps.distanceMs : 0;
+    return distanceMs + meanMs * (0.5 + random.fraction()) + spike + this.#lagOf(from, to);
   }
 
   #send(station: Station, message: Message): void {
@@ -493,8 +496,7 @@ export class Network {
           "call answered",
           () => {
             timer.cancel();
-            const named = Object.entries(headers).map(([name, value]) => [name.toLowerCase(), value]);
-            resolve({ status, headers: Object.fromEntries(named), body: bytes });
+            resolve({ status, headers: inLowerCase(headers), body: bytes });
           },
           hashBytes(bytes),
         );
@@ -515,7 +517,7 @@ export class Network {
         () => {
           if (station.isClosed) return;
           wasSent = true;
-          station.callbacks.handle(request.method, request.path, body, {}).then(
+          station.callbacks.handle(request.method, request.path, body, inLowerCase(request.headers ?? {})).then(
             (answered: PeerHttpAnswer | undefined) =>
               answer(answered?.status ?? 404, answered?.body ?? "", answered?.headers ?? {}),
             () => answer(500, "Internal Server Error\n", {}),
@@ -550,6 +552,10 @@ export class Network {
     if (isNew) this.#turnAway();
     this.onChange();
   }
+}
+
+function inLowerCase(headers: Readonly<Record<string, string>>): Record<string, string> {
+  return Object.fromEntries(Object.entries(headers).map(([name, value]) => [name.toLowerCase(), value]));
 }
 
 function count(counts: Map<number, number>, key: number, by: number): void {

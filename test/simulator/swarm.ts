@@ -130,6 +130,8 @@ export interface Plan {
   /** After the faults, clients continue for this time, in which no request may time out. */
   readonly calmMs: number;
   readonly meanLatencyMs: number;
+  /** The share of an election timeout that a message between two members takes in addition. See `distanceMsOf`. */
+  readonly distance: number;
   readonly syncMs: number;
   /**
    * The mean time of a flush of the state store. It determines how much is staged meanwhile, and how much a start has
@@ -169,9 +171,21 @@ export interface Plan {
 const LONG_ONE_IN = 10;
 
 export function drawPlan(seed: string): Plan {
-  const plan = drawShort(seed);
+  const plan = withDistance(drawShort(seed), new Random(seed).split("distance"));
   const random = new Random(seed).split("long plan");
   return random.chance(1 / LONG_ONE_IN) ? prolong(plan, random) : plan;
+}
+
+/** Tiny limits allow one entry per round trip, which is less than the clients of distant members write. */
+export function distanceMsOf({ tinyLimits, distance, electionMs, meanLatencyMs }: Plan): number {
+  return tinyLimits ? 0 : distance * (electionMs - 3 * meanLatencyMs);
+}
+
+function withDistance(plan: Plan, random: Random): Plan {
+  if (plan.tinyLimits || !random.chance(0.25)) return plan;
+  const slower = random.pick([1, 1, 3]);
+  const distance = random.real(0.05, 0.5);
+  return { ...plan, heartbeatMs: slower * plan.heartbeatMs, electionMs: slower * plan.electionMs, distance };
 }
 
 /**
@@ -225,6 +239,7 @@ function drawShort(seed: string): Plan {
     calmMs: random.chance(0.4) ? 18_000 + 15 * heartbeatMs * 10 : 0,
     safetyMs: random.pick([20_000, 40_000, 60_000, 120_000]),
     meanLatencyMs: random.logReal(0.2, 8),
+    distance: 0,
     syncMs: random.logReal(0.3, 12),
     // With tiny limits, the next entries wait for the flush of the last few.
     storeFlushMs: random.split("store flush").logReal(0.3, tinyLimits ? 20 : 300),

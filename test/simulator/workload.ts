@@ -19,7 +19,7 @@ import { Keeper } from "./keeper.ts";
 import type { Random } from "./random.ts";
 import { type Knowledge, Requests, remember } from "./requests.ts";
 import type { ClientPort } from "./sim-rpc.ts";
-import { OPERATION_KINDS, type OperationKind, type Plan } from "./swarm.ts";
+import { distanceMsOf, OPERATION_KINDS, type OperationKind, type Plan } from "./swarm.ts";
 import { TENANTS } from "./user-admin.ts";
 import { Watcher } from "./watcher.ts";
 import {
@@ -134,7 +134,7 @@ export class Workload {
         request,
         recorded,
         rangeResponseOf,
-        FINAL_TIMEOUT_MS,
+        this.#finalTimeoutMs,
       );
       if (outcome.kind === "ok") return true;
       await this.#deps.world.delay(client.owner, RETRY_MS, "retry");
@@ -163,12 +163,17 @@ export class Workload {
         request,
         putRequestOf(request),
         putResponseOf,
-        FINAL_TIMEOUT_MS,
+        this.#finalTimeoutMs,
       );
       if (outcome.kind === "ok") return true;
       await this.#deps.world.delay(client.owner, RETRY_MS, "retry");
     }
     return false;
+  }
+
+  /** A read through a follower takes four messages, and may wait as long for the read before it. */
+  get #finalTimeoutMs(): number {
+    return FINAL_TIMEOUT_MS + 8 * distanceMsOf(this.#plan);
   }
 
   #client(number: number): Client {

@@ -6,11 +6,14 @@ import { Findings, type Verdict } from "./verdict.ts";
 /** The maximum of election timeouts from the moment when a quorum is connected until there is a leader. */
 const ELECTIONS_TO_A_LEADER = 5;
 
-/** Checks that there is a leader at least every five election timeouts while a quorum is connected. */
+/** The messages of a pre-vote and a vote, which follow each other. */
+const MESSAGES_AN_ELECTION = 4;
+
+/** Checks that there is a leader at least every five elections while a quorum is connected. */
 export function createLeaderLiveness(history: Pick<History, "report" | "facts">): ProbeChecker {
   const name = "liveness";
-  const { electionMs, maxDrift } = history.facts;
-  const boundMs = (ELECTIONS_TO_A_LEADER * electionMs) / (1 - maxDrift);
+  const { electionMs, maxDrift, distanceMs = 0 } = history.facts;
+  const boundMs = (ELECTIONS_TO_A_LEADER * (electionMs + MESSAGES_AN_ELECTION * distanceMs)) / (1 - maxDrift);
   const leading = new Set<number>();
   let quorum: readonly number[] = [];
   /** The last time at which the quorum had a leader or was established. */

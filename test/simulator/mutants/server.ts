@@ -34,10 +34,18 @@ export const serverMutants: readonly Mutant[] = [
   {
     name: "read-answered-for-an-earlier-round",
     file: "src/replica/reads.ts",
-    from: `round === undefined || keyOf(point.id) !== keyOf(round.id)`,
+    from: "round === undefined || !this.#isOf(round, point)",
     to: "round === undefined",
     why: "A late answer to an earlier round has an index from before the reads of this round.",
     seenBy: ["linearizability"],
+  },
+  {
+    name: "read-answered-only-for-its-last-request",
+    file: "src/replica/reads.ts",
+    from: "number >= round.firstId && number <= this.#lastId",
+    to: "number === this.#lastId",
+    why: "If the answer of a distant leader takes longer than the delay before a repetition, no answer ever counts.",
+    seenBy: ["liveness", "progress"],
   },
   {
     name: "read-does-not-wait-for-apply",
@@ -110,6 +118,15 @@ export const serverMutants: readonly Mutant[] = [
         workload: { ...base.workload, leaseSeconds: 4, thinkMs: 100, mix },
       };
     },
+  },
+  {
+    name: "keep-alive-confirmed-by-a-minority",
+    file: "raft/read-index.ts",
+    from: "return isMajority(voters.length, raft.voters.length);",
+    to: "return true;",
+    why: "A deposed leader renews leases for a follower on its side of a partition.",
+    seenBy: ["leases"],
+    direct: (plan) => ({ ...renewingLeases(plan), members: 5, faults: ["split", "succession"] }),
   },
   {
     name: "keep-alive-by-a-deposed-leader",
