@@ -1,0 +1,67 @@
+import { mkdtemp } from "node:fs/promises";
+import * as net from "node:net";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
+import { freePorts } from "../ports.ts";
+import { Cluster, memberAt, startAll } from "./cluster.ts";
+
+/** Passes connections on to a port, and delays their data by the same time in each direction. */
+class Relay {
+  readonly #server: net.Server;
+  readonly #sockets = new Set<net.Socket>();
+
+  constructor(port: number, target: number, delayMs: number) {
+    this.#server = net.createServer({ noDelay: true }, (caller) => {
+      const member = net.connect({ port: target, host: "127.0.0.1", noDelay: true });
+      // The handshake of TCP takes a round trip before the caller can send.
+      caller.pause();
+      setTimeout(() => caller.resume(), 2 * delayMs);
+      this.#pass(caller, member, delayMs);
+      this.#pass(member, caller, delayMs);
+    });
+    this.#server.listen(port, "127.0.0.1");
+  }
+
+  close(): void {
+    this.#server.close();
+    for (const socket of this.#sockets) socket.destroy();
+  }
+
+  #pass(from: net.Socket, to: net.Socket, delayMs: number): void {
+    this.#sockets.add(from);
+    from.on("data", (data) => setTimeout(() => to.destroyed || to.write(data), delayMs));
+    // The other side learns of an error by the end of its connection.
+    from.on("error", () => from.destroy());
+    from.on("close", () => {
+      this.#sockets.delete(from);
+      setTimeout(() => to.destroy(), delayMs);
+    });
+  }
+}
+
+/** Runs `use` with three members whose data takes `delayMs` from one to another. Clients reach them without delay. */
+export async function withDistantCluster<T>(
+  delayMs: number,
+  flags: readonly string[],
+  binary: string,
+  use: (cluster: Cluster) => Promise<T>,
+): Promise<T> {
+  const directory = await mkdtemp(join(tmpdir(), "quorate-e2e-"));
+  const places = [];
+  for (const name of ["m1", "m2", "m3"]) {
+    const [client, peer, relay] = (await freePorts(3)) as [number, number, number];
+    places.push({ name, client, peer, relay, url: `http://127.0.0.1:${relay}` });
+  }
+  const initial = places.map(({ name, url }) => `${name}=${url}`).join(",");
+  const members = places.map((place) =>
+    memberAt(directory, place, initial, [`--initial-advertise-peer-urls=${place.url}`, ...flags], binary),
+  );
+  const relays = places.map(({ relay, peer }) => new Relay(relay, peer, delayMs));
+  const cluster = new Cluster(members, directory);
+  try {
+    return await use(await startAll(cluster));
+  } finally {
+    await cluster.destroy();
+    for (const relay of relays) relay.close();
+  }
+}
