@@ -35,7 +35,7 @@ export const CONF_STATE = "confState";
 export const SCHEDULED_COMPACT_REVISION = "scheduledCompactRev";
 export const FINISHED_COMPACT_REVISION = "finishedCompactRev";
 export const STORAGE_VERSION = "storageVersion";
-/** A row that only Quorate has: the index of the entry that last lowered the cluster version. */
+/** A row in stores of c73ed26 and earlier releases. Nothing reads it, and it is in no hash. */
 export const VERSION_LOWERED = "quorateVersionLowered";
 /**
  * A row of this store alone (src/datadir/store-life.ts). Snapshots do not contain it, so it is in no hash or backup. Releases

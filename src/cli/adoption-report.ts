@@ -77,7 +77,8 @@ async function compare(
   }
   lines.push(...failures.map((failure) => `  no hash     ${failure}`));
   const obstacles = different.map(
-    (member) => `the data of ${member} differs from that of the other members: replace that member first`,
+    (member) =>
+      `the data of ${member} differs from that of the other members: make a backup of each side, and replace the members with the wrong data first`,
   );
   return { lines, obstacles };
 }

@@ -1,4 +1,5 @@
 import { parseArgs } from "node:util";
+import { openLevelShadow } from "../../storage/store/level-backend.ts";
 import { WalDamagedError } from "../../storage/wal/wal.ts";
 import { hexId } from "../api/ids.ts";
 import { type Config, parseConfig } from "../config/config.ts";
@@ -18,7 +19,7 @@ const USAGE = `Usage: quorate rebuild --data-dir DIR --endpoints URL[,URL]
   Repairs a stopped member whose state store is damaged or missing. The state
   comes from another member of its cluster, which must be running. The log of
   the stopped member must be intact and is kept. The damaged store is renamed,
-  not deleted.
+  not deleted. A store that has more data than the other member is not replaced.
 
   --data-dir          the member's data directory
   --wal-dir           its log, if that is elsewhere
@@ -27,6 +28,7 @@ const USAGE = `Usage: quorate rebuild --data-dir DIR --endpoints URL[,URL]
   --cert, --key       client certificate (PEM) for them, and its private key
   --user              NAME:PASSWORD of root, while authentication is enabled
   --wal-segment-bytes the value with which the member is started
+  --discard-own-data  replace the store even if it has data that the other lacks
   --help              print this and exit
 `;
 
@@ -43,7 +45,7 @@ export async function rebuild(words: readonly string[], deps: SubcommandDeps): P
     deps.out(USAGE);
     return 0;
   }
-  const { endpoints, tls, login, flags } = parsed;
+  const { endpoints, tls, login, discardsOwnData, flags } = parsed;
   const sources: StateSource[] = [];
   try {
     const { client } = new TlsFiles(tls, createProgress(deps.err, deps.now).log).current();
@@ -54,6 +56,8 @@ export async function rebuild(words: readonly string[], deps: SubcommandDeps): P
     const rebuilt = await rebuildState({ memberDir: memberDirOf(config), walDir: config.walDir, walOptions }, sources, {
       disk: deps.disk,
       openBackend: deps.openBackend,
+      openStore: openLevelShadow,
+      discardsOwnData,
       say: (text) => deps.err(`${text}\n`),
       signal: deps.interruption(),
       time: deps.wallTime().replaceAll(/[-:]|\.\d+/g, ""),
@@ -74,6 +78,7 @@ interface Parsed {
   readonly endpoints: string;
   readonly tls: TlsConfig;
   readonly login: Login | undefined;
+  readonly discardsOwnData: boolean;
   /** The other flags. A member has them, too. */
   readonly flags: readonly string[];
 }
@@ -91,10 +96,11 @@ function parse(words: readonly string[]): Parsed | "help" {
       cert: text,
       key: text,
       user: text,
+      "discard-own-data": { type: "boolean" },
       help: { type: "boolean", short: "h" },
     },
   });
-  const { help, endpoints, cacert, cert, key, user, ...places } = values;
+  const { help, endpoints, cacert, cert, key, user, "discard-own-data": discardsOwnData = false, ...places } = values;
   if (help === true) return "help";
   if (places["data-dir"] === undefined || endpoints === undefined) {
     throw new Error("--data-dir and --endpoints are required");
@@ -103,7 +109,13 @@ function parse(words: readonly string[]): Parsed | "help" {
   const file = (flag: string, path: string | undefined) => (path === undefined ? undefined : { flag, path });
   const tls = outgoingTls({ trustedCa: file("cacert", cacert), cert: file("cert", cert), key: file("key", key) });
   const login = loginOf(user);
-  return { endpoints, tls, login, flags: Object.entries(places).map(([name, value]) => `--${name}=${value}`) };
+  return {
+    endpoints,
+    tls,
+    login,
+    discardsOwnData,
+    flags: Object.entries(places).map(([name, value]) => `--${name}=${value}`),
+  };
 }
 
 function configOf(flags: readonly string[]): Config {

@@ -7,19 +7,9 @@
  */
 import type { Entry } from "../../raft/types.ts";
 import type { Backend } from "../../storage/backend.ts";
-import {
-  CLUSTER_VERSION,
-  CONF_STATE,
-  CONSISTENT_INDEX,
-  DOWNGRADE,
-  encodeUint64,
-  memberKey,
-  REMOVED_MEMBER,
-  VERSION_LOWERED,
-} from "../../storage/schema.ts";
+import { CLUSTER_VERSION, CONF_STATE, DOWNGRADE, memberKey, REMOVED_MEMBER } from "../../storage/schema.ts";
 import { createMemoryBackend } from "../../storage/store/memory-backend.ts";
 import { confStateJson, memberJson, parseMemberJson } from "../../storage/stored-json.ts";
-import { compareVersions, NEWEST_ETCD_VERSION } from "../api/versions.ts";
 import { ClusterState } from "../state/cluster.ts";
 import { decodeCommand, decodeConfChange } from "../state/entry.ts";
 import type { Cluster, ClusterMember } from "../state/machine.ts";
@@ -32,8 +22,6 @@ export interface KnownCluster {
   readonly members: readonly ClusterMember[];
   readonly removed: readonly bigint[];
   readonly version: string | undefined;
-  /** As in Cluster. 0 if it is missing. */
-  readonly versionLoweredAt?: number;
   /** The downgrade in progress as JSON. */
   readonly downgrade?: string | undefined;
 }
@@ -53,15 +41,6 @@ export function clusterOfSnapshot({ data, confState }: EtcdSnapshot): KnownClust
 }
 
 /**
- * Returns the `versionLoweredAt` of a cluster of which only its version at the entry `index` is known, and not whether it was
- * lowered before. The log begins at the entry `firstInLog`.
- */
-export function possiblyLoweredAt(version: string | undefined, index: number, firstInLog: number): number {
-  const mayHaveBeenNewer = version !== undefined && compareVersions(version, NEWEST_ETCD_VERSION) < 0;
-  return mayHaveBeenNewer && firstInLog < index ? index : 0;
-}
-
-/**
  * Returns the cluster after `entries`, which follow the known one. Throws UnknownCommandError if this version does not
  * support the version of the cluster.
  */
@@ -69,9 +48,6 @@ export function clusterAfter(known: KnownCluster, entries: readonly Entry[], max
   const backend = createMemoryBackend();
   if (known.version !== undefined) backend.put("cluster", CLUSTER_VERSION, Buffer.from(known.version));
   if (known.downgrade !== undefined) backend.put("cluster", DOWNGRADE, Buffer.from(known.downgrade));
-  for (const key of [VERSION_LOWERED, CONSISTENT_INDEX]) {
-    backend.put("meta", key, encodeUint64(known.versionLoweredAt ?? 0));
-  }
   const cluster = new ClusterState(
     backend,
     maxLearners,
@@ -82,7 +58,7 @@ export function clusterAfter(known: KnownCluster, entries: readonly Entry[], max
   return cluster;
 }
 
-function applyToCluster(cluster: ClusterState, { index, type, data }: Entry): void {
+function applyToCluster(cluster: ClusterState, { type, data }: Entry): void {
   if (type !== 0) {
     const change = decodeConfChange(data);
     const plan = change && cluster.plan(change);
@@ -92,7 +68,7 @@ function applyToCluster(cluster: ClusterState, { index, type, data }: Entry): vo
   const command = decodeCommand(data);
   if (command.kind !== "command") return;
   const { clusterMemberAttrSet, clusterVersionSet } = command.request;
-  if (clusterVersionSet !== undefined) cluster.setVersion(clusterVersionSet.ver, index);
+  if (clusterVersionSet !== undefined) cluster.setVersion(clusterVersionSet.ver);
   if (clusterMemberAttrSet?.memberAttributes !== undefined) {
     const { name, clientUrls } = clusterMemberAttrSet.memberAttributes;
     cluster.setAttributes(clusterMemberAttrSet.memberID, name, clientUrls);
@@ -106,7 +82,6 @@ export function storeCluster(backend: Backend, cluster: Cluster, stored: KnownCl
   for (const member of members) backend.put("members", memberKey(member.id), Buffer.from(memberJson(member)));
   for (const id of cluster.removed()) backend.put("members_removed", memberKey(id), REMOVED_MEMBER);
   if (cluster.version !== undefined) backend.put("cluster", CLUSTER_VERSION, Buffer.from(cluster.version));
-  if (cluster.versionLoweredAt > 0) backend.put("meta", VERSION_LOWERED, encodeUint64(cluster.versionLoweredAt));
   const confState = {
     voters: members.filter(({ isLearner }) => !isLearner).map(({ id }) => id),
     learners: members.filter(({ isLearner }) => isLearner).map(({ id }) => id),

@@ -35,7 +35,7 @@ import { reportEvery } from "./report-every.ts";
 import { restoreMachine } from "./restored-machine.ts";
 import { openIndex, saveIndex } from "./saved-index.ts";
 import { StartResources } from "./start-resources.ts";
-import { isUndecided, memberDirOf, settleState, stateFiles } from "./state-files.ts";
+import { isRebuilt, isUndecided, memberDirOf, settleState, stateFiles } from "./state-files.ts";
 import { beginLife } from "./store-life.ts";
 
 /** Takes about two seconds to read. */
@@ -114,6 +114,12 @@ async function openData(
   if (installed !== undefined) log.info({ "snapshot-index": installed.index }, "applied snapshot");
 
   const isNew = (await disk.list(state)).length === 0;
+  if (isNew && isLogThere && (await isRebuilt(disk, memberDir))) {
+    throw new ConfigError(
+      `the state store ${state} is missing. It was copied from another member, so the log cannot replace it: copy it again ` +
+        "(quorate rebuild --data-dir DATA-DIR --endpoints CLIENT-URL), or restore a backup; nothing was changed",
+    );
+  }
   const backend = await deps.openBackend(state, { isJustWritten: adopted !== undefined });
   resources.backend = backend;
   if (isNew) resources.newState = state;

@@ -32,13 +32,7 @@ import { compareVersions, NEWEST_ETCD_VERSION } from "../api/versions.ts";
 import { isKeyValueEntry, isKnownCommand } from "../state/entry.ts";
 import type { Cluster } from "../state/machine.ts";
 import { UnknownCommandError } from "../state/unknown-command.ts";
-import {
-  clusterAfter,
-  clusterOfSnapshot,
-  type KnownCluster,
-  NO_CLUSTER,
-  possiblyLoweredAt,
-} from "./adopted-cluster.ts";
+import { clusterAfter, clusterOfSnapshot, type KnownCluster, NO_CLUSTER } from "./adopted-cluster.ts";
 import { findEtcdData } from "./etcd-data.ts";
 import { type EtcdSnapshot, readSnapFile, receivedDatabase, snapFilesIn } from "./etcd-snap-files.ts";
 import { type InspectedLog, logOf } from "./inspection.ts";
@@ -109,11 +103,9 @@ export async function readEtcdMember(place: EtcdPlace, deps: EtcdReaderDeps): Pr
   const known = isListed ? database.listed : clusterBefore(from, content, database, place);
   const before = known === database.listed ? applied.index : (from?.index ?? 0);
   const obstacles: string[] = [];
-  // The entries up to `before` are not read, and may include a downgrade.
-  const versionLoweredAt = possiblyLoweredAt(known.version, before, content.index.first);
   const maxLearners = deps.maxLearners ?? Number.MAX_SAFE_INTEGER;
   const { downgrade } = database;
-  const cluster = clusterAt({ ...known, versionLoweredAt, downgrade }, content, before, applied.index, maxLearners);
+  const cluster = clusterAt({ ...known, downgrade }, content, before, applied.index, maxLearners);
   const { nodeID, clusterID } = content.metadata;
   if (cluster.isRemoved(nodeID)) {
     obstacles.push(`member ${hexId(nodeID)} was removed from its cluster: add a new member instead`);

@@ -12,19 +12,33 @@
  *   from a leader. Term and vote stay.
  * - The log starts after C, because it was cut when the member's own store was newer than C. The entries in between are
  *   missing, so this state cannot be used.
+ *
+ * If members have diverged, the state at C is not the same on all of them. A store that can be read is therefore compared
+ * with the new one first (fuller-store.ts).
  */
+
 import { createHash } from "node:crypto";
 import type { Backend } from "../../storage/backend.ts";
 import type { BoltReader } from "../../storage/bbolt/reader.ts";
 import type { Disk, DiskFile } from "../../storage/disk/disk.ts";
-import { CLUSTER_VERSION, encodeUint64, memberKey, successor, VERSION_LOWERED } from "../../storage/schema.ts";
+import { memberKey, successor } from "../../storage/schema.ts";
 import type { LogPoint, WalOptions } from "../../storage/wal/wal.ts";
 import { openWal } from "../../storage/wal/wal-log.ts";
 import { lookAtWal, readWalStart } from "../../storage/wal/wal-look.ts";
 import type { LogContent } from "../../storage/wal/wal-replay.ts";
 import { hexId } from "../api/ids.ts";
-import { possiblyLoweredAt } from "./adopted-cluster.ts";
-import { dropUntaken, nameState, putAside, replaceState, settleState, stateFiles, takeBack } from "./state-files.ts";
+import { storedPoint } from "../state/open-machine.ts";
+import { contentOf, objectionTo, type StoreContent } from "./fuller-store.ts";
+import {
+  dropUntaken,
+  markRebuilt,
+  nameState,
+  putAside,
+  replaceState,
+  settleState,
+  stateFiles,
+  takeBack,
+} from "./state-files.ts";
 import { adoptStore, FILE_HASH_BYTES, isOfFile, openStoreFile, pointOfFile } from "./store-file.ts";
 
 /** The state cannot be rebuilt. The member is unchanged, except that the remains of an interrupted attempt are removed. */
@@ -44,6 +58,10 @@ export interface StateSource {
 export interface RebuildDeps {
   readonly disk: Disk;
   readonly openBackend: (path: string) => Promise<Backend>;
+  /** Opens a store without changing its files. Returns undefined if there is none. Rejects if it is damaged. */
+  readonly openStore: (path: string) => Promise<Backend | undefined>;
+  /** Whether the operator accepts the loss of data that only this member has. */
+  readonly discardsOwnData: boolean;
   readonly say: (text: string) => void;
   /** Cancels the rebuild, which then rejects with the signal's reason. Ignored while the new state is put in place. */
   readonly signal: AbortSignal;
@@ -101,9 +119,10 @@ async function fromAny(
   deps: RebuildDeps,
 ): Promise<Rebuilt> {
   const failures: string[] = [];
+  const own = deps.discardsOwnData ? undefined : await ownContent(places, deps);
   for (const source of sources) {
     try {
-      return await from(source, places, log, deps);
+      return await from(source, places, log, own, deps);
     } catch (error) {
       if (!(error instanceof RebuildError)) throw error;
       failures.push(`${source.endpoint}: ${error.message}`);
@@ -112,7 +131,50 @@ async function fromAny(
   throw new RebuildError(`no endpoint has the state that this member needs; ${failures.join("; ")}`);
 }
 
-async function from(source: StateSource, places: RebuildPlaces, log: LogContent, deps: RebuildDeps): Promise<Rebuilt> {
+/** Returns undefined if the store is missing or damaged. */
+async function ownContent(
+  { memberDir }: RebuildPlaces,
+  { openStore, say, signal }: RebuildDeps,
+): Promise<StoreContent | undefined> {
+  let backend: Backend | undefined;
+  try {
+    backend = await openStore(stateFiles(memberDir).state);
+    if (backend === undefined) return undefined;
+    say("reading the state store of this member");
+    const rows = backend.snapshot();
+    return await contentOf(rows, storedPoint(backend).index, signal).finally(() => rows.close());
+  } catch (error) {
+    signal.throwIfAborted();
+    say(
+      `the state store of this member cannot be read, so it is not compared: ${error instanceof Error ? error.message : error}`,
+    );
+    return undefined;
+  } finally {
+    await backend?.close();
+  }
+}
+
+async function refuseLoss(
+  own: StoreContent,
+  bolt: BoltReader,
+  { index }: LogPoint,
+  signal: AbortSignal,
+): Promise<void> {
+  const objection = await objectionTo(own, await contentOf(bolt, index, signal), bolt);
+  if (objection === undefined) return;
+  throw new RebuildError(
+    `${objection}. Nothing was changed. To keep this member's data, start it, disarm the alarm CORRUPT, and rebuild the other ` +
+      "members from it. To give it up, add --discard-own-data",
+  );
+}
+
+async function from(
+  source: StateSource,
+  places: RebuildPlaces,
+  log: LogContent,
+  own: StoreContent | undefined,
+  deps: RebuildDeps,
+): Promise<Rebuilt> {
   const { disk, say, signal } = deps;
   const { memberDir } = places;
   const { metadata } = log;
@@ -131,8 +193,8 @@ async function from(source: StateSource, places: RebuildPlaces, log: LogContent,
       await store(source.fetch(), file, signal);
       const { bolt, point } = await lookInto(file, metadata.nodeID, signal);
       const startsAnew = decide(point, log);
-      const firstInLog = startsAnew ? point.index + 1 : log.index.first;
-      await build(bolt, point, firstInLog, stateFiles(memberDir).building, deps);
+      await build(bolt, stateFiles(memberDir).building, deps);
+      if (own !== undefined) await refuseLoss(own, bolt, point, signal);
       const aside = await takeOver(point, startsAnew, places, log, deps);
       return { memberId: metadata.nodeID, from: source.endpoint, point, startsAnew, aside };
     } catch (error) {
@@ -228,24 +290,11 @@ function decide(point: LogPoint, { index, hardState }: LogContent): boolean {
   );
 }
 
-async function build(
-  bolt: BoltReader,
-  { index }: LogPoint,
-  firstInLog: number,
-  path: string,
-  { openBackend, say, signal }: RebuildDeps,
-): Promise<void> {
+async function build(bolt: BoltReader, path: string, { openBackend, say, signal }: RebuildDeps): Promise<void> {
   say("creating the state store");
   const backend = await openBackend(path);
   try {
     await adoptStore(bolt, backend, () => signal.throwIfAborted());
-    // The other member may be an etcd, or have joined after a downgrade. Then its state does not say when that was.
-    const version = backend.get("cluster", CLUSTER_VERSION);
-    const loweredAt = possiblyLoweredAt(version && Buffer.from(version).toString("latin1"), index, firstInLog);
-    if (loweredAt > 0) {
-      backend.put("meta", VERSION_LOWERED, encodeUint64(loweredAt));
-      await backend.flush();
-    }
   } finally {
     await backend.close();
   }
@@ -271,6 +320,7 @@ async function takeOver(
   const name = asideName(deps);
   const aside = (await disk.list(state)).length > 0 ? `${memberDir}/${name}` : undefined;
   if (!startsAnew) {
+    await markRebuilt(disk, memberDir);
     await replaceState(disk, memberDir, name);
     return aside;
   }

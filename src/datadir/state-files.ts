@@ -148,3 +148,16 @@ function hex16(value: number): string {
 export function memberDirOf(config: Config): string {
   return `${config.dataDir}/member`;
 }
+
+const REBUILT_MARK = "rebuilt";
+
+/** Notes that the state is from another member. This member's log may lead to a different one. */
+export async function markRebuilt(disk: Disk, memberDir: string): Promise<void> {
+  if (await isRebuilt(disk, memberDir)) return;
+  await (await disk.create(`${memberDir}/${REBUILT_MARK}`)).close();
+  await disk.syncDirectory(memberDir);
+}
+
+export async function isRebuilt(disk: Disk, memberDir: string): Promise<boolean> {
+  return (await disk.list(memberDir)).includes(REBUILT_MARK);
+}

@@ -229,7 +229,7 @@ function routesOf(config: Config, env: Env, parts: Omit<MemberParts, "roles">): 
     },
     readBarrier: () => replica.reads.barrier(PATIENT),
     hashKv: (revision, isFresh) => upkeep.hashes.ask(revision, isFresh),
-    currentRevision: () => mvcc.currentRevision,
+    position: () => ({ index: replica.machine.appliedIndex, revision: mvcc.currentRevision }),
     versions: () => versionsOf(members, config.etcdVersion),
   });
 }

@@ -19,6 +19,7 @@ import { promotionFailure } from "./cluster/membership.ts";
 import { type Versions, versionsJson } from "./cluster/versions.ts";
 import type { LeaseRequests } from "./leases/lease-requests.ts";
 import type { KvHash } from "./upkeep/kv-hashes.ts";
+import { POSITION_HEADER, type Position, positionText } from "./upkeep/store-comparison.ts";
 
 export interface PeerRouteDeps {
   readonly clusterId: bigint;
@@ -30,7 +31,7 @@ export interface PeerRouteDeps {
   readonly promote: (id: bigint, caller: Credentials) => Promise<readonly Member[]>;
   readonly readBarrier: () => Promise<void>;
   readonly hashKv: (revision: number, isFresh: boolean) => Promise<KvHash>;
-  readonly currentRevision: () => number;
+  readonly position: () => Position;
   readonly versions: () => Versions;
 }
 
@@ -160,13 +161,18 @@ async function hashAnswer(deps: PeerRouteDeps, body: Buffer): Promise<PeerHttpAn
   if (typeof revision !== "number" || !Number.isSafeInteger(revision)) {
     return text(400, "error unmarshalling request");
   }
+  const headers = () => ({
+    "X-Etcd-Cluster-ID": hexId(deps.clusterId),
+    [POSITION_HEADER]: positionText(deps.position()),
+  });
   try {
     const { hash, compactRevision, hashRevision } = await deps.hashKv(revision, fresh === true);
-    const header = { revision: deps.currentRevision() };
+    const header = { revision: deps.position().revision };
     const answer = { header, hash, compact_revision: compactRevision, hash_revision: hashRevision };
-    return json(JSON.stringify(answer), { "X-Etcd-Cluster-ID": hexId(deps.clusterId) });
+    return json(JSON.stringify(answer), headers());
   } catch (error) {
-    if (error instanceof ApiError) return text(400, error.message.replace(/^etcdserver: /, ""));
+    if (error instanceof ApiError)
+      return { ...text(400, error.message.replace(/^etcdserver: /, "")), headers: headers() };
     throw error;
   }
 }

@@ -24,6 +24,19 @@ import type { Part } from "./part.ts";
 import type { HeldProposals } from "./proposals.ts";
 import { createWindow } from "./window.ts";
 
+/**
+ * A member gets entries only if it has the state from which they continue. So a member with an empty log always gets a
+ * snapshot, and entry 1 is never sent. The founders of a cluster write that entry themselves.
+ *
+ * An empty store and the whole log do not always lead to the state of this member, and nothing on its disk proves that they do:
+ *
+ * - `etcdutl snapshot restore` puts the data beside a log that contains only the members. Adoptions, returns to etcd and
+ *   forced clusters keep that log.
+ * - `quorate rebuild` puts the state of another member beside this member's log, and operators replace etcd's database by hand.
+ * - A member of a lower version cannot apply the entries from before a downgrade.
+ */
+const FIRST_SENT = 2;
+
 export interface NodeOptions {
   readonly heartbeatMs: number;
   readonly backendFlushMs: number;
@@ -147,7 +160,7 @@ export class Node {
     assert(this.#state === "new", "a node starts once");
     this.#parts = parts;
     this.#state = "running";
-    this.#hideOldVersion();
+    this.#hideFirstEntry();
     this.#tick();
     this.wake();
   }
@@ -366,19 +379,16 @@ export class Node {
     this.#deps.onReplaced();
   }
 
-  /**
-   * A new member of the lower version could not apply the entries from before a downgrade. So they leave the memory, and
-   * `#readLog` does not return them either. Followers that need them get a snapshot.
-   */
-  #hideOldVersion(): void {
+  /** Entry 1 leaves the memory as soon as it is applied, and `#readLog` does not return it either. See FIRST_SENT. */
+  #hideFirstEntry(): void {
     const { raft, machine } = this.#deps;
-    const { versionLoweredAt } = machine.cluster;
-    if (windowStart(raft) < versionLoweredAt) step(raft, { kind: "trim", index: versionLoweredAt });
+    const index = FIRST_SENT - 1;
+    if (windowStart(raft) < index && machine.appliedIndex >= index) step(raft, { kind: "trim", index });
   }
 
   #readLog(request: LogRead): void {
-    const { wal, machine } = this.#deps;
-    const isHidden = request.from < machine.cluster.versionLoweredAt;
+    const { wal } = this.#deps;
+    const isHidden = request.from < FIRST_SENT;
     const reading = (isHidden ? Promise.resolve(undefined) : wal.read(request.from, request.through, request.maxBytes))
       .then((found) => {
         this.#logReads.delete(reading);
@@ -426,7 +436,7 @@ export class Node {
       step(raft, { kind: "applied", index: applied });
       const trim = this.#window.trimTo();
       if (trim !== undefined) step(raft, { kind: "trim", index: trim });
-      this.#hideOldVersion();
+      this.#hideFirstEntry();
       this.#deps.onAppliedIndex(applied);
       this.#drainReady();
     }

@@ -1,4 +1,5 @@
 import type { RangeRequest } from "../../proto/generated/etcdserverpb.ts";
+import { AlarmType } from "../../proto/generated/etcdserverpb.ts";
 import { rpcs } from "../../proto/generated/services.ts";
 import { type ApiError, errors } from "../api/errors.ts";
 import type { AnyHandler, CallContext, Reply, RequestReceiver, ResponseStream } from "../api/rpc.ts";
@@ -82,10 +83,11 @@ export function guardHandlers(server: Server, options: GuardOptions, handlers: r
 
   const guardStream = (handler: StreamHandler): AnyHandler => {
     const { path } = handler.rpc;
-    const dependsOnStore = refusedWhenCorrupt.has(path);
     return {
       ...handler,
       open: (responses, context) => {
+        const isChosenSource = path === rpcs.MaintenanceSnapshot.path && isUndecided(server);
+        const dependsOnStore = refusedWhenCorrupt.has(path) && !isChosenSource;
         const error =
           refusal(path, undefined, context, streamRequests) ??
           (dependsOnStore && server.isCorrupt() ? errors.corrupt : undefined);
@@ -103,6 +105,15 @@ export function guardHandlers(server: Server, options: GuardOptions, handlers: r
   };
 
   return handlers.map((handler) => (handler.kind === "unary" ? guardUnary(handler) : guardStream(handler)));
+}
+
+/**
+ * Whether the alarm CORRUPT is for all members, and does not name this one. The operator then needs backups of the stores, and
+ * copies the right one to the other members.
+ */
+function isUndecided({ state, memberId }: Pick<Server, "state" | "memberId">): boolean {
+  const named = state.alarms.list(AlarmType.CORRUPT).map(({ memberID }) => memberID);
+  return named.includes(0n) && !named.includes(memberId);
 }
 
 /** Fails the call if the member's store was found to be corrupt while the call was processed. */

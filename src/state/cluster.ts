@@ -3,15 +3,11 @@ import { must } from "../../raft/assert.ts";
 import type { Backend } from "../../storage/backend.ts";
 import {
   CLUSTER_VERSION,
-  CONSISTENT_INDEX,
   DOWNGRADE,
-  decodeUint64,
-  encodeUint64,
   memberKey,
   parseMemberKey,
   REMOVED_MEMBER,
   STORAGE_VERSION,
-  VERSION_LOWERED,
 } from "../../storage/schema.ts";
 import {
   booleanOf,
@@ -64,7 +60,6 @@ export class ClusterState implements Cluster {
   readonly #removed = new Set<bigint>();
   #sorted: readonly ClusterMember[] | undefined;
   #version: string | undefined;
-  #versionLoweredAt: number;
   #downgrade: Cluster["downgrade"];
 
   constructor(
@@ -81,12 +76,6 @@ export class ClusterState implements Cluster {
     for (const [key] of removed) this.#removed.add(parseMemberKey(key));
     const version = backend.get("cluster", CLUSTER_VERSION);
     this.#version = version && text(version);
-    const [lowered, applied] = [VERSION_LOWERED, CONSISTENT_INDEX].map((key) => {
-      const value = backend.get("meta", key);
-      return value === undefined ? 0 : decodeUint64(value);
-    }) as [number, number];
-    // After a restore by etcdutl, the log begins again, and this row is from the one before.
-    this.#versionLoweredAt = lowered <= applied ? lowered : 0;
     const downgrade = backend.get("cluster", DOWNGRADE);
     this.#downgrade =
       downgrade === undefined ? { enabled: false, targetVersion: "" } : parseDowngradeJson(text(downgrade));
@@ -111,10 +100,6 @@ export class ClusterState implements Cluster {
 
   get version(): string | undefined {
     return this.#version;
-  }
-
-  get versionLoweredAt(): number {
-    return this.#versionLoweredAt;
   }
 
   get downgrade(): Cluster["downgrade"] {
@@ -202,16 +187,11 @@ export class ClusterState implements Cluster {
     return undefined;
   }
 
-  /** `index` is that of the entry. */
-  setVersion(version: string, index: number): ApiError | undefined {
+  setVersion(version: string): ApiError | undefined {
     if (!isVersion(version) || compareVersions(version, NEWEST_ETCD_VERSION) > 0) {
       throw new UnknownCommandError(`the cluster version "${version}"`);
     }
     if (this.#version === version) return undefined;
-    if (this.#version !== undefined && compareVersions(version, this.#version) < 0) {
-      this.#versionLoweredAt = index;
-      this.#backend.put("meta", VERSION_LOWERED, encodeUint64(index));
-    }
     this.#version = version;
     this.#backend.put("cluster", CLUSTER_VERSION, Buffer.from(version));
     if (this.isAtLeast(...FIRST_VERSION_WITH_STORAGE_VERSION)) {

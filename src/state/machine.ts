@@ -112,11 +112,6 @@ export interface Cluster {
   removed(): readonly bigint[];
   /** For example "3.6.0". Undefined until the members have agreed on a version. */
   readonly version: string | undefined;
-  /**
-   * The index of the entry that last lowered the version; 0 if there is none. A member of the lower version cannot apply
-   * the entries before it.
-   */
-  readonly versionLoweredAt: number;
   /** False while the version is not known. */
   isAtLeast(major: number, minor: number): boolean;
   /** `targetVersion` is "" unless a downgrade is enabled. */

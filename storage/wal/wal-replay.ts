@@ -244,10 +244,18 @@ export class Replay {
    * The log restarts after a snapshot that another member sent, because this member never had the entries before it. etcd
    * also writes a record for each snapshot that it takes of its own state. Such a snapshot is of committed entries, and
    * the log does not restart.
+   *
+   * The exception is a snapshot of the founding entries, which have term 1. `etcdutl snapshot restore` writes it, and its
+   * state has data that the entries before it do not explain. The log restarts there, so that it is never applied to an
+   * empty store.
    */
   #acceptSnapshot(snapshot: walpb.Snapshot, segment: number): string | undefined {
     const { index, term } = snapshot;
     this.#snapshots.push({ index, term });
+    if (term === 1 && index === this.#index?.last && index <= this.#hardState.commit && this.#index.first === 1) {
+      this.#index = new WalIndex(index, term);
+      this.#entries = [];
+    }
     if (index > 0 && index <= this.#hardState.commit) return undefined;
     if (index < this.#start.index) return `a snapshot at ${index} after one at ${this.#start.index}`;
     this.#start = { index, term };

@@ -133,60 +133,15 @@ describe("continues as the same member, with the members of the log", () => {
   });
 });
 
-describe("does not send entries from before a downgrade to members of the lower version", () => {
-  /** The log until the cluster is back at 3.5. The last entry is the snapshot. */
-  const DOWNGRADE = [...FOUNDING, versionChange(4, "3.6.0"), ...entries(5, 3, 2, 0), versionChange(8, "3.5.0")];
-  const POINT = { index: 10, term: 2 };
-  const LATER = [{ snapshot: POINT }, ...entries(11, 4, 2, 0), state(2, 14)];
-
-  async function loweredAt(version: string): Promise<number> {
-    await writeDatabase(machine.disk, "db", { applied: { index: 14, term: 2 }, members: [member(OWN)], version });
-    const adoptedData = await machine.start("--adopt-etcd");
-    await close(adoptedData);
-    const data = await machine.start();
-    await close(data);
-    expect(data.machine.cluster.versionLoweredAt).toBe(adoptedData.machine.cluster.versionLoweredAt);
-    return data.machine.cluster.versionLoweredAt;
-  }
-
-  test("if the downgrade is before the newest snapshot", async () => {
-    await writeSnapshot(machine.disk, POINT, DOWNGRADE);
-    await writeLog(machine.disk, [[...DOWNGRADE, ...entries(9, 2, 2, 0), state(2, 10), ...LATER]]);
-    expect(await loweredAt("3.5.0")).toBe(POINT.index);
-  });
-
-  test("if the downgrade is after the newest snapshot", async () => {
-    const upTo = DOWNGRADE.slice(0, 5);
-    const snapshot = { index: 5, term: 2 };
-    await writeSnapshot(machine.disk, snapshot, upTo);
-    const rest = [...DOWNGRADE.slice(5), ...entries(9, 6, 2, 0), state(2, 14)];
-    await writeLog(machine.disk, [[...upTo, state(2, 5), { snapshot }, ...rest]]);
-    expect(await loweredAt("3.5.0")).toBe(8);
-  });
-
-  test("if no snapshot file fits the log, and only the database has the version", async () => {
-    await writeLog(
-      machine.disk,
-      [
-        [...DOWNGRADE, state(2, 8)],
-        [...entries(9, 6, 2, 0), state(2, 14)],
-      ],
-      1,
-    );
-    expect(await loweredAt("3.6.0")).toBe(14);
-  });
-
-  test("but sends all entries if the log begins after the snapshot, or there was no newer version", async () => {
-    await writeSnapshot(machine.disk, POINT, DOWNGRADE);
-    await writeLog(machine.disk, [[...DOWNGRADE, ...entries(9, 2, 2, 0), state(2, 10)], LATER], 1);
-    expect(await loweredAt("3.5.0")).toBe(0);
-    machine = new Machine();
-    await writeSnapshot(machine.disk, POINT, [...FOUNDING, versionChange(4, "3.7.0")]);
-    await writeLog(machine.disk, [
-      [...FOUNDING, versionChange(4, "3.7.0"), ...entries(5, 6, 2, 0), state(2, 10), ...LATER],
-    ]);
-    expect(await loweredAt("3.7.0")).toBe(0);
-  });
+test("data that etcdutl has restored is never replaced by an empty store and the log", async () => {
+  const founding = [{ ...addition(1, member(OWN)), term: 1 }];
+  const point = { index: 1, term: 1 };
+  await writeDatabase(machine.disk, "db", { applied: { index: 3, term: 2 }, members: [member(OWN)], version: "3.5.0" });
+  await writeSnapshot(machine.disk, point, founding);
+  await writeLog(machine.disk, [[...founding, state(1, 1), { snapshot: point }, ...entries(2, 2, 2, 0), state(2, 3)]]);
+  expect(await adopted()).toMatchObject({ applied: 3, members: [`${OWN}`] });
+  await machine.disk.removeTree("/a/member/state");
+  await expect(machine.start()).rejects.toThrow(/quorate rebuild/);
 });
 
 test("after a power failure at any operation, etcd or Quorate can start", async () => {

@@ -76,7 +76,15 @@ class Machine {
   async rebuild(source: StateSource, time: string): Promise<void> {
     const { disk, openBackend } = this;
     const { signal } = new AbortController();
-    const deps: RebuildDeps = { disk, openBackend, signal, time, say: () => undefined };
+    const deps: RebuildDeps = {
+      disk,
+      openBackend,
+      signal,
+      time,
+      say: () => undefined,
+      openStore: async () => undefined,
+      discardsOwnData: false,
+    };
     await rebuildState({ memberDir: MEMBER_DIR, walDir: WAL_DIR, walOptions }, [source], deps);
   }
 
@@ -147,7 +155,9 @@ test.each([
         if (plain instanceof Error) {
           expect(done).toBe(false);
           // The start is refused, and the error says what is missing.
-          expect(plain.message).toMatch(/state store is damaged|and the state store is missing or new/);
+          expect(plain.message).toMatch(
+            /state store is damaged|the log cannot replace it|and the state store is missing or new/,
+          );
           seen.add("refused");
         } else if ((plain as { applied: number }).applied === 0) {
           // The damaged store was renamed, and no other is in place yet. The state is rebuilt from the log, which is

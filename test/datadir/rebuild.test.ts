@@ -3,6 +3,8 @@ import { mkdtempSync, readdirSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { afterEach, beforeEach, describe, expect, test } from "vitest";
+import { encode } from "../../proto/codec.ts";
+import { KeyValue } from "../../proto/generated/mvccpb.ts";
 import { type Inspected, type InspectedLog, inspectMember, judge } from "../../src/datadir/inspection.ts";
 import { type RebuildDeps, rebuildState, type StateSource } from "../../src/datadir/rebuild.ts";
 import { rowsBesideKeys } from "../../src/datadir/restored-machine.ts";
@@ -10,19 +12,21 @@ import { saveIndex } from "../../src/datadir/saved-index.ts";
 import { stateFiles } from "../../src/datadir/state-files.ts";
 import { beginLife } from "../../src/datadir/store-life.ts";
 import { openStateMachine } from "../../src/state/open-machine.ts";
+import type { Backend } from "../../storage/backend.ts";
 import { planBolt, writeBolt } from "../../storage/bbolt/writer.ts";
 import type { Disk, DiskFile } from "../../storage/disk/disk.ts";
 import { nodeDisk, readOnlyNodeDisk } from "../../storage/disk/node-disk.ts";
 import { restoreMvcc } from "../../storage/mvcc-walk.ts";
 import {
-  CLUSTER_VERSION,
   CONF_STATE,
   CONSISTENT_INDEX,
-  decodeUint64,
+  encodeRevision,
   encodeUint64,
+  FINISHED_COMPACT_REVISION,
   memberKey,
+  revisionKey,
+  SCHEDULED_COMPACT_REVISION,
   TERM,
-  VERSION_LOWERED,
 } from "../../storage/schema.ts";
 import { openLevelBackend, openLevelShadow } from "../../storage/store/level-backend.ts";
 import { createMemoryBackend } from "../../storage/store/memory-backend.ts";
@@ -69,12 +73,12 @@ const rows = (index: number, term: number, members: readonly bigint[]) =>
 async function sourceAt(
   index: number,
   term: number,
-  options: { members?: readonly bigint[]; clusterId?: bigint; spoil?: boolean; version?: string } = {},
+  options: { members?: readonly bigint[]; clusterId?: bigint; spoil?: boolean; fill?: (backend: Backend) => void } = {},
 ): Promise<StateSource> {
   const backend = createMemoryBackend();
   for (const [bucket, key, value] of rows(index, term, options.members ?? [OWN, OTHER]))
     backend.put(bucket, key, value);
-  if (options.version !== undefined) backend.put("cluster", CLUSTER_VERSION, Buffer.from(options.version));
+  options.fill?.(backend);
   const snapshot = backend.snapshot();
   const pieces: Buffer[] = [];
   for await (const piece of writeBolt(await planBolt(snapshot), snapshot)) pieces.push(Buffer.from(piece));
@@ -109,6 +113,8 @@ function deps(disk: Disk = nodeDisk, signal = new AbortController().signal): Reb
     disk,
     signal,
     openBackend: (path) => openLevelBackend(path),
+    openStore: openLevelShadow,
+    discardsOwnData: false,
     say: () => undefined,
     time: "now",
   };
@@ -143,23 +149,75 @@ async function damagedStore(memberDir: string): Promise<void> {
   await backend.close();
 }
 
-describe("quorate rebuild", () => {
-  test("entries that may be from before a downgrade are not sent to members of the lower version", async () => {
-    const loweredAt = async (name: string, point: number, version: string): Promise<number> => {
-      const memberDir = await logOf(name, 20, 12);
-      await rebuildState(placesOf(memberDir), [await sourceAt(point, 3, { version })], deps());
-      const backend = await openLevelBackend(stateFiles(memberDir).state);
-      const value = backend.get("meta", VERSION_LOWERED);
-      await backend.close();
-      return value === undefined ? 0 : decodeUint64(value);
-    };
-    expect(await loweredAt("a", 15, "3.5.0")).toBe(15);
-    // There was no newer version.
-    expect(await loweredAt("b", 15, "3.7.0")).toBe(0);
-    // The log restarts, so it has no older entries.
-    expect(await loweredAt("c", 25, "3.5.0")).toBe(0);
+/** Puts one key per letter, each in a revision of its own. */
+const putting =
+  (letters: string, compacted = 0) =>
+  (backend: Backend): void => {
+    for (const [at, key] of [...letters].entries()) {
+      const revision = at + 2;
+      const pair = {
+        key,
+        value: Buffer.from(key),
+        modRevision: revision,
+        createRevision: letters.indexOf(key) + 2,
+        version: 1,
+      };
+      const isDropped = revision < compacted && letters.slice(at + 1, compacted - 1).includes(key);
+      if (!isDropped) backend.put("key", revisionKey(revision, 0), encode(KeyValue, KeyValue.create(pair)));
+    }
+    if (compacted === 0) return;
+    for (const row of [SCHEDULED_COMPACT_REVISION, FINISHED_COMPACT_REVISION])
+      backend.put("meta", row, encodeRevision(compacted));
+  };
+
+describe("quorate rebuild with a store that can be read", () => {
+  async function memberWith(letters: string): Promise<string> {
+    const memberDir = await logOf("a", 20, 20);
+    const backend = await openLevelBackend(stateFiles(memberDir).state);
+    for (const [bucket, key, value] of rows(12, 3, [OWN, OTHER])) backend.put(bucket, key, value);
+    putting(letters)(backend);
+    await backend.flush();
+    await backend.close();
+    return memberDir;
+  }
+
+  test.each([
+    [
+      "more revisions",
+      12,
+      putting("x"),
+      "MORE data: this member has 4 keys and revision 5 at entry 12, and the other one 1 key",
+    ],
+    ["more revisions than its later entries explain", 10, putting("x"), "MORE data"],
+    [
+      "another history, which the other has overtaken",
+      20,
+      putting("xxxxxx"),
+      "different histories, and this member has MORE keys",
+    ],
+    ["more keys, and the other has compacted", 20, putting("xxxxxx", 7), "this member has MORE keys"],
+  ])("changes nothing if the store has %s, unless the operator chooses so", async (_what, index, fill, message) => {
+    const memberDir = await memberWith("abcd");
+    const sources = [await sourceAt(index, 3, { fill })];
+    await expect(rebuildState(placesOf(memberDir), sources, deps())).rejects.toThrow(message);
+    expect(readdirSync(memberDir).filter((name) => name.startsWith("state"))).toEqual(["state"]);
+    expect(await startable(memberDir)).toMatchObject({ applied: 12 });
+    const { aside } = await rebuildState(placesOf(memberDir), sources, { ...deps(), discardsOwnData: true });
+    expect(aside).toBe(join(memberDir, "state.damaged-now"));
   });
 
+  test.each([
+    ["is ahead", 15, putting("abcdef")],
+    ["is behind", 10, putting("ab")],
+    ["has more data of another history", 12, putting("uvwxyzabcd")],
+  ])("replaces it if the other member %s", async (_what, index, fill) => {
+    const memberDir = await memberWith("abcd");
+    await rebuildState(placesOf(memberDir), [await sourceAt(index, 3, { fill })], deps());
+    expect(await startable(memberDir)).toMatchObject({ applied: index });
+  });
+});
+
+describe("quorate rebuild", () => {
   test("a log that contains the point is kept, and the damaged store is renamed", async () => {
     const memberDir = await logOf("a", 20, 12);
     await damagedStore(memberDir);
@@ -167,7 +225,7 @@ describe("quorate rebuild", () => {
     expect(rebuilt).toMatchObject({ memberId: OWN, point: { index: 15, term: 3 }, startsAnew: false });
     expect(rebuilt.aside).toBe(`${memberDir}/state.damaged-now`);
     expect(await startable(memberDir)).toEqual({ applied: 15, last: 20, start: 0, hard: `3 ${OWN} 12` });
-    expect(readdirSync(memberDir).sort()).toEqual(["state", "state.damaged-now", "wal"]);
+    expect(readdirSync(memberDir).sort()).toEqual(["rebuilt", "state", "state.damaged-now", "wal"]);
   });
 
   // Both stores can have the same bucket `meta`, from which a start would not notice the difference.

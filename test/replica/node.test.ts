@@ -29,7 +29,6 @@ let applyEntry: (entry: Entry) => void;
 let held: Uint8Array[];
 let beforeDurable: () => Promise<void>;
 let onEntriesGone: () => void;
-let versionLoweredAt: number;
 
 /** A new member: one voter and an empty log. */
 const NEW: Restored = {
@@ -48,7 +47,6 @@ function begin(restored: Restored): void {
   faults = [];
   applied = [];
   onEntriesGone = () => undefined;
-  versionLoweredAt = 0;
   flushed = [];
   snapshots = [];
   sent = [];
@@ -87,11 +85,6 @@ function begin(restored: Restored): void {
     read: async () => undefined,
   } as unknown as Wal;
   const machine = {
-    cluster: {
-      get versionLoweredAt() {
-        return versionLoweredAt;
-      },
-    },
     get appliedIndex() {
       return applied.at(-1) ?? restored.applied;
     },
@@ -444,38 +437,34 @@ test("a stop before the turn that processes a snapshot notifies its receiver, to
   expect(await turned).toBe(isWritten);
 });
 
-test.each(["which the log no longer has", "from before a downgrade"])(
-  "a follower that needs an entry %s gets a snapshot of the current state",
-  async (reason) => {
-    await node.stop();
-    const confState = { voters: [1n], learners: [2n] };
-    // As after a rebuild right at a cut: Raft expects entry 6 in the log, and knows only of the state before it.
-    begin({
-      ...NEW,
-      confState,
-      applied: 5,
-      before: { index: 5, term: 1 },
-      hardState: { term: 1, vote: 0n, commit: 5 },
-      storedFrom: 6,
-    });
-    node.enqueue({ kind: "snapshotAvailable", metadata: { index: 5, term: 1, confState }, storedFrom: 6 });
-    await syncAll();
-    await propose("a");
-    if (reason === "from before a downgrade") versionLoweredAt = 7;
-    await syncAll();
-    expect(applied).toEqual([6, 7]);
-    let offered = 0;
-    onEntriesGone = () => {
-      offered++;
-      node.enqueue({ kind: "snapshotAvailable", metadata: { index: 7, term: 2, confState }, storedFrom: 6 });
-    };
-    if (versionLoweredAt === 0) node.enqueue({ kind: "trim", index: 7 });
-    await env.advance(100);
-    const context = new Uint8Array(0);
-    node.enqueue({ kind: "message", message: { type: "MsgHeartbeatResp", from: 2n, to: 1n, term: 2, context } });
-    await syncAll();
-    expect(faults).toEqual([]);
-    expect(offered).toBe(1);
-    expect(snapshots).toMatchObject([{ to: 2n, snapshot: { metadata: { index: 7, term: 2 } } }]);
-  },
-);
+test("a follower that needs an entry which the log no longer has gets a snapshot of the current state", async () => {
+  await node.stop();
+  const confState = { voters: [1n], learners: [2n] };
+  // As after a rebuild right at a cut: Raft expects entry 6 in the log, and knows only of the state before it.
+  begin({
+    ...NEW,
+    confState,
+    applied: 5,
+    before: { index: 5, term: 1 },
+    hardState: { term: 1, vote: 0n, commit: 5 },
+    storedFrom: 6,
+  });
+  node.enqueue({ kind: "snapshotAvailable", metadata: { index: 5, term: 1, confState }, storedFrom: 6 });
+  await syncAll();
+  await propose("a");
+  await syncAll();
+  expect(applied).toEqual([6, 7]);
+  let offered = 0;
+  onEntriesGone = () => {
+    offered++;
+    node.enqueue({ kind: "snapshotAvailable", metadata: { index: 7, term: 2, confState }, storedFrom: 6 });
+  };
+  node.enqueue({ kind: "trim", index: 7 });
+  await env.advance(100);
+  const context = new Uint8Array(0);
+  node.enqueue({ kind: "message", message: { type: "MsgHeartbeatResp", from: 2n, to: 1n, term: 2, context } });
+  await syncAll();
+  expect(faults).toEqual([]);
+  expect(offered).toBe(1);
+  expect(snapshots).toMatchObject([{ to: 2n, snapshot: { metadata: { index: 7, term: 2 } } }]);
+});

@@ -9,13 +9,16 @@ import { createDiskState } from "./sim-disk.ts";
 import { hostOf, peerUrl } from "./sim-network.ts";
 import type { Plan } from "./swarm.ts";
 
-const TOKEN = "simulated";
+export const TOKEN = "simulated";
 
 /** The first members of the plan, by id. */
 export function foundersOf(plan: Plan): ReadonlyMap<bigint, number> {
   const numbers = Array.from({ length: plan.members }, (_, i) => i + 1);
   return new Map(numbers.map((number) => [memberIdOf([peerUrl(number)], TOKEN), number]));
 }
+
+/** The data with which a first member starts. */
+export type Prepared = Pick<Machine, "disk" | "stores">;
 
 /** All machines, and the plan for their members. */
 export interface Cluster {
@@ -39,6 +42,7 @@ export function createCluster(
   random: Random,
   machines: Machine[],
   deps: LifeDeps,
+  prepared: readonly Prepared[],
   released?: Program,
 ): Cluster {
   const add = (): Machine => {
@@ -48,7 +52,10 @@ export function createCluster(
     const clock = { turnMs: plan.turnMs, starvedMs: 0, rate, wallOffsetMs: own.real(-500, 500) };
     const diskState = createDiskState(plan.syncMs, plan.storeFlushMs);
     const program = released !== undefined && own.split("program").chance(STARTS_RELEASED) ? released : currentProgram;
-    const machine = createMachine(number, number <= plan.members, clock, diskState, own, program);
+    const machine = {
+      ...createMachine(number, number <= plan.members, clock, diskState, own, program),
+      ...prepared[number - 1],
+    };
     machines.push(machine);
     return machine;
   };

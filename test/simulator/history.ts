@@ -372,6 +372,8 @@ export interface RunFacts {
   readonly expiriesPerSecond: number;
   /** The time that a message between two members takes, if they are distant. */
   readonly distanceMs?: number;
+  /** The puts that have led to the data with which the cluster starts. None by default. */
+  readonly originalPuts?: readonly PutRequest[];
 }
 
 export interface Violation {

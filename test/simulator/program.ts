@@ -26,7 +26,7 @@ export interface ReleasedProgram {
   readonly setLimits: (limits: Limits) => void;
 }
 
-/** Leaves out what the released version does not have: users, and the remaining time of leases in the log. */
+/** Leaves out what the released version does not have: growth from restored data, users, and the remaining time of leases in the log. */
 export function planWithReleased(plan: Plan): Plan {
-  return { ...plan, users: undefined, leaseCheckpoints: false };
+  return { ...plan, origin: "empty", users: undefined, leaseCheckpoints: false };
 }

@@ -2,7 +2,7 @@ import { ConfigError } from "../../src/config/flag-values.ts";
 import { DEFAULT_SLICE } from "../../src/services/read-pace.ts";
 import { WalDamagedError } from "../../storage/wal/wal.ts";
 import { checkAnswers, Permissions } from "./checkers/permissions.ts";
-import { type Cluster, createCluster, foundersOf } from "./cluster.ts";
+import { type Cluster, createCluster, foundersOf, type Prepared } from "./cluster.ts";
 import { FaultCounts } from "./fault-counts.ts";
 import { Faults } from "./faults.ts";
 import { History, type Operation, type Violation } from "./history.ts";
@@ -10,6 +10,7 @@ import { attachProbeCheckers, type Checked, checkHistory } from "./judge.ts";
 import type { Machine } from "./machine.ts";
 import type { Life, LifeDeps } from "./member-life.ts";
 import { Operator } from "./operator.ts";
+import { originalPuts, prepareFounders } from "./origin.ts";
 import { observeMessage } from "./probes.ts";
 import type { ReleasedProgram } from "./program.ts";
 import { QuorumWatch } from "./quorum-watch.ts";
@@ -73,7 +74,7 @@ function keysOf({ workload }: Plan): string[] {
 export async function runPlan(plan: Plan, options: RunOptions = {}): Promise<RunResult> {
   const before = process.cpuUsage();
   options.released?.setLimits(limitsOfPlan(plan));
-  const run = new Run(plan, options);
+  const run = new Run(plan, await prepareFounders(plan), options);
   await run.world.run();
   const checked = run.judge();
   const { user, system } = process.cpuUsage(before);
@@ -118,7 +119,7 @@ class Run {
   /** The number of starts and ends of faults. */
   #faultChanges = 0;
 
-  constructor(plan: Plan, options: RunOptions) {
+  constructor(plan: Plan, prepared: readonly Prepared[], options: RunOptions) {
     this.#plan = plan;
     const { counts } = this;
     const random = new Random(plan.seed);
@@ -134,6 +135,7 @@ class Run {
         maxDrift: plan.drift,
         distanceMs: distanceMsOf(plan),
         expiriesPerSecond: expiriesPerSecond(plan),
+        originalPuts: originalPuts(plan),
       },
       () => world.now,
     );
@@ -192,7 +194,7 @@ class Run {
         this.#changed();
       },
     };
-    this.#cluster = createCluster(plan, random, machines, lifeDeps, options.released?.program);
+    this.#cluster = createCluster(plan, random, machines, lifeDeps, prepared, options.released?.program);
     this.#quorum = new QuorumWatch(world, this.#cluster, network, history, plan);
     network.onChange = () => this.#quorum.update();
     this.#workload = new Workload(plan, {

@@ -119,9 +119,13 @@ export interface UsersPlan {
   readonly everyMs: number;
 }
 
+/** How the first members get their data. origin.ts describes each way. */
+export type Origin = "empty" | "restored" | "adopted" | "forced";
+
 export interface Plan {
   readonly seed: string;
   readonly members: number;
+  readonly origin: Origin;
   readonly heartbeatMs: number;
   readonly electionMs: number;
   readonly preVote: boolean;
@@ -171,7 +175,7 @@ export interface Plan {
 const LONG_ONE_IN = 10;
 
 export function drawPlan(seed: string): Plan {
-  const plan = withDistance(drawShort(seed), new Random(seed).split("distance"));
+  const plan = withDistance(drawOrigin(drawShort(seed)), new Random(seed).split("distance"));
   const random = new Random(seed).split("long plan");
   return random.chance(1 / LONG_ONE_IN) ? prolong(plan, random) : plan;
 }
@@ -227,6 +231,7 @@ function drawShort(seed: string): Plan {
   const heartbeatMs = random.pick([50, 100, 100, 100]);
   return {
     seed,
+    origin: "empty",
     members: random.weighted([
       [1, 1],
       [6, 3],
@@ -277,12 +282,29 @@ function drawShort(seed: string): Plan {
   };
 }
 
+/** One plan in five starts with data. Most of those start with one member, and grow. */
+function drawOrigin(plan: Plan): Plan {
+  const random = new Random(plan.seed).split("origin");
+  if (!random.chance(0.2)) return plan;
+  const origin = random.pick(["restored", "adopted", "forced"] as const);
+  return origin === "forced" || random.chance(0.7) ? growingFrom(origin, plan) : { ...plan, origin };
+}
+
+/** Changes the plan to a cluster that starts with one member, and grows to five. */
+export function growingFrom(origin: Origin, plan: Plan): Plan {
+  const membership = plan.membership ?? drawChanges(new Random(plan.seed).split("growth"));
+  return { ...plan, origin, members: 1, membership: { ...membership, sizes: [5, 3, 5] } };
+}
+
 function drawUsers(random: Random): UsersPlan | undefined {
   return random.chance(0.25) ? { everyMs: random.logReal(30, 3_000) } : undefined;
 }
 
 function drawMembership(random: Random): MembershipPlan | undefined {
-  if (!random.chance(0.4)) return undefined;
+  return random.chance(0.4) ? drawChanges(random) : undefined;
+}
+
+function drawChanges(random: Random): MembershipPlan {
   return {
     everyMs: random.logReal(60, 4_000),
     pairs: random.pick([0, 0.3, 0.7]),

@@ -2,7 +2,6 @@ import { beforeEach, describe, expect, test } from "vitest";
 import { ConfChangeType as Type } from "../../proto/generated/raftpb.ts";
 import type { ConfChange } from "../../raft/types.ts";
 import { errors } from "../../src/api/errors.ts";
-import { encodeUint64, VERSION_LOWERED } from "../../storage/schema.ts";
 import { learnerJson } from "../../storage/stored-json.ts";
 import { bucketRows, Session, text, unknownCommand } from "./harness.ts";
 
@@ -269,19 +268,8 @@ describe("attributes of members, and the cluster version", () => {
     expect((await rows("meta"))["storageVersion"]).toBe("3.6.0");
     await session.reopen();
     expect(session.machine.cluster.version).toBe("3.6.0");
-    expect(session.machine.cluster.versionLoweredAt).toBe(0);
     session.answer({ clusterVersionSet: { ver: "3.5.0" } });
     expect((await rows("meta"))["storageVersion"]).toBeUndefined();
-    const loweredAt = session.machine.appliedIndex;
-    session.answer({ clusterVersionSet: { ver: "3.7.0" } });
-    session.answer({ clusterVersionSet: { ver: "3.7.0" } });
-    await session.reopen();
-    expect(session.machine.cluster.versionLoweredAt).toBe(loweredAt);
-    // As after a restore by etcdutl, which keeps the row but begins a new log.
-    session.backend.put("meta", VERSION_LOWERED, encodeUint64(session.machine.appliedIndex + 1));
-    await session.reopen();
-    expect(session.machine.cluster.versionLoweredAt).toBe(0);
-    session.answer({ clusterVersionSet: { ver: "3.5.0" } });
     for (const ver of ["", "3", "3.6", "3.06.0", "a.b.c", "3.6.0-alpha", "3.6.0\n", "99999999.0.0", "3.8.0", "4.0.0"]) {
       const set = () => session.command({ clusterVersionSet: { ver } });
       expect(await unknownCommand(session, set)).toBe(`the cluster version "${ver}"`);

@@ -3,7 +3,7 @@ import { Metadata } from "../../proto/generated/etcdserverpb.ts";
 import * as walpb from "../../proto/generated/walpb.ts";
 import type { Entry, HardState } from "../../raft/types.ts";
 import type { MemoryDisk } from "../../storage/disk/memory-disk.ts";
-import type { LogPoint } from "../../storage/wal/wal.ts";
+import type { LogPoint, WalMetadata } from "../../storage/wal/wal.ts";
 import { RecordWriter } from "../../storage/wal/wal-record.ts";
 import { segmentPath } from "../../storage/wal/wal-segment.ts";
 import { METADATA } from "./wal-fixtures.ts";
@@ -19,6 +19,7 @@ export async function writeEtcdLog(
   directory: string,
   segments: readonly (readonly EtcdRecord[])[],
   purged = 0,
+  metadata: WalMetadata = METADATA,
 ): Promise<void> {
   await disk.makeDirectory(directory);
   const writer = new RecordWriter(0);
@@ -28,7 +29,7 @@ export async function writeEtcdLog(
     const path = segmentPath(directory, sequence, sequence === 0 ? 0 : last + 1);
     writer.start();
     writer.seed();
-    writer.metadata(encode(Metadata, METADATA));
+    writer.metadata(encode(Metadata, metadata));
     if (sequence === 0) writer.snapshot(encode(walpb.Snapshot, walpb.Snapshot.create()));
     if (hardState !== undefined) writer.hardState(hardState);
     for (const record of records) {

@@ -9,6 +9,15 @@ import type { Logger } from "../../platform/log.ts";
 import type { Command } from "../../state/command.ts";
 import type { Alarms, Cluster } from "../../state/machine.ts";
 import type { KvHash } from "./kv-hashes.ts";
+import {
+  type Answer,
+  type Blame,
+  blamed,
+  isFuller,
+  POSITION_HEADER,
+  type Position,
+  parsePosition,
+} from "./store-comparison.ts";
 
 export interface CorruptionCheckDeps {
   readonly env: Env;
@@ -16,9 +25,11 @@ export interface CorruptionCheckDeps {
   readonly memberId: bigint;
   readonly cluster: Cluster;
   readonly alarms: Alarms;
-  readonly transport: Pick<PeerTransport, "request">;
+  readonly transport: Pick<PeerTransport, "request" | "activeSince">;
   readonly isLeader: () => boolean;
-  readonly currentRevision: () => number;
+  readonly position: () => Position;
+  /** The revision of the last compaction. Undefined while that is in progress, or if there was none. */
+  readonly finishedCompaction: () => number | undefined;
   /** Returns this member's hash. `isFresh` ignores stored hashes and reads the store. */
   readonly hashKv: (revision: number, isFresh: boolean) => Promise<KvHash>;
   /** The hashes that compactions stored on this member, oldest first. */
@@ -35,16 +46,19 @@ export interface CorruptionCheckDeps {
 /** The longest delay that a timer supports. */
 const MAX_DELAY_MS = 2 ** 31 - 1;
 
-interface Answer {
-  readonly id: bigint;
-  readonly hash: number;
+/** What another member has answered. */
+interface Reply {
+  readonly hash: KvHash | undefined;
+  readonly position: Position | undefined;
+  /** Its current revision. etcd sends it only with a hash. */
+  readonly revision: number | undefined;
 }
 
 interface Comparison {
-  /** Hashes at the same revision and compact revision, which must be equal. This member's is the first. */
+  /** One for each member. This member's is the first. */
   readonly answers: readonly Answer[];
-  /** Whether the hashes of all members could be compared. */
-  readonly isComplete: boolean;
+  /** Whether the hashes of all members could be compared, and are equal. */
+  readonly isUnanimous: boolean;
 }
 
 /**
@@ -53,10 +67,10 @@ interface Comparison {
  *
  * - Only hashes with the same revision and the same compact revision are compared. The check ignores a member that is
  *   down or behind, has compacted meanwhile, or does not answer.
- * - If hashes differ, the leader asks again before it raises an alarm.
- * - The hash that a majority of all members has is right. Without such a majority, the wrong store is unknown, and the
- *   alarm is for all members (NONE, as in etcd). An example is a cluster of three with one member down, whose other two
- *   members differ.
+ * - Members also differ if their revisions at the same entry do, whatever their hashes.
+ * - If members differ, the leader asks again before it raises an alarm.
+ * - A majority of all members is right, unless another store has more revisions (store-comparison.ts). Otherwise the alarm is
+ *   for all members (NONE, as in etcd). An example is a cluster of three with one member down, whose other two members differ.
  *
  * The alarm CORRUPT stops all writes. The member that it names also refuses reads (guard.ts).
  */
@@ -90,8 +104,8 @@ export class CorruptionCheck {
    * do not answer are not compared.
    */
   async checkOwnStore(): Promise<void> {
-    const { log, memberId, currentRevision, limits } = this.#deps;
-    let revision = currentRevision();
+    const { log, memberId, position, limits } = this.#deps;
+    let revision = position().revision;
     let outcome: readonly [Comparison, readonly Blame[]] | undefined;
     while (outcome === undefined) {
       try {
@@ -101,17 +115,23 @@ export class CorruptionCheck {
         if (!(error instanceof ApiError) || error === errors.stopped) throw error;
         log.warn({ revision, error }, "failed to compare the store with other members; trying again");
         await this.#pause(limits.corruptAskAgainMs);
-        revision = currentRevision();
+        revision = position().revision;
       }
     }
     const [{ answers }, confirmed] = outcome;
-    if (!confirmed.some(({ id }) => id === memberId || id === NONE)) {
-      log.info({ revision, "number-of-peers-checked": answers.length - 1 }, "compared the store with other members");
+    const blame = confirmed.find(({ id }) => id === memberId || id === NONE);
+    if (blame === undefined) {
+      log.info({ revision, "number-of-peers-checked": peersChecked(answers) }, "compared the store with other members");
       return;
     }
+    const advice =
+      blame.id === NONE
+        ? `${this.#whoHasMore(blame)}keep the data of all members, start without InitialCorruptCheck, and choose the right store ` +
+          '("Alarm CORRUPT" in the manual)'
+        : "replace the member, or start it without InitialCorruptCheck";
     throw new Error(
       `the store of this member differs from that of other members at revision ${revision} ` +
-        `(${JSON.stringify(table(answers))}): replace the member, or start it without InitialCorruptCheck`,
+        `(${JSON.stringify(table(answers))}): ${advice}`,
     );
   }
 
@@ -140,20 +160,36 @@ export class CorruptionCheck {
 
   /** Compares the whole stores at the current revision, read from disk. */
   async #checkStores(): Promise<void> {
-    const revision = this.#deps.currentRevision();
+    const revision = this.#deps.position().revision;
     const { answers } = await this.#compare(revision, true);
-    this.#deps.log.info({ revision, "number-of-peers-checked": answers.length - 1 }, "finished peer corruption check");
+    this.#deps.log.info(
+      { revision, "number-of-peers-checked": peersChecked(answers) },
+      "finished peer corruption check",
+    );
   }
 
-  /** Compares the hashes that compactions computed before they removed rows, newest first. */
+  /**
+   * Compares the hashes that compactions computed before they removed rows, newest first. A member has no such hash for a
+   * compaction from before its start, including one that it has continued. What the compaction has left is compared instead.
+   */
   async #checkCompactions(): Promise<void> {
-    const unchecked = this.#deps.storedHashes().filter(({ hashRevision }) => hashRevision > this.#checkedCompaction);
+    const { storedHashes, finishedCompaction, position, cluster, memberId, transport } = this.#deps;
+    const unchecked = storedHashes().filter(({ hashRevision }) => hashRevision > this.#checkedCompaction);
     for (const { hashRevision } of unchecked.toReversed()) {
-      const { answers, isComplete } = await this.#compare(hashRevision, false);
-      if (!isComplete || answers.some(({ hash }) => hash !== answers[0]?.hash)) continue;
-      this.#checkedCompaction = Math.max(this.#checkedCompaction, hashRevision);
-      this.#deps.log.info({ revision: hashRevision }, "finished compaction hash check");
+      if ((await this.#compare(hashRevision, false)).isUnanimous) this.#noteChecked(hashRevision);
     }
+    const last = finishedCompaction();
+    // A compaction that has finished during the loop has its turn at the next check.
+    const isNewer = storedHashes().at(-1)?.hashRevision === last && unchecked.at(-1)?.hashRevision !== last;
+    if (last === undefined || last <= this.#checkedCompaction || isNewer) return;
+    if (cluster.members().some(({ id }) => id !== memberId && transport.activeSince(id) === undefined)) return;
+    const isAlone = cluster.members().length === 1;
+    if (isAlone || (await this.#compare(position().revision, true)).isUnanimous) this.#noteChecked(last);
+  }
+
+  #noteChecked(revision: number): void {
+    this.#checkedCompaction = Math.max(this.#checkedCompaction, revision);
+    this.#deps.log.info({ revision }, "finished compaction hash check");
   }
 
   async #compare(revision: number, isFresh: boolean): Promise<Comparison> {
@@ -195,29 +231,39 @@ export class CorruptionCheck {
   }
 
   async #ask(revision: number, isFresh: boolean, timeoutMs: number): Promise<Comparison> {
-    const { cluster, memberId } = this.#deps;
+    const { cluster, memberId, position } = this.#deps;
     const own = await this.#deps.hashKv(revision, isFresh);
     const others = cluster.members().filter(({ id }) => id !== memberId);
-    const hashes = await Promise.all(
-      others.map(async ({ id }) => {
-        const hash = await this.#hashOf(id, revision, isFresh, timeoutMs);
+    const before = position();
+    const replies = await Promise.all(
+      others.map(async ({ id }): Promise<Answer> => {
+        const reply = await this.#replyOf(id, revision, isFresh, timeoutMs, before);
+        const { hash } = reply;
         const isComparable = hash?.compactRevision === own.compactRevision && hash.hashRevision === revision;
-        return isComparable ? [{ id, hash: hash.hash }] : [];
+        const content = contentOf(reply, before, position());
+        return { id, hash: isComparable ? hash.hash : undefined, revision: reply.revision, content };
       }),
     );
-    const answers = [{ id: memberId, hash: own.hash }, ...hashes.flat()];
-    return { answers, isComplete: answers.length === others.length + 1 };
+    const answers: Answer[] = [
+      { id: memberId, hash: own.hash, revision: before.revision, content: "same or unknown" },
+      ...replies,
+    ];
+    const isUnanimous = answers.every(
+      ({ hash, content }) => hash === own.hash && content !== "more" && content !== "fewer",
+    );
+    return { answers, isUnanimous };
   }
 
   /**
-   * Asks another member for its hash, with etcd's peer request `/members/hashkv`. Returns undefined if the member is down,
+   * Asks another member for its hash, with etcd's peer request `/members/hashkv`. The reply has none if the member is down,
    * has compacted the revision, or does not apply it in time.
    */
-  async #hashOf(id: bigint, revision: number, isFresh: boolean, timeoutMs: number): Promise<KvHash | undefined> {
+  async #replyOf(id: bigint, revision: number, isFresh: boolean, timeoutMs: number, own: Position): Promise<Reply> {
     const { env, log, transport, requestTimeoutMs, limits } = this.#deps;
     const deadline = env.now() + requestTimeoutMs;
     const body = Buffer.from(JSON.stringify({ revision, ...(isFresh ? { fresh: true } : {}) }));
     let why = "";
+    let position: Position | undefined;
     do {
       try {
         const answer = await transport.request(id, {
@@ -230,10 +276,11 @@ export class CorruptionCheck {
         const text = answer.body.toString("utf8");
         // Every member sends its cluster id, which `transport.request` compares. A response without it is from a proxy,
         // and must not cause an alarm.
-        if (answer.status === 200 && answer.headers["x-etcd-cluster-id"] !== undefined)
-          return parseHash(text, revision);
+        const isOfMember = answer.headers["x-etcd-cluster-id"] !== undefined;
+        position = isOfMember ? parsePosition(String(answer.headers[POSITION_HEADER])) : undefined;
+        if (answer.status === 200 && isOfMember) return { ...parseReply(text, revision), position };
         why = text.trim();
-        if (!why.includes("future revision")) break;
+        if (!why.includes("future revision") || (position !== undefined && isFuller(own, position))) break;
       } catch (error) {
         why = String(error);
         break;
@@ -241,10 +288,18 @@ export class CorruptionCheck {
       await new Promise<void>((resolve) => env.setTimer(resolve, limits.hashRetryMs));
     } while (env.now() < deadline && !this.#stopped);
     log.debug({ "remote-peer-id": hexId(id), revision, error: why }, "a member's store was not compared");
-    return undefined;
+    return { hash: undefined, position, revision: position?.revision };
   }
 
-  async #raise({ id, hash, others }: Blame, answers: readonly Answer[], revision: number): Promise<void> {
+  /** The beginning of a sentence. Empty if no member is known to have more. */
+  #whoHasMore({ fuller }: Blame): string {
+    if (fuller.length === 0) return "";
+    const names = fuller.map((id) => `${this.#deps.cluster.member(id)?.name ?? "a removed member"} (${hexId(id)})`);
+    return `${names.join(" and ")} ${fuller.length === 1 ? "has" : "have"} MORE data than other members; `;
+  }
+
+  async #raise(blame: Blame, answers: readonly Answer[], revision: number): Promise<void> {
+    const { id, hash, others, fuller } = blame;
     const { log, alarms, cluster } = this.#deps;
     if (alarms.list(AlarmType.CORRUPT).some(({ memberID }) => memberID === id)) return;
     log.error(
@@ -256,41 +311,48 @@ export class CorruptionCheck {
         "other-hash": others[0]?.hash,
         revision,
         hashes: table(answers),
+        revisions: table(answers, "revision"),
+        "fuller-members": fuller.map(hexId),
       },
-      id === NONE
-        ? "the stores of members differ, and no majority of all members holds the same: raising the alarm CORRUPT for all"
-        : "the store of a member differs from the others': raising the alarm CORRUPT for it",
+      id !== NONE
+        ? "the store of a member differs from the others': raising the alarm CORRUPT for it"
+        : fuller.length === 0
+          ? "the stores of members differ, and no majority of all members holds the same: raising the alarm CORRUPT for all"
+          : `the stores of members differ: ${this.#whoHasMore(blame)}raising the alarm CORRUPT for all, so that an ` +
+            "operator chooses the right store",
     );
     const action = AlarmRequestAlarmAction.ACTIVATE;
     await this.#deps.propose({ alarm: AlarmRequest.create({ action, memberID: id, alarm: AlarmType.CORRUPT }) });
   }
 }
 
-export interface Blame extends Answer {
-  /** The members from which it differs. */
-  readonly others: readonly Answer[];
+/** `before` and `after` are the positions of this member before the request and after the response. */
+function contentOf({ position, revision = 0 }: Reply, before: Position, after: Position): Answer["content"] {
+  if (position === undefined) return revision > after.revision ? "maybe more" : "same or unknown";
+  if (isFuller(position, after)) return "more";
+  return isFuller(before, position) ? "fewer" : "same or unknown";
 }
 
-/** Returns the members whose hash differs from that of a majority of all `members`. Without a majority, returns NONE. */
-export function blamed(answers: readonly Answer[], members: number): readonly Blame[] {
-  const [first] = answers;
-  if (first === undefined || answers.every(({ hash }) => hash === first.hash)) return [];
-  const holders = (hash: number): number => answers.filter((answer) => answer.hash === hash).length;
-  const right = answers.find(({ hash }) => 2 * holders(hash) > members)?.hash;
-  if (right === undefined) return [{ id: NONE, hash: first.hash, others: answers.slice(1) }];
-  const others = answers.filter(({ hash }) => hash === right);
-  return answers.filter(({ hash }) => hash !== right).map((answer) => ({ ...answer, others }));
+function peersChecked(answers: readonly Answer[]): number {
+  return answers.filter(({ hash }) => hash !== undefined).length - 1;
 }
 
-function table(answers: readonly Answer[]): Readonly<Record<string, number>> {
-  return Object.fromEntries(answers.map(({ id, hash }) => [hexId(id), hash]));
+function table(answers: readonly Answer[], field: "hash" | "revision" = "hash"): Readonly<Record<string, number>> {
+  return Object.fromEntries(
+    answers.flatMap(({ id, [field]: value }) => (value === undefined ? [] : [[hexId(id), value]])),
+  );
 }
 
 /** etcd before 3.6 does not send the revision of its hash, which is the requested one. */
-function parseHash(text: string, asked: number): KvHash | undefined {
-  const fields = JSON.parse(text) as { hash?: unknown; compact_revision?: unknown; hash_revision?: unknown };
+function parseReply(text: string, asked: number): Omit<Reply, "position"> {
+  const fields = JSON.parse(text) as Record<"hash" | "compact_revision" | "hash_revision", unknown> & {
+    header?: { revision?: unknown };
+  };
   const { hash = 0, compact_revision: compactRevision = 0, hash_revision: hashRevision = asked } = fields;
-  if (typeof hash !== "number" || typeof compactRevision !== "number" || typeof hashRevision !== "number")
-    return undefined;
-  return { hash, compactRevision, hashRevision };
+  const revision = fields.header?.revision;
+  const isHash = typeof hash === "number" && typeof compactRevision === "number" && typeof hashRevision === "number";
+  return {
+    hash: isHash ? { hash, compactRevision, hashRevision } : undefined,
+    revision: typeof revision === "number" ? revision : undefined,
+  };
 }

@@ -302,7 +302,11 @@ function createCorruptionCheck(
     alarms: machine.alarms,
     transport,
     isLeader: () => replica.isLeader,
-    currentRevision: () => machine.mvcc.currentRevision,
+    position: () => ({ index: machine.appliedIndex, revision: machine.mvcc.currentRevision }),
+    finishedCompaction: () => {
+      const { compactRevision, pendingCompaction } = machine.mvcc;
+      return compactRevision > 0 && pendingCompaction === undefined ? compactRevision : undefined;
+    },
     hashKv: (revision, isFresh) => hashes.ask(revision, isFresh),
     storedHashes: () => hashes.stored,
     propose: (command) => replica.propose(command),

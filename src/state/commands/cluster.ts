@@ -5,7 +5,7 @@ import { type CommandDefinitions, done, type Effect, failed } from "../command.t
 /** The commands on the cluster's version and on the attributes that a member publishes about itself. */
 export const clusterCommands = {
   clusterVersionSet: {
-    apply: ({ cluster, index }, { ver }, wanted) => ofChange(cluster.setVersion(ver, index), wanted),
+    apply: ({ cluster }, { ver }, wanted) => ofChange(cluster.setVersion(ver), wanted),
     isRefusedWhenCorrupt: false,
   },
 

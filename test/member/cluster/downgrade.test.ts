@@ -20,7 +20,6 @@ const cluster = {
   isRemoved: () => false,
   removed: () => [],
   isAtLeast: (major: number, minor: number) => compareVersions(version ?? "0.0", `${major}.${minor}`) >= 0,
-  versionLoweredAt: 0,
   get version() {
     return version;
   },

@@ -86,7 +86,6 @@ function open(): Membership {
       isRemoved: () => false,
       removed: () => [],
       isAtLeast: () => true,
-      versionLoweredAt: 0,
       version: "3.6.0",
       downgrade: { enabled: false, targetVersion: "" },
     },

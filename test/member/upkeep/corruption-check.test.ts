@@ -3,8 +3,9 @@ import { type AlarmMember, AlarmRequestAlarmAction, AlarmType } from "../../../p
 import { ApiError, errors } from "../../../src/api/errors.ts";
 import { DEFAULT_LIMITS } from "../../../src/config/limits.ts";
 import { CorruptionAlarm } from "../../../src/member/upkeep/corruption-alarm.ts";
-import { blamed, CorruptionCheck } from "../../../src/member/upkeep/corruption-check.ts";
+import { CorruptionCheck } from "../../../src/member/upkeep/corruption-check.ts";
 import type { KvHash } from "../../../src/member/upkeep/kv-hashes.ts";
+import { blamed, type Position, positionText } from "../../../src/member/upkeep/store-comparison.ts";
 import type { ClusterMember } from "../../../src/state/machine.ts";
 import { FakeEnv } from "../../platform/fake-env.ts";
 
@@ -19,6 +20,12 @@ let alarms: AlarmMember[];
 let isLeader: boolean;
 let errorsLogged: Record<string, unknown>[];
 let asked: string[];
+/** The positions that other members report. A member without one is an etcd, or an older release. */
+let positions: Map<bigint, Position>;
+let headerRevisions: Map<bigint, number>;
+let finishedCompaction: number | undefined;
+let messages: string[];
+const INDEX = 100;
 
 const hash = (value: number, compactRevision = -1, hashRevision = revision): KvHash => ({
   hash: value,
@@ -27,9 +34,9 @@ const hash = (value: number, compactRevision = -1, hashRevision = revision): KvH
 });
 const log = {
   debug: () => undefined,
-  info: () => undefined,
+  info: (_fields: object, message: string) => void messages.push(message),
   warn: () => undefined,
-  error: (fields: object) => void errorsLogged.push({ ...fields }),
+  error: (fields: object, message: string) => void errorsLogged.push({ ...fields, message }),
 };
 
 const CLUSTER = { "x-etcd-cluster-id": "cdf818194e3a8c32" };
@@ -49,24 +56,33 @@ function start(times: { checkMs?: number; compactionCheckMs?: number }): Corrupt
       isRemoved: () => false,
       removed: () => [],
       isAtLeast: () => true,
-      versionLoweredAt: 0,
       version: "3.6.0",
       downgrade: { enabled: false, targetVersion: "" },
     },
     alarms: { list: () => alarms, isActive: () => alarms.length > 0 },
     transport: {
+      activeSince: (id) => (hashes.get(id)?.(0, false) instanceof Error ? undefined : 0),
       request: async (id, { body }) => {
         const request = JSON.parse(Buffer.from(body ?? []).toString()) as { revision: number; fresh?: boolean };
         asked.push(`${id} ${request.revision}${request.fresh === true ? " fresh" : ""}`);
         const reply = hashes.get(id)?.(request.revision, request.fresh === true) ?? "nobody";
         if (reply instanceof Error) throw reply;
-        if (typeof reply === "string") return { status: 400, headers: {}, body: Buffer.from(`${reply}\n`) };
-        const answer = { hash: reply.hash, compact_revision: reply.compactRevision, hash_revision: reply.hashRevision };
-        return { status: 200, headers: behindProxy === id ? {} : CLUSTER, body: Buffer.from(JSON.stringify(answer)) };
+        const position = positions.get(id);
+        const own = position === undefined ? {} : { "x-quorate-position": positionText(position) };
+        const headers = behindProxy === id ? {} : { ...CLUSTER, ...own };
+        if (typeof reply === "string") return { status: 400, headers, body: Buffer.from(`${reply}\n`) };
+        const answer = {
+          header: { revision: position?.revision ?? headerRevisions.get(id) ?? revision },
+          hash: reply.hash,
+          compact_revision: reply.compactRevision,
+          hash_revision: reply.hashRevision,
+        };
+        return { status: 200, headers, body: Buffer.from(JSON.stringify(answer)) };
       },
     },
     isLeader: () => isLeader,
-    currentRevision: () => revision,
+    position: () => ({ index: INDEX, revision }),
+    finishedCompaction: () => finishedCompaction,
     hashKv: async (at, fresh) => {
       const reply = hashes.get(1n)?.(at, fresh);
       if (reply instanceof ApiError) throw reply;
@@ -99,6 +115,10 @@ beforeEach(() => {
   behindProxy = 0n;
   errorsLogged = [];
   asked = [];
+  positions = new Map();
+  headerRevisions = new Map();
+  finishedCompaction = undefined;
+  messages = [];
 });
 
 describe("N-13: the leader compares all stores", () => {
@@ -201,6 +221,63 @@ describe("N-13: the leader compares all stores", () => {
   });
 });
 
+describe("N-13: a majority never outvotes a store with more data", () => {
+  const FUTURE = "mvcc: required revision is a future revision";
+  const at = (id: bigint, index: number, its: number, reply: Reply): void => {
+    positions.set(id, { index, revision: its });
+    hashes.set(id, () => reply);
+  };
+  const check = async (): Promise<void> => {
+    start({ checkMs: 60_000 });
+    await env.advance(100_000);
+  };
+
+  test.each<[string, Reply]>([
+    ["has another hash", hash(78, -1, 10)],
+    ["has compacted the leader's revision", "mvcc: required revision has been compacted"],
+  ])("of a follower that %s", async (_what, reply) => {
+    at(2n, INDEX, 10, hash(77));
+    at(3n, INDEX - 1, 500, reply);
+    await check();
+    expect(named()).toEqual([0n]);
+    expect(errorsLogged).toMatchObject([{ "fuller-members": ["3"], revisions: { 1: 10, 2: 10, 3: 500 } }]);
+    expect(errorsLogged[0]?.["message"]).toContain("m3 (3) has MORE data");
+  });
+
+  test("of the leader, whose revision the others never reach", async () => {
+    for (const id of [2n, 3n]) at(id, INDEX, 4, FUTURE);
+    await check();
+    expect(named()).toEqual([0n]);
+    expect(errorsLogged).toMatchObject([{ "fuller-members": ["1"] }]);
+  });
+
+  test("of a member that does not report its position", async () => {
+    headerRevisions.set(3n, 500);
+    hashes.set(3n, () => hash(78));
+    await check();
+    expect(named()).toEqual([0n]);
+  });
+
+  test("but a majority with more data names the member with less", async () => {
+    at(3n, INDEX + 1, 4, FUTURE);
+    await check();
+    expect(named()).toEqual([3n]);
+  });
+
+  test("also if that is the leader", async () => {
+    for (const id of [2n, 3n]) at(id, INDEX, 500, hash(78));
+    await check();
+    expect(named()).toEqual([1n]);
+  });
+
+  test("and members that are only behind or ahead cause no alarm", async () => {
+    at(2n, 0, 1, FUTURE);
+    at(3n, INDEX + 5, 15, hash(77));
+    await check();
+    expect([alarms, errorsLogged]).toEqual([[], []]);
+  });
+});
+
 describe("before a member serves clients, it compares its own store", () => {
   async function outcome(): Promise<string> {
     const checked = start({}).checkOwnStore();
@@ -257,6 +334,30 @@ describe("N-5: the leader compares the hashes that compactions stored", () => {
     expect(named()).toEqual([2n]);
   });
 
+  test.each([
+    ["a follower", 3n],
+    ["the leader", 1n],
+  ])("compares what a compaction has left if %s restarted during it, once", async (_who, restarted) => {
+    finishedCompaction = 5;
+    stored = restarted === 1n ? [] : [left(5)];
+    const replies = (id: bigint) => (at: number) => (at === 5 && id !== restarted ? left(5) : hash(77, 5, at));
+    hashes = new Map([1n, 2n, 3n].map((id) => [id, replies(id)]));
+    start({ compactionCheckMs: 60_000 });
+    await env.advance(250_000);
+    expect(asked).toEqual([...(restarted === 1n ? [] : ["2 5", "3 5"]), "2 10 fresh", "3 10 fresh"]);
+    expect([messages, alarms]).toEqual([["finished compaction hash check"], []]);
+  });
+
+  test("names a restarted member whose compaction has left other data", async () => {
+    finishedCompaction = 5;
+    stored = [left(5)];
+    hashes = new Map([1n, 2n].map((id) => [id, (at: number) => (at === 5 ? left(5) : hash(77, 5))]));
+    hashes.set(3n, (at) => hash(78, 5, at));
+    start({ compactionCheckMs: 60_000 });
+    await env.advance(65_000);
+    expect(named()).toEqual([3n]);
+  });
+
   test("compares a compaction again if a member no longer has its hash", async () => {
     stored = [left(5)];
     hashes = new Map([1n, 2n, 3n].map((id) => [id, answering(-1)]));
@@ -273,7 +374,7 @@ describe("N-5: the leader compares the hashes that compactions stored", () => {
 test("N-13: members that differ from the majority of all members are wrong; without a majority it can be any", () => {
   const ids = (values: number[], members = values.length): bigint[] =>
     blamed(
-      values.map((each, i) => ({ id: BigInt(i + 1), hash: each })),
+      values.map((each, i) => ({ id: BigInt(i + 1), hash: each, revision: 1, content: "same or unknown" })),
       members,
     ).map(({ id }) => id);
   expect(ids([])).toEqual([]);

@@ -20,12 +20,14 @@ export function checkGeneral(history: History): Verdict {
   let steps = 0;
   for (const [key, operations] of keyHistories(history)) {
     const budget = Math.min(MAX_STEPS_PER_KEY, MAX_STEPS - steps);
+    const put = history.facts.originalPuts?.find((each) => each.key === key);
+    const original = put && { value: put.value, version: 1, lease: put.lease };
     const quick = new Search(operations, budget / 2, "known");
-    let outcome = quick.run();
+    let outcome = quick.run(original);
     steps += quick.steps;
     if (outcome.kind !== "linearizable") {
       const whole = new Search(operations, budget / 2, "all");
-      outcome = whole.run();
+      outcome = whole.run(original);
       steps += whole.steps;
     }
     if (outcome.kind === "undecided") {
@@ -149,11 +151,11 @@ class Search {
     }
   }
 
-  run(): SearchOutcome {
+  run(original: State): SearchOutcome {
     let farthest = this.#known;
     let stuck: readonly KeyOperation[] = [];
     const frames: Frame[] = [];
-    let state: State;
+    let state = original;
     let taken = -1;
     for (;;) {
       if (this.#known === 0) return { kind: "linearizable" };

@@ -153,7 +153,8 @@ function changesOf(steps: readonly MembersStep[]): readonly Done[] {
   let before = new Map<bigint, ListedMember>();
   for (const step of steps) {
     const now = new Map(step.list.map((member) => [member.id, member]));
-    if (step.term > 1) {
+    // The first members of a forced cluster are from a later term.
+    if (step.term > 1 && step !== steps[0]) {
       for (const [id, member] of now) {
         const change = changeOf(id, before.get(id), member);
         if (change !== undefined) done.push({ step, change, id });

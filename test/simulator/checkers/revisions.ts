@@ -10,8 +10,8 @@ import { Findings, type Verdict } from "./verdict.ts";
 export function checkRevisions(history: History, truth: Truth): Verdict {
   const findings = new Findings("revisions", ["entries", "changes"]);
   const expected = new Map(truth.steps.map((step) => [step.index, step.revision]));
-  let before = 1;
-  let model = 1;
+  let before = 1 + (history.facts.originalPuts?.length ?? 0);
+  let model = before;
   for (const { entry, revision, applied } of entriesInOrder(history)) {
     findings.count("entries");
     if (revision === before + 1) findings.count("changes");

@@ -55,6 +55,10 @@ export function buildTruth(history: History): Truth {
   const live = new Map<bigint, (typeof leases)[number]>();
   let latest = BEGINNING;
 
+  for (const put of history.facts.originalPuts ?? []) {
+    changesOf.push(model.execute(put).changes);
+    revisionApplied.push(BEGINNING);
+  }
   for (const applied of entriesInOrder(history)) {
     const { command, entry, revision: saidRevision } = applied;
     if (command === undefined) continue;

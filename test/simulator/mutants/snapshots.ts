@@ -1,7 +1,17 @@
+import { growingFrom } from "../swarm.ts";
 import type { Mutant } from "./mutant.ts";
 
 /** Cuts of the log, and snapshots between members. */
 export const snapshotMutants: readonly Mutant[] = [
+  {
+    name: "new-member-gets-the-log-from-its-beginning",
+    file: "src/replica/node.ts",
+    from: `const FIRST_SENT = 2;`,
+    to: `const FIRST_SENT = 1;`,
+    why: "The log of restored data begins with the members, so a new member that applies it has none of the data.",
+    seenBy: ["state-hash"],
+    direct: (plan) => growingFrom("adopted", plan),
+  },
   {
     name: "log-cut-to-what-is-applied",
     file: "src/replica/snapshots/log-cutter.ts",

@@ -1,0 +1,80 @@
+/** Finds out whether a rebuild would replace a store that has data which the new one lacks. */
+import type { RowSource } from "../../storage/backend.ts";
+import { decodeRow } from "../../storage/mvcc/stored-pair.ts";
+import { startRestore } from "../../storage/mvcc-walk.ts";
+import { slices } from "../../storage/row-slices.ts";
+import { mainOf, successor } from "../../storage/schema.ts";
+
+const SLICE_ROWS = 1_000;
+
+export interface StoreContent {
+  /** The last applied entry. */
+  readonly index: number;
+  readonly revision: number;
+  readonly compactRevision: number;
+  readonly keys: number;
+  /** The row of the last change. */
+  readonly last: readonly [key: string, value: Uint8Array] | undefined;
+}
+
+/** Reads all keys of a store that has applied the entry `index`. */
+export async function contentOf(rows: RowSource, index: number, signal: AbortSignal): Promise<StoreContent> {
+  const restore = await startRestore(rows);
+  let last: StoreContent["last"];
+  for await (const slice of slices(rows, "key", undefined, SLICE_ROWS)) {
+    signal.throwIfAborted();
+    for (const [key, value] of slice) restore.row(key, value);
+    const row = slice.at(-1);
+    if (row !== undefined) last = [row[0], Buffer.from(row[1])];
+  }
+  const { mvcc } = restore.finish();
+  const { currentRevision: revision, compactRevision } = mvcc;
+  return { index, revision, compactRevision, keys: mvcc.count("\0", "\0", revision), last };
+}
+
+/** Returns why `own` must not be replaced by `other` without the consent of the operator. Undefined if it may be. */
+export async function objectionTo(
+  own: StoreContent,
+  other: StoreContent,
+  otherRows: RowSource,
+): Promise<string | undefined> {
+  if (own.index === 0 || hasMoreRevisions(other, own)) return undefined;
+  const sizes = `this member has ${describe(own)}, and the other one ${describe(other)}`;
+  if (hasMoreRevisions(own, other)) return `this member has MORE data: ${sizes}`;
+  const history = await compareHistory(own, other, otherRows);
+  const hasMoreKeys = own.keys > other.keys;
+  if (history === "different") {
+    const verdict = hasMoreKeys ? "has MORE keys" : "may have data that the other one lacks";
+    return `the two members have different histories, and this member ${verdict}: ${sizes}`;
+  }
+  const isExplained = own.index > other.index || (history === "same" && other.revision > own.revision);
+  return hasMoreKeys && !isExplained ? `this member has MORE keys: ${sizes}` : undefined;
+}
+
+/** An entry raises the revision by one at most. So no entries that only `a` has applied can explain its revision. */
+function hasMoreRevisions(a: StoreContent, b: StoreContent): boolean {
+  return a.revision - b.revision > Math.max(0, a.index - b.index);
+}
+
+/**
+ * Looks for the last change of `own` in the history of `other`. This finds a smaller store whose revision has overtaken that of
+ * `own` while `own` was stopped.
+ */
+async function compareHistory(
+  own: StoreContent,
+  other: StoreContent,
+  otherRows: RowSource,
+): Promise<"same" | "different" | "unknown"> {
+  if (own.last === undefined) return "unknown";
+  const [place, row] = own.last;
+  const revision = mainOf(place);
+  if (revision > other.revision || revision <= other.compactRevision) return "unknown";
+  const [found] = await otherRows.range("key", place, successor(place), 1);
+  if (found === undefined) return "different";
+  const [mine, theirs] = [decodeRow(row), decodeRow(found[1])];
+  return mine.key === theirs.key && Buffer.compare(mine.value, theirs.value) === 0 ? "same" : "different";
+}
+
+function describe({ keys, revision, index }: StoreContent): string {
+  return `${keys} ${keys === 1 ? "key" : "keys"} and revision ${revision} at entry ${index}`;
+}

@@ -1,0 +1,83 @@
+/** Decides from the answers of the members which stores are wrong (N-13). corruption-check.ts collects the answers. */
+import { NONE } from "../../../raft/types.ts";
+
+/** How far a member has got. The revision at an entry is the same on all members, and never decreases. */
+export interface Position {
+  readonly index: number;
+  readonly revision: number;
+}
+
+/** The header with the position of a member in its responses to `/members/hashkv`. etcd does not send it. */
+export const POSITION_HEADER = "x-quorate-position";
+
+export function positionText({ index, revision }: Position): string {
+  return `${index} ${revision}`;
+}
+
+export function parsePosition(text: string): Position | undefined {
+  const [, index, revision] = /^(\d{1,15}) (\d{1,16})$/.exec(text) ?? [];
+  return index === undefined ? undefined : { index: Number(index), revision: Number(revision) };
+}
+
+/** Whether `a` has revisions that `b` lacks, although `b` has applied all entries that `a` has applied. */
+export function isFuller(a: Position, b: Position): boolean {
+  return a.index <= b.index && a.revision > b.revision;
+}
+
+export interface Answer {
+  readonly id: bigint;
+  /** Undefined if it cannot be compared with the hash of the member that asks. */
+  readonly hash: number | undefined;
+  /** The current revision of the member, if it has said so. */
+  readonly revision: number | undefined;
+  /**
+   * Whether the store has more or fewer revisions than that of the member that asks, at the same entry. "maybe more" is for a
+   * member with a higher revision that does not say at which entry.
+   */
+  readonly content: "more" | "maybe more" | "fewer" | "same or unknown";
+}
+
+export interface Blame {
+  /** NONE if the operator has to choose. */
+  readonly id: bigint;
+  readonly hash: number | undefined;
+  /** The members from which it differs. */
+  readonly others: readonly Answer[];
+  /** The members whose stores have more revisions than others. Empty if none is known. */
+  readonly fuller: readonly bigint[];
+}
+
+/**
+ * Returns the members that differ from a majority of all `members`. The first answer is that of the member that asks.
+ *
+ * A majority never outvotes a store with more revisions, because that may be the last copy of some data. The result is NONE
+ * in that case, and if there is no majority.
+ */
+export function blamed(answers: readonly Answer[], members: number): readonly Blame[] {
+  const [own] = answers;
+  if (own === undefined) return [];
+  const undecided = (fuller: readonly Answer[]): Blame[] => [
+    { id: NONE, hash: own.hash, others: answers.slice(1), fuller: idsOf(fuller) },
+  ];
+  const isMajority = (some: readonly Answer[]): boolean => 2 * some.length > members;
+  const allBut = (others: readonly Answer[], all: readonly Answer[], fuller: readonly Answer[]): Blame[] =>
+    all.filter((each) => !others.includes(each)).map(({ id, hash }) => ({ id, hash, others, fuller: idsOf(fuller) }));
+
+  const compared = answers.filter(
+    ({ hash, content }) => hash !== undefined || content === "more" || content === "fewer",
+  );
+  const more = compared.filter(({ content }) => content === "more");
+  if (more.length > 0) return isMajority(more) ? allBut(more, compared, more) : undecided(more);
+  const notFewer = compared.filter(({ content }) => content !== "fewer");
+  const fuller = notFewer.length < compared.length ? notFewer : [];
+  const holdersOf = ({ hash }: Answer): Answer[] => notFewer.filter((each) => each.hash === hash);
+  if (holdersOf(own).length === compared.length) return [];
+  const right = notFewer.map(holdersOf).find(isMajority);
+  if (right === undefined) return undecided(fuller);
+  const ahead = compared.filter((each) => each.content === "maybe more" && !right.includes(each));
+  return ahead.length > 0 ? undecided(ahead) : allBut(right, compared, fuller);
+}
+
+function idsOf(answers: readonly Answer[]): bigint[] {
+  return answers.map(({ id }) => id);
+}

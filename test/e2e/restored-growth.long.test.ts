@@ -1,0 +1,91 @@
+/** Data that etcdutl has restored is not in the log. It must reach new members, and a majority without it must not destroy it. */
+import { rm } from "node:fs/promises";
+import { join } from "node:path";
+import { afterEach, describe, expect, test } from "vitest";
+import { type Cluster, createCluster, type MemberProcess, quorate, startAll, startCluster } from "./cluster.ts";
+import { etcdBinary, etcdctl, hasEtcdutl, run, tryEtcdctl } from "./etcdctl.ts";
+import { addMember, patiently } from "./reconfigure.ts";
+import { until } from "./until.ts";
+
+const KEYS = ["key1", "key2", "key3"];
+
+const canRun = hasEtcdutl && etcdBinary !== undefined;
+if (!canRun) console.warn("SKIPPED: without etcd and etcdutl on PATH there is no data that etcdutl has restored");
+
+const clusters: Cluster[] = [];
+afterEach(async () => {
+  await Promise.all(clusters.splice(0).map((cluster) => cluster.destroy()));
+});
+
+/** Returns a cluster that has not started. Only its first member has the restored data. */
+async function restored(members: number, ...flags: string[]): Promise<Cluster> {
+  const source = await startCluster(1, [], etcdBinary);
+  const cluster = await createCluster(members, ["--adopt-etcd", ...flags]);
+  clusters.push(source, cluster);
+  for (const key of KEYS) await etcdctl(source.endpoints, "put", key, "restored");
+  const backup = join(source.directory, "backup.db");
+  await etcdctl(source.endpoints, "snapshot", "save", backup);
+  const identity = cluster.member(0).flags.filter((flag) => /^--(name|data-dir|initial-)/.test(flag));
+  expect(await run("etcdutl", ["snapshot", "restore", backup, ...identity])).toMatchObject({ code: 0 });
+  return cluster;
+}
+
+const keysAt = async ({ endpoint }: MemberProcess): Promise<string[]> =>
+  (await patiently([endpoint], "get", "--prefix", "key", "--keys-only")).split("\n").filter(Boolean);
+
+const rebuild = (member: MemberProcess, from: MemberProcess) =>
+  run(quorate, ["rebuild", `--data-dir=${member.dataDir}`, `--endpoints=http://${from.endpoint}`]);
+
+/** Starts the member without its state store. Returns its log. */
+async function startWithoutStore(member: MemberProcess): Promise<string> {
+  await member.kill("SIGTERM");
+  await rm(join(member.dataDir, "member", "state"), { recursive: true });
+  member.start();
+  expect((await member.exited()).code).toBe(1);
+  return member.log;
+}
+
+describe.skipIf(!canRun)("data that etcdutl has restored", () => {
+  test("reaches new members of Quorate and of etcd, and is not replaced by an empty store", async () => {
+    const cluster = await startAll(await restored(1, "--strict-reconfig-check=false"));
+    for (const [name, binary] of [
+      ["second", quorate],
+      ["third", etcdBinary as string],
+    ] as const) {
+      const member = await addMember(cluster, name, { binary });
+      expect(await keysAt(member)).toEqual(KEYS);
+    }
+    expect(await startWithoutStore(cluster.member(0))).toContain("quorate rebuild");
+  });
+
+  test("survives a majority that lacks it, if the operator follows the messages", async () => {
+    const cluster = await restored(3, "--corrupt-check-time=1s");
+    const [full, ...empty] = cluster.members as [MemberProcess, MemberProcess, MemberProcess];
+    for (const member of empty) member.start();
+    await cluster.ready(empty);
+    full.start();
+    await cluster.ready([full]);
+    const alarms = async (): Promise<string> => (await tryEtcdctl([full.endpoint], "alarm", "list")).stdout.trim();
+    await until("the alarm is raised", async () => (await alarms()) !== "");
+    expect(await alarms()).toBe("alarm:CORRUPT");
+    expect(cluster.members.map(({ log }) => log).join()).toMatch(/m1 \(\w+\) has MORE data/);
+
+    await full.kill("SIGTERM");
+    const refused = await rebuild(full, empty[0]);
+    expect(refused.code).toBe(1);
+    expect(refused.stderr).toMatch(/this member has MORE data: this member has 3 keys .* the other one 0 keys/);
+    full.start();
+    await cluster.ready([full]);
+
+    for (const member of empty) {
+      await member.kill("SIGTERM");
+      expect(await rebuild(member, full)).toMatchObject({ code: 0 });
+      member.start();
+      await cluster.ready([member]);
+    }
+    await patiently([full.endpoint], "alarm", "disarm");
+    for (const member of cluster.members) expect(await keysAt(member)).toEqual(KEYS);
+    // The log of this member is complete, and leads to a state without the keys.
+    expect(await startWithoutStore(empty[0])).toContain("the log cannot replace it");
+  });
+});

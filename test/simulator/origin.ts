@@ -1,0 +1,102 @@
+/**
+ * Prepares the disks of first members whose state does not begin at an empty store.
+ *
+ * - `restored`: by `quorate restore`.
+ * - `adopted`: by `etcdutl snapshot restore`, and then adopted. In half of the plans, nothing in the log shows that the data
+ *   came from elsewhere, as if the database had been replaced by hand.
+ * - `forced`: adopted as one of three members, and then started with --force-new-cluster.
+ */
+import { encode } from "../../proto/codec.ts";
+import { KeyValue } from "../../proto/generated/mvccpb.ts";
+import { clusterIdOf } from "../../src/api/ids.ts";
+import { makeMember } from "../../src/cli/new-member.ts";
+import { createProgress } from "../../src/cli/progress.ts";
+import { clusterAfter, NO_CLUSTER } from "../../src/datadir/adopted-cluster.ts";
+import { foundingOf } from "../../src/datadir/founding.ts";
+import { MemoryDisk } from "../../storage/disk/memory-disk.ts";
+import { revisionKey } from "../../storage/schema.ts";
+import { MemoryStores } from "../../storage/store/memory-stores.ts";
+import { close, configWith, Machine, WAL_DIR, writeDatabase, writeSnapshot } from "../datadir/etcd-directory.ts";
+import { writeEtcdLog } from "../storage/etcd-log.ts";
+import { type Prepared, TOKEN } from "./cluster.ts";
+import type { PutRequest } from "./history.ts";
+import { Random } from "./random.ts";
+import { peerUrl } from "./sim-network.ts";
+import type { Plan } from "./swarm.ts";
+
+/** The members that a forced cluster has lost. No machine has these numbers. */
+const LOST = [101, 102];
+
+/** The puts that have led to the original data, one for each revision from 2 on. */
+export function originalPuts({ origin, workload }: Plan): PutRequest[] {
+  return Array.from({ length: origin === "empty" ? 0 : workload.keys }, (_, i) => ({
+    kind: "put",
+    key: `k${i}`,
+    value: `original ${i}`,
+    lease: 0n,
+    prevKv: false,
+    ignoreValue: false,
+    ignoreLease: false,
+  }));
+}
+
+export async function prepareFounders(plan: Plan): Promise<Prepared[]> {
+  const prepared: Prepared[] = [];
+  if (plan.origin === "empty") return prepared;
+  for (let number = 1; number <= plan.members; number++) prepared.push(await prepare(plan, number));
+  return prepared;
+}
+
+async function prepare(plan: Plan, number: number): Promise<Prepared> {
+  const founders = [
+    ...Array.from({ length: plan.members }, (_, i) => i + 1),
+    ...(plan.origin === "forced" ? LOST : []),
+  ];
+  const flags = [
+    `--name=m${number}`,
+    `--initial-advertise-peer-urls=${peerUrl(number)}`,
+    `--initial-cluster=${founders.map((each) => `m${each}=${peerUrl(each)}`).join()}`,
+    `--initial-cluster-token=${TOKEN}`,
+    `--wal-segment-bytes=${plan.segmentBytes}`,
+  ];
+  const config = configWith(...flags);
+  const [disk, stores] = [new MemoryDisk(), new MemoryStores()];
+  const rows = originalPuts(plan).map(({ key, value }, i) => {
+    const pair = { key, value: Buffer.from(value), createRevision: i + 2, modRevision: i + 2, version: 1 };
+    return [revisionKey(i + 2, 0), Buffer.from(encode(KeyValue, KeyValue.create(pair)))] as const;
+  });
+
+  if (plan.origin === "restored") {
+    const progress = createProgress(
+      () => undefined,
+      () => 0,
+    );
+    const deps = {
+      disk,
+      openBackend: (path: string) => stores.open(disk, path),
+      progress,
+      signal: new AbortController().signal,
+    };
+    await makeMember(config, deps, 0, async (backend) => {
+      for (const [key, value] of rows) backend.put("key", key, value);
+    });
+  } else {
+    const { memberId, memberIds, entries } = foundingOf(config);
+    const point = { index: entries.length, term: 1 };
+    const members = clusterAfter(NO_CLUSTER, entries, 1).members();
+    await writeDatabase(disk, "db", { applied: point, members, rows: { key: rows } });
+    const hasSnapshot = new Random(plan.seed).split("snapshot record").chance(0.5);
+    if (hasSnapshot) await writeSnapshot(disk, point, entries);
+    const log = [...entries, { term: 1, vote: 0n, commit: point.index }, ...(hasSnapshot ? [{ snapshot: point }] : [])];
+    await writeEtcdLog(disk, WAL_DIR, [log], 0, { nodeID: memberId, clusterID: clusterIdOf(memberIds) });
+    const force = plan.origin === "forced" ? ["--force-new-cluster"] : [];
+    const data = await new Machine(disk, stores).start(...flags, "--adopt-etcd", ...force);
+    // The checkers know only the members of the run, so the removals are applied before it.
+    for (const entry of data.restored.entries) data.machine.apply(entry, () => false);
+    await data.backend.flush();
+    await close(data);
+  }
+  await disk.rename(config.dataDir, "/data");
+  await disk.syncDirectory("/");
+  return { disk: disk.restart(), stores };
+}
