@@ -1,8 +1,9 @@
 /** Compares the keys and their history on all running members of a cluster, as a client. */
-import type { SecureContext } from "node:tls";
+
 import type { Client } from "@grpc/grpc-js";
 import { rpcs } from "../../proto/generated/services.ts";
 import { callUnary, grpcErrorText, openGrpcClient } from "../connect/grpc-client.ts";
+import type { TlsContext } from "../platform/tls/tls-context.ts";
 import { type Login, loginAdvice } from "./login.ts";
 
 const ANSWER_MS = 10_000;
@@ -28,7 +29,7 @@ export interface ClusterHashes {
 
 export interface ClusterAccess {
   readonly endpoints: readonly string[];
-  readonly secureContext: SecureContext;
+  readonly secureContext: TlsContext;
   /** Only needed while authentication is enabled. */
   readonly user: Login | undefined;
 }

@@ -1,5 +1,5 @@
-import { createSecureContext, type SecureContext } from "node:tls";
 import { parseAddress } from "../platform/address.ts";
+import { TlsContext } from "../platform/tls/tls-context.ts";
 import { Access } from "./access.ts";
 import { Cluster } from "./cluster.ts";
 import { Connection } from "./connection.ts";
@@ -23,7 +23,7 @@ export interface ConnectOptions {
 }
 
 export interface TlsOptions {
-  /** The authorities that may have signed the members' certificates. Default: those of Node. */
+  /** The authorities that may have signed the members' certificates. Default: those of the operating system. */
   readonly ca?: string | Uint8Array;
   readonly cert?: string | Uint8Array;
   readonly key?: string | Uint8Array;
@@ -115,11 +115,11 @@ function urlOf(address: string, tls: TlsOptions | undefined): string {
   return address;
 }
 
-function secureContextOf({ ca, cert, key }: TlsOptions): SecureContext {
+function secureContextOf({ ca, cert, key }: TlsOptions): TlsContext {
   const pem = (value: string | Uint8Array): string | Buffer => (typeof value === "string" ? value : Buffer.from(value));
-  return createSecureContext({
-    ...(ca !== undefined && { ca: pem(ca) }),
+  const own = {
     ...(cert !== undefined && { cert: pem(cert) }),
     ...(key !== undefined && { key: pem(key) }),
-  });
+  };
+  return new TlsContext(own, ca === undefined || ca === "" ? undefined : Buffer.from(ca));
 }

@@ -1,13 +1,13 @@
-import { isIP } from "node:net";
-import { checkServerIdentity, createSecureContext, type SecureContext } from "node:tls";
 import { ChannelCredentials, type ChannelOptions, Client, Metadata, type ServiceError } from "@grpc/grpc-js";
 import { type Codec, decode, encode } from "../../proto/codec.ts";
 import { type Address, parseAddress } from "../platform/address.ts";
+import { TlsContext } from "../platform/tls/tls-context.ts";
 import { proxyFor } from "./proxy.ts";
+import { TlsCredentials } from "./tls-credentials.ts";
 
 export interface GrpcClientOptions {
-  /** For URLs that use TLS. Default: the authorities of Node, and no certificate. */
-  readonly secureContext?: SecureContext | undefined;
+  /** For URLs that use TLS. Default: the authorities of the operating system, and no certificate. */
+  readonly secureContext?: TlsContext | undefined;
   /** False accepts any certificate of the server. */
   readonly verifiesServer?: boolean;
   /** Silence after which the connection is checked during a call, and the time that the server has to respond. */
@@ -20,10 +20,9 @@ export interface GrpcClientOptions {
 /** Opens a client of another cluster or member. `endpoint` is a client URL, or host:port. */
 export function openGrpcClient(endpoint: string, options: GrpcClientOptions): Client {
   const address = parseAddress(endpoint);
-  const { shown, channel } = address?.isSecure ? secured(address, options) : PLAIN;
+  const credentials = address?.isSecure ? secured(address, options) : ChannelCredentials.createInsecure();
   const { target, tunnel } = routeTo(endpoint, address);
-  return new Client(target, shown, {
-    ...channel,
+  return new Client(target, credentials, {
     ...tunnel,
     // The rules of grpc-js differ from those of etcd's client. For example, it uses a proxy for loopback addresses.
     "grpc.enable_http_proxy": 0,
@@ -81,21 +80,8 @@ export function grpcErrorText(error: unknown): string {
     .replace("Last error: undefined", "Last error: the proxy of HTTPS_PROXY opened no tunnel");
 }
 
-interface Security {
-  readonly shown: ChannelCredentials;
-  readonly channel: ChannelOptions;
-}
-
-const PLAIN: Security = { shown: ChannelCredentials.createInsecure(), channel: {} };
-
-function secured(address: Address, { secureContext, verifiesServer = true }: GrpcClientOptions): Security {
-  const host = address.kind === "unix" ? "localhost" : address.host;
-  const shown = ChannelCredentials.createFromSecureContext(secureContext ?? createSecureContext(), {
-    rejectUnauthorized: verifiesServer,
-    checkServerIdentity: (_, certificate) => (verifiesServer ? checkServerIdentity(host, certificate) : undefined),
-  });
-  // grpc-js would send an IP address as the name of the server. Node prints a warning about that.
-  return { shown, channel: isIP(host) === 0 ? {} : { "grpc.ssl_target_name_override": "localhost" } };
+function secured(address: Address, { secureContext, verifiesServer = true }: GrpcClientOptions): ChannelCredentials {
+  return new TlsCredentials(address, secureContext ?? new TlsContext({}, undefined), verifiesServer);
 }
 
 /** Returns where grpc-js connects to, and for a proxy the options with which it opens a tunnel to the endpoint. */

@@ -3,7 +3,7 @@ import * as net from "node:net";
 import * as tls from "node:tls";
 import { must } from "../../raft/assert.ts";
 import { type Address, parseAddress, placeOf } from "../platform/address.ts";
-import { ShownCertificate } from "../platform/tls/shown-certificate.ts";
+import { connectSecurely } from "../platform/tls/secure-connection.ts";
 import type { TlsFiles } from "../platform/tls/tls-files.ts";
 import type { NameLookup } from "./name-lookup.ts";
 import { PeerCallError } from "./transport.ts";
@@ -49,7 +49,7 @@ export class PeerDialer {
       ...(onread && { onread }),
     };
     const socket = address.isSecure
-      ? dialSecurely(options, must(this.#tls, "addressOf checks this"))
+      ? dialSecurely(options, address, must(this.#tls, "addressOf checks this"))
       : net.connect(options);
     socket.once(address.isSecure ? "secureConnect" : "connect", () => this.#ready.add(socket));
     return socket;
@@ -62,21 +62,13 @@ export class PeerDialer {
   }
 }
 
-function dialSecurely(options: net.NetConnectOpts, files: TlsFiles): tls.TLSSocket {
+function dialSecurely(options: net.NetConnectOpts, address: Address, files: TlsFiles): tls.TLSSocket {
   const { client, revoked } = files.current();
-  const { commonDomain } = files.config;
-  return tls.connect({
-    ...options,
-    secureContext: client,
-    rejectUnauthorized: files.config.selfSigned === undefined,
-    checkServerIdentity(host, shown) {
-      const error = tls.checkServerIdentity(host, shown);
-      const isForDomain = commonDomain !== undefined && tls.checkServerIdentity(commonDomain, shown) === undefined;
-      if (error !== undefined && !isForDomain) return error;
-      // Node passes the certificate with those above it.
-      const refusal = new ShownCertificate(shown as tls.DetailedPeerCertificate).refusal(revoked, files.config);
-      return refusal === undefined ? undefined : new Error(refusal);
-    },
+  const { config } = files;
+  return connectSecurely(options, address, client, {
+    verifiesServer: config.selfSigned === undefined,
+    otherName: config.commonDomain,
+    refusal: (certificate) => certificate.refusal(revoked, config),
   });
 }
 

@@ -41,19 +41,19 @@ const OID = {
   clientAuth: [0x2b, 6, 1, 5, 5, 7, 3, 2],
 } as const;
 
-const DAY_MS = 86_400_000;
+export const DAY_MS = 86_400_000;
 
-function der(tag: number, ...parts: (Uint8Array | readonly number[])[]): Buffer {
+export function der(tag: number, ...parts: (Uint8Array | readonly number[])[]): Buffer {
   const body = Buffer.concat(parts.map((part) => Uint8Array.from(part)));
   const { length } = body;
   const head = length < 0x80 ? [length] : length < 0x100 ? [0x81, length] : [0x82, length >> 8, length & 0xff];
   return Buffer.concat([Buffer.from([tag, ...head]), body]);
 }
 
-const sequence = (...parts: Buffer[]): Buffer => der(0x30, ...parts);
+export const sequence = (...parts: Buffer[]): Buffer => der(0x30, ...parts);
 const oid = (name: keyof typeof OID): Buffer => der(0x06, OID[name]);
-const bits = (bytes: Buffer): Buffer => der(0x03, [0], bytes);
-const utc = (at: number): Buffer =>
+export const bits = (bytes: Buffer): Buffer => der(0x03, [0], bytes);
+export const utc = (at: number): Buffer =>
   der(
     0x17,
     Buffer.from(
@@ -63,11 +63,12 @@ const utc = (at: number): Buffer =>
         .slice(2)}`,
     ),
   );
-const named = (name: string): Buffer => sequence(der(0x31, sequence(oid("commonName"), der(0x0c, Buffer.from(name)))));
+export const named = (name: string): Buffer =>
+  sequence(der(0x31, sequence(oid("commonName"), der(0x0c, Buffer.from(name)))));
 const extension = (name: keyof typeof OID, value: Buffer): Buffer => sequence(oid(name), der(0x04, value));
 const critical = (name: keyof typeof OID, value: Buffer): Buffer =>
   sequence(oid(name), der(0x01, [0xff]), der(0x04, value));
-const pem = (label: string, bytes: Buffer): string =>
+export const pem = (label: string, bytes: Buffer): string =>
   `-----BEGIN ${label}-----\n${bytes.toString("base64").replaceAll(/.{64}/g, "$&\n").trimEnd()}\n-----END ${label}-----\n`;
 
 interface Signer {

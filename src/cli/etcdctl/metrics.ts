@@ -1,7 +1,7 @@
 import { request as requestHttp } from "node:http";
-import { Agent, request as requestHttps } from "node:https";
 import { text } from "node:stream/consumers";
-import { parseAddress } from "../../platform/address.ts";
+import { parseAddress, placeOf } from "../../platform/address.ts";
+import { connectSecurely } from "../../platform/tls/secure-connection.ts";
 import type { Session } from "./session.ts";
 
 const TIMEOUT_MS = 5_000;
@@ -17,9 +17,10 @@ export async function metricsOf(session: Session, address: string): Promise<Read
     timeout: TIMEOUT_MS,
   };
   const body = await new Promise<string>((resolve, reject) => {
-    const { secureContext, verifiesServer: rejectUnauthorized } = access;
-    const agent = new Agent({ secureContext, rejectUnauthorized });
-    const request = place.isSecure ? requestHttps({ ...options, agent }) : requestHttp(options);
+    const { secureContext, verifiesServer } = access;
+    const createConnection = () =>
+      connectSecurely({ ...placeOf(place), timeout: TIMEOUT_MS }, place, secureContext, { verifiesServer });
+    const request = requestHttp({ ...options, ...(place.isSecure && { createConnection }) });
     request.on("response", (response) => text(response).then(resolve, reject));
     request.on("timeout", () => request.destroy(new Error(`${address} did not send its metrics in time`)));
     request.on("error", reject);

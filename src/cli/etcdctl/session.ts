@@ -1,4 +1,3 @@
-import type { SecureContext } from "node:tls";
 import { rpcs } from "../../../proto/generated/services.ts";
 import { Connection } from "../../connect/connection.ts";
 import { Endpoint } from "../../connect/endpoint.ts";
@@ -7,6 +6,7 @@ import { Login, type User } from "../../connect/login.ts";
 import { RequestError } from "../../connect/request-error.ts";
 import type { Logger } from "../../platform/log.ts";
 import { outgoingTls } from "../../platform/tls/outgoing.ts";
+import type { TlsContext } from "../../platform/tls/tls-context.ts";
 import { TlsFiles } from "../../platform/tls/tls-files.ts";
 import { discoveredEndpoints } from "./discovery.ts";
 import { badArguments, CommandFailure, Exit, messageOf } from "./failure.ts";
@@ -20,7 +20,7 @@ const MIN_KEEPALIVE_MS = 10_000;
 export interface Access {
   readonly user: User | undefined;
   /** Of URLs with https://, and of addresses without a scheme if `isSecure`. */
-  readonly secureContext: SecureContext;
+  readonly secureContext: TlsContext;
   readonly isSecure: boolean;
   readonly verifiesServer: boolean;
 }
@@ -141,7 +141,7 @@ export async function accessOf(flags: Flags, { input, log }: SessionDeps, prefix
   if ((files.cert === undefined) !== (files.key === undefined)) {
     throw badArguments(`--${prefix}cert and --${prefix}key are only useful together`);
   }
-  let secureContext: SecureContext;
+  let secureContext: TlsContext;
   try {
     secureContext = new TlsFiles(outgoingTls(files), log).current().client;
   } catch (error) {

@@ -1,4 +1,3 @@
-import type { SecureContext } from "node:tls";
 import { type Client, status } from "@grpc/grpc-js";
 import { decode } from "../../../proto/codec.ts";
 import { KeyValue } from "../../../proto/generated/mvccpb.ts";
@@ -6,6 +5,7 @@ import { rpcs } from "../../../proto/generated/services.ts";
 import type { RegistryConfig } from "../../config/discovery.ts";
 import { callUnary, grpcErrorText, openGrpcClient, type UnaryRpc } from "../../connect/grpc-client.ts";
 import { type Registry, type RegistryPair, RegistryRefusal } from "../../datadir/discovery/registry.ts";
+import type { TlsContext } from "../../platform/tls/tls-context.ts";
 
 /** The statuses of requests that fail again: a wrong password, a missing permission, or no etcd. */
 const FINAL: ReadonlySet<number | undefined> = new Set([
@@ -31,7 +31,7 @@ export class GrpcRegistry implements Registry {
   /** Of the login. Undefined if there is none, or if a new one is necessary. */
   #token: string | undefined;
 
-  constructor(config: RegistryConfig, secureContext: SecureContext) {
+  constructor(config: RegistryConfig, secureContext: TlsContext) {
     this.#config = config;
     this.#endpoints = config.endpoints.map((url) => ({
       url,

@@ -1,7 +1,7 @@
-import type { SecureContext } from "node:tls";
 import { decode, encode } from "../../../proto/codec.ts";
 import { rpcs } from "../../../proto/generated/services.ts";
 import { callUnary, grpcErrorText, metadataOf, openGrpcClient, type UnaryRpc } from "../../connect/grpc-client.ts";
+import type { TlsContext } from "../../platform/tls/tls-context.ts";
 
 const ANSWER_MS = 10_000;
 /** A broken connection is detected after twice this time. */
@@ -13,7 +13,7 @@ const KEEPALIVE_MS = 10_000;
  */
 export function grpcStateSource(
   endpoint: string,
-  secureContext: SecureContext,
+  secureContext: TlsContext,
   login?: { readonly name: string; readonly password: string },
 ) {
   const client = openGrpcClient(endpoint, {

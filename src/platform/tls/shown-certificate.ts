@@ -1,14 +1,15 @@
 import { X509Certificate } from "node:crypto";
 import { isIP } from "node:net";
 import type { DetailedPeerCertificate, TLSSocket } from "node:tls";
+import { chainOf } from "./chain.ts";
 import { serialOf } from "./revocation-list.ts";
 import type { CertificateRules } from "./tls-config.ts";
 
-/** As in Go, the common name is no host name, and "*" stands for a whole label. */
-const HOST_CHECK = { subject: "never", partialWildcards: false } as const;
+/** A host name in lower case, without a final dot. Only such a name can match a wildcard. */
+const HOST_NAME = /^\w[\w-]*(\.\w[\w-]*)*$/;
 
 /**
- * The certificate that the other side of a connection has shown. OpenSSL has already checked its signatures and dates.
+ * The certificate that the other side of a connection has shown. Its signatures and dates are already checked.
  *
  * It is read with `getPeerCertificate`. Each call of `getPeerX509Certificate` removes certificates from the chain of the
  * connection in Node 20, so a second call would return another certificate.
@@ -30,7 +31,7 @@ export class ShownCertificate {
     const alternatives = alternativesIn(this.#certificate.subjectAltName ?? "");
     this.addresses = alternatives.filter(({ kind }) => kind === "IP Address").map(({ value }) => value);
     this.hostnames = alternatives.filter(({ kind }) => kind === "DNS").map(({ value }) => value);
-    this.#serials = serialsOf(shown);
+    this.#serials = chainOf(shown).map(({ serialNumber }) => serialOf(serialNumber));
   }
 
   /** Returns undefined if the other side has shown none. */
@@ -39,9 +40,16 @@ export class ShownCertificate {
     return shown?.raw === undefined ? undefined : new ShownCertificate(shown);
   }
 
+  /**
+   * Follows the rules of Go: the common name is no host name, and "*" stands for the whole first label. Node and OpenSSL
+   * would refuse wildcards with two labels, such as *.lan.
+   */
   isFor(host: string): boolean {
-    const found = isIP(host) === 0 ? this.#certificate.checkHost(host, HOST_CHECK) : this.#certificate.checkIP(host);
-    return found !== undefined;
+    if (isIP(host) !== 0) return this.#certificate.checkIP(host.replace(/%.*/, "")) !== undefined;
+    const exact = host.replace(/[A-Z]/g, (letter) => letter.toLowerCase());
+    const name = exact.replace(/\.$/, "");
+    const matching = HOST_NAME.test(name) ? [exact, name, name.replace(/^[^.]+\./, "*.")] : [exact];
+    return this.hostnames.some((own) => matching.includes(own.toLowerCase()));
   }
 
   /** Returns why the certificate is refused, or undefined. */
@@ -56,16 +64,6 @@ export class ShownCertificate {
     }
     return undefined;
   }
-}
-
-function serialsOf(shown: DetailedPeerCertificate): string[] {
-  const serials: string[] = [];
-  let certificate: DetailedPeerCertificate | undefined = shown;
-  do {
-    serials.push(serialOf(certificate.serialNumber));
-    certificate = certificate.issuerCertificate;
-  } while (certificate !== undefined && certificate.issuerCertificate !== certificate);
-  return serials;
 }
 
 /** Parses Node's list of alternative names. A name with special characters is in quotes. No host has such a name. */

@@ -11,7 +11,7 @@ export interface TlsFileNames {
   /** Shown to servers, instead of `cert`. */
   readonly clientCert: NamedFile | undefined;
   readonly clientKey: NamedFile | undefined;
-  /** If undefined, the authorities of Node are trusted. */
+  /** If undefined, the authorities of the operating system are trusted. */
   readonly trustedCa: NamedFile | undefined;
   readonly crl: NamedFile | undefined;
 }

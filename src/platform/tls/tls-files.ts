@@ -1,9 +1,10 @@
 import { constants, createPrivateKey, type KeyObject, X509Certificate } from "node:crypto";
 import { readFileSync } from "node:fs";
-import { createSecureContext, type SecureContext, type SecureContextOptions } from "node:tls";
+import type { SecureContextOptions } from "node:tls";
 import type { Logger } from "../log.ts";
 import { revokedSerials } from "./revocation-list.ts";
 import type { NamedFile, TlsConfig, TlsFileNames, TlsProtocols } from "./tls-config.ts";
+import { TlsContext } from "./tls-context.ts";
 
 const { SSL_OP_NO_TICKET, SSL_OP_NO_RENEGOTIATION } = constants;
 
@@ -23,10 +24,9 @@ const PARTS: readonly (readonly FileKind[])[] = [["cert", "key"], ["clientCert",
 /** What new connections use until the files change. */
 export interface TlsMaterial {
   /** For connections that others open. */
-  readonly server: SecureContext;
-  readonly serverOptions: SecureContextOptions;
+  readonly server: TlsContext;
   /** For connections to others. */
-  readonly client: SecureContext;
+  readonly client: TlsContext;
   /** The serial numbers of revoked certificates. */
   readonly revoked: ReadonlySet<string>;
 }
@@ -94,6 +94,8 @@ export class TlsFiles {
   }
 }
 
+const NOBODY = Buffer.alloc(0);
+
 const NO_CONTENTS: Contents = {
   cert: undefined,
   key: undefined,
@@ -132,18 +134,20 @@ function isSame({ kinds }: Part, a: Partial<Contents>, b: Partial<Contents>): bo
 }
 
 /** Checks the files. OpenSSL would accept some damaged ones silently, and then refuse every connection. */
-function materialOf({ files: names, protocols }: TlsConfig, contents: Contents): TlsMaterial {
+function materialOf({ files: names, protocols, clientCertRequired }: TlsConfig, contents: Contents): TlsMaterial {
   const { cert, key, clientCert, clientKey, trustedCa: ca, crl } = contents;
   checkPair(names.cert, names.key, cert, key);
   checkPair(names.clientCert, names.clientKey, clientCert, clientKey);
   if (names.trustedCa !== undefined && ca !== undefined) certificatesIn(names.trustedCa, ca);
-  const optionsWith = (own: Buffer | undefined, ownKey: Buffer | undefined): SecureContextOptions =>
-    contextOptions(protocols, own, ownKey, ca);
-  const serverOptions = optionsWith(cert, key);
+  const clientOptions = contextOptions(protocols, clientCert ?? cert, clientKey ?? key);
   return {
-    serverOptions,
-    server: contextOf(serverOptions, names.cert),
-    client: contextOf(optionsWith(clientCert ?? cert, clientKey ?? key), names.clientCert ?? names.cert),
+    // A server that asks for no certificates needs no authorities.
+    server: contextOf(
+      contextOptions(protocols, cert, key),
+      ca ?? (clientCertRequired ? undefined : NOBODY),
+      names.cert,
+    ),
+    client: contextOf(clientOptions, ca, names.clientCert ?? names.cert),
     revoked: revokedIn(names.crl, crl),
   };
 }
@@ -151,30 +155,26 @@ function materialOf({ files: names, protocols }: TlsConfig, contents: Contents):
 /**
  * Session resumption is disabled, because a resumed session has no client certificate to check against the current
  * files. Renegotiation is disabled, because it costs the server more than the client, and etcd does not use it.
- *
- * An authority in the file is trusted even if it is not self-signed and the file lacks its issuer, as in etcd.
  */
 function contextOptions(
   { minVersion, maxVersion, ciphers }: TlsProtocols,
   cert: Buffer | undefined,
   key: Buffer | undefined,
-  ca: Buffer | undefined,
 ): SecureContextOptions {
   return {
     minVersion,
     maxVersion,
     ...(ciphers !== undefined && { ciphers }),
     ...(cert !== undefined && key !== undefined && { cert, key }),
-    ...(ca !== undefined && { ca, allowPartialTrustChain: true }),
     secureOptions: SSL_OP_NO_TICKET | SSL_OP_NO_RENEGOTIATION,
     sessionIdContext: "quorate",
   };
 }
 
 /** Throws, for example, if a key is too short for OpenSSL. */
-function contextOf(options: SecureContextOptions, cert: NamedFile | undefined): SecureContext {
+function contextOf(options: SecureContextOptions, ca: Buffer | undefined, cert: NamedFile | undefined): TlsContext {
   try {
-    return createSecureContext(options);
+    return new TlsContext(options, ca);
   } catch (thrown) {
     const files = cert === undefined ? "these files" : `--${cert.flag} ${cert.path} and its key`;
     throw new Error(`cannot use TLS with ${files}: ${textOf(thrown)}`);

@@ -4,6 +4,7 @@ import { remoteOf } from "../address.ts";
 import type { Env } from "../env.ts";
 import type { Logger } from "../log.ts";
 import { QuietLog } from "../quiet-log.ts";
+import { reconsiderRefusal } from "./second-opinion.ts";
 import { ShownCertificate } from "./shown-certificate.ts";
 import { type HostLookup, sourceRefusal } from "./source-check.ts";
 import type { TlsFiles, TlsMaterial } from "./tls-files.ts";
@@ -46,7 +47,7 @@ export class TlsGate {
     this.#material = files.current();
     this.#server = createServer(
       {
-        ...this.#material.serverOptions,
+        ...this.#material.server.options,
         ...(protocols && { ALPNProtocols: [...protocols] }),
         requestCert: clientCertRequired,
         rejectUnauthorized: clientCertRequired,
@@ -55,6 +56,10 @@ export class TlsGate {
       (socket) => this.#check(socket),
     );
     this.#use(this.#material);
+    if (clientCertRequired) {
+      // No other event passes the TLS socket before Node decides about the certificate. The keys are not used.
+      this.#server.on("keylog", (_, socket) => reconsiderRefusal(socket, this.#material.server, "clientAuth"));
+    }
     this.#server.on("tlsClientError", (error: TlsError, socket) => {
       this.#failed(socket, error);
       socket.destroy();
@@ -77,10 +82,10 @@ export class TlsGate {
 
   #use(material: TlsMaterial): void {
     this.#material = material;
-    this.#server.setSecureContext(material.serverOptions);
+    this.#server.setSecureContext(material.server.options);
     // Node ignores `allowPartialTrustChain` in the options of a server. This replaces the context that Node has made
     // from them. Without this property, Node would only refuse more certificates.
-    Reflect.set(this.#server, "_sharedCreds", material.server);
+    Reflect.set(this.#server, "_sharedCreds", material.server.secureContext);
   }
 
   #check(socket: TLSSocket): void {

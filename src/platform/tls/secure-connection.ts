@@ -1,0 +1,54 @@
+import { isIP } from "node:net";
+import {
+  type ConnectionOptions,
+  checkServerIdentity,
+  connect,
+  type DetailedPeerCertificate,
+  type TLSSocket,
+} from "node:tls";
+import type { Address } from "../address.ts";
+import { reconsiderRefusal } from "./second-opinion.ts";
+import { ShownCertificate } from "./shown-certificate.ts";
+import type { TlsContext } from "./tls-context.ts";
+
+export interface ServerRules {
+  /** False accepts any certificate. */
+  readonly verifiesServer: boolean;
+  /** The certificate may be for this name instead of the host. */
+  readonly otherName?: string | undefined;
+  /** Returns why a valid certificate is refused, or undefined. */
+  readonly refusal?: (certificate: ShownCertificate) => string | undefined;
+}
+
+/**
+ * Opens a TLS connection to the server at `address`, and checks its certificate as Go does. `options` says how to get
+ * there. The socket fails before it sends any data if the certificate is refused.
+ */
+export function connectSecurely(
+  options: ConnectionOptions,
+  address: Address,
+  context: TlsContext,
+  { verifiesServer, otherName, refusal }: ServerRules,
+): TLSSocket {
+  const host = address.kind === "unix" ? "localhost" : address.host;
+  const socket = connect({
+    ...options,
+    // The server name (SNI) must not be an IP address, and has no final dot (RFC 6066).
+    ...(isIP(host) === 0 && { servername: host.replace(/\.$/, "") }),
+    secureContext: context.secureContext,
+    rejectUnauthorized: verifiesServer,
+    checkServerIdentity(_, shown) {
+      // Node passes the certificate with those above it.
+      const certificate = new ShownCertificate(shown as DetailedPeerCertificate);
+      if (!certificate.isFor(host) && (otherName === undefined || !certificate.isFor(otherName))) {
+        const advice = `the certificate is not for ${host}: it needs that name as a subject alternative name`;
+        return checkServerIdentity(host, shown) ?? new Error(advice);
+      }
+      const reason = refusal?.(certificate);
+      return reason === undefined ? undefined : new Error(reason);
+    },
+  });
+  // The socket gets a new handle for each address that it tries, so only the last one counts.
+  if (verifiesServer) socket.prependOnceListener("secure", () => reconsiderRefusal(socket, context, "serverAuth"));
+  return socket;
+}

@@ -1,0 +1,100 @@
+import { generateKeyPairSync, X509Certificate } from "node:crypto";
+import { once } from "node:events";
+import { createServer } from "node:net";
+import { afterAll, expect, test } from "vitest";
+import { commonNameOf } from "../../src/clients/certificate-name.ts";
+import { chainFault } from "../../src/platform/tls/chain.ts";
+import { pemCertificates, systemAuthorities } from "../../src/platform/tls/system-authorities.ts";
+import { TlsContext } from "../../src/platform/tls/tls-context.ts";
+import { TlsGate } from "../../src/platform/tls/tls-gate.ts";
+import { recordingLogger } from "../clients/rpc/harness.ts";
+import { FakeEnv } from "../platform/fake-env.ts";
+import { freePort } from "../ports.ts";
+import { CertificateFiles, der, sequence } from "./certificates.ts";
+import { authority, type Crafted, craft, extension, notFor, onlyFor, places, uses } from "./crafted.ts";
+import { KINDS, root, shown, TRUSTED } from "./kinds.ts";
+import { createSecured } from "./secured.ts";
+import { isServed } from "./showcase.ts";
+
+const files = new CertificateFiles();
+afterAll(() => files.remove());
+
+function faultOf(pems: string, trusted = TRUSTED): string | undefined {
+  const chain = pemCertificates(pems).map((pem) => new X509Certificate(pem).raw);
+  return chainFault(chain, new TlsContext({}, Buffer.from(trusted)).authorities, "clientAuth", Date.now());
+}
+
+const below = (issuer: Crafted, ...extensions: Buffer[]): string =>
+  craft({ extensions: [uses("any"), ...extensions] }, issuer).cert + issuer.cert;
+const middle = (...extensions: Buffer[]): Crafted => craft({ extensions: [authority(), ...extensions] }, root);
+
+test("without any help of OpenSSL, chains get the decisions of etcd", () => {
+  const { authorities } = new TlsContext({}, Buffer.from(TRUSTED));
+  for (const { name, cert, accepted } of KINDS) {
+    const chain = pemCertificates(cert).map((pem) => new X509Certificate(pem).raw);
+    const isValid = chainFault(chain, authorities, "clientAuth", Date.now()) === undefined;
+    expect(isValid, name).toBe(accepted === "all" || accepted.includes("client"));
+  }
+});
+
+test("a chain is refused if it has something that is not evaluated, or is too long", () => {
+  const key = generateKeyPairSync("rsa", { modulusLength: 1024 }).privateKey;
+  const onlyMail = extension("551d1e", sequence(der(0xa0, sequence(der(0x81, Buffer.from("example.test"))))));
+  const needsPolicy = extension("551d24", sequence(der(0x80, [0])));
+  expect(faultOf(below(middle()))).toBeUndefined();
+  expect(faultOf(craft({ key, extensions: [uses("any")] }, root).cert)).toBe("CERT_REJECTED");
+  expect(faultOf(below(middle(onlyMail)))).toBe("CERT_REJECTED");
+  expect(faultOf(below(middle(needsPolicy)))).toBe("CERT_REJECTED");
+  expect(faultOf(below(middle(), uses("code")))).toBe("CERT_REJECTED");
+  const chain = [root];
+  while (chain.length < 12) chain.unshift(craft({ extensions: [authority()] }, chain[0]));
+  expect(faultOf(chain.map(({ cert }) => cert).join(""))).toBe("CERT_CHAIN_TOO_LONG");
+});
+
+test("name constraints also hold for wildcards, final dots and subdomains", () => {
+  expect(faultOf(below(middle(notFor("one.lan")), places("*.lan")))).toBe("CERT_REJECTED");
+  expect(faultOf(below(middle(notFor("one.lan")), places("one.lan.")))).toBe("CERT_REJECTED");
+  expect(faultOf(below(middle(onlyFor("one.lan")), places("*.lan")))).toBe("CERT_REJECTED");
+  expect(faultOf(below(middle(onlyFor(".lan")), places("lan")))).toBe("CERT_REJECTED");
+  expect(faultOf(below(middle(onlyFor(".lan")), places("*.lan")))).toBeUndefined();
+});
+
+test("an authority that is commented out is not trusted", () => {
+  const { cert } = craft({ extensions: [uses("any")] }, root);
+  expect(faultOf(cert, root.cert)).toBeUndefined();
+  expect(faultOf(cert, `# ${root.cert}`)).toBe("UNABLE_TO_GET_ISSUER_CERT_LOCALLY");
+});
+
+test("a client with anyExtendedKeyUsage is the user that it names, and the log has the true reason of a refusal", async () => {
+  const secured = createSecured();
+  secured.files.text("ca.crt", root.cert);
+  const logger = recordingLogger();
+  const users: unknown[] = [];
+  const options = { files: secured.open(logger), handshakeTimeoutMs: 60_000, env: new FakeEnv(), logger };
+  const gate = new TlsGate(options, (socket) => {
+    users.push(commonNameOf(socket));
+    socket.resume().end("HTTP/1.1 200 OK\r\n\r\n");
+  });
+  const port = await freePort();
+  const server = createServer((socket) => gate.accept(socket));
+  await once(server.listen(port, "127.0.0.1"), "listening");
+  try {
+    const draft = { name: "alice", extensions: [uses("any")] };
+    const stranger = craft({ extensions: [authority()] });
+    expect(await isServed(port, shown("trusted", [craft(draft, root)]))).toBe(true);
+    expect(await isServed(port, shown("untrusted", [craft(draft, stranger), stranger]))).toBe(false);
+    expect(users).toEqual(["alice"]);
+    await expect.poll(() => JSON.stringify(logger.lines)).toContain("refused: UNABLE_TO_GET_ISSUER_CERT_LOCALLY");
+  } finally {
+    server.close();
+    secured.files.remove();
+  }
+});
+
+test("NODE_EXTRA_CA_CERTS adds authorities, and those of Node do not replace missing files that were named", () => {
+  const missing = { SSL_CERT_FILE: `${files.directory}/missing`, SSL_CERT_DIR: `${files.directory}/missing` };
+  expect(systemAuthorities(missing)).toEqual([]);
+  const NODE_EXTRA_CA_CERTS = files.text("extra.pem", root.cert);
+  expect(systemAuthorities({ ...missing, NODE_EXTRA_CA_CERTS })).toEqual([root.cert.trim()]);
+  expect(systemAuthorities({}).length).toBeGreaterThan(0);
+});

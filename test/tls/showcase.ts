@@ -1,0 +1,69 @@
+import { once } from "node:events";
+import { connect, createServer, type Server } from "node:tls";
+import { freePort } from "../ports.ts";
+import type { Certificate } from "./certificates.ts";
+
+/** A server that shows a certificate, and notes whether its clients send a request. It never answers. */
+export class Showcase {
+  readonly port: number;
+  /** The server names (SNI) of the clients that sent a request. "" stands for none. */
+  readonly serverNames = new Set<string>();
+  #ended = 0;
+  readonly #server: Server;
+
+  private constructor({ cert, key }: Certificate, port: number) {
+    this.port = port;
+    this.#server = createServer({ cert, key, ciphers: WEAK_TOO, ALPNProtocols: ["http/1.1", "h2"] }, (socket) => {
+      socket.on("error", () => socket.destroy());
+      socket.once("data", () => {
+        this.serverNames.add(socket.servername || "");
+        socket.destroy();
+      });
+    });
+    this.#server.on("connection", (socket) => socket.on("close", () => this.#ended++));
+  }
+
+  static async open(certificate: Certificate): Promise<Showcase> {
+    const showcase = new Showcase(certificate, await freePort());
+    await once(showcase.#server.listen(showcase.port, "127.0.0.1"), "listening");
+    return showcase;
+  }
+
+  get isAccepted(): boolean {
+    return this.serverNames.size > 0;
+  }
+
+  /** The number of connections that have ended. */
+  get ended(): number {
+    return this.#ended;
+  }
+
+  close(): void {
+    this.#server.close();
+  }
+}
+
+/** Otherwise OpenSSL refuses to show certificates with SHA-1. */
+const WEAK_TOO = "DEFAULT@SECLEVEL=0";
+
+/** Resolves with whether the server at this port answers a client that shows the certificate. */
+export function isServed(port: number, { cert, key }: Certificate, maxVersion: "TLSv1.2" | "TLSv1.3" = "TLSv1.3") {
+  return new Promise<boolean>((resolve) => {
+    const socket = connect({
+      host: "127.0.0.1",
+      port,
+      cert,
+      key,
+      maxVersion,
+      ciphers: WEAK_TOO,
+      rejectUnauthorized: false,
+    });
+    socket.write("GET /version HTTP/1.1\r\nHost: localhost\r\n\r\n");
+    socket.once("data", (data) => {
+      resolve(String(data).startsWith("HTTP/1.1 200"));
+      socket.destroy();
+    });
+    socket.on("error", () => resolve(false));
+    socket.on("close", () => resolve(false));
+  });
+}
