@@ -37,6 +37,8 @@ const defaults = {
   freeWaitMs: 120_000,
   /** It also stops waiting when it has grown by this share of its quota. In memory, it must stop at twice the quota. */
   freeGrowthShare: 0.25,
+  /** Above this share of its memory quota, a member applies no entries while it removes compacted revisions. */
+  holdApplyShare: 1.5,
   /** Largest share of the time that the comparison of all stores may take, however short its interval is. */
   corruptCheckShare: 0.05,
   /** Delay before the leader repeats a comparison that found a difference. */

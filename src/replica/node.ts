@@ -408,17 +408,17 @@ export class Node {
 
   /**
    * Applies committed entries, for at most `applyTurnMs`. If too many changes are staged, it stops, and the end of the
-   * flush schedules the next turn.
+   * flush schedules the next turn. If a part holds the apply, the next tick tries again.
    */
   #applySome(): void {
-    const { machine, raft, backend, env, observer, proposals, onEntryApplied } = this.#deps;
+    const { machine, raft, env, observer, proposals, onEntryApplied } = this.#deps;
     if (this.#toApplyHead === this.#toApply.length) return;
-    const { applyTurnMs, stagedBytes } = this.#limits;
+    const { applyTurnMs } = this.#limits;
     const startedAt = env.now();
     if (this.#uncommittedSince !== undefined) observer.steps.add("commit", this.#uncommittedSince, startedAt);
     let now = startedAt;
     let applied = 0;
-    while (this.#toApplyHead < this.#toApply.length && backend.stagedBytes < stagedBytes) {
+    while (this.#toApplyHead < this.#toApply.length && this.#mayApply()) {
       const entry = this.#toApply[this.#toApplyHead++] as Entry;
       const outcome = machine.apply(entry, this.#isWaiting);
       applied = entry.index;
@@ -443,10 +443,14 @@ export class Node {
     if (this.#toApplyHead === this.#toApply.length) {
       this.#toApply = [];
       this.#toApplyHead = 0;
-    } else if (backend.stagedBytes < stagedBytes) {
+    } else if (this.#mayApply()) {
       this.wake();
     }
     this.#flusher.schedule();
+  }
+
+  #mayApply(): boolean {
+    return this.#deps.backend.stagedBytes < this.#limits.stagedBytes && !this.#parts.some((part) => part.holdsApply);
   }
 
   /** Reports the result of an entry to the parts, and then to the caller, if it is a caller of this member. */

@@ -9,6 +9,8 @@ export interface Part {
   /** Called when the replica has started. */
   start?(): void;
   applied?(outcome: Applied, entry: Entry): void;
+  /** While this is true, no entry is applied. It must become false without further entries. */
+  readonly holdsApply?: boolean;
   /** Called when the leader, the term or the role of this member has changed. */
   roleChanged?(state: SoftState): void;
   /** Resolves when the part no longer reads the state store. */

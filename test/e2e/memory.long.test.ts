@@ -1,8 +1,10 @@
-import { afterEach, describe, expect, test } from "vitest";
-import { AlarmRequestAlarmAction } from "../../proto/generated/etcdserverpb.ts";
+import { afterEach, describe, expect, onTestFinished, test, vi } from "vitest";
+import { AlarmRequestAlarmAction, type RequestOp } from "../../proto/generated/etcdserverpb.ts";
 import { rpcs } from "../../proto/generated/services.ts";
 import type { ApiClient, ServiceError } from "./client.ts";
 import { type Cluster, quorate, startCluster } from "./cluster.ts";
+import { hasEtcdctl } from "./etcdctl.ts";
+import { addMember } from "./reconfigure.ts";
 import { until } from "./until.ts";
 
 let cluster: Cluster;
@@ -20,6 +22,14 @@ async function startSmall(members: number, heapMib: number): Promise<ApiClient> 
 /** The keys are long, so that fewer of them take the same memory and the test is quick. */
 const KEY_BYTES = 1_000;
 
+function longKeys(prefix: string, first: number, keyBytes = KEY_BYTES): RequestOp[] {
+  return Array.from({ length: 128 }, (_, i) => {
+    const key = prefix + String(first + i).padStart(keyBytes - 1, "0");
+    const value = { key, value: Buffer.alloc(0), lease: 0n, prevKv: false, ignoreValue: false, ignoreLease: false };
+    return { request: { kind: "requestPut" as const, value } };
+  });
+}
+
 /** Puts keys without values, 128 per transaction, until a put is refused. Returns the number of successful ones. */
 async function fill(client: ApiClient, prefix: string): Promise<number> {
   let next = 0;
@@ -29,11 +39,7 @@ async function fill(client: ApiClient, prefix: string): Promise<number> {
     while (refusal === undefined) {
       const first = next;
       next += 128;
-      const success = Array.from({ length: 128 }, (_, i) => {
-        const key = prefix + String(first + i).padStart(KEY_BYTES - 1, "0");
-        const value = { key, value: Buffer.alloc(0), lease: 0n, prevKv: false, ignoreValue: false, ignoreLease: false };
-        return { request: { kind: "requestPut" as const, value } };
-      });
+      const success = longKeys(prefix, first);
       try {
         await client.unary(rpcs.KVTxn, { success }, { timeoutMs: 30_000 });
         done += 128;
@@ -92,3 +98,27 @@ describe("keys that would exhaust a member's memory", () => {
     expect(cluster.members.every((member) => member.running)).toBe(true);
   }, 120_000);
 });
+
+test.skipIf(!hasEtcdctl)(
+  "a learner replays more keys than fit into its memory, if they were compacted",
+  async () => {
+    cluster = await startCluster(1);
+    const client = cluster.client(cluster.member(0));
+    for (let round = 0; round < 10; round++) {
+      for (let i = 0; i < 8; i++) {
+        await client.unary(rpcs.KVTxn, { success: longKeys("a", (round * 8 + i) * 128, 10_000) });
+      }
+      const { header } = await client.unary(rpcs.KVDeleteRange, { key: "a", rangeEnd: "b" });
+      await client.unary(rpcs.KVCompact, { revision: header?.revision ?? 0 });
+    }
+    vi.stubEnv("NODE_OPTIONS", "--max-old-space-size=96");
+    onTestFinished(() => void vi.unstubAllEnvs());
+    // With these pauses, the removal is slower than the replay on any machine.
+    const extraFlags = ["--compaction-batch-limit=100", "--compaction-sleep-interval=50ms"];
+    const learner = await addMember(cluster, "learner", { learner: true, extraFlags });
+    await learner.ready(120_000);
+    expect(await putOnce(client)).toBe("done");
+    expect(learner.log).not.toContain("raising the alarm");
+  },
+  240_000,
+);

@@ -40,6 +40,8 @@ export class Compactor {
   /** Accepted compactions without a hash, oldest first. There are at most as many as hashes are stored. */
   readonly #unhashed: { readonly target: number; readonly previous: number }[] = [];
   #job: Promise<void> | undefined;
+  /** Whether the removal waits for a snapshot or a range, which a slow client may read. */
+  #isBlocked = false;
   #stopped = false;
   /** Ends the pause between two slices, if there is one. */
   #endPause: () => void = () => undefined;
@@ -60,6 +62,11 @@ export class Compactor {
     this.#unhashed.push({ target, previous });
     if (this.#unhashed.length > STORED_HASHES) this.#unhashed.shift();
     this.#start();
+  }
+
+  /** Whether a removal runs and depends on no reader of the store. */
+  get isRemoving(): boolean {
+    return this.#job !== undefined && !this.#isBlocked;
   }
 
   /** Resolves when no removal is pending. Rejects with errors.stopped if the compactor stops before that. */
@@ -106,7 +113,8 @@ export class Compactor {
         continue;
       }
       const mustWait = this.#deps.hasSnapshots() && env.now() < removedAt + SNAPSHOT_WAIT_MS;
-      if (!mustWait && (mvcc.oldestPin ?? mvcc.pendingCompaction) >= mvcc.pendingCompaction) {
+      this.#isBlocked = mustWait || (mvcc.oldestPin ?? mvcc.pendingCompaction) < mvcc.pendingCompaction;
+      if (!this.#isBlocked) {
         removedAt = env.now();
         const keys = Math.min(keysLeft, KEYS_PER_TURN);
         const done = mvcc.compactSlice(keys);

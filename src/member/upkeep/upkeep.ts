@@ -44,12 +44,14 @@ export class Upkeep implements Part {
   readonly #autoCompaction: AutoCompaction;
   readonly #corruptionCheck: CorruptionCheck;
   readonly #indexSaver: IndexSaver;
+  readonly #holdApplyShare: number;
   #compactRevision: number;
 
   constructor(config: Config, replica: Replica, deps: UpkeepDeps) {
     const { memberId, machine, proposals } = replica;
     const { mvcc, alarms, leases } = machine;
     this.#replica = replica;
+    this.#holdApplyShare = config.limits.holdApplyShare;
     this.#compactRevision = mvcc.compactRevision;
     this.corruptionAlarm = new CorruptionAlarm(deps.log, memberId, alarms);
     this.databases = createDatabases(config, replica, deps);
@@ -87,6 +89,11 @@ export class Upkeep implements Part {
     this.corruptionAlarm.applied();
     this.#quota.observe();
     this.#indexSaver.observe();
+  }
+
+  /** A member that catches up applies entries faster than it removes their history, which would exhaust its heap. */
+  get holdsApply(): boolean {
+    return this.#compactor.isRemoving && this.#memory.share > this.#holdApplyShare;
   }
 
   async stop(): Promise<void> {
