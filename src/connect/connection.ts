@@ -42,6 +42,8 @@ const BROKEN_STREAM = new Set(["Unavailable", "Internal", "Canceled", "DeadlineE
 
 const FIRST_PAUSE_MS = 20;
 const LONGEST_PAUSE_MS = 1_000;
+/** The time that is left for the last attempt of a request, but at most a fifth of its timeout. */
+const LAST_ATTEMPT_MS = 500;
 
 /**
  * Sends requests to a cluster. A request goes to another member if the first cannot be reached or has no leader. If it may
@@ -92,31 +94,41 @@ export class Connection {
         mayBeApplied ||= error.mayBeApplied;
         if (origin !== undefined) this.#learnFrom(error, origin);
         const canRepeat = isRepeatable || !error.mayBeApplied;
-        if (!canRepeat || !this.#canPass(error) || Date.now() >= deadline) throw error.with({ mayBeApplied });
-        await pause(Math.min(pauseAfter(attempt), deadline - Date.now()), signal);
+        const goesOn = canRepeat && this.#canPass(error) && (await pauseToRepeat(attempt, deadline, timeoutMs, signal));
+        if (!goesOn) throw error.with({ mayBeApplied });
       }
     }
   }
 
-  /** Calls one member. Repeats the request only after a new login. */
+  /** Calls one member. Repeats the request only after a new login, and while the member has no leader that it needs. */
   async callAt<Request, Response>(
     endpoint: Endpoint,
     rpc: UnaryRpc<Request, Response>,
     request: Partial<Request>,
-    { signal, timeoutMs = this.timeoutMs }: CallOptions = {},
+    { signal, timeoutMs = this.timeoutMs, needsNoLeader = true }: Omit<CallKind, "isRepeatable"> = {},
   ): Promise<Response> {
-    const deadline = Date.now() + timeoutMs;
-    for (let attempt = 0; ; attempt++) {
-      signal?.throwIfAborted();
-      const credentials = this.#login.current ?? (await this.#logIn(endpoint, deadline, signal));
-      try {
-        return await endpoint.call(rpc, request, { metadata: credentials.anyMember, deadline, signal });
-      } catch (thrown) {
+    return await this.#untilLeader(timeoutMs, signal, async (deadline) => {
+      for (let attempt = 0; ; attempt++) {
         signal?.throwIfAborted();
-        const error = this.#errorOf(thrown);
-        if (attempt > 0 || !this.renewsLogin(error, credentials)) throw error;
+        const credentials = this.#login.current ?? (await this.#logIn(endpoint, deadline, signal));
+        const metadata = needsNoLeader ? credentials.anyMember : credentials.withLeader;
+        try {
+          return await endpoint.call(rpc, request, { metadata, deadline, signal });
+        } catch (thrown) {
+          signal?.throwIfAborted();
+          const error = this.#errorOf(thrown);
+          if (attempt > 0 || !this.renewsLogin(error, credentials)) throw error;
+        }
       }
-    }
+    });
+  }
+
+  /** Resolves when a member is connected and the user has logged in. Requests do this by themselves. */
+  async ready(signal?: AbortSignal): Promise<Origin> {
+    return (
+      this.#connected() ??
+      (await this.#untilLeader(this.timeoutMs, signal, (deadline) => this.#connect(deadline, signal)))
+    );
   }
 
   /** Opens a stream in both directions at a member that has a leader. It ends when the member loses its leader. */
@@ -124,7 +136,7 @@ export class Connection {
     rpc: UnaryRpc<Request, Response>,
     signal?: AbortSignal,
   ): Promise<OpenStream<Request, Response>> {
-    const origin = this.#connected() ?? (await this.#connect(Date.now() + this.timeoutMs, signal));
+    const origin = this.#connected() ?? (await this.ready(signal));
     const { endpoint, credentials } = origin;
     return { ...origin, call: endpoint.open(rpc, { metadata: credentials.withLeader }) };
   }
@@ -135,7 +147,7 @@ export class Connection {
     request: Partial<Request>,
     signal?: AbortSignal,
   ): Promise<Origin & { readonly call: ClientReadableStream<Response> }> {
-    const origin = this.#connected() ?? (await this.#connect(Date.now() + this.timeoutMs, signal));
+    const origin = this.#connected() ?? (await this.ready(signal));
     const { endpoint, credentials } = origin;
     return { ...origin, call: endpoint.read(rpc, request, { metadata: credentials.anyMember }) };
   }
@@ -191,6 +203,23 @@ export class Connection {
     }
   }
 
+  /** Repeats `run` while it fails because there is no leader. */
+  async #untilLeader<Result>(
+    timeoutMs: number,
+    signal: AbortSignal | undefined,
+    run: (deadline: number) => Promise<Result>,
+  ): Promise<Result> {
+    const deadline = Date.now() + timeoutMs;
+    for (let attempt = 0; ; attempt++) {
+      try {
+        return await run(deadline);
+      } catch (error) {
+        const hasNoLeader = error instanceof RequestError && error.reason === "noLeader";
+        if (!hasNoLeader || !(await pauseToRepeat(attempt, deadline, timeoutMs, signal))) throw error;
+      }
+    }
+  }
+
   #errorOf(thrown: unknown): RequestError {
     const error = requestErrorOf(thrown);
     if (!this.#closed.signal.aborted) return error;
@@ -213,6 +242,21 @@ export class Connection {
 }
 
 const CLOSED = "the client is closed";
+
+/**
+ * Waits for the next attempt. Returns false, at the deadline, if too little time is left for one: its timeout would replace
+ * the reason for which the earlier ones failed.
+ */
+async function pauseToRepeat(
+  attempt: number,
+  deadline: number,
+  timeoutMs: number,
+  signal?: AbortSignal,
+): Promise<boolean> {
+  const spareMs = deadline - Math.min(LAST_ATTEMPT_MS, timeoutMs / 5) - Date.now();
+  await pause(spareMs > 0 ? Math.min(pauseAfter(attempt), spareMs) : Math.max(0, deadline - Date.now()), signal);
+  return spareMs > 0;
+}
 
 /** Random, so that clients that failed together do not return together. */
 function pauseAfter(attempt: number): number {

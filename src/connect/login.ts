@@ -56,7 +56,8 @@ export class Login {
   async #authenticate(endpoint: Endpoint, deadline: number): Promise<Credentials> {
     if (this.#user === undefined) return ANONYMOUS;
     try {
-      const plan = { metadata: new Metadata(), deadline };
+      // A login needs a leader. A member without one says so instead of letting the time run out.
+      const plan = { metadata: ANONYMOUS.withLeader, deadline };
       const { token } = await endpoint.call(rpcs.AuthAuthenticate, this.#user, plan);
       return credentialsOf(token);
     } catch (error) {

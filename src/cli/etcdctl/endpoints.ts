@@ -4,7 +4,7 @@ import { hexId } from "../../api/ids.ts";
 import { RequestError } from "../../connect/request-error.ts";
 import { sizeText } from "../write-out.ts";
 import type { Action, Call } from "./command.ts";
-import { CommandFailure, Exit, requestMessage } from "./failure.ts";
+import { CommandFailure, Exit, exitCodeAfter, requestMessage } from "./failure.ts";
 import { clamped, durationText, quotedText } from "./go-text.ts";
 import { messageValue } from "./json.ts";
 import type { Session } from "./session.ts";
@@ -50,7 +50,7 @@ async function healthOf(session: Session, address: string): Promise<Health> {
   const start = process.hrtime.bigint();
   let error = "";
   try {
-    await connection.callAt(endpoint, rpcs.KVRange, { key: "health" });
+    await connection.callAt(endpoint, rpcs.KVRange, { key: "health" }, { needsNoLeader: false });
   } catch (thrown) {
     // A refused read has also passed through consensus.
     if (!(thrown instanceof RequestError && thrown.reason === "permissionDenied")) error = requestMessage(thrown);
@@ -80,15 +80,15 @@ async function askAll<Response>(
   { session, deps }: Call,
   what: string,
   ask: (member: Awaited<ReturnType<Session["openMember"]>>) => Promise<Response>,
-): Promise<{ readonly answers: readonly Answered<Response>[]; readonly failure: string | undefined }> {
+): Promise<{ readonly answers: readonly Answered<Response>[]; readonly failure: CommandFailure | undefined }> {
   const answers: Answered<Response>[] = [];
-  let failure: string | undefined;
+  let failure: CommandFailure | undefined;
   for (const address of await session.memberAddresses()) {
     try {
       answers.push({ address, response: await ask(await session.openMember(address)) });
     } catch (error) {
-      failure = requestMessage(error);
-      deps.err(`Failed to get the ${what} of endpoint ${address} (${failure})\n`);
+      failure = new CommandFailure(exitCodeAfter(error), requestMessage(error));
+      deps.err(`Failed to get the ${what} of endpoint ${address} (${failure.message})\n`);
     }
   }
   return { answers, failure };
@@ -123,7 +123,7 @@ export const status: Action = async (call) => {
         Status: messageValue("etcdserverpb.StatusResponse", response),
       })),
   });
-  if (failure !== undefined) throw new CommandFailure(Exit.failed, "");
+  if (failure !== undefined) throw new CommandFailure(failure.exitCode, "");
 };
 
 const STATUS_HEAD = [
@@ -169,5 +169,5 @@ export const hashKv: Action = async (call) => {
         HashKV: messageValue("etcdserverpb.HashKVResponse", response),
       })),
   });
-  if (failure !== undefined) throw new CommandFailure(Exit.failed, failure);
+  if (failure !== undefined) throw failure;
 };

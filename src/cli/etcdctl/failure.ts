@@ -49,11 +49,18 @@ const ADVICE: Readonly<Partial<Record<Reason, string>>> = {
   permissionDenied: "`user get NAME --detail` shows what a user may do, and `role grant-permission` changes it.",
   noSpace: "Make room: `compaction REVISION`, then `defrag --cluster`, then `alarm disarm`.",
   compacted: "The older history is deleted. Use a later --rev, or none.",
-  noLeader: "No majority of the members is reachable. `endpoint status --cluster` shows which are.",
+  noLeader:
+    "No majority of the members is reachable. `endpoint status` with the --endpoints of all members shows which are.",
   peerUrlExists: "`member list` shows which member has this URL.",
   learnerNotReady: "The learner is still receiving the data. Try again later.",
 };
 
 /** What the user can do about an error of the cluster. Scripts get only the error, as from etcdctl. */
 export const adviceFor = (error: unknown): string | undefined =>
-  isRequestError(error) && error.reason !== undefined ? ADVICE[error.reason] : undefined;
+  process.stderr.isTTY && isRequestError(error) && error.reason !== undefined ? ADVICE[error.reason] : undefined;
+
+/** The exit code after a request that needs no leader itself. etcdctl treats a failed login as a failed connection. */
+export const exitCodeAfter = (error: unknown): number =>
+  isRequestError(error) && (error.reason === "authFailed" || error.reason === "noLeader")
+    ? Exit.noConnection
+    : Exit.failed;

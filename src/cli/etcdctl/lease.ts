@@ -7,7 +7,7 @@ import {
 } from "../../../proto/generated/etcdserverpb.ts";
 import { rpcs } from "../../../proto/generated/services.ts";
 import type { Connection } from "../../connect/connection.ts";
-import { RequestError } from "../../connect/request-error.ts";
+import { RequestError, requestErrorOf } from "../../connect/request-error.ts";
 import type { Action } from "./command.ts";
 import { badArguments, CommandFailure, Exit, messageOf, requestMessage } from "./failure.ts";
 import { clamped, parseInt64, quoted } from "./go-text.ts";
@@ -118,7 +118,7 @@ export const keepAlive: Action = async ({ args, flags, session, printer }) => {
     });
   const connection = await session.connection;
   if (flags.bool("once")) {
-    const response = await renewed(connection, id);
+    const response = await renewed(connection, id, Date.now() + session.timeoutMs);
     if (response.TTL <= 0) throw new CommandFailure(Exit.noConnection, "etcdserver: requested lease not found");
     return show(response);
   }
@@ -131,8 +131,12 @@ export const keepAlive: Action = async ({ args, flags, session, printer }) => {
   if (printer.format === "simple") printer.lines([`lease ${leaseText(id)} expired or revoked.`]);
 };
 
-/** Renews the lease once, at another member if the first fails. */
-async function renewed(connection: Connection, ID: bigint): Promise<LeaseKeepAliveResponse> {
+/** Renews the lease once, at another member if the first fails before the deadline. */
+async function renewed(
+  connection: Connection,
+  ID: bigint,
+  deadline = Number.POSITIVE_INFINITY,
+): Promise<LeaseKeepAliveResponse> {
   for (let attempt = 0; ; attempt++) {
     const stream = await connection.open(rpcs.LeaseLeaseKeepAlive);
     try {
@@ -140,6 +144,7 @@ async function renewed(connection: Connection, ID: bigint): Promise<LeaseKeepAli
       for await (const response of stream.call as AsyncIterable<LeaseKeepAliveResponse>) return response;
       throw new RequestError("Unavailable", "the member ended the stream without a response");
     } catch (error) {
+      if (Date.now() >= deadline) asNoConnection(requestErrorOf(error));
       await connection.recover(error, stream, attempt).catch(asNoConnection);
     }
   }

@@ -2,7 +2,7 @@ import { AlarmRequestAlarmAction, type AlarmResponse, AlarmType } from "../../..
 import { rpcs } from "../../../proto/generated/services.ts";
 import { hexId } from "../../api/ids.ts";
 import type { Action } from "./command.ts";
-import { badArguments, CommandFailure, Exit, messageOf, requestMessage } from "./failure.ts";
+import { badArguments, CommandFailure, exitCodeAfter, messageOf, requestMessage } from "./failure.ts";
 import { clamped, durationText, parseInt64, parseUint64 } from "./go-text.ts";
 import type { Printer } from "./printer.ts";
 
@@ -51,7 +51,7 @@ function showAlarms(printer: Printer, response: AlarmResponse, header = response
 }
 
 export const defragment: Action = async ({ session, deps }) => {
-  let hasFailed = false;
+  let exitCode = 0;
   for (const address of await session.memberAddresses()) {
     const { connection, endpoint } = await session.openMember(address);
     const start = process.hrtime.bigint();
@@ -60,11 +60,11 @@ export const defragment: Action = async ({ session, deps }) => {
       await connection.callAt(endpoint, rpcs.MaintenanceDefragment, {});
       deps.out(`Finished defragmenting etcd member[${address}]\n`);
     } catch (error) {
-      hasFailed = true;
+      exitCode = exitCodeAfter(error);
       deps.err(`Failed to defragment etcd member[${address}] (${requestMessage(error)}) after ${took()}\n`);
     }
   }
-  if (hasFailed) throw new CommandFailure(Exit.failed, "");
+  if (exitCode !== 0) throw new CommandFailure(exitCode, "");
 };
 
 export const moveLeader: Action = async ({ args, session, printer }) => {

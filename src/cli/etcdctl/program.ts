@@ -30,7 +30,7 @@ export function programOf(program: string, commands: readonly Command[]): Run<Cl
         deps.err(`Run '${name} --help' for usage.\n`);
       }
       const isOwn = error instanceof CommandFailure;
-      const advice = isOwn ? error.advice : process.stderr.isTTY ? adviceFor(error) : undefined;
+      const advice = isOwn ? error.advice : adviceFor(error);
       if (advice !== undefined) deps.err(`${advice}\n`);
       if (isOwn) return error.exitCode;
       return isRefusedLogin(error) ? Exit.noConnection : Exit.failed;

@@ -9,7 +9,7 @@ import { outgoingTls } from "../../platform/tls/outgoing.ts";
 import type { TlsContext } from "../../platform/tls/tls-context.ts";
 import { TlsFiles } from "../../platform/tls/tls-files.ts";
 import { discoveredEndpoints } from "./discovery.ts";
-import { badArguments, CommandFailure, Exit, messageOf } from "./failure.ts";
+import { adviceFor, badArguments, CommandFailure, Exit, messageOf, requestMessage } from "./failure.ts";
 import type { Flags } from "./flags.ts";
 import type { Input } from "./input.ts";
 
@@ -55,7 +55,7 @@ export class Session {
     return this.#addresses;
   }
 
-  /** The connection to all endpoints. Rejects if none can be reached. */
+  /** The connection to all endpoints. Rejects if none can be reached, or if the login fails. */
   get connection(): Promise<Connection> {
     this.#connection ??= this.addresses.then((addresses) => this.connect(addresses));
     return this.#connection;
@@ -71,7 +71,8 @@ export class Session {
     } catch (error) {
       throw new CommandFailure(
         Exit.failed,
-        `failed to fetch endpoints from etcd cluster member list: ${messageOf(error)}`,
+        `failed to fetch endpoints from etcd cluster member list: ${requestMessage(error)}`,
+        adviceFor(error),
       );
     }
   }
@@ -82,6 +83,11 @@ export class Session {
       await endpoints.connect(Date.now() + this.#flags.milliseconds("dial-timeout"));
     } catch (error) {
       throw error instanceof RequestError ? new CommandFailure(Exit.failed, error.message, ADVICE) : error;
+    }
+    try {
+      await connection.ready();
+    } catch (error) {
+      throw new CommandFailure(Exit.noConnection, requestMessage(error), adviceFor(error));
     }
     return connection;
   }

@@ -21,7 +21,10 @@ export const save: Action = async ({ args, flags, session, deps }) => {
       `snapshot must be requested to one selected node, not multiple [${addresses.join(" ")}]`,
     );
   }
-  const connection = await session.connection;
+  const connection = await session.connection.catch((error: unknown) => {
+    const isOfLogin = error instanceof CommandFailure && error.exitCode === Exit.noConnection;
+    throw isOfLogin ? new CommandFailure(Exit.interrupted, error.message, error.advice) : error;
+  });
   // Only a limit that the user has set counts, because large snapshots take long.
   const signal = flags.isGiven("command-timeout") ? AbortSignal.timeout(session.timeoutMs) : undefined;
   try {
