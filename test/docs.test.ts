@@ -27,6 +27,10 @@ const BLOCKS: Readonly<Record<string, string>> = {
     "test/e2e/auto-tls.test.ts",
   "ETCDCTL_ENDPOINTS=https://127.0.0.1:2379 etcdctl --cacert ca.crt --cert client.crt --key client.key put k v":
     "test/e2e/tls.test.ts",
+  "openssl req -x509 -newkey rsa:2048 -nodes -days 365 -subj /CN=root -CA ca.crt -CAkey ca.key \\":
+    "test/tls/certificates.ts",
+  "ETCDCTL_ENDPOINTS=https://127.0.0.1:2379 etcdctl --cacert ca.crt --cert root.crt --key root.key endpoint status":
+    "test/e2e/no-majority.long.test.ts",
   "bin/quorate --adopt-etcd --name infra1 --data-dir /var/lib/etcd \\": "test/e2e/adoption.long.test.ts",
   "bin/quorate adopt --back data/quorate1": "test/e2e/returned-members.long.test.ts",
   "etcdctl put /_etcd/registry/my-cluster/_config/size 3": "test/e2e/discovery.long.test.ts",
@@ -54,6 +58,7 @@ const BLOCKS: Readonly<Record<string, string>> = {
   "bin/quorate import /var/lib/etcd --data-dir data/new1 --name new1 \\": "test/e2e/backup.long.test.ts",
   "bin/quorate rebuild --data-dir data/quorate1 --endpoints http://127.0.0.1:22379,http://127.0.0.1:32379":
     "test/e2e/disaster.long.test.ts",
+  "cp -a data/quorate1 data/quorate1.copy": "test/e2e/disaster.long.test.ts",
   "bin/quorate inspect data/quorate1 data/quorate2": "test/e2e/disaster.long.test.ts",
   "curl --fail http://127.0.0.1:2379/readyz": "test/e2e/readme.long.test.ts",
   "bin/quorate --name=quorate1 --data-dir=/var/lib/quorate --pre-vote=false": "test/config/config.test.ts",

@@ -55,6 +55,11 @@ describe("a lost quorum", () => {
       expect(json).toMatchObject({ best: survivor.dataDir, hasQuorum: false });
       expect(json.members[0].members).toHaveLength(3);
 
+      const copy = `${survivor.dataDir}.copy`;
+      expect((await run("cp", ["-a", survivor.dataDir, copy])).code).toBe(0);
+      const copied = JSON.parse((await run(quorate, ["inspect", "--json", copy])).stdout);
+      expect(copied).toMatchObject({ best: copy, members: [{ log: json.members[0].log }] });
+
       const forced = withFlags(survivor, "--force-new-cluster");
       for (const member of cluster.members) cluster.exclude(member);
       cluster.include(forced);
