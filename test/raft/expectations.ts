@@ -1,6 +1,6 @@
 /** The `expect` command of the scripts: what must hold, whatever the recorded output says. */
 
-import { canPropose, lostEntries, type Raft, type Status, status, unapplied } from "../../raft/raft.ts";
+import { canPropose, isConfirmedBy, lostEntries, type Raft, type Status, status, unapplied } from "../../raft/raft.ts";
 import type { Entry } from "../../raft/types.ts";
 import { leaders, memberOf } from "./cluster.ts";
 import { idOf, nameOf } from "./notation.ts";
@@ -59,6 +59,9 @@ const expectations: Readonly<Record<string, Expectation>> = {
   /** read n1 r1 4: the read point that n1 was given. */
   read: ({ reads }, [name, id, index]) => equal(reads.get(`${name} ${id}`), Number(index)),
   "no-read": ({ reads }, [name, id]) => equal(reads.get(`${name} ${id}`), undefined),
+  /** confirmed-by n1 n2 3 yes: whether a request that n2 forwarded in term 3 needs no round at n1. */
+  "confirmed-by": (session, [name, other = "", term, answer]) =>
+    equal(isConfirmedBy(raftOf(session, name), idOf(other), Number(term)), answer === "yes"),
   /** underway n1->n2 MsgApp 3: so many sent and not delivered. */
   underway: ({ cluster }, [link = "", type, count]) => {
     const [from = "", to = ""] = link.split("->");

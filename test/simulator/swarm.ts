@@ -180,9 +180,13 @@ export function drawPlan(seed: string): Plan {
   return random.chance(1 / LONG_ONE_IN) ? prolong(plan, random) : plan;
 }
 
-/** Tiny limits allow one entry per round trip, which is less than the clients of distant members write. */
+/**
+ * Tiny limits allow one entry per round trip, which is less than the clients of distant members write. A request at a follower
+ * may wait for four reads or writes of four messages each, and must still end within the request timeout (G-6).
+ */
 export function distanceMsOf({ tinyLimits, distance, electionMs, meanLatencyMs }: Plan): number {
-  return tinyLimits ? 0 : distance * (electionMs - 3 * meanLatencyMs);
+  if (tinyLimits) return 0;
+  return Math.min(distance * (electionMs - 3 * meanLatencyMs), (5_000 + 2 * electionMs) / 17);
 }
 
 function withDistance(plan: Plan, random: Random): Plan {

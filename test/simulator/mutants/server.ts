@@ -120,15 +120,6 @@ export const serverMutants: readonly Mutant[] = [
     },
   },
   {
-    name: "keep-alive-confirmed-by-a-minority",
-    file: "raft/read-index.ts",
-    from: "return isMajority(voters.length, raft.voters.length);",
-    to: "return true;",
-    why: "A deposed leader renews leases for a follower on its side of a partition.",
-    seenBy: ["leases"],
-    direct: (plan) => ({ ...renewingLeases(plan), members: 5, faults: ["split", "succession"] }),
-  },
-  {
     name: "keep-alive-by-a-deposed-leader",
     file: "src/member/leases/lease-clock.ts",
     from: `    const confirmed = this.#deps.confirmLeadership();
