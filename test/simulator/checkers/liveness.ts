@@ -56,6 +56,8 @@ export function createLeaderLiveness(history: Pick<History, "report" | "facts">)
 
 /** The time until a keep-alive that waits for a revoke learns of it from the leader (L-4). */
 const LEASE_WORD_MS = 3_000;
+/** Distant members add the way to the leader and back, and two confirmations that may each wait for the previous one. */
+const LEASE_WORD_MESSAGES = 10;
 
 /** See G-6. */
 function requestTimeoutMs(electionMs: number): number {
@@ -72,7 +74,8 @@ export function checkProgress(history: History, truth: Truth): Verdict {
   const recovered = history.worldEvents.find(({ event }) => event.kind === "recovered");
   const settled = history.worldEvents.find(({ event }) => event.kind === "settled");
   if (recovered === undefined || settled === undefined) return findings.verdict();
-  const { electionMs, maxDrift } = history.facts;
+  const { electionMs, maxDrift, distanceMs = 0 } = history.facts;
+  const leaseWordMs = (LEASE_WORD_MS + LEASE_WORD_MESSAGES * distanceMs) / (1 - maxDrift);
   const timeoutMs = requestTimeoutMs(electionMs) / (1 - maxDrift);
   const upheavals = history.operations.filter(
     ({ request }) => request.kind === "moveLeader" || request.kind === "members",
@@ -87,7 +90,7 @@ export function checkProgress(history: History, truth: Truth): Verdict {
       continue;
     }
     const goneAt = endOfLease(truth, operation);
-    if (goneAt !== undefined && (returned ?? settled).at - goneAt > LEASE_WORD_MS / (1 - maxDrift)) {
+    if (goneAt !== undefined && (returned ?? settled).at - goneAt > leaseWordMs) {
       findings.report(
         `client ${client}: the lease that a keep-alive at ${invoked.at} waits for ended at ${goneAt}, and nobody told it`,
         invoked.at,
