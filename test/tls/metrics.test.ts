@@ -1,0 +1,30 @@
+import { once } from "node:events";
+import { createServer } from "node:https";
+import { expect, test } from "vitest";
+import { metricsOf } from "../../src/cli/etcdctl/metrics.ts";
+import type { Session } from "../../src/cli/etcdctl/session.ts";
+import { TlsContext } from "../../src/platform/tls/tls-context.ts";
+import { freePort } from "../ports.ts";
+import { authority, craft, places, uses } from "./crafted.ts";
+import { shown } from "./kinds.ts";
+
+test("the command line checks a member in the same way when it reads metrics", async () => {
+  const root = craft({ extensions: [authority()] });
+  const { cert, key } = shown("member", [craft({ extensions: [places("127.0.0.1"), uses("any")] }, root)]);
+  const server = createServer({ cert, key }, (_, response) => response.end("up 1\n"));
+  const port = await freePort();
+  await once(server.listen(port, "127.0.0.1"), "listening");
+  const read = (ca: string, verifiesServer: boolean): Promise<unknown> => {
+    const access = { secureContext: new TlsContext({}, Buffer.from(ca)), verifiesServer };
+    const session = { reach: async (url: string) => ({ url, access }) } as unknown as Session;
+    return metricsOf(session, `https://127.0.0.1:${port}`);
+  };
+  try {
+    const other = craft({ extensions: [authority()] }).cert;
+    expect(await read(root.cert, true)).toEqual(new Map([["up", 1]]));
+    expect(await read(other, false)).toEqual(new Map([["up", 1]]));
+    await expect(read(other, true)).rejects.toThrow("unable to get local issuer certificate");
+  } finally {
+    server.close();
+  }
+});
