@@ -34,7 +34,7 @@ const defaults = {
   /** Interval at which a member checks its quota again while it is exceeded, or while there is a NOSPACE alarm. */
   quotaCheckMs: 1_000,
   /** Longest time that a member above its quota waits for the removal of compacted revisions before it raises NOSPACE. */
-  freeWaitMs: 120_000,
+  freeWaitMs: 300_000,
   /** It also stops waiting when it has grown by this share of its quota. In memory, it must stop at twice the quota. */
   freeGrowthShare: 0.25,
   /** Above this share of its memory quota, a member applies no entries while it removes compacted revisions. */
