@@ -25,7 +25,7 @@ export const serverMutants: readonly Mutant[] = [
     name: "read-joins-a-round-under-way",
     file: "src/replica/reads.ts",
     from: `this.#waiting.push({ limits: callLimits, expiresAt, waiter });`,
-    to: `(this.#round?.readers ?? this.#waiting).push({ limits: callLimits, expiresAt, waiter });`,
+    to: `((this.#round?.readers ?? this.#waiting) as Reader[]).push({ limits: callLimits, expiresAt, waiter });`,
     why:
       "The index of the round was recorded before the read arrived, and may be older than a write that the " +
       "client knows.",
