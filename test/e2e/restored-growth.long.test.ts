@@ -69,6 +69,8 @@ describe.skipIf(!canRun)("data that etcdutl has restored", () => {
     await until("the alarm is raised", async () => (await alarms()) !== "");
     expect(await alarms()).toBe("alarm:CORRUPT");
     expect(cluster.members.map(({ log }) => log).join()).toMatch(/m1 \(\w+\) has MORE data/);
+    const statuses = JSON.parse(await etcdctl(cluster.endpoints, "endpoint", "status", "--write-out=json"));
+    expect(statuses).toMatchObject([4, 1, 1].map((revision) => ({ Status: { header: { revision } } })));
 
     await full.kill("SIGTERM");
     const refused = await rebuild(full, empty[0]);
