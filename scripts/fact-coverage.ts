@@ -47,7 +47,7 @@ export function testFiles(): { readonly file: string; readonly source: string }[
 /** Returns the names of tests and groups of tests. Skipped and planned ones are ignored. */
 export function testNames(source: string): string[] {
   const calls = source.matchAll(
-    /^[ \t]*(?:test|it|describe)(?!\.(?:skip|todo)\()(?:\.[\s\S]*?\))?\(\s*(["`'])((?:\\.|(?!\1)[^\\])*)\1/gm,
+    /^[ \t]*(?:test|it|describe)(?:\.concurrent)?(?!\.(?:skip|todo)\()(?:\.[\s\S]*?\))?\(\s*(["`'])((?:\\.|(?!\1)[^\\])*)\1/gm,
   );
   return [...calls].map(([, , name = ""]) => name);
 }

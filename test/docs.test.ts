@@ -51,8 +51,6 @@ const BLOCKS: Readonly<Record<string, string>> = {
     "test/e2e/maintenance.long.test.ts",
   "curl http://127.0.0.1:2379/version": "test/e2e/versions.long.test.ts",
   "etcdctl downgrade enable 3.5": "test/e2e/versions.long.test.ts",
-  "etcdctl endpoint status --write-out=json | jq '.[] | [.Endpoint, .Status.header.revision]'":
-    "test/e2e/restored-growth.long.test.ts",
   "etcdctl alarm disarm": "test/e2e/maintenance.long.test.ts",
   "NODE_OPTIONS=--max-old-space-size=4096 bin/quorate --config-file /etc/quorate.yaml": "test/e2e/memory.long.test.ts",
   "ETCDCTL_ENDPOINTS=127.0.0.1:2379 etcdctl snapshot save backup.db": "test/e2e/backup.long.test.ts",

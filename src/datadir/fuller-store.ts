@@ -38,17 +38,17 @@ export async function objectionTo(
   other: StoreContent,
   otherRows: RowSource,
 ): Promise<string | undefined> {
-  if (own.index === 0 || hasMoreRevisions(other, own)) return undefined;
+  if (own.last === undefined) return undefined;
   const sizes = `this member has ${describe(own)}, and the other one ${describe(other)}`;
-  if (hasMoreRevisions(own, other)) return `this member has MORE data: ${sizes}`;
   const history = await compareHistory(own, other, otherRows);
   const hasMoreKeys = own.keys > other.keys;
-  if (history === "different") {
+  // More revisions do not mean more data: a transaction can succeed on a member that lacks a key, and fail on one that has it.
+  if (history === "different" || hasMoreRevisions(own, other) || (history !== "same" && hasMoreRevisions(other, own))) {
     const verdict = hasMoreKeys ? "has MORE keys" : "may have data that the other one lacks";
     return `the two members have different histories, and this member ${verdict}: ${sizes}`;
   }
-  const isExplained = own.index > other.index || (history === "same" && other.revision > own.revision);
-  return hasMoreKeys && !isExplained ? `this member has MORE keys: ${sizes}` : undefined;
+  const mayHaveDeleted = history === "same" && other.revision > own.revision && !hasMoreRevisions(other, own);
+  return hasMoreKeys && own.index <= other.index && !mayHaveDeleted ? `this member has MORE keys: ${sizes}` : undefined;
 }
 
 /** An entry raises the revision by one at most. So no entries that only `a` has applied can explain its revision. */

@@ -1,6 +1,7 @@
 import { ResponseHeader } from "../../proto/generated/etcdserverpb.ts";
 import { type CallLimits, withLimits } from "../api/call-limits.ts";
 import { ANONYMOUS, type Credentials } from "../api/caller.ts";
+import { errors } from "../api/errors.ts";
 import type { Waiter } from "../api/waiter.ts";
 import type { Env } from "../platform/env.ts";
 import type { Logger } from "../platform/log.ts";
@@ -11,6 +12,9 @@ import type { AccessControl } from "./auth/access-control.ts";
 import { type OpenHeader, Submission, type SubmissionDeps } from "./submission.ts";
 import type { Upkeep } from "./upkeep/upkeep.ts";
 
+/** Commands that wait for space are not proposals yet, so the limits for those do not count them. */
+const MAX_WAITING_BYTES = 128 << 20;
+
 /** Submits the commands of clients. Checks the quota before a command is proposed, and again before the response. */
 export class ClientWrites {
   readonly #env: Env;
@@ -18,6 +22,7 @@ export class ClientWrites {
   readonly #access: AccessControl;
   readonly #upkeep: Upkeep;
   readonly #submissions: SubmissionDeps;
+  #waitingBytes = 0;
 
   constructor(env: Env, log: Logger, replica: Replica, access: AccessControl, upkeep: Upkeep) {
     this.#env = env;
@@ -43,13 +48,20 @@ export class ClientWrites {
       return;
     }
     replica.checkBacklog();
+    if (this.#waitingBytes > MAX_WAITING_BYTES) throw errors.tooManyRequests;
+    const since = this.#env.now();
     const admitted = async (): Promise<void> => {
       // Many commands may wait for the same space, and the first ones take it.
-      do await withLimits(this.#env, this.#upkeep.admit(costs), call);
+      do await withLimits(this.#env, this.#upkeep.admit(costs, since), call);
       while (!this.#upkeep.hasRoom(costs));
       replica.submit(command, call, submission, 0, caller);
     };
-    admitted().catch((error: unknown) => waiter.fail(error));
+    this.#waitingBytes += costs;
+    admitted()
+      .finally(() => {
+        this.#waitingBytes -= costs;
+      })
+      .catch((error: unknown) => waiter.fail(error));
   };
 
   header(revision: number): ResponseHeader {

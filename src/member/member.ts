@@ -29,6 +29,7 @@ import { LeaseKeeper } from "./leases/lease-keeper.ts";
 import { createServer, type MemberParts, RoleListeners } from "./member-server.ts";
 import { createPeerRoutes } from "./peer-routes.ts";
 import type { Server } from "./server.ts";
+import { positionOf } from "./upkeep/store-comparison.ts";
 import { Upkeep } from "./upkeep/upkeep.ts";
 import { watchLimits } from "./watch-limits.ts";
 import { Watches } from "./watches.ts";
@@ -215,7 +216,7 @@ function founders({ machine, restored }: MemberData): NodeId[] {
 /** Handles the HTTP requests of other members. */
 function routesOf(config: Config, env: Env, parts: Omit<MemberParts, "roles">): PeerHttpHandler {
   const { replica, access, leases, upkeep, cluster } = parts;
-  const { mvcc, cluster: members } = replica.machine;
+  const { cluster: members } = replica.machine;
   return createPeerRoutes({
     clusterId: replica.clusterId,
     cluster: members,
@@ -229,7 +230,7 @@ function routesOf(config: Config, env: Env, parts: Omit<MemberParts, "roles">): 
     },
     readBarrier: () => replica.reads.barrier(PATIENT),
     hashKv: (revision, isFresh) => upkeep.hashes.ask(revision, isFresh),
-    position: () => ({ index: replica.machine.appliedIndex, revision: mvcc.currentRevision }),
+    position: () => positionOf(replica.machine),
     versions: () => versionsOf(members, config.etcdVersion),
   });
 }

@@ -19,7 +19,7 @@ export interface LeadershipDeps {
 }
 
 const POLL_MS = 2;
-/** After the leader has told a voter to campaign, the election and the first message of the new leader take this many. */
+/** After the leader has told a voter to campaign, the election and the first message of the new leader take this many round trips. */
 const ELECTION_ROUND_TRIPS = 2;
 
 /** Transfers the leadership, so that the cluster does not have to wait for an election timeout. */

@@ -101,6 +101,8 @@ export class Node {
   readonly #flusher: Flusher;
   readonly #commitNews: CommitNews;
   #parts: readonly Part[] = [];
+  /** The parts that can pause the apply. */
+  #holders: readonly Part[] = [];
   #inputs: Input[] = [];
   #toApply: Entry[] = [];
   #toApplyHead = 0;
@@ -159,6 +161,7 @@ export class Node {
   start(parts: readonly Part[]): void {
     assert(this.#state === "new", "a node starts once");
     this.#parts = parts;
+    this.#holders = parts.filter((part) => "holdsApply" in part);
     this.#state = "running";
     this.#hideFirstEntry();
     this.#tick();
@@ -450,7 +453,7 @@ export class Node {
   }
 
   #mayApply(): boolean {
-    return this.#deps.backend.stagedBytes < this.#limits.stagedBytes && !this.#parts.some((part) => part.holdsApply);
+    return this.#deps.backend.stagedBytes < this.#limits.stagedBytes && !this.#holders.some(holdsApply);
   }
 
   /** Reports the result of an entry to the parts, and then to the caller, if it is a caller of this member. */
@@ -480,4 +483,8 @@ export class Node {
 
 function pointOf({ metadata: { index, term } }: Snapshot): LogPoint {
   return { index, term };
+}
+
+function holdsApply(part: Part): boolean {
+  return part.holdsApply === true;
 }

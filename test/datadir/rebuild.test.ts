@@ -186,9 +186,11 @@ describe("quorate rebuild with a store that can be read", () => {
       "more revisions",
       12,
       putting("x"),
-      "MORE data: this member has 4 keys and revision 5 at entry 12, and the other one 1 key",
+      "MORE keys: this member has 4 keys and revision 5 at entry 12, and the other one 1 key",
     ],
-    ["more revisions than its later entries explain", 10, putting("x"), "MORE data"],
+    ["more revisions than its later entries explain", 10, putting("x"), "MORE keys"],
+    ["more keys, and the other more revisions", 12, putting("xxxxxxx"), "MORE keys"],
+    ["another history with fewer keys", 12, putting("uvwxyzabcd"), "may have data that the other one lacks"],
     [
       "another history, which the other has overtaken",
       20,
@@ -209,7 +211,7 @@ describe("quorate rebuild with a store that can be read", () => {
   test.each([
     ["is ahead", 15, putting("abcdef")],
     ["is behind", 10, putting("ab")],
-    ["has more data of another history", 12, putting("uvwxyzabcd")],
+    ["has changes that the store has lost", 12, putting("abcdef")],
   ])("replaces it if the other member %s", async (_what, index, fill) => {
     const memberDir = await memberWith("abcd");
     await rebuildState(placesOf(memberDir), [await sourceAt(index, 3, { fill })], deps());

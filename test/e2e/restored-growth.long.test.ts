@@ -69,13 +69,14 @@ describe.skipIf(!canRun)("data that etcdutl has restored", () => {
     await until("the alarm is raised", async () => (await alarms()) !== "");
     expect(await alarms()).toBe("alarm:CORRUPT");
     expect(cluster.members.map(({ log }) => log).join()).toMatch(/m1 \(\w+\) has MORE data/);
-    const statuses = JSON.parse(await etcdctl(cluster.endpoints, "endpoint", "status", "--write-out=json"));
-    expect(statuses).toMatchObject([4, 1, 1].map((revision) => ({ Status: { header: { revision } } })));
+    const backup = join(cluster.directory, "full.db");
+    await etcdctl([full.endpoint], "snapshot", "save", backup);
+    expect(JSON.parse((await run(quorate, ["status", "-w", "json", backup])).stdout)).toMatchObject({ totalKey: 3 });
 
     await full.kill("SIGTERM");
     const refused = await rebuild(full, empty[0]);
     expect(refused.code).toBe(1);
-    expect(refused.stderr).toMatch(/this member has MORE data: this member has 3 keys .* the other one 0 keys/);
+    expect(refused.stderr).toMatch(/this member has MORE keys: this member has 3 keys .* the other one 0 keys/);
     full.start();
     await cluster.ready([full]);
 

@@ -12,7 +12,7 @@ const CLUSTER = 0xcdf818194e3a8c32n;
 const routes = createPeerRoutes({
   clusterId: CLUSTER,
   hashKv: async (revision, isFresh) => ({ hash: isFresh ? 8 : 7, compactRevision: 2, hashRevision: revision }),
-  position: () => ({ index: 12, revision: 10 }),
+  position: () => ({ index: 12, revision: 10, keys: 3 }),
 } as PeerRouteDeps);
 
 async function ask(cluster: string | undefined, body = '{"revision":9}'): Promise<[number | undefined, string]> {

@@ -74,6 +74,9 @@ const LEASES_PER_TURN = 1_000;
  * 2. A quorum confirms that A leads. So B is elected after step 1.
  * 3. A answers. B counts the full time-to-live from its own election.
  *
+ * A follower that forwards a renewal confirms A by that. B is then elected after the client has sent the renewal, which is
+ * the time from which the client counts.
+ *
  * The leader proposes the revoke of an expired lease only after a quorum has confirmed, after the expiry, that it leads.
  * That alone is not enough:
  * 1. A quorum confirms A. Then A is paused.

@@ -40,7 +40,7 @@ export interface LeaseTime {
 const RETRY_MS = 50;
 /** The timeout of one request to a leader. If that leader hangs, there is time left to ask its successor. */
 const ATTEMPT_MS = 3_000;
-/** The same for a distant leader: up to three for a new connection, one for the request, and two for the confirmation. */
+/** The round trips that it may take with a distant leader: up to three for a new connection, one for the request, and two for the confirmation. */
 const ATTEMPT_ROUND_TRIPS = 7;
 /** Has the id and the term of the member that forwards a request. A leader of etcd ignores it. */
 const FOLLOWER_HEADER = "x-quorate-follower";

@@ -62,11 +62,11 @@ export class CorruptionAlarm {
       this.#alarms.list(AlarmType.CORRUPT).some(({ memberID }) => memberID === this.#memberId)
         ? "the store of this member was found to differ from the others': it answers no reads. Do not delete its data. Stop it, " +
             "get the state anew (quorate rebuild --data-dir DATA-DIR --endpoints CLIENT-URL), start it, then disarm the alarm " +
-            "CORRUPT. The rebuild changes nothing if this member has more data than the other one"
+            "CORRUPT. The rebuild changes nothing if this member has data that the other one lacks"
         : "the stores of members were found to differ, and no majority shows which are wrong: no member answers reads. Do not " +
             "delete any data. If a member is down, start it and disarm the alarm CORRUPT: the next comparison then finds the " +
-            "member that differs. Otherwise choose the right store: the member with the highest revision has the most data " +
-            "(etcdctl endpoint status --cluster -w json). Give its store to the others (quorate rebuild), then disarm the alarm",
+            "member that differs. Otherwise choose the right store: the log of the leader says which member has more " +
+            "data, and quorate status counts the keys in a backup of each. Give its store to the others (quorate rebuild), then disarm the alarm",
     );
   }
 }

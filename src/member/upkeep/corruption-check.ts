@@ -13,7 +13,7 @@ import {
   type Answer,
   type Blame,
   blamed,
-  isFuller,
+  hasMoreRevisions,
   POSITION_HEADER,
   type Position,
   parsePosition,
@@ -69,7 +69,7 @@ interface Comparison {
  *   down or behind, has compacted meanwhile, or does not answer.
  * - Members also differ if their revisions at the same entry do, whatever their hashes.
  * - If members differ, the leader asks again before it raises an alarm.
- * - A majority of all members is right, unless another store has more revisions (store-comparison.ts). Otherwise the alarm is
+ * - A majority of all members is right, unless another store has more data (store-comparison.ts). Otherwise the alarm is
  *   for all members (NONE, as in etcd). An example is a cluster of three with one member down, whose other two members differ.
  *
  * The alarm CORRUPT stops all writes. The member that it names also refuses reads (guard.ts).
@@ -81,6 +81,8 @@ export class CorruptionCheck {
   readonly #pauses = new Set<() => void>();
   /** All members had equal hashes for compactions up to this revision. */
   #checkedCompaction = 0;
+  /** Whole stores are compared only once for a compaction, because that reads all rows. */
+  #triedCompaction = 0;
   #stopped = false;
 
   constructor(deps: CorruptionCheckDeps) {
@@ -181,8 +183,9 @@ export class CorruptionCheck {
     const last = finishedCompaction();
     // A compaction that has finished during the loop has its turn at the next check.
     const isNewer = storedHashes().at(-1)?.hashRevision === last && unchecked.at(-1)?.hashRevision !== last;
-    if (last === undefined || last <= this.#checkedCompaction || isNewer) return;
+    if (last === undefined || last <= Math.max(this.#checkedCompaction, this.#triedCompaction) || isNewer) return;
     if (cluster.members().some(({ id }) => id !== memberId && transport.activeSince(id) === undefined)) return;
+    this.#triedCompaction = last;
     const isAlone = cluster.members().length === 1;
     if (isAlone || (await this.#compare(position().revision, true)).isUnanimous) this.#noteChecked(last);
   }
@@ -241,11 +244,17 @@ export class CorruptionCheck {
         const { hash } = reply;
         const isComparable = hash?.compactRevision === own.compactRevision && hash.hashRevision === revision;
         const content = contentOf(reply, before, position());
-        return { id, hash: isComparable ? hash.hash : undefined, revision: reply.revision, content };
+        return {
+          id,
+          hash: isComparable ? hash.hash : undefined,
+          revision: reply.revision,
+          position: reply.position,
+          content,
+        };
       }),
     );
     const answers: Answer[] = [
-      { id: memberId, hash: own.hash, revision: before.revision, content: "same or unknown" },
+      { id: memberId, hash: own.hash, revision: before.revision, position: before, content: "same or unknown" },
       ...replies,
     ];
     const isUnanimous = answers.every(
@@ -280,7 +289,7 @@ export class CorruptionCheck {
         position = isOfMember ? parsePosition(String(answer.headers[POSITION_HEADER])) : undefined;
         if (answer.status === 200 && isOfMember) return { ...parseReply(text, revision), position };
         why = text.trim();
-        if (!why.includes("future revision") || (position !== undefined && isFuller(own, position))) break;
+        if (!why.includes("future revision") || (position !== undefined && hasMoreRevisions(own, position))) break;
       } catch (error) {
         why = String(error);
         break;
@@ -312,6 +321,7 @@ export class CorruptionCheck {
         revision,
         hashes: table(answers),
         revisions: table(answers, "revision"),
+        keys: Object.fromEntries(answers.flatMap(({ id, position }) => (position ? [[hexId(id), position.keys]] : []))),
         "fuller-members": fuller.map(hexId),
       },
       id !== NONE
@@ -329,8 +339,8 @@ export class CorruptionCheck {
 /** `before` and `after` are the positions of this member before the request and after the response. */
 function contentOf({ position, revision = 0 }: Reply, before: Position, after: Position): Answer["content"] {
   if (position === undefined) return revision > after.revision ? "maybe more" : "same or unknown";
-  if (isFuller(position, after)) return "more";
-  return isFuller(before, position) ? "fewer" : "same or unknown";
+  if (hasMoreRevisions(position, after)) return "more";
+  return hasMoreRevisions(before, position) ? "fewer" : "same or unknown";
 }
 
 function peersChecked(answers: readonly Answer[]): number {

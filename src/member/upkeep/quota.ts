@@ -36,6 +36,8 @@ const REMEASURE_MS = 500;
 const FREE_ROUNDS = 3;
 /** The response to an applied command waits at most this long for a member that frees space. */
 const RESPONSE_WAIT_MS = 1_000;
+/** A member that cannot catch up raises the alarm at this multiple of its memory quota. It must stop at twice the quota. */
+const BEHIND_MEMORY_SHARE = 1.5;
 /** Interval at which the wait for a removal checks its limits. */
 const REMOVAL_CHECK_MS = 20;
 
@@ -61,7 +63,10 @@ export class Quota {
   #fullUntil = 0;
   /** An alarm that a single large request has caused stays for one interval, so that its client can see it. */
   #clearFrom = 0;
-  #removal: Promise<boolean> | undefined;
+  /** Ends after REMOVAL_CHECK_MS. All callers that wait for a removal share it. */
+  #pause: Promise<void> | undefined;
+  /** Since when this member is above its quota and cannot catch up. */
+  #behindSince: number | undefined;
   /** Whether a check in the background runs, or the pause after one. */
   #isChecking = false;
   #timer: Timer | undefined;
@@ -90,26 +95,27 @@ export class Quota {
 
   /**
    * Called if `hasRoom` is false. Resolves when it is true. Rejects with noSpace if the member is full, and with timeout if
-   * it is still freeing space after the time that a request may take.
+   * it is still freeing space after the time that a request may take, counted from `since`.
    */
-  admit(costBytes: number): Promise<void> {
-    return this.#admitWithin(this.#deps.requestTimeoutMs, () => this.hasRoom(costBytes));
+  admit(costBytes: number, since = this.#deps.env.now()): Promise<void> {
+    return this.#admitUntil(since + this.#deps.requestTimeoutMs, () => this.hasRoom(costBytes));
   }
 
-  #admitWithin(ms: number, fits: () => boolean): Promise<void> {
+  #admitUntil(deadline: number, fits: () => boolean): Promise<void> {
+    const { env } = this.#deps;
     return new Promise((resolve, reject) => {
-      const timer = this.#deps.env.setTimer(() => reject(errors.timeout), ms);
-      this.#admit(fits)
+      const timer = env.setTimer(() => reject(errors.timeout), Math.max(0, deadline - env.now()));
+      this.#admit(fits, deadline)
         .finally(() => timer.cancel())
         .then(resolve, reject);
     });
   }
 
-  async #admit(fits: () => boolean): Promise<void> {
+  async #admit(fits: () => boolean, deadline: number): Promise<void> {
     if (await this.#fitsMeasured(fits)) return;
     // With an alarm, the command would be refused anyway.
     if (!this.#deps.alarm.isActive) {
-      if (await this.#fitsFreed(fits)) return;
+      if (await this.#fitsFreed(fits, deadline)) return;
       await this.#raise();
     }
     throw errors.noSpace;
@@ -128,7 +134,7 @@ export class Quota {
    */
   async applied(): Promise<void> {
     try {
-      await this.#admitWithin(RESPONSE_WAIT_MS, () => this.isWithin);
+      await this.#admitUntil(this.#deps.env.now() + RESPONSE_WAIT_MS, () => this.isWithin);
     } catch (error) {
       // The command has succeeded if the check cannot decide. `observe` repeats the check and logs its errors.
       if (error === errors.noSpace) throw error;
@@ -139,6 +145,7 @@ export class Quota {
   observe(): void {
     const { alarm, env, log, limits } = this.#deps;
     alarm.applied();
+    if (this.#behindSince !== undefined && this.isWithin) this.#behindSince = undefined;
     if (this.#isChecking || this.#stopped || (this.isWithin && !alarm.isActive && !alarm.hasUnusedNote)) return;
     this.#isChecking = true;
     const again = (): void => {
@@ -167,13 +174,28 @@ export class Quota {
     const { alarm, caughtUp } = this.#deps;
     const isWithin = (): boolean => this.isWithin;
     if (alarm.isOwnActive) await this.#clearIfRoom();
-    else if (!isWithin() && !(await this.#fitsMeasured(isWithin)) && !(await this.#fitsFreed(isWithin))) {
+    else if (!isWithin() && !(await this.#fitsMeasured(isWithin)) && !(await this.#isFreedInTime()))
       await this.#raise();
-    }
+    this.#behindSince = undefined;
     if (alarm.orphans.length === 0 && !alarm.hasUnusedNote) return;
     await caughtUp();
-    if (alarm.hasUnusedNote) await alarm.note(false);
+    // While the store is full, a proposal of the alarm that has timed out may still be committed.
+    if (alarm.hasUnusedNote && this.isWithin) await alarm.note(false);
     await alarm.clearOrphans();
+  }
+
+  /** A member that never catches up must not grow without a limit, so its timeouts are only tolerated for a while. */
+  async #isFreedInTime(): Promise<boolean> {
+    const { env, limits, memory, history } = this.#deps;
+    try {
+      return await this.#fitsFreed(() => this.isWithin);
+    } catch (error) {
+      if (error !== errors.timeout) throw error;
+      this.#behindSince ??= env.now();
+      const isHeapAtRisk = memory.share >= BEHIND_MEMORY_SHARE && history.pendingCompaction === undefined;
+      if (isHeapAtRisk || env.now() >= this.#behindSince + limits.freeWaitMs) return false;
+      throw error;
+    }
   }
 
   async #clearIfRoom(): Promise<void> {
@@ -206,16 +228,14 @@ export class Quota {
   }
 
   /** Steps 2 to 4. Concurrent callers share each step. */
-  async #fitsFreed(fits: () => boolean): Promise<boolean> {
+  async #fitsFreed(fits: () => boolean, callerDeadline = Number.POSITIVE_INFINITY): Promise<boolean> {
     const { caughtUp, history, memory, defragmenter } = this.#deps;
     for (let round = 0; round < FREE_ROUNDS; round++) {
       await caughtUp();
-      this.#removal ??= this.#removed().finally(() => {
-        this.#removal = undefined;
-      });
-      const isRemoved = await this.#removal;
+      const isRemoved = await this.#removed(fits, callerDeadline);
+      if (fits()) return true;
       const { compactRevision } = history;
-      if (!fits() && memory.hasRoom) await defragmenter.reclaim();
+      if (memory.hasRoom) await defragmenter.reclaim();
       if (this.#stopped) throw errors.stopped;
       this.#fullUntil = 0;
       if (await this.#fitsMeasured(fits)) return true;
@@ -226,17 +246,21 @@ export class Quota {
 
   /**
    * Step 3. Gives up and returns false if the removal takes too long, for example behind a slow backup. Also gives up if
-   * members with higher quotas fill this member meanwhile.
+   * members with higher quotas fill this member meanwhile. Ends early if there is room for another reason.
    */
-  async #removed(): Promise<boolean> {
+  async #removed(fits: () => boolean, callerDeadline: number): Promise<boolean> {
     const { env, history, knownBytes, memory, limits } = this.#deps;
     const deadline = env.now() + limits.freeWaitMs;
     const maxBytes = knownBytes() + this.#quotaBytes * limits.freeGrowthShare;
     const maxShare = memory.share + limits.freeGrowthShare;
-    while (history.pendingCompaction !== undefined) {
+    while (history.pendingCompaction !== undefined && !fits()) {
       if (this.#stopped) throw errors.stopped;
+      if (env.now() >= callerDeadline) throw errors.timeout;
       if (env.now() >= deadline || knownBytes() > maxBytes || memory.share > maxShare) return false;
-      await new Promise<void>((resolve) => env.setTimer(resolve, REMOVAL_CHECK_MS));
+      this.#pause ??= new Promise<void>((resolve) => env.setTimer(resolve, REMOVAL_CHECK_MS)).then(() => {
+        this.#pause = undefined;
+      });
+      await this.#pause;
     }
     return true;
   }

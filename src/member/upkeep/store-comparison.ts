@@ -1,26 +1,33 @@
 /** Decides from the answers of the members which stores are wrong (N-13). corruption-check.ts collects the answers. */
+
 import { NONE } from "../../../raft/types.ts";
+import type { StateMachine } from "../../state/machine.ts";
 
 /** How far a member has got. The revision at an entry is the same on all members, and never decreases. */
 export interface Position {
   readonly index: number;
   readonly revision: number;
+  readonly keys: number;
+}
+
+export function positionOf({ appliedIndex, mvcc }: StateMachine): Position {
+  return { index: appliedIndex, revision: mvcc.currentRevision, keys: mvcc.keyCount };
 }
 
 /** The header with the position of a member in its responses to `/members/hashkv`. etcd does not send it. */
 export const POSITION_HEADER = "x-quorate-position";
 
-export function positionText({ index, revision }: Position): string {
-  return `${index} ${revision}`;
+export function positionText({ index, revision, keys }: Position): string {
+  return `${index} ${revision} ${keys}`;
 }
 
 export function parsePosition(text: string): Position | undefined {
-  const [, index, revision] = /^(\d{1,15}) (\d{1,16})$/.exec(text) ?? [];
-  return index === undefined ? undefined : { index: Number(index), revision: Number(revision) };
+  const [, index, revision, keys] = /^(\d{1,15}) (\d{1,16}) (\d{1,15})$/.exec(text) ?? [];
+  return index === undefined ? undefined : { index: Number(index), revision: Number(revision), keys: Number(keys) };
 }
 
 /** Whether `a` has revisions that `b` lacks, although `b` has applied all entries that `a` has applied. */
-export function isFuller(a: Position, b: Position): boolean {
+export function hasMoreRevisions(a: Position, b: Position): boolean {
   return a.index <= b.index && a.revision > b.revision;
 }
 
@@ -30,6 +37,7 @@ export interface Answer {
   readonly hash: number | undefined;
   /** The current revision of the member, if it has said so. */
   readonly revision: number | undefined;
+  readonly position: Position | undefined;
   /**
    * Whether the store has more or fewer revisions than that of the member that asks, at the same entry. "maybe more" is for a
    * member with a higher revision that does not say at which entry.
@@ -43,17 +51,36 @@ export interface Blame {
   readonly hash: number | undefined;
   /** The members from which it differs. */
   readonly others: readonly Answer[];
-  /** The members whose stores have more revisions than others. Empty if none is known. */
+  /** The members whose stores have more keys than others, or else more revisions. Empty if none is known. */
   readonly fuller: readonly bigint[];
 }
 
 /**
  * Returns the members that differ from a majority of all `members`. The first answer is that of the member that asks.
  *
- * A majority never outvotes a store with more revisions, because that may be the last copy of some data. The result is NONE
- * in that case, and if there is no majority.
+ * A majority never outvotes a store with more keys or more revisions, because that may be the last copy of some data. The
+ * result is NONE in that case, and if there is no majority. Revisions alone do not show which store has more: a transaction
+ * can succeed on members that lack a key, and fail on the one that has it.
  */
 export function blamed(answers: readonly Answer[], members: number): readonly Blame[] {
+  const blames = outvoted(answers, members);
+  const withMostKeys = answers.filter(
+    (each) => answers.some((other) => hasMoreKeys(each, other)) && !answers.some((other) => hasMoreKeys(other, each)),
+  );
+  if (blames.length === 0 || withMostKeys.length === 0) return blames;
+  const fuller = idsOf(withMostKeys);
+  if (!blames.some(({ id }) => id === NONE || fuller.includes(id)))
+    return blames.map((blame) => ({ ...blame, fuller }));
+  return [{ id: NONE, hash: answers[0]?.hash, others: answers.slice(1), fuller }];
+}
+
+/** Allows for one key per entry that only one of the two has applied. */
+function hasMoreKeys({ position: a }: Answer, { position: b }: Answer): boolean {
+  return a !== undefined && b !== undefined && a.keys - b.keys > Math.abs(a.index - b.index);
+}
+
+/** Decides by hashes and revisions. */
+function outvoted(answers: readonly Answer[], members: number): readonly Blame[] {
   const [own] = answers;
   if (own === undefined) return [];
   const undecided = (fuller: readonly Answer[]): Blame[] => [

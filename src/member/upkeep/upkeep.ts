@@ -18,6 +18,7 @@ import { KvHashes } from "./kv-hashes.ts";
 import { MemoryQuota } from "./memory-quota.ts";
 import { NospaceAlarm } from "./nospace-alarm.ts";
 import { Quota } from "./quota.ts";
+import { positionOf } from "./store-comparison.ts";
 
 export interface UpkeepDeps {
   readonly env: Env;
@@ -134,8 +135,8 @@ export class Upkeep implements Part {
   }
 
   /** See Quota.admit. */
-  admit(costBytes: number): Promise<void> {
-    return this.#quota.admit(costBytes);
+  admit(costBytes: number, since: number): Promise<void> {
+    return this.#quota.admit(costBytes, since);
   }
 
   /** Called before the caller of an applied command gets its response. Rejects if the store is full. */
@@ -309,7 +310,7 @@ function createCorruptionCheck(
     alarms: machine.alarms,
     transport,
     isLeader: () => replica.isLeader,
-    position: () => ({ index: machine.appliedIndex, revision: machine.mvcc.currentRevision }),
+    position: () => positionOf(machine),
     finishedCompaction: () => {
       const { compactRevision, pendingCompaction } = machine.mvcc;
       return compactRevision > 0 && pendingCompaction === undefined ? compactRevision : undefined;

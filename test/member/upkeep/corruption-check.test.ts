@@ -81,7 +81,7 @@ function start(times: { checkMs?: number; compactionCheckMs?: number }): Corrupt
       },
     },
     isLeader: () => isLeader,
-    position: () => ({ index: INDEX, revision }),
+    position: () => ({ index: INDEX, revision, keys: 5 }),
     finishedCompaction: () => finishedCompaction,
     hashKv: async (at, fresh) => {
       const reply = hashes.get(1n)?.(at, fresh);
@@ -223,8 +223,8 @@ describe("N-13: the leader compares all stores", () => {
 
 describe("N-13: a majority never outvotes a store with more data", () => {
   const FUTURE = "mvcc: required revision is a future revision";
-  const at = (id: bigint, index: number, its: number, reply: Reply): void => {
-    positions.set(id, { index, revision: its });
+  const at = (id: bigint, index: number, its: number, reply: Reply, keys = 5): void => {
+    positions.set(id, { index, revision: its, keys });
     hashes.set(id, () => reply);
   };
   const check = async (): Promise<void> => {
@@ -256,6 +256,17 @@ describe("N-13: a majority never outvotes a store with more data", () => {
     hashes.set(3n, () => hash(78));
     await check();
     expect(named()).toEqual([0n]);
+  });
+
+  test.each<[string, number, Reply]>([
+    ["fewer revisions", 4, FUTURE],
+    ["the same revision", 10, hash(78, -1, 10)],
+  ])("of a member with more keys and %s", async (_what, its, reply) => {
+    at(2n, INDEX, 10, hash(77));
+    at(3n, INDEX, its, reply, 8);
+    await check();
+    expect(named()).toEqual([0n]);
+    expect(errorsLogged).toMatchObject([{ "fuller-members": ["3"], keys: { 1: 5, 2: 5, 3: 8 } }]);
   });
 
   test("but a majority with more data names the member with less", async () => {
@@ -374,7 +385,13 @@ describe("N-5: the leader compares the hashes that compactions stored", () => {
 test("N-13: members that differ from the majority of all members are wrong; without a majority it can be any", () => {
   const ids = (values: number[], members = values.length): bigint[] =>
     blamed(
-      values.map((each, i) => ({ id: BigInt(i + 1), hash: each, revision: 1, content: "same or unknown" })),
+      values.map((each, i) => ({
+        id: BigInt(i + 1),
+        hash: each,
+        revision: 1,
+        position: undefined,
+        content: "same or unknown",
+      })),
       members,
     ).map(({ id }) => id);
   expect(ids([])).toEqual([]);

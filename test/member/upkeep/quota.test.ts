@@ -369,3 +369,47 @@ test("memory: a member that cannot hold the state stops, and names the limit tha
     /heap limit is 256 MiB. Start it with NODE_OPTIONS=--max-old-space-size=\d+/,
   );
 });
+
+test.each([
+  ["its heap is at risk", HEAP_BYTES / 20, 20],
+  ["the time for freeing space is over", 0, freeWaitMs / 1_000 + 5],
+])("a member that never catches up raises the alarm when %s", async (_limit, heapPerSecond, seconds) => {
+  const quota = open(1_000);
+  caughtUp = () => Promise.reject(errors.timeout);
+  for (let second = 0; second < seconds; second++) {
+    if (second === 3) expect(active).toEqual([]);
+    resize(1_000 + second);
+    heap.state = heapPerSecond * second;
+    quota.observe();
+    await env.advance(1_000);
+  }
+  expect(active).toEqual([of(ID)]);
+});
+
+test("a command that waits for a removal is admitted as soon as there is room for another reason", async () => {
+  const quota = open(1_000);
+  resize(800);
+  pending = 195;
+  history.pendingCompaction = 9;
+  let isAdmitted = false;
+  void quota.admit(10).then(() => {
+    isAdmitted = true;
+  });
+  await env.advance(10);
+  pending = 0;
+  await env.advance(100);
+  expect([isAdmitted, active]).toEqual([true, []]);
+});
+
+test("an alarm that is committed after its proposal has timed out is cleared, too", async () => {
+  resize(1_000);
+  failure = errors.timeout;
+  const quota = open(1_000);
+  await env.advance(100);
+  failure = undefined;
+  active = [of(ID)];
+  resize(100);
+  quota.observe();
+  await env.advance(5 * quotaCheckMs);
+  expect(active).toEqual([]);
+});
