@@ -126,22 +126,35 @@ describe("N-11, N-12: a reached quota", () => {
     expect((await client.status()).errors).toEqual([]);
   });
 
-  test.skipIf(!hasEtcdctl)("a learner that replays five times its quota raises no alarm", async () => {
-    const extraFlags = [`--quota-backend-bytes=${QUOTA}`];
-    cluster = await startCluster(1, extraFlags);
-    const [client] = clients() as [ApiClient];
-    for (let round = 0; round < 14; round++) {
-      for (let key = 0; key < 6; key++) await client.put(`key/${key}`, "", { value: randomBytes(1_000_000) });
+  test.skipIf(!hasEtcdctl)(
+    "a learner that replays five times its quota while clients write raises no alarm",
+    async () => {
+      const extraFlags = [`--quota-backend-bytes=${QUOTA}`];
+      cluster = await startCluster(1, extraFlags);
+      const [client] = clients() as [ApiClient];
+      const overwrite = async (): Promise<void> => {
+        for (let key = 0; key < 6; key++) await client.put(`key/${key}`, "", { value: randomBytes(1_000_000) });
+      };
+      // A new member would get a snapshot instead of the log.
+      const learner = await addMember(cluster, "learner", { learner: true, extraFlags });
+      await cluster.ready();
+      await learner.kill("SIGTERM");
+      for (let round = 0; round < 14; round++) {
+        await overwrite();
+        await client.unary(rpcs.KVCompact, { revision: (await client.status()).header?.revision ?? 0 });
+      }
+      learner.start();
+      await cluster.ready();
+      await overwrite();
       await client.unary(rpcs.KVCompact, { revision: (await client.status()).header?.revision ?? 0 });
-    }
-    const learner = await addMember(cluster, "learner", { learner: true, extraFlags });
-    await cluster.ready();
-    await until("the learner is small again", async () => {
-      await client.put("small", "x");
-      return (await cluster.client(learner).status()).dbSizeInUse < QUOTA / 2;
-    });
-    for (const { log } of cluster.members) expect(log).not.toContain("raising the alarm");
-  });
+      await until("the learner is small again", async () => {
+        await client.put("small", "x");
+        return (await cluster.client(learner).status()).dbSizeInUse < QUOTA / 2;
+      });
+      expect(learner.log).not.toContain("applied snapshot");
+      for (const { log } of cluster.members) expect(log).not.toContain("raising the alarm");
+    },
+  );
 
   test.skipIf(!hasEtcdctl)("the alarm of a full member ends with its removal", async () => {
     cluster = await startCluster(1);

@@ -32,7 +32,7 @@ export interface QuotaDeps {
 
 /** After a measurement that found the store full, the shortest time until the next one. */
 const REMEASURE_MS = 500;
-/** Space is freed again if another compaction arrives meanwhile, but only this often: they may never stop. */
+/** Space is freed again if another compaction arrives or a removal ends meanwhile, but only this often: they may never stop. */
 const FREE_ROUNDS = 3;
 /** The response to an applied command waits at most this long for a member that frees space. */
 const RESPONSE_WAIT_MS = 1_000;
@@ -239,7 +239,10 @@ export class Quota {
       if (this.#stopped) throw errors.stopped;
       this.#fullUntil = 0;
       if (await this.#fitsMeasured(fits)) return true;
-      if (!isRemoved || history.compactRevision === compactRevision) break;
+      const hasMoreToFree = isRemoved
+        ? history.compactRevision !== compactRevision
+        : history.pendingCompaction === undefined;
+      if (!hasMoreToFree) break;
     }
     return false;
   }
@@ -251,7 +254,7 @@ export class Quota {
   async #removed(fits: () => boolean, callerDeadline: number): Promise<boolean> {
     const { env, history, knownBytes, memory, limits } = this.#deps;
     const deadline = env.now() + limits.freeWaitMs;
-    const maxBytes = knownBytes() + this.#quotaBytes * limits.freeGrowthShare;
+    const maxBytes = knownBytes() + this.#quotaBytes;
     const maxShare = memory.share + limits.freeGrowthShare;
     while (history.pendingCompaction !== undefined && !fits()) {
       if (this.#stopped) throw errors.stopped;
