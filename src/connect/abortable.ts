@@ -1,4 +1,5 @@
 import { setMaxListeners } from "node:events";
+import { clearTimeout, setTimeout } from "./timers.ts";
 
 /**
  * Calls `abort` when the signal is aborted, also if that has happened already. Returns a function that ends this.
