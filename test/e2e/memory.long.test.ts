@@ -104,6 +104,14 @@ test.skipIf(!hasEtcdctl)(
   async () => {
     cluster = await startCluster(1);
     const client = cluster.client(cluster.member(0));
+    vi.stubEnv("NODE_OPTIONS", "--max-old-space-size=96");
+    onTestFinished(() => void vi.unstubAllEnvs());
+    // With these pauses, the removal is slower than the replay on any machine.
+    const extraFlags = ["--compaction-batch-limit=100", "--compaction-sleep-interval=50ms"];
+    const learner = await addMember(cluster, "learner", { learner: true, extraFlags });
+    await learner.ready(120_000);
+    // A new member would get a snapshot instead of the log.
+    await learner.kill("SIGTERM");
     for (let round = 0; round < 10; round++) {
       for (let i = 0; i < 8; i++) {
         await client.unary(rpcs.KVTxn, { success: longKeys("a", (round * 8 + i) * 128, 10_000) });
@@ -111,11 +119,7 @@ test.skipIf(!hasEtcdctl)(
       const { header } = await client.unary(rpcs.KVDeleteRange, { key: "a", rangeEnd: "b" });
       await client.unary(rpcs.KVCompact, { revision: header?.revision ?? 0 });
     }
-    vi.stubEnv("NODE_OPTIONS", "--max-old-space-size=96");
-    onTestFinished(() => void vi.unstubAllEnvs());
-    // With these pauses, the removal is slower than the replay on any machine.
-    const extraFlags = ["--compaction-batch-limit=100", "--compaction-sleep-interval=50ms"];
-    const learner = await addMember(cluster, "learner", { learner: true, extraFlags });
+    learner.start();
     await learner.ready(120_000);
     expect(await putOnce(client)).toBe("done");
     expect(learner.log).not.toContain("raising the alarm");

@@ -1,7 +1,10 @@
 /** Data that etcdutl has restored is not in the log. It must reach new members, and a majority without it must not destroy it. */
+
 import { rm } from "node:fs/promises";
 import { join } from "node:path";
 import { afterEach, describe, expect, test } from "vitest";
+import { Compare, PutRequest, RequestOp } from "../../proto/generated/etcdserverpb.ts";
+import { rpcs } from "../../proto/generated/services.ts";
 import { type Cluster, createCluster, type MemberProcess, quorate, startAll, startCluster } from "./cluster.ts";
 import { etcdBinary, etcdctl, hasEtcdutl, run, tryEtcdctl } from "./etcdctl.ts";
 import { addMember, patiently } from "./reconfigure.ts";
@@ -33,8 +36,8 @@ async function restored(members: number, ...flags: string[]): Promise<Cluster> {
 const keysAt = async ({ endpoint }: MemberProcess): Promise<string[]> =>
   (await patiently([endpoint], "get", "--prefix", "key", "--keys-only")).split("\n").filter(Boolean);
 
-const rebuild = (member: MemberProcess, from: MemberProcess) =>
-  run(quorate, ["rebuild", `--data-dir=${member.dataDir}`, `--endpoints=http://${from.endpoint}`]);
+const rebuild = (member: MemberProcess, from: MemberProcess, ...flags: string[]) =>
+  run(quorate, ["rebuild", `--data-dir=${member.dataDir}`, `--endpoints=http://${from.endpoint}`, ...flags]);
 
 /** Starts the member without its state store. Returns its log. */
 async function startWithoutStore(member: MemberProcess): Promise<string> {
@@ -63,6 +66,13 @@ describe.skipIf(!canRun)("data that etcdutl has restored", () => {
     const [full, ...empty] = cluster.members as [MemberProcess, MemberProcess, MemberProcess];
     for (const member of empty) member.start();
     await cluster.ready(empty);
+    // These succeed only where the key is missing, so the members without the data reach the higher revision.
+    for (let version = 0; version < 6; version++) {
+      await cluster.client(empty[0]).unary(rpcs.KVTxn, {
+        compare: [Compare.create({ key: "key1", targetUnion: { kind: "version", value: version } })],
+        success: [RequestOp.create({ request: { kind: "requestPut", value: PutRequest.create({ key: "key1" }) } })],
+      });
+    }
     full.start();
     await cluster.ready([full]);
     const alarms = async (): Promise<string> => (await tryEtcdctl([full.endpoint], "alarm", "list")).stdout.trim();
@@ -76,13 +86,14 @@ describe.skipIf(!canRun)("data that etcdutl has restored", () => {
     await full.kill("SIGTERM");
     const refused = await rebuild(full, empty[0]);
     expect(refused.code).toBe(1);
-    expect(refused.stderr).toMatch(/this member has MORE keys: this member has 3 keys .* the other one 0 keys/);
+    expect(refused.stderr).toMatch(/this member has MORE keys: this member has 3 keys .* the other one 1 key/);
     full.start();
     await cluster.ready([full]);
 
     for (const member of empty) {
       await member.kill("SIGTERM");
-      expect(await rebuild(member, full)).toMatchObject({ code: 0 });
+      expect((await rebuild(member, full)).stderr).toContain("may have data that the other one lacks");
+      expect(await rebuild(member, full, "--discard-own-data")).toMatchObject({ code: 0 });
       member.start();
       await cluster.ready([member]);
     }

@@ -30,7 +30,7 @@ export function checkStatus(history: History, truth: Truth): Verdict {
     const appliedTerm = entry?.entry.term ?? 0;
     if (header?.term !== appliedTerm)
       complain(`header of term ${header?.term} at index ${appliedIndex}@${appliedTerm}`);
-    const expected = revisionAfter(truth.steps, appliedIndex);
+    const expected = revisionAfter(truth.steps, appliedIndex) ?? 1 + (history.facts.originalPuts?.length ?? 0);
     if (revision !== expected) complain(`revision ${revision} at index ${appliedIndex}, which makes ${expected}`);
     if (leader !== 0n) judgeLeader(leader, term, returned.seq, complain);
     const life = lifeThroughout(history, answer);
@@ -76,8 +76,8 @@ function numbersOf({ operations }: History): ReadonlyMap<bigint, number> {
   return numbers;
 }
 
-/** `steps` are in the order of the log. */
-function revisionAfter(steps: readonly Step[], index: number): number {
+/** `steps` are in the order of the log. Undefined before the first one. */
+function revisionAfter(steps: readonly Step[], index: number): number | undefined {
   let low = 0;
   let high = steps.length;
   while (low < high) {
@@ -85,5 +85,5 @@ function revisionAfter(steps: readonly Step[], index: number): number {
     if ((steps[middle] as Step).index <= index) low = middle + 1;
     else high = middle;
   }
-  return steps[low - 1]?.revision ?? 1;
+  return steps[low - 1]?.revision;
 }
