@@ -14,7 +14,7 @@ export function hasReleased(): boolean {
   return isThere;
 }
 
-/** Writes its sources to a new directory. Its dependencies are among those of the current version. */
+/** Writes its sources to a new directory. Its dependencies are among the dependencies and devDependencies of the current version. */
 export function extractReleased(directory: string): void {
   mkdirSync(directory, { recursive: true });
   const archive = execFileSync("git", ["archive", RELEASED], { cwd: root, maxBuffer: 1 << 30 });

@@ -1,3 +1,4 @@
+import { createRequire } from "node:module";
 import { getSystemErrorMap } from "node:util";
 
 /** The values of Linux. */
@@ -19,8 +20,7 @@ export interface UnixDatagrams {
 export async function openUnixDatagrams(path: string): Promise<UnixDatagrams> {
   const address = addressOf(path);
   if (process.platform !== "linux") throw new Error(`datagrams to a Unix socket need Linux, not ${process.platform}`);
-  // Loaded only when it is needed: few members have a service manager or write to the journal.
-  const { default: koffi } = await import("koffi");
+  const koffi = loadKoffi();
   const libc = koffi.load(null);
   const socket = libc.func("int socket(int domain, int type, int protocol)");
   const sendto = libc.func(
@@ -34,6 +34,20 @@ export async function openUnixDatagrams(path: string): Promise<UnixDatagrams> {
       if (sent < 0) throw systemError("sendto", path, koffi.errno());
     },
   };
+}
+
+/**
+ * Loads koffi's package for this processor, which has the same functions as `koffi` itself, but no install script. Only
+ * members that have a service manager or write to the journal need it.
+ */
+function loadKoffi(): Pick<typeof import("koffi"), "load" | "errno"> {
+  const name = `@koromix/koffi-linux-${process.arch}`;
+  try {
+    return createRequire(import.meta.url)(name);
+  } catch (cause) {
+    const advice = "install Quorate on this machine, with its optional dependencies";
+    throw new Error(`datagrams to a Unix socket need the package ${name}: ${advice}`, { cause });
+  }
 }
 
 /** Encodes a `sockaddr_un`. An abstract name begins with a zero byte and has no end mark. */

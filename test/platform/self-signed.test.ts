@@ -52,6 +52,42 @@ describe("a certificate that the member creates for itself", () => {
     ]);
   });
 
+  test.each([
+    ["::", "IP Address:0:0:0:0:0:0:0:0"],
+    ["fe80::", "IP Address:FE80:0:0:0:0:0:0:0"],
+    ["2001:db8::a:1", "IP Address:2001:DB8:0:0:0:0:A:1"],
+    ["1:2:3:4:5:6:7:8", "IP Address:1:2:3:4:5:6:7:8"],
+    ["::ffff:10.0.0.1", "IP Address:0:0:0:0:0:FFFF:A00:1"],
+    ["0.0.0.0", "IP Address:0.0.0.0"],
+    [`${"a".repeat(60)}.`.repeat(4), `DNS:${`${"a".repeat(60)}.`.repeat(4)}`],
+  ])("names the host %s", async (host, expected) => {
+    await create(configFor([host]));
+    expect(new X509Certificate(readFileSync(certFile)).subjectAltName).toBe(expected);
+  });
+
+  test.each([1, 1_000])("is valid for %i years", async (years) => {
+    await create(configFor(["localhost"], years));
+    const { validFrom, validTo } = new X509Certificate(readFileSync(certFile));
+    expect(Date.parse(validTo) - Date.parse(validFrom)).toBe(years * YEAR_MS);
+  });
+
+  test("has the extensions that an X.509 library encodes for the same content", async () => {
+    await import("reflect-metadata");
+    const x509 = await import("@peculiar/x509");
+    await create(configFor(["127.0.0.1", "localhost"]));
+    const expected = [
+      new x509.KeyUsagesExtension(x509.KeyUsageFlags.digitalSignature | x509.KeyUsageFlags.keyEncipherment, true),
+      new x509.ExtendedKeyUsageExtension([x509.ExtendedKeyUsage.serverAuth]),
+      new x509.BasicConstraintsExtension(false, undefined, true),
+      new x509.SubjectAlternativeNameExtension([
+        { type: "ip", value: "127.0.0.1" },
+        { type: "dns", value: "localhost" },
+      ]),
+    ];
+    const { extensions } = new x509.X509Certificate(readFileSync(certFile, "utf8"));
+    expect(extensions.map((one) => one.toString("hex"))).toEqual(expected.map((one) => one.toString("hex")));
+  });
+
   test("stays the same while both files exist", async () => {
     await create();
     const before = readFileSync(certFile, "utf8");

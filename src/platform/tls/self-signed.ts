@@ -1,17 +1,12 @@
-import { createPrivateKey, KeyObject, randomBytes, webcrypto, X509Certificate } from "node:crypto";
+import { createPrivateKey, X509Certificate } from "node:crypto";
 import { existsSync, readFileSync } from "node:fs";
 import { mkdir, rename, writeFile } from "node:fs/promises";
-import { isIP } from "node:net";
 import { dirname, resolve } from "node:path";
 import type { Logger } from "../log.ts";
+import { selfSignedCertificate } from "./self-signed-certificate.ts";
 import type { TlsConfig } from "./tls-config.ts";
 
 const DAY_MS = 86_400_000;
-
-interface KeyAndCertificate {
-  readonly key: string;
-  readonly cert: string;
-}
 
 /**
  * Creates the certificate of --auto-tls and its key if one of the two files is missing. Like etcd, never replaces
@@ -24,7 +19,7 @@ export async function createMissingCertificate({ selfSigned, files }: TlsConfig,
   const notBefore = new Date();
   const notAfter = new Date(notBefore.getTime() + selfSigned.years * 365 * DAY_MS);
   logger.warn({ "certificate-validity-bound-not-after": notAfter }, "automatically generate certificates");
-  const { key, cert } = await generate(selfSigned.hosts, notBefore, notAfter);
+  const { key, cert } = await selfSignedCertificate(selfSigned.hosts, notBefore, notAfter);
   await mkdir(dirname(certPath), { recursive: true, mode: 0o700 });
   await replaceFile(keyPath, key, 0o600);
   await replaceFile(certPath, cert, 0o644);
@@ -46,34 +41,6 @@ function checkExisting(certPath: string, keyPath: string, logger: Logger): void 
   const { validTo } = certificate;
   if (Date.parse(validTo) > Date.now()) return;
   logger.warn({ path: certPath, "not-after": validTo, advice }, "the generated certificate has expired");
-}
-
-/** The content is that of etcd's certificates. The library is only loaded here, because few members need it. */
-async function generate(hosts: readonly string[], notBefore: Date, notAfter: Date): Promise<KeyAndCertificate> {
-  await import("reflect-metadata");
-  const x509 = await import("@peculiar/x509");
-  const { digitalSignature, keyEncipherment } = x509.KeyUsageFlags;
-  const algorithm = { name: "ECDSA", namedCurve: "P-521", hash: "SHA-512" };
-  const keys = await webcrypto.subtle.generateKey(algorithm, true, ["sign", "verify"]);
-  const certificate = await x509.X509CertificateGenerator.createSelfSigned({
-    // A first byte below 128 keeps the number positive.
-    serialNumber: `40${randomBytes(15).toString("hex")}`,
-    name: "O=etcd",
-    notBefore,
-    notAfter,
-    signingAlgorithm: algorithm,
-    keys,
-    extensions: [
-      new x509.KeyUsagesExtension(digitalSignature | keyEncipherment, true),
-      new x509.ExtendedKeyUsageExtension([x509.ExtendedKeyUsage.serverAuth]),
-      new x509.BasicConstraintsExtension(false, undefined, true),
-      new x509.SubjectAlternativeNameExtension(
-        hosts.map((value) => ({ type: isIP(value) === 0 ? "dns" : "ip", value }) as const),
-      ),
-    ],
-  });
-  const key = KeyObject.from(keys.privateKey).export({ type: "sec1", format: "pem" }).toString();
-  return { key, cert: `${certificate.toString("pem")}\n` };
 }
 
 /** After a crash, the file is either whole or missing. */
