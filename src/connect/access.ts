@@ -1,7 +1,8 @@
 import { Permission as WirePermission } from "../../proto/generated/authpb.ts";
 import { rpcs } from "../../proto/generated/services.ts";
 import type { CallOptions, Connection } from "./connection.ts";
-import { type Key, type KeyRange, keyBytes, keyText, wireRange } from "./key-range.ts";
+import type { KeyPrefix } from "./key-prefix.ts";
+import { exactKey, type Key, type KeyRange, keyBytes, wireRange } from "./key-range.ts";
 
 const LEVELS = { read: 0, write: 1, readwrite: 2 } as const;
 
@@ -15,8 +16,10 @@ export interface Permission {
 /** Users, their roles, and whether the cluster asks for them. Each method that changes something needs the user root. */
 export class Access {
   readonly #connection: Connection;
+  readonly #prefix: KeyPrefix;
 
-  constructor(connection: Connection) {
+  constructor(connection: Connection, prefix: KeyPrefix) {
+    this.#prefix = prefix;
     this.#connection = connection;
   }
 
@@ -75,32 +78,31 @@ export class Access {
     await this.#connection.call(rpcs.AuthRoleDelete, { role }, options);
   }
 
+  /** A client with a namespace sees only the part of each permission that is in the namespace. */
   async permissionsOf(role: string, options?: CallOptions): Promise<readonly Permission[]> {
     const { perm } = await this.#connection.call(rpcs.AuthRoleGet, { role }, { ...options, isRepeatable: true });
-    return perm.map(permissionOf);
+    return perm.flatMap((whole) => {
+      const part = this.#prefix.clip(whole);
+      return part === undefined ? [] : [permissionOf({ ...whole, ...part })];
+    });
   }
 
   async allow(role: string, { level, range }: Permission, options?: CallOptions): Promise<void> {
-    const perm = WirePermission.create({ permType: LEVELS[level], ...wireRange(range) });
+    const perm = WirePermission.create({ permType: LEVELS[level], ...this.#prefix.range(range) });
     await this.#connection.call(rpcs.AuthRoleGrantPermission, { name: role, perm }, options);
   }
 
   /** `range` must be that of a permission of the role. */
   async forbid(role: string, range: Key | KeyRange, options?: CallOptions): Promise<void> {
-    await this.#connection.call(rpcs.AuthRoleRevokePermission, { role, ...wireRange(range) }, options);
+    await this.#connection.call(rpcs.AuthRoleRevokePermission, { role, ...this.#prefix.range(range) }, options);
   }
 }
 
 function permissionOf({ permType, key, rangeEnd }: WirePermission): Permission {
   const level = (Object.keys(LEVELS) as PermissionLevel[]).find((each) => LEVELS[each] === permType) ?? "read";
-  if (rangeEnd === "") return { level, range: shown(key) };
+  if (rangeEnd === "") return { level, range: exactKey(key) };
   const from = key === "\0" ? "" : key;
-  if (rangeEnd === "\0") return { level, range: { from: shown(from) } };
-  if (wireRange({ prefix: keyBytes(from) }).rangeEnd === rangeEnd) return { level, range: { prefix: shown(from) } };
-  return { level, range: { from: shown(from), to: shown(rangeEnd) } };
-}
-
-function shown(wire: string): Key {
-  const text = keyText(wire);
-  return text.includes("\ufffd") ? keyBytes(wire) : text;
+  if (rangeEnd === "\0") return { level, range: { from: exactKey(from) } };
+  if (wireRange({ prefix: keyBytes(from) }).rangeEnd === rangeEnd) return { level, range: { prefix: exactKey(from) } };
+  return { level, range: { from: exactKey(from), to: exactKey(rangeEnd) } };
 }

@@ -1,10 +1,10 @@
 import { decode } from "../../proto/codec.ts";
 import type { WatchResponse } from "../../proto/generated/etcdserverpb.ts";
 import { Event, KeyValue } from "../../proto/generated/mvccpb.ts";
+import type { Format } from "./format.ts";
 import { keyBytes, keyText } from "./key-range.ts";
 import { type Pair, pairOf } from "./pair.ts";
 import { CompactedError, errorOfStatusText } from "./request-error.ts";
-import type { ValueCodec } from "./value-codec.ts";
 
 export type Change<Value> = PutChange<Value> | DeleteChange<Value>;
 
@@ -26,11 +26,12 @@ export interface DeleteChange<Value> {
 
 const DELETE = 1;
 
-export function changeOf<Value>(encoded: Uint8Array, codec: ValueCodec<Value>): Change<Value> {
+export function changeOf<Value>(encoded: Uint8Array, format: Format<Value>): Change<Value> {
   const { type, kv, prevKv } = decode(Event, encoded);
-  const before = prevKv.length > 0 && { previous: pairOf(prevKv, codec) };
-  if (type !== DELETE) return { type: "put", ...pairOf(kv, codec), ...before };
-  const { key: wire, modRevision } = decode(KeyValue, kv);
+  const before = prevKv.length > 0 && { previous: pairOf(prevKv, format) };
+  if (type !== DELETE) return { type: "put", ...pairOf(kv, format), ...before };
+  const { key: stored, modRevision } = decode(KeyValue, kv);
+  const wire = format.prefix.strip(stored);
   const key = keyText(wire);
   return { type: "delete", key, ...(key.includes("\ufffd") && { keyBytes: keyBytes(wire) }), modRevision, ...before };
 }
@@ -46,5 +47,9 @@ export function checkedResponse(response: WatchResponse): WatchResponse {
 export function reachedRevision({ events, header }: WatchResponse): number {
   // While a member reads the history for a watch, headers have the newest revision, so only the changes count.
   const last = events.at(-1);
-  return last === undefined ? (header?.revision ?? 0) : decode(KeyValue, decode(Event, last).kv).modRevision;
+  return last === undefined ? (header?.revision ?? 0) : revisionOf(last);
+}
+
+export function revisionOf(event: Uint8Array): number {
+  return decode(KeyValue, decode(Event, event).kv).modRevision;
 }

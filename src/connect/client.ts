@@ -3,18 +3,18 @@ import { TlsContext } from "../platform/tls/tls-context.ts";
 import { Access } from "./access.ts";
 import { Cluster } from "./cluster.ts";
 import { Connection } from "./connection.ts";
-import { Election } from "./election.ts";
 import { Endpoint } from "./endpoint.ts";
 import { Endpoints } from "./endpoints.ts";
-import { Keys } from "./keys.ts";
-import { Lease, type LeaseOptions } from "./lease.ts";
+import { KeyPrefix } from "./key-prefix.ts";
+import type { Key } from "./key-range.ts";
 import { Login, type User } from "./login.ts";
-import { Turn, type TurnOptions } from "./turn.ts";
-import { bytes, text, type ValueCodec } from "./value-codec.ts";
+import { Namespace } from "./namespace.ts";
 
 export interface ConnectOptions {
   /** Client URLs of members, or host:port. One is enough; with all of them, the client survives the loss of each. */
   readonly endpoints: string | readonly string[];
+  /** A prefix that the client adds to every key and removes from every result, such as "shop/". Default: none. */
+  readonly namespace?: Key;
   readonly user?: User;
   /** For URLs with https://. Certificates and keys are in PEM, as text or bytes. */
   readonly tls?: TlsOptions;
@@ -41,40 +41,16 @@ const KEEPALIVE_TIMEOUT_MS = 2_000;
 const RECONNECT_MS = 1_000;
 
 /** A client of a cluster. Its own methods read and write text; `as` gives values another type. */
-export class Client extends Keys<string> implements AsyncDisposable {
+export class Client extends Namespace implements AsyncDisposable {
   readonly cluster: Cluster;
   readonly access: Access;
   readonly #connection: Connection;
 
-  constructor(connection: Connection) {
-    super(connection, text);
+  constructor(connection: Connection, prefix: KeyPrefix) {
+    super(connection, prefix);
     this.#connection = connection;
     this.cluster = new Cluster(connection);
-    this.access = new Access(connection);
-  }
-
-  /** Grants a lease and renews it until it is revoked or the client is closed. */
-  lease(options: LeaseOptions = {}): Promise<Lease> {
-    return Lease.grant(this.#connection, options);
-  }
-
-  /**
-   * Waits until no other program has the lock of this name. No other key, and no lock or election, may have a name that
-   * begins with this one and a slash.
-   */
-  lock(name: string, options: TurnOptions = {}): Promise<Turn> {
-    return Turn.wait(this.#connection, bytes, name, new Uint8Array(), options);
-  }
-
-  /** Returns undefined if another program has the lock or waits for it. */
-  tryLock(name: string, options: TurnOptions = {}): Promise<Turn | undefined> {
-    return Turn.attempt(this.#connection, name, options);
-  }
-
-  election(name: string): Election<string>;
-  election<Value>(name: string, codec: ValueCodec<Value>): Election<Value>;
-  election(name: string, codec: ValueCodec<unknown> = text as ValueCodec<unknown>): Election<unknown> {
-    return new Election(this.#connection, codec, name);
+    this.access = new Access(connection, prefix);
   }
 
   /** Ends all requests and watches. Leases are no longer renewed. */
@@ -91,6 +67,7 @@ export class Client extends Keys<string> implements AsyncDisposable {
 export function connect(given: string | readonly string[] | ConnectOptions): Client {
   const options: ConnectOptions = typeof given === "object" && "endpoints" in given ? given : { endpoints: given };
   const { user, tls, timeoutMs = TIMEOUT_MS } = options;
+  const prefix = options.namespace === undefined ? KeyPrefix.none : KeyPrefix.none.nested(options.namespace);
   const addresses = [options.endpoints].flat();
   if (addresses.length === 0 || addresses.includes("")) throw new TypeError("the client needs the address of a member");
   const settings = {
@@ -101,7 +78,7 @@ export function connect(given: string | readonly string[] | ConnectOptions): Cli
     reconnectMs: RECONNECT_MS,
   };
   const endpoints = new Endpoints(addresses.map((address) => new Endpoint(urlOf(address, tls), settings)));
-  return new Client(new Connection(endpoints, new Login(user), timeoutMs));
+  return new Client(new Connection(endpoints, new Login(user), timeoutMs), prefix);
 }
 
 function urlOf(address: string, tls: TlsOptions | undefined): string {

@@ -1,16 +1,16 @@
 import { rpcs } from "../../proto/generated/services.ts";
 import { type Condition, compare } from "./conditions.ts";
 import type { CallOptions, Connection } from "./connection.ts";
+import type { Format } from "./format.ts";
 import { type Key, keyBytes, wireKey } from "./key-range.ts";
 import { type Operation, put, remove } from "./operations.ts";
 import { pairOf } from "./pair.ts";
 import { RequestError } from "./request-error.ts";
-import type { ValueCodec } from "./value-codec.ts";
 
 /** The reads and writes of a function that changes several keys together. Nothing is written before it ends. */
 export class Draft<Value> {
   readonly #connection: Connection;
-  readonly #codec: ValueCodec<Value>;
+  readonly #format: Format<Value>;
   readonly #options: CallOptions;
   /** All reads see the keys as they were at one revision, that of the first. */
   #revision = 0;
@@ -18,9 +18,9 @@ export class Draft<Value> {
   readonly #read = new Map<string, { readonly value: Value | undefined; readonly modRevision: number }>();
   readonly #written = new Map<string, { readonly value: Value } | undefined>();
 
-  constructor(connection: Connection, codec: ValueCodec<Value>, options: CallOptions) {
+  constructor(connection: Connection, format: Format<Value>, options: CallOptions) {
     this.#connection = connection;
-    this.#codec = codec;
+    this.#format = format;
     this.#options = options;
   }
 
@@ -31,13 +31,17 @@ export class Draft<Value> {
     const known = this.#read.get(wire);
     if (known !== undefined) return known.value;
     const { header, kvs } = await this.#connection
-      .call(rpcs.KVRange, { key: wire, revision: this.#revision }, { ...this.#options, isRepeatable: true })
+      .call(
+        rpcs.KVRange,
+        { key: this.#format.prefix.key(key), revision: this.#revision },
+        { ...this.#options, isRepeatable: true },
+      )
       .catch((error: unknown) => {
         this.#isOutdated = error instanceof RequestError && error.reason === "compacted";
         throw error;
       });
     if (this.#revision === 0) this.#revision = header?.revision ?? 0;
-    const pair = kvs[0] && pairOf(kvs[0], this.#codec);
+    const pair = kvs[0] && pairOf(kvs[0], this.#format);
     this.#read.set(wire, { value: pair?.value, modRevision: pair?.modRevision ?? 0 });
     return pair?.value;
   }

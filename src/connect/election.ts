@@ -1,14 +1,13 @@
 import { rpcs } from "../../proto/generated/services.ts";
 import { compare } from "./conditions.ts";
 import type { CallOptions, Connection } from "./connection.ts";
-import { wireRange } from "./key-range.ts";
+import type { Format } from "./format.ts";
 import { Keys } from "./keys.ts";
 import { persist } from "./line.ts";
 import { put } from "./operations.ts";
 import { type Pair, pairOf } from "./pair.ts";
 import { CompactedError } from "./request-error.ts";
 import { Turn, type TurnOptions } from "./turn.ts";
-import type { ValueCodec } from "./value-codec.ts";
 
 export interface Leader<Value> {
   readonly value: Value;
@@ -28,20 +27,20 @@ const ASCENDING = 1;
 /** One of several programs leads. Its value, such as an address, is visible to all. */
 export class Election<Value> {
   readonly #connection: Connection;
-  readonly #codec: ValueCodec<Value>;
+  readonly #format: Format<Value>;
   readonly #keys: Keys<Value>;
   readonly #name: string;
 
-  constructor(connection: Connection, codec: ValueCodec<Value>, name: string) {
+  constructor(connection: Connection, format: Format<Value>, name: string) {
     this.#connection = connection;
-    this.#codec = codec;
-    this.#keys = new Keys(connection, codec);
+    this.#format = format;
+    this.#keys = new Keys(connection, format);
     this.#name = name;
   }
 
   /** Resolves when this program leads. */
   async campaign(value: Value, options: TurnOptions = {}): Promise<Leadership<Value>> {
-    const turn = await Turn.wait(this.#connection, this.#codec, this.#name, value, options);
+    const turn = await Turn.wait(this.#connection, this.#format, this.#name, value, options);
     const proclaim = async (next: Value): Promise<void> => {
       turn.signal.throwIfAborted();
       const { succeeded } = await this.#keys
@@ -88,10 +87,15 @@ export class Election<Value> {
   async #first(options: CallOptions): Promise<{ readonly pair: Pair<Value> | undefined; readonly revision: number }> {
     const { kvs, header } = await this.#connection.call(
       rpcs.KVRange,
-      { ...wireRange({ prefix: `${this.#name}/` }), sortTarget: BY_CREATION, sortOrder: ASCENDING, limit: 1 },
+      {
+        ...this.#format.prefix.range({ prefix: `${this.#name}/` }),
+        sortTarget: BY_CREATION,
+        sortOrder: ASCENDING,
+        limit: 1,
+      },
       { ...options, isRepeatable: true },
     );
-    return { pair: kvs[0] && pairOf(kvs[0], this.#codec), revision: header?.revision ?? 0 };
+    return { pair: kvs[0] && pairOf(kvs[0], this.#format), revision: header?.revision ?? 0 };
   }
 }
 

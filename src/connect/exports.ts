@@ -11,6 +11,7 @@ export type { Key, KeyRange } from "./key-range.ts";
 export type { Keys, ReadOptions } from "./keys.ts";
 export { type Lease, LeaseLostError, type LeaseOptions } from "./lease.ts";
 export type { User } from "./login.ts";
+export type { Namespace } from "./namespace.ts";
 export {
   type DeleteOptions,
   type DeleteResult,

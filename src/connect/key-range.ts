@@ -14,7 +14,7 @@ export interface WireRange {
 }
 
 /** As `rangeEnd`: no end. As `key`: the smallest key. */
-const OPEN = "\0";
+export const OPEN = "\0";
 
 const HAS_OTHERS = /[^\0-\x7f]/;
 
@@ -32,8 +32,14 @@ export function keyBytes(wire: string): Buffer {
   return Buffer.from(wire, "latin1");
 }
 
+/** Returns the text of a key, or its bytes if they are no UTF-8. */
+export function exactKey(wire: string): Key {
+  const text = keyText(wire);
+  return text.includes("\ufffd") ? keyBytes(wire) : text;
+}
+
 export function wireRange(range: Key | KeyRange): WireRange {
-  if (typeof range === "string" || range instanceof Uint8Array) return { key: wireKey(range), rangeEnd: "" };
+  if (typeof range === "string" || ArrayBuffer.isView(range)) return { key: wireKey(range), rangeEnd: "" };
   if (range.prefix !== undefined) {
     const prefix = wireKey(range.prefix);
     return { key: prefix === "" ? OPEN : prefix, rangeEnd: afterPrefix(prefix) };
@@ -45,7 +51,7 @@ export function wireRange(range: Key | KeyRange): WireRange {
 }
 
 /** Returns the first key after all that begin with the prefix. */
-function afterPrefix(prefix: string): string {
+export function afterPrefix(prefix: string): string {
   for (let at = prefix.length - 1; at >= 0; at--) {
     const byte = prefix.charCodeAt(at);
     if (byte < 0xff) return prefix.slice(0, at) + String.fromCharCode(byte + 1);

@@ -1,8 +1,11 @@
+import { decode } from "../../proto/codec.ts";
+import { KeyValue } from "../../proto/generated/mvccpb.ts";
 import { rpcs } from "../../proto/generated/services.ts";
 import { pause } from "./abortable.ts";
 import type { CallOptions, Connection } from "./connection.ts";
 import { Draft } from "./draft.ts";
-import { type Key, type KeyRange, wireKey, wireRange } from "./key-range.ts";
+import type { Format } from "./format.ts";
+import { type Key, type KeyRange, keyText } from "./key-range.ts";
 import {
   type DeleteOptions,
   type DeleteResult,
@@ -31,16 +34,21 @@ const LONGEST_PAUSE_MS = 500;
 /** The keys of a cluster, with values of one type. */
 export class Keys<Value> {
   readonly #connection: Connection;
-  readonly #codec: ValueCodec<Value>;
+  readonly #format: Format<Value>;
 
-  constructor(connection: Connection, codec: ValueCodec<Value>) {
+  constructor(connection: Connection, format: Format<Value>) {
     this.#connection = connection;
-    this.#codec = codec;
+    this.#format = format;
   }
 
   /** The same keys with values of another type. */
   as<Other>(codec: ValueCodec<Other>): Keys<Other> {
-    return new Keys(this.#connection, codec);
+    return new Keys(this.#connection, { ...this.#format, codec });
+  }
+
+  /** The keys that begin with this prefix. Requests add the prefix to every key, and results come without it. */
+  namespace(prefix: Key): Keys<Value> {
+    return new Keys(this.#connection, { ...this.#format, prefix: this.#format.prefix.nested(prefix) });
   }
 
   /** Returns undefined if the key does not exist. */
@@ -50,61 +58,63 @@ export class Keys<Value> {
   ): Promise<Pair<Value> | undefined> {
     const { kvs } = await this.#connection.call(
       rpcs.KVRange,
-      { key: wireKey(key), revision, serializable: mayBeStale },
+      { key: this.#format.prefix.key(key), revision, serializable: mayBeStale },
       { ...options, isRepeatable: true, needsNoLeader: mayBeStale },
     );
-    return kvs[0] && pairOf(kvs[0], this.#codec);
+    return kvs[0] && pairOf(kvs[0], this.#format);
   }
 
   /** Returns the pairs one after the other, in the order of their keys, as they were at one revision. */
   list(range: KeyRange, options: PageOptions = {}): AsyncIterable<Pair<Value>> {
-    return this.#pages(range, options).items((encoded) => pairOf(encoded, this.#codec));
+    return this.#pages(range, options).items((encoded) => pairOf(encoded, this.#format));
   }
 
   /** Like `list`, without the values. */
   names(range: KeyRange, options: PageOptions = {}): AsyncIterable<string> {
-    return this.#pages(range, options, true).items((encoded) => Pages.keyOf(encoded));
+    return this.#pages(range, options, true).items((encoded) =>
+      keyText(this.#format.prefix.strip(decode(KeyValue, encoded).key)),
+    );
   }
 
   /** Returns all pairs, and their revision. A watch after this revision returns every later change. */
   async getAll(range: KeyRange, options: PageOptions = {}): Promise<{ revision: number; pairs: Pair<Value>[] }> {
     const pages = this.#pages(range, options);
     const pairs: Pair<Value>[] = [];
-    for await (const pair of pages.items((encoded) => pairOf(encoded, this.#codec))) pairs.push(pair);
+    for await (const pair of pages.items((encoded) => pairOf(encoded, this.#format))) pairs.push(pair);
     return { revision: pages.revision, pairs };
   }
 
   async count(range: KeyRange, { revision = 0, mayBeStale = false, ...options }: ReadOptions = {}): Promise<number> {
     const { count } = await this.#connection.call(
       rpcs.KVRange,
-      { ...wireRange(range), revision, serializable: mayBeStale, countOnly: true },
+      { ...this.#format.prefix.range(range), revision, serializable: mayBeStale, countOnly: true },
       { ...options, isRepeatable: true, needsNoLeader: mayBeStale },
     );
     return count;
   }
 
   async put(key: Key, value: Value, options: PutOptions & WriteOptions = {}): Promise<PutResult<Value>> {
-    const response = await this.#connection.call(rpcs.KVPut, putRequest({ key, value, options }, this.#codec), {
+    const response = await this.#connection.call(rpcs.KVPut, putRequest({ key, value, options }, this.#format), {
       signal: options.signal,
       timeoutMs: options.timeoutMs,
       isRepeatable: options.repeat === true,
     });
-    return putResult(response, this.#codec);
+    return putResult(response, this.#format);
   }
 
   /** Deletes a key, or all keys of a range. */
   async delete(range: Key | KeyRange, options: DeleteOptions & WriteOptions = {}): Promise<DeleteResult<Value>> {
-    const response = await this.#connection.call(rpcs.KVDeleteRange, deleteRequest({ range, options }), {
+    const response = await this.#connection.call(rpcs.KVDeleteRange, deleteRequest({ range, options }, this.#format), {
       signal: options.signal,
       timeoutMs: options.timeoutMs,
       isRepeatable: options.repeat === true,
     });
-    return deleteResult(response, this.#codec);
+    return deleteResult(response, this.#format);
   }
 
   /** Begins a transaction: `db.transaction().if(isMissing("a")).do(put("a", "1")).commit()`. */
   transaction(): Transaction<Value> {
-    return new Transaction(this.#connection, this.#codec, { conditions: [], onSuccess: [], onFailure: [] });
+    return new Transaction(this.#connection, this.#format, { conditions: [], onSuccess: [], onFailure: [] });
   }
 
   /**
@@ -114,7 +124,7 @@ export class Keys<Value> {
    */
   async transact<Result>(run: (draft: Draft<Value>) => Promise<Result>, options: WriteOptions = {}): Promise<Result> {
     for (let attempt = 0; ; attempt++) {
-      const draft = new Draft(this.#connection, this.#codec, options);
+      const draft = new Draft(this.#connection, this.#format, options);
       try {
         const result = await run(draft);
         // Reads of one revision are consistent by themselves.
@@ -130,10 +140,10 @@ export class Keys<Value> {
 
   /** Watches a key or a range. Resolves when no later change can be missed. */
   watch(range: Key | KeyRange, options: WatchOptions = {}): Promise<Watch<Value>> {
-    return Watch.open(this.#connection, this.#codec, range, options);
+    return Watch.open(this.#connection, this.#format, range, options);
   }
 
   #pages(range: KeyRange, options: PageOptions, keysOnly = false): Pages {
-    return new Pages(this.#connection, wireRange(range), { ...options, keysOnly });
+    return new Pages(this.#connection, this.#format.prefix.range(range), { ...options, keysOnly });
   }
 }

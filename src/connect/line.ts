@@ -5,16 +5,17 @@ import { rpcs } from "../../proto/generated/services.ts";
 import { abortable, pause, settledWithin } from "./abortable.ts";
 import { isMissing } from "./conditions.ts";
 import type { Connection } from "./connection.ts";
-import { keyBytes, wireKey, wireRange } from "./key-range.ts";
+import type { Format } from "./format.ts";
+import type { KeyPrefix } from "./key-prefix.ts";
+import { type Key, keyBytes } from "./key-range.ts";
 import { Keys } from "./keys.ts";
 import type { Lease } from "./lease.ts";
 import { get, put } from "./operations.ts";
 import { CompactedError, RequestError } from "./request-error.ts";
-import type { ValueCodec } from "./value-codec.ts";
 
 /** A place in the line for a name. The first in line has the lock, or leads. */
-export interface Place {
-  readonly key: string;
+export interface Place<Name extends Key = string> {
+  readonly key: Name;
   /** The revision in which the place was taken. Those who come later have higher ones. */
   readonly revision: number;
 }
@@ -35,11 +36,13 @@ export const LEAVING_MS = 1_000;
 export class Line<Value> {
   readonly #connection: Connection;
   readonly #keys: Keys<Value>;
+  readonly #prefix: KeyPrefix;
   readonly #name: string;
 
-  constructor(connection: Connection, codec: ValueCodec<Value>, name: string) {
+  constructor(connection: Connection, format: Format<Value>, name: string) {
     this.#connection = connection;
-    this.#keys = new Keys(connection, codec);
+    this.#keys = new Keys(connection, format);
+    this.#prefix = format.prefix;
     this.#name = name;
   }
 
@@ -80,9 +83,9 @@ export class Line<Value> {
   }
 
   /** Resolves when the key of a place was deleted. */
-  async untilGone({ key, revision }: Place, signal: AbortSignal): Promise<void> {
+  async untilGone({ key, revision }: Place<Key>, signal: AbortSignal): Promise<void> {
     for (;;) {
-      const request = { key: wireKey(key), keysOnly: true };
+      const request = { key: this.#prefix.key(key), keysOnly: true };
       const read = () => this.#connection.call(rpcs.KVRange, request, { signal, isRepeatable: true });
       const { kvs, header } = await persist(read, signal);
       if (kvs[0] === undefined || decode(KeyValue, kvs[0]).createRevision !== revision) return;
@@ -101,9 +104,9 @@ export class Line<Value> {
     await persist(() => this.#keys.delete(key, { repeat: true }), lease.signal).catch(() => undefined);
   }
 
-  async #placeBefore(revision: number, signal: AbortSignal): Promise<Place | undefined> {
+  async #placeBefore(revision: number, signal: AbortSignal): Promise<Place<Key> | undefined> {
     const request = {
-      ...wireRange({ prefix: `${this.#name}/` }),
+      ...this.#prefix.range({ prefix: `${this.#name}/` }),
       maxCreateRevision: revision - 1,
       sortTarget: BY_CREATION,
       sortOrder: DESCENDING,
@@ -114,7 +117,7 @@ export class Line<Value> {
     const { kvs } = await persist(read, signal);
     if (kvs[0] === undefined) return undefined;
     const { key, createRevision } = decode(KeyValue, kvs[0]);
-    return { key: keyBytes(key).toString(), revision: createRevision };
+    return { key: keyBytes(this.#prefix.strip(key)), revision: createRevision };
   }
 }
 

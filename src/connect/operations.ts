@@ -1,7 +1,7 @@
 import * as pb from "../../proto/generated/etcdserverpb.ts";
-import { type Key, type KeyRange, wireKey, wireRange } from "./key-range.ts";
+import type { Format } from "./format.ts";
+import type { Key, KeyRange } from "./key-range.ts";
 import { type Pair, pairOf } from "./pair.ts";
-import type { ValueCodec } from "./value-codec.ts";
 
 export interface PutOptions {
   /** The key expires with this lease. Default: none, also if the key had one. */
@@ -85,40 +85,55 @@ export function remove(range: Key | KeyRange, options: DeleteOptions = {}): Dele
 
 export function putRequest<Value>(
   { key, value, options }: Omit<PutOperation<Value>, "kind">,
-  codec: ValueCodec<Value>,
+  format: Format<Value>,
 ): Partial<pb.PutRequest> {
   const { lease = 0n, keepLease = false, withPrevious = false } = options;
-  return { key: wireKey(key), value: codec.encode(value), lease, ignoreLease: keepLease, prevKv: withPrevious };
+  return {
+    key: format.prefix.key(key),
+    value: format.codec.encode(value),
+    lease,
+    ignoreLease: keepLease,
+    prevKv: withPrevious,
+  };
 }
 
-export function deleteRequest({ range, options }: Omit<DeleteOperation, "kind">): Partial<pb.DeleteRangeRequest> {
-  return { ...wireRange(range), prevKv: options.withPrevious ?? false };
+export function deleteRequest<Value>(
+  { range, options }: Omit<DeleteOperation, "kind">,
+  format: Format<Value>,
+): Partial<pb.DeleteRangeRequest> {
+  return { ...format.prefix.range(range), prevKv: options.withPrevious ?? false };
 }
 
-export function putResult<Value>({ header, prevKv }: pb.PutResponse, codec: ValueCodec<Value>): PutResult<Value> {
+export function putResult<Value>({ header, prevKv }: pb.PutResponse, format: Format<Value>): PutResult<Value> {
   const revision = header?.revision ?? 0;
-  return prevKv.length === 0 ? { revision } : { revision, previous: pairOf(prevKv, codec) };
+  return prevKv.length === 0 ? { revision } : { revision, previous: pairOf(prevKv, format) };
 }
 
 export function deleteResult<Value>(
   { header, deleted, prevKvs }: pb.DeleteRangeResponse,
-  codec: ValueCodec<Value>,
+  format: Format<Value>,
 ): DeleteResult<Value> {
-  return { revision: header?.revision ?? 0, deleted, previous: prevKvs.map((encoded) => pairOf(encoded, codec)) };
+  return { revision: header?.revision ?? 0, deleted, previous: prevKvs.map((encoded) => pairOf(encoded, format)) };
 }
 
-export function requestOf<Value>(operation: Operation<Value>, codec: ValueCodec<Value>): pb.RequestOp {
+export function requestOf<Value>(operation: Operation<Value>, format: Format<Value>): pb.RequestOp {
   switch (operation.kind) {
     case "put":
-      return { request: { kind: "requestPut", value: pb.PutRequest.create(putRequest(operation, codec)) } };
+      return { request: { kind: "requestPut", value: pb.PutRequest.create(putRequest(operation, format)) } };
     case "get":
-      return { request: { kind: "requestRange", value: pb.RangeRequest.create({ key: wireKey(operation.key) }) } };
+      return {
+        request: { kind: "requestRange", value: pb.RangeRequest.create({ key: format.prefix.key(operation.key) }) },
+      };
     case "list": {
       const { range, limit } = operation;
-      return { request: { kind: "requestRange", value: pb.RangeRequest.create({ ...wireRange(range), limit }) } };
+      return {
+        request: { kind: "requestRange", value: pb.RangeRequest.create({ ...format.prefix.range(range), limit }) },
+      };
     }
     case "delete":
-      return { request: { kind: "requestDeleteRange", value: pb.DeleteRangeRequest.create(deleteRequest(operation)) } };
+      return {
+        request: { kind: "requestDeleteRange", value: pb.DeleteRangeRequest.create(deleteRequest(operation, format)) },
+      };
   }
 }
 
@@ -127,15 +142,15 @@ export function resultOf<Value>(
   operation: Operation<Value>,
   { response }: pb.ResponseOp,
   revision: number,
-  codec: ValueCodec<Value>,
+  format: Format<Value>,
 ): ResultOf<Value, Operation<Value>> {
   switch (response?.kind) {
     case "responsePut":
-      return { ...putResult(response.value, codec), revision };
+      return { ...putResult(response.value, format), revision };
     case "responseDeleteRange":
-      return { ...deleteResult(response.value, codec), revision };
+      return { ...deleteResult(response.value, format), revision };
     case "responseRange": {
-      const pairs = response.value.kvs.map((encoded) => pairOf(encoded, codec));
+      const pairs = response.value.kvs.map((encoded) => pairOf(encoded, format));
       return operation.kind === "get" ? pairs[0] : pairs;
     }
     default:

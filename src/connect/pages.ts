@@ -2,7 +2,7 @@ import { decode } from "../../proto/codec.ts";
 import { KeyValue } from "../../proto/generated/mvccpb.ts";
 import { rpcs } from "../../proto/generated/services.ts";
 import type { CallOptions, Connection } from "./connection.ts";
-import { keyText, type WireRange } from "./key-range.ts";
+import type { WireRange } from "./key-range.ts";
 
 export interface PageOptions extends CallOptions {
   /** Read the keys as they were at this revision. */
@@ -37,10 +37,6 @@ export class Pages {
   /** 0 before the first page, unless it was given. */
   get revision(): number {
     return this.#revision;
-  }
-
-  static keyOf(encoded: Uint8Array): string {
-    return keyText(decode(KeyValue, encoded).key);
   }
 
   async *items<Item>(itemOf: (encoded: Uint8Array) => Item): AsyncGenerator<Item, void, undefined> {

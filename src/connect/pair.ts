@@ -1,7 +1,7 @@
 import { decode } from "../../proto/codec.ts";
 import { KeyValue } from "../../proto/generated/mvccpb.ts";
+import type { Format } from "./format.ts";
 import { keyBytes, keyText } from "./key-range.ts";
-import type { ValueCodec } from "./value-codec.ts";
 
 /** A key with its value. */
 export interface Pair<Value> {
@@ -19,12 +19,13 @@ export interface Pair<Value> {
 }
 
 /** A pair of a response. */
-export function pairOf<Value>(encoded: Uint8Array, codec: ValueCodec<Value>): Pair<Value> {
-  const { key: wire, value, createRevision, modRevision, version, lease } = decode(KeyValue, encoded);
+export function pairOf<Value>(encoded: Uint8Array, format: Format<Value>): Pair<Value> {
+  const { key: stored, value, createRevision, modRevision, version, lease } = decode(KeyValue, encoded);
+  const wire = format.prefix.strip(stored);
   const key = keyText(wire);
   return {
     key,
-    value: decodedValue(key, modRevision, value, codec),
+    value: decodedValue(key, modRevision, value, format),
     createRevision,
     modRevision,
     version,
@@ -33,9 +34,9 @@ export function pairOf<Value>(encoded: Uint8Array, codec: ValueCodec<Value>): Pa
   };
 }
 
-function decodedValue<Value>(key: string, modRevision: number, value: Uint8Array, codec: ValueCodec<Value>): Value {
+function decodedValue<Value>(key: string, modRevision: number, value: Uint8Array, format: Format<Value>): Value {
   try {
-    return codec.decode(value);
+    return format.codec.decode(value);
   } catch (error) {
     throw new ValueError(key, modRevision, error);
   }

@@ -2,8 +2,8 @@ import type * as pb from "../../proto/generated/etcdserverpb.ts";
 import { rpcs } from "../../proto/generated/services.ts";
 import { type Condition, compareOf } from "./conditions.ts";
 import type { CallOptions, Connection } from "./connection.ts";
+import type { Format } from "./format.ts";
 import { type Operation, type ResultOf, requestOf, resultOf } from "./operations.ts";
-import type { ValueCodec } from "./value-codec.ts";
 
 export interface WriteOptions extends CallOptions {
   /**
@@ -31,12 +31,12 @@ interface Plan<Value, Then extends Operations<Value>, Else extends Operations<Va
 /** Operations that are carried out all together or not at all. Each method returns a new transaction. */
 export class Transaction<Value, Then extends Operations<Value> = [], Else extends Operations<Value> = []> {
   readonly #connection: Connection;
-  readonly #codec: ValueCodec<Value>;
+  readonly #format: Format<Value>;
   readonly #plan: Plan<Value, Then, Else>;
 
-  constructor(connection: Connection, codec: ValueCodec<Value>, plan: Plan<Value, Then, Else>) {
+  constructor(connection: Connection, format: Format<Value>, plan: Plan<Value, Then, Else>) {
     this.#connection = connection;
-    this.#codec = codec;
+    this.#format = format;
     this.#plan = plan;
   }
 
@@ -58,11 +58,11 @@ export class Transaction<Value, Then extends Operations<Value> = [], Else extend
   async commit({ repeat = false, ...options }: WriteOptions = {}): Promise<Outcome<Value, Then, Else>> {
     const { conditions, onSuccess, onFailure } = this.#plan;
     const requests = (operations: Operations<Value>): pb.RequestOp[] =>
-      operations.map((operation) => requestOf(operation, this.#codec));
+      operations.map((operation) => requestOf(operation, this.#format));
     const response = await this.#connection.call(
       rpcs.KVTxn,
       {
-        compare: conditions.map((condition) => compareOf(condition, this.#codec)),
+        compare: conditions.map((condition) => compareOf(condition, this.#format)),
         success: requests(onSuccess),
         failure: requests(onFailure),
       },
@@ -71,7 +71,7 @@ export class Transaction<Value, Then extends Operations<Value> = [], Else extend
     const { succeeded, header } = response;
     const revision = header?.revision ?? 0;
     const results = (succeeded ? onSuccess : onFailure).map((operation, at) =>
-      resultOf(operation, response.responses[at] ?? { response: undefined }, revision, this.#codec),
+      resultOf(operation, response.responses[at] ?? { response: undefined }, revision, this.#format),
     );
     return { succeeded, revision, results } as Outcome<Value, Then, Else>;
   }
@@ -79,6 +79,6 @@ export class Transaction<Value, Then extends Operations<Value> = [], Else extend
   #with<NewThen extends Operations<Value>, NewElse extends Operations<Value>>(
     plan: Plan<Value, NewThen, NewElse>,
   ): Transaction<Value, NewThen, NewElse> {
-    return new Transaction(this.#connection, this.#codec, plan);
+    return new Transaction(this.#connection, this.#format, plan);
   }
 }

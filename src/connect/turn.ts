@@ -1,8 +1,8 @@
 import { settledWithin } from "./abortable.ts";
 import type { Connection } from "./connection.ts";
+import type { Format } from "./format.ts";
 import { Lease } from "./lease.ts";
 import { LEAVING_MS, Line, type Place } from "./line.ts";
-import { bytes, type ValueCodec } from "./value-codec.ts";
 
 export type TurnOptions = {
   /** Stop waiting. For a limit of time, use AbortSignal.timeout(). */
@@ -45,30 +45,35 @@ export class Turn implements AsyncDisposable {
   /** Waits in the line of this name. */
   static async wait<Value>(
     connection: Connection,
-    codec: ValueCodec<Value>,
+    format: Format<Value>,
     name: string,
     value: Value,
     options: TurnOptions,
   ): Promise<Turn> {
-    return (await Turn.#take({ connection, codec, name, value, options, mayWait: true })) as Turn;
+    return (await Turn.#take({ connection, format, name, value, options, mayWait: true })) as Turn;
   }
 
   /** Returns undefined if another program is in the line of this name. */
-  static attempt(connection: Connection, name: string, options: TurnOptions): Promise<Turn | undefined> {
-    return Turn.#take({ connection, codec: bytes, name, value: new Uint8Array(), options, mayWait: false });
+  static attempt(
+    connection: Connection,
+    format: Format<Uint8Array>,
+    name: string,
+    options: TurnOptions,
+  ): Promise<Turn | undefined> {
+    return Turn.#take({ connection, format, name, value: new Uint8Array(), options, mayWait: false });
   }
 
   static async #take<Value>(wanted: {
     readonly connection: Connection;
-    readonly codec: ValueCodec<Value>;
+    readonly format: Format<Value>;
     readonly name: string;
     readonly value: Value;
     readonly options: TurnOptions;
     readonly mayWait: boolean;
   }): Promise<Turn | undefined> {
-    const { connection, codec, name, value, mayWait } = wanted;
+    const { connection, format, name, value, mayWait } = wanted;
     const { signal, ttlSeconds, lease: given } = wanted.options;
-    const line = new Line(connection, codec, name);
+    const line = new Line(connection, format, name);
     const ownOptions = { signal, ...(ttlSeconds !== undefined && { ttlSeconds }) };
     const lease = given ?? (await Lease.grant(connection, ownOptions));
     const leave = (key?: string): Promise<void> => {

@@ -3,9 +3,9 @@ import { rpcs } from "../../proto/generated/services.ts";
 import { onAbort } from "./abortable.ts";
 import { type Change, changeOf, checkedResponse, reachedRevision } from "./change.ts";
 import type { Connection, OpenStream } from "./connection.ts";
-import { type Key, type KeyRange, wireRange } from "./key-range.ts";
+import type { Format } from "./format.ts";
+import type { Key, KeyRange } from "./key-range.ts";
 import { RequestError, requestErrorOf } from "./request-error.ts";
-import type { ValueCodec } from "./value-codec.ts";
 
 export interface WatchOptions {
   /**
@@ -35,7 +35,7 @@ const NO_DELETE = 1;
  */
 export class Watch<Value> implements AsyncIterable<Change<Value>>, AsyncDisposable {
   readonly #connection: Connection;
-  readonly #codec: ValueCodec<Value>;
+  readonly #format: Format<Value>;
   readonly #request: Partial<WatchCreateRequest>;
   readonly #signal: AbortSignal | undefined;
   readonly #closed = new AbortController();
@@ -44,16 +44,16 @@ export class Watch<Value> implements AsyncIterable<Change<Value>>, AsyncDisposab
 
   private constructor(
     connection: Connection,
-    codec: ValueCodec<Value>,
+    format: Format<Value>,
     range: Key | KeyRange,
     { after, withPrevious = false, only, signal }: WatchOptions,
   ) {
     this.#connection = connection;
-    this.#codec = codec;
+    this.#format = format;
     this.#signal = signal;
     this.#next = after === undefined ? 0 : after + 1;
     this.#request = {
-      ...wireRange(range),
+      ...format.prefix.range(range),
       prevKv: withPrevious,
       filters: only === undefined ? [] : [only === "put" ? NO_DELETE : NO_PUT],
       // Without them, a watch of keys that never change would want to resume at a revision that was compacted long ago.
@@ -68,11 +68,11 @@ export class Watch<Value> implements AsyncIterable<Change<Value>>, AsyncDisposab
   /** Resolves when a member watches. Changes from then on are not missed. */
   static async open<Value>(
     connection: Connection,
-    codec: ValueCodec<Value>,
+    format: Format<Value>,
     range: Key | KeyRange,
     options: WatchOptions,
   ): Promise<Watch<Value>> {
-    const watch = new Watch(connection, codec, range, options);
+    const watch = new Watch(connection, format, range, options);
     try {
       await watch.#connect();
       watch.#signal?.throwIfAborted();
@@ -93,7 +93,7 @@ export class Watch<Value> implements AsyncIterable<Change<Value>>, AsyncDisposab
       while (!this.#closed.signal.aborted) {
         const response = await this.#read();
         if (response === undefined) continue;
-        for (const event of response.events) yield changeOf(event, this.#codec);
+        for (const event of response.events) yield changeOf(event, this.#format);
         this.#next = Math.max(this.#next, reachedRevision(response) + 1);
       }
       this.#signal?.throwIfAborted();

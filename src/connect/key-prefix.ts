@@ -1,0 +1,56 @@
+import { afterPrefix, type Key, type KeyRange, OPEN, type WireRange, wireKey, wireRange } from "./key-range.ts";
+
+/** Converts between the keys of a namespace and those of the cluster, which begin with its prefix. */
+export class KeyPrefix {
+  static readonly none: KeyPrefix = new KeyPrefix("");
+
+  readonly #wire: string;
+  /** The first key after the namespace. */
+  readonly #end: string;
+
+  private constructor(wire: string) {
+    this.#wire = wire;
+    this.#end = afterPrefix(wire);
+  }
+
+  /** Returns the prefix of a namespace within this one. */
+  nested(prefix: Key): KeyPrefix {
+    if (typeof prefix !== "string" && !ArrayBuffer.isView(prefix)) {
+      throw new TypeError(`the prefix of a namespace must be a string or a Uint8Array, not ${typeof prefix}`);
+    }
+    return new KeyPrefix(this.key(prefix));
+  }
+
+  key(key: Key): string {
+    return this.#wire + wireKey(key);
+  }
+
+  /** A range without a beginning or an end stops at the border of the namespace. */
+  range(range: Key | KeyRange): WireRange {
+    if (this.#wire === "") return wireRange(range);
+    if (typeof range === "string" || ArrayBuffer.isView(range)) return { key: this.key(range), rangeEnd: "" };
+    const { rangeEnd } = wireRange(range);
+    const key = this.key(range.prefix ?? range.from);
+    if (range.prefix !== undefined) return { key, rangeEnd: afterPrefix(key) };
+    return { key, rangeEnd: rangeEnd === OPEN ? this.#end : this.#wire + rangeEnd };
+  }
+
+  contains(wire: string): boolean {
+    return wire.startsWith(this.#wire);
+  }
+
+  /** Removes the prefix from a key of the namespace. */
+  strip(wire: string): string {
+    return wire.slice(this.#wire.length);
+  }
+
+  /** Returns the part of a range that is in the namespace, without the prefix, or undefined if there is none. */
+  clip({ key, rangeEnd }: WireRange): WireRange | undefined {
+    if (rangeEnd === "") return this.contains(key) ? { key: this.strip(key), rangeEnd } : undefined;
+    const first = key < this.#wire ? this.#wire : key;
+    if (!this.contains(first) || (rangeEnd !== OPEN && rangeEnd <= this.#wire)) return undefined;
+    const endsInside = rangeEnd !== OPEN && this.contains(rangeEnd);
+    if (endsInside && this.strip(rangeEnd) === OPEN) return { key: "", rangeEnd: "" };
+    return { key: this.strip(first), rangeEnd: endsInside ? this.strip(rangeEnd) : OPEN };
+  }
+}
