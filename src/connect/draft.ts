@@ -12,13 +12,22 @@ export class Draft<Value> {
   readonly #connection: Connection;
   readonly #format: Format<Value>;
   readonly #options: CallOptions;
+  /** Can delay the first read. */
+  readonly #beforeReading: (key: string) => Promise<void>;
   /** All reads see the keys as they were at one revision, that of the first. */
   #revision = 0;
+  #firstRead: Promise<Uint8Array | undefined> | undefined;
   #isOutdated = false;
   readonly #read = new Map<string, { readonly value: Value | undefined; readonly modRevision: number }>();
   readonly #written = new Map<string, { readonly value: Value } | undefined>();
 
-  constructor(connection: Connection, format: Format<Value>, options: CallOptions) {
+  constructor(
+    connection: Connection,
+    format: Format<Value>,
+    options: CallOptions,
+    beforeReading: (key: string) => Promise<void>,
+  ) {
+    this.#beforeReading = beforeReading;
     this.#connection = connection;
     this.#format = format;
     this.#options = options;
@@ -30,18 +39,8 @@ export class Draft<Value> {
     if (this.#written.has(wire)) return this.#written.get(wire)?.value;
     const known = this.#read.get(wire);
     if (known !== undefined) return known.value;
-    const { header, kvs } = await this.#connection
-      .call(
-        rpcs.KVRange,
-        { key: this.#format.prefix.key(key), revision: this.#revision },
-        { ...this.#options, isRepeatable: true },
-      )
-      .catch((error: unknown) => {
-        this.#isOutdated = error instanceof RequestError && error.reason === "compacted";
-        throw error;
-      });
-    if (this.#revision === 0) this.#revision = header?.revision ?? 0;
-    const pair = kvs[0] && pairOf(kvs[0], this.#format);
+    const encoded = await this.#fetch(this.#format.prefix.key(key));
+    const pair = encoded && pairOf(encoded, this.#format);
     this.#read.set(wire, { value: pair?.value, modRevision: pair?.modRevision ?? 0 });
     return pair?.value;
   }
@@ -70,5 +69,34 @@ export class Draft<Value> {
     return Array.from(this.#written, ([wire, written]) =>
       written === undefined ? remove(keyBytes(wire)) : put(keyBytes(wire), written.value),
     );
+  }
+
+  /** The keys that were both read and written, as the cluster stores them. */
+  get updatedKeys(): readonly string[] {
+    const updated = [...this.#written.keys()].filter((wire) => this.#read.has(wire));
+    return updated.map((wire) => this.#format.prefix.key(keyBytes(wire)));
+  }
+
+  /** Reads that begin together wait for the revision of the first, and fail with it. */
+  #fetch(key: string): Promise<Uint8Array | undefined> {
+    if (this.#revision !== 0) return this.#range(key);
+    if (this.#firstRead !== undefined) return this.#firstRead.then(() => this.#range(key));
+    this.#firstRead = this.#beforeReading(key)
+      .then(() => this.#range(key))
+      .finally(() => {
+        this.#firstRead = undefined;
+      });
+    return this.#firstRead;
+  }
+
+  async #range(key: string): Promise<Uint8Array | undefined> {
+    const { header, kvs } = await this.#connection
+      .call(rpcs.KVRange, { key, revision: this.#revision }, { ...this.#options, isRepeatable: true })
+      .catch((error: unknown) => {
+        this.#isOutdated ||= error instanceof RequestError && error.reason === "compacted";
+        throw error;
+      });
+    if (this.#revision === 0) this.#revision = header?.revision ?? 0;
+    return kvs[0];
   }
 }

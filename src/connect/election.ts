@@ -3,6 +3,7 @@ import { compare } from "./conditions.ts";
 import type { CallOptions, Connection } from "./connection.ts";
 import type { Format } from "./format.ts";
 import { Keys } from "./keys.ts";
+import { LeaseLostError } from "./lease.ts";
 import { persist } from "./line.ts";
 import { put } from "./operations.ts";
 import { type Pair, pairOf } from "./pair.ts";
@@ -17,7 +18,7 @@ export interface Leader<Value> {
 
 /** The leadership of this program. */
 export interface Leadership<Value> extends Turn {
-  /** Changes the value that others see. */
+  /** Changes the value that others see. Rejects with a LeaseLostError if this program leads no longer. */
   proclaim(value: Value): Promise<void>;
 }
 
@@ -47,8 +48,8 @@ export class Election<Value> {
         .transaction()
         .if(compare(turn.key, "createRevision", "=", turn.token))
         .do(put(turn.key, next, { keepLease: true }))
-        .commit({ repeat: true });
-      if (!succeeded) throw new Error("this program leads no longer");
+        .commit({ repeat: true, signal: turn.signal });
+      if (!succeeded) throw new LeaseLostError("this program leads no longer");
     };
     return Object.assign(turn, { proclaim });
   }

@@ -29,4 +29,4 @@ export { type CodeName, CompactedError, type Reason, RequestError } from "./requ
 export type { Outcome, Transaction, WriteOptions } from "./transaction.ts";
 export type { Turn, TurnOptions } from "./turn.ts";
 export { bytes, json, text, type ValueCodec } from "./value-codec.ts";
-export type { Watch, WatchOptions } from "./watch.ts";
+export type { Watch, WatchOptions, WatchPosition } from "./watch.ts";

@@ -1,9 +1,8 @@
 import { decode } from "../../proto/codec.ts";
 import { KeyValue } from "../../proto/generated/mvccpb.ts";
 import { rpcs } from "../../proto/generated/services.ts";
-import { pause } from "./abortable.ts";
 import type { CallOptions, Connection } from "./connection.ts";
-import { Draft } from "./draft.ts";
+import type { Draft } from "./draft.ts";
 import type { Format } from "./format.ts";
 import { type Key, type KeyRange, keyText } from "./key-range.ts";
 import {
@@ -18,6 +17,7 @@ import {
 } from "./operations.ts";
 import { type PageOptions, Pages } from "./pages.ts";
 import { type Pair, pairOf } from "./pair.ts";
+import { transact } from "./transact.ts";
 import { Transaction, type WriteOptions } from "./transaction.ts";
 import type { ValueCodec } from "./value-codec.ts";
 import { Watch, type WatchOptions } from "./watch.ts";
@@ -28,8 +28,6 @@ export interface ReadOptions extends CallOptions {
   /** Any member may answer from its own data, which can be old. This works without a majority of members. */
   readonly mayBeStale?: boolean;
 }
-
-const LONGEST_PAUSE_MS = 500;
 
 /** The keys of a cluster, with values of one type. */
 export class Keys<Value> {
@@ -120,22 +118,10 @@ export class Keys<Value> {
   /**
    * Calls the function, and then makes all its writes together. If another client has changed a key that it read, it is
    * called again. So it should do nothing but read and write keys. Returns what the function returns. With `repeat`, the
-   * function can also run again after its writes were applied.
+   * function can also run again after its writes were applied. The signal ends the call even while the function is pending.
    */
-  async transact<Result>(run: (draft: Draft<Value>) => Promise<Result>, options: WriteOptions = {}): Promise<Result> {
-    for (let attempt = 0; ; attempt++) {
-      const draft = new Draft(this.#connection, this.#format, options);
-      try {
-        const result = await run(draft);
-        // Reads of one revision are consistent by themselves.
-        if (draft.operations.length === 0) return result;
-        const transaction = this.transaction().if(...draft.conditions);
-        if ((await transaction.do(...draft.operations).commit(options)).succeeded) return result;
-      } catch (error) {
-        if (!draft.isOutdated) throw error;
-      }
-      await pause(Math.random() * Math.min(2 ** attempt, LONGEST_PAUSE_MS), options.signal);
-    }
+  transact<Result>(run: (draft: Draft<Value>) => Promise<Result>, options: WriteOptions = {}): Promise<Result> {
+    return transact(this.#connection, this.#format, run, options);
   }
 
   /** Watches a key or a range. Resolves when no later change can be missed. */

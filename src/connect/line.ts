@@ -9,7 +9,7 @@ import type { Format } from "./format.ts";
 import type { KeyPrefix } from "./key-prefix.ts";
 import { type Key, keyBytes } from "./key-range.ts";
 import { Keys } from "./keys.ts";
-import type { Lease } from "./lease.ts";
+import { type Lease, LeaseLostError } from "./lease.ts";
 import { get, put } from "./operations.ts";
 import { CompactedError, RequestError } from "./request-error.ts";
 
@@ -75,7 +75,7 @@ export class Line<Value> {
       await this.untilGone(before, signal);
     }
     const own = await persist(() => this.#keys.get(key, { signal }), signal);
-    if (own?.createRevision !== revision) throw new Error(`the key ${key} was deleted by another client`);
+    if (own?.createRevision !== revision) throw deletedError(key);
   }
 
   async isFirst({ revision }: Place, signal: AbortSignal): Promise<boolean> {
@@ -119,6 +119,10 @@ export class Line<Value> {
     const { key, createRevision } = decode(KeyValue, kvs[0]);
     return { key: keyBytes(this.#prefix.strip(key)), revision: createRevision };
   }
+}
+
+export function deletedError(key: string): LeaseLostError {
+  return new LeaseLostError(`the key ${key} was deleted, by another client or with its lease`);
 }
 
 /** Repeats a request as long as the cluster cannot be reached. */

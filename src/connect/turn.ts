@@ -1,8 +1,8 @@
 import { settledWithin } from "./abortable.ts";
 import type { Connection } from "./connection.ts";
 import type { Format } from "./format.ts";
-import { Lease } from "./lease.ts";
-import { LEAVING_MS, Line, type Place } from "./line.ts";
+import { Lease, LeaseLostError } from "./lease.ts";
+import { deletedError, LEAVING_MS, Line, type Place } from "./line.ts";
 
 export type TurnOptions = {
   /** Stop waiting. For a limit of time, use AbortSignal.timeout(). */
@@ -100,18 +100,19 @@ export class Turn implements AsyncDisposable {
   }
 
   /**
-   * Aborted when the turn may have ended. Pass it on to everything that only one program may do. After work that has blocked
-   * the program, read it again: this checks the clock.
+   * Aborted when the turn may have ended, always with a LeaseLostError. Pass it on to everything that only one program
+   * may do. After work that has blocked the program, read it again: this checks the clock.
    */
   get signal(): AbortSignal {
     // Reading the signal of the lease aborts both if the time is up.
     return this.#lease.signal.aborted && !this.#signal.aborted ? this.#lease.signal : this.#signal;
   }
 
-  /** Lets the next in line have its turn. */
+  /** Lets the next in line have its turn. Never rejects if the turn has ended before, because that would hide the reason. */
   async release(): Promise<void> {
-    this.#ended.abort(new Error("the turn was released"));
-    await this.#release();
+    const hasEnded = this.signal.aborted;
+    this.#ended.abort(new LeaseLostError("the turn was released"));
+    await (hasEnded ? settledWithin(LEAVING_MS, this.#release()) : this.#release());
   }
 
   async [Symbol.asyncDispose](): Promise<void> {
@@ -121,8 +122,11 @@ export class Turn implements AsyncDisposable {
   /** Others can delete the key. Then the next in line has its turn, too. */
   #watch(line: Line<unknown>, place: Place): void {
     line.untilGone(place, this.#signal).then(
-      () => this.#ended.abort(new Error(`the key ${place.key} was deleted`)),
-      (error: unknown) => this.#ended.abort(error),
+      () => this.#ended.abort(deletedError(place.key)),
+      (cause: unknown) => {
+        const reason = cause instanceof Error ? cause.message : String(cause);
+        this.#ended.abort(new LeaseLostError(`the key ${place.key} cannot be watched: ${reason}`, { cause }));
+      },
     );
   }
 }

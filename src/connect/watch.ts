@@ -1,18 +1,29 @@
+import { inspect } from "node:util";
 import { WatchCreateRequest, type WatchRequest, type WatchResponse } from "../../proto/generated/etcdserverpb.ts";
 import { rpcs } from "../../proto/generated/services.ts";
 import { onAbort } from "./abortable.ts";
-import { type Change, changeOf, checkedResponse, reachedRevision } from "./change.ts";
+import { type Change, changeOf, checkedResponse, reachedRevision, revisionOf } from "./change.ts";
+import { closedError } from "./closed-error.ts";
 import type { Connection, OpenStream } from "./connection.ts";
 import type { Format } from "./format.ts";
 import type { Key, KeyRange } from "./key-range.ts";
 import { RequestError, requestErrorOf } from "./request-error.ts";
+import { steadyNow } from "./timers.ts";
+
+/** How far a watch has come. A program can store it as JSON. It is valid for watches with the same keys and the same `only`. */
+export interface WatchPosition {
+  /** The watch has returned all changes up to this revision. */
+  readonly revision: number;
+  /** How many changes of the next revision it has returned. One transaction, deletion or lease can change several keys. */
+  readonly changes: number;
+}
 
 export interface WatchOptions {
   /**
-   * Begin with the first change after this revision: that of a read, or the `revision` of an earlier watch. Default: with
+   * Begin with the first change after the revision of a read, or after the `position` of an earlier watch. Default: with
    * changes from now on.
    */
-  readonly after?: number;
+  readonly after?: number | WatchPosition;
   /** Changes also contain the pair that was there before. */
   readonly withPrevious?: boolean;
   /** Only puts, or only deletes. */
@@ -40,7 +51,9 @@ export class Watch<Value> implements AsyncIterable<Change<Value>>, AsyncDisposab
   readonly #signal: AbortSignal | undefined;
   readonly #closed = new AbortController();
   #stream: Opened | undefined;
+  /** The first revision that is not returned completely, and how many of its changes are returned. */
   #next: number;
+  #returned: number;
 
   private constructor(
     connection: Connection,
@@ -51,7 +64,9 @@ export class Watch<Value> implements AsyncIterable<Change<Value>>, AsyncDisposab
     this.#connection = connection;
     this.#format = format;
     this.#signal = signal;
-    this.#next = after === undefined ? 0 : after + 1;
+    const { revision, changes } = positionOf(after);
+    this.#next = revision + 1;
+    this.#returned = changes;
     this.#request = {
       ...format.prefix.range(range),
       prevKv: withPrevious,
@@ -65,7 +80,7 @@ export class Watch<Value> implements AsyncIterable<Change<Value>>, AsyncDisposab
     }
   }
 
-  /** Resolves when a member watches. Changes from then on are not missed. */
+  /** Resolves when a member watches. Changes from then on are not missed. Rejects if the client is closed. */
   static async open<Value>(
     connection: Connection,
     format: Format<Value>,
@@ -76,6 +91,7 @@ export class Watch<Value> implements AsyncIterable<Change<Value>>, AsyncDisposab
     try {
       await watch.#connect();
       watch.#signal?.throwIfAborted();
+      if (connection.closed.aborted) throw closedError();
     } catch (error) {
       watch.close();
       throw error;
@@ -83,18 +99,28 @@ export class Watch<Value> implements AsyncIterable<Change<Value>>, AsyncDisposab
     return watch;
   }
 
-  /** The watch has returned all changes up to this revision. Another watch can continue after it. */
+  /**
+   * The last revision of which the watch has returned all changes. A change counts as soon as the loop receives it. After a
+   * `break` between two changes of one revision, a watch after this number returns that whole revision again. Use `position`
+   * to continue exactly.
+   */
   get revision(): number {
     return this.#next - 1;
   }
 
+  /** A watch after this position begins with the first change that this one has not returned. */
+  get position(): WatchPosition {
+    return { revision: this.revision, changes: this.#returned };
+  }
+
+  /** Closing the client ends a running loop without an error. A loop that begins later throws. */
   async *[Symbol.asyncIterator](): AsyncGenerator<Change<Value>, void, undefined> {
+    this.#signal?.throwIfAborted();
+    if (this.#connection.closed.aborted) throw closedError();
     try {
       while (!this.#closed.signal.aborted) {
         const response = await this.#read();
-        if (response === undefined) continue;
-        for (const event of response.events) yield changeOf(event, this.#format);
-        this.#next = Math.max(this.#next, reachedRevision(response) + 1);
+        if (response !== undefined) yield* this.#changesOf(response);
       }
       this.#signal?.throwIfAborted();
     } finally {
@@ -112,6 +138,29 @@ export class Watch<Value> implements AsyncIterable<Change<Value>>, AsyncDisposab
     this.close();
   }
 
+  /** Moves the position past each change before it is returned. A response contains only whole revisions. */
+  *#changesOf(response: WatchResponse): Generator<Change<Value>, void, undefined> {
+    const revisions = response.events.map(revisionOf);
+    for (const [at, event] of response.events.entries()) {
+      if (this.#closed.signal.aborted) return;
+      const revision = revisions[at] as number;
+      this.#advance(revision);
+      // The first response after a position repeats the changes of its revision.
+      if (at < this.#returned && revision === revisions[0]) continue;
+      const change = changeOf(event, this.#format);
+      this.#returned++;
+      if (revisions[at + 1] !== revision) this.#advance(revision + 1);
+      yield change;
+    }
+    this.#advance(reachedRevision(response) + 1);
+  }
+
+  #advance(next: number): void {
+    if (next <= this.#next) return;
+    this.#next = next;
+    this.#returned = 0;
+  }
+
   /** Returns undefined if the stream had to be opened again, or when the watch is closed. */
   async #read(): Promise<WatchResponse | undefined> {
     const stream = this.#stream as Opened;
@@ -127,7 +176,7 @@ export class Watch<Value> implements AsyncIterable<Change<Value>>, AsyncDisposab
   /** `failure`: of the stream before. Without one, the watch is new, and gives up after the client's timeout. */
   async #connect(failure?: { readonly error: unknown; readonly stream: Opened | undefined }): Promise<void> {
     const { signal } = this.#closed;
-    const deadline = failure === undefined ? Date.now() + this.#connection.timeoutMs : Number.POSITIVE_INFINITY;
+    const deadline = failure === undefined ? steadyNow() + this.#connection.timeoutMs : Number.POSITIVE_INFINITY;
     let last = failure;
     for (let attempt = 0; ; attempt++) {
       if (last !== undefined) {
@@ -143,7 +192,7 @@ export class Watch<Value> implements AsyncIterable<Change<Value>>, AsyncDisposab
         return await this.#create(stream);
       } catch (error) {
         stream?.call.cancel();
-        if (!signal.aborted && Date.now() >= deadline) throw requestErrorOf(error);
+        if (!signal.aborted && steadyNow() >= deadline) throw requestErrorOf(error);
         last = { error, stream };
       }
     }
@@ -156,6 +205,16 @@ export class Watch<Value> implements AsyncIterable<Change<Value>>, AsyncDisposab
     const { header } = await nextOf(stream);
     if (this.#next === 0) this.#next = (header?.revision ?? 0) + 1;
   }
+}
+
+/** Revision -1 stands for the present. */
+function positionOf(after: number | WatchPosition = -1): WatchPosition {
+  const position = typeof after === "number" ? { revision: after, changes: 0 } : after;
+  const isAtLeast = (value: number, least: number): boolean => Number.isSafeInteger(value) && value >= least;
+  if (!isAtLeast(position?.revision, -1) || !isAtLeast(position.changes, 0)) {
+    throw new RangeError(`\`after\` must be a revision or the position of a watch, not ${inspect(after)}`);
+  }
+  return position;
 }
 
 async function nextOf({ responses }: Opened): Promise<WatchResponse> {

@@ -1,0 +1,71 @@
+import { abortable, onAbort, pause } from "./abortable.ts";
+import { closedError } from "./closed-error.ts";
+import type { Connection } from "./connection.ts";
+import { Contention, type Ticket } from "./contention.ts";
+import { Draft } from "./draft.ts";
+import type { Format } from "./format.ts";
+import { steadyNow } from "./timers.ts";
+import { Transaction, type WriteOptions } from "./transaction.ts";
+
+const LONGEST_PAUSE_MS = 500;
+/** A transaction that other clients keep defeating goes to the end of the queue after so many attempts. */
+const ATTEMPTS_PER_TICKET = 4;
+
+/**
+ * Runs a function until its writes are committed without a conflict. After a conflict, it waits for the transactions of this
+ * client that compete for the same keys. Against other clients, it pauses for a random time that grows with each attempt.
+ */
+export async function transact<Value, Result>(
+  connection: Connection,
+  format: Format<Value>,
+  run: (draft: Draft<Value>) => Promise<Result>,
+  options: WriteOptions,
+): Promise<Result> {
+  const stopped = new AbortController();
+  const { signal } = stopped;
+  const listeners = [
+    onAbort(options.signal, () => stopped.abort(options.signal?.reason)),
+    onAbort(connection.closed, () => stopped.abort(closedError())),
+  ];
+  const contention = Contention.of(connection);
+  const empty = new Transaction(connection, format, { conditions: [], onSuccess: [], onFailure: [] });
+  let ticket: Ticket | undefined;
+  let isOver = false;
+  let began = 0;
+  /** A new transaction that overtook a queue would make the first in it fail. */
+  const beforeReading = async (key: string): Promise<void> => {
+    if (isOver || ticket !== undefined || !contention.hasQueue(key)) return;
+    ticket = contention.enqueue([key]);
+    await abortable(ticket.ready, signal);
+    began = steadyNow();
+  };
+  try {
+    for (let attempt = 0; ; attempt++) {
+      signal.throwIfAborted();
+      began = steadyNow();
+      const draft = new Draft(connection, format, options, beforeReading);
+      try {
+        const result = await abortable(run(draft), signal);
+        // Reads of one revision are consistent by themselves.
+        if (draft.operations.length === 0) return result;
+        const transaction = empty.if(...draft.conditions).do(...draft.operations);
+        if ((await transaction.commit(options)).succeeded) return result;
+      } catch (error) {
+        if (!draft.isOutdated) throw error;
+      }
+      // A pause that is shorter than an attempt would not separate two clients.
+      const pauseMs = Math.random() * Math.min(Math.max(1, steadyNow() - began) * 2 ** (attempt + 1), LONGEST_PAUSE_MS);
+      if (ticket === undefined || (attempt + 1) % ATTEMPTS_PER_TICKET === 0) {
+        ticket?.leave();
+        ticket = contention.enqueue(draft.updatedKeys);
+        await abortable(ticket.ready, signal);
+        if (!ticket.isFirst) continue;
+      }
+      await pause(pauseMs, signal);
+    }
+  } finally {
+    isOver = true;
+    ticket?.leave();
+    for (const forget of listeners) forget();
+  }
+}
