@@ -1,3 +1,4 @@
+import { win32 } from "node:path";
 import { ETCD_RELEASES } from "../api/versions.ts";
 import { isSamePlace, isSecureUrl } from "../platform/address.ts";
 import { defaultRouteAddress } from "../platform/default-route.ts";
@@ -202,7 +203,7 @@ function build(settings: Settings, warnings: string[]): Config {
   if (flags.bool("unsafe-no-fsync")) {
     warnings.push("--unsafe-no-fsync: a crash of this machine can lose or damage the data of this member");
   }
-  const dataDir = flags.text("data-dir") || `${flags.text("name")}.etcd`;
+  const dataDir = directoryOf(flags.text("data-dir")) || `${flags.text("name")}.etcd`;
   const addresses = addressConfig(flags, dataDir, warnings);
   const cluster = clusterConfig(flags, addresses.advertisePeerUrls);
   const gates = parseFeatureGates(flags.text("feature-gates"), warnings);
@@ -215,7 +216,7 @@ function build(settings: Settings, warnings: string[]): Config {
     log: logSettings(flags),
     settings: flags.effective(),
     dataDir,
-    walDir: flags.text("wal-dir") || `${dataDir}/member/wal`,
+    walDir: directoryOf(flags.text("wal-dir")) || `${dataDir}/member/wal`,
     initialElectionTickAdvance: flags.bool("initial-election-tick-advance"),
     preVote: flags.bool("pre-vote"),
     strictReconfigCheck: flags.bool("strict-reconfig-check"),
@@ -299,6 +300,11 @@ function addressConfig(flags: FlagReader, dataDir: string, warnings: string[]): 
     // Sorted as in etcd, because scripts use the first one of a member.
     advertiseClientUrls: [...flags.urls("advertise-client-urls")].sort(),
   };
+}
+
+/** A member joins paths by the rules of POSIX. For those, C:\app\src is one name, all of which a "/.." would remove. */
+function directoryOf(path: string): string {
+  return process.platform === "win32" && path.includes("\\") ? win32.normalize(path) : path;
 }
 
 function sharesPorts(flags: FlagReader): boolean {

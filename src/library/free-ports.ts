@@ -42,7 +42,9 @@ export function listen(port: number): Promise<Server | undefined> {
   return new Promise((resolve, reject) => {
     const server = createServer();
     server.on("error", (error: NodeJS.ErrnoException) => {
-      if (error.code === "EADDRINUSE") resolve(undefined);
+      // Windows reserves ranges of ports, for example for its virtual machines.
+      const isReserved = error.code === "EACCES" && process.platform === "win32";
+      if (error.code === "EADDRINUSE" || isReserved) resolve(undefined);
       else reject(error);
     });
     server.listen(port, "127.0.0.1", () => resolve(server));

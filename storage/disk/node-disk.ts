@@ -1,5 +1,6 @@
 import * as fs from "node:fs/promises";
 import { dirname } from "node:path";
+import { syncDirectory } from "./directory-sync.ts";
 import type { Disk, DiskFile } from "./disk.ts";
 import { writeAll } from "./file-writes.ts";
 import { lockPath } from "./node-lock.ts";
@@ -154,15 +155,6 @@ class NodeFile implements DiskFile {
         await this.#handle.close();
       }
     });
-  }
-}
-
-async function syncDirectory(path: string): Promise<void> {
-  const handle = await fs.open(path, "r");
-  try {
-    await handle.sync();
-  } finally {
-    await handle.close();
   }
 }
 

@@ -37,7 +37,11 @@ export async function lockPath(path: string): Promise<{ release(): Promise<void>
   const self = await whoAmI();
   const own = `${path}.${nameOf(self)}`;
   for (let attempt = 1; ; attempt++) {
-    if (!(await unless("EEXIST", make(own)))) throw new Error(`this process (${self.pid}) already holds the lock`);
+    if (!(await unless("EEXIST", make(own)))) {
+      // Without a start time, the claim of a killed process that had the same id has the same name.
+      const advice = self.startTime === UNKNOWN ? ` (if it runs no other member on this directory, remove ${own})` : "";
+      throw new Error(`this process (${self.pid}) already holds the lock${advice}`);
+    }
     const rival = await findRival(path, self);
     // A process in another pid namespace may have removed the claim.
     if (rival === undefined) return { release: async () => void (await unless("ENOENT", fs.unlink(own))) };

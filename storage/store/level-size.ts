@@ -78,12 +78,13 @@ export class LevelSize {
   }
 }
 
-/** LevelDB may delete the file during a compaction. */
+/** LevelDB may delete the file during a compaction. Windows reports EPERM while it deletes a file. */
 async function sizeOf(file: string): Promise<number> {
   try {
     return (await stat(file)).size;
   } catch (error) {
-    if (error instanceof Error && codeOf(error) === "ENOENT") return 0;
+    const code = error instanceof Error ? codeOf(error) : undefined;
+    if (code === "ENOENT" || (code === "EPERM" && process.platform === "win32")) return 0;
     throw error;
   }
 }

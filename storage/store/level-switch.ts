@@ -1,6 +1,7 @@
 /** Replaces the content of a closed store by other tables, in one atomic step. */
 import { open, rename } from "node:fs/promises";
 import { join } from "node:path";
+import { syncDirectory } from "../disk/directory-sync.ts";
 import { levelNames } from "./level-files.ts";
 import { manifestOf, type Version } from "./level-manifest.ts";
 
@@ -46,14 +47,5 @@ export async function writeSynced(path: string, content: Buffer): Promise<void> 
     await file.sync();
   } finally {
     await file.close();
-  }
-}
-
-async function syncDirectory(path: string): Promise<void> {
-  const directory = await open(path, "r");
-  try {
-    await directory.sync();
-  } finally {
-    await directory.close();
   }
 }
