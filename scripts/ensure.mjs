@@ -18,12 +18,21 @@ export function ensure() {
   }
   // npm writes this file at the end of each installation.
   const installed = join(root, "node_modules", ".package-lock.json");
-  if (newest([join(root, "package-lock.json"), join(root, "package.json")]) > timeOf(installed)) {
-    say("installing packages (npm ci)");
-    // npm prints warnings and errors on stderr. The user does not need its stdout.
-    run("npm", ["ci", "--no-audit", "--no-fund"], { stdio: ["inherit", "ignore", "inherit"] });
-  }
+  const isOld = newest([join(root, "package-lock.json"), join(root, "package.json")]) > timeOf(installed);
+  if (isOld || !canBuild()) install();
   build();
+}
+
+export function canBuild() {
+  return existsSync(join(root, "node_modules", "typescript"));
+}
+
+export function install() {
+  say("installing packages (npm ci)");
+  // An outer npm passes its options on, such as --dry-run and --omit=dev.
+  const options = ["--include=dev", "--no-dry-run", "--no-audit", "--no-fund"];
+  // npm prints warnings and errors on stderr. The user does not need its stdout.
+  run("npm", ["ci", ...options], { stdio: ["inherit", "ignore", "inherit"] });
 }
 
 /** Compiles the sources into dist/ if one of them changed since the last build. */
@@ -74,7 +83,12 @@ export function ensurePrometheus() {
 }
 
 export function run(command, args, options = {}) {
-  const { status, error, signal } = spawnSync(command, args, { cwd: root, stdio: "inherit", ...options });
+  const settings = { cwd: root, stdio: "inherit", ...options };
+  // On Windows, npm is a batch file, which only a shell can run.
+  const { status, error, signal } =
+    command === "npm" && process.platform === "win32"
+      ? spawnSync(`npm ${args.map((word) => `"${word}"`).join(" ")}`, { ...settings, shell: true })
+      : spawnSync(command, args, settings);
   if (error) fail(`cannot run ${command}: ${error.message}`);
   if (signal) fail(`${command} was ended by ${signal}`);
   if (status !== 0) process.exit(status ?? 1);

@@ -1,48 +1,44 @@
 /**
- * Packs the client alone, as the package quorate-client: small, and without native code. Needs a build.
+ * Packs the client alone, as the package quorate-client: small, and without native code.
  *
  * usage: node scripts/pack-client.mjs [DIRECTORY]   where the packed file goes; the default is the current directory
  */
 import { copyFileSync, mkdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { dirname, join, resolve } from "node:path";
-import { build } from "esbuild";
-import { root, run } from "./ensure.mjs";
+import { ensure, root, run } from "./ensure.mjs";
+import { library } from "./modules.mjs";
 import { typesOf } from "./types.mjs";
 
-const modules = { client: "src/connect/exports", "message-pack": "src/connect/message-pack" };
-const folder = join(root, "dist", "quorate-client");
+ensure();
+// It needs esbuild, which a fresh clone has only now.
+const { joinAsCommonJs } = await import("./join.mjs");
 
-const { version, license, engines, dependencies } = JSON.parse(readFileSync(join(root, "package.json"), "utf8"));
-const entry = (name) => ({ types: `./types/${modules[name]}.d.ts`, default: `./${name}.js` });
+const modules = { client: library.client, "message-pack": library["message-pack"] };
+const folder = join(root, "dist", "quorate-client");
+const destination = resolve(process.argv[2] ?? ".");
+
+const main = JSON.parse(readFileSync(join(root, "package.json"), "utf8"));
+const typeFile = (name) => `./types/${modules[name]}.d.ts`;
+const entry = (name) => ({ types: typeFile(name), default: `./library/${name}.js` });
 const description = {
   name: "quorate-client",
-  version,
+  version: main.version,
   description: "A typed client for Quorate, etcd and other clusters that speak etcd's v3 API",
-  license,
-  type: "module",
-  engines,
-  exports: { ".": entry("client"), "./message-pack": entry("message-pack") },
-  dependencies: { "@grpc/grpc-js": dependencies["@grpc/grpc-js"] },
-  peerDependencies: { msgpackr: dependencies.msgpackr },
+  keywords: main.keywords,
+  license: main.license,
+  type: "commonjs",
+  engines: main.engines,
+  main: entry("client").default,
+  types: typeFile("client"),
+  typesVersions: { "*": { "message-pack": [typeFile("message-pack")] } },
+  exports: { ".": entry("client"), "./message-pack": entry("message-pack"), "./package.json": "./package.json" },
+  dependencies: { "@types/node": main.dependencies["@types/node"] },
+  peerDependencies: { msgpackr: `^${main.devDependencies.msgpackr}` },
   peerDependenciesMeta: { msgpackr: { optional: true } },
 };
 
 rmSync(folder, { recursive: true, force: true });
-await build({
-  absWorkingDir: root,
-  entryPoints: Object.fromEntries(
-    Object.entries(modules).map(([name, module]) => [name, join("dist", `${module}.js`)]),
-  ),
-  outdir: folder,
-  bundle: true,
-  splitting: true,
-  packages: "external",
-  platform: "node",
-  format: "esm",
-  target: "node20",
-  sourcemap: true,
-  logLevel: "warning",
-});
+await joinAsCommonJs(join(folder, "library"), modules, ["@grpc/grpc-js"]);
 for (const [path, text] of typesOf(join(root, "dist", "types"), Object.values(modules))) {
   mkdirSync(dirname(join(folder, "types", path)), { recursive: true });
   writeFileSync(join(folder, "types", path), text);
@@ -50,12 +46,15 @@ for (const [path, text] of typesOf(join(root, "dist", "types"), Object.values(mo
 writeFileSync(join(folder, "package.json"), `${JSON.stringify(description, undefined, 2)}\n`);
 copyFileSync(join(root, "LICENSE"), join(folder, "LICENSE"));
 writeFileSync(join(folder, "README.md"), readme());
-run("npm", ["pack", "--silent", "--pack-destination", resolve(process.argv[2] ?? ".")], { cwd: folder });
+mkdirSync(destination, { recursive: true });
+run("npm", ["pack", "--silent", "--pack-destination", destination], { cwd: folder });
 
 /** The part of the manual about the client. */
 function readme() {
   const manual = readFileSync(join(root, "docs", "library.md"), "utf8");
-  const [, section = ""] = /^## The client\n([\s\S]*?)^## /m.exec(manual) ?? [];
+  const [, section] = /^## The client\n([\s\S]*?)^## /m.exec(manual) ?? [];
+  if (section === undefined)
+    throw new Error('docs/library.md has no section "The client", which is the README of the package');
   return `# quorate-client\n\n${description.description}.\n${section.replaceAll("quorate/client", "quorate-client")}
 The codec \`messagePack\` needs the package \`msgpackr\`: \`npm install msgpackr\`.
 `;

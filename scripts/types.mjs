@@ -1,24 +1,36 @@
 /** Prepares the type declarations that tsc has written, for programs that use the package. */
 import { readdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { dirname, join, normalize } from "node:path";
+import { INLINED } from "./modules.mjs";
 
-const IMPORT = /(\bfrom |\bimport\()"(\.{1,2}\/[^"]+)\.ts"/g;
+const RELATIVE_IMPORT = /(\bfrom |\bimport\(|^import )"(\.{1,2}\/[^"]+)\.[jt]s"/gm;
+const NAMED_IMPORT = /^import (?:type )?\{([^}]*)\} from "([^"]+)";$/gm;
+
+/** With these, a program needs no `types` and no `lib` in its tsconfig.json. */
+const REFERENCES = '/// <reference types="node" />\n/// <reference lib="esnext.disposable" />\n';
 
 /**
  * Returns the declarations that these modules need, by their paths in `folder`. They import each other as .js files, which
- * older versions of TypeScript understand, too.
+ * older versions of TypeScript understand, too. The declarations in `folder` may already be prepared.
  */
 export function typesOf(folder, modules) {
   const found = new Map();
-  const waiting = [...modules];
+  const waiting = modules.map((module) => normalize(module));
   for (let module = waiting.pop(); module !== undefined; module = waiting.pop()) {
     const path = `${module}.d.ts`;
     if (found.has(path)) continue;
-    const text = readFileSync(join(folder, path), "utf8");
-    for (const [, , target] of text.matchAll(IMPORT)) waiting.push(normalize(join(dirname(module), target)));
-    found.set(path, text.replace(IMPORT, '$1"$2.js"'));
+    const text = readFileSync(join(folder, path), "utf8").replace(REFERENCES, "");
+    for (const [, , target] of text.matchAll(RELATIVE_IMPORT)) waiting.push(join(dirname(module), target));
+    found.set(path, REFERENCES + text.replace(RELATIVE_IMPORT, '$1"$2.js"').replace(NAMED_IMPORT, withoutInlined));
   }
   return found;
+}
+
+/** Users do not have the types of inlined packages. Only internal classes name them, so `unknown` can replace them. */
+function withoutInlined(statement, names, source) {
+  if (!INLINED.includes(source)) return statement;
+  const declarationOf = (name) => `type ${name.trim().split(" ").at(-1)}<_A = unknown, _B = unknown> = unknown;`;
+  return names.split(",").map(declarationOf).join("\n");
 }
 
 /** Removes all other declarations from the folder. */

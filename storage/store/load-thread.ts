@@ -32,12 +32,11 @@ port.on("message", () => {
   onAnswer();
 });
 
-try {
-  report({ kind: "written", tables: await write(workerData as LoadTask) });
-} catch (error) {
-  report({ kind: "failed", error: sentError(error) });
-}
-port.close();
+// The library runs this file as CommonJS, which has no `await` at the top level.
+void write(workerData as LoadTask)
+  .then((tables) => report({ kind: "written", tables }))
+  .catch((error: unknown) => report({ kind: "failed", error: sentError(error) }))
+  .finally(() => port.close());
 
 async function write({ source, ...settings }: LoadTask): Promise<readonly BuiltTable[]> {
   const file = await readOnlyNodeDisk.open(source);

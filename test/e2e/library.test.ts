@@ -1,11 +1,9 @@
-import { join } from "node:path";
-import { pathToFileURL } from "node:url";
+import { createRequire } from "node:module";
 import { expect, test } from "vitest";
 import type { testCluster as TestClusterFunction } from "../../src/library/test-cluster.ts";
-import { root } from "./cluster.ts";
 
 /** As programs import it. Passwords are hashed by a thread, which only the built program has. */
-const { testCluster } = (await import(pathToFileURL(join(root, "dist/library/testing.js")).href)) as {
+const { testCluster } = createRequire(import.meta.url)("quorate/testing") as {
   testCluster: typeof TestClusterFunction;
 };
 
