@@ -15,6 +15,7 @@ import type { MemberFlags } from "./member-flags.ts";
 import { configOf } from "./member-options.ts";
 import { MovableClock } from "./movable-clock.ts";
 import { programLog } from "./program-log.ts";
+import { testDirectory } from "./test-directory.ts";
 import type { TestMember } from "./test-member.ts";
 
 export type { Logger, MemberFlags, TestMember };
@@ -32,7 +33,7 @@ type OwnFlags =
 export interface TestClusterOptions {
   /** The number of members. Default: 1. */
   readonly size?: 1 | 3;
-  /** An existing or new directory for the data. Default: in memory. */
+  /** An existing or new directory for the data. Default: in memory, or with `autoTls` in a temporary directory. */
   readonly dataDir?: string;
   /** Further options of all members, such as `maxTxnOps`. */
   readonly flags?: Omit<MemberFlags, OwnFlags>;
@@ -73,10 +74,12 @@ const CAMPAIGN_MS = 2;
 
 /** Starts a cluster in this process. Resolves when all members serve clients. */
 export async function testCluster(options: TestClusterOptions = {}): Promise<TestCluster> {
-  const { size = 1, dataDir, flags = {}, logger } = options;
+  const { size = 1, flags = {}, logger } = options;
   // Wrong options must not leave anything behind.
   configOf({ ...TIMING, ...flags });
-  const { ports, release } = await ownPorts(size);
+  const { ports, release: releasePorts } = await ownPorts(size);
+  const { path: dataDir, release: releaseDirectory } = await testDirectory(options.dataDir, flags);
+  const release = (): Promise<void> => releasePorts().finally(releaseDirectory);
   const env = createNodeEnv();
   const clock = new MovableClock(env);
   const network = new LocalNetwork(

@@ -30,6 +30,7 @@ beforeEach(() => {
 });
 afterEach(() => {
   vi.restoreAllMocks();
+  vi.unstubAllEnvs();
   pretend(REAL);
   rmSync(directory, { recursive: true, force: true });
 });
@@ -99,6 +100,15 @@ describe.each(["darwin", "win32"] as const)("with the limits of %s", (platform) 
     writeFileSync(`${path}.x-x-${process.ppid}-x`, "");
     await expect(nodeDisk.lock(path)).rejects.toThrow(`process ${process.ppid} holds the lock`);
   });
+});
+
+test("a test cluster generates its certificates in a temporary directory, and removes it", async () => {
+  vi.stubEnv("TMPDIR", directory);
+  const cluster = await testCluster({ flags: { autoTls: true } });
+  const names = readdirSync(directory, { recursive: true });
+  await cluster.stop();
+  expect(names).toContainEqual(expect.stringMatching(/m1\/fixtures\/client\/cert\.pem$/));
+  expect(readdirSync(directory)).toEqual([]);
 });
 
 describe("on Windows", () => {
