@@ -1,6 +1,7 @@
 import type { Message, NodeId } from "../../raft/types.ts";
 import type { Env } from "../platform/env.ts";
 import type { Logger } from "../platform/log.ts";
+import { microtask } from "../platform/microtask.ts";
 import type { TlsFiles } from "../platform/tls/tls-files.ts";
 import { PeerDialer } from "./dialer.ts";
 import { formatId, header, requestHeaders } from "./headers.ts";
@@ -209,7 +210,7 @@ class HttpPeerTransport implements PeerTransport {
 
   /** Reports once per turn. Otherwise a full queue would cause a report for each message. */
   #reportLost(id: NodeId): void {
-    if (this.#lost.size === 0) queueMicrotask(() => this.#flushLost());
+    if (this.#lost.size === 0) microtask(() => this.#flushLost());
     this.#lost.add(id);
   }
 

@@ -3,6 +3,7 @@ import type { Socket } from "node:net";
 import { assert } from "../../raft/assert.ts";
 import type { Message } from "../../raft/types.ts";
 import type { Env, Timer } from "../platform/env.ts";
+import { microtask } from "../platform/microtask.ts";
 import { asChunk, CHUNK_HEAD_BYTES, CHUNK_TAIL_BYTES } from "./chunk-writing.ts";
 import type { FrameEncoder } from "./frames.ts";
 import type { PeerLimits } from "./limits.ts";
@@ -68,7 +69,7 @@ export class StreamWriter {
     this.#queuedBytes += bytes;
     if (!this.#flushScheduled && this.#writingSince === undefined) {
       this.#flushScheduled = true;
-      queueMicrotask(() => {
+      microtask(() => {
         this.#flushScheduled = false;
         this.#flush();
       });

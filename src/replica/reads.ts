@@ -4,6 +4,7 @@ import { errors } from "../api/errors.ts";
 import { promised, type Waiter } from "../api/waiter.ts";
 import type { Limits } from "../config/limits.ts";
 import type { Env, Timer } from "../platform/env.ts";
+import { microtask } from "../platform/microtask.ts";
 import type { Observer } from "../platform/observer.ts";
 
 export interface ReadOptions {
@@ -235,7 +236,7 @@ export class Reads {
   #resolve(readers: readonly Reader[]): void {
     this.#count -= readers.length;
     // The node first sends and writes what its current turn produced.
-    queueMicrotask(() => {
+    microtask(() => {
       for (const { waiter } of readers) waiter.succeed();
     });
   }

@@ -21,6 +21,7 @@ import {
   unary,
 } from "../api/rpc.ts";
 import type { Server } from "../member/server.ts";
+import { microtask } from "../platform/microtask.ts";
 import { KeyQueue, leaseFor } from "./key-queue.ts";
 import { asUnknown, recipe } from "./recipe.ts";
 import { createStreamCalls } from "./stream-call.ts";
@@ -139,7 +140,7 @@ class Observer implements RequestReceiver<{ readonly name: string }> {
     this.#responses = responses;
     this.#end = end;
     this.#leaderOf = leaderOf;
-    const wake = (): void => queueMicrotask(() => this.#changed());
+    const wake = (): void => microtask(() => this.#changed());
     this.#watch = server.watch.openStream(wake, watchPermission(server, context));
   }
 

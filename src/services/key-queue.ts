@@ -17,6 +17,7 @@ import { PATIENT } from "../api/call-limits.ts";
 import { ApiError, Code, errors } from "../api/errors.ts";
 import type { CallContext } from "../api/rpc.ts";
 import type { Server } from "../member/server.ts";
+import { microtask } from "../platform/microtask.ts";
 import { AS_ANY_USER } from "../state/auth/access.ts";
 import { NO_PUT } from "../watch/stream.ts";
 
@@ -146,7 +147,7 @@ export class KeyQueue {
         // The watch sees only deletes. It also ends when a compaction has removed the revision of the delete.
         else if (responses.some(({ events, canceled: isOver }) => isOver || events.length > 0)) end(resolve);
       };
-      const stream = watch.openStream(() => queueMicrotask(look));
+      const stream = watch.openStream(() => microtask(look));
       signal.addEventListener("abort", canceled);
       this.#stopping.addEventListener("abort", stopped);
       // No await between the look at the keys and this: no delete is missed.

@@ -5,6 +5,7 @@ import { errors } from "../api/errors.ts";
 import { type AnyHandler, type CallContext, type RequestReceiver, type ResponseStream, stream } from "../api/rpc.ts";
 import type { Server } from "../member/server.ts";
 import type { Env, Timer } from "../platform/env.ts";
+import { microtask } from "../platform/microtask.ts";
 import { createStreamCalls } from "./stream-call.ts";
 import { watchPermission } from "./watch-permission.ts";
 
@@ -62,7 +63,7 @@ function openWatch(
   const wake = (): void => {
     if (isScheduled) return;
     isScheduled = true;
-    queueMicrotask(() => {
+    microtask(() => {
       isScheduled = false;
       pump();
     });

@@ -1,5 +1,6 @@
 import { readdir, stat } from "node:fs/promises";
 import { join } from "node:path";
+import { performance } from "node:perf_hooks";
 import type { BackendSize } from "../backend.ts";
 import { codeOf } from "./level-errors.ts";
 import type { Level } from "./level-writer.ts";

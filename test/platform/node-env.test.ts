@@ -4,7 +4,8 @@ import type { Env } from "../../src/platform/env.ts";
 let env: Env;
 beforeEach(async () => {
   vi.useFakeTimers();
-  // The module uses the timers that it finds when it is loaded.
+  // The module ignores the global timers.
+  vi.doMock("node:timers", () => ({ setTimeout, clearTimeout, setImmediate }));
   vi.resetModules();
   env = (await import("../../src/platform/node-env.ts")).createNodeEnv();
 });

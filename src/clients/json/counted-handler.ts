@@ -1,3 +1,4 @@
+import { performance } from "node:perf_hooks";
 import { ApiError, Code } from "../../api/errors.ts";
 import type { AnyHandler, Reply, RequestReceiver, ResponseStream } from "../../api/rpc.ts";
 import type { CallCounts, Observer } from "../../platform/observer.ts";

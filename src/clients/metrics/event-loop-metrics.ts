@@ -1,4 +1,5 @@
 import { monitorEventLoopDelay, performance } from "node:perf_hooks";
+import { setImmediate } from "node:timers";
 import type { MetricPage } from "./metric-page.ts";
 
 /**

@@ -10,6 +10,7 @@ import {
 import type { Env } from "../../platform/env.ts";
 import { IntegerTable } from "../../platform/integer-table.ts";
 import type { Logger } from "../../platform/log.ts";
+import { microtask } from "../../platform/microtask.ts";
 import type { Observer } from "../../platform/observer.ts";
 import {
   boundedSize,
@@ -362,7 +363,7 @@ class MemberCall implements CallContext, Reply<unknown>, ResponseStream<unknown>
 
   #closeReceiver(receiver: RequestReceiver<unknown>): void {
     // Not called synchronously, because the receiver itself may be ending the call.
-    queueMicrotask(() => {
+    microtask(() => {
       try {
         receiver.closed();
       } catch (thrown) {

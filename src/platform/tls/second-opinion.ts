@@ -1,4 +1,5 @@
 import type { TLSSocket } from "node:tls";
+import { wallClock } from "../node-env.ts";
 import { chainFault, chainOf, FAULTS, type Use } from "./chain.ts";
 import type { TlsContext } from "./tls-context.ts";
 
@@ -24,7 +25,7 @@ export function reconsiderRefusal(socket: TLSSocket, context: TlsContext, use: U
     const shown = socket.getPeerCertificate(true);
     if (shown?.raw === undefined) return error;
     const chain = chainOf(shown).map(({ raw }) => raw);
-    const fault = chainFault(chain, context.authorities, use, Date.now());
+    const fault = chainFault(chain, context.authorities, use, wallClock());
     if (fault === undefined) return null;
     // The purpose may be acceptable, and then it would be the wrong reason.
     return error.code === "INVALID_PURPOSE" ? Object.assign(new Error(FAULTS[fault]), { code: fault }) : error;

@@ -3,6 +3,7 @@ import { existsSync, readFileSync } from "node:fs";
 import { mkdir, rename, writeFile } from "node:fs/promises";
 import { dirname, resolve } from "node:path";
 import type { Logger } from "../log.ts";
+import { wallClock } from "../node-env.ts";
 import { selfSignedCertificate } from "./self-signed-certificate.ts";
 import type { TlsConfig } from "./tls-config.ts";
 
@@ -16,7 +17,7 @@ export async function createMissingCertificate({ selfSigned, files }: TlsConfig,
   if (selfSigned === undefined || files.cert === undefined || files.key === undefined) return;
   const [certPath, keyPath] = [resolve(files.cert.path), resolve(files.key.path)];
   if (existsSync(certPath) && existsSync(keyPath)) return checkExisting(certPath, keyPath, logger);
-  const notBefore = new Date();
+  const notBefore = new Date(wallClock());
   const notAfter = new Date(notBefore.getTime() + selfSigned.years * 365 * DAY_MS);
   logger.warn({ "certificate-validity-bound-not-after": notAfter }, "automatically generate certificates");
   const { key, cert } = await selfSignedCertificate(selfSigned.hosts, notBefore, notAfter);
@@ -39,7 +40,7 @@ function checkExisting(certPath: string, keyPath: string, logger: Logger): void 
     throw new Error(`cannot use the generated certificate ${certPath}: ${reason}: ${advice}`);
   }
   const { validTo } = certificate;
-  if (Date.parse(validTo) > Date.now()) return;
+  if (Date.parse(validTo) > wallClock()) return;
   logger.warn({ path: certPath, "not-after": validTo, advice }, "the generated certificate has expired");
 }
 

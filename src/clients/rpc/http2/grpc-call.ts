@@ -9,6 +9,7 @@ import {
 } from "../../../api/rpc.ts";
 import type { Env, Timer } from "../../../platform/env.ts";
 import type { Logger } from "../../../platform/log.ts";
+import { microtask } from "../../../platform/microtask.ts";
 import type { Observer } from "../../../platform/observer.ts";
 import {
   decodeRequest,
@@ -182,7 +183,7 @@ export class GrpcCall implements CallContext, StreamReceiver, MessageTaker, Repl
     if (!this.#isFull || !this.#hasRoom || this.#receiver === undefined) return;
     this.#isFull = false;
     // Not called synchronously, because the service may be within its own `send`.
-    queueMicrotask(() => {
+    microtask(() => {
       if (this.#ended === undefined) this.#toReceiver((receiver) => receiver.drained());
     });
   }
@@ -270,7 +271,7 @@ export class GrpcCall implements CallContext, StreamReceiver, MessageTaker, Repl
       handler.handle(request, this, this);
     } catch (thrown) {
       // Like every other response, the error is sent after the rest of the request was checked.
-      queueMicrotask(() => this.fail(thrown));
+      microtask(() => this.fail(thrown));
     }
   }
 
@@ -283,7 +284,7 @@ export class GrpcCall implements CallContext, StreamReceiver, MessageTaker, Repl
 
   #closeReceiver(receiver: RequestReceiver<unknown>): void {
     // Not called synchronously, because the receiver itself may be ending the call.
-    queueMicrotask(() => {
+    microtask(() => {
       try {
         receiver.closed();
       } catch (thrown) {
