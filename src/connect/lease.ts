@@ -2,7 +2,9 @@ import { randomBytes } from "node:crypto";
 import { rpcs } from "../../proto/generated/services.ts";
 import { LONGEST_TIMER_MS, onAbort, pause } from "./abortable.ts";
 import type { CallOptions, Connection, OpenStream } from "./connection.ts";
+import { type HeldLease, heldLeases } from "./held-lease.ts";
 import { RequestError } from "./request-error.ts";
+import { clearTimeout, setTimeout, steadyNow, wallNow } from "./timers.ts";
 
 /** The reason of the signal of a lease that has expired or was revoked. Its keys are gone. */
 export class LeaseLostError extends Error {
@@ -25,36 +27,51 @@ export class Lease implements AsyncDisposable {
   readonly id: bigint;
   readonly ttlSeconds: number;
   readonly #connection: Connection;
-  readonly #ended = new AbortController();
-  /** Ends the renewals. */
-  readonly #stopped = new AbortController();
+  readonly #ended: AbortController;
   /** The cluster counts from a later moment, so it ends the lease later. */
   #renewed: Moment;
   #expiry: NodeJS.Timeout | undefined;
 
-  private constructor(connection: Connection, id: bigint, ttlSeconds: number, granted: Moment) {
+  private constructor(connection: Connection, id: bigint, ttlSeconds: number, granted: Moment, ended: AbortController) {
     this.#connection = connection;
     this.id = id;
     this.ttlSeconds = ttlSeconds;
     this.#renewed = granted;
+    this.#ended = ended;
     this.#watchExpiry();
     const forget = onAbort(connection.closed, () => this.#end("the client was closed"));
-    onAbort(this.#stopped.signal, forget);
+    onAbort(ended.signal, () => {
+      clearTimeout(this.#expiry);
+      forget();
+    });
     void this.#renew();
   }
 
   static async grant(connection: Connection, { ttlSeconds = TTL_SECONDS, ...options }: LeaseOptions): Promise<Lease> {
     const id = randomBytes(8).readBigInt64BE() & 0x7fff_ffff_ffff_ffffn;
-    const seconds = Math.ceil(ttlSeconds);
     const granted = now();
+    const ended = new AbortController();
+    let lease: Lease | undefined;
+    if (heldLeases.hasSubscribers) {
+      heldLeases.publish({
+        id,
+        addresses: connection.endpoints.map(({ address }) => address),
+        ended: ended.signal,
+        renewed: () => {
+          if (lease !== undefined) lease.#renewed = now();
+        },
+        aged: (ms) => {
+          if (lease !== undefined) lease.#age(ms);
+        },
+        lost: (reason) => ended.abort(new LeaseLostError(reason)),
+      } satisfies HeldLease);
+    }
     try {
-      // The id is random, so a repeated request can only find its own lease.
-      const request = { ID: id, TTL: seconds };
-      const { TTL } = await connection.call(rpcs.LeaseLeaseGrant, request, { ...options, isRepeatable: true });
-      return new Lease(connection, id, TTL, granted);
+      lease = new Lease(connection, id, await request(connection, id, Math.ceil(ttlSeconds), options), granted, ended);
+      return lease;
     } catch (error) {
-      if (!(error instanceof RequestError) || error.reason !== "leaseExists") throw error;
-      return new Lease(connection, id, seconds, granted);
+      ended.abort();
+      throw error;
     }
   }
 
@@ -82,13 +99,21 @@ export class Lease implements AsyncDisposable {
   }
 
   #end(reason: string): void {
-    clearTimeout(this.#expiry);
-    this.#stopped.abort();
     if (!this.#ended.signal.aborted) this.#ended.abort(new LeaseLostError(reason));
+  }
+
+  get #intervalMs(): number {
+    return (this.ttlSeconds * 1_000) / RENEWALS;
   }
 
   #leftMs(): number {
     return this.ttlSeconds * 1_000 - msSince(this.#renewed);
+  }
+
+  #age(ms: number): void {
+    this.#renewed = { steady: this.#renewed.steady - ms, wall: this.#renewed.wall - ms };
+    if (this.#leftMs() > 0) this.#watchExpiry();
+    else this.#end(LATE);
   }
 
   #watchExpiry(): void {
@@ -100,7 +125,9 @@ export class Lease implements AsyncDisposable {
   }
 
   async #renew(): Promise<void> {
-    const { signal } = this.#stopped;
+    const { signal } = this.#ended;
+    // The grant counts as the first renewal. So a lease that is needed only briefly opens no stream.
+    await pause(Math.max(0, this.#intervalMs - msSince(this.#renewed)), signal).catch(() => undefined);
     for (let attempt = 0; !signal.aborted; attempt++) {
       const before = this.#renewed;
       let stream: OpenStream<{ readonly ID: bigint }, { readonly TTL: number }> | undefined;
@@ -122,9 +149,9 @@ export class Lease implements AsyncDisposable {
 
   /** Renews the lease at one member. Rejects when another one should continue. */
   async #renewAt({ call }: OpenStream<{ readonly ID: bigint }, { readonly TTL: number }>): Promise<void> {
-    const { signal } = this.#stopped;
+    const { signal } = this.#ended;
     const end = onAbort(signal, () => call.cancel());
-    const intervalMs = (this.ttlSeconds * 1_000) / RENEWALS;
+    const intervalMs = this.#intervalMs;
     try {
       const responses = call[Symbol.asyncIterator]();
       for (;;) {
@@ -134,6 +161,7 @@ export class Lease implements AsyncDisposable {
         const { done, value } = await responses.next().finally(() => clearTimeout(patience));
         if (done === true) throw new RequestError("Unavailable", "the member ended the renewals");
         if (value.TTL <= 0) return this.#end("the lease has expired");
+        if (signal.aborted) return;
         this.#renewed = sent;
         this.#watchExpiry();
         await pause(intervalMs, signal);
@@ -142,6 +170,17 @@ export class Lease implements AsyncDisposable {
       end();
       call.cancel();
     }
+  }
+}
+
+/** Returns the time-to-live that the cluster has granted. */
+async function request(connection: Connection, ID: bigint, TTL: number, options: CallOptions): Promise<number> {
+  try {
+    // The id is random, so a repeated request can only find its own lease.
+    return (await connection.call(rpcs.LeaseLeaseGrant, { ID, TTL }, { ...options, isRepeatable: true })).TTL;
+  } catch (error) {
+    if (error instanceof RequestError && error.reason === "leaseExists") return TTL;
+    throw error;
   }
 }
 
@@ -154,9 +193,9 @@ interface Moment {
 }
 
 function now(): Moment {
-  return { steady: performance.now(), wall: Date.now() };
+  return { steady: steadyNow(), wall: wallNow() };
 }
 
 function msSince({ steady, wall }: Moment): number {
-  return Math.max(performance.now() - steady, Date.now() - wall);
+  return Math.max(steadyNow() - steady, wallNow() - wall);
 }

@@ -4,6 +4,7 @@ import { createServer, type Server } from "node:net";
 /** The kernel may use higher ports for outgoing connections at any time. */
 const PORTS = { from: 22_016, to: 32_000 } as const;
 const BLOCK = 8;
+export const MOST_PORTS = BLOCK - 1;
 const TRIES = 1_000;
 
 /** Ports that no other test cluster uses, in any process, until `release` is called. */

@@ -14,6 +14,7 @@ import {
   type PeerTransport,
 } from "../peer/transport.ts";
 import type { Env } from "../platform/env.ts";
+import { microtask } from "../platform/microtask.ts";
 
 const POLL_MS = 1;
 
@@ -67,7 +68,7 @@ export class LocalNetwork {
     if (this.#stations.get(station.url) !== station) return;
     const others = [...this.#stations.values()].filter((other) => this.find(station.url, other) !== undefined);
     this.#stations.delete(station.url);
-    queueMicrotask(() => {
+    microtask(() => {
       for (const other of others) other.peerGone(station.identity.memberId);
     });
   }
@@ -109,7 +110,7 @@ class Station implements PeerTransport {
     if (this.#isClosed || messages.length === 0) return;
     // A copy for each receiver, as from a connection: members must not share buffers.
     const sent = messages.map((message) => ({ to: message.to, bytes: encode(raftpb.Message, toWire(message)) }));
-    queueMicrotask(() => {
+    microtask(() => {
       for (const { to, bytes } of sent) {
         const receiver = this.#find(to);
         if (receiver === undefined) this.#lose(to);

@@ -7,18 +7,26 @@ import { createNodeHost, type NodeHost } from "../node-host.ts";
 import type { Env } from "../platform/env.ts";
 import type { Logger } from "../platform/log.ts";
 import type { LocalNetwork } from "./local-network.ts";
+import type { Fellow, Majority } from "./majority.ts";
 import { RunningMember } from "./running-member.ts";
 import { readProcessMetrics } from "./shared-metrics.ts";
 import type { TestMember } from "./test-member.ts";
 
 export interface TestMemberDeps {
   readonly network: LocalNetwork;
+  readonly majority: Majority;
   readonly clock: Env;
   readonly log: Logger;
   readonly isInMemory: boolean;
 }
 
-export class LocalTestMember implements TestMember {
+interface Start {
+  /** Resolves when the member serves clients. */
+  serving: Promise<void>;
+  isPending: boolean;
+}
+
+export class LocalTestMember implements TestMember, Fellow {
   readonly name: string;
   readonly endpoint: string;
   readonly #config: Config;
@@ -27,8 +35,11 @@ export class LocalTestMember implements TestMember {
   readonly #stores = new MemoryStores();
   #disk = new MemoryDisk();
   #running: RunningMember | undefined;
-  /** Whether the member should run. It does so a little later. */
-  #isWanted = false;
+  /** Defined while the member should run. It does so a little later. */
+  #start: Start | undefined;
+  /** Resolves when the former lives have released their port and files. */
+  #released: Promise<unknown> = Promise.resolve();
+  #isRetired = false;
   #isIsolated = false;
 
   constructor(config: Config, deps: TestMemberDeps) {
@@ -37,13 +48,21 @@ export class LocalTestMember implements TestMember {
     this.#peerUrl = config.advertisePeerUrls[0] ?? "";
     this.#config = config;
     this.#deps = deps;
+    deps.majority.add(this);
   }
 
   get isRunning(): boolean {
     return this.#running !== undefined;
   }
 
-  /** Undefined if the other members cannot reach it. */
+  get isPresent(): boolean {
+    return this.#start !== undefined && !this.#isIsolated;
+  }
+
+  get isStarting(): boolean {
+    return this.#start?.isPending === true;
+  }
+
   get connected(): Member | undefined {
     return this.#isIsolated ? undefined : this.#running?.member;
   }
@@ -54,10 +73,17 @@ export class LocalTestMember implements TestMember {
   }
 
   async kill(): Promise<void> {
-    this.#isWanted = false;
-    const running = this.#running;
+    const [start, running] = [this.#start, this.#running];
+    this.#start = undefined;
     this.#running = undefined;
-    await running?.kill();
+    this.#released = Promise.allSettled([this.#released, running?.kill(), start?.serving]);
+    await this.#released;
+  }
+
+  /** Kills the member for good. */
+  async retire(): Promise<void> {
+    this.#isRetired = true;
+    await this.kill();
   }
 
   isolate(): void {
@@ -66,19 +92,44 @@ export class LocalTestMember implements TestMember {
   }
 
   async revive(): Promise<void> {
-    if (this.#isIsolated) this.#deps.network.rejoin(this.#peerUrl);
+    if (this.#isRetired) throw new Error(`${this.name} cannot be revived, because its cluster was stopped`);
+    const { network, majority } = this.#deps;
+    if (this.#isIsolated) network.rejoin(this.#peerUrl);
     this.#isIsolated = false;
-    if (this.#running !== undefined) return;
-    this.#isWanted = true;
+    this.#start ??= this.#begin();
+    const start = this.#start;
+    while (start.isPending && this.#running?.member === undefined) await majority.pause();
+    await majority.current();
+    // Without a majority, the start continues until a later call has brought one back.
+    if (!start.isPending || this.#start !== start) await start.serving;
+  }
+
+  #begin(): Start {
+    const start: Start = { serving: Promise.resolve(), isPending: true };
+    start.serving = this.#live(start).finally(() => {
+      start.isPending = false;
+    });
+    start.serving.catch((error: unknown) => {
+      if (this.#start !== start) return;
+      this.#start = undefined;
+      this.#deps.log.error({ error }, "the member could not start");
+    });
+    return start;
+  }
+
+  async #live(start: Start): Promise<void> {
+    await this.#released;
     const host = await this.#createHost();
-    if (!this.#isWanted) {
+    if (this.#start !== start) {
       await host.close();
       throw new Error(`${this.name} was killed before it had started`);
     }
     const running = new RunningMember(this.#config, host);
     this.#running = running;
     void running.ended.then(() => {
-      if (this.#running === running) this.#running = undefined;
+      if (this.#running !== running) return;
+      this.#running = undefined;
+      if (!start.isPending) this.#start = undefined;
     });
     await running.start();
   }

@@ -13,7 +13,7 @@ import { readProcessMetrics } from "./shared-metrics.ts";
 export type { Logger, MemberEnd, MemberFlags };
 
 export interface MemberOptions extends MemberFlags {
-  /** Receives what the member logs, from `logLevel` on. A logger of pino fits. Without one, the member logs nothing. */
+  /** Receives what the member logs, from `logLevel` on. Those of pino and winston fit. Without one, the member logs nothing. */
   readonly logger?: Logger | undefined;
 }
 

@@ -14,13 +14,18 @@ export const LOG_FLAGS: ReadonlySet<string> = new Set([
 
 const LEVELS = ["debug", "info", "warn", "error", "fatal"] as const satisfies readonly LogLevel[];
 
+/** winston expects the text before the fields, and drops a text that follows them. */
+function isWinston(logger: Logger): logger is Logger & { log(level: string, msg: string, fields: object): unknown } {
+  return "transports" in logger && "format" in logger && "log" in logger && typeof logger.log === "function";
+}
+
 const nothing = (): void => undefined;
 
 /**
  * Passes lines of at least this level on to the logger of the program. Without a logger, the member logs nothing. If the
- * logger fails, only that line is lost. Its first failure becomes a warning of the process.
+ * logger fails, only that line is lost. Its first failure becomes a warning of the process. Each line has the `common` fields.
  */
-export function programLog(logger: Logger | undefined, level: LogLevel): Logger {
+export function programLog(logger: Logger | undefined, level: LogLevel, common: object = {}): Logger {
   let hasFailed = false;
   const failed = (error: unknown): void => {
     if (hasFailed) return;
@@ -33,7 +38,8 @@ export function programLog(logger: Logger | undefined, level: LogLevel): Logger 
       ? nothing
       : (fields, msg) => {
           try {
-            const result: unknown = logger[name](printable(fields), msg);
+            const all = printable({ ...common, ...fields });
+            const result: unknown = isWinston(logger) ? logger.log(name, msg, all) : logger[name](all, msg);
             if (types.isPromise(result)) result.catch(failed);
           } catch (error) {
             failed(error);

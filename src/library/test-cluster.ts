@@ -1,16 +1,20 @@
-import { PATIENT } from "../api/call-limits.ts";
+import { mkdtemp, rm } from "node:fs/promises";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
+import { inspect } from "node:util";
 import { errors } from "../api/errors.ts";
-import type { Config } from "../config/config.ts";
 import { parseDurationMs } from "../config/flag-values.ts";
 import { type Client, type ConnectOptions, connect } from "../connect/client.ts";
-import type { Member } from "../member/member.ts";
 import type { Timer } from "../platform/env.ts";
 import type { Logger } from "../platform/log.ts";
 import { createNodeEnv } from "../platform/node-env.ts";
 import type { Command } from "../state/command.ts";
-import { ownPorts } from "./free-ports.ts";
+import { ClientLeases } from "./client-leases.ts";
+import { MOST_PORTS, ownPorts } from "./free-ports.ts";
+import { renewWhileMoving } from "./lease-renewals.ts";
 import { LocalNetwork } from "./local-network.ts";
 import { LocalTestMember } from "./local-test-member.ts";
+import { Majority } from "./majority.ts";
 import type { MemberFlags } from "./member-flags.ts";
 import { configOf } from "./member-options.ts";
 import { MovableClock } from "./movable-clock.ts";
@@ -37,8 +41,17 @@ export interface TestClusterOptions {
   readonly dataDir?: string;
   /** Further options of all members, such as `maxTxnOps`. */
   readonly flags?: Omit<MemberFlags, OwnFlags>;
-  /** Receives what the members log. Without one, they log nothing. */
+  /** Receives what the members log. Those of pino and winston fit. Without one, they log nothing. */
   readonly logger?: Logger;
+}
+
+export interface AdvanceOptions {
+  /**
+   * With `true`, living clients keep their leases, locks and leaderships, as they would if the time really passed. A client
+   * lives if it is one of this library in this thread, is not closed, and has the address of a member of the majority. For
+   * other clients, list the ids of the leases that they keep in addition. Default: false.
+   */
+  readonly keepAlive?: boolean | readonly bigint[];
 }
 
 /** A cluster in this process, for tests. */
@@ -49,13 +62,18 @@ export interface TestCluster extends AsyncDisposable {
   /** Returns a client of all members. `stop` closes it. */
   connect(options?: Omit<ConnectOptions, "endpoints">): Client;
   /**
-   * Moves the clock of leases, simple tokens and automatic compaction forward, by text such as "1m30s" or by milliseconds.
-   * When it resolves, what has expired is gone. Also a lease that a client renews expires, if the time is longer than its
-   * time to live. Elections and timeouts do not follow this clock.
+   * Ends a client like a program that crashes: it is closed, and releases nothing. Its leases, locks and leaderships remain
+   * until their time is up.
    */
-  advance(duration: string | number): Promise<void>;
+  crash(client: Pick<Client, "close">): void;
   /**
-   * Deletes all keys, in one revision, and then all leases, users, roles and alarms. Authentication is disabled. Revisions
+   * Moves the clock of leases, simple tokens and automatic compaction forward, by text such as "1m30s" or by milliseconds.
+   * When it resolves, what has expired is gone, and the signals of those leases, locks and leaderships are aborted. Without
+   * `keepAlive`, no lease is renewed during that time, as if all programs were paused. Elections and timeouts do not follow this clock.
+   */
+  advance(duration: string | number, options?: AdvanceOptions): Promise<void>;
+  /**
+   * Deletes all keys, in one revision, and then all leases, users, roles and alarms. The signals of the leases are aborted. Authentication is disabled. Revisions
    * continue, and watches receive the deletions, so that clients can stay connected. Members and settings do not change.
    */
   reset(): Promise<void>;
@@ -76,28 +94,50 @@ const CAMPAIGN_MS = 2;
 export async function testCluster(options: TestClusterOptions = {}): Promise<TestCluster> {
   const { size = 1, flags = {}, logger } = options;
   // Wrong options must not leave anything behind.
+  if (!Number.isInteger(size) || size < 1 || size > MOST_PORTS) {
+    throw new RangeError(`a test cluster cannot have ${inspect(size)} members: use a size of 1 or 3`);
+  }
+  if (options.dataDir === "") throw new TypeError("dataDir is empty: name a directory, or leave it out to use memory");
   configOf({ ...TIMING, ...flags });
   const { ports, release: releasePorts } = await ownPorts(size);
   const { path: dataDir, release: releaseDirectory } = await testDirectory(options.dataDir, flags);
   const release = (): Promise<void> => releasePorts().finally(releaseDirectory);
   const env = createNodeEnv();
   const clock = new MovableClock(env);
+  const majority = new Majority(env);
   const network = new LocalNetwork(
     env,
     ports.map((_, i) => peerUrl(i)),
   );
-  const members = ports.map((port, i) => {
-    const config = configOf({
-      ...TIMING,
-      ...FAST,
-      ...flags,
-      ...addressesOf(i, port, size, flags),
-      dataDir: `${dataDir ?? ""}/m${i + 1}`,
+  let temporary: string | undefined;
+  const cleanUp = async (): Promise<void> => {
+    await release();
+    if (temporary !== undefined) await rm(temporary, { recursive: true, force: true, maxRetries: 5 });
+  };
+  let members: LocalTestMember[];
+  try {
+    // Generated certificates are real files in the data directory.
+    if (options.dataDir === undefined && (flags.autoTls === true || flags.peerAutoTls === true)) {
+      temporary = await mkdtemp(join(tmpdir(), "quorate-"));
+    }
+    const dataDir = options.dataDir ?? temporary;
+    members = ports.map((port, i) => {
+      const config = configOf({
+        ...TIMING,
+        ...FAST,
+        ...flags,
+        ...addressesOf(i, port, size, flags),
+        // The disk in memory has slashes on every system, and Windows accepts them.
+        dataDir: `${dataDir ?? ""}/m${i + 1}`,
+      });
+      const log = programLog(logger, config.log.level, { member: config.name });
+      return new LocalTestMember(config, { network, majority, clock, log, isInMemory: dataDir === undefined });
     });
-    const log = programLog(logger && named(logger, config), config.log.level);
-    return new LocalTestMember(config, { network, clock, log, isInMemory: dataDir === undefined });
-  });
-  const cluster = new LocalTestCluster(members, clock, release);
+  } catch (error) {
+    await cleanUp();
+    throw error;
+  }
+  const cluster = new LocalTestCluster(members, majority, clock, cleanUp);
   try {
     const started = Promise.all(members.map((member) => member.revive()));
     // Otherwise the members would wait for an election timeout.
@@ -128,27 +168,28 @@ function addressesOf(index: number, port: number, size: number, { certFile, auto
   };
 }
 
-function named(logger: Logger, { name: member }: Config): Logger {
-  const at = (level: keyof Logger): Logger["info"] => {
-    return (fields, msg) => logger[level]({ member, ...fields }, msg);
-  };
-  return { debug: at("debug"), info: at("info"), warn: at("warn"), error: at("error") };
-}
-
 class LocalTestCluster implements TestCluster {
   readonly members: readonly LocalTestMember[];
   readonly endpoints: readonly string[];
   readonly #clock: MovableClock;
-  readonly #releasePorts: () => Promise<void>;
+  readonly #majority: Majority;
+  readonly #leases = new ClientLeases();
+  readonly #cleanUp: () => Promise<void>;
   readonly #clients: Client[] = [];
   /** Resolves when the last call of `advance` has ended. */
   #advanced: Promise<void> = Promise.resolve();
 
-  constructor(members: readonly LocalTestMember[], clock: MovableClock, releasePorts: () => Promise<void>) {
+  constructor(
+    members: readonly LocalTestMember[],
+    majority: Majority,
+    clock: MovableClock,
+    cleanUp: () => Promise<void>,
+  ) {
     this.members = members;
     this.endpoints = members.map(({ endpoint }) => endpoint);
     this.#clock = clock;
-    this.#releasePorts = releasePorts;
+    this.#majority = majority;
+    this.#cleanUp = cleanUp;
   }
 
   connect(options: Omit<ConnectOptions, "endpoints"> = {}): Client {
@@ -157,29 +198,64 @@ class LocalTestCluster implements TestCluster {
     return client;
   }
 
-  advance(duration: string | number): Promise<void> {
-    const ms = typeof duration === "number" ? duration : durationOf(duration);
-    const advanced = this.#advanced.then(() => this.#advance(ms));
+  crash(client: Pick<Client, "close">): void {
+    client.close();
+  }
+
+  advance(duration: string | number, { keepAlive = false }: AdvanceOptions = {}): Promise<void> {
+    const ms = durationOf(duration);
+    if (typeof keepAlive !== "boolean" && !(Array.isArray(keepAlive) && keepAlive.every(isBigint))) {
+      throw new TypeError(`keepAlive is ${inspect(keepAlive)}: use true, false, or a list of the bigint ids of leases`);
+    }
+    const kept = keepAlive === false ? undefined : new Set(keepAlive === true ? [] : keepAlive);
+    const advanced = this.#advanced.then(() => this.#advance(ms, kept));
     this.#advanced = advanced.catch(() => undefined);
     return advanced;
   }
 
-  async #advance(ms: number): Promise<void> {
+  /** `kept`: the leases to renew besides those of living clients. Undefined if none is renewed. */
+  async #advance(ms: number, kept: ReadonlySet<bigint> | undefined): Promise<void> {
     // A new leader must count the leases first.
-    const members = await this.#current();
-    await this.#clock.advance(ms);
+    const members = await this.#majority.current();
+    const before = members[0]?.server.state.leases.ids() ?? [];
+    const renewals = kept && renewWhileMoving(this.#clock, members, (id) => this.#holderOf(id, kept));
+    try {
+      await this.#clock.advance(ms);
+    } finally {
+      renewals?.cancel();
+    }
     await Promise.all(members.map((member) => member.expireLeases()));
-    await this.#current();
+    await this.#tellLost(before, "the lease has expired");
+    // The others may expire soon by the real clock. Their clients must not rely on them for longer.
+    for (const id of before) if (kept === undefined || !this.#holderOf(id, kept)) this.#leases.get(id)?.aged(ms);
+  }
+
+  /** Returns undefined if no client would renew the lease. */
+  #holderOf(id: bigint, kept: ReadonlySet<bigint>): { renewed(): void } | undefined {
+    const held = this.#leases.get(id);
+    if (kept.has(id)) return held ?? { renewed: () => undefined };
+    // An address that no member has may be that of a proxy.
+    const isAway = (address: string): boolean =>
+      this.members.some(({ isPresent, endpoint }) => !isPresent && portOf(endpoint) === portOf(address));
+    return held?.addresses.every(isAway) === false ? held : undefined;
+  }
+
+  /** Waits until all members are up to date, and aborts the signals of those leases that are gone. */
+  async #tellLost(ids: readonly bigint[], reason: string): Promise<void> {
+    const [member] = await this.#majority.current();
+    if (member === undefined) return;
+    for (const id of ids) if (member.server.state.leases.get(id) === undefined) this.#leases.get(id)?.lost(reason);
   }
 
   async reset(): Promise<void> {
-    const [member] = await this.#current();
-    if (member === undefined) throw new Error("a reset needs a majority of the members");
+    const [member] = await this.#majority.current();
+    if (member === undefined) throw new Error("a reset needs a majority of the members: revive them first");
     const { state } = member.server;
     if (state.auth.isEnabled) await member.propose({ authDisable: {} });
+    const leases = state.leases.ids();
     const commands: Command[] = [
       { deleteRange: { key: "\0", rangeEnd: "\0", prevKv: false } },
-      ...state.leases.ids().map((ID) => ({ leaseRevoke: { ID } })),
+      ...leases.map((ID) => ({ leaseRevoke: { ID } })),
       ...state.auth.userNames().map((name) => ({ authUserDelete: { name } })),
       ...state.auth.roleNames().map((role) => ({ authRoleDelete: { role } })),
       ...state.alarms.list(0).map(({ memberID, alarm }) => ({ alarm: { action: DEACTIVATE, memberID, alarm } })),
@@ -194,37 +270,35 @@ class LocalTestCluster implements TestCluster {
         }
       }),
     );
-    await this.#current();
+    await this.#tellLost(leases, "the lease was revoked");
   }
 
   async stop(): Promise<void> {
     for (const client of this.#clients) client.close();
-    await Promise.all(this.members.map((member) => member.kill()));
-    await this.#releasePorts();
+    await Promise.all(this.members.map((member) => member.retire()));
+    this.#leases.close();
+    await this.#cleanUp();
   }
 
   async [Symbol.asyncDispose](): Promise<void> {
     await this.stop();
   }
-
-  /**
-   * Returns the members that have a majority, after each has applied everything that is committed. None if there is no
-   * majority.
-   */
-  async #current(): Promise<readonly Member[]> {
-    const members = this.members.flatMap(({ connected }) => (connected === undefined ? [] : [connected]));
-    if (2 * members.length <= this.members.length) return [];
-    await Promise.all(members.map(({ server }) => server.readBarrier(PATIENT)));
-    return members;
-  }
 }
 
 const DEACTIVATE = 2;
 
-function durationOf(text: string): number {
+const isBigint = (value: unknown): boolean => typeof value === "bigint";
+
+const portOf = (address: string): string | undefined => /:(\d+)\/?$/.exec(address)?.[1];
+
+function durationOf(duration: string | number): number {
+  if (typeof duration === "number") {
+    if (Number.isFinite(duration) && duration >= 0) return duration;
+    throw new RangeError(`the clock cannot advance by ${duration} ms: use a finite number that is not negative`);
+  }
   try {
-    return parseDurationMs({ name: "" }, text);
+    return parseDurationMs({ name: "" }, duration);
   } catch {
-    throw new TypeError(`"${text}" is not a duration such as 100ms, 5s or 1h30m`);
+    throw new TypeError(`"${duration}" is not a duration such as 100ms, 5s or 1h30m`);
   }
 }

@@ -9,8 +9,9 @@ export interface TestMember {
   /** Cuts the member off from the others. Its clients can still reach it. */
   isolate(): void;
   /**
-   * Starts the member again after `kill`, and connects it again after `isolate`. Resolves when it serves clients, for which
-   * a majority must run. So revive several members at the same time.
+   * Starts the member again after `kill`, and connects it again after `isolate`. Resolves when it serves clients and has
+   * caught up. That needs a majority. Without one, it resolves when the member waits for the others, and the call that brings
+   * the majority back waits for all of them.
    */
   revive(): Promise<void>;
 }

@@ -70,6 +70,8 @@ export interface Member {
   propose(command: Command): Promise<void>;
   /** Asks the other members for their votes now instead of after an election timeout. */
   campaign(): void;
+  /** Counts the time-to-live of a lease anew, at once. Returns false if this member does not lead, or the lease has expired. */
+  extendLease(id: bigint): boolean;
   /** If this member leads, revokes the leases that have expired. Resolves when that is done. */
   expireLeases(): Promise<void>;
   /**
@@ -165,6 +167,7 @@ function run(config: Config, { env, log, observer }: MemberDeps, parts: MemberPa
     ready,
     propose: (command) => replica.propose(command),
     campaign: () => replica.enqueue({ kind: "campaign" }),
+    extendLease: (id) => leases.clock.extend(id),
     expireLeases: () => leases.clock.expire(),
     handOver: async () => {
       upkeep.stopCompacting();

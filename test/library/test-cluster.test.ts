@@ -1,9 +1,11 @@
+import { existsSync } from "node:fs";
 import { mkdtemp, rm } from "node:fs/promises";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { fileURLToPath } from "node:url";
 import { afterAll, afterEach, beforeAll, beforeEach, describe, expect, test, vi } from "vitest";
-import type { Client } from "../../src/connect/client.ts";
+import { type Client, connect } from "../../src/connect/client.ts";
+import { listen } from "../../src/library/free-ports.ts";
 import { type TestCluster, type TestMember, testCluster } from "../../src/library/test-cluster.ts";
 
 /** Resolves with the keys of the database, in their order. */
@@ -99,7 +101,6 @@ describe("members that fail", () => {
     const leader = await leaderOf(cluster);
     leader.isolate();
     const others = cluster.members.filter((member) => member !== leader);
-    const { connect } = await import("../../src/connect/client.ts");
     await using majority = connect(others.map(({ endpoint }) => endpoint));
     await majority.put("k", "v", { repeat: true });
     await using alone = connect({ endpoints: leader.endpoint, timeoutMs: 300 });
@@ -115,6 +116,71 @@ describe("members that fail", () => {
     await Promise.all(cluster.members.map((member) => member.revive()));
     expect((await db.get("k"))?.value).toBe("v");
   });
+
+  const three = (): [TestMember, TestMember, TestMember] => cluster.members as [TestMember, TestMember, TestMember];
+  const healthOf = async ({ endpoint }: TestMember): Promise<unknown> => (await fetch(`${endpoint}/health`)).json();
+
+  test("members can be revived one by one, and all serve when the majority is back", async () => {
+    const [a, b] = three();
+    await db.put("k", "v");
+    await Promise.all(cluster.members.map((member) => member.kill()));
+    await a.revive();
+    expect(a.isRunning).toBe(true);
+    await cluster.advance("1s");
+    await expect(cluster.reset()).rejects.toThrow("needs a majority");
+    await b.revive();
+    expect(await Promise.all([a, b].map(healthOf))).toMatchObject([{ health: "true" }, { health: "true" }]);
+    expect((await db.get("k"))?.value).toBe("v");
+  });
+
+  test("revive and advance settle if the majority is lost while they wait", async () => {
+    const [a, b, c] = three();
+    await Promise.all([a.kill(), b.kill()]);
+    const waiting = [a.revive(), cluster.advance("1s")];
+    c.isolate();
+    await Promise.all(waiting);
+    await c.revive();
+    expect(await healthOf(a)).toMatchObject({ health: "true" });
+    const advanced = cluster.advance("1s");
+    await Promise.resolve();
+    c.isolate();
+    await expect(advanced).resolves.toBeUndefined();
+  });
+
+  test("calls of kill and revive may overlap, and the last one counts", async () => {
+    const [a] = three();
+    await Promise.all([a.kill(), a.revive(), a.revive()]);
+    expect(await healthOf(a)).toMatchObject({ health: "true" });
+    await a.kill();
+    await Promise.all([expect(a.revive()).rejects.toThrow("killed before"), a.kill()]);
+    expect(a.isRunning).toBe(false);
+    await cluster.stop();
+    await expect(a.revive()).rejects.toThrow("its cluster was stopped");
+  });
+
+  test("revive rejects if the port is taken, and can be called again", async () => {
+    const [a] = three();
+    await a.kill();
+    const other = await listen(Number(new URL(a.endpoint).port));
+    await expect(a.revive()).rejects.toThrow("in use");
+    await new Promise((resolve) => other?.close(resolve));
+    await a.revive();
+    expect(await healthOf(a)).toMatchObject({ health: "true" });
+  });
+});
+
+test("removed members do not count for the majority", async () => {
+  await using cluster = await testCluster({ size: 3, flags: { strictReconfigCheck: false } });
+  const [a, ...others] = cluster.members;
+  await using own = connect(a?.endpoint ?? "");
+  for (const other of others) {
+    const found = (await own.cluster.members()).find(({ name }) => name === other.name);
+    await vi.waitFor(() => own.cluster.remove(found?.id ?? 0n), { timeout: 20_000 });
+    await vi.waitFor(() => expect(other.isRunning).toBe(false), { timeout: 20_000 });
+  }
+  const lease = await own.lease();
+  await cluster.advance("1m");
+  expect(lease.signal.aborted).toBe(true);
 });
 
 test("goes on while the timers of the test are replaced", async () => {
@@ -139,6 +205,8 @@ test("a start that fails leaves nothing behind", async () => {
   const file = fileURLToPath(import.meta.url);
   await expect(testCluster({ size: 3, dataDir: file })).rejects.toThrow("ENOTDIR");
   await expect(testCluster({ flags: { electionTimeout: 10 } })).rejects.toThrow("--election-timeout");
+  await expect(testCluster({ size: 0 as 1 })).rejects.toThrow("cannot have 0 members");
+  await expect(testCluster({ dataDir: "" })).rejects.toThrow("dataDir is empty");
   await vi.waitFor(() => expect(servers()).toBe(before));
 });
 
@@ -154,6 +222,29 @@ test("keeps its data on the disk", async () => {
   } finally {
     await rm(dataDir, { recursive: true, force: true });
   }
+});
+
+test("generated certificates are in a temporary directory, which stop removes", async () => {
+  const paths: string[] = [];
+  const note = (fields: { path?: string }, msg: string): void => {
+    if (msg === "created cert file") paths.push(fields.path ?? "");
+  };
+  const logger = { debug: note, info: note, warn: note, error: note };
+  {
+    await using cluster = await testCluster({ flags: { autoTls: true }, logger });
+    await cluster.connect({ tls: { insecureSkipVerify: true } }).put("k", "v");
+    expect(paths.map((path) => path.startsWith(tmpdir()) && existsSync(path))).toEqual([true]);
+  }
+  expect(paths.filter(existsSync)).toEqual([]);
+});
+
+test("a logger like winston's gets the text before the fields", async () => {
+  const lines: unknown[][] = [];
+  const log = (...words: unknown[]): void => void lines.push(words);
+  const logger = { transports: [], format: {}, log, debug: log, info: log, warn: log, error: log };
+  await using _ = await testCluster({ logger });
+  const fields = { member: "m1", "member-id": expect.stringMatching(/^[0-9a-f]+$/) };
+  expect(lines).toContainEqual(["info", "joined the cluster's peers", expect.objectContaining(fields)]);
 });
 
 test("automatic compaction follows the clock", async () => {

@@ -220,7 +220,7 @@ export class LeaseClock {
    * does not lead.
    */
   renew(id: bigint, waiter: Waiter<number>): void {
-    this.#extend(id);
+    this.extend(id);
     const confirmed = this.#deps.confirmLeadership();
     if (this.#group?.confirmed !== confirmed) this.#group = this.#newGroup(confirmed);
     this.#group.renewals.push({ id, waiter });
@@ -228,17 +228,21 @@ export class LeaseClock {
 
   /** Like `renew`, if a quorum has already confirmed this leader since the client sent the renewal. */
   renewConfirmed(id: bigint, waiter: Waiter<number>): void {
-    this.#extend(id);
+    this.extend(id);
     this.#answer({ id, waiter });
   }
 
-  /** A renewal counts from its arrival. Otherwise the lease could expire while a distant quorum confirms this leader. */
-  #extend(id: bigint): void {
+  /**
+   * A renewal counts from its arrival. Otherwise the lease could expire while a distant quorum confirms this leader. Returns
+   * false if this member does not lead, or the lease is unknown or has expired.
+   */
+  extend(id: bigint): boolean {
     const now = this.#deps.env.now();
     const deadline = this.#deadlineOf(id);
     const lease = this.#deps.leases.get(id);
-    if (deadline === undefined || lease === undefined || now >= deadline.expiresAt) return;
+    if (deadline === undefined || lease === undefined || now >= deadline.expiresAt) return false;
     deadline.expiresAt = Math.max(deadline.expiresAt, now + this.ttlSeconds(lease) * 1000);
+    return true;
   }
 
   /** Subscribes only once to the promise that many renewals share. */
