@@ -68,8 +68,7 @@ describe.each([1, 3] as const)("the clock of a cluster of %i", (size) => {
     ];
     const long = await register(db, "long", 600);
     await cluster.advance("30s");
-    for (const signal of signals) expect(signal.reason).toBeInstanceOf(Error);
-    expect(signals[0]?.reason).toBeInstanceOf(LeaseLostError);
+    for (const signal of signals) expect(signal.reason).toBeInstanceOf(LeaseLostError);
     expect([await keys(), long.aborted]).toEqual([["long"], false]);
     await cluster.reset();
     expect(long.reason).toBeInstanceOf(LeaseLostError);
