@@ -32,6 +32,12 @@ export class ApiError extends Error {
   }
 }
 
+/** An error for a call of which nothing was carried out, where code and message alone leave that open. */
+export class Refusal extends ApiError {}
+
+/** The trailer of a Refusal has the value "true". Clients of etcd ignore it. */
+export const REFUSAL_TRAILER = "quorate-refused";
+
 const nameOfCode = new Map<number, string>(Object.entries(Code).map(([name, code]) => [code, name]));
 
 /** Formats an error as Go's gRPC library does. Clients get this text as the reason of a canceled watch. */
@@ -141,3 +147,6 @@ export function messageTooLarge(bytes: number, limit: number): ApiError {
 export function malformed(reason: string): ApiError {
   return error(Code.Internal, `grpc: error unmarshalling request: ${reason}`);
 }
+
+/** A stopping member did not start the call, so the client can send it to another member. */
+export const stoppedBeforeStart = new Refusal(errors.stopped.code, errors.stopped.message);

@@ -1,4 +1,3 @@
-import { parseAddress } from "../platform/address.ts";
 import { TlsContext } from "../platform/tls/tls-context.ts";
 import { Access } from "./access.ts";
 import { Cluster } from "./cluster.ts";
@@ -8,6 +7,7 @@ import { Endpoints } from "./endpoints.ts";
 import { KeyPrefix } from "./key-prefix.ts";
 import type { Key } from "./key-range.ts";
 import { Login, type User } from "./login.ts";
+import { memberAddresses } from "./member-addresses.ts";
 import { Namespace } from "./namespace.ts";
 
 export interface ConnectOptions {
@@ -68,8 +68,7 @@ export function connect(given: string | readonly string[] | ConnectOptions): Cli
   const options: ConnectOptions = typeof given === "object" && "endpoints" in given ? given : { endpoints: given };
   const { user, tls, timeoutMs = TIMEOUT_MS } = options;
   const prefix = options.namespace === undefined ? KeyPrefix.none : KeyPrefix.none.nested(options.namespace);
-  const addresses = [options.endpoints].flat();
-  if (addresses.length === 0 || addresses.includes("")) throw new TypeError("the client needs the address of a member");
+  const addresses = memberAddresses(options.endpoints, tls !== undefined);
   const settings = {
     secureContext: tls && secureContextOf(tls),
     verifiesServer: tls?.insecureSkipVerify !== true,
@@ -77,19 +76,8 @@ export function connect(given: string | readonly string[] | ConnectOptions): Cli
     keepaliveTimeoutMs: KEEPALIVE_TIMEOUT_MS,
     reconnectMs: RECONNECT_MS,
   };
-  const endpoints = new Endpoints(addresses.map((address) => new Endpoint(urlOf(address, tls), settings)));
+  const endpoints = new Endpoints(addresses.map((address) => new Endpoint(address, settings)));
   return new Client(new Connection(endpoints, new Login(user), timeoutMs), prefix);
-}
-
-function urlOf(address: string, tls: TlsOptions | undefined): string {
-  if (/^[a-z]+:\/\//i.test(address) && parseAddress(address) === undefined) {
-    throw new TypeError(`${address} is no address of a member: use host:port, http://, https:// or unix://`);
-  }
-  if (tls === undefined) return address;
-  if (!/^[a-z]+:\/\//i.test(address)) return `https://${address}`;
-  if (!/^(https|unixs):/i.test(address))
-    throw new TypeError(`${address} does not use TLS, and there are options for it`);
-  return address;
 }
 
 function secureContextOf({ ca, cert, key }: TlsOptions): TlsContext {

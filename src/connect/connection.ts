@@ -1,15 +1,27 @@
 import type { ClientDuplexStream, ClientReadableStream } from "@grpc/grpc-js";
+import { rpcs } from "../../proto/generated/services.ts";
 import { abortable, LONGEST_TIMER_MS, pause } from "./abortable.ts";
-import type { Endpoint } from "./endpoint.ts";
+import { type Endpoint, encodeRequest } from "./endpoint.ts";
 import type { Endpoints } from "./endpoints.ts";
 import type { UnaryRpc } from "./grpc-client.ts";
 import type { Credentials, Login } from "./login.ts";
-import { type Reason, RequestError, requestErrorOf } from "./request-error.ts";
+import { isReadOnly } from "./read-only.ts";
+import {
+  clientClosed,
+  mayBeCarriedOut,
+  namingMember,
+  type Reason,
+  RequestError,
+  requestErrorOf,
+  UnknownHostsError,
+} from "./request-error.ts";
+import { type Queued, RequestQueue, shortestAttemptMs } from "./request-queue.ts";
+import { wallNow } from "./timers.ts";
 
 export interface CallOptions {
   /** Ends the request. It rejects with the reason of the signal. */
   readonly signal?: AbortSignal | undefined;
-  /** Default: that of the client. */
+  /** Includes the time that the request waits in the client's queue. Default: the limit of the client. */
   readonly timeoutMs?: number | undefined;
 }
 
@@ -18,6 +30,14 @@ interface CallKind extends CallOptions {
   readonly isRepeatable?: boolean;
   /** Members without a leader can answer. */
   readonly needsNoLeader?: boolean;
+}
+
+/** A request on its way to any member. */
+interface Outgoing extends Queued {
+  readonly rpc: Omit<UnaryRpc<unknown, unknown>, "request">;
+  readonly writes: boolean;
+  readonly isRepeatable: boolean;
+  readonly needsNoLeader: boolean;
 }
 
 /** Where a request was sent, and as whom. */
@@ -42,8 +62,6 @@ const BROKEN_STREAM = new Set(["Unavailable", "Internal", "Canceled", "DeadlineE
 
 const FIRST_PAUSE_MS = 20;
 const LONGEST_PAUSE_MS = 1_000;
-/** The time that is left for the last attempt of a request, but at most a fifth of its timeout. */
-const LAST_ATTEMPT_MS = 500;
 
 /**
  * Sends requests to a cluster. A request goes to another member if the first cannot be reached or has no leader. If it may
@@ -55,6 +73,11 @@ export class Connection {
   /** For requests that have no limit of their own. */
   readonly timeoutMs: number;
   readonly #closed = new AbortController();
+  /**
+   * The time to live of a lease runs while its grant waits, and requests that need no leader must not wait for those that do.
+   * So both have their own queue. Watches and renewals are streams, which never wait in a queue.
+   */
+  readonly #queues = { leases: this.#newQueue(), leaderless: this.#newQueue(), others: this.#newQueue() };
 
   constructor(endpoints: Endpoints, login: Login, timeoutMs: number) {
     this.#endpoints = endpoints;
@@ -72,31 +95,28 @@ export class Connection {
   }
 
   /** Rejects with a RequestError, or with the reason of the signal. */
-  async call<Request, Response>(
+  call<Request, Response>(
     rpc: UnaryRpc<Request, Response>,
     request: Partial<Request>,
-    { signal, timeoutMs = this.timeoutMs, isRepeatable = false, needsNoLeader = false }: CallKind = {},
+    { signal, timeoutMs, isRepeatable = false, needsNoLeader = false }: CallKind = {},
   ): Promise<Response> {
-    const deadline = Date.now() + timeoutMs;
-    /** Whether a member may have carried out an earlier attempt. */
-    let mayBeApplied = false;
-    for (let attempt = 0; ; attempt++) {
-      let origin: Origin | undefined;
-      try {
-        origin = this.#connected() ?? (await this.#connect(deadline, signal));
-        const { endpoint, credentials } = origin;
-        const metadata = needsNoLeader ? credentials.anyMember : credentials.withLeader;
-        signal?.throwIfAborted();
-        return await endpoint.call(rpc, request, { metadata, deadline, signal });
-      } catch (thrown) {
-        signal?.throwIfAborted();
-        const error = this.#errorOf(thrown);
-        mayBeApplied ||= error.mayBeApplied;
-        if (origin !== undefined) this.#learnFrom(error, origin);
-        const canRepeat = isRepeatable || !error.mayBeApplied;
-        const goesOn = canRepeat && this.#canPass(error) && (await pauseToRepeat(attempt, deadline, timeoutMs, signal));
-        if (!goesOn) throw error.with({ mayBeApplied });
-      }
+    // Not an async function, whose frame would stay in memory for each waiting request.
+    try {
+      signal?.throwIfAborted();
+      if (this.#closed.signal.aborted) throw clientClosed();
+      const outgoing: Outgoing = {
+        rpc,
+        bytes: encodeRequest(rpc, request),
+        signal,
+        timeoutMs: checkedTimeout(timeoutMs ?? this.timeoutMs),
+        isTimeoutStrict: timeoutMs !== undefined,
+        writes: !isReadOnly(rpc.path, request),
+        isRepeatable,
+        needsNoLeader,
+      };
+      return this.#queueFor(outgoing).run(outgoing) as Promise<Response>;
+    } catch (error) {
+      return Promise.reject(error);
     }
   }
 
@@ -107,17 +127,21 @@ export class Connection {
     request: Partial<Request>,
     { signal, timeoutMs = this.timeoutMs, needsNoLeader = true }: Omit<CallKind, "isRepeatable"> = {},
   ): Promise<Response> {
-    return await this.#untilLeader(timeoutMs, signal, async (deadline) => {
+    const bytes = encodeRequest(rpc, request);
+    return await this.#untilLeader(checkedTimeout(timeoutMs), signal, async (deadline) => {
       for (let attempt = 0; ; attempt++) {
         signal?.throwIfAborted();
+        if (this.#closed.signal.aborted) throw clientClosed();
         const credentials = this.#login.current ?? (await this.#logIn(endpoint, deadline, signal));
         const metadata = needsNoLeader ? credentials.anyMember : credentials.withLeader;
         try {
-          return await endpoint.call(rpc, request, { metadata, deadline, signal });
+          return await endpoint.call(rpc, bytes, { metadata, deadline, signal });
         } catch (thrown) {
           signal?.throwIfAborted();
           const error = this.#errorOf(thrown);
-          if (attempt > 0 || !this.renewsLogin(error, credentials)) throw error;
+          if (attempt === 0 && this.renewsLogin(error, credentials)) continue;
+          const mayBeApplied = !isReadOnly(rpc.path, request) && mayBeCarriedOut(thrown);
+          throw namingMember(error, endpoint.address, timeoutMs).with({ mayBeApplied });
         }
       }
     });
@@ -160,7 +184,8 @@ export class Connection {
     signal?.throwIfAborted();
     const error = this.#errorOf(thrown);
     if (origin !== undefined) this.#learnFrom(error, origin);
-    if (this.#closed.signal.aborted || (!BROKEN_STREAM.has(error.code) && !this.#canPass(error))) throw error;
+    if (this.#closed.signal.aborted || error instanceof UnknownHostsError) throw error;
+    if (!BROKEN_STREAM.has(error.code) && !this.#canPass(error)) throw error;
     await pause(pauseAfter(attempt), signal);
   }
 
@@ -172,12 +197,54 @@ export class Connection {
   /** Ends all requests, watches and renewals of leases. */
   close(): void {
     this.#closed.abort();
+    for (const queue of Object.values(this.#queues)) queue.close(clientClosed());
     this.#endpoints.close();
+  }
+
+  #newQueue(): RequestQueue<Outgoing> {
+    return new RequestQueue((outgoing, deadline) => this.#send(outgoing, deadline));
+  }
+
+  #queueFor({ rpc, needsNoLeader }: Outgoing): RequestQueue<Outgoing> {
+    const { leases, leaderless, others } = this.#queues;
+    if (rpc.path === rpcs.LeaseLeaseGrant.path || rpc.path === rpcs.LeaseLeaseRevoke.path) return leases;
+    return needsNoLeader ? leaderless : others;
+  }
+
+  async #send(outgoing: Outgoing, deadline: number): Promise<unknown> {
+    const { rpc, bytes, signal, timeoutMs, writes, isRepeatable, needsNoLeader } = outgoing;
+    /** Whether a member may have carried out one of the attempts. */
+    let mayBeApplied = false;
+    /** The error of the attempt before, if it explains a timeout of this one. */
+    let noLeader: RequestError | undefined;
+    for (let attempt = 0; ; attempt++) {
+      let origin: Origin | undefined;
+      try {
+        origin = this.#connected() ?? (await this.#connect(deadline, signal));
+        const { endpoint, credentials } = origin;
+        const metadata = needsNoLeader ? credentials.anyMember : credentials.withLeader;
+        signal?.throwIfAborted();
+        return await endpoint.call(rpc, bytes, { metadata, deadline, signal });
+      } catch (thrown) {
+        signal?.throwIfAborted();
+        let error = this.#errorOf(thrown);
+        if (origin !== undefined) {
+          mayBeApplied ||= writes && mayBeCarriedOut(thrown);
+          error = namingMember(error, origin.endpoint.address, timeoutMs);
+          this.#learnFrom(error, origin);
+        }
+        if (error.code === "DeadlineExceeded") throw (noLeader ?? error).with({ mayBeApplied });
+        const canRepeat = (isRepeatable || !mayBeApplied) && this.#canPass(error);
+        if (!canRepeat || !(await pauseToRepeat(attempt, deadline, timeoutMs, signal)))
+          throw error.with({ mayBeApplied });
+        noLeader = error.reason === "noLeader" ? error : undefined;
+      }
+    }
   }
 
   /** Returns undefined if no member is connected, or before the login. */
   #connected(): Origin | undefined {
-    if (this.#closed.signal.aborted) throw new RequestError("Canceled", CLOSED);
+    if (this.#closed.signal.aborted) throw clientClosed();
     const credentials = this.#login.current;
     const endpoint = credentials && this.#endpoints.connected();
     return endpoint && { endpoint, credentials };
@@ -190,16 +257,17 @@ export class Connection {
 
   /** All requests wait for the same login, each with its own limits. The request itself has not been sent. */
   async #logIn(endpoint: Endpoint, deadline: number, signal: AbortSignal | undefined): Promise<Credentials> {
-    const timeout = AbortSignal.timeout(Math.min(Math.max(0, deadline - Date.now()), LONGEST_TIMER_MS));
+    const timeout = AbortSignal.timeout(Math.min(Math.max(0, deadline - wallNow()), LONGEST_TIMER_MS));
     try {
       const login = this.#login.run(endpoint, this.timeoutMs);
       return await abortable(login, signal === undefined ? timeout : AbortSignal.any([signal, timeout]));
     } catch (thrown) {
       signal?.throwIfAborted();
-      if (timeout.aborted) throw new RequestError("DeadlineExceeded", "the login took too long");
+      if (timeout.aborted)
+        throw new RequestError("DeadlineExceeded", `no answer from ${endpoint.address} to the login`);
       const error = this.#errorOf(thrown);
       if (error.code === "Unavailable") this.#endpoints.avoid(endpoint);
-      throw error.with({ mayBeApplied: false });
+      throw namingMember(error, endpoint.address, this.timeoutMs);
     }
   }
 
@@ -209,7 +277,7 @@ export class Connection {
     signal: AbortSignal | undefined,
     run: (deadline: number) => Promise<Result>,
   ): Promise<Result> {
-    const deadline = Date.now() + timeoutMs;
+    const deadline = wallNow() + timeoutMs;
     for (let attempt = 0; ; attempt++) {
       try {
         return await run(deadline);
@@ -221,9 +289,7 @@ export class Connection {
   }
 
   #errorOf(thrown: unknown): RequestError {
-    const error = requestErrorOf(thrown);
-    if (!this.#closed.signal.aborted) return error;
-    return new RequestError("Canceled", CLOSED, error.mayBeApplied);
+    return this.#closed.signal.aborted ? clientClosed() : requestErrorOf(thrown);
   }
 
   /** Later requests use another login or another member. */
@@ -233,15 +299,20 @@ export class Connection {
   }
 
   /** Whether the same request can succeed with a new login, at another member or later. */
-  #canPass({ code, reason }: RequestError): boolean {
-    if (this.#closed.signal.aborted) return false;
+  #canPass(error: RequestError): boolean {
+    const { code, reason } = error;
+    if (this.#closed.signal.aborted || error instanceof UnknownHostsError) return false;
     if (OLD_TOKEN.has(reason)) return this.#login.hasUser;
     if (reason === "notSupportedForLearner") return this.endpoints.length > 1;
     return code === "Unavailable";
   }
 }
 
-const CLOSED = "the client is closed";
+function checkedTimeout(timeoutMs: number): number {
+  if (Number.isNaN(Number(timeoutMs)))
+    throw new TypeError(`timeoutMs must be a number of milliseconds, not ${timeoutMs}`);
+  return Number(timeoutMs);
+}
 
 /**
  * Waits for the next attempt. Returns false, at the deadline, if too little time is left for one: its timeout would replace
@@ -253,8 +324,8 @@ async function pauseToRepeat(
   timeoutMs: number,
   signal?: AbortSignal,
 ): Promise<boolean> {
-  const spareMs = deadline - Math.min(LAST_ATTEMPT_MS, timeoutMs / 5) - Date.now();
-  await pause(spareMs > 0 ? Math.min(pauseAfter(attempt), spareMs) : Math.max(0, deadline - Date.now()), signal);
+  const spareMs = deadline - shortestAttemptMs(timeoutMs) - wallNow();
+  await pause(spareMs > 0 ? Math.min(pauseAfter(attempt), spareMs) : Math.max(0, deadline - wallNow()), signal);
   return spareMs > 0;
 }
 

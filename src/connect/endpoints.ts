@@ -1,6 +1,7 @@
-import { abortable } from "./abortable.ts";
+import { LONGEST_TIMER_MS, onAbort } from "./abortable.ts";
 import type { Endpoint } from "./endpoint.ts";
-import { RequestError } from "./request-error.ts";
+import { clientClosed, RequestError, UnknownHostsError } from "./request-error.ts";
+import { clearTimeout, setTimeout, wallNow } from "./timers.ts";
 
 /**
  * The members that a client knows. All requests go to one of them until it fails. Each client starts with another, so
@@ -9,6 +10,8 @@ import { RequestError } from "./request-error.ts";
 export class Endpoints {
   readonly #all: readonly Endpoint[];
   #current: number;
+  #wasConnected = false;
+  #isClosed = false;
 
   constructor(all: readonly Endpoint[]) {
     this.#all = all;
@@ -23,7 +26,10 @@ export class Endpoints {
   connected(): Endpoint | undefined {
     for (let tried = 0; tried < this.#all.length; tried++) {
       const endpoint = this.#all[this.#current] as Endpoint;
-      if (endpoint.isConnected()) return endpoint;
+      if (endpoint.isConnected()) {
+        this.#wasConnected = true;
+        return endpoint;
+      }
       this.#current = (this.#current + 1) % this.#all.length;
     }
     return undefined;
@@ -34,22 +40,60 @@ export class Endpoints {
     if (this.#all[this.#current] === endpoint) this.#current = (this.#current + 1) % this.#all.length;
   }
 
-  /** Returns the first member that gets connected. Rejects at the deadline, and says why none is. */
+  /**
+   * Returns the first member that gets connected. Rejects at the deadline, and says why none is. Rejects at once if no name
+   * exists, unless the client was connected before: the name of a container is gone while it restarts.
+   */
   async connect(deadline: number, signal?: AbortSignal): Promise<Endpoint> {
-    try {
-      const first = await abortable(Promise.any(this.#all.map((each) => each.connected(deadline))), signal);
-      this.#current = this.#all.indexOf(first);
-      return first;
-    } catch (error) {
-      if (!(error instanceof AggregateError)) throw error;
-      const reasons = await Promise.all(
-        this.#all.map(async (each) => `${each.address}: ${await each.whyDisconnected()}`),
-      );
-      throw new RequestError("Unavailable", `no member can be reached: ${reasons.join("; ")}`);
-    }
+    const found = await this.#wait(deadline, signal);
+    if (found !== undefined) return found;
+    const reasons = await Promise.all(
+      this.#all.map(async (each) => `${each.address}: ${await each.whyDisconnected()}`),
+    );
+    throw new RequestError("Unavailable", unreachable(reasons));
   }
 
   close(): void {
+    this.#isClosed = true;
     for (const endpoint of this.#all) endpoint.close();
   }
+
+  /** Resolves with undefined at the deadline. */
+  async #wait(deadline: number, signal: AbortSignal | undefined): Promise<Endpoint | undefined> {
+    const ends: (() => void)[] = [];
+    try {
+      return await new Promise((resolve, reject) => {
+        const look = (): void => {
+          const endpoint = this.connected();
+          if (endpoint !== undefined) resolve(endpoint);
+          else if (this.#isClosed) reject(clientClosed());
+          else this.#checkNames().catch(reject);
+        };
+        const timer = setTimeout(
+          () => resolve(undefined),
+          Math.min(Math.max(0, deadline - wallNow()), LONGEST_TIMER_MS),
+        );
+        ends.push(
+          () => clearTimeout(timer),
+          onAbort(signal, () => reject(signal?.reason)),
+          ...this.#all.map((each) => each.onChange(look)),
+        );
+        look();
+      });
+    } finally {
+      for (const end of ends) end();
+    }
+  }
+
+  async #checkNames(): Promise<void> {
+    if (this.#wasConnected || !this.#all.every((each) => each.hasFailed())) return;
+    const areUnknown = await Promise.all(this.#all.map((each) => each.isHostUnknown()));
+    if (areUnknown.includes(false)) return;
+    const reasons = this.#all.map((each) => `${each.address}: ${each.unknownHostText}`);
+    throw new UnknownHostsError("Unavailable", unreachable(reasons));
+  }
+}
+
+function unreachable(reasons: readonly string[]): string {
+  return `no member can be reached: ${reasons.join("; ")}`;
 }

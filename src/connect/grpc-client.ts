@@ -1,3 +1,4 @@
+import { isIP } from "node:net";
 import { ChannelCredentials, type ChannelOptions, Client, Metadata, type ServiceError } from "@grpc/grpc-js";
 import { type Codec, decode, encode } from "../../proto/codec.ts";
 import { type Address, parseAddress } from "../platform/address.ts";
@@ -26,14 +27,25 @@ export function openGrpcClient(endpoint: string, options: GrpcClientOptions): Cl
     ...tunnel,
     // The rules of grpc-js differ from those of etcd's client. For example, it uses a proxy for loopback addresses.
     "grpc.enable_http_proxy": 0,
+    // A record in the DNS could otherwise make grpc-js repeat writes.
+    "grpc.service_config_disable_resolution": 1,
     "grpc.max_receive_message_length": -1,
     "grpc.keepalive_time_ms": options.keepaliveMs,
     "grpc.keepalive_timeout_ms": options.keepaliveTimeoutMs,
     ...(options.reconnectMs !== undefined && {
       "grpc.initial_reconnect_backoff_ms": Math.min(100, options.reconnectMs),
       "grpc.max_reconnect_backoff_ms": options.reconnectMs,
+      // A member can return with another IP address. The default is 30 seconds.
+      "grpc.dns_min_time_between_resolutions_ms": options.reconnectMs,
     }),
   });
+}
+
+/** The name that is looked up to reach the endpoint, which can be that of a proxy. Undefined if there is none. */
+export function hostNameOf(endpoint: string): string | undefined {
+  const { target } = routeTo(endpoint, parseAddress(endpoint));
+  const [, host] = /^(?:dns:)?([^:/[]+):\d+$/.exec(target) ?? [];
+  return host === undefined || isIP(host) !== 0 ? undefined : host;
 }
 
 export interface UnaryRpc<Request, Response> {

@@ -1,4 +1,5 @@
 import { decode } from "../../proto/codec.ts";
+import type { PutResponse } from "../../proto/generated/etcdserverpb.ts";
 import { KeyValue } from "../../proto/generated/mvccpb.ts";
 import { rpcs } from "../../proto/generated/services.ts";
 import type { CallOptions, Connection } from "./connection.ts";
@@ -33,6 +34,7 @@ export interface ReadOptions extends CallOptions {
 export class Keys<Value> {
   readonly #connection: Connection;
   readonly #format: Format<Value>;
+  readonly #putResult = (response: PutResponse): PutResult<Value> => putResult(response, this.#format);
 
   constructor(connection: Connection, format: Format<Value>) {
     this.#connection = connection;
@@ -91,13 +93,15 @@ export class Keys<Value> {
     return count;
   }
 
-  async put(key: Key, value: Value, options: PutOptions & WriteOptions = {}): Promise<PutResult<Value>> {
-    const response = await this.#connection.call(rpcs.KVPut, putRequest({ key, value, options }, this.#format), {
-      signal: options.signal,
-      timeoutMs: options.timeoutMs,
-      isRepeatable: options.repeat === true,
-    });
-    return putResult(response, this.#format);
+  put(key: Key, value: Value, options: PutOptions & WriteOptions = {}): Promise<PutResult<Value>> {
+    // Not an async function, whose frame would double the memory of each put that waits in the queue.
+    try {
+      const request = putRequest({ key, value, options }, this.#format);
+      const kind = { signal: options.signal, timeoutMs: options.timeoutMs, isRepeatable: options.repeat === true };
+      return this.#connection.call(rpcs.KVPut, request, kind).then(this.#putResult);
+    } catch (error) {
+      return Promise.reject(error);
+    }
   }
 
   /** Deletes a key, or all keys of a range. */

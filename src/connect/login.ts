@@ -1,7 +1,8 @@
 import { Metadata } from "@grpc/grpc-js";
 import { rpcs } from "../../proto/generated/services.ts";
-import type { Endpoint } from "./endpoint.ts";
+import { type Endpoint, encodeRequest } from "./endpoint.ts";
 import { requestErrorOf } from "./request-error.ts";
+import { wallNow } from "./timers.ts";
 
 export interface User {
   readonly name: string;
@@ -39,7 +40,7 @@ export class Login {
 
   /** Rejects with a ServiceError. Calls at the same time share a login. */
   async run(endpoint: Endpoint, timeoutMs: number): Promise<Credentials> {
-    this.#running ??= this.#authenticate(endpoint, Date.now() + timeoutMs).finally(() => {
+    this.#running ??= this.#authenticate(endpoint, wallNow() + timeoutMs).finally(() => {
       this.#running = undefined;
     });
     this.#current = await this.#running;
@@ -58,7 +59,11 @@ export class Login {
     try {
       // A login needs a leader. A member without one says so instead of letting the time run out.
       const plan = { metadata: ANONYMOUS.withLeader, deadline };
-      const { token } = await endpoint.call(rpcs.AuthAuthenticate, this.#user, plan);
+      const { token } = await endpoint.call(
+        rpcs.AuthAuthenticate,
+        encodeRequest(rpcs.AuthAuthenticate, this.#user),
+        plan,
+      );
       return credentialsOf(token);
     } catch (error) {
       // As with etcd's own clients, a user is no mistake before authentication is enabled.

@@ -1,5 +1,5 @@
 import { type ServiceError, status } from "@grpc/grpc-js";
-import { Code, errors } from "../api/errors.ts";
+import { Code, errors, REFUSAL_TRAILER } from "../api/errors.ts";
 import { grpcErrorText } from "./grpc-client.ts";
 
 /** Names of the gRPC status codes, such as `Unavailable`. */
@@ -47,6 +47,13 @@ export class CompactedError extends RequestError {
   }
 }
 
+export function clientClosed(mayBeApplied = false): RequestError {
+  return new RequestError("Canceled", "the client is closed", mayBeApplied);
+}
+
+/** No name of a member exists, and the client has never been connected. Waiting would only hide the mistake. */
+export class UnknownHostsError extends RequestError {}
+
 /** Codes of errors after which a member may have carried out a request, or still may. */
 const UNCERTAIN: ReadonlySet<CodeName> = new Set([
   "Unavailable",
@@ -67,15 +74,43 @@ const REFUSED: ReadonlySet<Reason> = new Set([
   "notSupportedForLearner",
 ]);
 const TOO_LARGE = /message larger than max/;
+/** etcd's leader refuses proposals with this text while it hands over the leadership. */
+const PROPOSAL_DROPPED = "raft proposal dropped";
+/** grpc-js had no connection for the request, or HTTP/2 guarantees that the server has not processed it. */
+const NOT_DELIVERED =
+  /^(No connection established|Name resolution failed|Stream refused by server|Deadline exceeded.*([Ww]aiting for (LB pick|name resolution)))/;
 
-/** Converts an error of gRPC. */
+/** Converts an error of gRPC. The result has no `mayBeApplied`, which is right for streams and reads. */
 export function requestErrorOf(error: unknown): RequestError {
   if (error instanceof RequestError) return error;
-  const code = codeNames.get((error as Partial<ServiceError>).code ?? status.UNKNOWN) ?? "Unknown";
   const message = grpcErrorText(error);
-  const reason = reasons.get(message);
-  const isRefused = reason === undefined ? TOO_LARGE.test(message) : REFUSED.has(reason);
-  return new RequestError(code, message, UNCERTAIN.has(code) && !isRefused);
+  if (message === PROPOSAL_DROPPED) return new RequestError("Unavailable", message);
+  return new RequestError(codeNames.get((error as Partial<ServiceError>).code ?? status.UNKNOWN) ?? "Unknown", message);
+}
+
+/** Whether a member may have carried out a request that failed with this error of gRPC, or still may. */
+export function mayBeCarriedOut(error: unknown): boolean {
+  if (error instanceof RequestError) return error.mayBeApplied;
+  const { code, reason, message } = requestErrorOf(error);
+  if (!UNCERTAIN.has(code)) return false;
+  // "server stopped" alone can also end a request that is in the log. etcd never sends the trailer.
+  if ((error as Partial<ServiceError>).metadata?.get(REFUSAL_TRAILER)[0] === "true") return false;
+  if (reason !== undefined) return !REFUSED.has(reason);
+  return !(message === PROPOSAL_DROPPED || TOO_LARGE.test(message) || NOT_DELIVERED.test(message));
+}
+
+/** The texts of grpc-js and Node for a connection that broke. */
+const BROKEN_CONNECTION = /^(Connection dropped|Call cancelled|Received RST_STREAM|Write error|(read|write) E[A-Z]+)/;
+
+/** Names the member in the error of a request that it did not answer. Returns other errors as they are. */
+export function namingMember(error: RequestError, address: string, timeoutMs: number): RequestError {
+  const { code, reason, message, mayBeApplied } = error;
+  // etcd reports the deadline of a request with the code Unknown if it notices it before the client.
+  if (code === "DeadlineExceeded" || reason === "deadlineExceeded") {
+    return new RequestError("DeadlineExceeded", `no answer from ${address} within ${timeoutMs} ms`, mayBeApplied);
+  }
+  if (!BROKEN_CONNECTION.test(message)) return error;
+  return new RequestError(code, `no answer from ${address}: ${message}`, mayBeApplied);
 }
 
 /** Parses an error that a member sends as text, as the reason of a canceled watch. */

@@ -1,4 +1,4 @@
-import { errors } from "../api/errors.ts";
+import { errors, stoppedBeforeStart } from "../api/errors.ts";
 import type { CallContext, Reply, RequestReceiver, ResponseStream } from "../api/rpc.ts";
 import type { Server } from "../member/server.ts";
 import type { Env, Timer } from "../platform/env.ts";
@@ -66,20 +66,22 @@ export class LeaderGuard {
   /** Whether a unary call has to wait for a leader. Throws if it must not wait. */
   mustWait(context: CallContext): boolean {
     if (this.#leaderlessSince === undefined || !requiresLeader(context)) return false;
-    if (this.#stopping.aborted) throw errors.stopped;
+    if (this.#stopping.aborted) throw stoppedBeforeStart;
     if (this.#env.now() - this.#leaderlessSince >= this.#patienceMs) throw errors.noLeader;
     return true;
   }
 
   /** Calls `start` when a leader is known, unless the client gives up before. `reply` gets what `start` throws. */
   wait(context: CallContext, reply: Reply<unknown>, start: () => void): void {
+    let isStarted = false;
     const call = this.#add({
       openedAt: this.#env.now(),
       start: () => {
+        isStarted = true;
         this.#calls.delete(call);
         start();
       },
-      fail: (error) => reply.fail(error),
+      fail: (error) => reply.fail(error === errors.stopped && !isStarted ? stoppedBeforeStart : error),
     });
     context.signal.addEventListener("abort", () => this.#calls.delete(call), { once: true });
   }

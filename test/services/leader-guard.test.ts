@@ -7,7 +7,7 @@ import {
   type WatchResponse,
 } from "../../proto/generated/etcdserverpb.ts";
 import type { SoftState } from "../../raft/types.ts";
-import { errors } from "../../src/api/errors.ts";
+import { errors, stoppedBeforeStart } from "../../src/api/errors.ts";
 import type { AnyHandler } from "../../src/api/rpc.ts";
 import type { Timer } from "../../src/platform/env.ts";
 import { LeaderGuard } from "../../src/services/leader-guard.ts";
@@ -267,7 +267,7 @@ describe("W-15 hasleader: unary calls", () => {
     leaderIs(0n);
     call();
     stopping.abort();
-    expect(outcomes).toEqual([errors.stopped]);
-    expect(() => call()).toThrow(errors.stopped);
+    expect(outcomes).toEqual([stoppedBeforeStart]);
+    expect(() => call()).toThrow(stoppedBeforeStart);
   });
 });

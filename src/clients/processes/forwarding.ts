@@ -1,6 +1,6 @@
 import { type Codec, EMPTY } from "../../../proto/codec.ts";
 import { rpcs } from "../../../proto/generated/services.ts";
-import { ApiError, type Code, errors } from "../../api/errors.ts";
+import { ApiError, type Code, errors, Refusal } from "../../api/errors.ts";
 import {
   type AnyHandler,
   type CallContext,
@@ -84,6 +84,9 @@ export class Forwarding {
       }
       case FrameKind.response:
         call.response(buffer.subarray(start, end));
+        return;
+      case FrameKind.refused:
+        call.failed(new Refusal(buffer[start] as Code, buffer.toString("utf8", start + 1, end)));
         return;
       case FrameKind.failed:
         call.failed(new ApiError(buffer[start] as Code, buffer.toString("utf8", start + 1, end)));

@@ -23,6 +23,8 @@ export const FrameKind = {
   failed: 9,
   /** Ends a streaming call with the status OK. */
   ended: 10,
+  /** Like `failed`, for a Refusal. */
+  refused: 11,
 } as const;
 export type FrameKind = (typeof FrameKind)[keyof typeof FrameKind];
 

@@ -1,4 +1,4 @@
-import { ApiError, Code, errors } from "../../api/errors.ts";
+import { ApiError, Code, errors, Refusal } from "../../api/errors.ts";
 import {
   type AnyHandler,
   type CallContext,
@@ -287,7 +287,7 @@ class MemberCall implements CallContext, Reply<unknown>, ResponseStream<unknown>
     const error = thrown instanceof ApiError ? thrown : this.#bug(thrown);
     const { link } = this.#calls;
     const text = Buffer.from(wellFormed(error.message));
-    const at = link.frame(FrameKind.failed, this.#id, 1 + text.length);
+    const at = link.frame(error instanceof Refusal ? FrameKind.refused : FrameKind.failed, this.#id, 1 + text.length);
     link.buffer[at] = error.code;
     text.copy(link.buffer, at + 1);
     this.#finish(error);

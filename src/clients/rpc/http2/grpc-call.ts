@@ -1,4 +1,4 @@
-import { ApiError, Code, errors, messageTooLarge } from "../../../api/errors.ts";
+import { ApiError, Code, errors, messageTooLarge, Refusal } from "../../../api/errors.ts";
 import {
   type AnyHandler,
   type CallContext,
@@ -357,7 +357,7 @@ export class GrpcCall implements CallContext, StreamReceiver, MessageTaker, Repl
     if (!this.#finish(how)) return;
     try {
       if (how === "ok") this.#stream.succeed();
-      else this.#stream.fail(how.code, wellFormed(how.message));
+      else this.#stream.fail(how.code, wellFormed(how.message), how instanceof Refusal);
     } catch (thrown) {
       // The caller can be a timer or a promise, where the error would end the process.
       this.#client.broken(thrown);

@@ -1,6 +1,6 @@
 import type { Socket } from "node:net";
 import { unreachable } from "../../../../raft/assert.ts";
-import { type ApiError, errors } from "../../../api/errors.ts";
+import { type ApiError, errors, Refusal, stoppedBeforeStart } from "../../../api/errors.ts";
 import type { AnyHandler, RpcServer } from "../../../api/rpc.ts";
 import type { Env } from "../../../platform/env.ts";
 import type { Logger } from "../../../platform/log.ts";
@@ -123,7 +123,7 @@ class Http2Server implements RpcServer, ConnectionHost, CallHost {
   }
 
   open(stream: Http2Stream, head: ValidHead, client: ClientAccount): StreamReceiver {
-    if (this.#isClosing && head.kind !== "notGrpc") return refusal(stream, errors.stopped);
+    if (this.#isClosing && head.kind !== "notGrpc") return refusal(stream, stoppedBeforeStart);
     switch (head.kind) {
       case "call": {
         const call = new GrpcCall(stream, head, client, this);
@@ -170,7 +170,7 @@ class Http2Server implements RpcServer, ConnectionHost, CallHost {
 }
 
 function refusal(stream: Http2Stream, error: ApiError): StreamReceiver {
-  return answer(() => stream.fail(error.code, error.message));
+  return answer(() => stream.fail(error.code, error.message, error instanceof Refusal));
 }
 
 /** Returns a receiver that answers at once and ignores the request. */

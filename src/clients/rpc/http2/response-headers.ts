@@ -1,4 +1,4 @@
-import { Code } from "../../../api/errors.ts";
+import { Code, REFUSAL_TRAILER } from "../../../api/errors.ts";
 import { type EncodedBlock, type Field, HpackEncoder } from "./hpack-encoder.ts";
 
 const field = (name: string, value: string, indexed = false): Field => ({ name, value, indexed });
@@ -8,6 +8,7 @@ const CONTENT_TYPE = field("content-type", "application/grpc", true);
 const HEAD: readonly Field[] = [STATUS_200, CONTENT_TYPE];
 const GZIP_HEAD: readonly Field[] = [STATUS_200, CONTENT_TYPE, field("grpc-encoding", "gzip")];
 const OK_TRAILERS: readonly Field[] = [field("grpc-status", String(Code.OK), true)];
+const REFUSAL: readonly Field[] = [field(REFUSAL_TRAILER, "true")];
 const NOT_GRPC: readonly Field[] = [field(":status", "415")];
 
 /**
@@ -48,8 +49,8 @@ export class ResponseHeaders {
   }
 
   /** Headers and trailers in one block, for a call that ends before its first message. */
-  trailersOnly(code: Code, message: string): Buffer {
-    return this.#encode([...HEAD, ...statusFields(code, message)]).bytes;
+  trailersOnly(code: Code, message: string, isRefusal = false): Buffer {
+    return this.#encode([...HEAD, ...statusFields(code, message), ...(isRefusal ? REFUSAL : [])]).bytes;
   }
 
   /** The headers of a plain HTTP response. */

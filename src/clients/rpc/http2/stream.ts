@@ -39,7 +39,7 @@ export interface StreamHost {
 }
 
 type Ending =
-  | { readonly kind: "status"; readonly code: Code; readonly message: string }
+  | { readonly kind: "status"; readonly code: Code; readonly message: string; readonly isRefusal?: boolean }
   | { readonly kind: "notGrpc" }
   /** The end of a body without trailers. */
   | { readonly kind: "body" };
@@ -162,8 +162,8 @@ export class Http2Stream {
     this.#end(OK);
   }
 
-  fail(code: Code, message: string): void {
-    this.#end({ kind: "status", code, message });
+  fail(code: Code, message: string, isRefusal = false): void {
+    this.#end({ kind: "status", code, message, isRefusal });
   }
 
   refuseContent(): void {
@@ -229,7 +229,8 @@ export class Http2Stream {
     const { headers, writer } = this.#host;
     this.#localEnded = true;
     if (ending.kind !== "status") this.#writePlainEnd(ending.kind);
-    else if (!this.#headSent) writer.headers(headers.trailersOnly(ending.code, ending.message), this.id, true);
+    else if (!this.#headSent)
+      writer.headers(headers.trailersOnly(ending.code, ending.message, ending.isRefusal), this.id, true);
     else if (ending.code === Code.OK) writer.headers(headers.okTrailers(), this.id, true);
     else writer.headers(headers.errorTrailers(ending.code, ending.message), this.id, true);
     this.#host.wrote();

@@ -241,6 +241,8 @@ describe("frames that RFC 9113 allows", () => {
     expect(client.of(FrameType.goaway)[0]?.payload.readUInt32BE(0)).toBe(2 ** 31 - 1);
     expect(client.goaway).toEqual({ code: ErrorCode.noError, lastStreamId: 1, text: "" });
     expect(client.fieldsOf(1)).toMatchObject({ "grpc-status": "14", "grpc-message": errors.stopped.message });
+    // This call had started.
+    expect(client.fieldsOf(1)).not.toHaveProperty("quorate-refused");
     await closed;
   });
 });

@@ -1,0 +1,40 @@
+/** Starts 100,000 puts in one loop, and prints what that has cost. Arguments: the client's module, an endpoint. */
+import { monitorEventLoopDelay } from "node:perf_hooks";
+
+const [module, endpoint] = process.argv.slice(2);
+const { connect } = await import(module);
+const db = connect(endpoint);
+const lease = await db.lease({ ttlSeconds: 5 });
+const { signal } = new AbortController();
+
+const startedAt = performance.now();
+const puts = [];
+for (let i = 0; i < 100_000; i++) puts.push(db.put(`burst/${i}`, "v".repeat(100), { signal }));
+const results = Promise.all(puts);
+const delay = monitorEventLoopDelay({ resolution: 1 });
+delay.enable();
+
+// The time on a processor does not count the waits for one on a busy machine, but it counts the threads of the collector.
+let longestTurnMs = 0;
+let before;
+const turns = setInterval(() => {
+  const { user, system } = process.cpuUsage();
+  const now = { wall: performance.now(), cpu: (user + system) / 1_000 };
+  if (before !== undefined)
+    longestTurnMs = Math.max(longestTurnMs, Math.min(now.wall - before.wall, now.cpu - before.cpu));
+  before = now;
+}, 1);
+await results;
+clearInterval(turns);
+
+console.log(
+  JSON.stringify({
+    seconds: (performance.now() - startedAt) / 1_000,
+    stored: await db.count({ prefix: "burst/" }),
+    isLeaseLost: lease.signal.aborted,
+    megabytes: (process.resourceUsage().maxRSS * 1_024) / 1e6,
+    longestTurnMs,
+    longestDelayMs: delay.max / 1e6,
+  }),
+);
+db.close();
