@@ -67,10 +67,10 @@ describe.skipIf(!canRun)("data that etcdutl has restored", () => {
     for (const member of empty) member.start();
     await cluster.ready(empty);
     // These succeed only where the key is missing, so the members without the data reach the higher revision.
-    for (let version = 0; version < 6; version++) {
+    for (let round = 0; round < 6; round++) {
       await cluster.client(empty[0]).unary(rpcs.KVTxn, {
-        compare: [Compare.create({ key: "key1", targetUnion: { kind: "version", value: version } })],
-        success: [RequestOp.create({ request: { kind: "requestPut", value: PutRequest.create({ key: "key1" }) } })],
+        compare: [Compare.create({ key: "key1", targetUnion: { kind: "version", value: 0 } })],
+        success: [RequestOp.create({ request: { kind: "requestPut", value: PutRequest.create({ key: "default" }) } })],
       });
     }
     full.start();
