@@ -1,6 +1,3 @@
-import { mkdtemp, rm } from "node:fs/promises";
-import { tmpdir } from "node:os";
-import { join } from "node:path";
 import { inspect } from "node:util";
 import { errors } from "../api/errors.ts";
 import { parseDurationMs } from "../config/flag-values.ts";
@@ -109,18 +106,8 @@ export async function testCluster(options: TestClusterOptions = {}): Promise<Tes
     env,
     ports.map((_, i) => peerUrl(i)),
   );
-  let temporary: string | undefined;
-  const cleanUp = async (): Promise<void> => {
-    await release();
-    if (temporary !== undefined) await rm(temporary, { recursive: true, force: true, maxRetries: 5 });
-  };
   let members: LocalTestMember[];
   try {
-    // Generated certificates are real files in the data directory.
-    if (options.dataDir === undefined && (flags.autoTls === true || flags.peerAutoTls === true)) {
-      temporary = await mkdtemp(join(tmpdir(), "quorate-"));
-    }
-    const dataDir = options.dataDir ?? temporary;
     members = ports.map((port, i) => {
       const config = configOf({
         ...TIMING,
@@ -134,10 +121,10 @@ export async function testCluster(options: TestClusterOptions = {}): Promise<Tes
       return new LocalTestMember(config, { network, majority, clock, log, isInMemory: dataDir === undefined });
     });
   } catch (error) {
-    await cleanUp();
+    await release();
     throw error;
   }
-  const cluster = new LocalTestCluster(members, majority, clock, cleanUp);
+  const cluster = new LocalTestCluster(members, majority, clock, release);
   try {
     const started = Promise.all(members.map((member) => member.revive()));
     // Otherwise the members would wait for an election timeout.

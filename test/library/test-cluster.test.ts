@@ -1,4 +1,3 @@
-import { existsSync } from "node:fs";
 import { mkdtemp, rm } from "node:fs/promises";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
@@ -222,20 +221,6 @@ test("keeps its data on the disk", async () => {
   } finally {
     await rm(dataDir, { recursive: true, force: true });
   }
-});
-
-test("generated certificates are in a temporary directory, which stop removes", async () => {
-  const paths: string[] = [];
-  const note = (fields: { path?: string }, msg: string): void => {
-    if (msg === "created cert file") paths.push(fields.path ?? "");
-  };
-  const logger = { debug: note, info: note, warn: note, error: note };
-  {
-    await using cluster = await testCluster({ flags: { autoTls: true }, logger });
-    await cluster.connect({ tls: { insecureSkipVerify: true } }).put("k", "v");
-    expect(paths.map((path) => path.startsWith(tmpdir()) && existsSync(path))).toEqual([true]);
-  }
-  expect(paths.filter(existsSync)).toEqual([]);
 });
 
 test("a logger like winston's gets the text before the fields", async () => {
