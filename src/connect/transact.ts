@@ -1,9 +1,9 @@
 import { abortable, onAbort, pause } from "./abortable.ts";
-import { closedError } from "./closed-error.ts";
 import type { Connection } from "./connection.ts";
 import { Contention, type Ticket } from "./contention.ts";
 import { Draft } from "./draft.ts";
 import type { Format } from "./format.ts";
+import { clientClosed } from "./request-error.ts";
 import { steadyNow } from "./timers.ts";
 import { Transaction, type WriteOptions } from "./transaction.ts";
 
@@ -25,7 +25,7 @@ export async function transact<Value, Result>(
   const { signal } = stopped;
   const listeners = [
     onAbort(options.signal, () => stopped.abort(options.signal?.reason)),
-    onAbort(connection.closed, () => stopped.abort(closedError())),
+    onAbort(connection.closed, () => stopped.abort(clientClosed())),
   ];
   const contention = Contention.of(connection);
   const empty = new Transaction(connection, format, { conditions: [], onSuccess: [], onFailure: [] });

@@ -3,11 +3,10 @@ import { WatchCreateRequest, type WatchRequest, type WatchResponse } from "../..
 import { rpcs } from "../../proto/generated/services.ts";
 import { onAbort } from "./abortable.ts";
 import { type Change, changeOf, checkedResponse, reachedRevision, revisionOf } from "./change.ts";
-import { closedError } from "./closed-error.ts";
 import type { Connection, OpenStream } from "./connection.ts";
 import type { Format } from "./format.ts";
 import type { Key, KeyRange } from "./key-range.ts";
-import { RequestError, requestErrorOf } from "./request-error.ts";
+import { clientClosed, RequestError, requestErrorOf } from "./request-error.ts";
 import { steadyNow } from "./timers.ts";
 
 /** How far a watch has come. A program can store it as JSON. It is valid for watches with the same keys and the same `only`. */
@@ -91,7 +90,7 @@ export class Watch<Value> implements AsyncIterable<Change<Value>>, AsyncDisposab
     try {
       await watch.#connect();
       watch.#signal?.throwIfAborted();
-      if (connection.closed.aborted) throw closedError();
+      if (connection.closed.aborted) throw clientClosed();
     } catch (error) {
       watch.close();
       throw error;
@@ -116,7 +115,7 @@ export class Watch<Value> implements AsyncIterable<Change<Value>>, AsyncDisposab
   /** Closing the client ends a running loop without an error. A loop that begins later throws. */
   async *[Symbol.asyncIterator](): AsyncGenerator<Change<Value>, void, undefined> {
     this.#signal?.throwIfAborted();
-    if (this.#connection.closed.aborted) throw closedError();
+    if (this.#connection.closed.aborted) throw clientClosed();
     try {
       while (!this.#closed.signal.aborted) {
         const response = await this.#read();
