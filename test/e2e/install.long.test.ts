@@ -1,22 +1,42 @@
-import { execFileSync } from "node:child_process";
-import { mkdtemp, rm } from "node:fs/promises";
+import { cp, mkdtemp, readdir, readFile, rm, stat, writeFile } from "node:fs/promises";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { pathToFileURL } from "node:url";
 import { afterAll, beforeAll, describe, expect, test } from "vitest";
+import { testCluster } from "../../src/library/test-cluster.ts";
 import { freePorts } from "../ports.ts";
-import { MemberProcess } from "./cluster.ts";
-import { etcdctl, hasEtcdctl } from "./etcdctl.ts";
-import { cloneInto, emptyFolder, install, npm, pack } from "./packed.ts";
+import { MemberProcess, root } from "./cluster.ts";
+import { etcdctl, hasEtcdctl, run } from "./etcdctl.ts";
+import { MODULE_SYSTEMS, tryModuleSystem } from "./module-systems.ts";
+import {
+  cloneInto,
+  emptyFolder,
+  install,
+  installTools,
+  npm,
+  type Packed,
+  pack,
+  succeed,
+  type Tools,
+} from "./packed.ts";
 import { until } from "./until.ts";
+
+const TIMEOUT_MS = 900_000;
+
+const PEERS = { "@types/node": "20.19.43", msgpackr: "2.1.4" };
 
 let directory: string;
 let clone: string;
+let packed: Packed;
+let packedClient: string;
+let tools: Tools;
 
 beforeAll(async () => {
   directory = await mkdtemp(join(tmpdir(), "quorate-install-"));
   clone = cloneInto(directory);
-});
+  [packed, tools] = await Promise.all([pack(clone), installTools(directory)]);
+  packedClient = join(clone, (await succeed(clone, process.execPath, "scripts/pack-client.mjs")).stdout.trim());
+}, TIMEOUT_MS);
 afterAll(() => rm(directory, { recursive: true, force: true }));
 
 /** Starts the installed program with `npx quorate` and uses it with etcdctl. */
@@ -48,28 +68,148 @@ async function serves(folder: string): Promise<void> {
   await until("the member stops", () => member.log.includes("closed etcd server"));
 }
 
-describe("npm install in an empty folder", () => {
-  test("of a packed file, which needs no install scripts and contains only what a user needs", async () => {
-    const { file, content } = await pack(clone);
-    expect(content).toContain("dist/program/quorate.js");
-    const needed =
-      /^(LICENSE|README\.md|package\.json|(bin|systemd)\/[a-z.-]+|dist\/program\/[^/]+\.js|dist\/library\/[^/]+\.(c?js|js\.map)|dist\/types\/.+\.d\.ts)$/;
-    expect(content.filter((path) => !needed.test(path))).toEqual([]);
+/** Returns the names of the installed packages whose install scripts npm would run. */
+async function withInstallScripts(folder: string): Promise<string[]> {
+  const { packages } = JSON.parse(await readFile(join(folder, "package-lock.json"), "utf8")) as {
+    packages: Record<string, { hasInstallScript?: boolean; inBundle?: boolean }>;
+  };
+  return Object.entries(packages).flatMap(([path, it]) => (it.hasInstallScript && !it.inBundle ? [path] : []));
+}
 
+describe("the packed file of quorate", { timeout: TIMEOUT_MS }, () => {
+  test("contains only what a user needs", () => {
+    const needed = [
+      /^(LICENSE|README\.md|package\.json|(bin|entries|systemd)\/[a-z.-]+)$/,
+      /^dist\/(program|library)\/([^/]+\.js|LICENSES\.txt)$/,
+      /^dist\/library\/([^/]+\.js\.map|package\.json)$/,
+      /^dist\/types\/(.+\.d\.ts|package\.json)$/,
+    ];
+    const own = packed.content.filter((path) => !path.startsWith("node_modules/"));
+    expect(own.filter((path) => !needed.some((pattern) => pattern.test(path)))).toEqual([]);
+    expect(own).toEqual(expect.arrayContaining(["dist/program/LICENSES.txt", "dist/library/LICENSES.txt"]));
+  });
+
+  test("installs without a warning and without install scripts, and its program serves", async () => {
     const folder = await emptyFolder(directory, "packed");
-    await install(folder, "--ignore-scripts", file);
+    expect(await install(folder, packed.file)).toBe("");
+    expect(await withInstallScripts(folder)).toEqual([]);
     await serves(folder);
   });
 
-  test("of a git URL", async () => {
+  test("has types for the programs of the manual, and source maps for their stacks", async () => {
+    const folder = await emptyFolder(directory, "manual");
+    await writeFile(join(folder, "package.json"), '{ "type": "module" }');
+    await install(folder, "--ignore-scripts", packed.file, "@types/node@20.19.43");
+    const page = await readFile(join(root, "docs/library.md"), "utf8");
+    const programs = [...page.matchAll(/^```ts\n([\s\S]*?)^```$/gm)]
+      .map(([, text = ""]) => text)
+      .filter((text) => !text.includes("testcontainers"));
+    for (const [i, text] of programs.entries()) await writeFile(join(folder, `page${i}.ts`), text);
+    const options = ["--module", "nodenext", "--target", "es2022", "--lib", "es2023", "--noEmit"];
+    const strict = ["--strict", "--exactOptionalPropertyTypes"];
+    const names = programs.map((_, i) => `page${i}.ts`);
+    await succeed(folder, join(root, "node_modules/.bin/tsc"), ...options, ...strict, ...names);
+
+    const failing = ["--enable-source-maps", "--eval", 'require("quorate/client").connect([])'];
+    expect((await run(process.execPath, failing, { cwd: folder })).stderr).toMatch(/ at .*src.connect.[\w-]+\.ts:\d+/);
+  });
+
+  test("the example tests itself in two seconds", async () => {
+    const folder = join(directory, "service");
+    await cp(join(root, "examples/service"), folder, { recursive: true });
+    await install(folder, packed.file);
+    // The time of the processor, because other tests run at the same time.
+    const { stdout } = await run("sh", ["-c", "npm test && times"], { cwd: folder });
+    expect(stdout).toMatch(/^(#|ℹ) pass 2$/m);
+    const [, user, system] = /(\d+\.\d+)s 0m(\d+\.\d+)s\n$/.exec(stdout) ?? [];
+    expect(Number(user) + Number(system)).toBeLessThan(2);
+  });
+});
+
+describe("the packed file of quorate-client", { timeout: TIMEOUT_MS }, () => {
+  test("installs without a warning, is small, has no native code, and is a client", async () => {
+    const folder = await emptyFolder(directory, "client");
+    expect(await install(folder, packedClient)).toBe("");
+    expect(await withInstallScripts(folder)).toEqual([]);
+    const installed = await readdir(join(folder, "node_modules"), { recursive: true });
+    expect(installed.filter((path) => path.endsWith(".node"))).toEqual([]);
+    const files = await Promise.all(installed.map((path) => stat(join(folder, "node_modules", path))));
+    expect(files.reduce((sum, { size }) => sum + size, 0)).toBeLessThan(12e6);
+    const program = `
+      import { connect } from "quorate-client";
+      const db = connect(process.argv[2]);
+      await db.put("k", "v");
+      console.log((await db.get("k")).value);
+      db.close();
+    `;
+    await writeFile(join(folder, "program.mjs"), program);
+    await using cluster = await testCluster();
+    const result = await run(process.execPath, ["program.mjs", cluster.endpoints[0] ?? ""], { cwd: folder });
+    expect(result).toEqual({ code: 0, stdout: "v\n", stderr: "" });
+  });
+});
+
+test("the table of the manual: package managers and module systems", { timeout: TIMEOUT_MS }, async () => {
+  const tables = Object.entries(tools.managers).map(async ([manager, add], index) => {
+    const folder = await emptyFolder(directory, `manager${index}`);
+    await add(folder, { quorate: `file:${packed.file}`, "quorate-client": `file:${packedClient}`, ...PEERS });
+    const rows = [];
+    // The declarations are the same each time, so the compiler checks them with one package manager only.
+    for (const system of MODULE_SYSTEMS) {
+      await tryModuleSystem(folder, system, tools, { skipLibCheck: index > 0 });
+      rows.push(`| ${manager} | ${system.name} | works | works | works | ${system.runner}: works |\n`);
+    }
+    return rows.join("");
+  });
+  const head =
+    "| Package manager | Modules | Import | Types | Error classes | Test runner |\n|---|---|---|---|---|---|\n";
+  const table = head + (await Promise.all(tables)).join("");
+  const path = join(root, "docs/library.md");
+  const page = await readFile(path, "utf8");
+  expect(page).toContain(head);
+  // `npm test -- test/e2e/install.long.test.ts --update` writes the table.
+  await expect(page.replace(/^\| Package manager .*\n(\|.*\n)+/m, table)).toMatchFileSnapshot(path);
+});
+
+describe.concurrent("an installation from a git URL", { timeout: TIMEOUT_MS }, () => {
+  test("builds with npm", async () => {
     const folder = await emptyFolder(directory, "git");
     await install(folder, `git+${pathToFileURL(clone)}`);
     await serves(folder);
   });
 
-  test("of the two package files alone, as the Dockerfile does", async () => {
-    const folder = await emptyFolder(directory, "production");
-    execFileSync("cp", [join(clone, "package.json"), join(clone, "package-lock.json"), folder]);
-    await npm(folder, "ci", "--omit=dev", "--prefer-offline", "--no-audit", "--no-fund");
+  test("builds with pnpm", async () => {
+    const folder = await emptyFolder(directory, "git-pnpm");
+    await writeFile(join(folder, "pnpm-workspace.yaml"), "dangerouslyAllowAllBuilds: true\n");
+    await tools.managers["pnpm 10"](folder, { quorate: `git+${pathToFileURL(clone)}` });
+    await succeed(folder, process.execPath, "--eval", 'require("quorate/testing").testCluster().then((c) => c.stop())');
   });
-}, 600_000);
+
+  test("says what to do after --ignore-scripts", async () => {
+    const folder = await emptyFolder(directory, "git-no-scripts");
+    await install(folder, "--ignore-scripts", `git+${pathToFileURL(clone)}`);
+    for (const words of [
+      ["--eval", 'require("quorate")'],
+      ["--input-type=module", "--eval", 'import { connect } from "quorate/client"'],
+      ["node_modules/quorate/bin/quorate"],
+    ]) {
+      const { code, stderr } = await run(process.execPath, words, { cwd: folder });
+      expect([code, stderr]).toEqual([1, expect.stringMatching(/quorate is not built, because .*\nRun `npm /)]);
+    }
+  });
+});
+
+test("both packages are ready to be published", { timeout: TIMEOUT_MS }, async () => {
+  // The packed files are the result of the scripts, so they need not run again.
+  for (const folder of [clone, join(clone, "dist/quorate-client")]) {
+    const { stderr } = await npm(folder, "publish", "--dry-run", "--ignore-scripts", "--offline");
+    expect(stderr.split("\n").filter((line) => /^npm warn/i.test(line) && !line.includes("logged in"))).toEqual([]);
+  }
+});
+
+test("the two package files alone install, as in the Dockerfile", { timeout: TIMEOUT_MS }, async () => {
+  const folder = await emptyFolder(directory, "production");
+  for (const name of ["package.json", "package-lock.json"]) await cp(join(clone, name), join(folder, name));
+  await npm(folder, "ci", "--omit=dev", "--prefer-offline", "--no-audit", "--no-fund");
+  expect(await readdir(join(folder, "node_modules"))).toContain("classic-level");
+});
