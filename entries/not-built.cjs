@@ -8,7 +8,7 @@ module.exports = function explained(error) {
   return new Error(
     existsSync(join(root, "src"))
       ? `quorate is not built yet. Run \`npm ci && npm run build\` in ${root}`
-      : "quorate is not built, because it was installed from git or packed without running its scripts (--ignore-scripts).\n" +
+      : "quorate is not built, because it was installed from git or packed without its scripts (--ignore-scripts, Yarn 1).\n" +
           "Run `npm pack` in a clone of Quorate, and install the file that it writes. That file needs no scripts.",
   );
 };
