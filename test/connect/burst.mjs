@@ -1,4 +1,5 @@
 /** Starts 100,000 puts in one loop, and prints what that has cost. Arguments: the client's module, an endpoint. */
+import { existsSync, readFileSync } from "node:fs";
 import { monitorEventLoopDelay } from "node:perf_hooks";
 
 const [module, endpoint] = process.argv.slice(2);
@@ -14,14 +15,16 @@ const results = Promise.all(puts);
 const delay = monitorEventLoopDelay({ resolution: 1 });
 delay.enable();
 
-// The time on a processor does not count the waits for one on a busy machine, but it counts the threads of the collector.
+/** The time that this thread has run. Linux tells it apart from the waits for a processor on a busy machine. */
+const SCHEDULED = "/proc/thread-self/schedstat";
+const runMs = existsSync(SCHEDULED)
+  ? () => Number.parseInt(readFileSync(SCHEDULED, "latin1"), 10) / 1e6
+  : () => performance.now();
 let longestTurnMs = 0;
-let before;
+let before = runMs();
 const turns = setInterval(() => {
-  const { user, system } = process.cpuUsage();
-  const now = { wall: performance.now(), cpu: (user + system) / 1_000 };
-  if (before !== undefined)
-    longestTurnMs = Math.max(longestTurnMs, Math.min(now.wall - before.wall, now.cpu - before.cpu));
+  const now = runMs();
+  longestTurnMs = Math.max(longestTurnMs, now - before);
   before = now;
 }, 1);
 await results;
