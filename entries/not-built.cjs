@@ -1,14 +1,21 @@
 const { existsSync } = require("node:fs");
 const { join } = require("node:path");
 
+const USE_PACKED_FILE =
+  "Run `npm pack` in a clone of Quorate, and install the file that it writes. That file needs no scripts.";
+
 /** Returns the error to throw for a module that could not be loaded. */
 module.exports = function explained(error) {
+  if (error.code !== "MODULE_NOT_FOUND") return error;
   const root = join(__dirname, "..");
-  if (error.code !== "MODULE_NOT_FOUND" || existsSync(join(root, "dist", "library"))) return error;
-  return new Error(
-    existsSync(join(root, "src"))
-      ? `quorate is not built yet. Run \`npm ci && npm run build\` in ${root}`
-      : "quorate is not built, because it was installed from git or packed without its scripts (--ignore-scripts, Yarn 1).\n" +
-          "Run `npm pack` in a clone of Quorate, and install the file that it writes. That file needs no scripts.",
-  );
+  const isBuilt = existsSync(join(root, "dist", "library"));
+  if (existsSync(join(root, "src"))) {
+    return isBuilt ? error : new Error(`quorate is not built yet. Run \`npm ci && npm run build\` in ${root}`);
+  }
+  if (!isBuilt) {
+    const reason = "it was installed from git or packed without its scripts (--ignore-scripts, Yarn 1)";
+    return new Error(`quorate is not built, because ${reason}.\n${USE_PACKED_FILE}`);
+  }
+  if (!error.message.includes("'classic-level'")) return error;
+  return new Error(`quorate lacks classic-level, which pnpm leaves out when it installs from git.\n${USE_PACKED_FILE}`);
 };

@@ -178,11 +178,13 @@ describe.concurrent("an installation from a git URL", { timeout: TIMEOUT_MS }, (
     await serves(folder);
   });
 
-  test("builds with pnpm", async () => {
+  test("has a client with pnpm, and says what to do for members", async () => {
     const folder = await emptyFolder(directory, "git-pnpm");
     await writeFile(join(folder, "pnpm-workspace.yaml"), "dangerouslyAllowAllBuilds: true\n");
     await tools.managers["pnpm 10"](folder, { quorate: `git+${pathToFileURL(clone)}` });
-    await succeed(folder, process.execPath, "--eval", 'require("quorate/testing").testCluster().then((c) => c.stop())');
+    await succeed(folder, process.execPath, "--eval", 'require("quorate/client")');
+    const { code, stderr } = await run(process.execPath, ["--eval", 'require("quorate/testing")'], { cwd: folder });
+    expect([code, stderr]).toEqual([1, expect.stringMatching(/quorate lacks classic-level, .*\nRun `npm pack`/)]);
   });
 
   test("says what to do after --ignore-scripts", async () => {
