@@ -230,6 +230,19 @@ describe("frames that RFC 9113 allows", () => {
     expect(client.fieldsOf(1)["grpc-status"]).toBe("0");
   });
 
+  it("a stop marks a call that it has not started as refused", async () => {
+    const { client, watched, port } = await connected();
+    client.send(headers(1, requestBlock(KVRange.path)), watch(3));
+    await until(() => watched.length === 1);
+    const closed = port.listener.close(60_000);
+    await client.until(() => client.of(FrameType.goaway).length > 0);
+    client.send(call(5), data(1, range("key"), Flag.endStream));
+    expect(await answer(client, 1)).toEqual({ status: "0", count: 3 });
+    expect(await answer(client, 5)).toEqual({ status: "14", count: -1 });
+    expect(client.fieldsOf(5)).toMatchObject({ "grpc-message": errors.stopped.message, "quorate-refused": "true" });
+    await closed;
+  });
+
   it("a stop sends GOAWAY, refuses new calls, and closes the connection after the last response", async () => {
     const { client, watched, port } = await connected();
     client.send(watch(1));
