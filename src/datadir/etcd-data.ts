@@ -13,6 +13,7 @@
 import { BoltError } from "../../storage/bbolt/format.ts";
 import { openBolt } from "../../storage/bbolt/reader.ts";
 import type { Disk } from "../../storage/disk/disk.ts";
+import { isError } from "../../storage/is-error.ts";
 import { AUTH_ENABLED, CONSISTENT_INDEX, decodeUint64, successor } from "../../storage/schema.ts";
 import { type LogOrigin, originOfLog } from "../../storage/wal/wal-origin.ts";
 
@@ -65,7 +66,7 @@ export async function hasEtcdDatabase(disk: Disk, memberDir: string): Promise<bo
   try {
     return (await disk.list(`${memberDir}/snap`)).includes("db");
   } catch (error) {
-    if (error instanceof Error && "code" in error && error.code === "ENOTDIR") return false;
+    if (isError(error) && "code" in error && error.code === "ENOTDIR") return false;
     throw error;
   }
 }

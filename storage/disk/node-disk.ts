@@ -1,5 +1,6 @@
 import * as fs from "node:fs/promises";
 import { dirname } from "node:path";
+import { isError } from "../is-error.ts";
 import { syncDirectory } from "./directory-sync.ts";
 import type { Disk, DiskFile } from "./disk.ts";
 import { writeAll } from "./file-writes.ts";
@@ -15,7 +16,7 @@ export class DiskError extends Error {
   readonly code: string | undefined;
 
   constructor(operation: string, path: string, cause: unknown) {
-    super(`${operation} ${path}: ${cause instanceof Error ? cause.message : String(cause)}`, { cause });
+    super(`${operation} ${path}: ${isError(cause) ? cause.message : String(cause)}`, { cause });
     this.code = codeOf(cause);
   }
 }
@@ -176,7 +177,7 @@ async function unlessMissing<T>(result: Promise<T>): Promise<T | undefined> {
 }
 
 function codeOf(error: unknown): string | undefined {
-  return error instanceof Error && "code" in error && typeof error.code === "string" ? error.code : undefined;
+  return isError(error) && "code" in error && typeof error.code === "string" ? error.code : undefined;
 }
 
 function byCodeUnits(a: string, b: string): number {

@@ -16,8 +16,10 @@
  * kernel's lock on the state store in the directory protects the data, and only once the store is open. So other tools
  * must not change the directory of a member whose container is running.
  */
+
 import * as fs from "node:fs/promises";
 import { basename, dirname, join } from "node:path";
+import { isError } from "../is-error.ts";
 
 interface Claim {
   readonly bootId: string;
@@ -150,5 +152,5 @@ async function unless<T>(code: string, result: Promise<T>): Promise<T | undefine
 }
 
 function hasCode(error: unknown, code: string): boolean {
-  return error instanceof Error && "code" in error && error.code === code;
+  return isError(error) && "code" in error && error.code === code;
 }

@@ -1,7 +1,9 @@
 /** Durable writes to a file, with the fastest method that the system supports. */
+
 import { constants } from "node:fs";
 import { type FileHandle, open } from "node:fs/promises";
 import { assert } from "../../raft/assert.ts";
+import { isError } from "../is-error.ts";
 import { BLOCK_BYTES, DirectFile } from "./direct-file.ts";
 import { writeAll } from "./file-writes.ts";
 
@@ -97,7 +99,7 @@ async function writtenDirectly(file: DirectFile, from: Uint8Array, position: num
 }
 
 function isRefusal(error: unknown): boolean {
-  return error instanceof Error && "code" in error && error.code === "EINVAL";
+  return isError(error) && "code" in error && error.code === "EINVAL";
 }
 
 /**

@@ -1,10 +1,12 @@
 /** Opens the state store in LevelDB. */
+
 import { copyFile, mkdtemp, rm, symlink } from "node:fs/promises";
 import { tmpdir } from "node:os";
 import { join, resolve } from "node:path";
 import { ClassicLevel } from "classic-level";
 import { must } from "../../raft/assert.ts";
 import type { Backend, OpenOptions } from "../backend.ts";
+import { isError } from "../is-error.ts";
 import { bytesOfCopy, copyStore, hasRoomForCopy, removeCopy } from "./level-copy.ts";
 import { BackendError, damagedError, misread, openError } from "./level-errors.ts";
 import { checkLevelFiles } from "./level-files.ts";
@@ -53,7 +55,7 @@ async function copyIfUseful(path: string, files: LevelFiles, options: LevelBacke
     await copyInPlace(path, files, options);
   } catch (error) {
     await removeCopy(path);
-    options.onCopyFailed?.(error instanceof Error ? error : new Error(String(error)));
+    options.onCopyFailed?.(isError(error) ? error : new Error(String(error)));
   }
 }
 

@@ -1,3 +1,4 @@
+import { isError } from "../is-error.ts";
 import type { Damage } from "./level-files.ts";
 import { LevelDamagedError } from "./level-manifest.ts";
 
@@ -51,8 +52,8 @@ function adviceFor(cause: Error): string {
 }
 
 export function rootCause(error: unknown): Error {
-  const here = error instanceof Error ? error : new Error(String(error));
-  return here.cause instanceof Error ? rootCause(here.cause) : here;
+  const here = isError(error) ? error : new Error(String(error));
+  return isError(here.cause) ? rootCause(here.cause) : here;
 }
 
 export function codeOf(error: Error): unknown {

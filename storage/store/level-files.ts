@@ -1,6 +1,7 @@
 import { readdir, readFile } from "node:fs/promises";
 import { join } from "node:path";
 import { crc32c } from "../crc32c.ts";
+import { isError } from "../is-error.ts";
 import { damageOfTable, masked } from "./level-tables.ts";
 
 /**
@@ -51,7 +52,7 @@ export async function levelNames(path: string): Promise<string[]> {
   try {
     return await readdir(path);
   } catch (error) {
-    if (error instanceof Error && "code" in error && error.code === "ENOENT") return [];
+    if (isError(error) && "code" in error && error.code === "ENOENT") return [];
     throw error;
   }
 }

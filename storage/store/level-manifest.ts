@@ -3,8 +3,10 @@
  * from a crash, and LevelDB deletes them. If CURRENT, which names the MANIFEST, is missing, LevelDB deletes all files
  * and creates a new store. So such a store must not be opened.
  */
+
 import { readFile } from "node:fs/promises";
 import { join } from "node:path";
+import { isError } from "../is-error.ts";
 import { type Damage, damageOfLog, levelNames, logOf, logRecords } from "./level-files.ts";
 import { compareVersions, rowKeyOf } from "./level-keys.ts";
 import { damageOfTable } from "./level-tables.ts";
@@ -138,7 +140,7 @@ async function damageOfFile(directory: string, name: string): Promise<number | u
   try {
     return damageOfTable(await read(directory, name));
   } catch (error) {
-    if (error instanceof Error && "code" in error && error.code === "ENOENT") return undefined;
+    if (isError(error) && "code" in error && error.code === "ENOENT") return undefined;
     throw error;
   }
 }

@@ -2,6 +2,7 @@ import { readdir, stat } from "node:fs/promises";
 import { join } from "node:path";
 import { performance } from "node:perf_hooks";
 import type { BackendSize } from "../backend.ts";
+import { isError } from "../is-error.ts";
 import { codeOf } from "./level-errors.ts";
 import type { Level } from "./level-writer.ts";
 
@@ -84,7 +85,7 @@ async function sizeOf(file: string): Promise<number> {
   try {
     return (await stat(file)).size;
   } catch (error) {
-    const code = error instanceof Error ? codeOf(error) : undefined;
+    const code = isError(error) ? codeOf(error) : undefined;
     if (code === "ENOENT" || (code === "EPERM" && process.platform === "win32")) return 0;
     throw error;
   }

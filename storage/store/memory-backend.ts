@@ -1,5 +1,6 @@
 import { assert } from "../../raft/assert.ts";
 import type { Backend, BackendSize, BackendSnapshot, Bucket, OnSlice, RowSource } from "../backend.ts";
+import { isError } from "../is-error.ts";
 import { lowerBound } from "../mvcc/lower-bound.ts";
 import { slices } from "../row-slices.ts";
 import { BUCKETS } from "../schema.ts";
@@ -104,7 +105,7 @@ class MemoryStore implements MemoryBackend {
       apply(layers, this.#durable);
       await this.#options.afterDurable?.();
     } catch (error) {
-      this.#failure = error instanceof Error ? error : new Error(String(error));
+      this.#failure = isError(error) ? error : new Error(String(error));
       throw this.#failure;
     }
     this.#overlay.flushed();

@@ -1,4 +1,5 @@
 import { BoltError } from "../bbolt/format.ts";
+import { isError } from "../is-error.ts";
 import { BackendError, codeOf, rootCause } from "./level-errors.ts";
 
 /** An error that is sent to another thread would lose its class and its code. */
@@ -9,7 +10,7 @@ export interface SentError {
 }
 
 export function sentError(error: unknown): SentError {
-  const { name, message } = error instanceof Error ? error : new Error(String(error));
+  const { name, message } = isError(error) ? error : new Error(String(error));
   const cause = rootCause(error);
   return { name, message, cause: { message: cause.message, code: codeOf(cause) } };
 }

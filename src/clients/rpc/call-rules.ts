@@ -1,4 +1,5 @@
 import { type Codec, DecodeError, decode } from "../../../proto/codec.ts";
+import { isError } from "../../../storage/is-error.ts";
 import { ApiError, Code, malformed } from "../../api/errors.ts";
 
 /** The limits for the messages of a call, in bytes. */
@@ -59,7 +60,7 @@ export function isLateBug(thrown: unknown, signal: AbortSignal | undefined): boo
   if (thrown instanceof ApiError) return false;
   if (signal?.aborted !== true) return true;
   // Node's functions wrap the reason in an error of their own.
-  return thrown !== signal.reason && !(thrown instanceof Error && thrown.cause === signal.reason);
+  return thrown !== signal.reason && !(isError(thrown) && thrown.cause === signal.reason);
 }
 
 export function malformedTimeout(header: string): ApiError {

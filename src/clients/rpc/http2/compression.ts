@@ -1,4 +1,5 @@
 import { constants, gunzipSync, gzipSync, inflateSync } from "node:zlib";
+import { isError } from "../../../../storage/is-error.ts";
 import { ApiError, Code } from "../../../api/errors.ts";
 import { inflatesTooFar, unknownEncoding } from "../call-rules.ts";
 
@@ -56,7 +57,7 @@ function inflated(
     work = message.length;
     return work > maxBytes ? inflatesTooFar(maxBytes) : message;
   } catch (thrown) {
-    const isTooLarge = thrown instanceof Error && "code" in thrown && thrown.code === "ERR_BUFFER_TOO_LARGE";
+    const isTooLarge = isError(thrown) && "code" in thrown && thrown.code === "ERR_BUFFER_TOO_LARGE";
     if (isTooLarge) return inflatesTooFar(maxBytes);
     return new ApiError(Code.Internal, `grpc: failed to decompress the received message: ${messageOf(thrown)}`);
   } finally {
@@ -69,5 +70,5 @@ export function gzipped(bytes: Buffer): Buffer {
 }
 
 function messageOf(thrown: unknown): string {
-  return thrown instanceof Error ? thrown.message : String(thrown);
+  return isError(thrown) ? thrown.message : String(thrown);
 }
