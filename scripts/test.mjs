@@ -12,8 +12,11 @@ ensureEtcd();
 const vitest = (...words) => run(join(root, "node_modules", ".bin", "vitest"), ["run", ...words]);
 const words = process.argv.slice(2);
 if (words.some((word) => word.includes("long.test") || word.includes("alerts"))) ensurePrometheus();
-if (words.length === 1 && words[0] === ".long.test.ts") vitest("--exclude", "test/timing/**", ...words);
-else if (words.length > 0) vitest(...words);
+if (words.length === 1 && words[0] === ".long.test.ts") {
+  vitest("--exclude", "test/timing/**", ...words);
+  say("now the suites that measure time, with the machine to themselves");
+  vitest("--no-file-parallelism", "test/timing/distance", "test/timing/client-load");
+} else if (words.length > 0) vitest(...words);
 else {
   run("npm", ["run", "--silent", "check"]);
   vitest("--exclude", "test/timing/**", "--exclude", "test/docker/**", "--exclude", "**/*.long.test.ts");

@@ -185,11 +185,13 @@ async function refuseOtherVersions(
   deps: JoinDeps,
 ): Promise<void> {
   const clusters = await Promise.all(members.map((member) => clusterVersionOf(member, deps)));
-  const downgrading = await Promise.all(members.map((member) => isDowngrading(member, deps)));
-  const newest = etcdVersion === undefined || downgrading.includes(true) ? NEWEST_ETCD_VERSION : etcdVersion;
   const known = clusters.flatMap((version) =>
     version !== undefined && /^\d+\.\d+\.\d+/.test(version) ? [version] : [],
   );
+  // The question needs a majority. A cluster of one that has added this member has none, and takes no writes while it waits.
+  const isAbove = etcdVersion !== undefined && known.some((version) => compareVersions(version, etcdVersion) > 0);
+  const downgrading = isAbove ? await Promise.all(members.map((member) => isDowngrading(member, deps))) : [];
+  const newest = etcdVersion === undefined || downgrading.includes(true) ? NEWEST_ETCD_VERSION : etcdVersion;
   const fits = (version: string): boolean =>
     compareVersions(version, OLDEST_CLUSTER) >= 0 && compareVersions(version, newest) <= 0;
   if (known.length > 0 && known.every(fits)) return;
