@@ -1,5 +1,4 @@
 import type { ClientDuplexStream, ClientReadableStream } from "@grpc/grpc-js";
-import { rpcs } from "../../proto/generated/services.ts";
 import { abortable, LONGEST_TIMER_MS, pause } from "./abortable.ts";
 import { type Endpoint, encodeRequest } from "./endpoint.ts";
 import type { Endpoints } from "./endpoints.ts";
@@ -30,6 +29,10 @@ interface CallKind extends CallOptions {
   readonly isRepeatable?: boolean;
   /** Members without a leader can answer. */
   readonly needsNoLeader?: boolean;
+  /** The request does not wait behind the program's reads and writes. */
+  readonly isUrgent?: boolean;
+  /** Called when the request leaves the queue. */
+  readonly onStart?: () => void;
 }
 
 /** A request on its way to any member. */
@@ -38,6 +41,7 @@ interface Outgoing extends Queued {
   readonly writes: boolean;
   readonly isRepeatable: boolean;
   readonly needsNoLeader: boolean;
+  readonly onStart: (() => void) | undefined;
 }
 
 /** Where a request was sent, and as whom. */
@@ -74,10 +78,11 @@ export class Connection {
   readonly timeoutMs: number;
   readonly #closed = new AbortController();
   /**
-   * The time to live of a lease runs while its grant waits, and requests that need no leader must not wait for those that do.
-   * So both have their own queue. Watches and renewals are streams, which never wait in a queue.
+   * Grants of leases and the reads that guard a lock must not wait for a long queue. Requests that need no leader must not wait
+   * for those that do. Watches and renewals are streams, which never wait in a queue. A revoke waits like any write, so that the
+   * release of a lock does not overtake the writes of its holder.
    */
-  readonly #queues = { leases: this.#newQueue(), leaderless: this.#newQueue(), others: this.#newQueue() };
+  readonly #queues = { urgent: this.#newQueue(), leaderless: this.#newQueue(), others: this.#newQueue() };
 
   constructor(endpoints: Endpoints, login: Login, timeoutMs: number) {
     this.#endpoints = endpoints;
@@ -98,7 +103,7 @@ export class Connection {
   call<Request, Response>(
     rpc: UnaryRpc<Request, Response>,
     request: Partial<Request>,
-    { signal, timeoutMs, isRepeatable = false, needsNoLeader = false }: CallKind = {},
+    { signal, timeoutMs, isRepeatable = false, needsNoLeader = false, isUrgent = false, onStart }: CallKind = {},
   ): Promise<Response> {
     // Not an async function, whose frame would stay in memory for each waiting request.
     try {
@@ -113,8 +118,10 @@ export class Connection {
         writes: !isReadOnly(rpc.path, request),
         isRepeatable,
         needsNoLeader,
+        onStart,
       };
-      return this.#queueFor(outgoing).run(outgoing) as Promise<Response>;
+      const { urgent, leaderless, others } = this.#queues;
+      return (isUrgent ? urgent : needsNoLeader ? leaderless : others).run(outgoing) as Promise<Response>;
     } catch (error) {
       return Promise.reject(error);
     }
@@ -125,7 +132,11 @@ export class Connection {
     endpoint: Endpoint,
     rpc: UnaryRpc<Request, Response>,
     request: Partial<Request>,
-    { signal, timeoutMs = this.timeoutMs, needsNoLeader = true }: Omit<CallKind, "isRepeatable"> = {},
+    {
+      signal,
+      timeoutMs = this.timeoutMs,
+      needsNoLeader = true,
+    }: Omit<CallKind, "isRepeatable" | "isUrgent" | "onStart"> = {},
   ): Promise<Response> {
     const bytes = encodeRequest(rpc, request);
     return await this.#untilLeader(checkedTimeout(timeoutMs), signal, async (deadline) => {
@@ -205,14 +216,9 @@ export class Connection {
     return new RequestQueue((outgoing, deadline) => this.#send(outgoing, deadline));
   }
 
-  #queueFor({ rpc, needsNoLeader }: Outgoing): RequestQueue<Outgoing> {
-    const { leases, leaderless, others } = this.#queues;
-    if (rpc.path === rpcs.LeaseLeaseGrant.path || rpc.path === rpcs.LeaseLeaseRevoke.path) return leases;
-    return needsNoLeader ? leaderless : others;
-  }
-
   async #send(outgoing: Outgoing, deadline: number): Promise<unknown> {
     const { rpc, bytes, signal, timeoutMs, writes, isRepeatable, needsNoLeader } = outgoing;
+    outgoing.onStart?.();
     /** Whether a member may have carried out one of the attempts. */
     let mayBeApplied = false;
     /** The error of the attempt before, if it explains a timeout of this one. */
@@ -233,7 +239,8 @@ export class Connection {
           error = namingMember(error, origin.endpoint.address, timeoutMs);
           this.#learnFrom(error, origin);
         }
-        if (error.code === "DeadlineExceeded") throw (noLeader ?? error).with({ mayBeApplied });
+        if (error.code === "DeadlineExceeded")
+          throw (mayBeApplied ? error : (noLeader ?? error)).with({ mayBeApplied });
         const canRepeat = (isRepeatable || !mayBeApplied) && this.#canPass(error);
         if (!canRepeat || !(await pauseToRepeat(attempt, deadline, timeoutMs, signal)))
           throw error.with({ mayBeApplied });

@@ -1,6 +1,7 @@
+import "./dispose-symbols.ts";
 import { randomBytes } from "node:crypto";
 import { rpcs } from "../../proto/generated/services.ts";
-import { LONGEST_TIMER_MS, onAbort, pause } from "./abortable.ts";
+import { LONGEST_TIMER_MS, onAbort, pause, settledWithin } from "./abortable.ts";
 import type { CallOptions, Connection, OpenStream } from "./connection.ts";
 import { type HeldLease, heldLeases } from "./held-lease.ts";
 import { RequestError } from "./request-error.ts";
@@ -49,7 +50,7 @@ export class Lease implements AsyncDisposable {
 
   static async grant(connection: Connection, { ttlSeconds = TTL_SECONDS, ...options }: LeaseOptions): Promise<Lease> {
     const id = randomBytes(8).readBigInt64BE() & 0x7fff_ffff_ffff_ffffn;
-    const granted = now();
+    let granted = now();
     const ended = new AbortController();
     let lease: Lease | undefined;
     if (heldLeases.hasSubscribers) {
@@ -67,7 +68,10 @@ export class Lease implements AsyncDisposable {
       } satisfies HeldLease);
     }
     try {
-      lease = new Lease(connection, id, await request(connection, id, Math.ceil(ttlSeconds), options), granted, ended);
+      const grantedTtl = await request(connection, id, Math.ceil(ttlSeconds), options, () => {
+        granted = now();
+      });
+      lease = new Lease(connection, id, grantedTtl, granted, ended);
       return lease;
     } catch (error) {
       ended.abort();
@@ -94,8 +98,9 @@ export class Lease implements AsyncDisposable {
     }
   }
 
+  /** Never rejects if the lease has ended before, because that would hide the reason. */
   async [Symbol.asyncDispose](): Promise<void> {
-    await this.revoke();
+    await (this.signal.aborted ? settledWithin(RETRY_MS, this.revoke()) : this.revoke());
   }
 
   #end(reason: string): void {
@@ -174,10 +179,22 @@ export class Lease implements AsyncDisposable {
 }
 
 /** Returns the time-to-live that the cluster has granted. */
-async function request(connection: Connection, ID: bigint, TTL: number, options: CallOptions): Promise<number> {
+async function request(
+  connection: Connection,
+  ID: bigint,
+  TTL: number,
+  options: CallOptions,
+  onStart: () => void,
+): Promise<number> {
   try {
     // The id is random, so a repeated request can only find its own lease.
-    return (await connection.call(rpcs.LeaseLeaseGrant, { ID, TTL }, { ...options, isRepeatable: true })).TTL;
+    return (
+      await connection.call(
+        rpcs.LeaseLeaseGrant,
+        { ID, TTL },
+        { ...options, isRepeatable: true, isUrgent: true, onStart },
+      )
+    ).TTL;
   } catch (error) {
     if (error instanceof RequestError && error.reason === "leaseExists") return TTL;
     throw error;

@@ -86,7 +86,7 @@ export class Line<Value> {
   async untilGone({ key, revision }: Place<Key>, signal: AbortSignal): Promise<void> {
     for (;;) {
       const request = { key: this.#prefix.key(key), keysOnly: true };
-      const read = () => this.#connection.call(rpcs.KVRange, request, { signal, isRepeatable: true });
+      const read = () => this.#connection.call(rpcs.KVRange, request, { signal, isRepeatable: true, isUrgent: true });
       const { kvs, header } = await persist(read, signal);
       if (kvs[0] === undefined || decode(KeyValue, kvs[0]).createRevision !== revision) return;
       try {
@@ -113,7 +113,7 @@ export class Line<Value> {
       limit: 1,
       keysOnly: true,
     };
-    const read = () => this.#connection.call(rpcs.KVRange, request, { signal, isRepeatable: true });
+    const read = () => this.#connection.call(rpcs.KVRange, request, { signal, isRepeatable: true, isUrgent: true });
     const { kvs } = await persist(read, signal);
     if (kvs[0] === undefined) return undefined;
     const { key, createRevision } = decode(KeyValue, kvs[0]);

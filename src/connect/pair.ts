@@ -44,7 +44,7 @@ function decodedValue<Value>(key: string, modRevision: number, value: Uint8Array
 
 /**
  * The codec cannot read a value that another program has written. A watch that ends with this error can be opened again after
- * `modRevision`.
+ * its `position`, which is past that value.
  */
 export class ValueError extends Error {
   override readonly name = "ValueError";

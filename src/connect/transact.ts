@@ -44,14 +44,18 @@ export async function transact<Value, Result>(
       signal.throwIfAborted();
       began = steadyNow();
       const draft = new Draft(connection, format, options, beforeReading);
+      let outcome: { readonly result: Result } | undefined;
       try {
-        const result = await abortable(run(draft), signal);
-        // Reads of one revision are consistent by themselves.
-        if (draft.operations.length === 0) return result;
-        const transaction = empty.if(...draft.conditions).do(...draft.operations);
-        if ((await transaction.commit(options)).succeeded) return result;
+        outcome = { result: await abortable(run(draft), signal) };
       } catch (error) {
         if (!draft.isOutdated) throw error;
+      }
+      // The function may have caught the error of an outdated read. Its result then lacks that value.
+      if (outcome !== undefined && !draft.isOutdated) {
+        // Reads of one revision are consistent by themselves.
+        if (draft.operations.length === 0) return outcome.result;
+        const transaction = empty.if(...draft.conditions).do(...draft.operations);
+        if ((await transaction.commit(options)).succeeded) return outcome.result;
       }
       // A pause that is shorter than an attempt would not separate two clients.
       const pauseMs = Math.random() * Math.min(Math.max(1, steadyNow() - began) * 2 ** (attempt + 1), LONGEST_PAUSE_MS);

@@ -1,3 +1,4 @@
+import "./dispose-symbols.ts";
 import { inspect } from "node:util";
 import { WatchCreateRequest, type WatchRequest, type WatchResponse } from "../../proto/generated/etcdserverpb.ts";
 import { rpcs } from "../../proto/generated/services.ts";
@@ -146,10 +147,10 @@ export class Watch<Value> implements AsyncIterable<Change<Value>>, AsyncDisposab
       this.#advance(revision);
       // The first response after a position repeats the changes of its revision.
       if (at < this.#returned && revision === revisions[0]) continue;
-      const change = changeOf(event, this.#format);
       this.#returned++;
       if (revisions[at + 1] !== revision) this.#advance(revision + 1);
-      yield change;
+      // If the value cannot be read, the position is already past it.
+      yield changeOf(event, this.#format);
     }
     this.#advance(reachedRevision(response) + 1);
   }

@@ -188,7 +188,7 @@ async function refuseOtherVersions(
   const known = clusters.flatMap((version) =>
     version !== undefined && /^\d+\.\d+\.\d+/.test(version) ? [version] : [],
   );
-  // The question needs a majority. A cluster of one that has added this member has none, and takes no writes while it waits.
+  // `/downgrade/enabled` needs a majority. A cluster of one that has added this member has none, and takes no writes while it waits.
   const isAbove = etcdVersion !== undefined && known.some((version) => compareVersions(version, etcdVersion) > 0);
   const downgrading = isAbove ? await Promise.all(members.map((member) => isDowngrading(member, deps))) : [];
   const newest = etcdVersion === undefined || downgrading.includes(true) ? NEWEST_ETCD_VERSION : etcdVersion;

@@ -89,3 +89,25 @@ test.each(process.platform === "linux" ? [0, 1] : [0])(
     }
   },
 );
+
+test("a write that a member may have taken is not reported with the missing leader of an earlier attempt", async () => {
+  await using member = await scriptedMember((earlier) => (earlier === 0 ? errors.noLeader : "silence"));
+  await using db = connect({ endpoints: member.address, timeoutMs: 3_000 });
+  await expect(db.put("a", "1")).rejects.toMatchObject({ code: "DeadlineExceeded", mayBeApplied: true });
+});
+
+test("transact commits only once if its function has caught the error of an outdated read", async () => {
+  let [ranges, commits] = [0, 0];
+  await using member = await scriptedMember((_, path) => {
+    if (path.endsWith("Range")) return ranges++ === 0 ? errors.compacted : "answer";
+    commits++;
+    return errors.timeout;
+  });
+  await using db = connect({ endpoints: member.address, timeoutMs: 60_000 });
+  const done = db.transact(async (draft) => {
+    await draft.get("x").catch(() => undefined);
+    draft.put("y", "1");
+  });
+  await expect(done).rejects.toMatchObject({ mayBeApplied: true });
+  expect([ranges, commits]).toEqual([2, 1]);
+});
