@@ -133,13 +133,14 @@ describe("N-11, N-12: a reached quota", () => {
       cluster = await startCluster(1, extraFlags);
       const [client] = clients() as [ApiClient];
       const overwrite = async (): Promise<void> => {
-        for (let key = 0; key < 6; key++) await client.put(`key/${key}`, "", { value: randomBytes(1_000_000) });
+        // Two versions of these keys and the 4 MB of LevelDB's log fit into the quota.
+        for (let key = 0; key < 6; key++) await client.put(`key/${key}`, "", { value: randomBytes(750_000) });
       };
       // A new member would get a snapshot instead of the log.
       const learner = await addMember(cluster, "learner", { learner: true, extraFlags });
       await cluster.ready();
       await learner.kill("SIGTERM");
-      for (let round = 0; round < 14; round++) {
+      for (let round = 0; round < 19; round++) {
         await overwrite();
         await client.unary(rpcs.KVCompact, { revision: (await client.status()).header?.revision ?? 0 });
       }

@@ -239,9 +239,10 @@ export class Quota {
       if (this.#stopped) throw errors.stopped;
       this.#fullUntil = 0;
       if (await this.#fitsMeasured(fits)) return true;
-      const hasMoreToFree = isRemoved
-        ? history.compactRevision !== compactRevision
-        : history.pendingCompaction === undefined;
+      // Clients have written meanwhile, and their next compaction may be committed already.
+      await caughtUp();
+      const hasRemovalEnded = !isRemoved && history.pendingCompaction === undefined;
+      const hasMoreToFree = hasRemovalEnded || history.compactRevision !== compactRevision;
       if (!hasMoreToFree) break;
     }
     return false;
