@@ -35,7 +35,7 @@ const defaults = {
   quotaCheckMs: 1_000,
   /** Longest time that a member above its quota waits for the removal of compacted revisions before it raises NOSPACE. */
   freeWaitMs: 300_000,
-  /** It also stops waiting when it has grown by its disk quota, or by this share of its memory quota. */
+  /** It also stops waiting when its store has doubled, or has grown by this share of its memory quota. */
   freeGrowthShare: 0.25,
   /** Above this share of its memory quota, a member applies no entries while it removes compacted revisions. */
   holdApplyShare: 1.5,

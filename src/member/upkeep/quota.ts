@@ -255,7 +255,8 @@ export class Quota {
   async #removed(fits: () => boolean, callerDeadline: number): Promise<boolean> {
     const { env, history, knownBytes, memory, limits } = this.#deps;
     const deadline = env.now() + limits.freeWaitMs;
-    const maxBytes = knownBytes() + this.#quotaBytes;
+    // The size is an estimate, whose error grows with the store.
+    const maxBytes = 2 * Math.max(knownBytes(), this.#quotaBytes);
     const maxShare = memory.share + limits.freeGrowthShare;
     while (history.pendingCompaction !== undefined && !fits()) {
       if (this.#stopped) throw errors.stopped;

@@ -247,7 +247,7 @@ test.each([
 
 test.each<[string, () => unknown]>([
   ["takes too long", () => env.advance(freeWaitMs)],
-  ["lets the store grow", () => resize(2_200)],
+  ["lets the store grow", () => resize(2_300)],
   ["lets the heap grow", () => Object.assign(heap, { state: HEAP_BYTES / 2 })],
 ])("the alarm is raised if the removal of the history %s", async (_, happen) => {
   resize(1_100);
