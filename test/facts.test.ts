@@ -77,7 +77,8 @@ describe("names of tests", () => {
 
   test("are found in every file, as many as there are calls that have a text for a name", () => {
     for (const { file, source } of testFiles()) {
-      const calls = source.match(/^[ \t]*(test|it|describe)(\((?!\w+[,.])|\.(each|for|skipIf|runIf|concurrent)\b)/gm) ?? [];
+      const calls =
+        source.match(/^[ \t]*(test|it|describe)(\((?!\w+[,.])|\.(each|for|skipIf|runIf|concurrent)\b)/gm) ?? [];
       expect(testNames(source).length, file).toBe(calls.length);
     }
   });
