@@ -135,13 +135,6 @@ export class Reader {
     return view;
   }
 
-  /** Returns everything up to `end`, without decoding it. */
-  rest(end: number): Buffer {
-    const view = this.#buffer.subarray(this.position, end);
-    this.position = end;
-    return view;
-  }
-
   latin1(): string {
     const end = this.limit();
     const text = this.#buffer.toString("latin1", this.position, end);

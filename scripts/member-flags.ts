@@ -31,7 +31,9 @@ const text = `// Made by scripts/member-flags.ts from src/config/flags.ts. Do no
  * The flags of a member (docs/flags.md) in camel case. A duration is text such as "1m30s", or a number of milliseconds.
  */
 export interface MemberFlags {
-${options.join("")}}
+${options.join("")}  /** @deprecated Has no effect. The member logs a warning. */
+  readonly grpcProcesses?: number | undefined;
+}
 `;
 if (process.argv.includes("--check")) {
   let before = "";

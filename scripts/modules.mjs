@@ -7,11 +7,10 @@ export const library = {
   testcontainers: "src/library/container",
 };
 
-/** The programs that a member runs in threads and processes. */
+/** The programs that a member runs in threads. */
 export const helpers = {
   "password-thread": "src/member/auth/password-thread",
   "load-thread": "storage/store/load-thread",
-  "grpc-process": "src/clients/processes/grpc-process",
 };
 
 /**

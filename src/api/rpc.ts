@@ -1,7 +1,6 @@
 import type { Codec } from "../../proto/codec.ts";
 import type { CallLimits } from "./call-limits.ts";
 import type { Credentials } from "./caller.ts";
-import type { ApiError } from "./errors.ts";
 
 /**
  * One method of a gRPC service.
@@ -28,8 +27,6 @@ export interface CallContext extends CallLimits, Credentials {
   metadata(name: string): string | undefined;
   /** "127.0.0.1:53122", for logs. */
   readonly peer: string;
-  /** Called when `aborted` becomes true. A handler may set it, and needs no signal then, which costs more. */
-  onAborted?: ((reason: ApiError) => void) | undefined;
 }
 
 /** Receives the result of a unary call. Exactly one method is called, once, and never synchronously. Neither throws. */

@@ -20,16 +20,6 @@ export interface ClientAddresses {
   readonly rpc: RpcServer;
   /** Serves HTTP/1. If undefined, such connections are closed. */
   readonly http?: HttpServer | undefined;
-  /** Takes connections that use only gRPC. */
-  readonly processes?: OtherProcesses | undefined;
-}
-
-/** Other processes, which serve connections for this one. */
-export interface OtherProcesses {
-  /** See `PassOn`. */
-  take(socket: Socket, place: number): boolean;
-  /** Running calls may take `graceMs`. */
-  close(graceMs: number): Promise<void>;
 }
 
 export interface ClientListener {
@@ -67,23 +57,6 @@ export async function listenClient(
   return port;
 }
 
-/** Connections of clients that another process accepts. They must use gRPC. */
-export interface ClientReceiver {
-  /** `place` is the number of the address. */
-  receive(place: number, socket: Socket): void;
-  /** Waits for running requests, and closes the remaining connections after `graceMs`. */
-  close(graceMs: number): Promise<void>;
-}
-
-export function receiveClients(addresses: ClientAddresses, options: ClientListenerOptions): ClientReceiver {
-  const port = new ClientPort(options);
-  const starts = port.receive(addresses);
-  return {
-    receive: (place, socket) => starts[place]?.(socket),
-    close: (graceMs) => port.close(graceMs),
-  };
-}
-
 class ClientPort implements ClientListener {
   readonly addresses: (readonly Address[])[] = [];
   readonly #options: ClientListenerOptions;
@@ -109,10 +82,8 @@ class ClientPort implements ClientListener {
   }
 
   async listen(addresses: ClientAddresses): Promise<void> {
-    const { urls, rpc, http, processes } = addresses;
-    const passOn = processes && ((socket: Socket, place: number) => processes.take(socket, place));
-    if (processes !== undefined) this.#finishers.push((graceMs) => processes.close(graceMs));
-    this.addresses.push(await this.#listener.listen(urls, (socket) => this.#serve(socket, addresses), passOn));
+    const { urls, rpc, http } = addresses;
+    this.addresses.push(await this.#listener.listen(urls, (socket) => this.#serve(socket, addresses)));
     this.#finishers.push((graceMs) => rpc.close(graceMs));
     if (http === undefined) return;
     http.on("request", ({ socket }) => this.#listener.used(socket));
@@ -120,11 +91,6 @@ class ClientPort implements ClientListener {
     if (http.listenerCount("upgrade") > 0) http.on("upgrade", ({ socket }) => this.#listener.used(socket));
     const connections = countRequests(http);
     this.#finishers.push((graceMs) => finishHttp(http, connections, graceMs, this.#options.env));
-  }
-
-  receive(addresses: ClientAddresses): readonly ((socket: Socket) => void)[] {
-    this.#finishers.push((graceMs) => addresses.rpc.close(graceMs));
-    return this.#listener.receive(addresses.urls, (socket) => this.#serve(socket, addresses));
   }
 
   async close(graceMs: number, isReplaced = false): Promise<void> {

@@ -18,7 +18,6 @@ import type { Exchange } from "./json/exchange.ts";
 import { Gateway } from "./json/gateway.ts";
 import { createMetrics } from "./metrics/metrics.ts";
 import type { ReadMetrics } from "./metrics/process-metrics.ts";
-import { GrpcProcesses } from "./processes/grpc-processes.ts";
 import { createRoutes } from "./routes.ts";
 import { createHttp2Server, http2Defaults } from "./rpc/http2/http2-server.ts";
 import { acceptWebSockets } from "./websocket-upgrades.ts";
@@ -111,29 +110,10 @@ export async function serveClients(
     });
   const { listenClientUrls: urls, listenClientHttpUrls: httpUrls } = config;
   const isSplit = httpUrls.length > 0;
-  const processes =
-    config.grpcProcesses === 0
-      ? undefined
-      : await GrpcProcesses.start(
-          config.grpcProcesses,
-          {
-            urls,
-            tls: config.clientTls,
-            paths: handlers.map(({ rpc }) => rpc.path),
-            maxReceiveBytes,
-            maxConcurrentStreams: config.maxConcurrentStreams,
-            maxConnections,
-            keepaliveMinTimeMs: config.keepaliveMinTimeMs,
-            keepaliveIntervalMs: config.keepaliveIntervalMs,
-            keepaliveTimeoutMs: config.keepaliveTimeoutMs,
-          },
-          handlers,
-          { ...http2Defaults, maxReceiveBytes, env, logger, observer },
-        );
   const listener = await listenClient(
     isSplit
       ? [
-          { urls, rpc: grpcServer(handlers, {}), processes },
+          { urls, rpc: grpcServer(handlers, {}) },
           { urls: httpUrls, rpc: grpcServer([], plainHttp), http },
         ]
       : [{ urls, rpc: grpcServer(handlers, plainHttp), http }],

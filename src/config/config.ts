@@ -43,8 +43,6 @@ export interface Config extends AddressConfig, AuthConfig, ClusterConfig, Timing
   readonly maxTxnOps: number;
   readonly maxRequestBytes: number;
   readonly maxConcurrentStreams: number;
-  /** 0 if the member itself handles all connections. */
-  readonly grpcProcesses: number;
   /** Applied entries that stay in memory for slow followers. */
   readonly windowEntries: number;
   /** Files of the log that are kept for members that were away. 0 keeps all. */
@@ -224,7 +222,6 @@ function build(settings: Settings, warnings: string[]): Config {
     maxTxnOps: flags.int("max-txn-ops", 1, 1_000_000),
     maxRequestBytes: flags.int("max-request-bytes", 1, 256 << 20),
     maxConcurrentStreams: flags.int("max-concurrent-streams", 1, 4_294_967_295),
-    grpcProcesses: grpcProcesses(flags),
     windowEntries: flags.int("snapshot-catchup-entries", 1, 10_000_000),
     keepSegments: flags.int("max-wals", 0, 1_000_000),
     walSegmentBytes: flags.int("wal-segment-bytes", 4_096, 1 << 30),
@@ -253,15 +250,6 @@ function build(settings: Settings, warnings: string[]): Config {
     limits: DEFAULT_LIMITS,
     warnings,
   } satisfies Config);
-}
-
-function grpcProcesses(flags: FlagReader): number {
-  const count = flags.int("grpc-processes", 0, 64);
-  if (count === 0 || flags.text("listen-client-http-urls") !== "") return count;
-  throw new ConfigError(
-    "--grpc-processes needs --listen-client-http-urls, because these processes serve only gRPC: " +
-      "give HTTP (health, metrics, JSON) an address of its own",
-  );
 }
 
 /** As in etcd, every other value means 'basic'. */

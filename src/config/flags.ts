@@ -141,12 +141,6 @@ export const flags: readonly Flag[] = [
   flag("max-txn-ops", "int", "128", "maximum number of operations in a transaction"),
   flag("max-request-bytes", "int", "1572864", "maximum size of a request in bytes"),
   flag("max-concurrent-streams", "int", "4294967295", "maximum number of concurrent gRPC streams per connection"),
-  flag(
-    "grpc-processes",
-    "int",
-    "0",
-    "processes for the gRPC connections; needs --listen-client-http-urls (not in etcd)",
-  ),
   flag("grpc-keepalive-min-time", "durationMs", "5s", "shortest time between two pings of a client that is allowed"),
   flag("grpc-keepalive-interval", "durationMs", "2h", "silence of a client after which it is pinged; 0 is never"),
   flag(

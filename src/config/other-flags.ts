@@ -80,6 +80,7 @@ export const otherFlags: readonly OtherFlag[] = [
     "vv",
   ].map((name) => ignored(name, "anything", "", NO_EFFECT)),
   ignored("rpc-transport", "text", "", "the member has one gRPC server"),
+  ignored("grpc-processes", "int", "0", "the member serves all connections itself"),
 
   refused("proxy", "text", "off", "there is no proxy for API v2"),
   refused("discovery", "text", "", "its protocol needs API v2: use --discovery-endpoints and --discovery-token"),

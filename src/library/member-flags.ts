@@ -144,8 +144,6 @@ export interface MemberFlags {
   readonly maxRequestBytes?: number | undefined;
   /** Maximum number of concurrent gRPC streams per connection. Default: `4294967295` */
   readonly maxConcurrentStreams?: number | undefined;
-  /** Processes for the gRPC connections; needs --listen-client-http-urls (not in etcd). Default: `0` */
-  readonly grpcProcesses?: number | undefined;
   /** Shortest time between two pings of a client that is allowed. Default: `5s` */
   readonly grpcKeepaliveMinTime?: string | number | undefined;
   /** Silence of a client after which it is pinged; 0 is never. Default: `2h` */
@@ -196,4 +194,6 @@ export interface MemberFlags {
   readonly socketReusePort?: boolean | undefined;
   /** Debug, info, warn, error, panic or fatal. Default: `info` */
   readonly logLevel?: string | undefined;
+  /** @deprecated Has no effect. The member logs a warning. */
+  readonly grpcProcesses?: number | undefined;
 }

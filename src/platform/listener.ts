@@ -59,12 +59,6 @@ interface Place {
 
 type Serve = (socket: Socket) => void;
 
-/**
- * Gets accepted connections before anything was read from them, with the number of their address. Returns false if the
- * listener must serve the connection.
- */
-export type PassOn = (socket: Socket, place: number) => boolean;
-
 /** Accepts connections on several URLs, with and without TLS. */
 export class Listener {
   readonly #options: ListenerOptions;
@@ -91,30 +85,16 @@ export class Listener {
    * URLs. Instead of port 0, they have the port that the system has chosen. If it cannot listen on one of the URLs, it
    * stops listening on all, also on those of earlier calls, and rejects.
    */
-  async listen(urls: readonly string[], serve: Serve, passOn?: PassOn): Promise<readonly Address[]> {
+  async listen(urls: readonly string[], serve: Serve): Promise<readonly Address[]> {
     const start = this.#starter(serve);
     const addresses: Address[] = [];
     try {
-      for (const [number, place] of placesOf(urls).entries()) {
-        addresses.push(...(await this.#open(place, start(place), passOn && ((socket) => passOn(socket, number)))));
-      }
+      for (const place of placesOf(urls)) addresses.push(...(await this.#open(place, start(place))));
       return addresses;
     } catch (error) {
       this.stopAccepting();
       throw error;
     }
-  }
-
-  /**
-   * Serves connections that another process accepts at these URLs. Returns a function for each address, by the number that
-   * `passOn` gets.
-   */
-  receive(urls: readonly string[], serve: Serve): readonly Serve[] {
-    const start = this.#starter(serve);
-    return placesOf(urls).map((place) => {
-      const startHere = start(place);
-      return (socket) => this.#accept(socket, startHere);
-    });
   }
 
   /** The server behind the listener must call this when a connection has sent its first request. */
@@ -153,16 +133,14 @@ export class Listener {
     await Promise.all([this.#closed, ...gone]);
   }
 
-  async #open(place: Place, start: Serve, passOn: ((socket: Socket) => boolean) | undefined): Promise<Address[]> {
+  async #open(place: Place, start: Serve): Promise<Address[]> {
     const { address, urls, schemes } = place;
-    const accept: Serve = (socket) => {
-      if (passOn?.(socket) !== true) this.#accept(socket, start);
-    };
+    const accept: Serve = (socket) => this.#accept(socket, start);
     const name = `${this.#servers.length} ${urls.join()}`;
     const { endpoint, logger, keptPorts, sharesPorts } = this.#options;
     let server = keptPorts?.take(name, accept);
     if (server === undefined) {
-      server = createServer({ noDelay: true, pauseOnConnect: passOn !== undefined }, accept);
+      server = createServer({ noDelay: true }, accept);
       await bind(server, place, sharesPorts === true);
       logFailures(server, urls, endpoint, logger);
     }

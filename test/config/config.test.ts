@@ -3,6 +3,7 @@ import { type Config, checkInitialCluster, parseConfig, requestTimeoutMs } from 
 import { ConfigError } from "../../src/config/flag-values.ts";
 import { flags } from "../../src/config/flags.ts";
 import { minLeaseTtlSeconds } from "../../src/datadir/restored-machine.ts";
+import { configOf } from "../../src/library/member-options.ts";
 import { canSharePorts } from "../../src/platform/shared-ports.ts";
 
 const noFile = (path: string): string => {
@@ -49,6 +50,14 @@ describe("the command line", () => {
     const warnings = ["--rpc-transport has no effect in Quorate and is ignored"];
     expect(config(["--rpc-transport=grpc-js"]).warnings).toEqual(warnings);
     expect(config([], { ETCD_RPC_TRANSPORT: "grpc-js" }).warnings).toEqual(warnings);
+  });
+
+  test("--grpc-processes is accepted with a warning, also as variable and in a file", () => {
+    const warnings = ["--grpc-processes has no effect in Quorate and is ignored"];
+    expect(config(["--grpc-processes=2"]).warnings).toEqual(warnings);
+    expect(config([], { ETCD_GRPC_PROCESSES: "2" }).warnings).toEqual(warnings);
+    expect(parseConfig(["--config-file=f"], {}, () => "grpc-processes: 2")).toMatchObject({ config: { warnings } });
+    expect(configOf({ grpcProcesses: 2 }).warnings).toEqual(warnings);
   });
 
   test("--etcd-version is a minor version that members can report, also as variable and in a file", () => {

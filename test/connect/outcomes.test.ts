@@ -67,28 +67,23 @@ test("a timeout after a refusal for lack of a leader says so", async () => {
   await expect(db.get("a")).rejects.toMatchObject({ reason: "noLeader", mayBeApplied: false });
 });
 
-test.each(process.platform === "linux" ? [0, 1] : [0])(
-  "a stopping member refuses a put that waits for a leader, with %i gRPC processes",
-  async (processes) => {
-    const flags =
-      processes === 0 ? [] : [`--grpc-processes=${processes}`, "--listen-client-http-urls=http://127.0.0.1:0"];
-    const cluster = await startCluster(2, flags);
-    try {
-      const [member] = await cluster.followers();
-      if (member === undefined) throw new Error("no follower");
-      await using db = connect({ endpoints: member.endpoint, timeoutMs: 60_000 });
-      await (await cluster.leader()).kill();
-      await expect.poll(() => db.cluster.status(), { timeout: 30_000 }).toMatchObject([{ leader: 0n }]);
-      const putting = db.put("a", "1", { timeoutMs: 2_500 }).catch((error: unknown) => error);
-      // The member answers in order, so it has the put now.
-      await db.get("a", { mayBeStale: true });
-      await member.kill("SIGTERM");
-      expect(await putting).toMatchObject({ name: "RequestError", mayBeApplied: false });
-    } finally {
-      await cluster.destroy();
-    }
-  },
-);
+test("a stopping member refuses a put that waits for a leader", async () => {
+  const cluster = await startCluster(2);
+  try {
+    const [member] = await cluster.followers();
+    if (member === undefined) throw new Error("no follower");
+    await using db = connect({ endpoints: member.endpoint, timeoutMs: 60_000 });
+    await (await cluster.leader()).kill();
+    await expect.poll(() => db.cluster.status(), { timeout: 30_000 }).toMatchObject([{ leader: 0n }]);
+    const putting = db.put("a", "1", { timeoutMs: 2_500 }).catch((error: unknown) => error);
+    // The member answers in order, so it has the put now.
+    await db.get("a", { mayBeStale: true });
+    await member.kill("SIGTERM");
+    expect(await putting).toMatchObject({ name: "RequestError", mayBeApplied: false });
+  } finally {
+    await cluster.destroy();
+  }
+});
 
 test("a write that a member may have taken is not reported with the missing leader of an earlier attempt", async () => {
   await using member = await scriptedMember((earlier) => (earlier === 0 ? errors.noLeader : "silence"));

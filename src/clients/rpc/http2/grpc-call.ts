@@ -58,7 +58,6 @@ type Ended = ApiError | "ok";
  */
 export class GrpcCall implements CallContext, StreamReceiver, MessageTaker, Reply<unknown>, ResponseStream<unknown> {
   readonly deadline: number | undefined;
-  onAborted: ((reason: ApiError) => void) | undefined;
   readonly #stream: Http2Stream;
   readonly #head: CallHead;
   readonly #client: ClientAccount;
@@ -375,10 +374,7 @@ export class GrpcCall implements CallContext, StreamReceiver, MessageTaker, Repl
     this.#reader?.drop(this);
     if (this.#heldBytes > 0) this.release(this.#heldBytes);
     this.#heldBytes = 0;
-    if (how !== "ok") {
-      this.#abort?.abort(how);
-      this.onAborted?.(how);
-    }
+    if (how !== "ok") this.#abort?.abort(how);
     if (this.#receiver !== undefined) this.#closeReceiver(this.#receiver);
     this.#host.over(this);
     return true;
