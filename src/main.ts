@@ -2,6 +2,7 @@ import { basename } from "node:path";
 import type { ClientDeps, Stores } from "./cli/subcommand.ts";
 import { subcommandOf } from "./cli/subcommands.ts";
 import { type Ending, endProcess } from "./platform/ending.ts";
+import { nameProcess } from "./platform/process-name.ts";
 
 /** What a shell reports for a process that SIGPIPE has ended. */
 const SIGPIPE_EXIT = 141;
@@ -50,6 +51,7 @@ async function loadStores(): Promise<Stores> {
   return { disk, readOnlyDisk, openSource, openBackend: (path) => openLevelBackend(path) };
 }
 
+nameProcess();
 // Loading the code of a member takes longer than most commands.
 const words = process.argv.slice(2);
 const subcommand = await subcommandOf(basename(process.argv[1] ?? ""), words);

@@ -8,6 +8,7 @@ import { request as requestHttps } from "node:https";
 import { text } from "node:stream/consumers";
 import { type Config, parseConfig } from "../config/config.ts";
 import { type Address, parseAddress } from "../platform/address.ts";
+import { commandLineOf } from "../platform/process-name.ts";
 import type { Run, Terminal } from "./subcommand.ts";
 
 const TIMEOUT_MS = 9_000;
@@ -26,9 +27,10 @@ class RefusedCertificate extends Error {
 function settingsOfMember(pids: readonly string[]): Config {
   for (const pid of pids) {
     try {
-      const words = readFileSync(`/proc/${pid}/cmdline`, "utf8").split("\0").slice(0, -1);
-      const program = words.findIndex((word) => /\/(quorate|etcd)$/.test(word));
-      if (program < 1 || !/node$/.test(words[0] as string)) continue;
+      const words = commandLineOf(pid);
+      const program = words.findIndex((word) => /(^|\/)(quorate|etcd)$/.test(word));
+      // The command line begins with Node until the process has named itself.
+      if (program < 0 || (program > 0 && !/node$/.test(words[0] as string))) continue;
       const variables = readFileSync(`/proc/${pid}/environ`, "utf8").split("\0");
       const env = Object.fromEntries(
         variables.map((pair) => [pair.split("=", 1)[0], pair.slice(pair.indexOf("=") + 1)]),
