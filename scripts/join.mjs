@@ -6,22 +6,18 @@ import { build, transform } from "esbuild";
 import { INLINED, LEFT_OUT } from "./modules.mjs";
 
 const root = fileURLToPath(new URL("..", import.meta.url));
-const shared = { platform: "node", target: "node20", logLevel: "warning" };
-
-/** Writes ES modules to `folder`. Code that several of them need gets files of its own, which take time to load. */
-export async function joinAsModules(folder, modules, options = {}) {
-  // The inlined packages call `require`.
-  const js = 'import { createRequire as requireAt } from "node:module"; const require = requireAt(import.meta.url);';
-  await split(folder, modules, INLINED, { banner: { js }, ...options });
-}
+export const shared = { platform: "node", target: "node20", logLevel: "warning" };
 
 /**
  * Writes CommonJS modules to `folder`, with source maps. Both `import` and `require` load these files, so a program has one
  * copy of each class. esbuild shares code only between ES modules, so each file is converted afterwards.
  */
-export async function joinAsCommonJs(folder, modules, inlined = INLINED) {
+export async function joinAsCommonJs(folder, modules, inlined = INLINED, threads = { inputs: [], define: {} }) {
   const inject = [join(root, "scripts", "real-timers.mjs")];
-  const { outputFiles } = await split(folder, modules, inlined, { inject, sourcemap: "inline", write: false });
+  const options = { inject, define: threads.define, sourcemap: "inline", write: false };
+  const { outputFiles, metafile } = await split(folder, modules, inlined, options);
+  mkdirSync(folder, { recursive: true });
+  writeFileSync(join(folder, "LICENSES.txt"), licensesOf([...threads.inputs, ...Object.keys(metafile.inputs)]));
   for (const { path, text } of outputFiles) {
     const name = basename(path);
     const { code, map } = await transform(text, {
@@ -47,7 +43,7 @@ export function markAsCommonJs(folder) {
 
 async function split(folder, modules, inlined, options) {
   const entries = Object.entries(modules).map(([name, module]) => [name, join("dist", `${module}.js`)]);
-  const result = await build({
+  return await build({
     ...shared,
     ...options,
     absWorkingDir: root,
@@ -59,20 +55,17 @@ async function split(folder, modules, inlined, options) {
     metafile: true,
     plugins: [packages(inlined)],
   });
-  mkdirSync(folder, { recursive: true });
-  const licenses = licensesOf(Object.keys(result.metafile.inputs));
-  if (licenses !== "") writeFileSync(join(folder, "LICENSES.txt"), licenses);
-  return result;
 }
 
-/** Includes the `inlined` packages with their dependencies. Other packages stay imports. */
-function packages(inlined) {
+/** Includes the `inlined` packages with their dependencies, or all packages. Others stay imports. */
+export function packages(inlined) {
   return {
     name: "packages",
     setup(bundler) {
       bundler.onResolve({ filter: /^[@a-z]/ }, ({ path, importer, kind }) => {
         if (LEFT_OUT.includes(path)) return { path, namespace: "left-out" };
-        const isIncluded = kind === "entry-point" || inlined.includes(path) || packageOf(importer) !== undefined;
+        const isIncluded =
+          kind === "entry-point" || (inlined?.includes(path) ?? true) || packageOf(importer) !== undefined;
         return isIncluded || path.startsWith("node:") ? undefined : { path, external: true };
       });
       bundler.onLoad({ filter: /./, namespace: "left-out" }, ({ path }) => ({
@@ -88,14 +81,14 @@ function packageOf(file) {
   return /^.*node_modules\/(?:@[^/]+\/)?[^/]+/.exec(path)?.[0];
 }
 
-function licensesOf(files) {
+export function licensesOf(files) {
   const folders = new Set(files.flatMap((file) => packageOf(join(root, file)) ?? []));
   const texts = [...folders].sort().map((folder) => {
     const { name, version } = JSON.parse(readFileSync(join(folder, "package.json"), "utf8"));
     const notices = readdirSync(folder).filter((file) => /^(licen[cs]e|notice)/i.test(file));
     if (notices.length === 0) throw new Error(`${name} has no license file, so it must not be in a bundle`);
     const text = notices.map((file) => readFileSync(join(folder, file), "utf8")).join("\n");
-    return `The files in this folder contain ${name} ${version}, under this license:\n\n${text}`;
+    return `This program contains ${name} ${version}, under this license:\n\n${text}`;
   });
   return texts.join("\n\n");
 }

@@ -1,4 +1,6 @@
 import { basename } from "node:path";
+import { isSea } from "node:sea";
+import { isatty } from "node:tty";
 import type { ClientDeps, Stores } from "./cli/subcommand.ts";
 import { subcommandOf } from "./cli/subcommands.ts";
 import { type Ending, endProcess } from "./platform/ending.ts";
@@ -42,6 +44,7 @@ async function command(run: (deps: ClientDeps) => Promise<number>): Promise<void
 }
 
 async function loadStores(): Promise<Stores> {
+  if (isSea()) await (await import("./executable/prepare.ts")).prepareCommand(process.argv.slice(2));
   const [{ nodeDisk: disk, readOnlyNodeDisk: readOnlyDisk }, { openLevelBackend }, { grpcStateSource: openSource }] =
     await Promise.all([
       import("../storage/disk/node-disk.ts"),
@@ -51,9 +54,22 @@ async function loadStores(): Promise<Stores> {
   return { disk, readOnlyDisk, openSource, openBackend: (path) => openLevelBackend(path) };
 }
 
-nameProcess();
-// Loading the code of a member takes longer than most commands.
-const words = process.argv.slice(2);
-const subcommand = await subcommandOf(basename(process.argv[1] ?? ""), words);
-if (subcommand !== undefined) await command(subcommand);
-else await (await import("./serve.ts")).serve(words);
+/**
+ * Node makes every signal end the process again, so only bin/start.sh can know that nohup has started it. The executable
+ * goes by the other thing that nohup does: it leaves the program without a terminal.
+ */
+function surviveHangUp(): void {
+  if (![0, 1, 2].some(isatty)) process.on("SIGHUP", () => undefined);
+}
+
+async function main(words: readonly string[]): Promise<void> {
+  nameProcess();
+  if (isSea()) surviveHangUp();
+  // Loading the code of a member takes longer than most commands.
+  const subcommand = await subcommandOf(basename(process.argv[1] ?? ""), words);
+  if (subcommand !== undefined) return command(subcommand);
+  if (isSea()) await (await import("./executable/prepare.ts")).prepareMember(words);
+  await (await import("./serve.ts")).serve(words);
+}
+
+void main(process.argv.slice(2));

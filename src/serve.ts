@@ -1,7 +1,7 @@
 import { readFileSync } from "node:fs";
 import { createProcessMetrics } from "./clients/metrics/process-metrics.ts";
-import { type Config, parseConfig } from "./config/config.ts";
-import { ConfigError } from "./config/flag-values.ts";
+import { configOf } from "./config/command-line.ts";
+import type { Config } from "./config/config.ts";
 import type { Host } from "./member/life.ts";
 import { logStart, MemberRunner } from "./member/runner.ts";
 import { createNodeHost } from "./node-host.ts";
@@ -9,25 +9,13 @@ import { type Ending, endProcess } from "./platform/ending.ts";
 import { openLog } from "./platform/log-outputs.ts";
 import type { PinoLog } from "./platform/log-pino.ts";
 import { ServiceManager } from "./platform/service-manager.ts";
-import { decodeText } from "./platform/text-encoding.ts";
-import { ETCD_API_VERSION, QUORATE_VERSION } from "./platform/version.ts";
 
 const LOG_FLUSH_MS = 2_000;
 
 /** Runs a member until a signal or an error ends the process. `words` are its flags. */
 export async function serve(words: readonly string[]): Promise<void> {
-  let config: Config;
-  try {
-    const parsed = parseConfig(words, process.env, (path) => decodeText(readFileSync(path)));
-    if (parsed.kind === "help") return print(`${parsed.text}\n`);
-    if (parsed.kind === "version") return print(versionText());
-    config = parsed.config;
-  } catch (error) {
-    if (!(error instanceof ConfigError)) throw error;
-    process.stderr.write(`${error.message}\n`);
-    process.exitCode = error.exitCode;
-    return;
-  }
+  const config = configOf(words, readFileSync);
+  if (config === undefined) return;
   let log: PinoLog;
   try {
     log = await openLog(config.log);
@@ -100,22 +88,6 @@ async function runMember(config: Config, { logger: log, fatal }: PinoLog, exit: 
   if (isStopping) return;
   await member.start();
   if (!isStopping && !hasEnded) await serviceManager.ready();
-}
-
-/** The four lines of etcd, and the version of Quorate. */
-function versionText(): string {
-  return [
-    `etcd Version: ${ETCD_API_VERSION}`,
-    "Git SHA: none",
-    `Go Version: none (Node ${process.versions.node})`,
-    `Go OS/Arch: ${process.platform}/${process.arch}`,
-    `Quorate Version: ${QUORATE_VERSION}`,
-    "",
-  ].join("\n");
-}
-
-function print(text: string): void {
-  process.stdout.write(text);
 }
 
 function messageOf(error: unknown): string {

@@ -1,4 +1,4 @@
-import { createRequire } from "node:module";
+import { nativeModule } from "./native-module.ts";
 
 /**
  * Computes CRC-32C (Castagnoli, reflected 0x82f63b78): with instructions of the processor if there are many bytes, and with
@@ -32,7 +32,7 @@ export function crc32cByTables(bytes: Uint8Array, seed = 0, length = bytes.lengt
 /** Returns undefined on a system for which the package has no module. */
 function loadNative(): ((bytes: Uint8Array, seed: number) => number) | undefined {
   try {
-    return createRequire(import.meta.url)("@node-rs/crc32").crc32c;
+    return nativeModule<typeof import("@node-rs/crc32")>("@node-rs/crc32").crc32c;
   } catch {
     return undefined;
   }

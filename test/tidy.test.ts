@@ -64,7 +64,9 @@ const LAYERS = [
   "serve.ts",
   "library",
   "cli",
+  "executable",
   "main.ts",
+  "start.ts",
 ];
 
 describe("import rules (docs/architecture.md)", () => {

@@ -39,9 +39,11 @@ export interface ClientDeps extends Terminal {
 /** Loads a subcommand that needs the stores. */
 export const withStores =
   (load: () => Promise<Run>): (() => Promise<Run<ClientDeps>>) =>
-  async () => {
-    const run = await load();
-    return async (words, deps) => await run(words, { ...deps, ...(await deps.loadStores()) });
+  async () =>
+  async (words, deps) => {
+    // In the single executable, this makes the native modules available, so it comes first.
+    const stores = await deps.loadStores();
+    return await (await load())(words, { ...deps, ...stores });
   };
 
 /** Runs a subcommand with its arguments. Prints the result or the error, and resolves with the exit code. */

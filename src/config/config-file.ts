@@ -1,6 +1,5 @@
 /** Reads the configuration file: YAML with the names of the flags, and the sections of etcd. */
-import { createRequire } from "node:module";
-import type { Document, YAMLMap } from "yaml";
+import { type Document, isAlias, isMap, isScalar, isSeq, parseDocument, type YAMLMap } from "yaml";
 import { ConfigError } from "./flag-values.ts";
 import { kindOf } from "./known-flags.ts";
 import type { Setting, Settings } from "./settings.ts";
@@ -65,13 +64,6 @@ const OTHER_KEYS: ReadonlyMap<string, string> = new Map([
   ["experimental-snapshot-catch-up-entries", "experimental-snapshot-catchup-entries"],
 ]);
 
-const require = createRequire(import.meta.url);
-
-/** Loads the parser only for a member that has a configuration file, because that takes a tenth of the time of a start. */
-function yaml(): typeof import("yaml") {
-  return require("yaml");
-}
-
 /** Also ends a line in YAML, but the library does not know it. */
 const LONE_RETURN = /\r(?!\n)/g;
 
@@ -79,8 +71,7 @@ const LONE_RETURN = /\r(?!\n)/g;
 export function readConfigFile(path: string, readFile: (path: string) => string, warnings: string[]): Settings {
   const settings = new Map<string, Setting>();
   const document = parse(path, readFile);
-  if (!yaml().isMap(document.contents))
-    throw new ConfigError(`--config-file ${path} must hold a map of flag names to values`);
+  if (!isMap(document.contents)) throw new ConfigError(`--config-file ${path} must hold a map of flag names to values`);
   for (const [key, node] of entriesOf(document.contents, document)) {
     const section = entryOf(SECTIONS, key);
     if (typeof section === "object") {
@@ -103,7 +94,7 @@ interface Reading {
 /** `place` is how messages name the section. */
 function readSection(section: Section, map: unknown, place: string, reading: Reading): void {
   if (isEmpty(map)) return;
-  if (!yaml().isMap(map)) throw new ConfigError(`invalid ${place}`);
+  if (!isMap(map)) throw new ConfigError(`invalid ${place}`);
   for (const [key, node] of entriesOf(map, reading.document)) {
     const entry = entryOf(section, key);
     if (typeof entry === "object") readSection(entry, node, `${key} of ${place}`, reading);
@@ -118,7 +109,7 @@ function entryOf(section: Section, key: string): string | Section | undefined {
 
 function parse(path: string, readFile: (path: string) => string): Document {
   try {
-    const document = yaml().parseDocument(readFile(path).replace(LONE_RETURN, "\n"));
+    const document = parseDocument(readFile(path).replace(LONE_RETURN, "\n"));
     if (document.errors[0] !== undefined) throw document.errors[0];
     return document;
   } catch (cause) {
@@ -128,20 +119,20 @@ function parse(path: string, readFile: (path: string) => string): Document {
 
 function entriesOf(map: YAMLMap, document: Document): [key: string, value: unknown][] {
   return map.items.map(({ key, value }) => [
-    yaml().isScalar(key) ? String(key.value) : String(key),
-    yaml().isAlias(value) ? value.resolve(document) : value,
+    isScalar(key) ? String(key.value) : String(key),
+    isAlias(value) ? value.resolve(document) : value,
   ]);
 }
 
 function isEmpty(node: unknown): boolean {
-  if (yaml().isSeq(node) || yaml().isMap(node)) return node.items.length === 0;
-  return !yaml().isScalar(node) || node.value === null || node.value === "";
+  if (isSeq(node) || isMap(node)) return node.items.length === 0;
+  return !isScalar(node) || node.value === null || node.value === "";
 }
 
 function addTo(settings: Map<string, Setting>, name: string, node: unknown, source: string): void {
   if (isEmpty(node)) return;
-  if (yaml().isMap(node)) throw new ConfigError(`invalid value for ${source}: it cannot be a map`);
-  const values = yaml().isSeq(node) ? node.items : [node];
+  if (isMap(node)) throw new ConfigError(`invalid value for ${source}: it cannot be a map`);
+  const values = isSeq(node) ? node.items : [node];
   settings.set(name, { value: values.map((value) => textOf(name, value)).join(), name, source });
 }
 
@@ -150,7 +141,7 @@ function addTo(settings: Map<string, Setting>, name: string, node: unknown, sour
  * boolean can be yes, no, on or off.
  */
 function textOf(name: string, node: unknown): string {
-  if (!yaml().isScalar(node)) return String(node);
+  if (!isScalar(node)) return String(node);
   const kind = kindOf(name);
   if (kind === "durationMs" && typeof node.value === "number") return `${node.value}ns`;
   const text = node.source ?? String(node.value);

@@ -1,5 +1,5 @@
-import { createRequire } from "node:module";
 import { getSystemErrorMap } from "node:util";
+import { loadKoffi } from "./koffi.ts";
 
 /** The values of Linux. */
 const AF_UNIX = 1;
@@ -34,20 +34,6 @@ export async function openUnixDatagrams(path: string): Promise<UnixDatagrams> {
       if (sent < 0) throw systemError("sendto", path, koffi.errno());
     },
   };
-}
-
-/**
- * Loads koffi's package for this processor, which has the same functions as `koffi` itself, but no install script. Only
- * members that have a service manager or write to the journal need it.
- */
-function loadKoffi(): Pick<typeof import("koffi"), "load" | "errno"> {
-  const name = `@koromix/koffi-linux-${process.arch}`;
-  try {
-    return createRequire(import.meta.url)(name);
-  } catch (cause) {
-    const advice = "install Quorate on this machine, with its optional dependencies";
-    throw new Error(`datagrams to a Unix socket need the package ${name}: ${advice}`, { cause });
-  }
 }
 
 /** Encodes a `sockaddr_un`. An abstract name begins with a zero byte and has no end mark. */

@@ -1,7 +1,7 @@
-import { createRequire } from "node:module";
 import { sizeUint } from "../../proto/codec.ts";
 import { must } from "../../raft/assert.ts";
 import { crc32c } from "../crc32c.ts";
+import { nativeModule } from "../native-module.ts";
 import { versionKey } from "./level-keys.ts";
 import { varint } from "./level-manifest.ts";
 import { FOOTER_BYTES, MAGIC, masked, PLAIN, SNAPPY, TRAILER_BYTES } from "./level-tables.ts";
@@ -166,7 +166,7 @@ function versionOf(key: Buffer): Buffer {
 /** Returns undefined on a system for which the package has no module. */
 function loadSnappy(): ((bytes: Buffer) => Buffer) | undefined {
   try {
-    return createRequire(import.meta.url)("snappy").compressSync;
+    return nativeModule<{ compressSync(bytes: Buffer): Buffer }>("snappy").compressSync;
   } catch {
     return undefined;
   }

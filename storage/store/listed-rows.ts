@@ -3,7 +3,7 @@ import { RowCache } from "./row-cache.ts";
 
 /** Lists of 10,000 objects of 2 KB, or of 100,000 small ones, fit into half of it. */
 const MAX_BYTES = 128 << 20;
-/** Of the heap limit, which bin/heap-limit.sh derives from the memory of the machine. */
+/** Of the heap limit, which src/platform/engine-flags.ts derives from the memory of the machine. */
 const HEAP_SHARE = 1 / 32;
 const KEPT_MS = 60_000;
 

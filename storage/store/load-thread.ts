@@ -32,7 +32,7 @@ port.on("message", () => {
   onAnswer();
 });
 
-// The library runs this file as CommonJS, which has no `await` at the top level.
+// This file runs as CommonJS, which has no `await` at the top level.
 void write(workerData as LoadTask)
   .then((tables) => report({ kind: "written", tables }))
   .catch((error: unknown) => report({ kind: "failed", error: sentError(error) }))

@@ -1,26 +1,24 @@
 import { Worker } from "node:worker_threads";
 import type { OnSlice } from "../backend.ts";
+import { threadProgram } from "../thread-program.ts";
 import { operationError } from "./level-errors.ts";
 import type { LoadReport, LoadTask } from "./load-thread.ts";
 import { unpackedRows } from "./packed-rows.ts";
 import type { BuiltTable, TableSettings } from "./table-builder.ts";
 import { receivedError } from "./thread-errors.ts";
 
-/** Tests load the sources. Node cannot do that in a thread, so they need the built program. */
-const FOLDER = import.meta.url.endsWith(".ts") ? "../../dist/storage/store/" : "./";
-const PROGRAM = new URL(`${FOLDER}load-thread.js`, import.meta.url);
-
 /**
  * Does the same as `writeStoreTables` for the database file `source`, in a thread. So the caller can process the rows
- * meanwhile, and its heap does not get the content of the file. `program` is that of the thread.
+ * meanwhile, and its heap does not get the content of the file. `program` is the source of the thread.
  */
 export async function writeInThread(
   source: string,
   settings: TableSettings,
   onSlice: OnSlice,
-  program = PROGRAM,
+  program = threadProgram("load-thread"),
 ): Promise<readonly BuiltTable[]> {
   const thread = new Worker(program, {
+    eval: true,
     workerData: { source, ...settings } satisfies LoadTask,
     // Not the settings of the member, which needs much more memory. Programs that trace others are loaded in each thread.
     resourceLimits: { maxYoungGenerationSizeMb: 8, maxOldGenerationSizeMb: 128 },

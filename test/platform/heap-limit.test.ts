@@ -1,10 +1,12 @@
-import { execFileSync, spawnSync } from "node:child_process";
+import { spawnSync } from "node:child_process";
 import { mkdirSync, mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { dirname, join } from "node:path";
 import { fileURLToPath } from "node:url";
 import { afterEach, describe, expect, test } from "vitest";
 import { engineFlags } from "../../scripts/engine-flags.ts";
+import { sizeFlags, thisEngine, tuningFlags } from "../../src/platform/engine-flags.ts";
+import { memoryOfMachine } from "../../src/platform/machine-memory.ts";
 
 const bin = fileURLToPath(new URL("../../bin", import.meta.url));
 const GIB = 1024 ** 3;
@@ -13,7 +15,7 @@ afterEach(() => {
   for (const root of roots.splice(0)) rmSync(root, { recursive: true });
 });
 
-/** Returns the output of the script if /proc and /sys contain these files. */
+/** Returns the flag if /proc and /sys contain these files. */
 function heapLimit(files: Readonly<Record<string, string>>, nodeOptions = ""): string {
   const root = mkdtempSync(join(tmpdir(), "quorate-heap-"));
   roots.push(root);
@@ -21,8 +23,7 @@ function heapLimit(files: Readonly<Record<string, string>>, nodeOptions = ""): s
     mkdirSync(dirname(join(root, path)), { recursive: true });
     writeFileSync(join(root, path), `${text}\n`);
   }
-  const env = { ...process.env, NODE_OPTIONS: nodeOptions };
-  return execFileSync(join(bin, "heap-limit.sh"), [root], { encoding: "utf8", env }).trim();
+  return sizeFlags({ ...thisEngine(nodeOptions), memoryBytes: memoryOfMachine(root) })[1] ?? "";
 }
 
 function machine(bytes: number): Record<string, string> {
@@ -72,10 +73,7 @@ describe("the heap limit of a member", () => {
 });
 
 describe("the flags of bin/quorate", () => {
-  const flagsFor = (version: string, nodeOptions = ""): string[] => {
-    const env = { ...process.env, NODE_OPTIONS: nodeOptions };
-    return execFileSync(join(bin, "engine-flags.sh"), [version], { encoding: "utf8", env }).trim().split(" ");
-  };
+  const flagsFor = (version: string, options = "") => tuningFlags({ ...thisEngine(options), version });
 
   test("this version of Node accepts them without a warning", () => {
     const flags = engineFlags(join(bin, "quorate"));
@@ -84,8 +82,7 @@ describe("the flags of bin/quorate", () => {
   });
 
   test.runIf(process.platform === "linux")("a version that was not tested with them only gets the heap limit", () => {
-    const sizes = /^--max-(semi|old)-space-size=\d+$/;
-    expect(flagsFor("v99.0.0").filter((flag) => !sizes.test(flag))).toEqual([]);
+    expect(flagsFor("v99.0.0")).toEqual([]);
     expect(flagsFor("v20.19.0")).toContain("--no-allocation-site-pretenuring");
   });
 

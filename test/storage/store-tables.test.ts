@@ -131,14 +131,11 @@ describe("a thread", () => {
     expect(calls).toBe(1);
   });
 
-  const program = (text: string) => new URL(`data:text/javascript,${text}`);
-
   test.each([
-    ["does not exist", new URL("./missing-thread.js", import.meta.url), "Cannot find module"],
-    ["throws", program('throw new Error("out of luck")'), "out of luck"],
-    ["ends", program("process.exit(3)"), "ended with code 3"],
-  ])("that %s is an error", async (_, missing, message) => {
-    const error = await writeInThread("db", place(), () => undefined, missing).catch((thrown: unknown) => thrown);
+    ["throws", 'throw new Error("out of luck")', "out of luck"],
+    ["ends", "process.exit(3)", "ended with code 3"],
+  ])("that %s is an error", async (_, program, message) => {
+    const error = await writeInThread("db", place(), () => undefined, program).catch((thrown: unknown) => thrown);
     expect(error).toBeInstanceOf(BackendError);
     expect(String(error)).toContain(message);
   });

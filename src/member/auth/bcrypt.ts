@@ -1,4 +1,5 @@
-import { createRequire } from "node:module";
+import * as bcryptjs from "bcryptjs";
+import { nativeModule } from "../../../storage/native-module.ts";
 
 /** Like etcd, uses the first 72 bytes of a password, including zero bytes. A malformed hash matches no password. */
 export interface Bcrypt {
@@ -6,13 +7,12 @@ export interface Bcrypt {
   matches(password: string, hash: string): boolean;
 }
 
-const load = createRequire(import.meta.url);
 const WELL_FORMED = /^\$2[aby]\$(0[4-9]|[12]\d|3[01])\$[./A-Za-z0-9]{53}$/;
 
-/** Returns undefined on a system for which the package has no module. */
+/** Returns undefined on a system for which the package has no module, and after an upgrade has removed it. */
 export function nativeBcrypt(): Bcrypt | undefined {
   try {
-    const { hashSync, verifySync }: typeof import("@node-rs/bcrypt") = load("@node-rs/bcrypt");
+    const { hashSync, verifySync } = nativeModule<typeof import("@node-rs/bcrypt")>("@node-rs/bcrypt");
     return bcryptOf(hashSync, verifySync);
   } catch {
     return undefined;
@@ -21,8 +21,7 @@ export function nativeBcrypt(): Bcrypt | undefined {
 
 /** Takes about 1.4 times as long as the native module, and over 30 times as long if Node runs without its compilers. */
 export function plainBcrypt(): Bcrypt {
-  const { hashSync, compareSync }: typeof import("bcryptjs") = load("bcryptjs");
-  return bcryptOf(hashSync, compareSync);
+  return bcryptOf(bcryptjs.hashSync, bcryptjs.compareSync);
 }
 
 /** The packages differ in what they do with a malformed hash, and all members must give the same answer. */

@@ -1,5 +1,6 @@
 import { availableParallelism } from "node:os";
 import { Worker } from "node:worker_threads";
+import { threadProgram } from "../../../storage/thread-program.ts";
 import type { CallLimits } from "../../api/call-limits.ts";
 import { ApiError, Code, errors } from "../../api/errors.ts";
 import type { PasswordTask } from "./password-thread.ts";
@@ -133,7 +134,9 @@ class WorkerThread implements PasswordThread {
   }
 
   #start(): Worker {
-    const worker = new Worker(new URL("./password-thread.js", import.meta.url), {
+    const worker = new Worker(threadProgram("password-thread"), {
+      eval: true,
+      execArgv: [],
       // Otherwise it would get the settings of the member, which needs much more memory.
       resourceLimits: { maxYoungGenerationSizeMb: 2, maxOldGenerationSizeMb: 16 },
     });

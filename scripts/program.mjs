@@ -1,0 +1,97 @@
+/**
+ * Makes the files of dist/program/. They contain all JavaScript of the program and of its packages, so that a running member
+ * reads none of them again. Only native modules are outside.
+ */
+import { mkdirSync, writeFileSync } from "node:fs";
+import { join } from "node:path";
+import { fileURLToPath } from "node:url";
+import { build } from "esbuild";
+import { licensesOf, markAsCommonJs, packages, shared } from "./join.mjs";
+import { threads } from "./modules.mjs";
+
+const root = fileURLToPath(new URL("..", import.meta.url));
+
+/** src/start.ts calls these functions. Without a line of their own, they keep the line numbers. */
+const asFunction = {
+  banner: {
+    js: '(function (module, require, __filename) { "use strict"; const moduleUrl = require("node:url").pathToFileURL(__filename).href;',
+  },
+  footer: { js: "})" },
+};
+
+/** Returns the inputs, and the `define` that puts the programs of the threads into a bundle. Tests use those in `folder`. */
+export async function joinThreads(folder) {
+  mkdirSync(folder, { recursive: true });
+  const sources = {};
+  const inputs = [];
+  for (const [name, module] of Object.entries(threads)) {
+    const thread = await joined(module, { minifyWhitespace: true });
+    writeFileSync(join(folder, `${name}.js`), thread.text);
+    sources[name] = thread.text;
+    inputs.push(...thread.inputs);
+  }
+  return { inputs, define: { BUNDLED_THREADS: JSON.stringify(sources) } };
+}
+
+export async function joinProgram(folder, { inputs, define }) {
+  const serve = await joined("src/serve", asFunction, { ...define, BUNDLED_MODULES: "MODULES_OF_THIS_BUNDLE" });
+  const files = {
+    "quorate.js": await joined("src/start"),
+    "main.js": await joined("src/main", { ...asFunction, external: ["./serve.js"] }, define),
+    "serve.js": { ...serve, text: withModules(serve.text) },
+    "engine-flags.js": await joined("src/platform/print-engine-flags"),
+  };
+  mkdirSync(folder, { recursive: true });
+  for (const [name, { text }] of Object.entries(files)) writeFileSync(join(folder, name), text);
+  writeFileSync(
+    join(folder, "LICENSES.txt"),
+    licensesOf([...inputs, ...Object.values(files).flatMap((file) => file.inputs)]),
+  );
+  markAsCommonJs(folder);
+}
+
+async function joined(module, options = {}, define = {}) {
+  const { outputFiles, metafile } = await build({
+    ...shared,
+    ...options,
+    absWorkingDir: root,
+    entryPoints: [join("dist", `${module}.js`)],
+    bundle: true,
+    format: "cjs",
+    define: { "import.meta.url": "moduleUrl", ...define },
+    supported: { "dynamic-import": false },
+    // LICENSES.txt has them.
+    legalComments: "none",
+    metafile: true,
+    write: false,
+    plugins: [levelBinding, packages()],
+  });
+  return { text: asAscii(outputFiles[0].text), inputs: Object.keys(metafile.inputs) };
+}
+
+/** A single other character, even in a comment, doubles the memory that V8 needs for the source. */
+function asAscii(source) {
+  return source.replace(/[\u0080-\uffff]/g, (unit) => `\\u${unit.charCodeAt(0).toString(16).padStart(4, "0")}`);
+}
+
+/** classic-level looks for its native module next to its own files, which are not there for a bundle. */
+const levelBinding = {
+  name: "level-binding",
+  setup(bundler) {
+    bundler.onLoad({ filter: /classic-level[\\/]binding\.js$/ }, () => ({
+      contents: 'module.exports = require("./dist/storage/native-module.js").nativeModule("classic-level/binding.js");',
+      resolveDir: root,
+    }));
+  },
+};
+
+/** Fills in the table for src/platform/bundled-modules.ts, from the comment that esbuild puts above each module. */
+function withModules(bundle) {
+  const modules = bundle.split("\n").flatMap((text, index) => {
+    const file = /^\/\/ dist\/(.+\.js)$/.exec(text)?.[1];
+    return file === undefined ? [] : [{ file, line: index + 1 }];
+  });
+  return bundle
+    .replace("typeof MODULES_OF_THIS_BUNDLE", '"object"')
+    .replace("MODULES_OF_THIS_BUNDLE", JSON.stringify(modules));
+}

@@ -1,0 +1,52 @@
+/** The settings of V8 for a member. bin/quorate puts them on Node's command line; src/executable/member.ts has to do more. */
+import { memoryOfMachine } from "./machine-memory.ts";
+
+export interface Engine {
+  /** As `node --version` prints it. */
+  readonly version: string;
+  readonly platform: string;
+  /** The variable NODE_OPTIONS. */
+  readonly options: string;
+  /** Of the machine or container. Undefined if the system does not say. */
+  readonly memoryBytes: number | undefined;
+}
+
+const MIB = 1024 ** 2;
+const OWN_HEAP_LIMIT = /--max[-_]old[-_]space[-_]size(?:=(\d+))?/g;
+
+export function thisEngine(options: string): Engine {
+  return { version: process.version, platform: process.platform, options, memoryBytes: memoryOfMachine() };
+}
+
+/** The sizes of the heap. V8 reads them only when it starts. A heap limit in NODE_OPTIONS takes precedence. */
+export function sizeFlags(engine: Engine): string[] {
+  const limit = engine.options.match(OWN_HEAP_LIMIT) === null ? defaultHeapMib(engine) : 0;
+  // heap-limit.ts relies on the first size.
+  return ["--max-semi-space-size=32", ...(limit > 0 ? [`--max-old-space-size=${limit}`] : [])];
+}
+
+/**
+ * Flags that V8 reads whenever it decides. Node refuses to start with a flag that it does not know, so only the versions
+ * and the system on which they were tested get them.
+ */
+export function tuningFlags(engine: Engine): string[] {
+  if (engine.platform !== "linux" || !/^v(20|22|24)\./.test(engine.version)) return [];
+  // Never allocate the objects of a request among the long-lived ones. V8 can decide that in the first seconds, if many
+  // requests wait at that moment. Then all later ones cost up to twice the processor time and latency.
+  const flags = ["--no-allocation-site-pretenuring"];
+
+  // Start a collection of the whole heap when 80 % of the free room is taken, and finish it at 95 %. V8's defaults start
+  // one every few seconds in a small heap. Not below a limit of 1 GiB: there, memory outside the heap forces
+  // collections that do not run in steps.
+  const own = [...engine.options.matchAll(OWN_HEAP_LIMIT)].at(-1);
+  if ((own === undefined ? defaultHeapMib(engine) : Number(own[1])) >= 928) {
+    flags.push("--incremental-marking-soft-trigger=80", "--incremental-marking-hard-trigger=95");
+  }
+  return flags;
+}
+
+/** A quarter of the memory, or half of it up to 2 GiB. With 0, V8 applies its default. */
+function defaultHeapMib({ memoryBytes = 0 }: Engine): number {
+  const mib = memoryBytes / MIB;
+  return Math.floor(Math.max(mib / 4, Math.min(mib / 2, 2048)));
+}
