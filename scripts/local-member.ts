@@ -1,5 +1,4 @@
 import { type ChildProcess, spawn } from "node:child_process";
-import { delimiter, dirname } from "node:path";
 import { createInterface } from "node:readline";
 import { fileURLToPath } from "node:url";
 import { type ClusterPlan, type MemberPlan, memberFlags } from "./cluster-plan.ts";
@@ -57,8 +56,7 @@ export class LocalMember {
     const child = spawn(program, memberFlags(this.#cluster, this.plan), {
       stdio: ["ignore", "pipe", "pipe", "ipc"],
       detached: true,
-      // bin/quorate takes the first `node` on PATH.
-      env: { ...process.env, PATH: `${dirname(process.execPath)}${delimiter}${process.env["PATH"] ?? ""}` },
+      env: { ...process.env, QUORATE_NODE: process.execPath },
     });
     this.#child = child;
     for (const stream of [child.stdout, child.stderr]) {

@@ -1,4 +1,4 @@
-/** What bin/start.sh finds out before it starts Node. */
+/** What bin/quorate and bin/start.sh find out before they start Node. */
 import { type ChildProcess, spawn, spawnSync } from "node:child_process";
 import { once } from "node:events";
 import { chmod, mkdtemp, rm, writeFile } from "node:fs/promises";
@@ -80,7 +80,9 @@ test("like etcd, a member goes on after an ignored SIGHUP, and stops at SIGINT",
 test.runIf(canProtect).each([[], ["endpoint", "health"]])(
   "without writable and executable memory, the only line names the setting of systemd: quorate %s",
   (...words) => {
-    const { status, stderr } = spawnSync("python3", ["-c", PROTECTED, quorate, ...words], { encoding: "utf8" });
+    // Commands for clusters check it only in a unit of systemd.
+    const env = { ...process.env, INVOCATION_ID: words.length > 0 ? "1" : "" };
+    const { status, stderr } = spawnSync("python3", ["-c", PROTECTED, quorate, ...words], { encoding: "utf8", env });
     expect(stderr).toMatch(/^quorate: .*set MemoryDenyWriteExecute=no.*\n$/);
     expect(status).toBe(1);
   },
