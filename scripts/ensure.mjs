@@ -39,6 +39,8 @@ export function install() {
 export function build() {
   const built = join(root, "dist", ".quorate-built");
   const sources = ["proto", "raft", "storage", "src", "scripts", "tsconfig.json", "tsconfig.build.json"];
+  // A build contains its commit. Git appends to this file whenever HEAD moves.
+  sources.push(".git/logs/HEAD");
   if (newest(sources.map((name) => join(root, name))) > timeOf(built)) {
     say("building");
     // The compiler prints its errors on stdout, which `npm ci` above discards.

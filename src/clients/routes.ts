@@ -7,7 +7,7 @@ import type { Env } from "../platform/env.ts";
 import type { Logger } from "../platform/log.ts";
 import type { Observer } from "../platform/observer.ts";
 import { QuietLog } from "../platform/quiet-log.ts";
-import { QUORATE_VERSION } from "../platform/version.ts";
+import { QUORATE_BUILD } from "../platform/version.ts";
 import { type Check, createHealthChecks, textOf } from "./checks.ts";
 import { debugRoutes } from "./debug/debug-routes.ts";
 import { corsHeaders } from "./http-access.ts";
@@ -106,7 +106,7 @@ function buildRoutes(
   });
 
   routes.set("/version", async () => {
-    const body = JSON.stringify({ ...versionsJson(server.versions()), quorate: QUORATE_VERSION });
+    const body = JSON.stringify({ ...versionsJson(server.versions()), quorate: QUORATE_BUILD });
     return { status: 200, type: "application/json", body };
   });
 

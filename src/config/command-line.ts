@@ -1,5 +1,5 @@
 import { decodeText } from "../platform/text-encoding.ts";
-import { ETCD_API_VERSION, QUORATE_VERSION } from "../platform/version.ts";
+import { ETCD_API_VERSION, QUORATE_COMMIT, QUORATE_VERSION } from "../platform/version.ts";
 import { type Config, parseConfig } from "./config.ts";
 import { ConfigError } from "./flag-values.ts";
 
@@ -24,7 +24,7 @@ export function configOf(words: readonly string[], readFile: (path: string) => B
 function versionText(): string {
   return [
     `etcd Version: ${ETCD_API_VERSION}`,
-    "Git SHA: none",
+    `Git SHA: ${QUORATE_COMMIT}`,
     `Go Version: none (Node ${process.versions.node})`,
     `Go OS/Arch: ${process.platform}/${process.arch}`,
     `Quorate Version: ${QUORATE_VERSION}`,

@@ -1,6 +1,6 @@
 import type { Config } from "../config/config.ts";
 import type { Logger } from "../platform/log.ts";
-import { QUORATE_VERSION } from "../platform/version.ts";
+import { QUORATE_COMMIT, QUORATE_VERSION } from "../platform/version.ts";
 import { type Host, type Life, openLife } from "./life.ts";
 import type { Member } from "./member.ts";
 
@@ -27,6 +27,7 @@ export function logStart(config: Config, log: Logger): void {
       "initial-cluster": config.initialCluster.flatMap(({ name, urls }) => urls.map((url) => `${name}=${url}`)).join(),
       "quota-backend-bytes": config.reportedQuotaBytes,
       "quorate-version": QUORATE_VERSION,
+      "git-sha": QUORATE_COMMIT,
       "etcd-version": config.etcdVersion ?? "that of the cluster",
     },
     "starting etcd server",

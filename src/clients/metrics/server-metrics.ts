@@ -2,6 +2,7 @@ import { AlarmType } from "../../../proto/generated/etcdserverpb.ts";
 import { hexId } from "../../api/ids.ts";
 import type { Server } from "../../member/server.ts";
 import type { Observer } from "../../platform/observer.ts";
+import { QUORATE_COMMIT, QUORATE_VERSION } from "../../platform/version.ts";
 import type { MetricPage } from "./metric-page.ts";
 
 const ALARMS = [
@@ -82,6 +83,10 @@ function addAlarms(page: MetricPage, { state: { alarms, cluster } }: Server): vo
 function addVersions(page: MetricPage, server: Server): void {
   page.gauge("etcd_server_version", "The version of etcd's API that this member serves, as a label.", () => [
     { labels: { server_version: server.versions().server }, value: 1 },
+  ]);
+  const build = { version: QUORATE_VERSION, commit: QUORATE_COMMIT };
+  page.gauge("quorate_build_info", "The version and the commit of Quorate as labels.", () => [
+    { labels: build, value: 1 },
   ]);
   const runtime = { server_go_version: `none (Node ${process.versions.node})` };
   page.gauge("etcd_server_go_version", "The version of the runtime as a label.", () => [{ labels: runtime, value: 1 }]);
