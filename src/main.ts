@@ -55,7 +55,7 @@ async function loadStores(): Promise<Stores> {
 }
 
 /**
- * Node makes every signal end the process again, so only bin/start.sh can know that nohup has started it. The executable
+ * Node makes every signal end the process again, so only bin/quorate can know that nohup has started it. The executable
  * goes by the other thing that nohup does: it leaves the program without a terminal.
  */
 function surviveHangUp(): void {

@@ -198,3 +198,8 @@ describe("with a Node on PATH", () => {
     expect(Object.keys(env).filter((name) => /^(QUORATE|q)_/.test(name))).toEqual([]);
   });
 });
+
+test.each(["-wal-dir=w", "-warning-apply-duration=1s", "-watch-progress-notify-interval=1s"])(
+  "%s as the first word is a flag of a member, not -w of a command",
+  (flag) => expect(spawnSync(quorate, [flag, "-version"], { encoding: "utf8" }).stdout).toContain("etcd Version: "),
+);
