@@ -22,6 +22,7 @@ services:
       context: .
       args:
         BASE_IMAGE: ${BASE_IMAGE:-node:24-slim}
+        QUORATE_COMMIT: ${QUORATE_COMMIT:-}
     hostname: quorate1
     ports: ["127.0.0.1:${QUORATE1_PORT:-2379}:2379"]
     volumes: ["data1:/data"]

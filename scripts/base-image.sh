@@ -14,6 +14,9 @@ node=$(readlink -f "$(command -v node)") || fail "node is not on PATH"
 npm=$(npm root --global)/npm
 [ -e "$npm/bin/npm-cli.js" ] || npm=$(dirname "$(dirname "$(readlink -f "$(command -v npm)")")")
 [ -e "$npm/bin/npm-cli.js" ] || fail "cannot find the folder of this machine's npm"
+prefix=${node%/bin/*}
+for license in "$prefix"/{LICENSE,share/doc/{nodejs,node}/LICENSE,share/doc/nodejs/copyright}; do [ ! -e "$license" ] || break; done
+[ -e "$license" ] || fail "the image must contain the license of Node: put it at $prefix/LICENSE"
 suite=$(. /etc/os-release && echo "${VERSION_CODENAME:-stable}")
 mirror=$(debian_mirror)
 
@@ -25,6 +28,7 @@ rm -rf "$rootfs"/var/cache/apt/* "$rootfs"/var/lib/apt/lists/* "$rootfs"/usr/sha
   "$rootfs"/var/log/*
 mkdir -p "$rootfs/usr/local/lib/node_modules" "$rootfs/etc/ssl/certs"
 cp "$node" "$rootfs/usr/local/bin/node"
+cp "$license" "$rootfs/usr/local/LICENSE"
 cp -RL "$npm" "$rootfs/usr/local/lib/node_modules/npm"
 ln -s ../lib/node_modules/npm/bin/npm-cli.js "$rootfs/usr/local/bin/npm"
 [ ! -e /etc/ssl/certs/ca-certificates.crt ] || cp -L /etc/ssl/certs/ca-certificates.crt "$rootfs/etc/ssl/certs/"

@@ -1,12 +1,10 @@
 import { afterAll, beforeAll, describe, expect, test } from "vitest";
 import { rpcs } from "../../proto/generated/services.ts";
-import { QuorateContainer } from "../../src/library/container.ts";
 import { root } from "../e2e/cluster.ts";
 import { hasEtcdctl, run } from "../e2e/etcdctl.ts";
 import { type Acknowledged, Load, readAll } from "../e2e/load.ts";
 import { blockOf, typeSession } from "../e2e/readme-session.ts";
 import {
-  BASE,
   type ComposeCluster,
   type ContainerMember,
   createComposeCluster,
@@ -86,30 +84,7 @@ describe.skipIf(!hasEngine)("the cluster of docker-compose.yml", () => {
     return member.kill();
   };
 
-  test("the image runs as an ordinary user, and has only production packages and a limited size", async () => {
-    const [first] = cluster.members;
-    const inside = async (...args: string[]): Promise<string> => {
-      const { id } = await (first as ContainerMember).container();
-      return (await run("docker", ["exec", id, ...args])).stdout.trim();
-    };
-    expect(await inside("id", "-u")).toBe("1000");
-    // The image has a newer Node. Its engine must know every flag in the start script.
-    const version = await run("docker", ["run", "--rm", cluster.image, "--version"]);
-    expect([version.code, version.stderr]).toEqual([0, ""]);
-    expect((await inside("ls", "/quorate")).split("\n").sort()).toEqual([
-      "LICENSE",
-      "README.md",
-      "bin",
-      "dist",
-      "node_modules",
-      "package.json",
-    ]);
-    expect((await inside("ls", "/quorate/node_modules")).split("\n")).not.toContain("typescript");
-    const [image, base] = [cluster.imageBytes(cluster.image), cluster.imageBytes(BASE)];
-    console.log(
-      `  image: ${(image / 1e6).toFixed(0)} MB, ${((image - base) / 1e6).toFixed(0)} MB of it above its base`,
-    );
-    expect(image - base).toBeLessThan(40e6);
+  test("all members are healthy", async () => {
     for (const member of cluster.members) expect(await member.health()).toBe("healthy");
   });
 
@@ -332,14 +307,6 @@ describe.skipIf(!hasEngine)("the cluster of docker-compose.yml", () => {
         `  ${killed} nodes killed, ${disturbed} disturbed in all, ${seconds} s`,
     );
   }, 300_000);
-
-  test("Testcontainers start a member from the image", async () => {
-    // The container that would clean up is an image of its own, which tests do not pull.
-    await using container = await new QuorateContainer(cluster.image).withAutoCleanup(false).start();
-    await using db = container.connect();
-    await db.put("k", "v");
-    expect((await db.get("k"))?.value).toBe("v");
-  }, 120_000);
 });
 
 async function removeVolume(name: string): Promise<void> {

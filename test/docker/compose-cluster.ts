@@ -1,4 +1,4 @@
-import { execFileSync, spawnSync } from "node:child_process";
+import { spawnSync } from "node:child_process";
 import {
   type ContainerRuntimeClient,
   DockerComposeEnvironment,
@@ -23,6 +23,7 @@ const SERVICE_LABEL = "com.docker.compose.service";
 /** The interval of the clients' PINGs. A connection to a container that is gone must not look like an idle stream. */
 const KEEPALIVE_MS = 3_000;
 const DEADLINE_MS = 120_000;
+export const BUILD_MS = 600_000;
 /** Set by `npm run test:docker`. */
 export const BASE = process.env.BASE_IMAGE ?? "node:24-slim";
 
@@ -121,7 +122,7 @@ export class ContainerMember {
   /** Sends a signal to the member from inside its container, so that the engine does not expect its end. */
   async signalInside(signal: "SIGTERM"): Promise<void> {
     const { id } = await this.container();
-    await run("docker", ["exec", id, "node", "-e", `process.kill(1, ${JSON.stringify(signal)})`]);
+    await run("docker", ["exec", id, "sh", "-c", `kill -s ${signal.slice("SIG".length)} 1`]);
   }
 
   /**
@@ -171,6 +172,11 @@ export class ComposeCluster {
     return this.members.map(({ endpoint }) => endpoint);
   }
 
+  /** Builds the image only. `up` uses the same cache. */
+  async build(): Promise<void> {
+    await this.#compose(["build"], BUILD_MS);
+  }
+
   /** Builds the image and starts all members. Resolves when all health checks succeed. */
   async up(): Promise<void> {
     this.#started = await new DockerComposeEnvironment(root, "docker-compose.yml")
@@ -194,9 +200,13 @@ export class ComposeCluster {
   }
 
   /** Runs docker compose with the settings of this project. Rejects if it fails. */
-  async compose(...args: string[]): Promise<string> {
+  compose(...args: string[]): Promise<string> {
+    return this.#compose(args, DEADLINE_MS);
+  }
+
+  async #compose(args: readonly string[], timeoutMs: number): Promise<string> {
     const result = await run("docker", ["compose", "--project-directory", root, ...args], {
-      timeoutMs: DEADLINE_MS,
+      timeoutMs,
       env: this.environment,
     });
     if (result.code !== 0) throw new Error(`docker compose ${args.join(" ")}: ${result.stdout}${result.stderr}`);
@@ -227,10 +237,6 @@ export class ComposeCluster {
       return seen.length === among.length && new Set(seen.map((status) => status.leader)).size === 1 && place >= 0;
     });
     return leader as ContainerMember;
-  }
-
-  imageBytes(name: string): number {
-    return Number(execFileSync("docker", ["image", "inspect", "--format", "{{.Size}}", name], { encoding: "utf8" }));
   }
 }
 

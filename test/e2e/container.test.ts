@@ -1,4 +1,4 @@
-import { chmod, mkdir, mkdtemp, rm, symlink, writeFile } from "node:fs/promises";
+import { chmod, mkdir, mkdtemp, readFile, rm, symlink, writeFile } from "node:fs/promises";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { afterEach, beforeEach, describe, expect, test } from "vitest";
@@ -52,6 +52,33 @@ describe("the entry point of the image", () => {
     );
     expect(await started(["--config-file=/etc/quorate.yaml"])).toBe("quorate --config-file=/etc/quorate.yaml");
   });
+});
+
+test("the image is labelled with the version of the package", async () => {
+  const { version } = JSON.parse(await readFile(join(root, "package.json"), "utf8"));
+  expect(await readFile(join(root, "Dockerfile"), "utf8")).toContain(`org.opencontainers.image.version="${version}"`);
+});
+
+test("the build of the image finds the commit of a clone without git", async () => {
+  const git = async (...words: string[]): Promise<string> => {
+    const result = await run("git", ["-c", "user.name=t", "-c", "user.email=t@example.com", ...words], {
+      cwd: directory,
+    });
+    expect(result.code, result.stderr).toBe(0);
+    return result.stdout;
+  };
+  const expectCommit = async (stdout: string): Promise<void> => {
+    const script = join(root, "scripts", "head-commit.sh");
+    expect(await run("sh", [script], { cwd: directory })).toEqual({ code: 0, stdout, stderr: "" });
+  };
+  await expectCommit("");
+  await git("init", "--initial-branch=topic/one");
+  await expectCommit("");
+  for (const step of [["branch", "topic/one-more"], ["pack-refs", "--all"], ["status"], ["checkout", "--detach"]]) {
+    await git("commit", "--allow-empty", "--no-gpg-sign", "--message=next");
+    await git(...step);
+    await expectCommit(await git("rev-parse", "HEAD"));
+  }
 });
 
 describe("the health check of the image", () => {
