@@ -38,6 +38,13 @@ const desk = {
     current().load.meter.begin();
   },
   end: (): Generated => ({ ...current().load.meter.end(), ownPauseMs: ownPauseMs() }),
+  /** Ends a part of the measurement and begins the next, without a gap. The first part begins with the first request. */
+  lap(): Measured {
+    const { meter } = current().load;
+    const measured = meter.end();
+    meter.begin();
+    return measured;
+  },
   /** Returns the faults since the start of the load. */
   async stop(): Promise<Faults> {
     const { load, close } = current();

@@ -5,6 +5,7 @@ import { join, resolve } from "node:path";
 import { parseArgs } from "node:util";
 import { root } from "../test/e2e/cluster.ts";
 import { etcdBinary } from "../test/e2e/etcdctl.ts";
+import { firstSecondsText, missedSeconds, runFirstSeconds } from "./first-seconds.ts";
 import { hasH2load, isForH2load } from "./h2load.ts";
 import { faultsOf, mediansOf, missedOf, type Result, runsOf, verdictsOf } from "./judge.ts";
 import { machine } from "./machine.ts";
@@ -43,6 +44,8 @@ responses.
                          at once and get the load in turns of S seconds
   --login                measure what a login costs: one cluster has its
                          authentication on and off in turns of S seconds
+  --first-seconds        measure the puts of one client in each of the first S
+                         seconds (5) of new members
   --target leader|all    members that clients connect to (leader)
   --client raw|grpc-js   client for single requests (raw)
   --generator own|h2load program that creates the load (own)
@@ -71,7 +74,7 @@ async function main(words: readonly string[], signal: AbortSignal): Promise<numb
     options: {
       workload: { type: "string", multiple: true },
       memory: { type: "boolean", default: false },
-      seconds: { type: "string", default: "10" },
+      seconds: { type: "string" },
       "warm-up": { type: "string", default: "12" },
       rounds: { type: "string", default: "3" },
       members: { type: "string", default: "3" },
@@ -79,6 +82,7 @@ async function main(words: readonly string[], signal: AbortSignal): Promise<numb
       against: { type: "string" },
       versus: { type: "string" },
       login: { type: "boolean", default: false },
+      "first-seconds": { type: "boolean", default: false },
       target: { type: "string", default: "leader" },
       client: { type: "string", default: "raw" },
       generator: { type: "string", default: "own" },
@@ -108,7 +112,7 @@ async function main(words: readonly string[], signal: AbortSignal): Promise<numb
   const options: BenchOptions = {
     workloads: generator === "h2load" ? wanted.filter(({ shape }) => isForH2load(shape)) : wanted,
     rounds: numberOf("rounds", values.rounds),
-    seconds: secondsOf("seconds", values.seconds),
+    seconds: secondsOf("seconds", values.seconds ?? (values["first-seconds"] ? "5" : "10")),
     warmUpSeconds: numberOf("warm-up", values["warm-up"]),
     makers: values.servers.split(",").map((name) => oneOf(name, ["quorate", "etcd"] as const)),
     against: values.against?.split(",") ?? [],
@@ -124,6 +128,13 @@ async function main(words: readonly string[], signal: AbortSignal): Promise<numb
     },
     flags: { quorate: flagsOf(values["quorate-flags"]), etcd: flagsOf(values["etcd-flags"]) },
   };
+  if (values["first-seconds"]) {
+    const other = (["workload", "memory", "against", "versus", "login", "out"] as const).find((name) => values[name]);
+    if (other !== undefined) throw new Error(`choose --first-seconds or --${other}`);
+    if (generator === "h2load" || options.target === "all") {
+      throw new Error("--first-seconds needs the own generator, and connects to the leader");
+    }
+  }
   if (values.versus !== undefined || values.login) {
     if (generator === "h2load") throw new Error("--versus and --login need the own generator");
     if (values.versus !== undefined && values.login) throw new Error("choose --versus or --login");
@@ -147,6 +158,13 @@ async function main(words: readonly string[], signal: AbortSignal): Promise<numb
   }
   if (options.workloads.length === 0) throw new Error("h2load can make the load of none of these");
   if (values.judge && !comparesAll) throw new Error("without Quorate and etcd there is nothing to judge");
+
+  if (values["first-seconds"]) {
+    const runs = await runFirstSeconds(options, progress(options.rounds * options.makers.length), signal);
+    process.stdout.write(values.json ? `${JSON.stringify(runs, undefined, 2)}\n` : firstSecondsText(runs));
+    if (runs.some(({ faults }) => faults.length > 0)) return UNKNOWN;
+    return values.judge && missedSeconds(runs).length > 0 ? MISSED : 0;
+  }
 
   const setting = settingOf(
     options,

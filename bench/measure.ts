@@ -129,7 +129,6 @@ function runOf(
 ): Run {
   const { operations, seconds, latencyUs, othersUs, generatorCpuUs, ownPauseMs } = measured;
   const share = generatorCpuUs / 1e6 / seconds;
-  const texts = Object.entries(faults.failures).map(([status, count]) => `${count} calls ended with ${status}`);
   return {
     perSecond: operations / seconds,
     operations,
@@ -142,13 +141,17 @@ function runOf(
     ...memoryOf(members, leader),
     generatorShare: share,
     generatorPauseMs: ownPauseMs,
-    faults: [...texts, ...faults.problems, ...(operations === 0 ? ["nothing was answered"] : [])],
+    faults: [...faultTexts(faults), ...(operations === 0 ? ["nothing was answered"] : [])],
     notes: share > BUSY_SHARE ? [`the generator took ${Math.round(share * 100)} % of a core`] : [],
   };
 }
 
+export function faultTexts({ failures, problems }: Faults): string[] {
+  return [...Object.entries(failures).map(([status, count]) => `${count} calls ended with ${status}`), ...problems];
+}
+
 /** Returns undefined if one of the processes is not known. */
-function cpuOf(members: readonly Server[]): ReadonlyMap<Server, number> | undefined {
+export function cpuOf(members: readonly Server[]): ReadonlyMap<Server, number> | undefined {
   const all = new Map<Server, number>();
   for (const member of members) {
     const cpu = member.pid === undefined ? undefined : cpuMicroseconds(member.pid);
