@@ -293,6 +293,14 @@ describe("the command", () => {
     expect(stdout).toContain("NOT VALID");
   });
 
+  test("--first-seconds measures each second of a new member", async () => {
+    const { code, stdout } = await command("--first-seconds", "--seconds=2", "--servers=quorate", "--members=1");
+    expect(code).toBe(0);
+    expect(stdout).toMatch(/^puts per second, Quorate( +[1-9][\d,]*){2}$/m);
+    const refused = await command("--first-seconds", `--against=${good.url}`);
+    expect(refused).toMatchObject({ code: 2, stderr: "choose --first-seconds or --against\n" });
+  });
+
   test("--json is for programs", async () => {
     const { code, stdout } = await command("--workload=watch,keep-alive", `--against=${good.url}`, "--json");
     expect(code).toBe(0);
