@@ -1,6 +1,9 @@
 /** npm run replace -- [options]: see USAGE. */
+import { spawnSync } from "node:child_process";
 import { constants } from "node:os";
+import { resolve } from "node:path";
 import { parseArgs } from "node:util";
+import { quorate } from "../e2e/cluster.ts";
 import { etcdBinary } from "../e2e/etcdctl.ts";
 import { type Change, type Outcome, playRounds } from "./rounds.ts";
 
@@ -12,6 +15,7 @@ the other, on their own data directories, while clients use the cluster.
   --down-seconds S      of the member that is down for longer, once a round (20)
   --users               authentication is enabled; clients have an ordinary user
   --tls                 all connections need certificates
+  --quorate FILE        the program, such as release/quorate (bin/quorate)
 The etcd is the one on the PATH, or ETCD_BIN.
 Exit code 1: something was lost, came twice, ended early or differed.
 Ctrl-C ends the run after the current change, with the results so far.
@@ -37,6 +41,7 @@ async function main(): Promise<number> {
       "down-seconds": { type: "string", default: "20" },
       users: { type: "boolean", default: false },
       tls: { type: "boolean", default: false },
+      quorate: { type: "string", default: quorate },
       help: { type: "boolean", default: false },
     },
   });
@@ -45,8 +50,12 @@ async function main(): Promise<number> {
     return 0;
   }
   if (etcdBinary === undefined) throw new Error("there is no etcd on the PATH, and ETCD_BIN is not set");
+  if (spawnSync(resolve(values.quorate), ["--version"]).status !== 0) {
+    throw new Error(`--quorate names no program that runs: ${values.quorate}`);
+  }
   const outcome = await playRounds({
     etcd: etcdBinary,
+    quorate: resolve(values.quorate),
     rounds: numberOf(values.rounds),
     putsPerSecond: numberOf(values["puts-per-second"]),
     downSeconds: numberOf(values["down-seconds"]),

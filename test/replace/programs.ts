@@ -1,5 +1,5 @@
 /** Members whose program changes between etcd and Quorate while their data directory stays. */
-import { type Cluster, createCluster, MemberProcess, quorate, startAll } from "../e2e/cluster.ts";
+import { type Cluster, createCluster, MemberProcess, startAll } from "../e2e/cluster.ts";
 import { run } from "../e2e/etcdctl.ts";
 import { Certificates, createSecureCluster } from "../e2e/secure-cluster.ts";
 import { userFlags } from "../oracle/tokens.ts";
@@ -21,26 +21,35 @@ export interface Security {
   readonly tls: boolean;
 }
 
+/** The paths of the programs. */
+export interface Binaries {
+  readonly etcd: string;
+  readonly quorate: string;
+}
+
 export class Programs {
   readonly cluster: Cluster;
   readonly users: Users | undefined;
   readonly #etcd: string;
+  readonly #quorate: string;
   readonly #certificates: Certificates | undefined;
 
   private constructor(
     cluster: Cluster,
-    etcd: string,
+    { etcd, quorate }: Binaries,
     users: Users | undefined,
     certificates: Certificates | undefined,
   ) {
     this.cluster = cluster;
     this.users = users;
     this.#etcd = etcd;
+    this.#quorate = quorate;
     this.#certificates = certificates;
   }
 
   /** Starts three members of etcd. */
-  static async start(etcd: string, { users, tls }: Security): Promise<Programs> {
+  static async start(binaries: Binaries, { users, tls }: Security): Promise<Programs> {
+    const { etcd } = binaries;
     const flags = [...SHORT_LOG, ...(users ? userFlags("signed") : [])];
     const certificates = tls ? new Certificates() : undefined;
     let cluster: Cluster | undefined;
@@ -50,7 +59,7 @@ export class Programs {
           ? await createCluster(3, flags, etcd)
           : await createSecureCluster(certificates, [etcd, etcd, etcd], flags),
       );
-      return new Programs(cluster, etcd, users ? await Users.enable(cluster) : undefined, certificates);
+      return new Programs(cluster, binaries, users ? await Users.enable(cluster) : undefined, certificates);
     } catch (error) {
       await cluster?.destroy();
       certificates?.files.remove();
@@ -84,7 +93,7 @@ export class Programs {
     const next =
       to === "etcd"
         ? new MemberProcess(name, dataDir, clientPort, peerPort, flags, this.#etcd)
-        : new MemberProcess(name, dataDir, clientPort, peerPort, [...flags, ADOPT], quorate);
+        : new MemberProcess(name, dataDir, clientPort, peerPort, [...flags, ADOPT], this.#quorate);
     this.cluster.client(member).close();
     this.cluster.exclude(member);
     this.cluster.include(next);
@@ -95,7 +104,7 @@ export class Programs {
   }
 
   async #returnToEtcd({ dataDir, name }: MemberProcess): Promise<void> {
-    const { code, stderr } = await run(quorate, ["adopt", "--back", dataDir], { timeoutMs: 600_000 });
+    const { code, stderr } = await run(this.#quorate, ["adopt", "--back", dataDir], { timeoutMs: 600_000 });
     if (code !== 0) throw new Error(`${name} could not be returned to etcd (exit code ${code}): ${stderr}`);
   }
 }

@@ -1,4 +1,5 @@
 import { expect, test } from "vitest";
+import { quorate } from "../e2e/cluster.ts";
 import { etcdBinary } from "../e2e/etcdctl.ts";
 import { playRounds } from "./rounds.ts";
 
@@ -9,6 +10,7 @@ test.skipIf(etcdBinary === undefined)(
   async () => {
     const { problems, acknowledged, changes, leases } = await playRounds({
       etcd: etcdBinary as string,
+      quorate,
       rounds: 1,
       putsPerSecond: 200,
       downSeconds: 5,

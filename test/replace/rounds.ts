@@ -8,11 +8,10 @@ import { rpcs } from "../../proto/generated/services.ts";
 import type { Cluster, MemberProcess } from "../e2e/cluster.ts";
 import { LEASED, Leases } from "./leases.ts";
 import { Following, Load, PUTS } from "./load.ts";
-import { type Ending, type Program, Programs, type Security } from "./programs.ts";
+import { type Binaries, type Ending, type Program, Programs, type Security } from "./programs.ts";
 import { Record } from "./record.ts";
 
-export interface RoundsOptions extends Security {
-  readonly etcd: string;
+export interface RoundsOptions extends Binaries, Security {
   readonly rounds: number;
   readonly putsPerSecond: number;
   /** How long a member is down in one of the changes of each round. */
@@ -43,7 +42,7 @@ const EVENTS = ["nothing", "compaction", "transfer", "long stop"] as const;
 
 export async function playRounds(options: RoundsOptions): Promise<Outcome> {
   const { rounds, putsPerSecond, downSeconds, say } = options;
-  const programs = await Programs.start(options.etcd, options);
+  const programs = await Programs.start(options, options);
   const { cluster, users } = programs;
   const asRoot = { timeoutMs: 60_000, metadata: { ...users?.asRoot } };
   const record = new Record();
