@@ -19,7 +19,8 @@ if (words.length === 1 && words[0] === ".long.test.ts") {
 } else if (words.length > 0) vitest(...words);
 else {
   run("npm", ["run", "--silent", "check"]);
-  vitest("--exclude", "test/timing/**", "--exclude", "test/docker/**", "--exclude", "**/*.long.test.ts");
+  const separate = ["test/timing/**", "test/docker/**", "test/release/**", "**/*.long.test.ts"];
+  vitest(...separate.flatMap((pattern) => ["--exclude", pattern]));
   say("now the suites that measure time, with the machine to themselves");
   vitest("--no-file-parallelism", "--exclude", "**/*.long.test.ts", "test/timing");
 }

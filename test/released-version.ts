@@ -8,16 +8,16 @@ export const RELEASED = "e6f0186";
 const root = dirname(import.meta.dirname);
 
 /** A shallow clone does not have it. */
-export function hasReleased(): boolean {
-  const isThere = spawnSync("git", ["cat-file", "-e", `${RELEASED}^{commit}`], { cwd: root }).status === 0;
-  if (!isThere) console.warn(`SKIPPED: this clone does not have the released commit ${RELEASED}`);
+export function hasReleased(commit = RELEASED): boolean {
+  const isThere = spawnSync("git", ["cat-file", "-e", `${commit}^{commit}`], { cwd: root }).status === 0;
+  if (!isThere) console.warn(`SKIPPED: this clone does not have the released commit ${commit}`);
   return isThere;
 }
 
 /** Writes its sources to a new directory. Its dependencies are among the dependencies and devDependencies of the current version. */
-export function extractReleased(directory: string): void {
+export function extractReleased(directory: string, commit = RELEASED): void {
   mkdirSync(directory, { recursive: true });
-  const archive = execFileSync("git", ["archive", RELEASED], { cwd: root, maxBuffer: 1 << 30 });
+  const archive = execFileSync("git", ["archive", commit], { cwd: root, maxBuffer: 1 << 30 });
   execFileSync("tar", ["-x", "-C", directory], { input: archive });
   symlinkSync(join(root, "node_modules"), join(directory, "node_modules"));
 }

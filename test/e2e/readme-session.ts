@@ -5,7 +5,7 @@ import { root } from "./cluster.ts";
 import { run } from "./etcdctl.ts";
 
 /** The pages of the manual for users. */
-export const PAGES = ["README.md", "docs/operations.md", "docs/flags.md"] as const;
+export const PAGES = ["README.md", "docs/install.md", "docs/operations.md", "docs/flags.md"] as const;
 
 export interface Block {
   readonly page: string;

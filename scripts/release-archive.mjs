@@ -1,0 +1,23 @@
+/** The archive of a release, and its checksum. */
+import { createHash } from "node:crypto";
+import { readFileSync } from "node:fs";
+import { join } from "node:path";
+import { GZIP_LEVEL, outputOf, put, putProgram, source } from "./release-files.mjs";
+
+/** `program` is the folder of the executable. Returns the paths of the new files, which are in `work`. */
+export async function writeArchive({ program, version, work }) {
+  const name = `quorate-${version}-linux-${process.arch}`;
+  const folder = join(work, name);
+  putProgram(program, folder);
+  put(join(folder, "quorate.service"), source("systemd/quorate.service"));
+  put(join(folder, "quorate.yaml"), source("packaging/quorate.yaml"));
+  put(join(folder, "LICENSE"), source("LICENSE"));
+  put(join(folder, "LICENSES.txt"), readFileSync(join(program, "LICENSES.txt")));
+
+  const archive = `${name}.tar.gz`;
+  const options = ["--owner=root:0", "--group=root:0", "--sort=name", `--use-compress-program=gzip -${GZIP_LEVEL}`];
+  await outputOf("tar", ["--create", ...options, "--file", archive, name], work);
+  const path = join(work, archive);
+  put(`${path}.sha256`, `${createHash("sha256").update(readFileSync(path)).digest("hex")}  ${archive}\n`);
+  return [path, `${path}.sha256`];
+}
