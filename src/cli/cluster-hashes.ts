@@ -2,7 +2,8 @@
 
 import type { Client } from "@grpc/grpc-js";
 import { rpcs } from "../../proto/generated/services.ts";
-import { callUnary, grpcErrorText, openGrpcClient } from "../connect/grpc-client.ts";
+import { grpcErrorText } from "../connect/channel.ts";
+import { callUnary, openGrpcClient } from "../connect/grpc-client.ts";
 import type { TlsContext } from "../platform/tls/tls-context.ts";
 import { type Login, loginAdvice } from "./login.ts";
 

@@ -6,8 +6,8 @@ import { findEtcdData } from "../datadir/etcd-data.ts";
 import { quoted } from "../datadir/etcd-refusal.ts";
 import { type DataArguments, dataCommand } from "./data-command.ts";
 import { RestoreError } from "./new-member.ts";
+import { sizeText } from "./size-text.ts";
 import { refuseRunningMember, type StoppedDeps, stateOf } from "./stopped-member.ts";
-import { sizeText } from "./write-out.ts";
 
 const USAGE = `Usage: quorate defrag [flags] DATA-DIR
 

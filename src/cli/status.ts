@@ -1,7 +1,7 @@
 import { dataCommand } from "./data-command.ts";
 import { statusOfRows } from "./row-summary.ts";
+import { sizeText } from "./size-text.ts";
 import { readStored } from "./stored-data.ts";
-import { sizeText } from "./write-out.ts";
 
 const USAGE = `Usage: quorate status [flags] PATH
 

@@ -13,8 +13,6 @@ export interface OutputField {
   readonly text?: string;
 }
 
-const UNITS = ["B", "kB", "MB", "GB", "TB", "PB"];
-
 /** Throws UsageError. */
 export function outputFormatOf(name: string): OutputFormat {
   if (name === "simple" || name === "json" || name === "table" || name === "fields") return name;
@@ -48,12 +46,4 @@ function tableOf(headings: readonly string[], cells: readonly string[]): string 
     return heading.padStart(heading.length + Math.floor((width - heading.length) / 2)).padEnd(width);
   });
   return rule + row(centered) + rule + row(cells.map((cell, i) => cell.padStart(widths[i] as number))) + rule;
-}
-
-/** Formats a size like etcdutl, such as "25 kB" or "2.1 MB". */
-export function sizeText(bytes: number): string {
-  if (bytes < 10) return `${bytes} B`;
-  const power = Math.min(UNITS.length - 1, Math.floor(Math.log10(bytes) / 3));
-  const value = Math.floor((bytes / 1000 ** power) * 10 + 0.5) / 10;
-  return `${value.toFixed(value < 10 ? 1 : 0)} ${UNITS[power]}`;
 }

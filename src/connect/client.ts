@@ -4,6 +4,7 @@ import { Cluster } from "./cluster.ts";
 import { Connection } from "./connection.ts";
 import { Endpoint } from "./endpoint.ts";
 import { Endpoints } from "./endpoints.ts";
+import { GrpcJsChannel } from "./grpc-js-channel.ts";
 import { KeyPrefix } from "./key-prefix.ts";
 import type { Key } from "./key-range.ts";
 import { Login, type User } from "./login.ts";
@@ -76,7 +77,9 @@ export function connect(given: string | readonly string[] | ConnectOptions): Cli
     keepaliveTimeoutMs: KEEPALIVE_TIMEOUT_MS,
     reconnectMs: RECONNECT_MS,
   };
-  const endpoints = new Endpoints(addresses.map((address) => new Endpoint(address, settings)));
+  const endpoints = new Endpoints(
+    addresses.map((address) => new Endpoint(address, new GrpcJsChannel(address, settings))),
+  );
   return new Client(new Connection(endpoints, new Login(user), timeoutMs), prefix);
 }
 

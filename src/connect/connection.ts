@@ -1,8 +1,7 @@
-import type { ClientDuplexStream, ClientReadableStream } from "@grpc/grpc-js";
 import { abortable, LONGEST_TIMER_MS, pause } from "./abortable.ts";
+import type { Cancelable, StreamCall, UnaryRpc } from "./channel.ts";
 import { type Endpoint, encodeRequest } from "./endpoint.ts";
 import type { Endpoints } from "./endpoints.ts";
-import type { UnaryRpc } from "./grpc-client.ts";
 import type { Credentials, Login } from "./login.ts";
 import { isReadOnly } from "./read-only.ts";
 import {
@@ -52,7 +51,7 @@ export interface Origin {
 
 /** An open stream in both directions. */
 export interface OpenStream<Request, Response> extends Origin {
-  readonly call: ClientDuplexStream<Request, Response>;
+  readonly call: StreamCall<Request, Response>;
 }
 
 /**
@@ -181,10 +180,12 @@ export class Connection {
     rpc: UnaryRpc<Request, Response>,
     request: Partial<Request>,
     signal?: AbortSignal,
-  ): Promise<Origin & { readonly call: ClientReadableStream<Response> }> {
+  ): Promise<Origin & { readonly call: Cancelable & AsyncIterable<Response> }> {
     const origin = this.#connected() ?? (await this.ready(signal));
     const { endpoint, credentials } = origin;
-    return { ...origin, call: endpoint.read(rpc, request, { metadata: credentials.anyMember }) };
+    const call = endpoint.open(rpc, { metadata: credentials.anyMember });
+    call.end(rpc.request.create(request));
+    return { ...origin, call };
   }
 
   /**

@@ -1,51 +1,47 @@
-import { promises as dns } from "node:dns";
-import {
-  type CallOptions,
-  type Client,
-  type ClientDuplexStream,
-  type ClientReadableStream,
-  connectivityState,
-  Metadata,
-} from "@grpc/grpc-js";
-import { decode, encode, Slabs } from "../../proto/codec.ts";
+import { encode, Slabs } from "../../proto/codec.ts";
 import { rpcs } from "../../proto/generated/services.ts";
 import { onAbort } from "./abortable.ts";
-import { type GrpcClientOptions, grpcErrorText, hostNameOf, openGrpcClient, type UnaryRpc } from "./grpc-client.ts";
+import {
+  type CallHead,
+  type Cancelable,
+  type Channel,
+  grpcErrorText,
+  type StreamCall,
+  type UnaryRpc,
+} from "./channel.ts";
 import { RequestError } from "./request-error.ts";
 import { wallNow } from "./timers.ts";
 
-export interface CallPlan {
-  readonly metadata: Metadata;
-  readonly deadline?: number;
+export interface CallPlan extends CallHead {
   readonly signal?: AbortSignal | undefined;
 }
 
 /** The connection to one member. */
 export class Endpoint {
   readonly address: string;
-  readonly #client: Client;
-  /** grpc-js does not end them when a client is closed. */
-  readonly #open = new Set<{ cancel(): void }>();
+  readonly #channel: Channel;
+  /** A channel does not end them when it is closed. */
+  readonly #open = new Set<Cancelable>();
   readonly #hostName: string | undefined;
   readonly #listeners = new Set<() => void>();
   #isWatching = false;
   #lookup: Promise<boolean> | undefined;
   #isClosed = false;
 
-  constructor(address: string, options: GrpcClientOptions) {
+  constructor(address: string, channel: Channel) {
     this.address = address;
-    this.#hostName = hostNameOf(address);
-    this.#client = openGrpcClient(address, options);
+    this.#hostName = channel.hostName;
+    this.#channel = channel;
   }
 
   /** Connects in the background if there is no connection. */
   isConnected(): boolean {
-    return !this.#isClosed && this.#client.getChannel().getConnectivityState(true) === connectivityState.READY;
+    return !this.#isClosed && this.#channel.state(true) === "ready";
   }
 
   /** Whether the last attempt to connect has failed. */
   hasFailed(): boolean {
-    return this.#client.getChannel().getConnectivityState(false) === connectivityState.TRANSIENT_FAILURE;
+    return this.#channel.state(false) === "failed";
   }
 
   /** Calls the listener whenever the state of the connection changes. Returns a function that ends this. */
@@ -55,9 +51,10 @@ export class Endpoint {
     return () => this.#listeners.delete(listener);
   }
 
-  /** Whether the resolver says that the name does not exist. grpc-js does not tell that from a resolver that is down. */
+  /** Whether the resolver says that the name does not exist. A channel does not tell that from a resolver that is down. */
   async isHostUnknown(): Promise<boolean> {
     if (this.#hostName === undefined) return false;
+    const { promises: dns } = await import("node:dns");
     this.#lookup ??= dns
       .lookup(this.#hostName, { all: true })
       .then(
@@ -77,7 +74,7 @@ export class Endpoint {
   async whyDisconnected(): Promise<string> {
     const deadline = wallNow() + 250;
     try {
-      await this.call(rpcs.MaintenanceStatus, Buffer.alloc(0), { metadata: new Metadata(), deadline });
+      await this.call(rpcs.MaintenanceStatus, Buffer.alloc(0), { metadata: {}, deadline });
       return "connected just now";
     } catch (error) {
       const text = grpcErrorText(error);
@@ -86,92 +83,47 @@ export class Endpoint {
     }
   }
 
-  /** `request` is the result of `encodeRequest`. Rejects with the ServiceError of the call, or with the reason of the signal. */
+  /** `request` is the result of `encodeRequest`. Rejects with the CallError of the call, or with the reason of the signal. */
   call<Response>(
-    { path, response }: Omit<UnaryRpc<unknown, Response>, "request">,
+    rpc: Omit<UnaryRpc<unknown, Response>, "request">,
     request: Buffer,
-    { metadata, deadline, signal }: CallPlan,
+    plan: CallPlan,
   ): Promise<Response> {
+    const { signal } = plan;
     return new Promise((resolve, reject) => {
-      const call = withoutStack(() =>
-        this.#client.makeUnaryRequest(
-          path,
-          (bytes: Buffer) => bytes,
-          (bytes: Buffer) => decode(response, bytes),
-          request,
-          metadata,
-          optionsOf(deadline),
-          (error, answer) => {
-            end();
-            this.#open.delete(call);
-            if (error === null) resolve(answer as Response);
-            else reject(signal?.aborted ? signal.reason : error);
-          },
-        ),
-      );
+      const call = this.#channel.call(rpc, request, plan, (error, answer) => {
+        end();
+        this.#open.delete(call);
+        if (error === null) resolve(answer as Response);
+        else reject(signal?.aborted ? signal.reason : error);
+      });
       this.#open.add(call);
       const end = onAbort(signal, () => call.cancel());
     });
   }
 
-  /** Calls a method that answers with a stream. */
-  read<Request, Response>(
-    { path, request, response }: UnaryRpc<Request, Response>,
-    message: Partial<Request>,
-    { metadata, deadline }: CallPlan,
-  ): ClientReadableStream<Response> {
-    return this.#opened(
-      this.#client.makeServerStreamRequest(
-        path,
-        (given: Request) => encode(request, given),
-        (bytes: Buffer) => decode(response, bytes),
-        request.create(message),
-        metadata,
-        optionsOf(deadline),
-      ),
-    );
-  }
-
   /** Opens a stream in both directions. */
-  open<Request, Response>(
-    { path, request, response }: UnaryRpc<Request, Response>,
-    { metadata, deadline }: CallPlan,
-  ): ClientDuplexStream<Request, Response> {
-    return this.#opened(
-      this.#client.makeBidiStreamRequest(
-        path,
-        (given: Request) => encode(request, given),
-        (bytes: Buffer) => decode(response, bytes),
-        metadata,
-        optionsOf(deadline),
-      ),
-    );
+  open<Request, Response>(rpc: UnaryRpc<Request, Response>, head: CallHead): StreamCall<Request, Response> {
+    const call = this.#channel.open(rpc, head, () => this.#open.delete(call));
+    this.#open.add(call);
+    return call;
   }
 
   close(): void {
     this.#isClosed = true;
     for (const call of this.#open) call.cancel();
-    this.#client.close();
+    this.#channel.close();
   }
 
-  /** One watcher serves all listeners, because grpc-js cannot remove a watcher. */
+  /** One watcher serves all listeners, because a channel cannot remove a watcher. */
   #watch(): void {
     if (this.#isWatching || this.#isClosed || this.#listeners.size === 0) return;
     this.#isWatching = true;
-    const channel = this.#client.getChannel();
-    channel.watchConnectivityState(channel.getConnectivityState(false), Number.POSITIVE_INFINITY, () => {
+    this.#channel.onNextState(() => {
       this.#isWatching = false;
       for (const listener of [...this.#listeners]) listener();
       this.#watch();
     });
-  }
-
-  #opened<Stream extends ClientReadableStream<unknown> | ClientDuplexStream<never, unknown>>(stream: Stream): Stream {
-    this.#open.add(stream);
-    stream.on("status", () => this.#open.delete(stream));
-    // Errors also reject the reads. Without a listener they would end the process if nothing reads at that moment.
-    stream.on("error", () => undefined);
-    return stream;
   }
 }
 
@@ -183,20 +135,5 @@ export function encodeRequest<Request>({ request }: UnaryRpc<Request, unknown>, 
     return encode(request, request.create(given), slabs);
   } catch (error) {
     throw new RequestError("InvalidArgument", `the request has a wrong value: ${grpcErrorText(error)}`);
-  }
-}
-
-function optionsOf(deadline: number | undefined): CallOptions {
-  return deadline === undefined ? {} : { deadline };
-}
-
-/** grpc-js creates an error for each request, only for the stack of one that may fail. The connection's errors have one. */
-function withoutStack<Result>(run: () => Result): Result {
-  const { stackTraceLimit } = Error;
-  Error.stackTraceLimit = 0;
-  try {
-    return run();
-  } finally {
-    Error.stackTraceLimit = stackTraceLimit;
   }
 }

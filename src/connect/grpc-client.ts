@@ -1,25 +1,14 @@
 import { isIP } from "node:net";
-import { ChannelCredentials, type ChannelOptions, Client, Metadata, type ServiceError } from "@grpc/grpc-js";
-import { type Codec, decode, encode } from "../../proto/codec.ts";
+import { ChannelCredentials, type ChannelOptions, Client, Metadata } from "@grpc/grpc-js";
+import { decode, encode } from "../../proto/codec.ts";
 import { type Address, parseAddress } from "../platform/address.ts";
 import { TlsContext } from "../platform/tls/tls-context.ts";
+import type { ChannelSettings, UnaryRpc } from "./channel.ts";
 import { proxyFor } from "./proxy.ts";
 import { TlsCredentials } from "./tls-credentials.ts";
 
-export interface GrpcClientOptions {
-  /** For URLs that use TLS. Default: the authorities of the operating system, and no certificate. */
-  readonly secureContext?: TlsContext | undefined;
-  /** False accepts any certificate of the server. */
-  readonly verifiesServer?: boolean;
-  /** Silence after which the connection is checked during a call, and the time that the server has to respond. */
-  readonly keepaliveMs: number;
-  readonly keepaliveTimeoutMs: number;
-  /** The longest time between two attempts to connect. Default: two minutes. */
-  readonly reconnectMs?: number;
-}
-
 /** Opens a client of another cluster or member. `endpoint` is a client URL, or host:port. */
-export function openGrpcClient(endpoint: string, options: GrpcClientOptions): Client {
+export function openGrpcClient(endpoint: string, options: ChannelSettings): Client {
   const address = parseAddress(endpoint);
   const credentials = address?.isSecure ? secured(address, options) : ChannelCredentials.createInsecure();
   const { target, tunnel } = routeTo(endpoint, address);
@@ -46,12 +35,6 @@ export function hostNameOf(endpoint: string): string | undefined {
   const { target } = routeTo(endpoint, parseAddress(endpoint));
   const [, host] = /^(?:dns:)?([^:/[]+):\d+$/.exec(target) ?? [];
   return host === undefined || isIP(host) !== 0 ? undefined : host;
-}
-
-export interface UnaryRpc<Request, Response> {
-  readonly path: string;
-  readonly request: Codec<Request>;
-  readonly response: Codec<Response>;
 }
 
 /** Rejects with the ServiceError of the call. `token` is that of a login. */
@@ -83,16 +66,7 @@ export function metadataOf(token: string | undefined): Metadata {
   return metadata;
 }
 
-/** The message of a failed call, without the name of its status and without an empty note of grpc-js. */
-export function grpcErrorText(error: unknown): string {
-  const { details, message } = error as Partial<ServiceError>;
-  // grpc-js has no reason for a failure only if it comes from a proxy.
-  return (details ?? message ?? String(error))
-    .replace(/ Resolution note: $/, "")
-    .replace("Last error: undefined", "Last error: the proxy of HTTPS_PROXY opened no tunnel");
-}
-
-function secured(address: Address, { secureContext, verifiesServer = true }: GrpcClientOptions): ChannelCredentials {
+function secured(address: Address, { secureContext, verifiesServer = true }: ChannelSettings): ChannelCredentials {
   return new TlsCredentials(address, secureContext ?? new TlsContext({}, undefined), verifiesServer);
 }
 

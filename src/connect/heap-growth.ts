@@ -1,5 +1,3 @@
-import { getHeapSpaceStatistics } from "node:v8";
-
 /** The heap may grow by a third after a collection, and by at least this much. */
 const LEAST_GROWTH_BYTES = 32 << 20;
 
@@ -17,6 +15,8 @@ export class HeapGrowth {
 
   /** Asks V8 for a collection if the heap has grown too much. */
   limit(): void {
+    // Not an import, because it would take a millisecond of each command.
+    const { getHeapSpaceStatistics } = process.getBuiltinModule("node:v8");
     const bytes = getHeapSpaceStatistics().find(({ space_name }) => space_name === "old_space")?.space_used_size ?? 0;
     this.#smallestBytes = Math.min(this.#smallestBytes, bytes);
     if (bytes - this.#smallestBytes < Math.max(LEAST_GROWTH_BYTES, this.#smallestBytes / 3)) return;

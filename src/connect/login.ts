@@ -1,5 +1,5 @@
-import { Metadata } from "@grpc/grpc-js";
 import { rpcs } from "../../proto/generated/services.ts";
+import type { Metadata } from "./channel.ts";
 import { type Endpoint, encodeRequest } from "./endpoint.ts";
 import { requestErrorOf } from "./request-error.ts";
 import { wallNow } from "./timers.ts";
@@ -38,7 +38,7 @@ export class Login {
     return this.#user !== undefined;
   }
 
-  /** Rejects with a ServiceError. Calls at the same time share a login. */
+  /** Rejects with a CallError. Calls at the same time share a login. */
   async run(endpoint: Endpoint, timeoutMs: number): Promise<Credentials> {
     this.#running ??= this.#authenticate(endpoint, wallNow() + timeoutMs).finally(() => {
       this.#running = undefined;
@@ -74,9 +74,6 @@ export class Login {
 }
 
 function credentialsOf(token: string | undefined): Credentials {
-  const anyMember = new Metadata();
-  if (token !== undefined) anyMember.set("token", token);
-  const withLeader = anyMember.clone();
-  withLeader.set("hasleader", "true");
-  return { withLeader, anyMember };
+  const anyMember: Metadata = token === undefined ? {} : { token };
+  return { withLeader: { ...anyMember, hasleader: "true" }, anyMember };
 }

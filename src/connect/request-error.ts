@@ -1,6 +1,5 @@
-import { type ServiceError, status } from "@grpc/grpc-js";
 import { Code, errors, REFUSAL_TRAILER } from "../api/errors.ts";
-import { grpcErrorText } from "./grpc-client.ts";
+import { type CallError, grpcErrorText } from "./channel.ts";
 
 /** Names of the gRPC status codes, such as `Unavailable`. */
 export type CodeName = Exclude<keyof typeof Code, "OK">;
@@ -85,7 +84,7 @@ export function requestErrorOf(error: unknown): RequestError {
   if (error instanceof RequestError) return error;
   const message = grpcErrorText(error);
   if (message === PROPOSAL_DROPPED) return new RequestError("Unavailable", message);
-  return new RequestError(codeNames.get((error as Partial<ServiceError>).code ?? status.UNKNOWN) ?? "Unknown", message);
+  return new RequestError(codeNames.get((error as Partial<CallError>).code ?? Code.Unknown) ?? "Unknown", message);
 }
 
 /** Whether a member may have carried out a request that failed with this error of gRPC, or still may. */
@@ -94,7 +93,7 @@ export function mayBeCarriedOut(error: unknown): boolean {
   const { code, reason, message } = requestErrorOf(error);
   if (!UNCERTAIN.has(code)) return false;
   // "server stopped" alone can also end a request that is in the log. etcd never sends the trailer.
-  if ((error as Partial<ServiceError>).metadata?.get(REFUSAL_TRAILER)[0] === "true") return false;
+  if ((error as Partial<CallError>).metadata?.get(REFUSAL_TRAILER)?.[0] === "true") return false;
   if (reason !== undefined) return !REFUSED.has(reason);
   return !(message === PROPOSAL_DROPPED || TOO_LARGE.test(message) || NOT_DELIVERED.test(message));
 }

@@ -3,6 +3,7 @@ import { afterEach, expect, test, vi } from "vitest";
 import { Endpoint } from "../../src/connect/endpoint.ts";
 import { Endpoints } from "../../src/connect/endpoints.ts";
 import { connect } from "../../src/connect/exports.ts";
+import { GrpcJsChannel } from "../../src/connect/grpc-js-channel.ts";
 import { memberAddresses } from "../../src/connect/member-addresses.ts";
 import { freePort } from "../ports.ts";
 import { scriptedMember } from "./scripted-member.ts";
@@ -14,7 +15,8 @@ afterEach(() => {
 
 test("a request that waits for a connection ends when the client is closed", async () => {
   const options = { keepaliveMs: 10_000, keepaliveTimeoutMs: 5_000, reconnectMs: 50 };
-  const endpoints = new Endpoints([new Endpoint(`127.0.0.1:${await freePort()}`, options)]);
+  const address = `127.0.0.1:${await freePort()}`;
+  const endpoints = new Endpoints([new Endpoint(address, new GrpcJsChannel(address, options))]);
   const refused = expect(endpoints.connect(Date.now() + 3_600_000)).rejects.toThrow("the client is closed");
   await expect(endpoints.connect(Date.now() + 200)).rejects.toThrow("no member can be reached");
   endpoints.close();

@@ -1,5 +1,4 @@
 import type { Logger } from "../../platform/log.ts";
-import { resolveService } from "../../platform/service-records.ts";
 import { CommandFailure, Exit, messageOf } from "./failure.ts";
 import type { Flags } from "./flags.ts";
 
@@ -7,6 +6,7 @@ import type { Flags } from "./flags.ts";
 export async function discoveredEndpoints(flags: Flags, log: Logger): Promise<readonly string[]> {
   const domain = flags.text("discovery-srv");
   if (domain === "") return flags.list("endpoints");
+  const { resolveService } = await import("../../platform/service-records.ts");
   const name = flags.text("discovery-srv-name");
   const suffix = name === "" ? "" : `-${name}`;
   const found: string[] = [];

@@ -1,8 +1,7 @@
 import { AlarmType, type StatusResponse } from "../../../proto/generated/etcdserverpb.ts";
 import { rpcs } from "../../../proto/generated/services.ts";
-import { hexId } from "../../api/ids.ts";
 import { RequestError } from "../../connect/request-error.ts";
-import { sizeText } from "../write-out.ts";
+import { sizeText } from "../size-text.ts";
 import type { Action, Call } from "./command.ts";
 import { CommandFailure, Exit, exitCodeAfter, requestMessage } from "./failure.ts";
 import { clamped, durationText, quotedText } from "./go-text.ts";
@@ -134,7 +133,7 @@ const STATUS_HEAD = [
 function statusCells(response: StatusResponse): string[] {
   const id = response.header?.memberId ?? 0n;
   return [
-    hexId(id),
+    id.toString(16),
     response.version,
     sizeText(response.dbSize),
     String(response.leader === id),

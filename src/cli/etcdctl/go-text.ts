@@ -12,7 +12,9 @@ const ESCAPES: Readonly<Record<string, string>> = {
   '"': '\\"',
 };
 const ESCAPED = new Map(Object.entries(ESCAPES).map(([char, notation]) => [notation.slice(1), char]));
-const PRINTABLE = /^[\p{L}\p{M}\p{N}\p{P}\p{S} ]$/u;
+
+/** In a function, because V8 needs a millisecond to create the expression. */
+const isPrintable = (char: string): boolean => /^[\p{L}\p{M}\p{N}\p{P}\p{S} ]$/u.test(char);
 
 const decoder = new TextDecoder("utf-8", { fatal: true });
 
@@ -51,7 +53,7 @@ function decoded(bytes: Uint8Array): string | undefined {
 function quotedChar(char: string): string {
   const notation = ESCAPES[char];
   if (notation !== undefined) return notation;
-  if (PRINTABLE.test(char)) return char;
+  if (isPrintable(char)) return char;
   const code = char.codePointAt(0) ?? 0;
   if (code < 0x80) return `\\x${hex(code, 2)}`;
   return code < 0x10000 ? `\\u${hex(code, 4)}` : `\\U${hex(code, 8)}`;

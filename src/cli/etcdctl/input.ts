@@ -1,16 +1,19 @@
-import { createInterface } from "node:readline";
-
 /** What the user types, or another program writes to the standard input. */
 export class Input {
-  readonly #stream: NodeJS.ReadStream;
+  readonly #open: () => NodeJS.ReadStream;
   readonly #prompt: (text: string) => void;
   #lines: AsyncIterator<string> | undefined;
   /** Typed before it was asked for. */
   #typedAhead = "";
 
-  constructor(stream: NodeJS.ReadStream, prompt: (text: string) => void) {
-    this.#stream = stream;
+  /** `open` always returns the same stream. Most commands read nothing, and never call it. */
+  constructor(open: () => NodeJS.ReadStream, prompt: (text: string) => void) {
+    this.#open = open;
     this.#prompt = prompt;
+  }
+
+  get #stream(): NodeJS.ReadStream {
+    return this.#open();
   }
 
   async all(): Promise<Buffer> {
@@ -21,6 +24,7 @@ export class Input {
 
   /** Returns undefined at the end of the input. */
   async line(): Promise<string | undefined> {
+    const { createInterface } = await import("node:readline");
     this.#lines ??= createInterface({ input: this.#stream, crlfDelay: Number.POSITIVE_INFINITY })[
       Symbol.asyncIterator
     ]();

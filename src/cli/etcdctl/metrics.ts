@@ -16,11 +16,13 @@ export async function metricsOf(session: Session, address: string): Promise<Read
     path: "/metrics",
     timeout: TIMEOUT_MS,
   };
+  const { verifiesServer } = access;
+  const context = place.isSecure ? await access.secureContext() : undefined;
   const body = await new Promise<string>((resolve, reject) => {
-    const { secureContext, verifiesServer } = access;
-    const createConnection = () =>
-      connectSecurely({ ...placeOf(place), timeout: TIMEOUT_MS }, place, secureContext, { verifiesServer });
-    const request = requestHttp({ ...options, ...(place.isSecure && { createConnection }) });
+    const createConnection =
+      context &&
+      (() => connectSecurely({ ...placeOf(place), timeout: TIMEOUT_MS }, place, context, { verifiesServer }));
+    const request = requestHttp({ ...options, ...(createConnection && { createConnection }) });
     request.on("response", (response) => text(response).then(resolve, reject));
     request.on("timeout", () => request.destroy(new Error(`${address} did not send its metrics in time`)));
     request.on("error", reject);

@@ -76,7 +76,7 @@ async function run({ program, commands, command, group, rest }: Chosen, deps: Cl
   readEnvironment(flags, inherited);
   const [{ formatOf, Printer }, { Session }] = await Promise.all([import("./printer.ts"), import("./session.ts")]);
   const printer = new Printer({ format: formatOf(flags.text("write-out")), isHex: flags.bool("hex"), write: deps.out });
-  const input = new Input(process.stdin, deps.out);
+  const input = new Input(() => process.stdin, deps.out);
   const { log } = createProgress(deps.err, deps.now);
   const session = new Session(flags, { input, log });
   try {

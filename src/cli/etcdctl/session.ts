@@ -4,10 +4,11 @@ import { Endpoint } from "../../connect/endpoint.ts";
 import { Endpoints } from "../../connect/endpoints.ts";
 import { Login, type User } from "../../connect/login.ts";
 import { RequestError } from "../../connect/request-error.ts";
+import { isSecureUrl } from "../../platform/address.ts";
 import type { Logger } from "../../platform/log.ts";
-import { outgoingTls } from "../../platform/tls/outgoing.ts";
+import { type OutgoingFiles, outgoingTls } from "../../platform/tls/outgoing.ts";
 import type { TlsContext } from "../../platform/tls/tls-context.ts";
-import { TlsFiles } from "../../platform/tls/tls-files.ts";
+import { CommandChannel } from "./channel/command-channel.ts";
 import { discoveredEndpoints } from "./discovery.ts";
 import { adviceFor, badArguments, CommandFailure, Exit, messageOf, requestMessage } from "./failure.ts";
 import type { Flags } from "./flags.ts";
@@ -19,8 +20,8 @@ const MIN_KEEPALIVE_MS = 10_000;
 /** How to reach a cluster, apart from the addresses. */
 export interface Access {
   readonly user: User | undefined;
-  /** Of URLs with https://, and of addresses without a scheme if `isSecure`. */
-  readonly secureContext: TlsContext;
+  /** Of URLs with https://, and of addresses without a scheme if `isSecure`. The first call takes 25 ms. */
+  readonly secureContext: () => Promise<TlsContext>;
   readonly isSecure: boolean;
   readonly verifiesServer: boolean;
 }
@@ -112,15 +113,16 @@ export class Session {
     addresses: readonly string[],
     given?: Access,
   ): Promise<{ readonly connection: Connection; readonly endpoints: Endpoints }> {
-    const { user, ...access } = given ?? (await this.#ownAccess());
+    const { user, secureContext, isSecure, verifiesServer } = given ?? (await this.#ownAccess());
+    const urls = addresses.map((address) => urlOf(address, isSecure));
     const options = {
-      ...access,
+      secureContext: urls.some(isSecureUrl) ? await secureContext() : undefined,
+      verifiesServer,
       keepaliveMs: Math.max(MIN_KEEPALIVE_MS, this.#flags.milliseconds("keepalive-time")),
       keepaliveTimeoutMs: this.#flags.milliseconds("keepalive-timeout"),
       reconnectMs: 1_000,
     };
-    const all = addresses.map((address) => new Endpoint(urlOf(address, access.isSecure), options));
-    const endpoints = new Endpoints(all);
+    const endpoints = new Endpoints(urls.map((url) => new Endpoint(url, new CommandChannel(url, options))));
     const connection = new Connection(endpoints, new Login(user), this.timeoutMs);
     this.#opened.push(connection);
     return { connection, endpoints };
@@ -147,19 +149,26 @@ export async function accessOf(flags: Flags, { input, log }: SessionDeps, prefix
   if ((files.cert === undefined) !== (files.key === undefined)) {
     throw badArguments(`--${prefix}cert and --${prefix}key are only useful together`);
   }
-  let secureContext: TlsContext;
-  try {
-    secureContext = new TlsFiles(outgoingTls(files), log).current().client;
-  } catch (error) {
-    throw badArguments(messageOf(error));
-  }
+  let context: Promise<TlsContext> | undefined;
+  const secureContext = (): Promise<TlsContext> => (context ??= contextOf(files, log));
   const hasFiles = Object.values(files).some((each) => each !== undefined);
+  // A wrong file is reported before the question for a password, and even if no address uses TLS.
+  if (hasFiles) await secureContext();
   return {
     user: await userOf(flags, input, prefix),
     secureContext,
     isSecure: hasFiles || !flags.bool(`${prefix}insecure-transport`),
     verifiesServer: prefix !== "" || !flags.bool("insecure-skip-tls-verify"),
   };
+}
+
+async function contextOf(files: OutgoingFiles, log: Logger): Promise<TlsContext> {
+  const { TlsFiles } = await import("../../platform/tls/tls-files.ts");
+  try {
+    return new TlsFiles(outgoingTls(files), log).current().client;
+  } catch (error) {
+    throw badArguments(messageOf(error));
+  }
 }
 
 async function userOf(flags: Flags, input: Input, prefix: "" | "dest-"): Promise<User | undefined> {

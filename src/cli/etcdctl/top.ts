@@ -2,7 +2,7 @@ import { setTimeout } from "node:timers/promises";
 import { styleText } from "node:util";
 import type { StatusResponse } from "../../../proto/generated/etcdserverpb.ts";
 import { rpcs } from "../../../proto/generated/services.ts";
-import { sizeText } from "../write-out.ts";
+import { sizeText } from "../size-text.ts";
 import type { Action } from "./command.ts";
 import { requestMessage } from "./failure.ts";
 import { metricsOf } from "./metrics.ts";

@@ -3,7 +3,8 @@ import { decode } from "../../../proto/codec.ts";
 import { KeyValue } from "../../../proto/generated/mvccpb.ts";
 import { rpcs } from "../../../proto/generated/services.ts";
 import type { RegistryConfig } from "../../config/discovery.ts";
-import { callUnary, grpcErrorText, openGrpcClient, type UnaryRpc } from "../../connect/grpc-client.ts";
+import { grpcErrorText, type UnaryRpc } from "../../connect/channel.ts";
+import { callUnary, openGrpcClient } from "../../connect/grpc-client.ts";
 import { type Registry, type RegistryPair, RegistryRefusal } from "../../datadir/discovery/registry.ts";
 import type { TlsContext } from "../../platform/tls/tls-context.ts";
 

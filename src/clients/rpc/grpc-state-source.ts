@@ -1,6 +1,7 @@
 import { decode, encode } from "../../../proto/codec.ts";
 import { rpcs } from "../../../proto/generated/services.ts";
-import { callUnary, grpcErrorText, metadataOf, openGrpcClient, type UnaryRpc } from "../../connect/grpc-client.ts";
+import { grpcErrorText, type UnaryRpc } from "../../connect/channel.ts";
+import { callUnary, metadataOf, openGrpcClient } from "../../connect/grpc-client.ts";
 import type { TlsContext } from "../../platform/tls/tls-context.ts";
 
 const ANSWER_MS = 10_000;

@@ -7,9 +7,12 @@ function terminal() {
   const modes: boolean[] = [];
   const stream = Object.assign(new PassThrough(), { isTTY: true, setRawMode: (isRaw: boolean) => modes.push(isRaw) });
   let shown = "";
-  const input = new Input(stream as unknown as NodeJS.ReadStream, (text) => {
-    shown += text;
-  });
+  const input = new Input(
+    () => stream as unknown as NodeJS.ReadStream,
+    (text) => {
+      shown += text;
+    },
+  );
   return { stream, modes, input, shown: () => shown };
 }
 
@@ -37,7 +40,10 @@ test("the end of the input ends a password", async () => {
 
 test("without a terminal, passwords are lines of the input", async () => {
   const stream = new PassThrough();
-  const input = new Input(stream as unknown as NodeJS.ReadStream, () => undefined);
+  const input = new Input(
+    () => stream as unknown as NodeJS.ReadStream,
+    () => undefined,
+  );
   stream.end("one\ntwo\n");
   expect([await input.secret(""), await input.secret(""), await input.secret("")]).toEqual(["one", "two", ""]);
 });

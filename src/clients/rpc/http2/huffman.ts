@@ -5,12 +5,14 @@ import { ConnectionError, ErrorCode } from "./protocol.ts";
  * The decoder is a state machine that reads four bits per step. A state is an inner node of the code's tree. The
  * shortest code has five bits, so a step emits at most one symbol.
  *
- * An entry is `next state << 10 | symbol << 1 | emits`, or INVALID.
+ * An entry is `next state << 10 | symbol << 1 | emits`, or INVALID. It is 0 until its first use, because computing all of them
+ * would take longer than the few headers of a command.
  */
 const INVALID = -1;
 const STEPS = 16;
 
 interface Machine {
+  readonly nodes: readonly Node[];
   readonly entries: Int32Array;
   /** The states in which a string may end: behind a symbol, or within the most significant bits of EOS (§5.2). */
   readonly final: Uint8Array;
@@ -33,10 +35,10 @@ export function decodeHuffman(input: Buffer, start: number, end: number, out: Bu
   let length = 0;
   for (let at = start; at < end; at++) {
     const byte = input[at] as number;
-    let entry = entries[state * STEPS + (byte >>> 4)] as number;
+    let entry = entries[state * STEPS + (byte >>> 4)] || newEntry(state, byte >>> 4);
     if (entry === INVALID) throw invalid();
     if ((entry & 1) !== 0) out[length++] = entry >>> 1;
-    entry = entries[(entry >>> 10) * STEPS + (byte & 15)] as number;
+    entry = entries[(entry >>> 10) * STEPS + (byte & 15)] || newEntry(entry >>> 10, byte & 15);
     if (entry === INVALID) throw invalid();
     if ((entry & 1) !== 0) out[length++] = entry >>> 1;
     state = entry >>> 10;
@@ -45,50 +47,33 @@ export function decodeHuffman(input: Buffer, start: number, end: number, out: Bu
   return length;
 }
 
+function newEntry(state: number, step: number): number {
+  const entry = walk(machine.nodes, state, step);
+  machine.entries[state * STEPS + step] = entry;
+  return entry;
+}
+
 function invalid(): ConnectionError {
   return new ConnectionError(ErrorCode.compressionError, "invalid Huffman code");
 }
 
 /** A child is the number of an inner node, or the complement of a symbol. */
-type Node = { zero: number | undefined; one: number | undefined };
+type Node = { readonly zero: number | undefined; readonly one: number | undefined };
 
+/** The code is canonical: each level of the tree has its symbols in order, and then its inner nodes. The root is node 0. */
 function buildMachine(): Machine {
-  const nodes: Node[] = [{ zero: undefined, one: undefined }];
-  const symbols = HUFFMAN_CODE_BITS.map((bits, symbol) => ({ bits, symbol })).sort(
-    (a, b) => a.bits - b.bits || a.symbol - b.symbol,
-  );
-  let code = 0;
-  let length = 0;
-  for (const { bits, symbol } of symbols) {
-    code *= 2 ** (bits - length);
-    length = bits;
-    insert(nodes, code, bits, symbol);
-    code++;
-  }
-  const entries = new Int32Array(nodes.length * STEPS).fill(INVALID);
-  for (let state = 0; state < nodes.length; state++) {
-    for (let step = 0; step < STEPS; step++) entries[state * STEPS + step] = walk(nodes, state, step);
-  }
-  return { entries, final: finalStates(nodes) };
-}
-
-function insert(nodes: Node[], code: number, bits: number, symbol: number): void {
-  let at = 0;
-  for (let bit = bits - 1; bit >= 0; bit--) {
-    const side = (code >>> bit) & 1 ? "one" : "zero";
-    const node = nodes[at];
-    if (node === undefined) throw new Error("the Huffman tree has lost a node");
-    if (bit === 0) {
-      node[side] = ~symbol;
-      return;
+  const levels = Array.from({ length: Math.max(...HUFFMAN_CODE_BITS) }, (): number[] => []);
+  for (let symbol = 0; symbol <= EOS; symbol++) levels[(HUFFMAN_CODE_BITS[symbol] as number) - 1]?.push(~symbol);
+  const nodes: Node[] = [];
+  for (let level = levels.pop(); level !== undefined; level = levels.pop()) {
+    for (let at = 0; at < level.length; at += 2) {
+      // A tree with 257 symbols has 256 inner nodes.
+      const number = EOS - nodes.push({ zero: level[at], one: level[at + 1] });
+      levels.at(-1)?.push(number);
     }
-    let next = node[side];
-    if (next === undefined) {
-      next = nodes.push({ zero: undefined, one: undefined }) - 1;
-      node[side] = next;
-    }
-    at = next;
   }
+  nodes.reverse();
+  return { nodes, entries: new Int32Array(nodes.length * STEPS), final: finalStates(nodes) };
 }
 
 function walk(nodes: readonly Node[], state: number, step: number): number {

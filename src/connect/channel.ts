@@ -1,0 +1,88 @@
+/** What a client needs of gRPC. The library gets it from grpc-js, and commands from a channel that loads more quickly. */
+import type { Codec } from "../../proto/codec.ts";
+import type { TlsContext } from "../platform/tls/tls-context.ts";
+
+export interface ChannelSettings {
+  /** For URLs that use TLS. Default: the authorities of the operating system, and no certificate. */
+  readonly secureContext?: TlsContext | undefined;
+  /** False accepts any certificate of the server. */
+  readonly verifiesServer?: boolean;
+  /** Silence after which the connection is checked during a call, and the time that the server has to respond. */
+  readonly keepaliveMs: number;
+  readonly keepaliveTimeoutMs: number;
+  /** The longest time between two attempts to connect. Default: two minutes. */
+  readonly reconnectMs?: number;
+}
+
+export interface UnaryRpc<Request, Response> {
+  readonly path: string;
+  readonly request: Codec<Request>;
+  readonly response: Codec<Response>;
+}
+
+/** The headers of a request, with names in lower case. */
+export type Metadata = Readonly<Record<string, string>>;
+
+export interface CallHead {
+  readonly metadata: Metadata;
+  /** Milliseconds since 1970. */
+  readonly deadline?: number;
+}
+
+/** How a call has failed. Channels use the codes and texts of grpc-js, from which `request-error.ts` draws conclusions. */
+export interface CallError extends Error {
+  readonly code: number;
+  readonly details: string;
+  /** The trailers. */
+  readonly metadata: { get(name: string): readonly unknown[] | undefined };
+}
+
+export interface Cancelable {
+  cancel(): void;
+}
+
+/** A call with streams in both directions. Reading it rejects with a CallError. */
+export interface StreamCall<Request, Response> extends Cancelable, AsyncIterable<Response> {
+  write(request: Request): void;
+  /** Writes the last request. */
+  end(request: Request): void;
+}
+
+/** A channel stays "failed" during further attempts. It is "idle" before the first, and after it has lost a connection. */
+export type ChannelState = "idle" | "connecting" | "ready" | "failed" | "closed";
+
+/** The connection to one address. A call waits while it connects, and fails at once while its state is "failed". */
+export interface Channel {
+  /** The name that is looked up to reach the address, which can be that of a proxy. Undefined if there is none. */
+  readonly hostName: string | undefined;
+  /** `connects`: an idle channel begins to connect. */
+  state(connects: boolean): ChannelState;
+  /** Calls the listener once, in a later tick than the change. */
+  onNextState(listener: () => void): void;
+  /** `done` is called in a later tick. */
+  call<Response>(
+    rpc: Omit<UnaryRpc<unknown, Response>, "request">,
+    request: Buffer,
+    head: CallHead,
+    done: (error: CallError | null, response?: Response) => void,
+  ): Cancelable;
+  /** `onEnd` is called in a later tick, when the call has its status. */
+  open<Request, Response>(
+    rpc: UnaryRpc<Request, Response>,
+    head: CallHead,
+    onEnd: () => void,
+  ): StreamCall<Request, Response>;
+  /** Calls must have been canceled. */
+  close(): void;
+}
+
+/** The message of a failed call, without the name of its status and without an empty note of grpc-js. */
+export function grpcErrorText(error: unknown): string {
+  const { details, message } = error as Partial<CallError>;
+  // grpc-js has no reason for a failure only if it comes from a proxy.
+  return (details ?? message ?? String(error))
+    .replace(/ Resolution note: $/, "")
+    .replace("Last error: undefined", `Last error: ${NO_TUNNEL}`);
+}
+
+export const NO_TUNNEL = "the proxy of HTTPS_PROXY opened no tunnel";
