@@ -75,7 +75,7 @@ function writeBlob(native, work) {
   const names = Object.fromEntries(Object.entries(native).map(([name, file]) => [name, basename(file)]));
   writeFileSync(join(work, "native.json"), JSON.stringify(names));
   const files = [
-    ...["main.js", "main.cache", "serve.js"].map((name) => join(program, name)),
+    ...["main.js", "main.cache", "local.js", "local.cache", "serve.js"].map((name) => join(program, name)),
     ...Object.values(native),
     join(work, "native.json"),
   ];

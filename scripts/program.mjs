@@ -3,7 +3,7 @@
  * reads none of them again. Only native modules are outside.
  */
 import { mkdirSync, writeFileSync } from "node:fs";
-import { join } from "node:path";
+import { join, relative, sep } from "node:path";
 import { fileURLToPath } from "node:url";
 import { build } from "esbuild";
 import { licensesOf, markAsCommonJs, packages, shared } from "./join.mjs";
@@ -35,9 +35,18 @@ export async function joinThreads(folder) {
 
 export async function joinProgram(folder, { inputs, define }) {
   const serve = await joined("src/serve", asFunction, { ...define, BUNDLED_MODULES: "MODULES_OF_THIS_BUNDLE" });
+  const local = new Set();
+  const main = await joined("src/main", {
+    ...asFunction,
+    external: ["./serve.js", "./local.js"],
+    plugins: [leaveOut(local)],
+  });
+  const loaders = [...local].sort().map((module) => `"${module}": () => require("./${module}")`);
+  const stdin = { contents: `module.exports = { ${loaders} };`, resolveDir: root };
   const files = {
     "quorate.js": await joined("src/start"),
-    "main.js": await joined("src/main", { ...asFunction, external: ["./serve.js"] }, define),
+    "main.js": main,
+    "local.js": await joined(undefined, { ...asFunction, stdin }, define),
     "serve.js": { ...serve, text: withModules(serve.text) },
     "engine-flags.js": await joined("src/platform/print-engine-flags"),
   };
@@ -55,7 +64,7 @@ async function joined(module, options = {}, define = {}) {
     ...shared,
     ...options,
     absWorkingDir: root,
-    entryPoints: [join("dist", `${module}.js`)],
+    entryPoints: module === undefined ? [] : [join("dist", `${module}.js`)],
     bundle: true,
     format: "cjs",
     define: { "import.meta.url": "moduleUrl", ...define },
@@ -64,9 +73,34 @@ async function joined(module, options = {}, define = {}) {
     legalComments: "none",
     metafile: true,
     write: false,
-    plugins: [levelBinding, packages()],
+    plugins: [...(options.plugins ?? []), levelBinding, packages()],
   });
   return { text: asAscii(outputFiles[0].text), inputs: Object.keys(metafile.inputs) };
+}
+
+/**
+ * Keeps main.js small, because each command reads all of it. What main.ts and the tables of commands load on demand goes to
+ * local.js, except for the commands for clusters. That is all that works with the data and settings of a member on this machine.
+ * A module that is in both bundles exists twice, so they must share no state and no classes.
+ */
+function leaveOut(modules) {
+  const nameOf = (path) => relative(root, path).replaceAll(sep, "/");
+  const tables = ["dist/src/main.js", "dist/src/cli/subcommands.js", "dist/src/cli/etcdctl/commands.js"];
+  return {
+    name: "leave-out",
+    setup(bundler) {
+      bundler.onResolve({ filter: /^\./ }, ({ path, importer, kind, resolveDir }) => {
+        if (kind !== "dynamic-import" || !tables.includes(nameOf(importer)) || path === "./serve.js") return undefined;
+        const module = nameOf(join(resolveDir, path));
+        if (module.startsWith("dist/src/cli/etcdctl/")) return undefined;
+        modules.add(module);
+        return { path: module, namespace: "local" };
+      });
+      bundler.onLoad({ filter: /./, namespace: "local" }, ({ path }) => ({
+        contents: `module.exports = require("./local.js")["${path}"]();`,
+      }));
+    },
+  };
 }
 
 /** A single other character, even in a comment, doubles the memory that V8 needs for the source. */

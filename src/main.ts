@@ -33,7 +33,8 @@ async function command(run: (deps: ClientDeps) => Promise<number>): Promise<void
   });
   const code = await run({
     loadStores,
-    now: () => performance.now(),
+    // `performance` takes two milliseconds to load.
+    now: () => process.uptime() * 1_000,
     wallTime: () => new Date().toISOString(),
     out: (text) => process.stdout.write(text),
     err: (text) => process.stderr.write(text),

@@ -18,10 +18,23 @@ function read(name: string): Buffer {
 function run(name: string, cachedData?: Buffer): unknown {
   const filename = join(folder, name);
   const module = { exports: {} };
-  // Each bundle is one function expression.
-  const bundle = new Script(read(name).toString(), { filename, ...(cachedData && { cachedData }) }).runInThisContext();
-  bundle(module, (id: string) => (id === "./serve.js" ? run("serve.js") : require(id)), filename);
+  // Each bundle is one function expression, in ASCII.
+  const bundle = new Script(read(name).toString("latin1"), {
+    filename,
+    ...(cachedData && { cachedData }),
+  }).runInThisContext();
+  bundle(module, load, filename);
   return module.exports;
+}
+
+let local: unknown;
+
+/** The `require` of the bundles. */
+function load(id: string): unknown {
+  if (id === "./serve.js") return run("serve.js");
+  if (id !== "./local.js") return require(id);
+  local ??= run("local.js", read("local.cache"));
+  return local;
 }
 
 run("main.js", read("main.cache"));
