@@ -25,10 +25,6 @@ const installations = {
     cpSync(join(built, "quorate"), join(folder, "quorate"));
     return join(folder, "quorate");
   },
-  "executable with native/"(folder: string) {
-    cpSync(built, folder, { recursive: true });
-    return join(folder, "quorate");
-  },
   clone(folder: string) {
     const packages = ["classic-level", "node-gyp-build", "@node-rs", "snappy", "@napi-rs", "@koromix"];
     for (const part of ["package.json", "bin", "dist/program", ...packages.map((name) => `node_modules/${name}`)]) {
