@@ -7,6 +7,7 @@
 import { execFileSync } from "node:child_process";
 import { readFileSync } from "node:fs";
 import { tmpdir } from "node:os";
+import { resolve } from "node:path";
 import { parseArgs } from "node:util";
 import { type Cluster, quorate, startAll, startCluster } from "../test/e2e/cluster.ts";
 import { hasEtcdctl } from "../test/e2e/etcdctl.ts";
@@ -22,7 +23,7 @@ const { values, positionals } = parseArgs({
 const runs = Number(values.runs);
 if (!Number.isSafeInteger(runs) || runs < 1) throw new Error(`--runs must be a positive number, not ${values.runs}`);
 if (!hasEtcdctl) throw new Error("etcdctl must be on the PATH: on Debian, scripts/install-etcd.sh downloads it");
-const programs = ["etcdctl", ...(positionals.length > 0 ? positionals : [quorate])];
+const programs = ["etcdctl", ...(positionals.length > 0 ? positionals.map((path) => resolve(path)) : [quorate])];
 
 function run(program: string, cluster: Cluster, line: string): void {
   const words = [`--endpoints=127.0.0.1:${cluster.member(0).clientPort}`, ...line.split(" ")];
