@@ -35,11 +35,6 @@ export function tuningFlags(engine: Engine): string[] {
   // requests wait at that moment. Then all later ones cost up to twice the processor time and latency.
   const flags = ["--no-allocation-site-pretenuring"];
 
-  // Optimize a function after a third of the usual calls. Until then, a put costs three times the processor time. With
-  // still fewer calls, V8 compiles more than it saves. Node 24 has a quick compiler for this time, and needs no flag.
-  if (engine.version.startsWith("v20.")) flags.push("--interrupt-budget=20000");
-  if (engine.version.startsWith("v22.")) flags.push("--invocation-count-for-turbofan=900");
-
   // Start a collection of the whole heap when 80 % of the free room is taken, and finish it at 95 %. V8's defaults start
   // one every few seconds in a small heap. Not below a limit of 1 GiB: there, memory outside the heap forces
   // collections that do not run in steps.

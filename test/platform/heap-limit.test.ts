@@ -86,13 +86,6 @@ describe("the flags of bin/quorate", () => {
     expect(flagsFor("v20.19.0")).toContain("--no-allocation-site-pretenuring");
   });
 
-  test.runIf(process.platform === "linux")("each version gets only its own flag for early optimization", () => {
-    const early = (version: string) => flagsFor(version).filter((flag) => /budget|invocation/.test(flag));
-    expect(early("v20.19.0")).toEqual(["--interrupt-budget=20000"]);
-    expect(early("v22.1.0")).toEqual(["--invocation-count-for-turbofan=900"]);
-    expect(early("v24.0.0")).toEqual([]);
-  });
-
   test.runIf(process.platform === "linux")("late garbage collections require a heap limit of 1 GiB", () => {
     const late = "--incremental-marking-soft-trigger=80";
     expect(flagsFor("v22.1.0", "--max-old-space-size=300")).not.toContain(late);
