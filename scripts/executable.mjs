@@ -24,6 +24,8 @@ import { NATIVE } from "./modules.mjs";
 
 const load = createRequire(import.meta.url);
 const program = join(root, "dist", "program");
+/** scripts/native-notices.mjs generates this file. */
+export const NATIVE_NOTICES = join(root, "packaging", "native-notices.txt");
 /** The mark in Node that says whether it contains a program. */
 const FUSE = "NODE_SEA_FUSE_fce680ab2cc467b6e072b8b5df1996b2";
 
@@ -37,6 +39,7 @@ export async function buildExecutable(folder) {
     readFileSync(join(program, "LICENSES.txt"), "utf8"),
     licensesOf(NATIVE.map((name) => join("node_modules", name.startsWith("@koromix") ? "koffi" : name))),
     `This program contains LevelDB and Snappy, under these licenses:\n\n${levelLicenses()}`,
+    readFileSync(NATIVE_NOTICES, "utf8"),
   ];
   rmSync(join(folder, "native"), { recursive: true, force: true });
   mkdirSync(join(folder, "native"), { recursive: true });
@@ -95,7 +98,7 @@ function writeBlob(native, work) {
 }
 
 /** Each package has its own rules for the file that fits this machine. */
-function nativeFileOf(name) {
+export function nativeFileOf(name) {
   const script = `require(${JSON.stringify(name)}); Object.keys(require.cache).find((file) => file.endsWith(".node"))`;
   return execFileSync(process.execPath, ["-p", script], { cwd: root, encoding: "utf8" }).trim();
 }
