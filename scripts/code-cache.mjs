@@ -2,11 +2,13 @@
  * Writes main.cache and local.cache: the code that V8 has compiled for the bundles after they have run the usual commands.
  * src/start.ts reads them. Other functions are left out, because every start pays for all that is in a cache.
  */
+
 import { execFile } from "node:child_process";
 import { once } from "node:events";
 import { readFileSync, realpathSync, writeFileSync } from "node:fs";
 import { createServer } from "node:http2";
 import { createRequire } from "node:module";
+import { connect } from "node:net";
 import { join } from "node:path";
 import { fileURLToPath } from "node:url";
 import { promisify } from "node:util";
@@ -27,6 +29,11 @@ const LOCAL_COMMAND = ["endpoint", "health", "--local", "0"];
 export async function writeCodeCache(folder) {
   const server = await standIn();
   try {
+    if (!(await isReachable(server))) {
+      process.stderr.write("quorate: this build has no loopback network, so its commands will start more slowly\n");
+      for (const name of ["main.cache", "local.cache"]) writeFileSync(join(folder, name), "");
+      return;
+    }
     // Without the variables of this process, which can have flags for Node and for the commands.
     const env = {
       ETCDCTL_ENDPOINTS: `127.0.0.1:${server.address().port}`,
@@ -37,6 +44,17 @@ export async function writeCodeCache(folder) {
   } finally {
     server.close();
   }
+}
+
+/** Sandboxes for builds may have no network at all. */
+function isReachable(server) {
+  return new Promise((resolve) => {
+    const socket = connect(server.address().port, "127.0.0.1", () => {
+      socket.destroy();
+      resolve(true);
+    });
+    socket.on("error", () => resolve(false));
+  });
 }
 
 /** Answers every call with a header, and ranges also with a key. */

@@ -65,6 +65,8 @@ function surviveHangUp(): void {
 
 async function main(words: readonly string[]): Promise<void> {
   nameProcess();
+  // etcd ignores this signal. Node would open its debugger, which lets every local user run code in this process.
+  process.on("SIGUSR1", () => undefined);
   if (isSea()) surviveHangUp();
   // Loading the code of a member takes longer than most commands.
   const subcommand = await subcommandOf(basename(process.argv[1] ?? ""), words);

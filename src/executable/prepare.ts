@@ -7,23 +7,32 @@ import { loadNativeModules, UnpackError } from "./native-files.ts";
 import { replaceProcess } from "./replace-process.ts";
 
 /** For a command that opens the data of a member. It may write to its data directory, and often next to its files. */
-export function prepareCommand(words: readonly string[]): Promise<void> {
+export async function prepareCommand(words: readonly string[]): Promise<void> {
   const values = words.map((word) => word.replace(/^--?[\w-]+=/, ""));
-  const named = values.filter((_, index) => /^--?data-dir=/.test(words[index] ?? "") || /^--?data-dir$/.test(words[index - 1] ?? ""));
-  return loadOrExit(async () => [...named, ".", ...values.filter((value) => value.startsWith("/")).map(dirname)]);
+  const named = values.filter(
+    (_, index) => /^--?data-dir=/.test(words[index] ?? "") || /^--?data-dir$/.test(words[index - 1] ?? ""),
+  );
+  await loadOrExit(async () => [...named, ".", ...values.filter((value) => value.startsWith("/")).map(dirname)]);
+  setUpEngine();
+}
+
+export async function prepareMember(words: readonly string[]): Promise<void> {
+  await loadOrExit(() => dataDirectoryOf(words));
+  setUpEngine();
 }
 
 /**
- * The command line of an executable is the program's, and V8 reads the sizes of its heap only when it starts. So the
- * process replaces itself once, with the sizes in NODE_OPTIONS.
+ * The command line of an executable is the program's, and V8 reads the sizes of its heap only when it starts. So the process
+ * replaces itself once, with the sizes in NODE_OPTIONS. The other flags may be set later, although Node warns against that in
+ * general: they only choose when V8 collects garbage, and where it puts new objects.
  */
-export async function prepareMember(words: readonly string[]): Promise<void> {
-  await loadOrExit(() => dataDirectoryOf(words));
+function setUpEngine(): void {
   // bin/start.sh has the reason.
   process.env.UV_THREADPOOL_SIZE ||= "16";
   const engine = thisEngine(process.env.NODE_OPTIONS ?? "");
   const missing = sizeFlags(engine).filter((flag) => !engine.options.split(" ").includes(flag));
-  if (missing.length > 0) replaceProcess({ ...process.env, NODE_OPTIONS: [engine.options, ...missing].join(" ").trim() });
+  if (missing.length > 0)
+    replaceProcess({ ...process.env, NODE_OPTIONS: [engine.options, ...missing].join(" ").trim() });
   for (const flag of tuningFlags(engine)) setFlagsFromString(flag);
 }
 
@@ -31,7 +40,7 @@ export async function prepareMember(words: readonly string[]): Promise<void> {
 async function dataDirectoryOf(words: readonly string[]): Promise<string[]> {
   const { configOf } = await import("../config/command-line.ts");
   // A pipe can be read only once, and that is for the member.
-  const config = configOf(words, (path) => (statSync(path).isFIFO() ? Buffer.alloc(0) : readFileSync(path)));
+  const config = configOf(words, (path) => (statSync(path).isFIFO() ? Buffer.from("{}") : readFileSync(path)));
   return config === undefined ? process.exit() : [config.dataDir];
 }
 

@@ -1,4 +1,4 @@
-import { readdirSync, readlinkSync } from "node:fs";
+import { inheritedDescriptors } from "../platform/inherited-descriptors.ts";
 import { loadKoffi } from "../platform/koffi.ts";
 
 /** The value of Linux. With the argument 0, a descriptor stays open in the next program. */
@@ -10,41 +10,10 @@ export function replaceProcess(variables: NodeJS.ProcessEnv): never {
   const libc = koffi.load(null);
   const fcntl = libc.func("int fcntl(int fd, int command, ...)");
   const execve = libc.func("int execve(const char *path, const char **words, const char **variables)");
-  for (const fd of inheritedDescriptors()) fcntl(fd, F_SETFD, "int", 0);
+  for (const fd of [0, 1, 2, ...inheritedDescriptors()]) fcntl(fd, F_SETFD, "int", 0);
   // Node has removed this variable, which names the IPC channel of a parent that is Node, too.
   const channel = process.channel && { NODE_CHANNEL_FD: (process.channel as unknown as { fd: number }).fd };
   const all = Object.entries({ ...variables, ...channel }).map(([name, value]) => `${name}=${value}`);
   execve(process.execPath, [process.argv0, ...process.argv.slice(2), null], [...all, null]);
   throw new Error(`cannot execute ${process.execPath}: errno ${koffi.errno()}`);
-}
-
-/**
- * Node marks all descriptors to be closed, among them the lock of `flock` and the pipe of `--config-file <(...)`. Its own
- * are event descriptors, and pipes of which it has both ends.
- */
-function inheritedDescriptors(): number[] {
-  const targets = descriptorTargets();
-  const isOwn = (target: string): boolean =>
-    target.startsWith("anon_inode:") ||
-    (target.startsWith("pipe:") && [...targets].filter(([fd, other]) => fd > 2 && other === target).length > 1);
-  return [0, 1, 2, ...[...targets].flatMap(([fd, target]) => (fd > 2 && !isOwn(target) ? [fd] : []))];
-}
-
-/** Empty without /proc. */
-function descriptorTargets(): Map<number, string> {
-  const targets = new Map<number, string>();
-  const ignoringAbsence = (read: () => void): void => {
-    try {
-      read();
-    } catch (error) {
-      if ((error as NodeJS.ErrnoException).code !== "ENOENT") throw error;
-    }
-  };
-  ignoringAbsence(() => {
-    for (const fd of readdirSync("/proc/self/fd")) {
-      // The descriptor of the listing itself is closed by now.
-      ignoringAbsence(() => targets.set(Number(fd), readlinkSync(`/proc/self/fd/${fd}`)));
-    }
-  });
-  return targets;
 }

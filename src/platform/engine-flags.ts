@@ -1,4 +1,4 @@
-/** The settings of V8 for a member. bin/quorate puts them on Node's command line; src/executable/member.ts has to do more. */
+/** The settings of V8 for a member. bin/quorate puts them on Node's command line; src/executable/prepare.ts has to do more. */
 import { memoryOfMachine } from "./machine-memory.ts";
 
 export interface Engine {

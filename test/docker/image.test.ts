@@ -16,7 +16,7 @@ async function docker(...words: string[]): Promise<string> {
   return result.stdout.trim();
 }
 
-describe.skipIf(!hasEngine).concurrent("the image", () => {
+describe.skipIf(!hasEngine)("the image", { concurrent: true }, () => {
   let cluster: ComposeCluster;
   let image: string;
   let directory: string;

@@ -116,6 +116,14 @@ describe.runIf(process.platform === "linux")("the program", () => {
     expect(await once(child, "exit")).toEqual([null, "SIGTERM"]);
   });
 
+  test("a command for data has the heap of a member", async () => {
+    const probe = join(newFolder(), "probe.cjs");
+    writeFileSync(probe, 'process.on("exit", () => console.log(process.env.NODE_OPTIONS));');
+    const env = { NODE_OPTIONS: `--require=${probe}` };
+    const { stdout } = await run(join(built, "quorate"), ["restore", "none.db"], { env });
+    expect(stdout).toBe(`${[env.NODE_OPTIONS, ...sizeFlags(thisEngine(""))].join(" ")}\n`);
+  });
+
   /** Runs a script where nothing is executable but the program in /mnt, and /srv, which is empty. */
   function withoutExec(script: string) {
     const mounts =
@@ -133,9 +141,31 @@ describe.runIf(process.platform === "linux")("the program", () => {
     expect(status).toBe(1);
   });
 
+  test.runIf(canMount)("it says the same if the data directory is named in a pipe, which it must not use up", () => {
+    const { stderr } = withoutExec("echo 'data-dir: /srv/a' | /mnt/quorate --config-file /dev/stdin");
+    expect(stderr).toContain("Set TMPDIR");
+  });
+
   test.runIf(canMount)("it unpacks them in the data directory if no other allows it, and leaves nothing there", () => {
     const { stdout, stderr } = withoutExec("/mnt/quorate restore none.db --data-dir /srv/a/b || ls -A /srv");
     expect(stderr).toContain("none.db");
     expect(stdout).toBe("");
+  });
+
+  test.runIf(canMount)("without /proc, a member has metrics", async () => {
+    const program = join(newFolder(), "quorate");
+    const script = `mount -t tmpfs none /proc && exec ${join(built, "quorate")} "$@"`;
+    writeFileSync(program, `#!/bin/sh\nexec unshare -rm sh -c '${script}' sh "$@"\n`, { mode: 0o755 });
+    cluster = await startCluster(1, [], program);
+    expect(await (await fetch(`http://${cluster.member(0).endpoint}/metrics`)).text()).toContain("quorate_build_info");
+  });
+
+  test.runIf(canMount)("the build needs no network", () => {
+    const folder = newFolder();
+    cpSync(join(root, "dist", "program"), folder, { recursive: true });
+    const script = `import("./scripts/code-cache.mjs").then((cache) => cache.writeCodeCache(process.argv[1]))`;
+    const words = ["-rn", process.execPath, "-e", script, folder];
+    expect(spawnSync("unshare", words, { cwd: root, encoding: "utf8" }).stderr).toContain("no loopback network");
+    expect(spawnSync(process.execPath, [join(folder, "quorate.js"), "version"]).status).toBe(0);
   });
 });

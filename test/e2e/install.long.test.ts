@@ -209,7 +209,7 @@ test("both packages are ready to be published", { timeout: TIMEOUT_MS }, async (
   }
 });
 
-test("the two package files alone install, as in the Dockerfile", { timeout: TIMEOUT_MS }, async () => {
+test("the two package files alone install", { timeout: TIMEOUT_MS }, async () => {
   const folder = await emptyFolder(directory, "production");
   for (const name of ["package.json", "package-lock.json"]) await cp(join(clone, name), join(folder, name));
   await npm(folder, "ci", "--omit=dev", "--prefer-offline", "--no-audit", "--no-fund");

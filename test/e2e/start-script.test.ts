@@ -1,4 +1,5 @@
 /** What bin/quorate and bin/start.sh find out before they start Node. */
+
 import { type ChildProcess, spawn, spawnSync } from "node:child_process";
 import { once } from "node:events";
 import { chmod, mkdtemp, rm, writeFile } from "node:fs/promises";
@@ -6,6 +7,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { afterAll, beforeAll, expect, test } from "vitest";
 import { type Cluster, createCluster, quorate } from "./cluster.ts";
+import { run } from "./etcdctl.ts";
 import { until } from "./until.ts";
 
 /** Runs its arguments without writable and executable memory, as systemd does with MemoryDenyWriteExecute=yes. */
@@ -67,6 +69,19 @@ test("like etcdctl, a lock is released at SIGINT, even in the background of a sc
   await once(lock.child, "exit");
   const client = cluster.client(cluster.member(0));
   expect(await client.get(lock.output.split("\n")[0] ?? "")).toBeUndefined();
+});
+
+test("like etcdctl, a lock passes ignored hang-ups and descriptors on to its program", async () => {
+  const script = 'exec "$0" lock passed -- sh -c "kill -HUP \\$\\$; echo alive >&7" 7>&1 >/dev/null';
+  const { stdout } = await run("sh", ["-c", script, program], { env: { ETCDCTL_ENDPOINTS: cluster.endpoints.join() } });
+  expect(stdout).toBe("alive\n");
+});
+
+test("SIGUSR1 does not open Node's debugger", async () => {
+  const member = cluster.member(0);
+  member.signal("SIGUSR1");
+  for (let count = 0; count < 20; count++) await cluster.client(member).put("k", "after SIGUSR1");
+  expect(member.log).not.toMatch(/debugger|inspector/i);
 });
 
 test("like etcd, a member goes on after an ignored SIGHUP, and stops at SIGINT", async () => {

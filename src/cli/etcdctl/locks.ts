@@ -1,4 +1,3 @@
-import { spawn } from "node:child_process";
 import { once } from "node:events";
 import { decode } from "../../../proto/codec.ts";
 import { RangeRequestSortOrder, RangeRequestSortTarget, RangeResponse } from "../../../proto/generated/etcdserverpb.ts";
@@ -9,6 +8,7 @@ import { KeyPrefix } from "../../connect/key-prefix.ts";
 import { wireKey, wireRange } from "../../connect/key-range.ts";
 import { Turn } from "../../connect/turn.ts";
 import { bytes } from "../../connect/value-codec.ts";
+import { startProgram } from "./child-program.ts";
 import type { Action, Call } from "./command.ts";
 import { badArguments, CommandFailure, Exit } from "./failure.ts";
 import { clamped } from "./go-text.ts";
@@ -66,11 +66,8 @@ async function hold(
 }
 
 /** Runs a program while the lock is held. The exit code is that of the program. */
-async function runWith({ key, token }: Turn, [name = "", ...args]: readonly string[]): Promise<void> {
-  const child = spawn(name, args, {
-    stdio: ["ignore", "inherit", "inherit"],
-    env: { ETCD_LOCK_KEY: key, ETCD_LOCK_REV: String(token), ...process.env },
-  });
+async function runWith({ key, token }: Turn, program: readonly string[]): Promise<void> {
+  const child = startProgram(program, { ETCD_LOCK_KEY: key, ETCD_LOCK_REV: String(token), ...process.env });
   const [code, signal] = (await once(child, "exit")) as [number | null, string | null];
   if (code === 0) return;
   throw new CommandFailure(code ?? Exit.failed, code === null ? `signal: ${signal}` : `exit status ${code}`);

@@ -1,9 +1,9 @@
-import { spawn } from "node:child_process";
 import { decode } from "../../../proto/codec.ts";
 import type { WatchCreateRequest, WatchResponse } from "../../../proto/generated/etcdserverpb.ts";
 import { Event, EventEventType, KeyValue } from "../../../proto/generated/mvccpb.ts";
 import { rpcs } from "../../../proto/generated/services.ts";
 import { wireKey, wireRange } from "../../connect/key-range.ts";
+import { startProgram } from "./child-program.ts";
 import type { Action, Call } from "./command.ts";
 import { badArguments, CommandFailure, Exit, messageOf } from "./failure.ts";
 import { type ParsedWords, parseFlags } from "./flags.ts";
@@ -134,16 +134,12 @@ function printWatch(printer: Printer, response: WatchResponse): void {
 async function runFor(encoded: Uint8Array, { header }: WatchResponse, program: readonly string[]): Promise<void> {
   const { type, kv } = decode(Event, encoded);
   const { key, value } = decode(KeyValue, kv);
-  const [name = "", ...args] = program;
-  const child = spawn(name, args, {
-    stdio: ["ignore", "inherit", "inherit"],
-    env: {
-      ...process.env,
-      ETCD_WATCH_REVISION: String(header?.revision ?? 0),
-      ETCD_WATCH_EVENT_TYPE: quotedText(type === EventEventType.DELETE ? "DELETE" : "PUT"),
-      ETCD_WATCH_KEY: quoted(Buffer.from(key, "latin1")),
-      ETCD_WATCH_VALUE: quoted(value),
-    },
+  const child = startProgram(program, {
+    ...process.env,
+    ETCD_WATCH_REVISION: String(header?.revision ?? 0),
+    ETCD_WATCH_EVENT_TYPE: quotedText(type === EventEventType.DELETE ? "DELETE" : "PUT"),
+    ETCD_WATCH_KEY: quoted(Buffer.from(key, "latin1")),
+    ETCD_WATCH_VALUE: quoted(value),
   });
   const why = await new Promise<string | undefined>((resolve) => {
     child.on("error", ({ message }) => resolve(message));

@@ -1,7 +1,7 @@
 import { getHeapStatistics } from "node:v8";
 import { hexId } from "../../api/ids.ts";
 import type { Server } from "../../member/server.ts";
-import { openFilesLimit } from "../metrics/open-files.ts";
+import { openFilesLimit, residentBytes } from "../metrics/process-use.ts";
 
 const ROLES = {
   leader: "StateLeader",
@@ -20,7 +20,7 @@ export function debugVariables(server: Server): string {
     file_descriptor_limit: openFilesLimit() ?? 0,
     memstats: {
       Alloc: used,
-      Sys: process.memoryUsage.rss(),
+      Sys: residentBytes() ?? 0,
       HeapAlloc: used,
       HeapSys: total_heap_size + external_memory,
       HeapInuse: used,

@@ -3,7 +3,7 @@ import { getHeapStatistics } from "node:v8";
 import { collectDefaultMetrics } from "prom-client";
 import { addEventLoopMetrics } from "./event-loop-metrics.ts";
 import { MetricPage } from "./metric-page.ts";
-import { openFiles, openFilesLimit } from "./open-files.ts";
+import { openFiles, openFilesLimit, residentBytes } from "./process-use.ts";
 
 /** Returns metrics in the text format of Prometheus. */
 export type ReadMetrics = () => Promise<string>;
@@ -67,7 +67,7 @@ function addGoMetrics(page: MetricPage): void {
     const { total_heap_size, external_memory } = getHeapStatistics();
     return total_heap_size + external_memory;
   });
-  page.gauge("go_memstats_sys_bytes", "Resident memory of the process.", () => process.memoryUsage.rss());
+  page.gauge("go_memstats_sys_bytes", "Resident memory of the process.", () => residentBytes() ?? []);
   page.gauge("go_goroutines", "Sockets, timers and running operations of Node.", () => {
     return process.getActiveResourcesInfo().length;
   });
