@@ -47,6 +47,15 @@ groups:
           summary: The leader has changed {{ $value | humanize }} times in 15 minutes.
           description: The usual reasons are a slow disk, a slow network, or a lack of CPU.
 
+      - alert: QuorateMemberTooSlow
+        expr: quorate_fit_to_lead{job="quorate"} == 0
+        for: 1m
+        labels:
+          severity: warning
+        annotations:
+          summary: The member {{ $labels.instance }} is too slow to lead.
+          description: Its disk needs longer than an election timeout for a write, or it gets too little processor time.
+
       - alert: QuorateAlarm
         expr: max by (job, server_id, alarm_type) (etcd_debugging_server_alarms{job="quorate"}) == 1
         labels:

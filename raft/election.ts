@@ -1,7 +1,8 @@
 /**
  * Elections: timeouts, votes, and the transfer of leadership.
  *
- * A voter that has not heard from a leader for a random [n, 2n) ticks asks the others whether they would vote for it.
+ * Voters that have not heard from their leader for n ticks ask the others, one after the other, whether they would vote for
+ * them. Without a leader, and after a failed attempt, each waits for a random [n, 2n) ticks.
  * This pre-vote changes no term, so a member that was cut off does not disturb the others. If a majority agrees, the
  * voter enters a new term and asks for votes. Voters that hear from a leader ignore both questions (the lease), unless
  * this leader transfers its leadership. A leader that does not hear from a majority within an election timeout steps
@@ -52,7 +53,10 @@ export function tick(raft: Raft): void {
  */
 function tickFollower(raft: Raft): void {
   raft.electionElapsed++;
-  if (raft.electionElapsed < raft.electionTimeoutTicks || !isVoter(raft, raft.id)) return;
+  if (!isVoter(raft, raft.id)) return;
+  // A leader that is silent for an election timeout counts as gone. The voters need not draw lots to find a successor.
+  if (raft.electionElapsed >= raft.config.electionTicks) leaderGone(raft, raft.leader);
+  if (raft.electionElapsed < raft.electionTimeoutTicks + (raft.isFit ? 0 : raft.config.electionTicks)) return;
   if (raft.log.writes.length > 0) return;
   raft.yields = false;
   restartElectionTimer(raft);
@@ -282,6 +286,7 @@ export function handleVoteRequest(raft: Raft, message: VoteRequest): void {
   const granted = free && hasAll && isUpToDate(raft.log, message.index, message.logTerm);
   if (message.type === "MsgPreVote") {
     answerPrevote(raft, message, granted);
+    if (!isUpToDate(raft.log, message.index, message.logTerm)) takeTurn(raft);
     return;
   }
   if (granted) {
@@ -295,6 +300,16 @@ export function handleVoteRequest(raft: Raft, message: VoteRequest): void {
     term: raft.term,
     ...verdict(raft, granted),
   });
+}
+
+/**
+ * Of three voters, the leader is gone and the second lacks entries that this one has. Only this one can win, so it does not
+ * wait for its turn. Among more voters, several could do this at once and split the vote.
+ */
+function takeTurn(raft: Raft): void {
+  // Only leaderGone sets such a short timeout.
+  const isWaiting = raft.leader === NONE && raft.electionTimeoutTicks < raft.config.electionTicks;
+  if (isWaiting && raft.isFit && raft.log.writes.length === 0 && raft.voters.length <= 3) campaign(raft, false);
 }
 
 /**

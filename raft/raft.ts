@@ -24,7 +24,7 @@ import { flushReads, requestRead } from "./read-index.ts";
 import { flushAppends, onLogRead } from "./replication.ts";
 import { onSnapshotAvailable, onSnapshotReport } from "./snapshot.ts";
 import type { Raft } from "./state.ts";
-import { newState, progressOf } from "./state.ts";
+import { becomeFollower, newState, progressOf } from "./state.ts";
 import type { ConfState, Entry, Input, NodeId, RaftConfig, Ready, Restored, Role, SoftState } from "./types.ts";
 import { NONE } from "./types.ts";
 
@@ -79,6 +79,12 @@ export function step(raft: Raft, input: Input): void {
     }
     case "gone":
       leaderGone(raft, input.node);
+      return;
+    case "stepDown":
+      if (raft.role === "leader") becomeFollower(raft, raft.term, NONE);
+      return;
+    case "fitness":
+      raft.isFit = input.isFit;
       return;
     case "transferLeader":
       transferLeader(raft, input.to);

@@ -43,6 +43,8 @@ export interface Raft {
   electionTimeoutTicks: number;
   /** Whether this candidate leaves the next timeout to a competing candidate. See lookAtRival in election.ts. */
   yields: boolean;
+  /** As the driver has last said. See the input `fitness`. */
+  isFit: boolean;
   /** On a candidate or pre-candidate: the responses so far. */
   readonly votes: Map<NodeId, boolean>;
   /** Defined only while the role is leader. */
@@ -135,6 +137,7 @@ export function newState(config: RaftConfig, restored: Restored): Raft {
     lostInTerm: 0,
     electionTimeoutTicks: 0,
     yields: false,
+    isFit: true,
     votes: new Map(),
     leadership: undefined,
     snapshotAvailable: undefined,

@@ -157,6 +157,10 @@ export type Input =
    * preVote, because it could then depose a leader.
    */
   | { readonly kind: "gone"; readonly node: NodeId }
+  /** A leader becomes a follower in the same term. The others elect a new leader when they miss its heartbeats. */
+  | { readonly kind: "stepDown" }
+  /** While a member is unfit to lead, it campaigns an election timeout later, so only if no other member was elected. */
+  | { readonly kind: "fitness"; readonly isFit: boolean }
   /**
    * On a leader, transfers the leadership to this voter. On a follower that names itself, asks the leader for it.
    * Otherwise it has no effect.

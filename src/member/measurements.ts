@@ -7,6 +7,7 @@ import type { Watches } from "./watches.ts";
 /** The state of a running member in numbers. What has happened since the start is in the `Observer`. */
 export interface Measurements {
   readonly isLeader: boolean;
+  readonly isFitToLead: boolean;
   readonly raft: Status;
   readonly pendingProposals: number;
   /** Changes that are applied and not yet in the state store, in bytes. */
@@ -36,6 +37,7 @@ export function measure(replica: Replica, { hub }: Watches, { stateQuotaBytes }:
   const { machine, backend, log, proposals } = replica;
   return {
     isLeader: replica.isLeader,
+    isFitToLead: replica.strain.isFit,
     raft: replica.status(),
     pendingProposals: proposals.waitingCount,
     stagedBytes: backend.stagedBytes,

@@ -90,7 +90,7 @@ export function createServer(config: Config, env: Env, log: Logger, parts: Membe
       ),
     isCorrupt: () => upkeep.corruptionAlarm.isCorrupt,
     onCorrupt: (callback) => upkeep.corruptionAlarm.onCorrupt(callback),
-    status: () => statusOf(config, replica, upkeep),
+    status: () => statusOf(config, replica, upkeep, cluster.resignation),
     measure: () => measure(replica, watches, upkeep),
     onLeaderChange: (callback) => roles.add(callback),
   };

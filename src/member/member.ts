@@ -233,6 +233,7 @@ function routesOf(config: Config, env: Env, parts: Omit<MemberParts, "roles">): 
     },
     readBarrier: () => replica.reads.barrier(PATIENT),
     hashKv: (revision, isFresh) => upkeep.hashes.ask(revision, isFresh),
+    strainMs: () => replica.strain.worstMs,
     position: () => positionOf(replica.machine),
     versions: () => versionsOf(members, config.etcdVersion),
   });

@@ -16,6 +16,7 @@ import type { HttpHeaders, PeerHttpAnswer, PeerHttpHandler } from "../peer/trans
 import { withAnnounced } from "../replica/former-life.ts";
 import type { Cluster } from "../state/machine.ts";
 import { promotionFailure } from "./cluster/membership.ts";
+import { STRAIN_PATH } from "./cluster/resignation.ts";
 import { type Versions, versionsJson } from "./cluster/versions.ts";
 import type { LeaseRequests } from "./leases/lease-requests.ts";
 import type { KvHash } from "./upkeep/kv-hashes.ts";
@@ -32,6 +33,7 @@ export interface PeerRouteDeps {
   readonly readBarrier: () => Promise<void>;
   readonly hashKv: (revision: number, isFresh: boolean) => Promise<KvHash>;
   readonly position: () => Position;
+  readonly strainMs: () => number;
   readonly versions: () => Versions;
 }
 
@@ -59,6 +61,8 @@ export function createPeerRoutes(deps: PeerRouteDeps): PeerHttpHandler {
         return method === "GET" ? hashAnswer(deps, body) : wrongMethod("GET");
       case "/downgrade/enabled":
         return method === "GET" ? downgradeAnswer(deps) : wrongMethod("GET");
+      case STRAIN_PATH:
+        return method === "GET" ? text(200, String(Math.round(deps.strainMs()))) : wrongMethod("GET");
       default:
         if (!path.startsWith(PROMOTE)) return undefined;
         return method === "POST" ? promoteAnswer(deps, path.slice(PROMOTE.length), headers) : wrongMethod("POST");

@@ -1,6 +1,7 @@
 import { errors } from "../api/errors.ts";
 import type { Config } from "../config/config.ts";
 import type { Replica } from "../replica/replica.ts";
+import type { Resignation } from "./cluster/resignation.ts";
 import type { Upkeep } from "./upkeep/upkeep.ts";
 
 /** What the RPC Status tells about this member, under the same names. src/services/maintenance.ts adds versions and alarms. */
@@ -16,7 +17,12 @@ export interface MemberStatus {
   readonly errors: readonly string[];
 }
 
-export function statusOf(config: Config, replica: Replica, { memoryShortage }: Upkeep): MemberStatus {
+export function statusOf(
+  config: Config,
+  replica: Replica,
+  { memoryShortage }: Upkeep,
+  { reason }: Resignation,
+): MemberStatus {
   const { leader, term, commit } = replica.status();
   const { machine, memberId, backend } = replica;
   const size = backend.size();
@@ -31,7 +37,7 @@ export function statusOf(config: Config, replica: Replica, { memoryShortage }: U
     dbSizeQuota: config.reportedQuotaBytes,
     errors: [
       ...(leader === 0n ? [errors.noLeader.message] : []),
-      ...(memoryShortage === undefined ? [] : [`etcdserver: ${memoryShortage}`]),
+      ...[memoryShortage, reason].flatMap((text) => (text === undefined ? [] : [`etcdserver: ${text}`])),
     ],
   };
 }

@@ -104,6 +104,8 @@ export class Observer {
   slowApplies = 0;
   /** Heartbeats that this member sent too late as the leader, counted for each receiver. */
   lateHeartbeats = 0;
+  /** This member gave up the leadership because it was too slow. */
+  resignations = 0;
 
   leaderChanges = 0;
   failedProposals = 0;

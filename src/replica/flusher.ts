@@ -31,6 +31,7 @@ export class Flusher {
    */
   #share: number;
   #hasEnded = false;
+  #startedAt = 0;
 
   constructor(deps: FlusherDeps, options: FlusherOptions) {
     this.#deps = deps;
@@ -41,6 +42,11 @@ export class Flusher {
   /** The flush that is running, if any. It never rejects. */
   get flushing(): Promise<void> | undefined {
     return this.#flushing;
+  }
+
+  /** The start of the flush that is running, if any. */
+  get flushingSince(): number | undefined {
+    return this.#flushing && this.#startedAt;
   }
 
   /** Called after changes were staged. */
@@ -75,11 +81,11 @@ export class Flusher {
     this.#timer = undefined;
     const index = appliedIndex();
     this.#share = shareOf(env);
-    const startedAt = env.now();
+    this.#startedAt = env.now();
     this.#flushing = backend
       .flush()
       .then(() => {
-        observer.flushes.observe((env.now() - startedAt) / 1_000);
+        observer.flushes.observe((env.now() - this.#startedAt) / 1_000);
         this.#flushing = undefined;
         if (this.#hasEnded) return;
         onFlushed(index);

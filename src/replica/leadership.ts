@@ -32,18 +32,25 @@ export class Leadership {
 
   /**
    * If this member leads, transfers the leadership to the voter that has been connected the longest, if there is one.
+   * Voters that lack committed entries come last, because their disks may be slow.
    */
   async handOver(why: string): Promise<void> {
     const { raft, memberId, transport, softState, log } = this.#deps;
     if (softState().role !== "leader") return;
-    const target = status(raft)
-      .progress.filter((peer) => peer.id !== memberId && !peer.learner)
-      .map((peer) => ({ id: peer.id, since: transport.activeSince(peer.id) }))
+    const { progress, commit } = status(raft);
+    const target = progress
+      .filter((peer) => peer.id !== memberId && !peer.learner)
+      .map((peer) => ({ id: peer.id, isBehind: peer.match < commit, since: transport.activeSince(peer.id) }))
       .flatMap((peer) => (peer.since === undefined ? [] : [{ ...peer, since: peer.since }]))
-      .sort((a, b) => a.since - b.since)[0];
+      .sort((a, b) => Number(a.isBehind) - Number(b.isBehind) || a.since - b.since)[0];
     if (target === undefined) return;
     log.info({ to: hexId(target.id) }, `handing leadership over ${why}`);
     await this.#transfer(memberId, target.id);
+  }
+
+  /** Resolves when another member leads, or when the transfer to this voter has failed. */
+  transferTo(target: bigint): Promise<void> {
+    return this.#transfer(this.#deps.memberId, target);
   }
 
   /** Asks the leader, `from`, to transfer the leadership to this member. */

@@ -1,5 +1,5 @@
 import { assert } from "../../raft/assert.ts";
-import { canPropose, isCommitUntold, lostEntries, type Raft, step, takeReady, windowStart } from "../../raft/raft.ts";
+import { canPropose, isCommitUntold, type Raft, step, takeReady, windowStart } from "../../raft/raft.ts";
 import type {
   Entry,
   Input,
@@ -60,10 +60,11 @@ export interface NodeDeps {
   readonly onAppliedIndex: (index: number) => void;
   /** Applying the entry took `ms`. */
   readonly onEntryApplied?: (entry: Entry, outcome: Applied, ms: number) => void;
-  /** The leader sends its heartbeats `ms` too late. */
-  readonly onLateHeartbeat?: (ms: number) => void;
-  /** Called in each heartbeat interval in which the log lacks entries that this member has acknowledged. */
-  readonly onEntriesLost?: (lost: NonNullable<ReturnType<typeof lostEntries>>) => void;
+  /**
+   * Called once per heartbeat interval, by a timer that was `lateMs` late. `writingSince` is the start of the oldest
+   * unfinished write for which this member waits.
+   */
+  readonly onTick?: (lateMs: number, writingSince: number | undefined) => void;
   readonly onReads: (points: readonly ReadPoint[]) => void;
   readonly onSoftState: (state: SoftState) => void;
   /** The state machine is on disk up to this index. */
@@ -230,13 +231,12 @@ export class Node {
   }
 
   #tick(): void {
-    const { env, raft, onLateHeartbeat, onEntriesLost } = this.#deps;
+    const { env, backend, onTick } = this.#deps;
     const dueAt = env.now() + this.#options.heartbeatMs;
     this.#tickTimer = env.setTimer(() => {
-      const lateMs = env.now() - dueAt;
-      if (lateMs > this.#options.heartbeatMs && this.#soft.role === "leader") onLateHeartbeat?.(lateMs);
-      const lost = lostEntries(raft);
-      if (lost !== undefined) onEntriesLost?.(lost);
+      // Nobody waits for a flush until too many changes are staged.
+      const flushingSince = backend.stagedBytes < this.#limits.stagedBytes ? undefined : this.#flusher.flushingSince;
+      onTick?.(env.now() - dueAt, flushingSince ?? this.#appendsSince[0]);
       this.enqueue({ kind: "tick" });
       if (this.#state === "running") this.#tick();
     }, this.#options.heartbeatMs);

@@ -1,5 +1,6 @@
 import type { Entry, SoftState } from "../../raft/types.ts";
 import type { Applied } from "../state/machine.ts";
+import type { Trouble } from "./strain.ts";
 
 /**
  * A component that reacts to applied entries: watches, leases, upkeep, the cluster. The replica calls its parts in the
@@ -13,6 +14,8 @@ export interface Part {
   readonly holdsApply?: boolean;
   /** Called when the leader, the term or the role of this member has changed. */
   roleChanged?(state: SoftState): void;
+  /** Called once per heartbeat interval, with what keeps this member from doing the work of a leader. */
+  ticked?(trouble: Trouble | undefined): void;
   /** Resolves when the part no longer reads the state store. */
   stop?(): void | Promise<void>;
 }

@@ -1,4 +1,4 @@
-import { commitIndex, createRaft, type Raft, type Status, status } from "../../raft/raft.ts";
+import { commitIndex, createRaft, lostEntries, type Raft, type Status, status } from "../../raft/raft.ts";
 import type { RaftConfig, SoftState } from "../../raft/types.ts";
 import type { Backend } from "../../storage/backend.ts";
 import type { Disk } from "../../storage/disk/disk.ts";
@@ -26,6 +26,7 @@ import { Proposals } from "./proposals.ts";
 import { Reads } from "./reads.ts";
 import { SlowLog } from "./slow-log.ts";
 import { createSnapshots, type Snapshots } from "./snapshots/snapshots.ts";
+import { Strain } from "./strain.ts";
 
 export interface ReplicaDeps {
   readonly env: Env;
@@ -55,11 +56,13 @@ export class Replica {
   readonly proposals: Proposals;
   readonly reads: Reads;
   readonly observer: Observer;
+  readonly strain: Strain;
   /** Queues an input for Raft's next turn. */
   readonly enqueue: Node["enqueue"];
   readonly #data: MemberData;
   readonly #log: Logger;
   readonly #slowLog: SlowLog;
+  readonly #lostEntries: LostEntries;
   readonly #node: Node;
   readonly #snapshots: Snapshots;
   readonly #onReplaced: () => void;
@@ -75,6 +78,8 @@ export class Replica {
     const { machine, backend, memberId, wal } = data;
     const { limits, maxRequestBytes, heartbeatMs, backendFlushMs, windowEntries, slowApplyMs, electionMs } = config;
     this.#slowLog = new SlowLog(env, log, { heartbeatMs, slowApplyMs }, observer);
+    this.#lostEntries = new LostEntries(env, log);
+    this.strain = new Strain(env, config);
     this.memberId = memberId;
     this.clusterId = data.clusterId;
     this.machine = machine;
@@ -104,8 +109,7 @@ export class Replica {
         onMembersChanged: () => this.#setPeers(),
         onAppliedIndex: (index) => this.reads.applied(index),
         onEntryApplied: this.#slowLog.applied,
-        onLateHeartbeat: (ms) => this.#slowLog.heartbeatSent(ms, memberId, machine.cluster.members()),
-        onEntriesLost: new LostEntries(env, log).found,
+        onTick: (lateMs, writingSince) => this.#ticked(lateMs, writingSince),
         onReads: (points) => this.reads.points(points),
         onSoftState: (state) => this.#roleChanged(state),
         onFlushed: (index) => this.#snapshots.flushed(index),
@@ -236,6 +240,15 @@ export class Replica {
     } catch (error) {
       this.#log.warn({ error: String(error) }, "could not save the index of the keys; the next start will take longer");
     }
+  }
+
+  #ticked(lateMs: number, writingSince: number | undefined): void {
+    if (this.isLeader) this.#slowLog.heartbeatSent(lateMs, this.memberId, this.machine.cluster.members());
+    const lost = lostEntries(this.raft);
+    if (lost !== undefined) this.#lostEntries.found(lost);
+    const trouble = this.strain.sample(lateMs, writingSince);
+    this.enqueue({ kind: "fitness", isFit: this.strain.isFit });
+    for (const part of this.#parts) part.ticked?.(trouble);
   }
 
   #roleChanged(state: SoftState): void {

@@ -69,6 +69,7 @@ export class SlowLog {
   /** Like etcd, expects a heartbeat within two intervals. `lateMs` is the time after the first one. */
   heartbeatSent(lateMs: number, from: bigint, members: readonly { readonly id: bigint }[]): void {
     const { heartbeatMs } = this.#options;
+    if (lateMs <= heartbeatMs) return;
     for (const { id } of members) {
       if (id === from) continue;
       this.#observer.lateHeartbeats++;

@@ -158,6 +158,12 @@ const commands: Readonly<Record<string, Command>> = {
   transfer: (session, [name = "", to = ""]) => {
     give(session.cluster, member(session, name), { kind: "transferLeader", to: idOf(to) });
   },
+  stepDown: (session, [name = ""]) => {
+    give(session.cluster, member(session, name), { kind: "stepDown" });
+  },
+  unfit: (session, [name = ""]) => {
+    give(session.cluster, member(session, name), { kind: "fitness", isFit: false });
+  },
   gone: (session, [name = "", node = ""]) => {
     give(session.cluster, member(session, name), { kind: "gone", node: idOf(node) });
   },

@@ -19,6 +19,16 @@ export function addServerMetrics(page: MetricPage, server: Server, observer: Obs
   page.gauge("etcd_server_is_leader", "1 if this member leads, otherwise 0.", () =>
     server.measure().isLeader ? 1 : 0,
   );
+  page.gauge(
+    "quorate_fit_to_lead",
+    "0 if this member has recently waited an election timeout for its disk or its event loop, otherwise 1.",
+    () => (server.measure().isFitToLead ? 1 : 0),
+  );
+  page.counter(
+    "quorate_resignations_total",
+    "Times that this member gave up the leadership because it was too slow.",
+    () => observer.resignations,
+  );
   page.gauge("etcd_server_is_learner", "1 if this member is a learner, otherwise 0.", () =>
     server.status().isLearner ? 1 : 0,
   );

@@ -12,12 +12,14 @@ import type { FormerLife } from "../../replica/former-life.ts";
 import { Leadership } from "../../replica/leadership.ts";
 import type { Part } from "../../replica/part.ts";
 import { electionTicksOf, type Replica } from "../../replica/replica.ts";
+import type { Trouble } from "../../replica/strain.ts";
 import type { Applied } from "../../state/machine.ts";
 import { publish } from "../publishing.ts";
 import { ClusterVersion } from "./cluster-version.ts";
 import { Departure } from "./departure.ts";
 import { warnOfOtherLimit } from "./learner-limit.ts";
 import { Membership } from "./membership.ts";
+import { Resignation } from "./resignation.ts";
 import { VersionLog } from "./version-log.ts";
 import { versionsOf } from "./versions.ts";
 
@@ -33,6 +35,7 @@ export interface ClusterKeeperDeps {
 /** Manages this member's place in the cluster: announcement, membership, leadership, cluster version and removal. */
 export class ClusterKeeper implements Part {
   readonly leadership: Leadership;
+  readonly resignation: Resignation;
   readonly membership: Membership;
   readonly version: ClusterVersion;
   readonly departure: Departure;
@@ -61,6 +64,8 @@ export class ClusterKeeper implements Part {
       enqueue: replica.enqueue,
       electionMs: config.electionMs,
     });
+    const { leadership } = this;
+    this.resignation = new Resignation({ env, log, replica, leadership, electionMs: config.electionMs });
     this.membership = new Membership({
       ...common,
       observer: replica.observer,
@@ -138,6 +143,10 @@ export class ClusterKeeper implements Part {
     if (command === "clusterVersionSet") this.#versionLog.applied();
     if (confChange !== undefined) this.#membersChanged(confChange);
     if (index === this.#data.forcedBehind?.index) this.#warnOfLosses(index, revision);
+  }
+
+  ticked(trouble: Trouble | undefined): void {
+    this.resignation.check(trouble);
   }
 
   roleChanged({ role, term }: SoftState): void {

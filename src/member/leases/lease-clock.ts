@@ -10,7 +10,7 @@ import { DueQueue, type Queued } from "./due-queue.ts";
 import { ExpirySpread } from "./expiry-spread.ts";
 
 export interface LeaseClockDeps {
-  readonly env: Env;
+  readonly env: Pick<Env, "now" | "setTimer" | "nextTurn">;
   readonly leases: Leases;
   readonly electionMs: number;
   /** The shortest time-to-live on this leader. It is not part of the replicated state, because members may differ. */
@@ -36,6 +36,8 @@ interface Deadline extends Queued {
   expiresAt: number;
   /** The lease is not revoked before this time, because a revoke is in flight or waits for its retry (env.now()). */
   retryAt: number;
+  /** Renewals that have arrived in time and wait for this member. Meanwhile the lease does not expire. */
+  renewals: number;
   /** The number of the last checkpoint that the log may still get. 0 if a later entry has certainly removed it. */
   checkpoint: number;
 }
@@ -51,6 +53,7 @@ interface Start {
 interface Renewal {
   readonly id: bigint;
   readonly waiter: Waiter<number>;
+  readonly held: Deadline | undefined;
 }
 
 interface Group {
@@ -68,7 +71,7 @@ const LEASES_PER_TURN = 1_000;
  * Tracks the expiry of leases. Only the leader does that (L-8, L-9). Deadlines are not replicated. The exception is a
  * checkpoint of the remaining time, which the next leader uses; a renewal removes it (L-10).
  *
- * The time-to-live on a leader starts when the grant is applied, when a renewal arrives, or one election timeout after
+ * The time-to-live on a leader starts when the grant is applied, when a renewal is answered, or one election timeout after
  * the leader's own election. So a lease never ends early, even if an old leader A answers a renewal while B leads:
  * 1. The renewal arrives at A.
  * 2. A quorum confirms that A leads. So B is elected after step 1.
@@ -168,7 +171,7 @@ export class LeaseClock {
   #set(id: bigint, expiresAt: number): Deadline {
     const before = this.#deadlines?.get(id);
     if (before !== undefined) this.#queue.remove(before);
-    const deadline: Deadline = { id, expiresAt, retryAt: 0, checkpoint: 0, at: 0, place: 0 };
+    const deadline: Deadline = { id, expiresAt, retryAt: 0, renewals: 0, checkpoint: 0, at: 0, place: 0 };
     this.#deadlines?.set(id, deadline);
     this.#queue.add(deadline, expiresAt);
     return deadline;
@@ -220,29 +223,55 @@ export class LeaseClock {
    * does not lead.
    */
   renew(id: bigint, waiter: Waiter<number>): void {
-    this.extend(id);
+    const held = this.#hold(id);
     const confirmed = this.#deps.confirmLeadership();
     if (this.#group?.confirmed !== confirmed) this.#group = this.#newGroup(confirmed);
-    this.#group.renewals.push({ id, waiter });
+    this.#group.renewals.push({ id, waiter, held });
   }
 
   /** Like `renew`, if a quorum has already confirmed this leader since the client sent the renewal. */
   renewConfirmed(id: bigint, waiter: Waiter<number>): void {
     this.extend(id);
-    this.#answer({ id, waiter });
+    this.#answer(id, waiter);
   }
 
-  /**
-   * A renewal counts from its arrival. Otherwise the lease could expire while a distant quorum confirms this leader. Returns
-   * false if this member does not lead, or the lease is unknown or has expired.
-   */
+  /** Keeps the lease from expiring while a renewal waits for `work`. */
+  async keptDuring(id: bigint, work: Promise<void>): Promise<void> {
+    const held = this.#hold(id);
+    try {
+      await work;
+    } finally {
+      this.#release(held);
+    }
+  }
+
+  /** Returns undefined if the lease can no longer be renewed here. */
+  #hold(id: bigint): Deadline | undefined {
+    const deadline = this.#deadlineOf(id);
+    if (deadline === undefined || hasExpired(deadline, this.#deps.env.now())) return undefined;
+    deadline.renewals++;
+    return deadline;
+  }
+
+  /** A client sends its next renewal after the answer, even if that is an error. So the time-to-live counts from now. */
+  #release(held: Deadline | undefined): void {
+    if (held === undefined) return;
+    this.#restart(held, this.#deps.env.now());
+    held.renewals--;
+  }
+
+  /** Counts the time-to-live anew. Returns false if this member does not lead, or the lease is unknown or has expired. */
   extend(id: bigint): boolean {
     const now = this.#deps.env.now();
     const deadline = this.#deadlineOf(id);
-    const lease = this.#deps.leases.get(id);
-    if (deadline === undefined || lease === undefined || now >= deadline.expiresAt) return false;
-    deadline.expiresAt = Math.max(deadline.expiresAt, now + this.ttlSeconds(lease) * 1000);
+    if (deadline === undefined || hasExpired(deadline, now)) return false;
+    this.#restart(deadline, now);
     return true;
+  }
+
+  #restart(deadline: Deadline, now: number): void {
+    const lease = this.#deps.leases.get(deadline.id);
+    if (lease !== undefined) deadline.expiresAt = Math.max(deadline.expiresAt, now + this.ttlSeconds(lease) * 1000);
   }
 
   /** Subscribes only once to the promise that many renewals share. */
@@ -250,26 +279,29 @@ export class LeaseClock {
     const group: Group = { confirmed, renewals: [] };
     const ended = (tell: (renewal: Renewal) => void): void => {
       if (this.#group === group) this.#group = undefined;
-      for (const renewal of group.renewals) tell(renewal);
+      for (const renewal of group.renewals) {
+        this.#release(renewal.held);
+        tell(renewal);
+      }
     };
     confirmed.then(
-      () => ended((renewal) => this.#answer(renewal)),
+      () => ended(({ id, waiter }) => this.#answer(id, waiter)),
       (error: unknown) => ended(({ waiter }) => waiter.fail(error)),
     );
     return group;
   }
 
-  #answer({ id, waiter }: Renewal): void {
+  #answer(id: bigint, waiter: Waiter<number>): void {
     const { env, leases, observer } = this.#deps;
     const deadline = this.#deadlineOf(id);
     const lease = leases.get(id);
     if (this.#deadlines === undefined) waiter.fail(errors.notLeader);
     else if (lease === undefined || deadline === undefined) waiter.succeed(0);
-    else if (env.now() >= deadline.expiresAt) this.#waitForRevoke(id, () => this.renew(id, waiter));
+    else if (hasExpired(deadline, env.now())) this.#waitForRevoke(id, () => this.renew(id, waiter));
     else if (lease.remainingSeconds > 0 || deadline.checkpoint > 0) {
       // The next leader would otherwise use the remaining time from before this renewal.
       const { checkpoint } = deadline;
-      this.#deps.dropCheckpoint(id, this.#term).then(
+      this.keptDuring(id, this.#deps.dropCheckpoint(id, this.#term)).then(
         () => {
           // A newer checkpoint may follow the entry that removed this one.
           if (deadline.checkpoint === checkpoint) deadline.checkpoint = 0;
@@ -386,7 +418,7 @@ export class LeaseClock {
         // The lease was not renewed meanwhile, because it has expired. But this member may have lost and regained the lead.
         if (this.#deadlines !== seen) return;
         const deadline = seen.get(id);
-        if (deadline === undefined || this.#deps.env.now() < deadline.expiresAt) continue;
+        if (deadline === undefined || !hasExpired(deadline, this.#deps.env.now())) continue;
         deadline.retryAt = this.#deps.env.now() + leaseRevokeRetryMs;
         this.#startRevoke(id);
       }
@@ -404,7 +436,7 @@ export class LeaseClock {
       const first = this.#queue.first;
       if (first === undefined || first.at > now || due.length >= this.#deps.limits.leaseExpiriesPerScan) return true;
       const at = Math.max(first.expiresAt, first.retryAt);
-      if (at <= now) due.push(first.id);
+      if (at <= now && first.renewals === 0) due.push(first.id);
       // A due lease stays in the queue for the next scan, because its revoke may fail.
       this.#queue.move(first, at <= now ? now + 1 : at);
     }
@@ -427,4 +459,8 @@ export class LeaseClock {
         this.#slotWaiters.shift()?.();
       });
   }
+}
+
+function hasExpired({ expiresAt, renewals }: Deadline, now: number): boolean {
+  return now >= expiresAt && renewals === 0;
 }

@@ -12,6 +12,7 @@ import type { Applied } from "../../state/machine.ts";
 import { LeaseCheckpoints } from "./lease-checkpoints.ts";
 import { LeaseClock } from "./lease-clock.ts";
 import { LeaseRequests } from "./lease-requests.ts";
+import { WorkingTime } from "./working-time.ts";
 
 export interface LeaseKeeperDeps {
   readonly env: Env;
@@ -25,14 +26,16 @@ export class LeaseKeeper implements Part {
   readonly requests: LeaseRequests;
   readonly #checkpoints: LeaseCheckpoints | undefined;
   readonly #replica: Replica;
+  readonly #workingTime: WorkingTime;
   #promotedTerm = 0;
 
   /** Leases expire by `clock`. Requests to other members end by `env`. */
   constructor(config: Config, replica: Replica, { env, clock = env, log }: LeaseKeeperDeps) {
     const { machine, raft, transport } = replica;
     this.#replica = replica;
+    this.#workingTime = new WorkingTime(clock, env, config.electionMs / 2 + config.heartbeatMs);
     this.clock = new LeaseClock({
-      env: clock,
+      env: this.#workingTime,
       leases: machine.leases,
       electionMs: config.electionMs,
       minTtlSeconds: minLeaseTtlSeconds(config),
@@ -86,8 +89,13 @@ export class LeaseKeeper implements Part {
     this.clock.promote(term);
   }
 
+  ticked(): void {
+    this.#workingTime.awake();
+  }
+
   roleChanged({ role }: SoftState): void {
     if (role !== "leader") this.clock.demote();
+    this.requests.leaderChanged();
   }
 
   stop(): void {

@@ -48,6 +48,8 @@ const FOLLOWER_HEADER = "x-quorate-follower";
 /** Renews leases and gets their remaining time. Only the leader can do that, so a follower forwards requests (G-13). */
 export class LeaseRequests {
   readonly #deps: LeaseRequestsDeps;
+  /** Ends each request that waits for the leader. */
+  readonly #forwarded = new Set<(error: unknown) => void>();
 
   constructor(deps: LeaseRequestsDeps) {
     this.#deps = deps;
@@ -96,13 +98,25 @@ export class LeaseRequests {
     );
   }
 
+  /** Ends the requests to the former leader, which may never answer. They are repeated at the next one. */
+  leaderChanged(): void {
+    for (const fail of this.#forwarded) fail(errors.notLeader);
+    this.#forwarded.clear();
+  }
+
   #forward(path: string, body: Buffer, end: number): Promise<PeerResponse> {
     const { env, transport, memberId, softState } = this.#deps;
     const { leader, term } = softState();
     const attemptMs = Math.max(ATTEMPT_MS, ATTEMPT_ROUND_TRIPS * (transport.roundTripMs(leader) ?? 0));
     const timeoutMs = Math.max(1, Math.min(end - env.now(), attemptMs));
     const headers = { [FOLLOWER_HEADER]: `${hexId(memberId)} ${term}` };
-    return transport.request(leader, { method: "POST", path, headers, body, timeoutMs });
+    return new Promise((resolve, reject) => {
+      this.#forwarded.add(reject);
+      void transport
+        .request(leader, { method: "POST", path, headers, body, timeoutMs })
+        .then(resolve, reject)
+        .finally(() => this.#forwarded.delete(reject));
+    });
   }
 
   /** Whether a forwarded request with these headers confirms by itself that this member leads. That saves a round trip. */
@@ -115,7 +129,7 @@ export class LeaseRequests {
   async renewHere(id: bigint, headers: HttpHeaders = {}): Promise<number> {
     const { clock } = this.#deps;
     const isConfirmed = this.#confirms(headers);
-    await this.#ready();
+    await clock.keptDuring(id, this.#ready());
     return await promised((waiter) => (isConfirmed ? clock.renewConfirmed(id, waiter) : clock.renew(id, waiter)));
   }
 

@@ -181,18 +181,18 @@ describe("L-8: expiry on the leader", () => {
 });
 
 describe("L-4: renewal", () => {
-  test("extends the lease by the whole time-to-live, counted from before the confirmation", async () => {
+  test("extends the lease by the whole time-to-live, counted from the answer, and keeps it while the confirmation takes long", async () => {
     clock.promote(TERM);
     grant(7n, 5);
     await env.advance(3_000);
     let release = (): void => undefined;
     confirm = () => new Promise((resolve) => (release = resolve));
     const renewal = renew(7n);
-    await env.advance(1_000);
     confirm = async () => undefined;
+    await env.advance(20_000);
     release();
     expect(await renewal).toBe(5);
-    await env.advance(3_900);
+    await env.advance(4_900);
     expect(revoked).toEqual([]);
     await env.advance(700);
     expect(revoked).toHaveLength(1);

@@ -1,0 +1,116 @@
+import { majority } from "../../../raft/quorum.ts";
+import { hexId } from "../../api/ids.ts";
+import { PeerCallError } from "../../peer/transport.ts";
+import type { Env } from "../../platform/env.ts";
+import type { Logger } from "../../platform/log.ts";
+import { durationText } from "../../platform/slow-steps.ts";
+import type { Leadership } from "../../replica/leadership.ts";
+import type { Replica } from "../../replica/replica.ts";
+import type { Trouble } from "../../replica/strain.ts";
+
+export interface ResignationDeps {
+  readonly env: Env;
+  readonly log: Logger;
+  readonly replica: Replica;
+  readonly leadership: Leadership;
+  readonly electionMs: number;
+}
+
+/** The route at which a member tells its `Strain.worstMs`. Members of etcd and of Quorate 0.1 do not have it. */
+export const STRAIN_PATH = "/quorate/strain";
+
+/** Another member is better only if it has at most this share of the leader's trouble. Less would cause needless elections. */
+const BETTER_SHARE = 0.25;
+/** A leader that finds no better members asks again after this share of an election timeout. */
+const RETRY_SHARE = 0.25;
+
+const CAUSES = { disk: "its disk is too slow", "event loop": "its event loop is blocked again and again" } as const;
+
+/**
+ * A leader in trouble gives up its office if a majority without it is clearly better. With fewer, the next leader would have
+ * to wait for this member, too, or could not even be elected. So if all disks are slow, the leader stays.
+ */
+export class Resignation {
+  readonly #deps: ResignationDeps;
+  #nextAttemptAt = 0;
+  #hasWarned = false;
+  #resignedFor: Trouble["cause"] | undefined;
+
+  constructor(deps: ResignationDeps) {
+    this.#deps = deps;
+  }
+
+  /** For the status, from a resignation until the member has recovered. */
+  get reason(): string | undefined {
+    return this.#resignedFor && `gave up the leadership because ${CAUSES[this.#resignedFor]}`;
+  }
+
+  /** Called once per heartbeat interval. */
+  check(trouble: Trouble | undefined): void {
+    const { env, log, replica, electionMs } = this.#deps;
+    if (replica.strain.isFit) {
+      if (this.#resignedFor !== undefined) log.info({ cause: this.#resignedFor }, "recovered, and may lead again");
+      this.#resignedFor = undefined;
+      this.#hasWarned = false;
+    }
+    if (trouble === undefined || !replica.isLeader || env.now() < this.#nextAttemptAt) return;
+    this.#nextAttemptAt = Number.POSITIVE_INFINITY;
+    void this.#resign(trouble).finally(() => {
+      this.#nextAttemptAt = env.now() + RETRY_SHARE * electionMs;
+    });
+  }
+
+  async #resign({ cause, ms }: Trouble): Promise<void> {
+    const { log, replica, leadership } = this.#deps;
+    const { term } = replica.role;
+    const stillLeads = (): boolean => replica.isLeader && replica.role.term === term && !replica.isStopping;
+    const better = await this.#betterMajority(ms);
+    if (!stillLeads()) return;
+    const fields = { cause, delay: durationText(ms) };
+    const [successor] = replica
+      .status()
+      .progress.filter(({ id }) => better.includes(id))
+      .sort((a, b) => b.match - a.match);
+    if (successor === undefined) {
+      if (!this.#hasWarned) log.warn(fields, `the leader stays although ${CAUSES[cause]}: no majority is better`);
+      this.#hasWarned = true;
+      return;
+    }
+    this.#resignedFor = cause;
+    replica.observer.resignations++;
+    log.warn({ ...fields, to: hexId(successor.id) }, `the leader gives up its office because ${CAUSES[cause]}`);
+    await leadership.transferTo(successor.id);
+    if (stillLeads()) replica.enqueue({ kind: "stepDown" });
+  }
+
+  /** Resolves with the first better voters that are a majority, or with none. */
+  #betterMajority(ownMs: number): Promise<readonly bigint[]> {
+    const { replica } = this.#deps;
+    const { voters } = replica.status().confState;
+    const better: bigint[] = [];
+    return new Promise((resolve, reject) => {
+      const asked = voters
+        .filter((id) => id !== replica.memberId)
+        .map(async (id) => {
+          if ((await this.#strainOf(id)) <= BETTER_SHARE * ownMs) better.push(id);
+          if (better.length >= majority(voters.length)) resolve(better);
+        });
+      Promise.all(asked).then(() => resolve([]), reject);
+    });
+  }
+
+  /** A member that does not say is not known to be better. */
+  async #strainOf(id: bigint): Promise<number> {
+    const { replica, electionMs } = this.#deps;
+    try {
+      // A blocked leader needs long to read the answer.
+      const request = { method: "GET", path: STRAIN_PATH, timeoutMs: 5 * electionMs };
+      const { status, body } = await replica.transport.request(id, request);
+      const text = body.toString();
+      return status === 200 && /^\d+\n$/.test(text) ? Number(text) : Number.POSITIVE_INFINITY;
+    } catch (error) {
+      if (error instanceof PeerCallError) return Number.POSITIVE_INFINITY;
+      throw error;
+    }
+  }
+}

@@ -1,0 +1,39 @@
+import type { Env } from "../../platform/env.ts";
+
+/**
+ * A clock that stands still while the process does, for example during SIGSTOP or the migration of a virtual machine. Renewals
+ * then wait unread in the sockets. If no other member took over, their leases must not expire when the process goes on.
+ */
+export class WorkingTime implements Pick<Env, "now" | "setTimer" | "nextTurn"> {
+  readonly #clock: Env;
+  readonly #env: Env;
+  readonly #allowedMs: number;
+  #awakeAt: number;
+  #lostMs = 0;
+
+  /** Follows `clock`, but for at most `allowedMs` of `env` after each call of `awake`. */
+  constructor(clock: Env, env: Env, allowedMs: number) {
+    this.#clock = clock;
+    this.#env = env;
+    this.#allowedMs = allowedMs;
+    this.#awakeAt = env.now();
+  }
+
+  awake(): void {
+    const now = this.#env.now();
+    this.#lostMs += this.#excessAt(now);
+    this.#awakeAt = now;
+  }
+
+  now(): number {
+    return this.#clock.now() - this.#lostMs - this.#excessAt(this.#env.now());
+  }
+
+  setTimer: Env["setTimer"] = (callback, delayMs) => this.#clock.setTimer(callback, delayMs);
+
+  nextTurn: Env["nextTurn"] = (callback) => this.#clock.nextTurn(callback);
+
+  #excessAt(now: number): number {
+    return Math.max(0, now - this.#awakeAt - this.#allowedMs);
+  }
+}

@@ -1,0 +1,44 @@
+import { expect, test } from "vitest";
+import type { Env } from "../../src/platform/env.ts";
+import { Strain } from "../../src/replica/strain.ts";
+
+function measured() {
+  let now = 0;
+  const strain = new Strain({ now: () => now } as Env, { heartbeatMs: 100, electionMs: 1_000 });
+  /** Returns the trouble after `count` heartbeat intervals. */
+  const ticks = (count: number, lateMs = 0, writingSince?: number) =>
+    Array.from({ length: count }, () => {
+      now += 100 + lateMs;
+      return strain.sample(lateMs, writingSince);
+    }).at(-1);
+  return { strain, ticks };
+}
+
+test("a write is trouble after an election timeout, and the member is fit five timeouts after its end", () => {
+  const { strain, ticks } = measured();
+  expect(ticks(9, 0, 0)).toBeUndefined();
+  expect(strain).toMatchObject({ isFit: true, worstMs: 900 });
+  expect(ticks(1, 0, 0)).toEqual({ cause: "disk", ms: 1_000 });
+  expect(ticks(50)).toBeUndefined();
+  expect(strain).toMatchObject({ isFit: false, worstMs: 1_000 });
+  ticks(1);
+  expect(strain).toMatchObject({ isFit: true, worstMs: 0 });
+});
+
+test("one long pause is no trouble, and is not blamed on the write that it interrupted", () => {
+  const { strain, ticks } = measured();
+  expect(ticks(1, 30_000, 0)).toBeUndefined();
+  expect(strain.isFit).toBe(true);
+});
+
+test("repeated blocks are trouble when they have taken two election timeouts", () => {
+  const { ticks } = measured();
+  expect(ticks(4, 400)).toBeUndefined();
+  expect(ticks(1, 400)).toEqual({ cause: "event loop", ms: 1_000 });
+});
+
+test("timers that are late by less than a heartbeat interval are usual on a busy machine", () => {
+  const { strain, ticks } = measured();
+  expect(ticks(100, 90)).toBeUndefined();
+  expect(strain.worstMs).toBe(0);
+});
