@@ -153,8 +153,8 @@ export const serverMutants: readonly Mutant[] = [
   {
     name: "due-lease-renewed",
     file: "src/member/leases/lease-clock.ts",
-    from: `    else if (env.now() >= deadline.expiresAt) this`,
-    to: `    else if (env.now() >= deadline.expiresAt && deadline.retryAt === 0) this`,
+    from: `    else if (hasExpired(deadline, env.now())) this`,
+    to: `    else if (hasExpired(deadline, env.now()) && deadline.retryAt === 0) this`,
     why: "A renewal is acknowledged while the revoke of the lease is in the log.",
     seenBy: ["leases"],
   },
