@@ -20,6 +20,8 @@ export interface Knowledge {
   readonly values: string[];
 }
 
+type KeysPlan = Pick<WorkloadPlan, "keys" | "maxValueBytes">;
+
 const KEPT = 20;
 
 export function remember<T>(list: T[], item: T): void {
@@ -28,13 +30,13 @@ export function remember<T>(list: T[], item: T): void {
 }
 
 export class Requests {
-  readonly #plan: WorkloadPlan;
+  readonly #plan: KeysPlan;
   readonly #random: Random;
   readonly #knowledge: Knowledge;
   readonly #writer: string;
   #count = 0;
 
-  constructor(plan: WorkloadPlan, random: Random, knowledge: Knowledge, writer: string) {
+  constructor(plan: KeysPlan, random: Random, knowledge: Knowledge, writer: string) {
     this.#plan = plan;
     this.#random = random;
     this.#knowledge = knowledge;

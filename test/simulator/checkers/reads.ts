@@ -6,7 +6,7 @@ import { compactRevisionAt, revisionAt, type Truth } from "./truth.ts";
 import { show } from "./verdict.ts";
 
 /** How the operation reads, if it changes nothing. "linearizable" reads see all earlier operations (R-10, TX-11). */
-export function readKind({ request }: Operation): "linearizable" | "serializable" | undefined {
+export function readKind({ request }: Pick<Operation, "request">): "linearizable" | "serializable" | undefined {
   if (request.kind === "range") return request.serializable ? "serializable" : "linearizable";
   if (request.kind !== "txn" || !isReadTxn(request)) return undefined;
   return isSerializableTxn(request) ? "serializable" : "linearizable";

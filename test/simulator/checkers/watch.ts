@@ -30,7 +30,7 @@ const NO_WATCH = -1n;
  * that has removed its next events. A resumed watch is a new watch with a start revision. Since both are complete, no
  * event is missing or duplicated between them.
  */
-export function checkWatches(history: History, truth: Truth): Verdict {
+export function checkWatches(history: Pick<History, "facts" | "streams" | "worldEvents">, truth: Truth): Verdict {
   const findings = new Findings("watch", [
     "watches",
     "events",
@@ -59,7 +59,7 @@ interface End {
   readonly patienceMs: number;
 }
 
-function endOf({ facts }: History, truth: Truth, settled: Stamp): End {
+function endOf({ facts }: Pick<History, "facts">, truth: Truth, settled: Stamp): End {
   const patienceMs = 2 * facts.electionMs;
   const createdBefore = settled.at - patienceMs;
   let { revision } = truth;

@@ -1,0 +1,38 @@
+/** Judges a round by the files in its directory. */
+import { checkLinearizable, checkSerializable, checkWatches, checkWrites } from "./checkers/keys.ts";
+import { checkLeases } from "./checkers/leases.ts";
+import { checkLocks } from "./checkers/locks.ts";
+import { checkHashes, checkLeaders, checkReturn } from "./checkers/members.ts";
+import { checkPermissions } from "./checkers/permissions.ts";
+import { replay } from "./checkers/replay.ts";
+import { type Operation, operationOf, type Verdict } from "./checkers/verdict.ts";
+import { eventsOf, roundOf } from "./events.ts";
+import { historyOf } from "./history.ts";
+
+export type { Operation, Verdict };
+
+export function checkRound(directory: string): Verdict[] {
+  const entries = historyOf(directory);
+  const events = eventsOf(directory);
+  const replayed = replay(entries);
+  const hasUsers = entries.some((entry) => entry.kind === "call" && entry.user !== "nobody");
+  return [
+    checkWrites(replayed),
+    checkLinearizable(replayed),
+    checkSerializable(replayed),
+    checkWatches(replayed),
+    ...checkLeases(replayed, events, roundOf(directory).electionMs),
+    checkLocks(replayed),
+    ...(hasUsers ? [checkPermissions(entries)] : []),
+    checkLeaders(events),
+    checkHashes(events),
+    checkReturn(events, entries),
+  ];
+}
+
+/** All requests of the clients, by their start. */
+export function operationsOf(directory: string): Operation[] {
+  return historyOf(directory)
+    .filter((entry) => "outcome" in entry)
+    .map(operationOf);
+}

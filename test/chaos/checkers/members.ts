@@ -1,0 +1,44 @@
+/** The checkers of what the nemesis has seen of the members. */
+import type { ChaosEvent } from "../events.ts";
+import type { Entry } from "../history.ts";
+import { Findings, type Verdict } from "./verdict.ts";
+
+export function checkLeaders(events: readonly ChaosEvent[]): Verdict {
+  const findings = new Findings("one leader in each term", { terms: 1 });
+  const leaders = new Map<number, string>();
+  for (const { member, term } of events.filter((event) => event.kind === "leader")) {
+    const other = leaders.get(term) ?? member;
+    if (other !== member) findings.report(`${other} and ${member} were both leaders of term ${term}`);
+    leaders.set(term, member);
+  }
+  findings.count("terms", leaders.size);
+  return findings.verdict();
+}
+
+export function checkHashes(events: readonly ChaosEvent[]): Verdict {
+  const findings = new Findings("equal hashes", { members: 2 });
+  const ends = events.filter((event) => event.kind === "end").filter(({ isBack }) => isBack);
+  findings.count("members", ends.length);
+  if (new Set(ends.map(({ revision, hash }) => `${revision} ${hash}`)).size > 1) {
+    findings.report(
+      ends.map(({ member, revision, hash }) => `${member} has ${hash} at revision ${revision}`).join(", "),
+    );
+  }
+  return findings.verdict();
+}
+
+/** After the faults every member serves reads, and nothing has happened that no fault explains. */
+export function checkReturn(events: readonly ChaosEvent[], entries: readonly Entry[]): Verdict {
+  const findings = new Findings("all members back without help", { members: 2 });
+  for (const event of events) {
+    if (event.kind === "problem") findings.report(event.text);
+    if (event.kind !== "end") continue;
+    findings.count("members");
+    if (!event.isBack) findings.report(`${event.member} is not back`);
+  }
+  for (const entry of entries) {
+    if (entry.kind !== "stuck" || entry.work === "watch") continue;
+    findings.report(entry.work === "read" ? `${entry.member} serves no read: ${entry.text}` : entry.text, entry);
+  }
+  return findings.verdict();
+}

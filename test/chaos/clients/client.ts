@@ -1,0 +1,227 @@
+import { setTimeout as sleep } from "node:timers/promises";
+import {
+  type DeleteRangeRequest,
+  LeaseGrantRequest,
+  PutRequest,
+  RangeRequest,
+  type TxnRequest,
+} from "../../../proto/generated/etcdserverpb.ts";
+import { rpcs } from "../../../proto/generated/services.ts";
+import type { UnaryRpc } from "../../../src/connect/channel.ts";
+import type { Outcome, Request, Response } from "../../simulator/history.ts";
+import type { Random } from "../../simulator/random.ts";
+import * as wire from "../../simulator/wire.ts";
+import { now } from "../events.ts";
+import type { OtherCall, Stuck, User } from "../history.ts";
+import { type Failure, type Link, NOT_SENT, type Result } from "./link.ts";
+import { PASSWORD, type Site } from "./site.ts";
+
+const TIMEOUTS_MS = [500, 1_000, 1_000, 3_000];
+const LOGIN_MS = 2_000;
+const PAUSE_AFTER_FAILURE_MS = 50;
+export const OUTDATED_TOKEN = /invalid auth token|revision of auth store is old/;
+
+export interface Habits {
+  /** Default: "app". Ignored in a round without users. */
+  readonly user?: User;
+  /** The client stays with this member. Otherwise it changes members after a failure, and sometimes without one. */
+  readonly link?: Link;
+  readonly timeoutMs?: number;
+}
+
+/** Sends requests, each at most once, and records them with their outcomes. */
+export class Client {
+  readonly name: string;
+  readonly site: Site;
+  readonly random: Random;
+  readonly #habits: Habits;
+  readonly #user: User;
+  #link: Link;
+  #count = 0;
+
+  constructor(site: Site, name: string, habits: Habits = {}) {
+    this.site = site;
+    this.name = name;
+    this.random = site.random.split(name);
+    this.#habits = habits;
+    this.#user = site.settings.withUsers ? (habits.user ?? "app") : "nobody";
+    this.#link = habits.link ?? this.random.pick(site.links);
+  }
+
+  get link(): Link {
+    return this.#link;
+  }
+
+  moveOn(): void {
+    const others = this.site.links.filter((link) => link !== this.#link);
+    if (this.#habits.link === undefined && others.length > 0) this.#link = this.random.pick(others);
+  }
+
+  /** A value that no client has written before. */
+  unique(): string {
+    return `${this.name}#${++this.#count}`;
+  }
+
+  /** A put of a unique value, to be sent or to be part of a transaction. */
+  putOf(key: string, lease = 0n, value = this.unique()): PutRequest {
+    return PutRequest.create({ key, lease, value: Buffer.from(value, "latin1") });
+  }
+
+  put(request: PutRequest): Promise<Outcome> {
+    return this.#call(rpcs.KVPut, request, wire.putRequestOf(request), wire.putResponseOf);
+  }
+
+  range(fields: Partial<RangeRequest>): Promise<Outcome> {
+    const request = RangeRequest.create(fields);
+    return this.#call(rpcs.KVRange, request, wire.rangeRequestOf(request), wire.rangeResponseOf);
+  }
+
+  deleteRange(request: DeleteRangeRequest): Promise<Outcome> {
+    return this.#call(rpcs.KVDeleteRange, request, wire.deleteRangeRequestOf(request), wire.deleteRangeResponseOf);
+  }
+
+  txn(request: TxnRequest): Promise<Outcome> {
+    return this.#call(rpcs.KVTxn, request, wire.txnRequestOf(request), wire.txnResponseOf);
+  }
+
+  compact(revision: number): Promise<Outcome> {
+    const request = { revision, physical: this.random.chance(0.3) };
+    return this.#call(rpcs.KVCompact, request, wire.compactRequestOf(request), ({ header }) => ({
+      kind: "compact",
+      revision: header?.revision ?? 0,
+    }));
+  }
+
+  grant(ID: bigint, TTL: number): Promise<Outcome> {
+    const request = LeaseGrantRequest.create({ ID, TTL });
+    return this.#call(rpcs.LeaseLeaseGrant, request, wire.leaseGrantRequestOf(request), (response) => ({
+      kind: "leaseGrant",
+      revision: response.header?.revision ?? 0,
+      id: response.ID,
+      ttlSeconds: response.TTL,
+    }));
+  }
+
+  revoke(ID: bigint): Promise<Outcome> {
+    return this.#call(rpcs.LeaseLeaseRevoke, { ID }, { kind: "leaseRevoke", id: ID }, ({ header }) => ({
+      kind: "leaseRevoke",
+      revision: header?.revision ?? 0,
+    }));
+  }
+
+  renew(ID: bigint): Promise<Outcome> {
+    return this.#call(rpcs.LeaseLeaseKeepAlive, { ID }, { kind: "leaseKeepAlive", id: ID }, (response) => ({
+      kind: "leaseKeepAlive",
+      revision: response.header?.revision ?? 0,
+      id: response.ID,
+      ttlSeconds: response.TTL,
+    }));
+  }
+
+  timeToLive(ID: bigint): Promise<Outcome> {
+    const recorded = { kind: "leaseTimeToLive", id: ID, keys: false } as const;
+    return this.#call(rpcs.LeaseLeaseTimeToLive, { ID, keys: false }, recorded, (response) => ({
+      kind: "leaseTimeToLive",
+      revision: response.header?.revision ?? 0,
+      ttlSeconds: response.TTL,
+      grantedSeconds: response.grantedTTL,
+      keys: response.keys,
+    }));
+  }
+
+  /** Sends a request of another service than those of keys and leases. */
+  async other<Q, A>(kind: OtherCall["kind"], subject: string, rpc: UnaryRpc<Q, A>, request: Q): Promise<Result<A>> {
+    const { result, ...timed } = await this.#send(rpc, request);
+    this.site.record({ ...timed, kind, subject, outcome: "response" in result ? { kind: "ok" } : failed(result) });
+    await this.#after(result);
+    return result;
+  }
+
+  stuck(work: Stuck["work"], from: number, text: string): void {
+    this.site.record({
+      kind: "stuck",
+      client: this.name,
+      member: this.#link.target.name,
+      from,
+      until: now(),
+      work,
+      text,
+    });
+  }
+
+  /** Connects and logs in. Returns the headers for a request, or undefined if none can be sent. */
+  async prepare(link: Link): Promise<Record<string, string> | undefined> {
+    if (!(await link.connected())) return undefined;
+    const headers: Record<string, string> = this.random.chance(0.3) ? { hasleader: "true" } : {};
+    if (this.#user === "nobody") return headers;
+    const key = this.#tokenKey(link);
+    const login = this.site.tokens.get(key) ?? this.#logIn(link);
+    this.site.tokens.set(key, login);
+    const token = await login;
+    if (token !== undefined) return { ...headers, token };
+    if (this.site.tokens.get(key) === login) this.forgetToken(link);
+    return undefined;
+  }
+
+  forgetToken(link: Link): void {
+    this.site.tokens.delete(this.#tokenKey(link));
+  }
+
+  #tokenKey(link: Link): string {
+    return `${this.#user} ${link.target.endpoint}`;
+  }
+
+  async #logIn(link: Link): Promise<string | undefined> {
+    const from = now();
+    const result = await link.call(rpcs.AuthAuthenticate, { name: this.#user, password: PASSWORD }, {}, LOGIN_MS);
+    const timed = { client: this.name, member: link.target.name, from, until: now() };
+    const outcome = "response" in result ? ({ kind: "ok" } as const) : failed(result);
+    this.site.record({ ...timed, kind: "login", subject: this.#user, outcome });
+    return "response" in result ? result.response.token : undefined;
+  }
+
+  async #call<Q, A>(rpc: UnaryRpc<Q, A>, sent: Q, request: Request, read: (response: A) => Response): Promise<Outcome> {
+    const { result, ...timed } = await this.#send(rpc, sent);
+    const outcome: Outcome = "response" in result ? { kind: "ok", response: read(result.response) } : failed(result);
+    this.site.record({ ...timed, kind: "call", user: this.#user, request, outcome });
+    const { knowledge } = this.site;
+    if (outcome.kind === "ok") knowledge.revision = Math.max(knowledge.revision, outcome.response.revision);
+    await this.#after(result);
+    return outcome;
+  }
+
+  async #send<Q, A>(rpc: UnaryRpc<Q, A>, request: Q) {
+    const link = this.#link;
+    const headers = await this.prepare(link);
+    const timeoutMs = this.#habits.timeoutMs ?? this.random.pick(TIMEOUTS_MS);
+    const from = now();
+    let result: Result<A> = NOT_SENT;
+    if (headers !== undefined) {
+      const isStream = rpc.path === rpcs.LeaseLeaseKeepAlive.path;
+      result = await (isStream
+        ? link.exchange(rpc, request, headers, timeoutMs)
+        : link.call(rpc, request, headers, timeoutMs));
+    }
+    if ("message" in result && OUTDATED_TOKEN.test(result.message)) this.forgetToken(link);
+    return { client: this.name, member: link.target.name, from, until: now(), result };
+  }
+
+  async #after(result: Result<unknown>): Promise<void> {
+    const isTrouble = "message" in result && !/not found|duplicate key|required revision|denied/.test(result.message);
+    if (isTrouble || this.random.chance(0.05)) this.moveOn();
+    if (isTrouble) await sleep(PAUSE_AFTER_FAILURE_MS);
+  }
+}
+
+function failed({ code, message }: Failure): Exclude<Outcome, { kind: "ok" }> {
+  return wire.outcomeOfError(code, message) as Exclude<Outcome, { kind: "ok" }>;
+}
+
+/** The response, if the request has succeeded. */
+export function responseOf<Kind extends Response["kind"]>(
+  outcome: Outcome,
+  kind: Kind,
+): Extract<Response, { kind: Kind }> | undefined {
+  const isOk = outcome.kind === "ok" && outcome.response.kind === kind;
+  return isOk ? (outcome.response as Extract<Response, { kind: Kind }>) : undefined;
+}
