@@ -1,0 +1,28 @@
+/** The mistakes that `npm run chaos -- --plant NAME` builds into the members. The checkers must find each of them. */
+import type { Mutant } from "../simulator/mutants/mutant.ts";
+import { mutants } from "../simulator/mutants/table.ts";
+
+export type Mistake = Pick<Mutant, "name" | "file" | "from" | "to" | "why">;
+
+function ofSimulator(name: string, mutantName: string): Mistake {
+  const mutant = mutants.find((each) => each.name === mutantName);
+  if (mutant === undefined) throw new Error(`the simulator has no mutant ${mutantName}: update test/chaos/mistakes.ts`);
+  return { ...mutant, name };
+}
+
+export const mistakes: readonly Mistake[] = [
+  ofSimulator("acknowledge-before-sync", "acknowledged-before-disk"),
+  ofSimulator("read-on-deposed-leader", "read-index-without-quorum"),
+  ofSimulator("forget-the-vote", "vote-not-replayed"),
+  ofSimulator("lose-event-on-resume", "catch-up-skips-a-revision"),
+  ofSimulator("apply-twice", "index-staged-before-its-effect"),
+  {
+    name: "expire-without-confirmation",
+    file: "src/member/leases/lease-keeper.ts",
+    from: `      confirmLeadership: () => replica.confirmLeadership(),
+      revoke: (ID, term) => replica.propose({ leaseRevoke: { ID } }, term),`,
+    to: `      confirmLeadership: () => Promise.resolve(),
+      revoke: (ID) => replica.propose({ leaseRevoke: { ID } }),`,
+    why: "A leader that was paused ends leases to which its successor has given their full time again.",
+  },
+];
