@@ -8,6 +8,7 @@ import { replay } from "./checkers/replay.ts";
 import { type Operation, operationOf, type Verdict } from "./checkers/verdict.ts";
 import { eventsOf, roundOf } from "./events.ts";
 import { historyOf } from "./history.ts";
+import { votesOf } from "./votes.ts";
 
 export type { Operation, Verdict };
 
@@ -24,7 +25,7 @@ export function checkRound(directory: string): Verdict[] {
     ...checkLeases(replayed, events, roundOf(directory).electionMs),
     checkLocks(replayed),
     ...(hasUsers ? [checkPermissions(entries)] : []),
-    checkLeaders(events),
+    checkLeaders(events, votesOf(directory)),
     checkHashes(events),
     checkReturn(events, entries),
   ];

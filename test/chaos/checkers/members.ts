@@ -1,10 +1,12 @@
 /** The checkers of what the nemesis has seen of the members. */
 import type { ChaosEvent } from "../events.ts";
 import type { Entry } from "../history.ts";
+import type { Votes } from "../votes.ts";
 import { Findings, type Verdict } from "./verdict.ts";
 
-export function checkLeaders(events: readonly ChaosEvent[]): Verdict {
-  const findings = new Findings("one leader in each term", { terms: 1 });
+/** No term has two leaders, and no member changes or forgets its vote within a term. */
+export function checkLeaders(events: readonly ChaosEvent[], logs: readonly Votes[]): Verdict {
+  const findings = new Findings("one leader and one vote in each term", { terms: 1, logs: 0 });
   const leaders = new Map<number, string>();
   for (const { member, term } of events.filter((event) => event.kind === "leader")) {
     const other = leaders.get(term) ?? member;
@@ -12,6 +14,14 @@ export function checkLeaders(events: readonly ChaosEvent[]): Verdict {
     leaders.set(term, member);
   }
   findings.count("terms", leaders.size);
+  findings.count("logs", logs.length);
+  for (const { member, votes } of logs) {
+    for (const [at, { term, vote }] of votes.entries()) {
+      const before = votes[at - 1];
+      if (before?.term !== term || before.vote === "0") continue;
+      findings.report(`the log of ${member} has the vote ${vote} after the vote ${before.vote} in term ${term}`);
+    }
+  }
   return findings.verdict();
 }
 
