@@ -6,9 +6,11 @@ import { freePorts } from "../ports.ts";
 import { Cluster, memberAt, startAll } from "./cluster.ts";
 
 /** Passes connections on to a port, and delays their data by the same time in each direction. */
-class Relay {
+export class Relay {
   readonly #server: net.Server;
   readonly #sockets = new Set<net.Socket>();
+  /** Connections that lose all data, by the first bytes that their caller has sent. */
+  isCut: (request: string) => boolean = () => false;
 
   constructor(port: number, target: number, delayMs: number) {
     this.#server = net.createServer({ noDelay: true }, (caller) => {
@@ -16,20 +18,28 @@ class Relay {
       // The handshake of TCP takes a round trip before the caller can send.
       caller.pause();
       setTimeout(() => caller.resume(), 2 * delayMs);
-      this.#pass(caller, member, delayMs);
-      this.#pass(member, caller, delayMs);
+      let request = "";
+      caller.once("data", (data) => (request = data.toString("latin1")));
+      this.#pass(caller, member, delayMs, () => this.isCut(request));
+      this.#pass(member, caller, delayMs, () => this.isCut(request));
     });
     this.#server.listen(port, "127.0.0.1");
   }
 
-  close(): void {
-    this.#server.close();
+  /** Ends all connections, and passes on the data of new ones. */
+  reset(): void {
+    this.isCut = () => false;
     for (const socket of this.#sockets) socket.destroy();
   }
 
-  #pass(from: net.Socket, to: net.Socket, delayMs: number): void {
+  close(): void {
+    this.#server.close();
+    this.reset();
+  }
+
+  #pass(from: net.Socket, to: net.Socket, delayMs: number, isCut: () => boolean): void {
     this.#sockets.add(from);
-    from.on("data", (data) => setTimeout(() => to.destroyed || to.write(data), delayMs));
+    from.on("data", (data) => isCut() || setTimeout(() => to.destroyed || to.write(data), delayMs));
     // The other side learns of an error by the end of its connection.
     from.on("error", () => from.destroy());
     from.on("close", () => {
@@ -44,7 +54,7 @@ export async function withDistantCluster<T>(
   delayMs: number,
   flags: readonly string[],
   binary: string,
-  use: (cluster: Cluster) => Promise<T>,
+  use: (cluster: Cluster, relays: readonly Relay[]) => Promise<T>,
 ): Promise<T> {
   const directory = await mkdtemp(join(tmpdir(), "quorate-e2e-"));
   const places = [];
@@ -59,7 +69,7 @@ export async function withDistantCluster<T>(
   const relays = places.map(({ relay, peer }) => new Relay(relay, peer, delayMs));
   const cluster = new Cluster(members, directory);
   try {
-    return await use(await startAll(cluster));
+    return await use(await startAll(cluster), relays);
   } finally {
     await cluster.destroy();
     for (const relay of relays) relay.close();
