@@ -38,6 +38,8 @@ export interface LeaseTime {
 }
 
 const RETRY_MS = 50;
+/** A new leader answers when it has applied its first entry, so the pauses after a change begin with this and double. */
+const FIRST_RETRY_MS = 5;
 /** The timeout of one request to a leader. If that leader hangs, there is time left to ask its successor. */
 const ATTEMPT_MS = 3_000;
 /** The round trips that it may take with a distant leader: up to three for a new connection, one for the request, and two for the confirmation. */
@@ -48,8 +50,8 @@ const FOLLOWER_HEADER = "x-quorate-follower";
 /** Renews leases and gets their remaining time. Only the leader can do that, so a follower forwards requests (G-13). */
 export class LeaseRequests {
   readonly #deps: LeaseRequestsDeps;
-  /** Ends each request that waits for the leader. */
-  readonly #forwarded = new Set<(error: unknown) => void>();
+  /** Ends each wait for the present leader, and each pause before the next attempt. */
+  readonly #waits = new Set<(error: unknown) => void>();
 
   constructor(deps: LeaseRequestsDeps) {
     this.#deps = deps;
@@ -100,8 +102,8 @@ export class LeaseRequests {
 
   /** Ends the requests to the former leader, which may never answer. They are repeated at the next one. */
   leaderChanged(): void {
-    for (const fail of this.#forwarded) fail(errors.notLeader);
-    this.#forwarded.clear();
+    for (const fail of this.#waits) fail(errors.notLeader);
+    this.#waits.clear();
   }
 
   #forward(path: string, body: Buffer, end: number): Promise<PeerResponse> {
@@ -111,11 +113,11 @@ export class LeaseRequests {
     const timeoutMs = Math.max(1, Math.min(end - env.now(), attemptMs));
     const headers = { [FOLLOWER_HEADER]: `${hexId(memberId)} ${term}` };
     return new Promise((resolve, reject) => {
-      this.#forwarded.add(reject);
+      this.#waits.add(reject);
       void transport
         .request(leader, { method: "POST", path, headers, body, timeoutMs })
         .then(resolve, reject)
-        .finally(() => this.#forwarded.delete(reject));
+        .finally(() => this.#waits.delete(reject));
     });
   }
 
@@ -164,9 +166,12 @@ export class LeaseRequests {
   /** Asks the current leader until one answers or the time is over. Both requests can be repeated without harm. */
   async #ask<T>(limits: CallLimits, end: number, here: () => Promise<T>, there: () => Promise<T>): Promise<T> {
     const { env } = this.#deps;
+    let [asked, pauseMs] = [0n, RETRY_MS];
     for (;;) {
       if (limits.aborted) throw errors.canceled;
       const { role, leader } = this.#deps.softState();
+      pauseMs = leader === asked ? Math.min(RETRY_MS, 2 * pauseMs) : FIRST_RETRY_MS;
+      asked = leader;
       try {
         if (role === "leader") return await here();
         if (leader !== 0n) return await there();
@@ -178,10 +183,20 @@ export class LeaseRequests {
         if (limits.deadline !== undefined && end === limits.deadline) throw errors.deadlineExceeded;
         throw this.#deps.softState().leader === 0n ? errors.noLeader : errors.timeout;
       }
-      await new Promise<void>((resolve) => {
-        env.setTimer(resolve, RETRY_MS);
-      });
+      await this.#pause(pauseMs);
     }
+  }
+
+  #pause(ms: number): Promise<void> {
+    return new Promise((resolve) => {
+      const end = (): void => {
+        timer.cancel();
+        this.#waits.delete(end);
+        resolve();
+      };
+      const timer = this.#deps.env.setTimer(end, ms);
+      this.#waits.add(end);
+    });
   }
 }
 

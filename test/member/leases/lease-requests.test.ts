@@ -262,3 +262,21 @@ describe("L-13: a leader that is behind with applying", () => {
     expect(found.state).toBe(60);
   });
 });
+
+test("a renewal that waits for a silent leader goes to the next one at once", async () => {
+  leases.grant(7n, 60);
+  clock.applied([{ kind: "granted", id: 7n, ttlSeconds: 60 }]);
+  const serve = answer;
+  answer = () => new Promise(() => undefined);
+  let ttl: number | undefined;
+  void promised<number>((waiter) => follower.keepAlive(7n, PATIENT, waiter)).then((seconds) => (ttl = seconds));
+  await env.advance(1_000);
+  seen = { role: "follower", term: 2, leader: 0n };
+  follower.leaderChanged();
+  await env.advance(110);
+  answer = serve;
+  seen = { role: "follower", term: 3, leader: LEADER };
+  follower.leaderChanged();
+  await env.advance(1);
+  expect(ttl).toBe(60);
+});
