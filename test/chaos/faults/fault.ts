@@ -1,0 +1,58 @@
+import type { Random } from "../../simulator/random.ts";
+import type { Clients } from "../clients.ts";
+import type { ChaosCluster } from "../cluster.ts";
+import type { Order } from "../inside/orders.ts";
+import type { MemberProcess } from "../member-process.ts";
+import type { NetworkFeature } from "../network.ts";
+
+export type Feature = NetworkFeature | "test build" | "healing" | "release" | "prlimit";
+
+/** What a fault works with. */
+export interface Scene {
+  readonly cluster: ChaosCluster;
+  readonly clients: Clients;
+  readonly random: Random;
+  /** The leader in half of the cases. */
+  readonly victim: MemberProcess;
+  /** Resolves after this time, or at the calm. */
+  wait(ms: number): Promise<void>;
+  /** Waits for the usual duration of a fault. */
+  last(): Promise<void>;
+  /** Repeats `attempt` until it has a result. Rejects if it has none long after the calm. */
+  insist<T>(what: string, attempt: () => Promise<T | undefined>): Promise<T>;
+}
+
+export interface Effect {
+  readonly members: readonly MemberProcess[];
+  readonly detail: string;
+}
+
+export interface Fault {
+  readonly needs?: readonly Feature[];
+  /** It takes the data or the vote of a member away. Only one such fault runs at a time, so a majority keeps both. */
+  readonly isExclusive?: boolean;
+  /** Causes the fault and undoes it. Returns undefined if it had no effect. A rejection fails the round. */
+  run(scene: Scene): Promise<Effect | undefined>;
+}
+
+export type Faults = Readonly<Record<string, Fault>>;
+
+export function effectOn(members: readonly MemberProcess[], detail = ""): Effect | undefined {
+  return members.length === 0 ? undefined : { members, detail };
+}
+
+/** The victim and as many others as a majority needs. */
+export function majorityOf({ cluster, random, victim }: Scene): MemberProcess[] {
+  return [victim, ...random.shuffled(cluster.others(victim)).slice(0, cluster.members.length >> 1)];
+}
+
+/** Gives an order to test builds until `during` resolves. Returns those that have carried it out. */
+export async function ordered(
+  members: readonly MemberProcess[],
+  order: Order,
+  during: () => Promise<unknown>,
+): Promise<MemberProcess[]> {
+  const ends = members.map((member) => member.order(order));
+  await during();
+  return members.filter((_, index) => ends[index]?.());
+}

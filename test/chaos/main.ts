@@ -1,0 +1,180 @@
+/** `npm run chaos`, see docs/chaos.md. Exits with 1 if a round fails, and with 2 for a wrong command line. */
+import { spawn, spawnSync } from "node:child_process";
+import { once } from "node:events";
+import { existsSync, mkdirSync, mkdtempSync, rmSync } from "node:fs";
+import { constants } from "node:os";
+import { join } from "node:path";
+import { checkRound, operationsOf, type Verdict } from "./check.ts";
+import { eventsOf, now, recordEvent } from "./events.ts";
+import type { Feature } from "./faults/fault.ts";
+import { FAULTS } from "./faults/table.ts";
+import { mistakes } from "./mistakes.ts";
+import { networkFeatures, PRIVATE } from "./network.ts";
+import { type Options, optionsOf, USAGE, UsageError } from "./options.ts";
+import { planOf, type Settings } from "./plan.ts";
+import { checkWithPorcupine } from "./porcupine.ts";
+import { buildTestProgram, programAt, releasedProgram, root } from "./programs.ts";
+import { addResult, type Result, readResults, sum, totalsText } from "./totals.ts";
+
+/** A round that takes this much longer than its faults hangs. */
+const OVERTIME_MS = 360_000;
+
+type Setup = Omit<Settings, "directory" | "seed">;
+
+const interrupted = new AbortController();
+
+async function setUp(options: Options): Promise<Setup> {
+  const mistake = mistakes.find(({ name }) => name === options.plant);
+  if (options.plant !== undefined && mistake === undefined) {
+    throw new UsageError(`--plant must be one of ${mistakes.map(({ name }) => name).join(", ")}`);
+  }
+  const program = options.program ? programAt(options.program) : await buildTestProgram(mistake ? [mistake] : []);
+  const wanted = options.faults ?? Object.keys(FAULTS).filter((kind) => !mistake || kind !== "upgrade");
+  const released = wanted.includes("upgrade") ? releasedProgram() : undefined;
+  const features: Feature[] = options.loopback ? [] : networkFeatures();
+  if (!features.includes("namespaces") && !options.loopback) {
+    console.log(
+      "The members run on loopback: namespaces need Linux, unshare, nsenter, ip, and the permission to use them.",
+    );
+  }
+  if (program.isTestBuild) features.push("test build");
+  if (program.canHeal) features.push("healing");
+  if (released) features.push("release");
+  if (spawnSync("prlimit", ["--version"]).status === 0) features.push("prlimit");
+  const lacks = (kind: string): Feature | undefined => FAULTS[kind]?.needs?.find((need) => !features.includes(need));
+  for (const feature of new Set(wanted.flatMap((kind) => lacks(kind) ?? []))) {
+    const text = `not possible without "${feature}": ${wanted.filter((kind) => lacks(kind) === feature).join(", ")}`;
+    if (options.faults) throw new UsageError(`--faults: ${text}`);
+    console.log(text);
+  }
+  const faults = wanted.filter((kind) => lacks(kind) === undefined);
+  return { seconds: options.seconds, members: options.members, faults, features, program, released };
+}
+
+async function play(settings: Settings): Promise<void> {
+  const { directory, seconds, features } = settings;
+  const node = [process.execPath, "--import=tsx", join(import.meta.dirname, "round.ts"), JSON.stringify(settings)];
+  const [command = "", ...words] = features.includes("namespaces") ? [...PRIVATE, ...node] : node;
+  const child = spawn(command, words, { cwd: root, detached: true, stdio: ["pipe", "inherit", "inherit"] });
+  const kill = (): void => {
+    try {
+      if (child.pid !== undefined) process.kill(-child.pid, "SIGKILL");
+    } catch (error) {
+      if ((error as NodeJS.ErrnoException).code !== "ESRCH") throw error;
+    }
+  };
+  const startedAt = now();
+  const progress = setInterval(() => {
+    const ms = now() - startedAt;
+    if (process.stdout.isTTY) {
+      const faults = eventsOf(directory).filter(({ kind }) => kind === "fault").length;
+      process.stdout.write(
+        `\x1b[Kseed ${settings.seed}: ${Math.round(ms / 1_000)} of ${seconds} s, ${faults} faults\r`,
+      );
+    }
+    if (ms < seconds * 1_000 + OVERTIME_MS) return;
+    recordEvent(directory, { kind: "problem", text: "the round did not end, and was killed", at: now() });
+    kill();
+  }, 1_000);
+  interrupted.signal.addEventListener("abort", kill);
+  await once(child, "exit");
+  interrupted.signal.removeEventListener("abort", kill);
+  clearInterval(progress);
+  kill();
+}
+
+async function verdictsOf(directory: string, { porcupine }: Options): Promise<Verdict[]> {
+  const independent = porcupine ? await checkWithPorcupine(directory) : undefined;
+  return [...checkRound(directory), ...(independent ? [independent] : [])];
+}
+
+async function judge(directory: string, options: Options): Promise<Pick<Result, "faults" | "operations" | "failures">> {
+  const events = eventsOf(directory);
+  const faults: Record<string, number> = {};
+  for (const event of events) if (event.kind === "fault") faults[event.name] = (faults[event.name] ?? 0) + 1;
+  if (!existsSync(join(directory, "round.json"))) {
+    const problems = events.flatMap((event) => (event.kind === "problem" ? event.text : []));
+    return { faults, operations: 0, failures: ["the round did not finish", ...problems] };
+  }
+  const failures = (await verdictsOf(directory, options)).flatMap(({ name, isSatisfied, summary }) =>
+    isSatisfied ? [] : `${name}: ${summary}`,
+  );
+  if (Object.keys(faults).length === 0) failures.push("no fault took effect");
+  return {
+    faults,
+    operations: operationsOf(directory).filter(({ outcome }) => outcome !== "unknown").length,
+    failures,
+  };
+}
+
+async function checkAgain(directory: string, options: Options): Promise<boolean> {
+  const verdicts = await verdictsOf(directory, options);
+  for (const { name, isSatisfied, summary } of verdicts)
+    console.log(`${isSatisfied ? "ok    " : "FAILED"} ${name}: ${summary}`);
+  return verdicts.every(({ isSatisfied }) => isSatisfied);
+}
+
+function commitOf({ program }: Options): string {
+  const words = ["describe", "--always", "--dirty", "--exclude=*", "--abbrev=7"];
+  return program ?? (spawnSync("git", words, { cwd: root, encoding: "utf8" }).stdout?.trim() || "unknown");
+}
+
+async function runRounds(options: Options): Promise<boolean> {
+  const setup = await setUp(options);
+  const runs = options.directory ?? join(root, "chaos-runs");
+  mkdirSync(runs, { recursive: true });
+  const file = join(runs, options.plant ? `totals-${options.plant}.jsonl` : "totals.jsonl");
+  const earlier = readResults(file);
+  const counted = options.resume ? earlier : [];
+  const commit = commitOf(options);
+  const network = setup.features.includes("namespaces") ? "namespaces" : "loopback";
+  let hasPassed = counted.every(({ failures }) => failures.length === 0);
+  let seed = options.seed ?? earlier.reduce((highest, result) => Math.max(highest, result.seed), 0) + 1;
+  console.log(`${options.rounds} × ${setup.seconds} s on ${network}, with ${setup.faults.length} kinds of faults`);
+  for (let round = counted.length + 1; round <= options.rounds && !interrupted.signal.aborted; round++, seed++) {
+    while (counted.some((result) => result.seed === seed)) seed++;
+    const startedAt = now();
+    const directory = mkdtempSync(join(runs, `seed-${seed}-`));
+    const settings = { ...setup, directory, seed };
+    await play(settings);
+    if (interrupted.signal.aborted) {
+      rmSync(directory, { recursive: true, force: true, maxRetries: 5 });
+      break;
+    }
+    const { members } = planOf(settings);
+    const result: Result = {
+      seed,
+      commit,
+      seconds: setup.seconds,
+      members,
+      network,
+      ...(await judge(directory, options)),
+    };
+    addResult(file, result);
+    const { faults, operations, failures } = result;
+    console.log(
+      `round ${round}/${options.rounds}, seed ${seed}: ${failures.length > 0 ? "FAILED" : "ok"}; ${members} members, ` +
+        `${sum(Object.values(faults))} faults, ${operations} operations, ${Math.round((now() - startedAt) / 1_000)} s`,
+    );
+    for (const failure of failures) console.log(`  ${failure}`);
+    hasPassed &&= failures.length === 0;
+    if (failures.length === 0 && !options.keep) rmSync(directory, { recursive: true });
+    else console.log(`  ${directory}`);
+    if (options.plant && failures.length > 0) break;
+  }
+  console.log(`\nTotals in ${file}\n${totalsText(readResults(file))}`);
+  return hasPassed;
+}
+
+for (const signal of ["SIGINT", "SIGTERM"] as const) process.on(signal, () => interrupted.abort(signal));
+try {
+  // npm runs its scripts in the root of the project.
+  const options = optionsOf(process.argv.slice(2), process.env["INIT_CWD"] ?? process.cwd());
+  if (options.help) console.log(USAGE);
+  else process.exitCode = (await (options.check ? checkAgain(options.check, options) : runRounds(options))) ? 0 : 1;
+  if (interrupted.signal.aborted) process.exitCode = 128 + constants.signals[interrupted.signal.reason as "SIGINT"];
+} catch (error) {
+  if (!(error instanceof UsageError)) throw error;
+  console.error(`chaos: ${error.message}\nSee npm run chaos -- --help`);
+  process.exitCode = 2;
+}

@@ -1,0 +1,54 @@
+/** Runs the steps of a plan, and records the faults that took effect. */
+import { setTimeout as sleep } from "node:timers/promises";
+import { Random } from "../simulator/random.ts";
+import type { Clients } from "./clients.ts";
+import type { ChaosCluster } from "./cluster.ts";
+import { now, recordEvent } from "./events.ts";
+import type { Fault, Scene } from "./faults/fault.ts";
+import { FAULTS } from "./faults/table.ts";
+import { retry } from "./operator.ts";
+import type { Plan } from "./plan.ts";
+
+/** The time that a cluster without faults gets to recover. TCP alone can take half of it after a long partition. */
+export const RECOVERY_MS = 60_000;
+
+/** Resolves when the time of the round is over and all faults are undone. */
+export async function runNemesis(cluster: ChaosCluster, clients: Clients, { steps }: Plan): Promise<void> {
+  const { directory, seed, seconds } = cluster.settings;
+  const startedAt = now();
+  const calmAt = startedAt + seconds * 1_000;
+  const wait = (ms: number): Promise<void> => sleep(Math.max(0, Math.min(ms, calmAt - now())));
+  const insist: Scene["insist"] = async (what, attempt) => {
+    const result = await retry(calmAt + RECOVERY_MS - now(), attempt);
+    if (result !== undefined) return result;
+    throw new Error(`not within ${RECOVERY_MS / 1_000} s after the calm: ${what} (${cluster.operator.lastError})`);
+  };
+
+  const run = async (name: string, fault: Fault, random: Random): Promise<void> => {
+    const from = now();
+    if (from >= calmAt) return;
+    const anyone = random.pick(cluster.members);
+    const victim = random.chance(0.5) ? cluster.leader : anyone;
+    const last = (): Promise<void> => wait(random.logReal(700, 7_000));
+    try {
+      const effect = await fault.run({ cluster, clients, random, victim, wait, last, insist });
+      if (effect === undefined) return;
+      const members = effect.members.map((member) => member.name);
+      recordEvent(directory, { kind: "fault", name, members, detail: effect.detail, from, until: now() });
+    } catch (error) {
+      const text = `${name}, begun at ${from.toFixed(0)}: ${error instanceof Error ? error.message : error}`;
+      recordEvent(directory, { kind: "problem", text, at: now() });
+    }
+  };
+
+  const running: Promise<void>[] = [];
+  let exclusive = Promise.resolve();
+  for (const [index, { atMs, fault: name }] of steps.entries()) {
+    await wait(startedAt + atMs - now());
+    const fault = FAULTS[name] as Fault;
+    const start = (): Promise<void> => run(name, fault, new Random(`chaos ${seed} step ${index}`));
+    if (fault.isExclusive) exclusive = exclusive.then(start);
+    else running.push(start());
+  }
+  await Promise.all([wait(calmAt - now()), exclusive, ...running]);
+}

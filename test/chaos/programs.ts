@@ -1,0 +1,106 @@
+/** The programs that the members of a round run. */
+import { execFileSync } from "node:child_process";
+import { existsSync, mkdirSync, mkdtempSync, readFileSync, renameSync, rmSync } from "node:fs";
+import { join, relative } from "node:path";
+import { pathToFileURL } from "node:url";
+import { build, type Plugin } from "esbuild";
+import { extractReleased, hasReleased } from "../released-version.ts";
+import type { Mutant } from "../simulator/mutants/mutant.ts";
+
+export const root = join(import.meta.dirname, "../..");
+/** Inside the project, so that the programs find its packages. */
+const BUILDS = join(root, ".tools/chaos");
+/** The release from which members are upgraded. */
+export const UPGRADED_FROM = "c73ed26";
+
+export interface Program {
+  readonly command: readonly string[];
+  /** It obeys the orders of inside/orders.ts. */
+  readonly isTestBuild: boolean;
+  readonly canHeal: boolean;
+}
+
+export type Replacement = Pick<Mutant, "file" | "from" | "to">;
+
+/** What src/node-host.ts gets in place of its imports. */
+const FAULTY: Readonly<Record<string, string>> = {
+  "../storage/disk/node-disk.ts": "disk.ts",
+  "../storage/store/level-backend.ts": "disk.ts",
+  "./platform/node-env.ts": "env.ts",
+};
+
+export function programAt(...command: string[]): Program {
+  const [file = "", ...words] = command;
+  const help = execFileSync(file, [...words, "--help"], { encoding: "utf8", timeout: 60_000 });
+  return { command, isTestBuild: false, canHeal: /--heal(?![\w-])/.test(help) };
+}
+
+/** Bundles the sources with a faulty disk and faulty clocks. The file is removed when this process exits. */
+export async function buildTestProgram(replacements: readonly Replacement[] = []): Promise<Program> {
+  const sources = replaced(replacements);
+  const faults: Plugin = {
+    name: "faults",
+    setup(bundler) {
+      bundler.onResolve({ filter: /^\./ }, ({ path, importer }) => {
+        const faulty = importer === join(root, "src/node-host.ts") ? FAULTY[path] : undefined;
+        return faulty === undefined ? undefined : { path: join(import.meta.dirname, "inside", faulty) };
+      });
+      bundler.onLoad({ filter: /\.ts$/ }, ({ path }) => {
+        const contents = sources.get(relative(root, path));
+        return contents === undefined ? undefined : { contents, loader: "ts" };
+      });
+    },
+  };
+  mkdirSync(BUILDS, { recursive: true });
+  const folder = mkdtempSync(join(BUILDS, "build-"));
+  process.once("exit", () => rmSync(folder, { recursive: true, force: true }));
+  const outfile = join(folder, "member.cjs");
+  const threads = ["load-thread", "password-thread"].map((name) => [
+    name,
+    readFileSync(join(root, `dist/threads/${name}.js`), "utf8"),
+  ]);
+  await build({
+    absWorkingDir: root,
+    entryPoints: ["src/main.ts"],
+    outfile,
+    bundle: true,
+    packages: "external",
+    platform: "node",
+    target: "node20",
+    format: "cjs",
+    define: {
+      "import.meta.url": JSON.stringify(pathToFileURL(outfile).href),
+      BUNDLED_THREADS: JSON.stringify(Object.fromEntries(threads)),
+    },
+    logLevel: "error",
+    plugins: [faults],
+  });
+  const engineFlags = execFileSync(join(root, "bin/engine-flags.sh"), { encoding: "utf8" }).match(/\S+/g) ?? [];
+  return { ...programAt(process.execPath, ...engineFlags, outfile), isTestBuild: true };
+}
+
+function replaced(replacements: readonly Replacement[]): Map<string, string> {
+  const sources = new Map<string, string>();
+  for (const { file, from, to } of replacements) {
+    const parts = (sources.get(file) ?? readFileSync(join(root, file), "utf8")).split(from);
+    if (parts.length !== 2) throw new Error(`${file} must contain this once, not ${parts.length - 1} times: ${from}`);
+    sources.set(file, parts.join(to));
+  }
+  return sources;
+}
+
+/** Builds the release once. Returns undefined in a clone that does not have its commit. */
+export function releasedProgram(): Program | undefined {
+  const folder = join(BUILDS, UPGRADED_FROM);
+  if (!existsSync(folder)) {
+    if (!hasReleased(UPGRADED_FROM)) return undefined;
+    console.log(`building ${UPGRADED_FROM} for upgrades`);
+    const unfinished = `${folder}.${process.pid}`;
+    extractReleased(unfinished, UPGRADED_FROM);
+    execFileSync("npm", ["run", "--silent", "build"], { cwd: unfinished, stdio: "inherit" });
+    // Another run may have been faster.
+    if (existsSync(folder)) rmSync(unfinished, { recursive: true });
+    else renameSync(unfinished, folder);
+  }
+  return { command: [join(folder, "bin/quorate")], isTestBuild: false, canHeal: false };
+}
