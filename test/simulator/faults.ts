@@ -314,8 +314,10 @@ export class Faults {
   }
 
   #lasts(undo: () => void, milliseconds: number): void {
+    const onEnd = this.#deps.world.trace.observer?.faultLasts();
     const once = (): void => {
       if (!this.#undos.delete(once)) return;
+      onEnd?.();
       undo();
       this.#deps.onChange();
     };

@@ -23,7 +23,7 @@ import type { Counts, History, Violation } from "./history.ts";
 
 export interface Checked {
   readonly counts: Counts;
-  readonly violation: Violation | undefined;
+  readonly violations: readonly Violation[];
 }
 
 /** Must be called before the first probe. */
@@ -47,7 +47,7 @@ export function checkHistory(history: History, more: readonly (readonly [string,
     for (const [name, count] of Object.entries(verdict.counts)) counts[`${checker}: ${name}`] = count;
     violations.push(...verdict.violations);
   }
-  return { counts, violation: violations[0] };
+  return { counts, violations };
 }
 
 function verdicts(history: History): readonly (readonly [string, Verdict])[] {

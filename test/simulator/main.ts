@@ -1,13 +1,14 @@
 /**
  * npm run simulate -- --seed S [--trace] | --seeds N [--from S] [--jobs J] [--minutes M] | --mutants [NAME]
  *                     [--check-replay] [--json] [--report FILE]
+ * npm run simulate -- --seed S [--released | --mutants NAME] --report PAGE.html
  */
 import { spawn } from "node:child_process";
 import { randomInt } from "node:crypto";
 import { existsSync, renameSync, statSync, writeFileSync } from "node:fs";
 import { mkdtemp, rm } from "node:fs/promises";
 import { availableParallelism, constants, tmpdir } from "node:os";
-import { join } from "node:path";
+import { dirname, join } from "node:path";
 import { parseArgs } from "node:util";
 import { Campaign, type Seeds } from "./campaign.ts";
 import { EXPECTED_LOOKS, EXPECTED_WITH_RELEASED } from "./expected-looks.ts";
@@ -38,6 +39,7 @@ const USAGE = `usage: npm run simulate -- [options]
                     --seeds: as many for one at most
   --json            the summary as JSON
   --report FILE     the summary so far as JSON, every minute and at the end
+  --report PAGE.html  with --seed: a page that shows the seed; with --mutants NAME: under that mistake
 Ctrl-C or SIGTERM ends a run with the summary so far.
 `;
 
@@ -64,7 +66,12 @@ async function main(words: readonly string[]): Promise<number> {
     process.stdout.write(USAGE);
     return 0;
   }
-  refuseContradictions(values);
+  const { report: reportFile } = values;
+  if (reportFile !== undefined && existsSync(reportFile) && !statSync(reportFile).isFile()) {
+    throw new Error(`--report ${reportFile}: not a file`);
+  }
+  if (reportFile !== undefined && /\.html?$/i.test(reportFile)) return await page(reportFile, values, positionals);
+  refuseContradictions(values, CONTRADICTIONS);
   if (values.mutants) {
     const { runMutants } = await import("./mutants/run.ts");
     const options = {
@@ -81,10 +88,6 @@ async function main(words: readonly string[]): Promise<number> {
     return endedBy !== 0 ? endedBy : allFound ? 0 : 1;
   }
   if (positionals.length > 0) throw new Error(`what is ${positionals.join(" ")}?`);
-  const { report: reportFile } = values;
-  if (reportFile !== undefined && existsSync(reportFile) && !statSync(reportFile).isFile()) {
-    throw new Error(`--report ${reportFile}: not a file`);
-  }
   const folder = await mkdtemp(join(tmpdir(), "quorate-simulate-"));
   try {
     const file = join(folder, "worker.cjs");
@@ -141,9 +144,42 @@ const CONTRADICTIONS = [
   ["mutants", ["minutes", "json", "report", "check-replay", "released"]],
 ] as const;
 
-function refuseContradictions(values: Readonly<Record<string, string | boolean | undefined>>): void {
+/** The same if the report is a page. */
+const PAGE_CONTRADICTIONS = [
+  ["seed", ["seeds", "from", "minutes"]],
+  ["report", ["trace", "json", "check-replay"]],
+  ["mutants", ["released"]],
+] as const;
+
+type Values = Readonly<Record<string, string | boolean | undefined>>;
+
+/** Writes the page of one seed. Returns 1 if the seed fails. */
+async function page(file: string, values: Values & { seed?: string }, names: readonly string[]): Promise<number> {
+  required(values.seed, `--report ${file}: a page shows one seed, so it needs --seed`);
+  refuseContradictions(values, PAGE_CONTRADICTIONS);
+  if (values.mutants && names.length !== 1) throw new Error("--mutants: a page needs the name of one mutant");
+  if (!values.mutants && names.length > 0) throw new Error(`what is ${names.join(" ")}?`);
+  if (!existsSync(dirname(file))) throw new Error(`--report ${file}: there is no directory ${dirname(file)}`);
+  const { writeSeedPage } = await import("./seed-page.ts");
+  const seed = seedsOf(values).at(0);
+  let code = 0;
+  const endedBy = await untilEnded(async (signal) => {
+    try {
+      const { verdicts } = await writeSeedPage(file, { seed, mutant: names[0], isReleased: !!values.released, signal });
+      const failure = verdicts.find(({ isSatisfied }) => !isSatisfied);
+      const result = failure ? `failed at ${failure.at?.toFixed(3)} ms: ${failure.name}\n${failure.summary}` : "passes";
+      process.stdout.write(`seed ${seed} ${result}\nwrote ${file}\n`);
+      code = failure ? 1 : 0;
+    } catch (error) {
+      if (!signal.aborted) throw error;
+    }
+  });
+  return endedBy !== 0 ? endedBy : code;
+}
+
+function refuseContradictions(values: Values, contradictions: readonly (readonly [string, readonly string[]])[]): void {
   const isGiven = (name: string): boolean => values[name] !== undefined && values[name] !== false;
-  for (const [name, others] of CONTRADICTIONS) {
+  for (const [name, others] of contradictions) {
     const other = isGiven(name) ? others.find(isGiven) : undefined;
     if (other !== undefined) throw new Error(`--${name} and --${other} do not go together`);
   }

@@ -15,6 +15,7 @@ import { observeMessage } from "./probes.ts";
 import type { ReleasedProgram } from "./program.ts";
 import { QuorumWatch } from "./quorum-watch.ts";
 import { Random } from "./random.ts";
+import type { Recorder } from "./recorder.ts";
 import { Roster } from "./roster.ts";
 import { expiriesPerSecond, limitsOfPlan } from "./sim-limits.ts";
 import { Network } from "./sim-network.ts";
@@ -29,6 +30,7 @@ export interface RunOptions {
   readonly onLine?: (line: string) => void;
   /** Some members run this version. */
   readonly released?: ReleasedProgram;
+  readonly recorder?: Recorder;
 }
 
 export interface RunResult {
@@ -77,6 +79,7 @@ export async function runPlan(plan: Plan, options: RunOptions = {}): Promise<Run
   const run = new Run(plan, await prepareFounders(plan), options);
   await run.world.run();
   const checked = run.judge();
+  if (options.recorder !== undefined) options.recorder.result = { history: run.history, checked };
   const { user, system } = process.cpuUsage(before);
   return {
     seed: plan.seed,
@@ -88,7 +91,7 @@ export async function runPlan(plan: Plan, options: RunOptions = {}): Promise<Run
     operations: countOperations(run.history),
     checked: checked.counts,
     faults: run.counts.toRecord(),
-    failure: checked.violation,
+    failure: checked.violations[0],
     plan: describePlan(plan),
     lastLines: run.world.trace.last(80),
   };
@@ -141,6 +144,7 @@ class Run {
     );
     this.history = history;
     attachProbeCheckers(history);
+    options.recorder?.attach(world, history);
     if (plan.users !== undefined) {
       this.#permissions = new Permissions(history, keysOf(plan));
       history.attach(this.#permissions);
@@ -176,7 +180,7 @@ class Run {
       history,
       counts,
       roster: this.#roster,
-      verbose: options.onLine !== undefined,
+      verbose: options.onLine !== undefined || options.recorder !== undefined,
       readSlice: { keys: plan.readSliceKeys, bytes: DEFAULT_SLICE.bytes },
       onOpened: (life, { memberId, restored, wal }) => {
         this.#roster.learn(memberId, life.machine.number);

@@ -286,6 +286,7 @@ export class Network {
     if (world.trace.onLine !== undefined)
       world.trace.say(world.now, station.owner.name, "sends", describe(message, to));
     const bytes = encode(raftpb.Message, toWire(message));
+    world.trace.observer?.sent(station.host, to, message, bytes);
     const { drop, duplicate, reorder } = this.weather;
     if (drop > 0 && random.chance(drop)) {
       counts.add("message dropped");
@@ -309,7 +310,9 @@ export class Network {
     if (duplicate > 0 && message.type !== "MsgProp" && random.chance(duplicate)) {
       counts.add("message duplicated");
       const later = delayMs + random.real(0, 10 * this.weather.meanMs);
-      this.#deliver(station, to, message.to, Buffer.from(bytes), lane, later);
+      const copy = Buffer.from(bytes);
+      world.trace.observer?.sent(station.host, to, message, copy);
+      this.#deliver(station, to, message.to, copy, lane, later);
     }
   }
 
@@ -356,6 +359,7 @@ export class Network {
       if (isForwarded(message)) return;
       station.met.set(sender, from.host);
     }
+    this.#deps.world.trace.observer?.arrived(bytes);
     station.callbacks.onMessage(message);
     this.#deps.onTaken(station.host, message);
   }
@@ -374,6 +378,7 @@ export class Network {
     }
     if (receiver.takesSnapshot) throw new PeerCallError("another snapshot is being received", true);
     const bytes = encode(raftpb.Message, toWire(message));
+    world.trace.observer?.sent(station.host, receiver.host, message, bytes);
     const take = async (chunks: AsyncIterable<Buffer>): Promise<void> => {
       const sender = station.identity.memberId;
       if (receiver.callbacks.isRemoved(sender)) {
@@ -383,6 +388,7 @@ export class Network {
       const decoded = decodeMessage(bytes);
       if (decoded.type !== "MsgSnap") throw new Error("no snapshot");
       if (!receiver.peers.has(sender)) receiver.met.set(sender, station.host);
+      world.trace.observer?.arrived(bytes);
       this.#deps.onReceives(receiver.host);
       await receiver.callbacks.onSnapshot(decoded, chunks);
     };

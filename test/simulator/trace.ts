@@ -1,10 +1,22 @@
 /** The trace of a run: a hash, which must be the same for two runs of a seed, and the last lines. */
+import type { Message } from "../../raft/types.ts";
 
-interface Line {
+export interface Line {
   readonly time: number;
   readonly who: string;
   readonly kind: string;
   readonly detail: string;
+}
+
+/** Sees more of a run than its hash covers. It must not change the run. */
+export interface TraceObserver {
+  /** Gets the lines of `note` and `say`. */
+  line(line: Line): void;
+  /** The fault that was just noted lasts until the returned function is called. */
+  faultLasts(): () => void;
+  /** `bytes` identifies the message when it arrives. */
+  sent(sender: number, receiver: number, message: Message, bytes: Uint8Array): void;
+  arrived(bytes: Uint8Array): void;
 }
 
 const timeBits = new Float64Array(1);
@@ -20,6 +32,7 @@ export class Trace {
   #at = 0;
   /** Gets every line as it is recorded. Undefined if no one needs it. */
   onLine: ((line: string) => void) | undefined;
+  observer: TraceObserver | undefined;
 
   /** Records an event of the simulated world. */
   event(time: number, who: string, kind: string, hash: number): void {
@@ -38,6 +51,7 @@ export class Trace {
   say(time: number, who: string, kind: string, detail: string): void {
     const line: Line = { time, who, kind, detail };
     if (this.onLine !== undefined) this.onLine(format(line));
+    this.observer?.line(line);
     this.#lines[this.#at] = line;
     this.#at = (this.#at + 1) % KEPT_LINES;
   }

@@ -1,0 +1,82 @@
+/** The bands of faults and of clients. */
+import type { Fault, Operation } from "../model.ts";
+import { type Band, CHARACTER, LEFT } from "./pen.ts";
+import { describeOperation, duration } from "./text.ts";
+import { Track, tracksBy } from "./track.ts";
+
+const ROW = 16;
+const FAULT_ROWS = 5;
+/** The lanes of many clients become thinner, to fit into this height. */
+const CLIENTS_HEIGHT = 280;
+
+export function describeFault({ name, members, detail, from, until }: Fault): string {
+  const unnamed = members.filter((member) => !detail.includes(member)).join(", ");
+  return [name, unnamed, detail, until > from ? `for ${duration(until - from)}` : ""].filter(Boolean).join(" ");
+}
+
+export function faultLanes(faults: readonly Fault[]): Band {
+  const track = new Track(faults);
+  return {
+    height: FAULT_ROWS * ROW + 6,
+    draw(pen, top) {
+      pen.name("Faults", top + 12);
+      const ends = new Array<number>(FAULT_ROWS).fill(0);
+      const shown = track.within(pen.window);
+      // A short fault has its name beside it, if there is room for that.
+      const hasRoom = shown.length * 100 < FAULT_ROWS * (pen.width - LEFT);
+      for (const fault of shown) {
+        const [x, width] = pen.extent(fault, 3);
+        const free = ends.findIndex((end) => end <= x);
+        const row = free >= 0 ? free : ends.indexOf(Math.min(...ends));
+        const y = top + 4 + row * ROW;
+        const text = describeFault(fault);
+        const room = hasRoom ? Math.max(width, Math.min(text.length + 2, 26) * CHARACTER) : width;
+        pen.box("fault", x, y, width, ROW - 2);
+        if (pen.x(fault.from) >= LEFT) pen.box("unknown", x, y, 1.5, ROW - 2);
+        if (free >= 0) pen.text("ink", text, x + 4, y + ROW / 2, room - 6);
+        pen.spot(x, y, room, ROW, () => text);
+        ends[row] = Math.max(ends[row] ?? 0, x + room + 1);
+      }
+    },
+  };
+}
+
+export function clientLanes(operations: readonly Operation[]): Band {
+  const tracks = [...tracksBy(operations, ({ client }) => client)];
+  const row = Math.max(2, Math.min(ROW + 2, Math.floor(CLIENTS_HEIGHT / tracks.length)));
+  const bar = Math.max(1, row - 3);
+  const namedEvery = Math.ceil(11 / row);
+  return {
+    height: tracks.length * row + 6,
+    middleOf(name) {
+      const position = tracks.findIndex(([client]) => client === name);
+      return position < 0 ? undefined : 4 + position * row + bar / 2;
+    },
+    draw(pen, top) {
+      for (const [position, [client, track]] of tracks.entries()) {
+        const y = top + 4 + position * row;
+        if (position % namedEvery === 0) pen.name(client, y + bar / 2 + 1, "faint");
+        const shown = track.within(pen.window);
+        const labels: (() => void)[] = [];
+        for (const outcome of ["ok", "refused", "unknown"] as const) {
+          // Most operations of a long run share their pixels with an earlier one.
+          let covered = 0;
+          let labeled = 0;
+          for (const operation of shown) {
+            if (operation.outcome !== outcome || Math.min(pen.width, pen.x(operation.until)) < covered) continue;
+            const [x, width] = pen.extent(operation);
+            const start = Math.max(x, covered - 1);
+            pen.box(outcome, start, y, Math.max(1, x + width - start), bar, width > 3 ? 0.3 : 0.75);
+            if (width > 3 && pen.x(operation.from) >= LEFT) pen.box(outcome, x, y, 1.5, bar);
+            pen.spot(x, y, width, row, () => `${client}: ${describeOperation(operation)}`);
+            covered = x + width + 1;
+            if (width < 40 || row < 13 || x < labeled) continue;
+            labeled = x + width;
+            labels.push(() => pen.text("ink", operation.text, x + 4, y + bar / 2 + 1, width - 6));
+          }
+        }
+        for (const label of labels) label();
+      }
+    },
+  };
+}

@@ -1,0 +1,106 @@
+/** The band of members: their roles and terms, their commits, and the messages between them. */
+import type { Message, Phase, Report } from "../model.ts";
+import { type Band, CHARACTER, LEFT, type Pen } from "./pen.ts";
+import { count, moment } from "./text.ts";
+import { Track, tracksBy } from "./track.ts";
+
+const BAR = 16;
+/** More arrows than these hide each other. */
+const MOST_ARROWS = 500;
+const MOST_LABELS = 60;
+
+export function describePhase({ role, term }: Phase): string {
+  return term === undefined ? role : `${role}, term ${term}`;
+}
+
+export function describeMessage({ type, receiver, text, isLost }: Message): string {
+  return `${type} to ${receiver} ${text}${isLost ? " (lost)" : ""}`;
+}
+
+export function memberLanes(report: Report): Band {
+  const { members } = report;
+  const phases = tracksBy(report.phases, ({ member }) => member);
+  const faults = new Track(report.faults);
+  const messages = new Track(report.messages);
+  const commits = tracksBy(
+    report.commits.map((commit) => ({ ...commit, from: commit.at, until: commit.at })),
+    ({ member }) => member,
+  );
+  const row = report.messages.length === 0 ? BAR + 10 : members.length > 5 ? 44 : 58;
+  const middleOf = (name: string): number | undefined =>
+    members.includes(name) ? (members.indexOf(name) + 0.5) * row : undefined;
+
+  const drawMember = (pen: Pen, member: string, middle: number): void => {
+    const y = middle - BAR / 2;
+    pen.name(member, middle);
+    pen.box("grid", LEFT, middle, pen.width, 1);
+    for (const phase of phases.get(member)?.within(pen.window) ?? []) {
+      const [x, width] = pen.extent(phase);
+      const text = describePhase(phase);
+      pen.box(phase.role, x, y, width, BAR);
+      pen.box("paper", x, y, width > 4 ? 1 : 0, BAR);
+      const isShort = phase.term !== undefined && text.length * CHARACTER > width - 6;
+      pen.text("ink", isShort ? `t${phase.term}` : text, x + 4, middle + 1, width - 6);
+      pen.spot(x, y, width, BAR, () => `${member}: ${text}, ${moment(phase.from)} to ${moment(phase.until)}`);
+    }
+    for (const fault of faults.within(pen.window).filter((one) => one.members.includes(member))) {
+      const [x, width] = pen.extent(fault, 2);
+      pen.box("unknown", x, y - 3, width, 2);
+    }
+    let covered = 0;
+    let labeled = 0;
+    const shown = commits.get(member)?.within(pen.window) ?? [];
+    for (const [position, commit] of shown.entries()) {
+      const x = pen.x(commit.at);
+      // Of the commits of one moment, the last one says the most.
+      if (x < covered || shown[position + 1]?.at === commit.at) continue;
+      covered = x + 1;
+      pen.box("ok", x, y + BAR, 1.5, 5);
+      pen.spot(x, y + BAR, 2, 14, () => `${member} commits ${commit.index}: ${commit.text}`);
+      if (x >= labeled) labeled = x + pen.text("ok", `${commit.index}`, x + 1, y + BAR + 11) + 24;
+    }
+  };
+
+  const drawMessages = (pen: Pen, top: number): void => {
+    const all = messages.within(pen.window);
+    const shown = all.length <= MOST_ARROWS ? all : all.filter(({ purpose }) => purpose === "election");
+    if (shown !== all) {
+      const hint = `Zoom in to see all ${count(all.length)} messages`;
+      pen.text("faint", hint, pen.width - hint.length * CHARACTER - 4, top + 9);
+    }
+    if (shown.length > MOST_ARROWS) return;
+    const labels: { readonly x: number; readonly y: number; readonly width: number }[] = [];
+    for (const message of shown) {
+      const [from, to] = [middleOf(message.sender), middleOf(message.receiver)];
+      if (from === undefined || to === undefined) continue;
+      const edge = (Math.sign(to - from) * BAR) / 2;
+      const [x1, y1] = [pen.x(message.from), top + from + edge];
+      // A lost message ends a part of the way, with a cross.
+      const [x2, y2] = message.isLost ? [x1 + 5, y1 + (to - from) / 4] : [pen.x(message.until), top + to - edge];
+      const [x, y] = [(x1 + x2) / 2, message.isLost ? y2 : y1 + edge * 2.6];
+      if (message.isLost) {
+        pen.line(message.purpose, x1, y1, x2, y2, true);
+        pen.text("unknown", "×", x2 - 3, y2);
+      } else pen.arrow(message.purpose, x1, y1, x2, y2);
+      const labelX = message.isLost ? x + 8 : x1 + ((x2 - x1) * (y - y1)) / (y2 - y1) + 4;
+      const describe = (): string => `${message.sender}: ${describeMessage(message)}`;
+      pen.spot(labelX - 8, y - 10, 10, 20, describe);
+      pen.spot(x2 - 3, y2 - 6, 6, 12, describe);
+      const width = message.type.length * CHARACTER + 4;
+      const isTaken = labels.some((l) => Math.abs(l.y - y) < 11 && labelX < l.x + l.width && l.x < labelX + width);
+      if (shown.length > MOST_LABELS || isTaken) continue;
+      labels.push({ x: labelX, y, width });
+      pen.text(message.purpose === "other" ? "faint" : message.purpose, message.type, labelX, y);
+      pen.spot(labelX, y - 6, width, 12, describe);
+    }
+  };
+
+  return {
+    height: members.length * row + 2,
+    middleOf,
+    draw(pen, top) {
+      for (const member of members) drawMember(pen, member, top + (middleOf(member) ?? 0));
+      pen.clipped(() => drawMessages(pen, top));
+    },
+  };
+}

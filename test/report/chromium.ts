@@ -1,0 +1,27 @@
+/** Starts the Chromium of this machine, for tests and pictures of report pages. */
+import { existsSync } from "node:fs";
+import { delimiter, join } from "node:path";
+import { type Browser, chromium } from "playwright-core";
+
+/** Undefined if there is none in CHROMIUM_BIN or on the PATH. */
+export const CHROMIUM =
+  process.env.CHROMIUM_BIN ||
+  (process.env.PATH ?? "")
+    .split(delimiter)
+    .map((directory) => join(directory, "chromium"))
+    .find((file) => existsSync(file));
+
+/** Without these, Chromium contacts its makers. */
+const OFFLINE = [
+  "--disable-background-networking",
+  "--disable-component-update",
+  "--disable-quic",
+  "--disable-sync",
+  "--no-first-run",
+  "--host-resolver-rules=MAP * ~NOTFOUND",
+];
+
+export async function launchChromium(): Promise<Browser> {
+  if (CHROMIUM === undefined) throw new Error("there is no chromium: put it on the PATH, or name it in CHROMIUM_BIN");
+  return await chromium.launch({ executablePath: CHROMIUM, args: ["--disable-gpu", ...OFFLINE] });
+}
