@@ -84,6 +84,21 @@ export function ensurePrometheus() {
   if (!isThere()) say("prometheus is not on PATH: the test of the alert rules will be SKIPPED");
 }
 
+/** Puts chromium on PATH if it is not there, for the test of report pages. Works only on Debian, like ensureEtcd. */
+export function ensureChromium() {
+  const program = process.env.CHROMIUM_BIN || "chromium";
+  const isThere = () => spawnSync(program, ["--version"], { stdio: "ignore" }).error === undefined;
+  if (isThere()) return;
+  if (process.env.CHROMIUM_BIN) fail(`CHROMIUM_BIN: cannot run ${program}`);
+  const local = join(root, ".tools", "chromium", "bin");
+  if (!existsSync(join(local, "chromium")) && existsSync("/etc/debian_version")) {
+    say("fetching chromium for the test of report pages (scripts/install-chromium.sh)");
+    spawnSync(join(root, "scripts", "install-chromium.sh"), { stdio: ["ignore", "ignore", "inherit"] });
+  }
+  if (existsSync(join(local, "chromium"))) process.env.PATH = `${local}${delimiter}${process.env.PATH}`;
+  if (!isThere()) say("chromium is not on PATH or in CHROMIUM_BIN: the test of report pages will be SKIPPED");
+}
+
 export function run(command, args, options = {}) {
   const settings = { cwd: root, stdio: "inherit", ...options };
   // On Windows, npm is a batch file, which only a shell can run.

@@ -3,7 +3,7 @@
  * checks and all tests but the long ones (npm run test:long). Arguments after `--` go to vitest: npm test -- test/raft
  */
 import { join } from "node:path";
-import { ensure, ensureEtcd, ensurePrometheus, root, run, say } from "./ensure.mjs";
+import { ensure, ensureChromium, ensureEtcd, ensurePrometheus, root, run, say } from "./ensure.mjs";
 
 ensure();
 
@@ -12,6 +12,7 @@ ensureEtcd();
 const vitest = (...words) => run(join(root, "node_modules", ".bin", "vitest"), ["run", ...words]);
 const words = process.argv.slice(2);
 if (words.some((word) => word.includes("long.test") || word.includes("alerts"))) ensurePrometheus();
+if (words.some((word) => word === ".long.test.ts" || word.includes("test/report"))) ensureChromium();
 if (words.length === 1 && words[0] === ".long.test.ts") {
   vitest("--exclude", "test/timing/**", ...words);
   say("now the suites that measure time, with the machine to themselves");

@@ -5,13 +5,14 @@ export interface Interval {
   readonly until: number;
 }
 
-/** An operation without a duration, such as an event of a watch, does not count for availability and latency. */
 export interface Operation extends Interval {
   readonly client: string;
   readonly member?: string | undefined;
   readonly kind: string;
   readonly text: string;
   readonly outcome: "ok" | "refused" | "unknown";
+  /** It waits for other clients, as a watch or a lock does. So it does not count for availability and latency. */
+  readonly isWait?: boolean;
 }
 
 export interface Fault extends Interval {
@@ -20,11 +21,12 @@ export interface Fault extends Interval {
   readonly detail: string;
 }
 
-/** A time in which a member has one role. A later phase is drawn over an earlier one. */
+/** A time in which a member has one role. */
 export interface Phase extends Interval {
   readonly member: string;
-  readonly role: "leader" | "candidate" | "follower" | "paused" | "down";
+  readonly role: "leader" | "candidate" | "follower" | "down";
   readonly term?: number;
+  readonly isPaused?: boolean;
 }
 
 /** A lost message ends when it is sent. */
@@ -60,6 +62,8 @@ export interface Verdict {
   readonly evidence: readonly Operation[];
   /** The moment of a failure, if it has one. */
   readonly at?: number | undefined;
+  /** The members that a failure names. */
+  readonly members?: readonly string[];
 }
 
 export interface Report {

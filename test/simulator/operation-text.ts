@@ -17,7 +17,7 @@ export function describeRequest(request: Request): string {
       return `delete ${keysOf(request)}`;
     case "txn": {
       const [success, failure] = [request.success, request.failure].map((ops) => ops.map(describeRequest).join(", "));
-      return `txn if ${request.compare.map(keysOf).join()} then (${success}) else (${failure})`;
+      return `txn if (${request.compare.map(keysOf).join()}) then (${success}) else (${failure})`;
     }
     default:
       return `${request.kind} ${fieldsOf(request)}`.trim();
@@ -47,6 +47,7 @@ export function shownWatch({ client, member, records }: WatchStream): Shown[] {
     from: record.at,
     until: record.at,
     outcome: "ok",
+    isWait: true,
   }));
 }
 

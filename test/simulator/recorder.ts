@@ -1,6 +1,6 @@
 /** Records a run for its page (test/report/). It only observes, so the run and its trace hash stay the same. */
 import type { Message as RaftMessage } from "../../raft/types.ts";
-import type { Commit, Fault, Message, Note, Phase } from "../report/model.ts";
+import type { Commit, Fault, Interval, Message, Note, Phase } from "../report/model.ts";
 import type { History, Probe } from "./history.ts";
 import type { Checked } from "./judge.ts";
 import { describeRequest } from "./operation-text.ts";
@@ -37,16 +37,16 @@ class Excerpt<Item> {
 }
 
 export class Recorder implements TraceObserver {
+  /** Faults and phases that have not ended last until Infinity. */
   readonly faults: Open<Fault>[] = [];
-  /** Those that have not ended last until Infinity, like faults. */
-  readonly phases: Open<Phase>[] = [];
+  readonly #phases: Open<Phase>[] = [];
   readonly notes: Excerpt<Note>;
   readonly messages: Excerpt<Open<Message>>;
   readonly commits: Excerpt<Open<Commit>>;
   /** Known when the run has been judged. */
   result: { readonly history: History; readonly checked: Checked } | undefined;
   readonly #current = new Map<string, Open<Phase>>();
-  readonly #pauses = new Map<string, Open<Phase>>();
+  readonly #pauses = new Map<string, Open<Interval>[]>();
   readonly #inFlight = new WeakMap<Uint8Array, Open<Message>>();
   #lastCommit: Open<Commit> | undefined;
   #now: () => number = () => 0;
@@ -64,16 +64,33 @@ export class Recorder implements TraceObserver {
     history.attach({ name: "recorder", probe: (probe) => this.#probe(probe), counts: () => ({}) });
   }
 
+  /** A pause divides the phase in which it lies. */
+  get phases(): Phase[] {
+    return this.#phases.flatMap((phase) => {
+      const parts: Phase[] = [];
+      let { from } = phase;
+      for (const pause of this.#pauses.get(phase.member) ?? []) {
+        if (pause.until <= from || pause.from >= phase.until) continue;
+        if (pause.from > from) parts.push({ ...phase, from, until: pause.from });
+        const until = Math.min(pause.until, phase.until);
+        parts.push({ ...phase, from: Math.max(from, pause.from), until, isPaused: true });
+        from = until;
+      }
+      return parts.length > 0 && from === phase.until ? parts : [...parts, { ...phase, from }];
+    });
+  }
+
   line({ time, who, kind, detail }: Line): void {
     if (kind === "sends" || kind === "debug" || kind.startsWith("leads")) return;
     const member = /^m\d+/.exec(who)?.[0];
     if (who === "fault") this.faults.push(faultOf(time, kind, detail));
     else if (kind === "held" && member !== undefined) {
-      const until = Math.max(time + Number.parseFloat(detail), this.#pauses.get(member)?.until ?? 0);
-      this.#resume(member);
-      const pause: Phase = { member, role: "paused", from: time, until };
-      this.#pauses.set(member, pause);
-      this.phases.push(pause);
+      const pauses = this.#pauses.get(member) ?? [];
+      const last = pauses.at(-1);
+      const until = time + Number.parseFloat(detail);
+      if (last !== undefined && last.until >= time) last.until = Math.max(last.until, until);
+      else pauses.push({ from: time, until });
+      this.#pauses.set(member, pauses);
     } else this.#note(member ?? who, `${kind} ${detail}`);
     if (kind === "healed") for (const paused of this.#pauses.keys()) this.#resume(paused);
   }
@@ -148,11 +165,11 @@ export class Recorder implements TraceObserver {
     if (before !== undefined) before.until = this.#now();
     const phase: Phase = { member, role, from: this.#now(), until: Infinity, ...(term === undefined ? {} : { term }) };
     this.#current.set(member, phase);
-    this.phases.push(phase);
+    this.#phases.push(phase);
   }
 
   #resume(member: string): void {
-    const pause = this.#pauses.get(member);
+    const pause = this.#pauses.get(member)?.at(-1);
     if (pause !== undefined) pause.until = Math.min(pause.until, this.#now());
   }
 
@@ -169,7 +186,13 @@ function faultOf(from: number, name: string, line: string): Fault {
   // Of a partition, the smaller side is affected.
   const [side = ""] = cut === null ? [detail] : detail.split(/ \S+ /).sort((a, b) => a.length - b.length);
   const stalledUntil = /"stalledUntil":([\d.]+)/.exec(line)?.[1];
-  return { name, detail, members: side.match(/\bm\d+/g) ?? [], from, until: Number(stalledUntil ?? from) };
+  return {
+    name,
+    detail: stalledUntil === undefined ? detail : (detail.split(" ")[0] ?? ""),
+    members: side.match(/\bm\d+/g) ?? [],
+    from,
+    until: Number(stalledUntil ?? from),
+  };
 }
 
 function fieldsOf(message: RaftMessage): string {

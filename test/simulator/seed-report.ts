@@ -1,4 +1,5 @@
 /** Runs a seed, and returns what its page shows. */
+import { withExamples } from "../report/examples.ts";
 import type { Interval, Operation, Report, Verdict } from "../report/model.ts";
 import type { Violation } from "./history.ts";
 import type { Checked } from "./judge.ts";
@@ -9,7 +10,6 @@ import type { Plan } from "./swarm.ts";
 
 /** Messages and commits are kept for this time after a failure. */
 const AFTERMATH_MS = 1_000;
-const EXAMPLES = 8;
 const WRITES = /^(put|deleteRange|txn)$/;
 
 /** The kinds of operations that a checker judges. The other checkers look inside the members. */
@@ -74,12 +74,15 @@ function verdictsOf({ counts, violations }: Checked, operations: readonly Operat
     const violation = violations.find(({ checker }) => checker === name);
     if (violation !== undefined) {
       const evidence = evidenceOf(violation, operations);
-      return { name, checked, isSatisfied: false, summary: violation.message, at: violation.at, evidence };
+      const { message: summary, at } = violation;
+      const named = [...summary.matchAll(/\b(?:members? |leader |m)(\d+)(?: and (\d+))?/g)].flatMap(
+        ([, ...numbers]) => numbers,
+      );
+      const members = named.filter(Boolean).map((number) => `m${number}`);
+      return { name, checked, isSatisfied: false, summary, at, evidence, members };
     }
-    const judged = operations.filter(({ kind, outcome }) => outcome === "ok" && JUDGED[name]?.test(kind));
-    const examples = judged.length > EXAMPLES ? ` The last ${EXAMPLES} of its ${judged.length} operations:` : "";
-    const summary = `${own.map(({ what, count }) => `${what}: ${count}`).join(", ")}.${examples}`;
-    return { name, checked, isSatisfied: true, summary, evidence: judged.slice(-EXAMPLES) };
+    const summary = own.map(({ what, count }) => `${what}: ${count}`).join(", ");
+    return withExamples({ name, checked, isSatisfied: true, summary, evidence: [] }, JUDGED[name], operations);
   });
 }
 

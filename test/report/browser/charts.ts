@@ -22,7 +22,7 @@ interface Step {
 }
 
 export function charts(all: readonly Operation[]): Band {
-  const operations = all.filter(({ from, until }) => until > from).sort((a, b) => a.until - b.until);
+  const operations = all.filter(({ isWait }) => isWait !== true).sort((a, b) => a.until - b.until);
   const endedBefore = (time: number): number =>
     firstWhere(operations.length, (position) => (operations[position] as Operation).until >= time);
   const stepOf = (from: number, until: number): Step => {

@@ -7,7 +7,7 @@ import { Track, tracksBy } from "./track.ts";
 const ROW = 16;
 const FAULT_ROWS = 5;
 /** The lanes of many clients become thinner, to fit into this height. */
-const CLIENTS_HEIGHT = 280;
+const CLIENTS_HEIGHT = 260;
 
 export function describeFault({ name, members, detail, from, until }: Fault): string {
   const unnamed = members.filter((member) => !detail.includes(member)).join(", ");
@@ -30,7 +30,9 @@ export function faultLanes(faults: readonly Fault[]): Band {
         const row = free >= 0 ? free : ends.indexOf(Math.min(...ends));
         const y = top + 4 + row * ROW;
         const text = describeFault(fault);
-        const room = hasRoom ? Math.max(width, Math.min(text.length + 2, 26) * CHARACTER) : width;
+        const room = hasRoom
+          ? Math.max(width, Math.min(text.length + 2, shown.length < 8 ? 60 : 26) * CHARACTER)
+          : width;
         pen.box("fault", x, y, width, ROW - 2);
         if (pen.x(fault.from) >= LEFT) pen.box("unknown", x, y, 1.5, ROW - 2);
         if (free >= 0) pen.text("ink", text, x + 4, y + ROW / 2, room - 6);
@@ -48,10 +50,6 @@ export function clientLanes(operations: readonly Operation[]): Band {
   const namedEvery = Math.ceil(11 / row);
   return {
     height: tracks.length * row + 6,
-    middleOf(name) {
-      const position = tracks.findIndex(([client]) => client === name);
-      return position < 0 ? undefined : 4 + position * row + bar / 2;
-    },
     draw(pen, top) {
       for (const [position, [client, track]] of tracks.entries()) {
         const y = top + 4 + position * row;

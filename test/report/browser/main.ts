@@ -3,14 +3,26 @@ import type { Operation, Report, Verdict } from "../model.ts";
 import { attachControls } from "./controls.ts";
 import { eventTable } from "./events.ts";
 import type { Color } from "./pen.ts";
-import { byId, element, lines, shortened, visible } from "./text.ts";
+import { byId, element, lines, visible } from "./text.ts";
 import { Timeline } from "./timeline.ts";
-import { sentenceOf, verdictDetails } from "./verdicts.ts";
+import { reasonOf, sentenceOf, verdictDetails } from "./verdicts.ts";
 
 /** A failure is shown with at least this time before it. */
 const CONTEXT_MS = 30;
-/** A change of a role within this time before a failure may be its cause. */
-const CAUSE_MS = 3_000;
+/** A failure without operations is shown with this number of earlier roles of the members that it names. */
+const ROLES_BEFORE = 4;
+/** A role that began earlier than this before a failure is not shown from its start. */
+const CAUSE_MS = 10_000;
+
+/** The time from which the roles of members may explain a failure. */
+function causeOf({ phases }: Report, { evidence, members = [] }: Verdict, at: number): number {
+  const starts = phases
+    .filter(({ member }) => members.length === 0 || evidence.length > 0 || members.includes(member))
+    .map(({ from }) => from)
+    .filter((from) => from < at && from > at - CAUSE_MS)
+    .sort((a, b) => b - a);
+  return starts.slice(0, evidence.length > 0 ? 1 : ROLES_BEFORE).at(-1) ?? at;
+}
 
 async function readReport(): Promise<Report> {
   const text = atob(byId("data").textContent ?? "");
@@ -38,8 +50,7 @@ function start(report: Report): void {
     const at = operation?.from ?? verdict.at;
     if (at === undefined) return;
     const operations = operation === undefined ? verdict.evidence : [operation];
-    const causes = report.phases.filter(({ from }) => from < at && from > at - CAUSE_MS && operation === undefined);
-    const cause = causes.reduce((latest, { from }) => Math.max(latest, from), causes[0]?.from ?? at);
+    const cause = operation === undefined ? causeOf(report, verdict, at) : at;
     const from = operations.reduce((time, one) => Math.min(time, one.from), Math.min(cause, at - CONTEXT_MS));
     const until = operations.reduce((time, one) => Math.max(time, one.until), at);
     timeline.verdict = verdict;
@@ -64,20 +75,21 @@ function start(report: Report): void {
   addEventListener("resize", () => timeline.redraw());
   document.title = visible(`${report.title} ${failure === undefined ? "passed" : "failed"}`);
   byId("verdict").replaceChildren(element("span", failure === undefined ? "satisfied" : "failed", sentenceOf(report)));
-  byId("reason").append(visible(shortened(failure?.summary.split("\n", 1)[0] ?? "", 500)));
+  byId("reason").append(visible(reasonOf(failure)));
   choose(0);
   showFailure();
 }
 
 function legendOf({ messages, phases }: Report): HTMLElement[] {
   const entries: (readonly [Color, string])[] = [
-    ["ok", messages.length === 0 ? "ok" : "ok, and commits with their index"],
+    ["ok", messages.length === 0 ? "ok" : "ok; commit"],
     ["refused", "refused"],
-    ["unknown", "outcome unknown, and faults of a member"],
-    ["log", messages.length === 0 ? "median and slowest latency" : "median and slowest latency, and appends"],
+    ["unknown", "unknown; fault of a member"],
+    ["log", messages.length === 0 ? "median and slowest latency" : "median and slowest latency; append"],
     ...[...new Set(phases.map(({ role }) => role))].sort().map((role) => [role, role] as const),
   ];
-  if (messages.length > 0) entries.push(["election", "votes"], ["other", "other messages (× is lost)"]);
+  if (phases.some(({ isPaused }) => isPaused)) entries.push(["paused", "paused"]);
+  if (messages.length > 0) entries.push(["election", "vote"], ["other", "other message (× lost)"]);
   return entries.map(([color, text]) => {
     const sample = element("i", "");
     sample.style.background = `var(--${color})`;

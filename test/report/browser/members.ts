@@ -8,9 +8,10 @@ const BAR = 16;
 /** More arrows than these hide each other. */
 const MOST_ARROWS = 500;
 const MOST_LABELS = 60;
+const MOST_NOTES = 30;
 
-export function describePhase({ role, term }: Phase): string {
-  return term === undefined ? role : `${role}, term ${term}`;
+export function describePhase({ role, term, isPaused }: Phase): string {
+  return `${role}${term === undefined ? "" : `, term ${term}`}${isPaused ? ", paused" : ""}`;
 }
 
 export function describeMessage({ type, receiver, text, isLost }: Message): string {
@@ -26,9 +27,30 @@ export function memberLanes(report: Report): Band {
     report.commits.map((commit) => ({ ...commit, from: commit.at, until: commit.at })),
     ({ member }) => member,
   );
-  const row = report.messages.length === 0 ? BAR + 10 : members.length > 5 ? 44 : 58;
+  const notes = tracksBy(
+    report.notes.map((note) => ({ ...note, from: note.at, until: note.at })),
+    ({ who }) => who,
+  );
+  const row = report.messages.length === 0 ? BAR + 10 : members.length > 5 ? 48 : 60;
   const middleOf = (name: string): number | undefined =>
     members.includes(name) ? (members.indexOf(name) + 0.5) * row : undefined;
+
+  /** Each is a dot above the lane. The latest ones get their text, as far as there is room. */
+  const drawNotes = (pen: Pen, member: string, y: number): void => {
+    const shown = notes.get(member)?.within(pen.window) ?? [];
+    let edge = Infinity;
+    let free = pen.width;
+    for (const { at, text } of shown.toReversed()) {
+      const x = pen.x(at);
+      if (x > edge - 3) continue;
+      edge = x;
+      pen.box("faint", x - 1.5, y - 7, 3, 3);
+      pen.spot(x - 2, y - 10, 4, 10, () => `${member}: ${text}`);
+      if (shown.length > MOST_NOTES || x > free) continue;
+      const width = Math.min(Math.min(text.length + 1, 64) * CHARACTER, x - LEFT - 4);
+      free = x - pen.text("faint", text, x - width - 2, y - 9, width) - 12;
+    }
+  };
 
   const drawMember = (pen: Pen, member: string, middle: number): void => {
     const y = middle - BAR / 2;
@@ -37,7 +59,7 @@ export function memberLanes(report: Report): Band {
     for (const phase of phases.get(member)?.within(pen.window) ?? []) {
       const [x, width] = pen.extent(phase);
       const text = describePhase(phase);
-      pen.box(phase.role, x, y, width, BAR);
+      pen.box(phase.isPaused ? "paused" : phase.role, x, y, width, BAR);
       pen.box("paper", x, y, width > 4 ? 1 : 0, BAR);
       const isShort = phase.term !== undefined && text.length * CHARACTER > width - 6;
       pen.text("ink", isShort ? `t${phase.term}` : text, x + 4, middle + 1, width - 6);
@@ -47,6 +69,7 @@ export function memberLanes(report: Report): Band {
       const [x, width] = pen.extent(fault, 2);
       pen.box("unknown", x, y - 3, width, 2);
     }
+    drawNotes(pen, member, y);
     let covered = 0;
     let labeled = 0;
     const shown = commits.get(member)?.within(pen.window) ?? [];

@@ -1,16 +1,15 @@
 /** The time line: an overview, the axis and the bands, with the evidence of one verdict on top. */
 import type { Interval, Report, Verdict } from "../model.ts";
 import { charts } from "./charts.ts";
+import { evidenceLanes } from "./evidence.ts";
 import { clientLanes, faultLanes } from "./lanes.ts";
 import { memberLanes } from "./members.ts";
 import { type Band, CHARACTER, LEFT, Pen, roundUp } from "./pen.ts";
-import { describeOperation, duration, moment } from "./text.ts";
+import { duration, moment } from "./text.ts";
 
 export const OVERVIEW = 16;
 const HEAD = OVERVIEW + 20;
 const SHORTEST_MS = 0.05;
-const MOST_MARKED = 12;
-const LABEL_WIDTH = 520;
 
 export class Timeline {
   readonly whole: Interval;
@@ -28,7 +27,8 @@ export class Timeline {
   readonly #report: Report;
   readonly #members: Band;
   readonly #clients: Band;
-  readonly #bands: readonly Band[];
+  readonly #charts: Band;
+  readonly #faults: Band;
   #isDue = false;
 
   constructor(canvas: HTMLCanvasElement, caption: HTMLElement, report: Report) {
@@ -40,7 +40,8 @@ export class Timeline {
     this.window = this.whole;
     this.#members = memberLanes(report);
     this.#clients = clientLanes(report.operations);
-    this.#bands = [charts(report.operations), faultLanes(report.faults), this.#members, this.#clients];
+    this.#charts = charts(report.operations);
+    this.#faults = faultLanes(report.faults);
   }
 
   get spanMs(): number {
@@ -71,14 +72,12 @@ export class Timeline {
     });
   }
 
-  #topOf(band: Band | undefined): number {
-    const above = band === undefined ? this.#bands : this.#bands.slice(0, this.#bands.indexOf(band));
-    return above.reduce((sum, { height }) => sum + height, HEAD);
-  }
-
   #draw(): void {
     const began = performance.now();
-    const height = this.#topOf(undefined);
+    const evidence = this.verdict === undefined ? [] : [evidenceLanes(this.verdict, this.#members)];
+    const bands = [this.#charts, this.#faults, this.#members, ...evidence, this.#clients];
+    const topOf = (band: Band): number => bands.slice(0, bands.indexOf(band)).reduce((y, one) => y + one.height, HEAD);
+    const height = topOf(this.#clients) + this.#clients.height;
     const pen = new Pen(this.#canvas, height, this.window);
     this.pen = pen;
     this.#drawOverview(pen);
@@ -88,18 +87,19 @@ export class Timeline {
       pen.box("grid", x, OVERVIEW + 4, 1, height, 0.7);
       pen.text("faint", moment(step * stepMs, stepMs), x + 4, OVERVIEW + 12);
     }
-    for (const band of this.#bands) {
-      pen.box("grid", 0, this.#topOf(band), pen.width, 1);
-      band.draw(pen, this.#topOf(band));
-    }
+    const drawBand = (band: Band): void => {
+      pen.box("grid", 0, topOf(band), pen.width, 1);
+      band.draw(pen, topOf(band));
+    };
+    for (const band of bands) if (!evidence.includes(band)) drawBand(band);
     pen.clipped(() => {
       pen.line("ink", pen.x(this.cursor), HEAD, pen.x(this.cursor), height, true);
-      this.#drawFailures(pen, height);
-      this.#drawEvidence(pen);
+      this.#drawFailures(pen, height, topOf(this.#members));
       if (this.selection === undefined) return;
       const [x, width] = pen.extent(this.selection);
       pen.box("log", x, HEAD, width, height, 0.2);
     });
+    for (const band of evidence) drawBand(band);
     const { from, until } = this.window;
     const digits = Math.min(1, stepMs);
     this.#caption.textContent = `${moment(from, digits)} to ${moment(until, digits)} (${duration(this.spanMs)})`;
@@ -118,7 +118,7 @@ export class Timeline {
     for (const y of [0, OVERVIEW - 3]) mark("log", this.window, y, 3);
   }
 
-  #drawFailures(pen: Pen, height: number): void {
+  #drawFailures(pen: Pen, height: number, membersTop: number): void {
     const others = this.#report.verdicts.filter((verdict) => verdict !== this.verdict);
     for (const verdict of [...others, this.verdict]) {
       if (verdict?.at === undefined || verdict.at < this.window.from || verdict.at > this.window.until) continue;
@@ -127,35 +127,10 @@ export class Timeline {
       const width = text.length * CHARACTER + 4;
       pen.box("failure", x - 1, HEAD, 2, height);
       pen.text("paper", text, x + width > pen.width ? x - width + 2 : x + 2, HEAD + 7, width, "failure");
-    }
-  }
-
-  /** Numbers the operations as the verdict's table does, and joins each with the member that it asked. */
-  #drawEvidence(pen: Pen): void {
-    const { evidence = [], isSatisfied = true } = this.verdict ?? {};
-    const color = isSatisfied ? "log" : "failure";
-    const labels: { readonly x: number; readonly y: number; readonly width: number; readonly text: string }[] = [];
-    for (const [position, operation] of evidence.entries()) {
-      const lane = this.#clients.middleOf?.(operation.client);
-      if (lane === undefined || operation.until < this.window.from || operation.from > this.window.until) continue;
-      const y = this.#topOf(this.#clients) + lane;
-      const [x, width] = pen.extent(operation, 4);
-      pen.box(color, x, y - 7, width, 14);
-      pen.spot(x, y - 7, width, 14, () => `${operation.client}: ${describeOperation(operation)}`);
-      if (labels.length >= MOST_MARKED) continue;
-      const member = this.#members.middleOf?.(operation.member ?? "");
-      if (member !== undefined) {
-        const there = this.#topOf(this.#members) + member + 8;
-        pen.arrow(color, x, y - 7, x + width / 2, there);
-        if (operation.outcome !== "unknown") pen.arrow(color, x + width / 2, there, x + width, y - 7);
+      for (const member of verdict.members ?? []) {
+        const middle = this.#members.middleOf?.(member);
+        if (middle !== undefined) pen.text("paper", "!", x - CHARACTER / 2, membersTop + middle, 10, "failure");
       }
-      const text = `${position + 1}. ${describeOperation(operation)}`;
-      const room = Math.min(LABEL_WIDTH, (text.length + 1) * CHARACTER);
-      const left = x + width + 6 + room < pen.width ? x + width + 6 : Math.max(LEFT + 2, x - room - 2);
-      let free = y;
-      while (labels.some((l) => Math.abs(l.y - free) < 14 && left < l.x + l.width && l.x < left + room)) free -= 14;
-      labels.push({ x: left, y: free, width: room, text });
     }
-    for (const { x, y, width, text } of labels) pen.text(color, text, x, y, width, "paper");
   }
 }

@@ -11,8 +11,14 @@ export function sentenceOf({ title, verdicts, operations, faults, durationMs }: 
     return `${title} passed: ${some(verdicts.length, "checker")} found nothing wrong in ${run}.`;
   }
   const when = first.at === undefined ? "" : ` at ${moment(first.at)}`;
-  const who = more.length === 0 ? "is" : `and ${some(more.length, "other")} are`;
-  return `${title} failed${when}: the checker “${first.name}” ${who} not satisfied.`;
+  const others = more.length === 0 ? "" : `, and ${some(more.length, "other")}`;
+  return `${title} failed the checker “${first.name}”${when}${others}.`;
+}
+
+/** The first line of a failure, without the records in it. The list of checkers has the whole text. */
+export function reasonOf(failure: Verdict | undefined): string {
+  const [line = ""] = failure?.summary.split("\n", 1) ?? [];
+  return shortened(line.replace(/\{"\S{60,}\}/g, "{…}"), 400);
 }
 
 function some(number: number, noun: string): string {
@@ -21,7 +27,8 @@ function some(number: number, noun: string): string {
 
 export function verdictDetails(verdict: Verdict, show: (operation?: Operation) => void): HTMLElement {
   const { name, isSatisfied, checked, summary, evidence, at } = verdict;
-  const state = isSatisfied ? element("b", "satisfied", "✓ satisfied") : element("b", "failed", "✗ failed");
+  const passed = checked === 0 ? element("b", "", "– nothing to check") : element("b", "satisfied", "✓ satisfied");
+  const state = isSatisfied ? passed : element("b", "failed", "✗ failed");
   const details = element(
     "details",
     "",
@@ -40,6 +47,6 @@ export function verdictDetails(verdict: Verdict, show: (operation?: Operation) =
     return element("tr", "", ...cells.map((cell) => element("td", "", cell)));
   });
   details.append(element("table", "", ...rows));
-  if (evidence.length > MOST_ROWS) details.append(`The time line marks ${count(evidence.length - MOST_ROWS)} more.`);
+  if (evidence.length > MOST_ROWS) details.append(`The time line has ${count(evidence.length - MOST_ROWS)} more.`);
   return details;
 }

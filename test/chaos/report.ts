@@ -1,0 +1,109 @@
+/** Draws a round as a page, from the files in its directory. */
+import { join } from "node:path";
+import { withExamples } from "../report/examples.ts";
+import type { Interval, Note, Operation, Phase, Report } from "../report/model.ts";
+import { writePage } from "../report/page.ts";
+import { checkRound, operationsOf, type Verdict } from "./check.ts";
+import { type ChaosEvent, eventsOf, roundOf } from "./events.ts";
+
+/** The kinds of operations that a checker judges, by a word of its name. */
+const JUDGED: readonly (readonly [word: string, kinds: RegExp])[] = [
+  ["lost", /^(put|deleteRange|txn)$/],
+  ["linearizable", /^(range|put|deleteRange|txn)$/],
+  ["serializable", /^range$/],
+  ["watch", /^watch$/],
+  ["lease", /^lease/],
+  ["lock", /^(lock|hold)$/],
+  ["permission", /^login$|Permission$/],
+];
+
+/** The duration of these says nothing about the cluster. */
+const WAITS = /^(watch|lock|hold)$/;
+
+/** Returns the path of the page. A caller that has checked the round passes the verdicts. */
+export async function writeChaosReport(directory: string, verdicts = checkRound(directory)): Promise<string> {
+  const file = join(directory, "report.html");
+  await writePage(file, reportOf(directory, verdicts));
+  return file;
+}
+
+function reportOf(directory: string, verdicts: readonly Verdict[]): Report {
+  const { seed, members: founders, network, startedAt, calmAt, endedAt, electionMs } = roundOf(directory);
+  const events = eventsOf(directory);
+  const recorded = operationsOf(directory);
+  // Members and clients may have started before the round.
+  const times = [...recorded.flatMap(({ from, until }) => [from, until]), ...events.map(timeOf)];
+  const start = times.reduce((a, b) => Math.min(a, b), startedAt);
+  const durationMs = times.reduce((a, b) => Math.max(a, b), endedAt) - start;
+  const shifted = <Item extends Interval>(item: Item): Item => ({
+    ...item,
+    from: item.from - start,
+    until: item.until - start,
+  });
+  const operations = recorded.map((one): Operation => shifted(WAITS.test(one.kind) ? { ...one, isWait: true } : one));
+  const faults = events.filter((event) => event.kind === "fault");
+  const phases = leadersOf(events, start + durationMs);
+  const named = events.flatMap((event) => ("member" in event ? [event.member] : []));
+  const members = [...new Set([...founders, ...named])];
+  const notes = [...events.flatMap(notesOf), { who: "nemesis", text: "all faults are undone", at: calmAt }];
+  return {
+    title: `Round ${seed}`,
+    facts: [
+      ["Settings", `seed ${seed}, ${founders.length} members, ${network}, election timeout ${electionMs} ms`],
+      ["Leaders", "A leader is drawn until the leader of a later term is known, even if it was down by then."],
+    ],
+    durationMs,
+    members,
+    verdicts: verdicts.map((verdict) => {
+      const at = verdict.isSatisfied ? undefined : momentOf(verdict, events);
+      const words = verdict.isSatisfied ? [] : verdict.summary.split(/[\s,:;]+/);
+      const shown = {
+        ...verdict,
+        summary: verdict.summary.replaceAll("; ", "\n"),
+        evidence: verdict.evidence.map(shifted),
+        at: at === undefined ? undefined : at - start,
+        members: members.filter((member) => words.includes(member)),
+      };
+      return withExamples(shown, JUDGED.find(([word]) => verdict.name.includes(word))?.[1], operations);
+    }),
+    operations,
+    faults: faults.map(shifted),
+    phases: phases.map(shifted),
+    messages: [],
+    commits: [],
+    notes: notes.map((note) => ({ ...note, at: note.at - start })),
+  };
+}
+
+function timeOf(event: ChaosEvent): number {
+  return event.kind === "fault" ? event.from : event.at;
+}
+
+function leadersOf(events: readonly ChaosEvent[], end: number): Phase[] {
+  const seen = events.filter((event) => event.kind === "leader").sort((a, b) => a.at - b.at);
+  const leaders = seen.filter(
+    (one) => one === seen.find(({ member, term }) => member === one.member && term === one.term),
+  );
+  return leaders.map(({ member, term, at }) => {
+    const until = Math.max(at, leaders.find((other) => other.term > term)?.at ?? end);
+    return { member, role: "leader", term, from: at, until };
+  });
+}
+
+function notesOf(event: ChaosEvent): Note[] {
+  if (event.kind === "problem") return [{ who: "problem", text: event.text, at: event.at }];
+  if (event.kind !== "end") return [];
+  const text = event.isBack ? `ends with hash ${event.hash} at revision ${event.revision}` : "is not back";
+  return [{ who: event.member, text, at: event.at }];
+}
+
+/** The start of the last operation of the evidence, or else the time of the event that the summary describes. */
+function momentOf({ evidence, summary }: Verdict, events: readonly ChaosEvent[]): number | undefined {
+  if (evidence.length > 0) return evidence.at(-1)?.from;
+  const term = Number(/\bterm (\d+)/.exec(summary)?.[1]);
+  const event =
+    events.find((one) => one.kind === "problem" && summary.includes(one.text)) ??
+    events.findLast((one) => one.kind === "leader" && one.term === term) ??
+    events.find((one) => one.kind === "end" && summary.startsWith(`${one.member} `));
+  return event && timeOf(event);
+}
