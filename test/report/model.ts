@@ -50,6 +50,8 @@ export interface Commit {
 /** Any other event, such as a vote or a line of a log. `who` may be a member. */
 export interface Note {
   readonly who: string;
+  /** The time line has no room for the texts of a log. */
+  readonly isLog?: boolean;
   readonly text: string;
   readonly at: number;
 }
@@ -72,7 +74,6 @@ export interface Report {
   readonly facts: readonly (readonly [name: string, text: string])[];
   readonly durationMs: number;
   readonly members: readonly string[];
-  /** The page opens with the first one that is not satisfied. */
   readonly verdicts: readonly Verdict[];
   readonly operations: readonly Operation[];
   readonly faults: readonly Fault[];

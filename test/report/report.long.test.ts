@@ -215,10 +215,14 @@ describe.skipIf(CHROMIUM === undefined)("a report page", () => {
     await writePage(file, { ...EMPTY, operations });
     const page = await open(file);
     expect(await textOf(page, "h1")).toContain("200,000 operations");
-    for (const key of "+0+0+0") await press(page, key).then(() => frame(page));
-    const times = await page.evaluate<number[]>("performance.getEntriesByName('draw').map((one) => one.duration)");
-    // The machine may be busy. A picture that drew every operation would take several times as long.
-    expect(Math.min(...times)).toBeLessThan(250);
+    // Time on the processor, because the machine may be busy.
+    const session = await page.context().newCDPSession(page);
+    await session.send("Performance.enable", { timeDomain: "threadTicks" });
+    const keys = "+0+0+0";
+    for (const key of keys) await press(page, key).then(() => frame(page));
+    const { metrics } = await session.send("Performance.getMetrics");
+    const seconds = metrics.find(({ name }) => name === "TaskDuration")?.value ?? Number.NaN;
+    expect((1_000 * seconds) / keys.length, "milliseconds for a picture").toBeLessThan(300);
     await page.getByRole("searchbox").fill("k=123456.");
     expect(await textOf(page, "#events")).toMatch(/^35\.80224 s\s+c6\s+put k=123456\. \(at m1, 5 ms\)$/);
     expect(await page.locator("*").count()).toBeLessThan(1_000);

@@ -91,7 +91,7 @@ export class Recorder implements TraceObserver {
       if (last !== undefined && last.until >= time) last.until = Math.max(last.until, until);
       else pauses.push({ from: time, until });
       this.#pauses.set(member, pauses);
-    } else this.#note(member ?? who, `${kind} ${detail}`);
+    } else this.#note(member ?? who, `${kind} ${detail}`, /^(info|warn|error)$/.test(kind));
     if (kind === "healed") for (const paused of this.#pauses.keys()) this.#resume(paused);
   }
 
@@ -173,9 +173,9 @@ export class Recorder implements TraceObserver {
     if (pause !== undefined) pause.until = Math.min(pause.until, this.#now());
   }
 
-  #note(who: string, text: string): void {
+  #note(who: string, text: string, isLog = false): void {
     const at = this.#now();
-    this.notes.add(at, () => ({ who, text, at }));
+    this.notes.add(at, () => ({ who, text, at, isLog }));
   }
 }
 

@@ -5,7 +5,7 @@ import { eventTable } from "./events.ts";
 import type { Color } from "./pen.ts";
 import { byId, element, lines, visible } from "./text.ts";
 import { Timeline } from "./timeline.ts";
-import { reasonOf, sentenceOf, verdictDetails } from "./verdicts.ts";
+import { failuresOf, reasonOf, sentenceOf, verdictDetails } from "./verdicts.ts";
 
 /** A failure is shown with at least this time before it. */
 const CONTEXT_MS = 30;
@@ -32,7 +32,7 @@ async function readReport(): Promise<Report> {
 }
 
 function start(report: Report): void {
-  const failures = report.verdicts.filter(({ isSatisfied }) => !isSatisfied);
+  const failures = failuresOf(report);
   const [failure] = failures;
   const canvas = byId<HTMLCanvasElement>("timeline");
   const timeline = new Timeline(canvas, byId("window"), report);

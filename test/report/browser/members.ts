@@ -6,7 +6,7 @@ import { Track, tracksBy } from "./track.ts";
 
 const BAR = 16;
 /** More arrows than these hide each other. */
-const MOST_ARROWS = 500;
+const MOST_ARROWS = 250;
 const MOST_LABELS = 60;
 const MOST_NOTES = 30;
 
@@ -39,16 +39,19 @@ export function memberLanes(report: Report): Band {
   const drawNotes = (pen: Pen, member: string, y: number): void => {
     const shown = notes.get(member)?.within(pen.window) ?? [];
     let edge = Infinity;
-    let free = pen.width;
     for (const { at, text } of shown.toReversed()) {
       const x = pen.x(at);
       if (x > edge - 3) continue;
       edge = x;
       pen.box("faint", x - 1.5, y - 7, 3, 3);
       pen.spot(x - 2, y - 10, 4, 10, () => `${member}: ${text}`);
-      if (shown.length > MOST_NOTES || x > free) continue;
+    }
+    const named = shown.filter(({ isLog }) => isLog !== true);
+    let free = pen.width;
+    for (const { at, text } of named.length > MOST_NOTES ? [] : named.toReversed()) {
+      const x = pen.x(at);
       const width = Math.min(Math.min(text.length + 1, 64) * CHARACTER, x - LEFT - 4);
-      free = x - pen.text("faint", text, x - width - 2, y - 9, width) - 12;
+      if (x <= free) free = x - pen.text("faint", text, x - width - 2, y - 10, width) - 12;
     }
   };
 
@@ -89,7 +92,7 @@ export function memberLanes(report: Report): Band {
     const shown = all.length <= MOST_ARROWS ? all : all.filter(({ purpose }) => purpose === "election");
     if (shown !== all) {
       const hint = `Zoom in to see all ${count(all.length)} messages`;
-      pen.text("faint", hint, pen.width - hint.length * CHARACTER - 4, top + 9);
+      pen.text("faint", hint, pen.width - hint.length * CHARACTER - 4, top + members.length * row + 3);
     }
     if (shown.length > MOST_ARROWS) return;
     const labels: { readonly x: number; readonly y: number; readonly width: number }[] = [];
@@ -100,26 +103,34 @@ export function memberLanes(report: Report): Band {
       const [x1, y1] = [pen.x(message.from), top + from + edge];
       // A lost message ends a part of the way, with a cross.
       const [x2, y2] = message.isLost ? [x1 + 5, y1 + (to - from) / 4] : [pen.x(message.until), top + to - edge];
-      const [x, y] = [(x1 + x2) / 2, message.isLost ? y2 : y1 + edge * 2.6];
       if (message.isLost) {
         pen.line(message.purpose, x1, y1, x2, y2, true);
         pen.text("unknown", "×", x2 - 3, y2);
       } else pen.arrow(message.purpose, x1, y1, x2, y2);
-      const labelX = message.isLost ? x + 8 : x1 + ((x2 - x1) * (y - y1)) / (y2 - y1) + 4;
       const describe = (): string => `${message.sender}: ${describeMessage(message)}`;
-      pen.spot(labelX - 8, y - 10, 10, 20, describe);
-      pen.spot(x2 - 3, y2 - 6, 6, 12, describe);
+      for (const [x, y] of [
+        [x1, y1],
+        [x2, y2],
+      ] as const)
+        pen.spot(x - 3, y - 8, 6, 16, describe);
       const width = message.type.length * CHARACTER + 4;
-      const isTaken = labels.some((l) => Math.abs(l.y - y) < 11 && labelX < l.x + l.width && l.x < labelX + width);
-      if (shown.length > MOST_LABELS || isTaken) continue;
-      labels.push({ x: labelX, y, width });
-      pen.text(message.purpose === "other" ? "faint" : message.purpose, message.type, labelX, y);
-      pen.spot(labelX, y - 6, width, 12, describe);
+      const places = (message.isLost ? [1] : [0.5, 0.22, 0.78]).map((part) => ({
+        x: Math.max(LEFT, Math.min(pen.width - width, x1 + (x2 - x1) * part + 5)),
+        y: y1 + (y2 - y1) * part,
+      }));
+      const isFree = ({ x, y }: { x: number; y: number }): boolean =>
+        !labels.some((other) => Math.abs(other.y - y) < 11 && x < other.x + other.width && other.x < x + width);
+      const place = shown.length > MOST_LABELS ? undefined : places.find(isFree);
+      if (place === undefined) continue;
+      const { x, y } = place;
+      labels.push({ x, y, width });
+      pen.text(message.purpose === "other" ? "faint" : message.purpose, message.type, x, y);
+      pen.spot(x, y - 6, width, 12, describe);
     }
   };
 
   return {
-    height: members.length * row + 2,
+    height: members.length * row + (report.messages.length === 0 ? 2 : 12),
     middleOf,
     draw(pen, top) {
       for (const member of members) drawMember(pen, member, top + (middleOf(member) ?? 0));

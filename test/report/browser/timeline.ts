@@ -73,7 +73,6 @@ export class Timeline {
   }
 
   #draw(): void {
-    const began = performance.now();
     const evidence = this.verdict === undefined ? [] : [evidenceLanes(this.verdict, this.#members)];
     const bands = [this.#charts, this.#faults, this.#members, ...evidence, this.#clients];
     const topOf = (band: Band): number => bands.slice(0, bands.indexOf(band)).reduce((y, one) => y + one.height, HEAD);
@@ -103,7 +102,6 @@ export class Timeline {
     const { from, until } = this.window;
     const digits = Math.min(1, stepMs);
     this.#caption.textContent = `${moment(from, digits)} to ${moment(until, digits)} (${duration(this.spanMs)})`;
-    performance.measure("draw", { start: began });
   }
 
   #drawOverview(pen: Pen): void {

@@ -4,8 +4,15 @@ import { button, count, describeOperation, duration, element, lines, moment, sho
 
 const MOST_ROWS = 200;
 
-export function sentenceOf({ title, verdicts, operations, faults, durationMs }: Report): string {
-  const [first, ...more] = verdicts.filter(({ isSatisfied }) => !isSatisfied);
+/** Those with a moment come first, because the others may only have had too little to check. */
+export function failuresOf({ verdicts }: Report): Verdict[] {
+  const failures = verdicts.filter(({ isSatisfied }) => !isSatisfied);
+  return failures.sort((a, b) => Number(a.at === undefined) - Number(b.at === undefined));
+}
+
+export function sentenceOf(report: Report): string {
+  const { title, verdicts, operations, faults, durationMs } = report;
+  const [first, ...more] = failuresOf(report);
   if (first === undefined) {
     const run = `${some(operations.length, "operation")} under ${some(faults.length, "fault")} in ${duration(durationMs)}`;
     return `${title} passed: ${some(verdicts.length, "checker")} found nothing wrong in ${run}.`;
