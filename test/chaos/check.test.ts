@@ -3,6 +3,8 @@ import { join } from "node:path";
 import { describe, expect, test } from "vitest";
 import type { Outcome } from "../simulator/history.ts";
 import { checkRound, operationsOf } from "./check.ts";
+import { OBSTACLES } from "./checkers/leases.ts";
+import { FAULTS } from "./faults/table.ts";
 import { STEADY } from "./history.ts";
 import { DENIED, KEY, put, Story, UNKNOWN } from "./story.ts";
 
@@ -143,7 +145,7 @@ const accepted: Record<string, (story: Story) => void> = {
     s.expire(0);
   },
   "a lease that ends while its client is cut off": (s) => {
-    s.fault("cut-clients", 4_000);
+    s.fault("partition-clients", 4_000);
     askInVain(s);
   },
   "both answers after a revoke of a permission without a response": (s) => {
@@ -179,6 +181,10 @@ describe("the checkers of a chaos round", () => {
     writeFileSync(join(directory, "votes.jsonl"), JSON.stringify({ member: "m1", votes }));
     const summaries = checkRound(directory).map(({ summary }) => summary);
     expect(summaries).toContain("the log of m1 has the vote 0 after the vote a1 in term 2");
+  });
+
+  test("excuse a lost lease only by faults that exist", () => {
+    expect(Object.keys(FAULTS)).toEqual(expect.arrayContaining(OBSTACLES));
   });
 
   test("show the operations behind a violation", () => {

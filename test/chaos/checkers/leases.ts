@@ -12,8 +12,16 @@ const RECONNECT_MS = 10_000;
 /** A client that sends nothing to a member for this time has not kept asking it. */
 const ASKING_MS = 1_200;
 
-/** These faults can keep the requests of a client from a leader that works, or bring a version that loses leases. */
-const EXCUSES = /client|network|delay|loss|bandwidth|descriptor|upgrade|isolat/;
+/** These faults can keep the requests of clients from a leader that works. Clients do not know an added member. */
+export const OBSTACLES = [
+  "partition-complete",
+  "partition-clients",
+  "packet-loss",
+  "connection-resets",
+  "low-bandwidth",
+  "no-descriptors",
+  "member-added-and-removed",
+];
 
 interface Lease {
   readonly id: bigint;
@@ -142,7 +150,9 @@ function keptWhileAsked(leases: readonly Lease[], faults: readonly FaultEvent[])
     });
     if (!hasKeptAsking) continue;
     const isExcused = faults.some(
-      ({ name, from, until }) => EXCUSES.test(name) && from < gone.until && until + RECONNECT_MS > renewed.from,
+      ({ name, from, until }) =>
+        // Before its upgrade a member runs the released version, which loses leases while it is slow.
+        (name === "upgrade" || (OBSTACLES.includes(name) && from < gone.until)) && until + RECONNECT_MS > renewed.from,
     );
     if (isExcused) findings.count("losses that a fault explains");
     else
