@@ -14,6 +14,7 @@ import { type Options, optionsOf, USAGE, UsageError } from "./options.ts";
 import { planOf, type Settings } from "./plan.ts";
 import { checkWithPorcupine } from "./porcupine.ts";
 import { buildTestProgram, programAt, releasedProgram, root } from "./programs.ts";
+import { writeChaosReport } from "./report.ts";
 import { addResult, type Result, readResults, sum, totalsText } from "./totals.ts";
 
 /** A round that takes this much longer than its faults hangs. */
@@ -111,6 +112,7 @@ async function checkAgain(directory: string, options: Options): Promise<boolean>
   const verdicts = await verdictsOf(directory, options);
   for (const { name, isSatisfied, summary } of verdicts)
     console.log(`${isSatisfied ? "ok    " : "FAILED"} ${name}: ${summary}`);
+  console.log(`report: ${await writeChaosReport(directory)}`);
   return verdicts.every(({ isSatisfied }) => isSatisfied);
 }
 
@@ -159,7 +161,7 @@ async function runRounds(options: Options): Promise<boolean> {
     for (const failure of failures) console.log(`  ${failure}`);
     hasPassed &&= failures.length === 0;
     if (failures.length === 0 && !options.keep) rmSync(directory, { recursive: true });
-    else console.log(`  ${directory}`);
+    else console.log(`  ${existsSync(join(directory, "round.json")) ? await writeChaosReport(directory) : directory}`);
     if (options.plant && failures.length > 0) break;
   }
   console.log(`\nTotals in ${file}\n${totalsText(readResults(file))}`);

@@ -17,16 +17,19 @@ export type Orders = Readonly<Record<string, Order>>;
 export const ORDERS = "CHAOS_ORDERS";
 
 let orders: Orders = {};
+let report: ((id: string) => void) | undefined;
 const reported = new Set<string>();
 const listeners: (() => void)[] = [];
 
+export function setOrders(next: Orders): void {
+  orders = next;
+  for (const listener of listeners) listener();
+}
+
 export function receiveOrders(): void {
-  const receive = (next: Orders): void => {
-    orders = next;
-    for (const listener of listeners) listener();
-  };
-  receive(JSON.parse(process.env[ORDERS] ?? "{}"));
-  process.on("message", receive);
+  report = (id) => process.send?.(id);
+  setOrders(JSON.parse(process.env[ORDERS] ?? "{}"));
+  process.on("message", setOrders);
   process.channel?.unref();
 }
 
@@ -39,7 +42,7 @@ export function obey<Kind extends Order["kind"]>(kind: Kind): Extract<Order, { k
   for (const id in orders) {
     const order = orders[id];
     if (order?.kind !== kind) continue;
-    if (!reported.has(id)) process.send?.(id);
+    if (!reported.has(id)) report?.(id);
     reported.add(id);
     return order as Extract<Order, { kind: Kind }>;
   }

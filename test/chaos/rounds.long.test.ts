@@ -1,0 +1,59 @@
+/** Runs `npm run chaos` itself. .ci/run has a round with all faults. */
+import { spawn } from "node:child_process";
+import { once } from "node:events";
+import { mkdtempSync, readdirSync, readFileSync, rmSync } from "node:fs";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
+import { afterAll, expect, test } from "vitest";
+import { until } from "../e2e/until.ts";
+import { root } from "./programs.ts";
+import { readResults } from "./totals.ts";
+
+const scratch = mkdtempSync(join(tmpdir(), "quorate-chaos-"));
+afterAll(() => rmSync(scratch, { recursive: true }));
+
+function chaos(directory: string, ...flags: string[]) {
+  const words = ["scripts/chaos.mjs", `--directory=${directory}`, "--members=3", ...flags];
+  return spawn(process.execPath, words, { cwd: root, stdio: ["ignore", "inherit", "inherit"] });
+}
+
+/** The command lines of the processes that name this directory. */
+function processesOf(directory: string): string[] {
+  const commandOf = (pid: string): string => {
+    try {
+      return readFileSync(`/proc/${pid}/cmdline`, "utf8");
+    } catch {
+      // It has ended, or the name is no process.
+      return "";
+    }
+  };
+  return readdirSync("/proc")
+    .map(commandOf)
+    .filter((command) => command.includes(directory));
+}
+
+test("a round that passes leaves only its totals, from which a run resumes", async () => {
+  const directory = join(scratch, "passing");
+  const flags = ["--loopback", "--seconds=10", "--faults=kill-one", "--resume"];
+  expect(await once(chaos(directory, ...flags), "exit")).toEqual([0, null]);
+  expect(await once(chaos(directory, ...flags), "exit")).toEqual([0, null]);
+  expect(readdirSync(directory)).toEqual(["totals.jsonl"]);
+  expect(readResults(join(directory, "totals.jsonl"))).toMatchObject([{ seed: 1, network: "loopback", failures: [] }]);
+});
+
+test.runIf(process.platform === "linux").each([
+  ["namespaces, if possible", []],
+  ["loopback", ["--loopback"]],
+])("SIGKILL leaves no process on %s", async (name, flags) => {
+  const directory = join(scratch, name);
+  const child = chaos(directory, "--faults=pause", ...flags);
+  try {
+    await until(
+      "the members run",
+      () => processesOf(directory).filter((line) => line.includes("--name=")).length === 3,
+    );
+  } finally {
+    child.kill("SIGKILL");
+  }
+  await until("all processes have ended", () => processesOf(directory).length === 0);
+});
