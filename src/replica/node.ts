@@ -236,7 +236,8 @@ export class Node {
     this.#tickTimer = env.setTimer(() => {
       // Nobody waits for a flush until too many changes are staged.
       const flushingSince = backend.stagedBytes < this.#limits.stagedBytes ? undefined : this.#flusher.flushingSince;
-      onTick?.(env.now() - dueAt, flushingSince ?? this.#appendsSince[0]);
+      const starts = [this.#appendsSince[0], flushingSince].filter((since) => since !== undefined);
+      onTick?.(env.now() - dueAt, starts.length === 0 ? undefined : Math.min(...starts));
       this.enqueue({ kind: "tick" });
       if (this.#state === "running") this.#tick();
     }, this.#options.heartbeatMs);

@@ -2,9 +2,17 @@ import { majority } from "../../raft/quorum.ts";
 import type { Cluster } from "./cluster.ts";
 import type { History } from "./history.ts";
 import type { Machine } from "./machine.ts";
+import type { Life } from "./member-life.ts";
+import { currentProgram } from "./program.ts";
 import type { Network } from "./sim-network.ts";
 import type { Plan } from "./swarm.ts";
 import type { World } from "./world.ts";
+
+/**
+ * A member counts as better than a slow leader when it has been well for this many election timeouts. It reports its delays for
+ * five, and a question that the leader has asked meanwhile may stay unanswered for five more.
+ */
+const STEADY_ELECTIONS = 11;
 
 function isWell({ diskState, clock }: Machine, now: number): boolean {
   const { slowFactor, stalledUntil, full, failSync, failStoreFlush, storeDelayMs, storeHangs, crashAt } = diskState;
@@ -28,7 +36,11 @@ export class QuorumWatch {
   readonly #history: History;
   readonly #heartbeatMs: number;
   readonly #preVote: boolean;
+  readonly #electionMs: number;
   #last = "";
+  /** The followers of `#steadyFor` that are well and connected to it, and since when. */
+  #steadySince = new Map<Life, number>();
+  #steadyFor: Life | undefined;
 
   constructor(world: World, cluster: Cluster, network: Network, history: History, plan: Plan) {
     this.#world = world;
@@ -36,6 +48,7 @@ export class QuorumWatch {
     this.#network = network;
     this.#history = history;
     this.#heartbeatMs = plan.heartbeatMs;
+    this.#electionMs = plan.electionMs;
     this.#preVote = plan.preVote;
   }
 
@@ -50,6 +63,8 @@ export class QuorumWatch {
   }
 
   #able(): number[] {
+    const steadyBefore = this.#steadySince;
+    this.#steadySince = new Map();
     const { drop, delay, meanMs } = this.#network.weather;
     if (drop > 0 || delay > 0 || this.#network.isLagging || 3 * meanMs > this.#heartbeatMs) return [];
     // Late messages of a deposed leader let its followers wait for more.
@@ -63,9 +78,6 @@ export class QuorumWatch {
     const { now } = this.#world;
     const leader = this.#cluster.leader();
     const isUp = leader?.life !== undefined && leader.life.heldUntil <= now;
-    // A member whose disk hangs cannot be elected, but remains leader. So there may be a leader that is not in the
-    // list.
-    if (isUp && !isWell(leader, now)) return [];
     const able = machines
       .filter((machine) => {
         const { number, life } = machine;
@@ -76,9 +88,35 @@ export class QuorumWatch {
     // applied it.
     if (able.some((number) => !isSame(voters, roster.appliedBy(number)?.voters ?? voters))) return [];
     const connected = this.#connected(able, quorum);
+    this.#noteSteady(leader, connected, steadyBefore);
+    // An impaired member cannot be elected, but it may remain leader. So there may be a leader that is not in the list.
+    if (isUp && !isWell(leader, now)) return this.#mustResign(leader, quorum) ? connected : [];
     // The same applies to a leader that members of a quorum hear although they are impaired.
     if (isUp && !connected.includes(leader.number) && this.#heardBy(leader, voters) >= quorum) return [];
     return connected;
+  }
+
+  /** Members of the released version do not report their delays. */
+  #noteSteady(leader: Machine | undefined, connected: readonly number[], before: ReadonlyMap<Life, number>): void {
+    const isSameLeader = leader?.life === this.#steadyFor;
+    this.#steadyFor = leader?.life;
+    if (leader === undefined) return;
+    for (const { number, life, program } of this.#cluster.machines) {
+      if (life === undefined || life === leader.life || program !== currentProgram) continue;
+      if (!connected.includes(number) || !this.#network.isConnected(leader.number, number)) continue;
+      this.#steadySince.set(life, (isSameLeader ? before.get(life) : undefined) ?? this.#world.now);
+    }
+  }
+
+  /** Whether a write of the leader hangs while a majority is better. slow-leader.ts checks the other kinds of slowness. */
+  #mustResign({ life, program, diskState, durable }: Machine, quorum: number): boolean {
+    const { now } = this.#world;
+    const committed = life?.member?.server.status().raftIndex ?? 0;
+    if (program !== currentProgram || diskState.stalledUntil <= now || committed <= durable.lastIndex) return false;
+    const steady = [...this.#steadySince.values()].filter(
+      (since) => now - since >= STEADY_ELECTIONS * this.#electionMs,
+    );
+    return steady.length >= quorum && life?.isStopping === false;
   }
 
   /**

@@ -20,6 +20,7 @@ import { Roster } from "./roster.ts";
 import { expiriesPerSecond, limitsOfPlan } from "./sim-limits.ts";
 import { Network } from "./sim-network.ts";
 import { ClientPort } from "./sim-rpc.ts";
+import { SlowLeaders } from "./slow-leader.ts";
 import { describePlan, distanceMsOf, type Plan } from "./swarm.ts";
 import { UserAdmin } from "./user-admin.ts";
 import { userOfClient, Workload } from "./workload.ts";
@@ -287,7 +288,7 @@ class Run {
     this.#faultsFrom = world.now;
     this.#faults.start();
     this.#operator?.start();
-    await this.#sleep(this.#plan.safetyMs);
+    await this.#endureFaults();
 
     this.#operator?.stop();
     this.#userAdmin?.stop();
@@ -311,6 +312,21 @@ class Run {
     await this.#until(RECOVERY_MS, () => this.#workload.busy === 0, "requests never come back");
     await this.#settle();
     world.finish();
+  }
+
+  #endureFaults(): Promise<void> {
+    const { slowLeaders, safetyMs, seed } = this.#plan;
+    if (slowLeaders === undefined) return this.#sleep(safetyMs);
+    return new SlowLeaders(this.#plan, {
+      world: this.world,
+      random: new Random(seed).split("slow leaders"),
+      cluster: this.#cluster,
+      network: this.#network,
+      counts: this.counts,
+      client: this.#workload.scripted(),
+      onChange: () => this.#changed(),
+      report: (checker, message) => this.#report(checker, message),
+    }).run(slowLeaders);
   }
 
   /** After the faults, every working member must catch up and serve writes and reads. */
@@ -460,7 +476,7 @@ class Run {
   #tick(): void {
     this.world.schedule(undefined, TICK_MS, "tick", () => {
       this.history.tick();
-      this.#stopWhenRefuted();
+      this.#changed();
       this.#tick();
     });
   }

@@ -40,8 +40,9 @@ const TINY = {
 } satisfies Partial<Limits>;
 
 /** Whether a store that hangs soon blocks the apply of entries. */
-export function stallsApply({ tinyLimits, membership, storeFlushMs }: Plan): boolean {
-  return tinyLimits || (membership?.slowApply === true && storeFlushMs <= QUICK_STORE_MS);
+export function stallsApply({ tinyLimits, membership, storeFlushMs, slowLeaders }: Plan): boolean {
+  if (tinyLimits || slowLeaders !== undefined) return true;
+  return membership?.slowApply === true && storeFlushMs <= QUICK_STORE_MS;
 }
 
 /** What happens within minutes. */

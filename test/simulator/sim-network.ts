@@ -98,6 +98,8 @@ const GONE_MS = 3;
 
 /** The network between the machines: which machines reach each other, and which messages are in flight. */
 export class Network {
+  /** Chooses messages that are lost. */
+  loses: ((message: Message) => boolean) | undefined;
   readonly weather: LinkWeather = { ...FAIR_WEATHER };
   #lastSpike = 0;
   readonly #deps: NetworkDeps;
@@ -288,7 +290,7 @@ export class Network {
     const bytes = encode(raftpb.Message, toWire(message));
     world.trace.observer?.sent(station.host, to, message, bytes);
     const { drop, duplicate, reorder } = this.weather;
-    if (drop > 0 && random.chance(drop)) {
+    if (this.loses?.(message) === true || (drop > 0 && random.chance(drop))) {
       counts.add("message dropped");
       this.#lose(station, message.to);
       return;

@@ -1,4 +1,5 @@
 import { Random } from "./random.ts";
+import type { Episode } from "./slow-leader.ts";
 
 /**
  * The possible faults. Each run enables a random subset, because most bugs need some faults and the absence of others.
@@ -169,6 +170,8 @@ export interface Plan {
   readonly workload: WorkloadPlan;
   readonly membership: MembershipPlan | undefined;
   readonly users: UsersPlan | undefined;
+  /** These happen one after the other, instead of `faults` and for as long as they take. */
+  readonly slowLeaders?: readonly Episode[] | undefined;
 }
 
 /** One in this many plans is a long one. */

@@ -7,6 +7,7 @@ import { createRequire } from "node:module";
 import { createInterface } from "node:readline";
 import { planWithReleased, type ReleasedProgram } from "./program.ts";
 import { type RunOptions, type RunResult, runPlan } from "./run.ts";
+import { sometimesWithSlowLeaders } from "./slow-leader.ts";
 import type { Answer } from "./summary.ts";
 import { drawPlan } from "./swarm.ts";
 
@@ -14,7 +15,8 @@ type Released = ReleasedProgram | undefined;
 
 function run(seed: string, released: Released, options: RunOptions = {}): Promise<RunResult> {
   const plan = drawPlan(seed);
-  return released === undefined ? runPlan(plan, options) : runPlan(planWithReleased(plan), { ...options, released });
+  if (released === undefined) return runPlan(sometimesWithSlowLeaders(plan), options);
+  return runPlan(planWithReleased(plan), { ...options, released });
 }
 
 async function answer(seed: string, isTwice: boolean, released: Released): Promise<Answer> {

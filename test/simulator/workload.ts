@@ -58,6 +58,14 @@ export interface Client {
   readonly requests: Requests;
 }
 
+/** A client whose requests a scenario chooses. Each one goes to the member with that number. */
+export interface ScriptedClient {
+  put(member: number): Promise<Outcome>;
+  grant(member: number): Promise<Outcome>;
+  /** Sends the renewals on one stream. Resolves when all have an outcome. */
+  keepAlive(member: number, ids: readonly bigint[]): Promise<readonly Outcome[]>;
+}
+
 const TIMEOUTS_MS = [500, 2_000, 8_000, 20_000] as const;
 const MUTATIONS: readonly OperationKind[] = ["put", "deleteRange", "txn"];
 /** The number of successive reads while a compaction is in progress. */
@@ -107,6 +115,16 @@ export class Workload {
     }
     const isStopping = (): boolean => this.#isStopping;
     if (keepAlives) new Keeper(this.#client(++number), this.#knowledge, this.#deps, leaseSeconds, isStopping).start();
+  }
+
+  /** A run can have one of these. */
+  scripted(): ScriptedClient {
+    const client = this.#client(300);
+    return {
+      put: (member) => this.#one(client, member, "put"),
+      grant: (member) => this.#one(client, member, "leaseGrant"),
+      keepAlive: (member, ids) => this.#keepAlive(client, member, ids, Math.max(...TIMEOUTS_MS)),
+    };
   }
 
   /** Sends no new requests. The watches stay, and only read from now on. */
@@ -257,7 +275,9 @@ export class Workload {
         }));
       }
       case "leaseKeepAlive":
-        return this.#keepAliveOnce(client, member, requests.lease());
+        return this.#keepAlive(client, member, [requests.lease()], random.pick(TIMEOUTS_MS)).then(
+          ([outcome]) => outcome as Outcome,
+        );
       case "leaseTimeToLive": {
         const ID = requests.lease();
         const keys = random.chance(0.5);
@@ -339,33 +359,36 @@ export class Workload {
     return await compaction;
   }
 
-  /** Sends one keep-alive on its own stream. */
-  #keepAliveOnce(client: Client, member: number, id: bigint): Promise<Outcome> {
+  /** Sends keep-alives on a stream of their own. */
+  #keepAlive(client: Client, member: number, ids: readonly bigint[], timeoutMs: number): Promise<readonly Outcome[]> {
     const { port, world, history } = this.#deps;
-    const operation = history.invoke(client.number, member, { kind: "leaseKeepAlive", id });
+    const open = ids.map((id) => history.invoke(client.number, member, { kind: "leaseKeepAlive", id }));
+    const outcomes: Outcome[] = [];
     this.#busy++;
     return new Promise((resolve) => {
-      let isSettled = false;
-      const settle = (outcome: Outcome): void => {
-        if (isSettled) return;
-        isSettled = true;
+      const settle = (outcome: Outcome, count = open.length): void => {
+        if (open.length === 0) return;
+        for (const operation of open.splice(0, count)) {
+          history.settle(operation, outcome);
+          outcomes.push(outcome);
+        }
+        if (open.length > 0) return;
         timer.cancel();
         this.#busy--;
-        history.settle(operation, outcome);
         stream.close();
-        resolve(outcome);
+        resolve(outcomes);
       };
-      const timer = world.schedule(client.owner, client.random.pick(TIMEOUTS_MS), "keep-alive gives up", () => {
+      const timer = world.schedule(client.owner, timeoutMs, "keep-alive gives up", () => {
         settle({ kind: "unknown", reason: "client: deadline exceeded" });
       });
       const stream = port.stream(
         client.owner,
         member,
         rpcs.LeaseLeaseKeepAlive,
-        (answer) => settle(keepAliveOutcomeOf(answer)),
+        (answer) => settle(keepAliveOutcomeOf(answer), 1),
         (code, message) => settle(outcomeOfError(code, message)),
       );
-      stream.send({ ID: id });
+      for (const ID of ids) stream.send({ ID });
     });
   }
 

@@ -28,6 +28,8 @@ export class LeaseKeeper implements Part {
   readonly #replica: Replica;
   readonly #workingTime: WorkingTime;
   #promotedTerm = 0;
+  /** The commit index at the last tick that moved the clock on. */
+  #awaitedIndex = 0;
 
   /** Leases expire by `clock`. Requests to other members end by `env`. */
   constructor(config: Config, replica: Replica, { env, clock = env, log }: LeaseKeeperDeps) {
@@ -89,7 +91,14 @@ export class LeaseKeeper implements Part {
     this.clock.promote(term);
   }
 
+  /**
+   * Renewals wait until committed entries are applied. Further ones wait behind them on their streams, where the leader does
+   * not see them. So the clock stands still while the apply does.
+   */
   ticked(): void {
+    const { machine, raft } = this.#replica;
+    if (machine.appliedIndex < this.#awaitedIndex) return;
+    this.#awaitedIndex = commitIndex(raft);
     this.#workingTime.awake();
   }
 

@@ -1,8 +1,8 @@
 import type { Env } from "../../platform/env.ts";
 
 /**
- * A clock that stands still while the process does, for example during SIGSTOP or the migration of a virtual machine. Renewals
- * then wait unread in the sockets. If no other member took over, their leases must not expire when the process goes on.
+ * A clock that stands still while the member cannot answer renewals, for example during SIGSTOP or the migration of a virtual
+ * machine. Renewals then wait unread. If no other member took over, their leases must not expire when this one goes on.
  */
 export class WorkingTime implements Pick<Env, "now" | "setTimer" | "nextTurn"> {
   readonly #clock: Env;
@@ -26,7 +26,9 @@ export class WorkingTime implements Pick<Env, "now" | "setTimer" | "nextTurn"> {
   }
 
   now(): number {
-    return this.#clock.now() - this.#lostMs - this.#excessAt(this.#env.now());
+    // A pause between two readings of the same clock would make the result jump by the length of that pause.
+    const now = this.#env.now();
+    return (this.#clock === this.#env ? now : this.#clock.now()) - this.#lostMs - this.#excessAt(now);
   }
 
   setTimer: Env["setTimer"] = (callback, delayMs) => this.#clock.setTimer(callback, delayMs);

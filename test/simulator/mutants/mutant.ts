@@ -41,6 +41,7 @@ export type Checker =
   | "members"
   | "liveness"
   | "progress"
+  | "slow leader"
   | "permissions"
   | "answers-permitted"
   | "second life"

@@ -2,6 +2,7 @@ import { membershipMutants } from "./membership.ts";
 import type { Mutant } from "./mutant.ts";
 import { raftMutants } from "./raft.ts";
 import { serverMutants } from "./server.ts";
+import { slowLeaderMutants } from "./slow-leader.ts";
 import { snapshotMutants } from "./snapshots.ts";
 import { stateMutants } from "./state.ts";
 import { storageMutants } from "./storage.ts";
@@ -14,5 +15,6 @@ export const mutants: readonly Mutant[] = [
   ...snapshotMutants,
   ...stateMutants,
   ...serverMutants,
+  ...slowLeaderMutants,
   ...watchMutants,
 ];

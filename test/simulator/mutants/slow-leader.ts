@@ -1,0 +1,101 @@
+import { type Episode, withSlowLeaders } from "../slow-leader.ts";
+import type { Plan } from "../swarm.ts";
+import type { Mutant } from "./mutant.ts";
+
+/** Leaders that are slow or paused, and their leases. */
+export const slowLeaderMutants: readonly Mutant[] = [
+  {
+    name: "no-resignation-for-the-log",
+    file: "src/replica/node.ts",
+    from: "const starts = [this.#appendsSince[0], flushingSince]",
+    to: "const starts = [flushingSince]",
+    why: "A leader whose log hangs stays in office, and applies nothing.",
+    seenBy: ["slow leader"],
+    direct: playing(3, "log is slow", "log hangs"),
+  },
+  {
+    name: "no-resignation-for-the-store",
+    file: "src/replica/node.ts",
+    from: "const starts = [this.#appendsSince[0], flushingSince]",
+    to: "const starts = [this.#appendsSince[0]]",
+    why: "A leader whose store hangs stays in office, although its stage is full and it applies nothing.",
+    seenBy: ["slow leader"],
+    direct: playing(3, "store hangs"),
+  },
+  {
+    name: "no-resignation-for-the-loop",
+    file: "src/replica/strain.ts",
+    from: "const loopMs = this.#loopMs();",
+    to: "const loopMs = 0;",
+    why: "A leader that hardly gets a processor stays in office, and delays every request.",
+    seenBy: ["slow leader"],
+    direct: playing(3, "loop is blocked"),
+  },
+  {
+    name: "resignation-although-nobody-is-better",
+    file: "src/member/cluster/resignation.ts",
+    from: "const BETTER_SHARE = 0.25;",
+    to: "const BETTER_SHARE = 25;",
+    why: "If all disks are slow, each leader starts an election, which is slow, too.",
+    seenBy: ["slow leader"],
+    direct: playing(3, "all logs are slow"),
+  },
+  {
+    name: "resignation-for-a-minority",
+    file: "src/member/cluster/resignation.ts",
+    from: "better.length >= majority(voters.length)",
+    to: "better.length + 1 >= majority(voters.length)",
+    why: "The leader counts itself. Its successor cannot be elected without the disk that hangs.",
+    seenBy: ["slow leader"],
+    direct: playing(5, "too few are well"),
+  },
+  {
+    name: "no-step-down-after-a-failed-transfer",
+    file: "src/member/cluster/resignation.ts",
+    from: `    if (stillLeads()) replica.enqueue({ kind: "stepDown" });\n`,
+    to: "",
+    why: "A slow leader whose successor does not campaign stays in office.",
+    seenBy: ["slow leader"],
+    direct: playing(3, "log hangs", "log is slow", "store hangs"),
+  },
+  {
+    name: "unfit-member-campaigns-as-usual",
+    file: "raft/election.ts",
+    from: "(raft.isFit ? 0 : raft.config.electionTicks)",
+    to: "0",
+    why: "A member that has just given up its office for being slow wins the next election.",
+    seenBy: ["slow leader"],
+    direct: playing(5, "log hangs", "log is slow", "store hangs"),
+  },
+  {
+    name: "lease-expires-while-its-renewal-waits",
+    file: "src/member/leases/lease-clock.ts",
+    from: "const held = this.#hold(id);\n    const confirmed",
+    to: "const held = undefined;\n    const confirmed",
+    why: "A renewal arrives in time, and the lease expires while the leader waits for its quorum.",
+    seenBy: ["slow leader"],
+    direct: playing(3, "quorum is late"),
+  },
+  {
+    name: "lease-clock-runs-while-nothing-is-applied",
+    file: "src/member/leases/lease-keeper.ts",
+    from: "    if (machine.appliedIndex < this.#awaitedIndex) return;\n",
+    to: "",
+    why: "The leader answers no renewal. It never sees those that wait behind the first ones of a stream, and ends their leases.",
+    seenBy: ["slow leader"],
+    direct: playing(3, "all stores hang"),
+  },
+  {
+    name: "lease-clock-runs-during-a-pause",
+    file: "src/member/leases/lease-keeper.ts",
+    from: "env: this.#workingTime,",
+    to: "env: clock,",
+    why: "A paused leader that nobody has replaced revokes the leases whose renewals wait in its sockets.",
+    seenBy: ["slow leader"],
+    direct: playing(1, "leader is paused"),
+  },
+];
+
+function playing(members: number, ...episodes: readonly Episode[]): (plan: Plan) => Plan {
+  return (plan) => withSlowLeaders({ ...plan, members, preVote: true }, episodes);
+}

@@ -1,0 +1,11 @@
+import { expect, test } from "vitest";
+import { runPlan } from "./run.ts";
+import { EPISODES, withSlowLeaders } from "./slow-leader.ts";
+import { drawPlan } from "./swarm.ts";
+
+test.each([1, 3, 5])("slow and paused leaders in a cluster of %i", async (members) => {
+  const plan = withSlowLeaders({ ...drawPlan(`slow ${members}`), members, preVote: true });
+  const { failure, faults } = await runPlan(plan);
+  expect(failure).toBeUndefined();
+  for (const episode of EPISODES) expect(faults[`slow leader: ${episode}`]).toBe(1);
+});
