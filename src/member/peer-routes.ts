@@ -41,7 +41,10 @@ const PROTOBUF = "application/protobuf";
 
 const PROMOTE = "/members/promote/";
 
-/** Serves the requests of etcd's peer protocol, except for Raft messages. Invalid input gets an error response. */
+/**
+ * Serves the requests of etcd's peer protocol, except for Raft messages, and STRAIN_PATH. Invalid input gets an error
+ * response.
+ */
 export function createPeerRoutes(deps: PeerRouteDeps): PeerHttpHandler {
   return async (method, path, body, headers) => {
     switch (path) {

@@ -1,6 +1,7 @@
 import { randomBytes } from "node:crypto";
 import { afterAll, beforeAll, describe, expect, test } from "vitest";
-import { type Cluster, startCluster } from "./cluster.ts";
+import { type Cluster, type MemberProcess, quorate, startCluster } from "./cluster.ts";
+import { hangDisk, MAY_HANG } from "./hanging-disk.ts";
 import { alertQueries, dashboardQueries } from "./monitoring.ts";
 import { hasPrometheus, Prometheus } from "./prometheus.ts";
 import { until } from "./until.ts";
@@ -11,7 +12,7 @@ if (!hasPrometheus) console.warn("SKIPPED: prometheus is not on PATH, so no aler
 const EMPTY = ["Failed calls by status"];
 
 /** The alerts that these tests cause. Those about speed also fire on a busy machine. */
-const CAUSED = /Member|NoMajority|NoLeader|Alarm|StoreAlmostFull/;
+const CAUSED = /MemberDown|MemberUnreachable|NoMajority|NoLeader|Alarm|StoreAlmostFull/;
 
 /** In this order: each test leaves the cluster as the next one needs it. */
 describe.skipIf(!hasPrometheus)("Prometheus with the project's own rules", () => {
@@ -28,7 +29,7 @@ describe.skipIf(!hasPrometheus)("Prometheus with the project's own rules", () =>
     );
 
   beforeAll(async () => {
-    cluster = await startCluster(3, ["--metrics=extensive", `--quota-backend-bytes=${16 << 20}`]);
+    cluster = await startCluster(3, ["--metrics=extensive", `--quota-backend-bytes=${16 << 20}`], quorate, MAY_HANG);
     prometheus = await Prometheus.start(cluster);
   });
   afterAll(async () => {
@@ -58,6 +59,15 @@ describe.skipIf(!hasPrometheus)("Prometheus with the project's own rules", () =>
     second?.start();
     await cluster.ready();
     await until("the alerts end", async () => !CAUSED.test([...(await prometheus.firing())].join()));
+  });
+
+  test("a disk that hangs", async () => {
+    const [slow] = (await cluster.followers()) as [MemberProcess];
+    const heal = hangDisk(slow);
+    await cluster.client(await cluster.leader()).put("a", "c");
+    await fires("QuorateMemberTooSlow");
+    heal();
+    await until("the alert ends", async () => !(await prometheus.firing()).has("QuorateMemberTooSlow"));
   });
 
   test("a full quota", async () => {

@@ -232,6 +232,7 @@ export class SlowLeaders {
       const milliseconds = random.real(0.4, 0.6) * electionMs;
       world.hold(life, milliseconds);
       onChange();
+      world.schedule(undefined, milliseconds, "goes on", onChange);
       world.schedule(undefined, milliseconds + random.real(5, 15) + 5 * turnMs, "block", block);
     };
     block();

@@ -1,0 +1,12 @@
+import { rmSync, writeFileSync } from "node:fs";
+import type { MemberProcess } from "./cluster.ts";
+
+/** The environment of members whose disks can hang. */
+export const MAY_HANG = { NODE_OPTIONS: `--import=${new URL("hanging-disk.mjs", import.meta.url).href}` };
+
+/** Lets the writes of the member's log wait. Returns a function that lets them go on. */
+export function hangDisk({ dataDir }: MemberProcess): () => void {
+  const marker = `${dataDir}.hangs`;
+  writeFileSync(marker, "");
+  return () => rmSync(marker);
+}
