@@ -28,6 +28,8 @@ export interface Plan {
   readonly steps: readonly { readonly atMs: number; readonly fault: string }[];
 }
 
+/** The shortest time between two bursts of faults. */
+export const GAP_MS = 2_000;
 /** Up to this number, a round uses all kinds that it may use. */
 const FEW_KINDS = 8;
 
@@ -65,7 +67,7 @@ export function planOf({
   // Drawing without replacement gives a long round all kinds.
   let deck: string[] = [];
   // Faults come in bursts, in which they overlap. Between bursts, the clients get results that can be checked.
-  for (let atMs = 500; kinds.length > 0 && atMs < endMs; atMs += random.between(2_000, 6_000)) {
+  for (let atMs = 500; kinds.length > 0 && atMs < endMs; atMs += random.between(GAP_MS, 3 * GAP_MS)) {
     for (let left = random.between(1, 4); left > 0 && atMs < endMs; left--) {
       if (deck.length === 0) deck = random.shuffled(kinds);
       steps.push({ atMs, fault: deck.pop() as string });

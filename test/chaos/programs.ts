@@ -64,7 +64,8 @@ export async function buildTestProgram(replacements: readonly Replacement[] = []
     entryPoints: ["src/main.ts"],
     outfile,
     bundle: true,
-    packages: "external",
+    // These have native modules, or are optional.
+    external: ["classic-level", "msgpackr", "bufferutil", "utf-8-validate"],
     platform: "node",
     target: "node20",
     format: "cjs",
