@@ -105,7 +105,10 @@ function goneInTime(
     .filter(isCall)
     .filter((call) => call.outcome.kind === "ok" && readKind(call) === "linearizable");
   const troubles = events.flatMap((event) => {
-    if (event.kind === "leader") return [{ from: event.at, until: event.at }];
+    // The cluster may have had no leader since its last read, for example while all members were starting.
+    if (event.kind === "leader") {
+      return [{ from: reads.findLast(({ until }) => until < event.at)?.from ?? event.at, until: event.at }];
+    }
     return event.kind === "fault" ? [event] : [];
   });
   for (const { id, calls, endRevision } of leases) {
