@@ -2,6 +2,7 @@ import { readFileSync } from "node:fs";
 import { createProcessMetrics } from "./clients/metrics/process-metrics.ts";
 import { configOf } from "./config/command-line.ts";
 import type { Config } from "./config/config.ts";
+import { heal } from "./member/healing/healing.ts";
 import type { Host } from "./member/life.ts";
 import { logStart, MemberRunner } from "./member/runner.ts";
 import { createNodeHost } from "./node-host.ts";
@@ -13,7 +14,25 @@ import { ServiceManager } from "./platform/service-manager.ts";
 const LOG_FLUSH_MS = 2_000;
 
 /** Runs a member until a signal or an error ends the process. `words` are its flags. */
-export async function serve(words: readonly string[]): Promise<void> {
+export function serve(words: readonly string[]): Promise<void> {
+  return runWithLog(words, runMember, "failed to start the member");
+}
+
+/** Replaces the data of a stopped member by that of another one, and ends the process. `words` are the member's flags. */
+export function healOnce(words: readonly string[]): Promise<void> {
+  const run: Run = async (config, { logger }, exit) => {
+    const host = await createNodeHost(config, logger, createProcessMetrics());
+    // A signal ends the process at once, which is as safe as a crash.
+    await heal(config, host, "quorate heal was called", new AbortController().signal);
+    logger.info({}, "start the member as usual");
+    await exit(0);
+  };
+  return runWithLog(words, run, "failed to heal the member");
+}
+
+type Run = (config: Config, log: PinoLog, exit: Exit) => Promise<void>;
+
+async function runWithLog(words: readonly string[], run: Run, failure: string): Promise<void> {
   const config = configOf(words, readFileSync);
   if (config === undefined) return;
   let log: PinoLog;
@@ -25,12 +44,12 @@ export async function serve(words: readonly string[]): Promise<void> {
     return;
   }
   try {
-    await runMember(config, log, async (ending) => {
+    await run(config, log, async (ending) => {
       await log.flush(LOG_FLUSH_MS);
       endProcess(ending);
     });
   } catch (error) {
-    log.fatal({ error: messageOf(error), advice: adviceFor(error) }, "failed to start the member");
+    log.fatal({ error: messageOf(error), advice: adviceFor(error) }, failure);
     await log.flush(LOG_FLUSH_MS);
     process.exit(1);
   }

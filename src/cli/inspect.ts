@@ -117,7 +117,7 @@ function verdictOf({ best, hasQuorum }: Judgement): string {
   if (best === undefined) {
     return (
       "No member can be started with this data as it is. If other members run, `quorate rebuild` repairs a state store. A member " +
-      "with a damaged log must be replaced."
+      "with a damaged log needs `quorate heal`, or must be replaced."
     );
   }
   const { dataDir, log } = best;

@@ -126,6 +126,8 @@ interface ClusterConfig {
   readonly forceNewCluster: boolean;
   /** Whether the member may continue with the data of an etcd. */
   readonly adoptEtcd: boolean;
+  /** Whether the member replaces damaged or lost data by that of another member. */
+  readonly heal: boolean;
   /** The lowest version of etcd that this member reports, as X.Y. Undefined: that of the cluster. */
   readonly etcdVersion: string | undefined;
 }
@@ -351,6 +353,7 @@ function clusterConfig(flags: FlagReader, advertisePeerUrls: readonly string[]):
     initialClusterToken: discovery?.kind === "registry" ? discovery.token : flags.text("initial-cluster-token"),
     forceNewCluster: flags.bool("force-new-cluster"),
     adoptEtcd: flags.bool("adopt-etcd"),
+    heal: flags.bool("heal"),
     etcdVersion: etcdVersion(flags.text("etcd-version")),
   };
 }

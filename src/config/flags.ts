@@ -127,6 +127,12 @@ export const flags: readonly Flag[] = [
     "continue as the member of the stopped etcd whose data is in --data-dir (not in etcd)",
   ),
   flag(
+    "heal",
+    "bool",
+    "false",
+    "replace damaged or lost data by that of the other members, and keep the damaged data aside (not in etcd)",
+  ),
+  flag(
     "etcd-version",
     "text",
     "",

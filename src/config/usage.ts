@@ -9,6 +9,7 @@ export function usage(): string {
     "       quorate import DIR [flags]      create a member from a stopped etcd",
     "       quorate inspect DIR...          show what data directories contain",
     "       quorate rebuild [flags]         replace a damaged state store",
+    "       quorate heal [flags]            replace a damaged or lost log and store",
     "       quorate adopt --back DIR        turn a stopped member into an etcd",
     "       quorate hashkv PATH             print the hash of stored data",
     "       quorate status PATH             print the size and revision of the same",

@@ -16,6 +16,7 @@ import type { Env } from "../platform/env.ts";
 import { stateQuotaBytes } from "../platform/heap-limit.ts";
 import type { StateMachine } from "../state/machine.ts";
 import { type AdoptionDeps, adoptEtcd } from "./adoption.ts";
+import { HEAL_ADVICE, LostDataError, refuseHalfHealed } from "./damaged-data.ts";
 import { refuseEtcdData } from "./etcd-refusal.ts";
 import { refuseLowerVersion, refuseNewerCluster } from "./etcd-version.ts";
 import { forceNewCluster, refuseTornForce } from "./force-new-cluster.ts";
@@ -65,6 +66,7 @@ export interface BootDeps extends JoinDeps {
  */
 export async function bootstrap(config: Config, deps: BootDeps): Promise<MemberData> {
   const { disk, log } = deps;
+  await refuseHalfHealed(disk, config);
   const adopted = config.adoptEtcd
     ? await adoptEtcd(config, { ...deps, adoption: must(deps.adoption, "the host can adopt an etcd") })
     : undefined;
@@ -115,9 +117,9 @@ async function openData(
 
   const isNew = (await disk.list(state)).length === 0;
   if (isNew && isLogThere && (await isRebuilt(disk, memberDir))) {
-    throw new ConfigError(
+    throw new LostDataError(
       `the state store ${state} is missing. It was copied from another member, so the log cannot replace it: copy it again ` +
-        "(quorate rebuild --data-dir DATA-DIR --endpoints CLIENT-URL), or restore a backup; nothing was changed",
+        `(quorate rebuild --data-dir DATA-DIR --endpoints CLIENT-URL), ${HEAL_ADVICE}, or restore a backup; nothing was changed`,
     );
   }
   const backend = await deps.openBackend(state, { isJustWritten: adopted !== undefined });
@@ -174,9 +176,9 @@ async function refuseUnfinished(disk: Disk, config: Config): Promise<void> {
 
 function refuseLostLog(config: Config, machine: StateMachine): void {
   if (machine.appliedIndex === 0) return;
-  throw new ConfigError(
+  throw new LostDataError(
     `${config.dataDir}/member holds a state store at entry ${machine.appliedIndex}, but there is no log in ` +
-      `${config.walDir}: give this member its log back (--wal-dir); nothing was changed`,
+      `${config.walDir}: give this member its log back (--wal-dir), or ${HEAL_ADVICE}; nothing was changed`,
   );
 }
 

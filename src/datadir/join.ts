@@ -6,6 +6,7 @@ import { ConfigError, type PeerSpec } from "../config/flag-values.ts";
 import { PeerCallError, type PeerResponse } from "../peer/transport.ts";
 import { formatUrl, parseAddress } from "../platform/address.ts";
 import type { Logger } from "../platform/log.ts";
+import { HEAL_ADVICE, LostDataError } from "./damaged-data.ts";
 
 export interface ResolveDeps {
   readonly log: Logger;
@@ -145,9 +146,9 @@ function show({ clusterId, members }: Found): string {
  */
 export function refuseSecondLife(config: Config, members: readonly MemberRecord[], id: bigint): void {
   if (!members.some((member) => member.id === id && member.clientURLs.length > 0)) return;
-  throw new ConfigError(
+  throw new LostDataError(
     `member ${hexId(id)} has already been bootstrapped: the cluster knows it, but ${config.dataDir} holds no ` +
-      "data of it. Give it its data directory back, or replace it by a new member",
+      `data of it. Give it its data directory back, or replace it by a new member, or ${HEAL_ADVICE}`,
   );
 }
 

@@ -130,7 +130,7 @@ export async function takeBack(disk: Disk, memberDir: string, aside: string): Pr
   await disk.syncDirectory(memberDir);
 }
 
-function nameOf({ term, index }: LogPoint): string {
+export function nameOf({ term, index }: LogPoint): string {
   return `${STATE}-${hex16(term)}-${hex16(index)}`;
 }
 

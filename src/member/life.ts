@@ -12,6 +12,7 @@ import type { Observer } from "../platform/observer.ts";
 import { durationText } from "../platform/slow-steps.ts";
 import type { TokenSigner } from "../platform/token-signer.ts";
 import type { Passwords } from "./auth/passwords.ts";
+import { SelfHealing } from "./healing/self-healing.ts";
 import { type Member, startMember } from "./member.ts";
 
 const SLOW_SYNC_MS = 1_000;
@@ -59,8 +60,8 @@ export interface LifeEvents {
   readonly onFatal: (reason: unknown) => void;
   /** The member was removed from the cluster. The caller must end its life. */
   readonly onRemoved: () => void;
-  /** The member received a snapshot. The caller must end its life and open the next one from the disk. */
-  readonly onReplaced: () => void;
+  /** The member received a snapshot, or has another reason. The caller must end its life and open the next one from the disk. */
+  readonly onReplaced: (why?: string) => void;
 }
 
 /** One life of a member, from the opening of its data directory to its stop. */
@@ -72,8 +73,17 @@ export interface Life {
   end(graceMs: number, isReplaced?: boolean): Promise<void>;
 }
 
-export async function openLife(config: Config, host: Host, events: LifeEvents): Promise<Life> {
+/** `signal` ends the wait of a member that cannot heal yet. The result then rejects with its reason. */
+export async function openLife(
+  config: Config,
+  host: Host,
+  given: LifeEvents,
+  signal: AbortSignal = new AbortController().signal,
+): Promise<Life> {
   const { log } = host;
+  // A forced cluster has no other members.
+  const healing = config.heal && !config.forceNewCluster ? new SelfHealing(config, host, given) : undefined;
+  const events = { ...given, onFatal: healing?.onFatal ?? given.onFatal };
   const openBackend = (path: string, options?: OpenOptions): Promise<Backend> =>
     host.openBackend(path, events.onFatal, options);
   const { env, observer } = host;
@@ -91,9 +101,11 @@ export async function openLife(config: Config, host: Host, events: LifeEvents): 
   const onWalWrite = (bytes: number): void => {
     observer.logBytes += bytes;
   };
-  const found = await bootstrap(config, { ...host, openBackend, onWalSync, onWalWrite });
+  const open = () => bootstrap(config, { ...host, openBackend, onWalSync, onWalWrite });
+  const found = await (healing?.open(open, signal) ?? open());
   const data = (await host.onOpened?.(found)) ?? found;
-  const member = await startMember(config, data, { ...host, ...events });
+  const member = await startMember(config, data, { ...host, ...events, ...healing?.watch(data) });
+  healing?.started(member, data);
   log.info(
     {
       "member-id": hexId(data.memberId),
@@ -120,6 +132,7 @@ export async function openLife(config: Config, host: Host, events: LifeEvents): 
       } catch (error) {
         // A stop also makes `ready` reject. That is no error.
         if (hasEnded()) return;
+        if (healing?.ending !== undefined) return await healing.ending;
         throw error;
       }
       if (!hasEnded()) await opened(host.serveClients(member, stopping.signal));

@@ -25,6 +25,7 @@ import type { Passwords } from "./auth/passwords.ts";
 import { ClusterKeeper } from "./cluster/cluster-keeper.ts";
 import { versionsOf } from "./cluster/versions.ts";
 import { CountedChanges } from "./counted-changes.ts";
+import { Donor } from "./healing/donor.ts";
 import { LeaseKeeper } from "./leases/lease-keeper.ts";
 import { createServer, type MemberParts, RoleListeners } from "./member-server.ts";
 import { createPeerRoutes } from "./peer-routes.ts";
@@ -60,6 +61,10 @@ export interface MemberDeps {
    * once. Called once.
    */
   readonly onReplaced: () => void;
+  /** The member lacks entries that it has acknowledged. */
+  readonly onLostEntries?: (() => void) | undefined;
+  /** The alarm CORRUPT was raised for this member or for all members. */
+  readonly onCorrupt?: (() => void) | undefined;
 }
 
 export interface Member {
@@ -142,6 +147,7 @@ function createParts(
     nospaceNote: data.nospaceNote,
     onFatal,
   });
+  if (deps.onCorrupt !== undefined) upkeep.corruptionAlarm.onCorrupt(deps.onCorrupt);
   const cluster = new ClusterKeeper(config, data, { ...deps, replica, formerLife });
   const roles = new RoleListeners();
   const parts = { replica, access, watches, leases, upkeep, cluster, roles };
@@ -220,7 +226,9 @@ function founders({ machine, restored }: MemberData): NodeId[] {
 function routesOf(config: Config, env: Env, parts: Omit<MemberParts, "roles">): PeerHttpHandler {
   const { replica, access, leases, upkeep, cluster } = parts;
   const { cluster: members } = replica.machine;
+  const donor = new Donor(config, { replica, ready: cluster.ready, isCorrupt: () => upkeep.corruptionAlarm.isCorrupt });
   return createPeerRoutes({
+    donate: (to) => donor.donate(to),
     clusterId: replica.clusterId,
     cluster: members,
     unapplied: () => unapplied(replica.raft),

@@ -18,6 +18,7 @@ import type { Cluster } from "../state/machine.ts";
 import { promotionFailure } from "./cluster/membership.ts";
 import { STRAIN_PATH } from "./cluster/resignation.ts";
 import { type Versions, versionsJson } from "./cluster/versions.ts";
+import { type Donation, HEAL_PATH } from "./healing/donor.ts";
 import type { LeaseRequests } from "./leases/lease-requests.ts";
 import type { KvHash } from "./upkeep/kv-hashes.ts";
 import { POSITION_HEADER, type Position, positionText } from "./upkeep/store-comparison.ts";
@@ -34,6 +35,7 @@ export interface PeerRouteDeps {
   readonly hashKv: (revision: number, isFresh: boolean) => Promise<KvHash>;
   readonly position: () => Position;
   readonly strainMs: () => number;
+  readonly donate: (to: bigint) => Promise<Donation>;
   readonly versions: () => Versions;
 }
 
@@ -67,6 +69,7 @@ export function createPeerRoutes(deps: PeerRouteDeps): PeerHttpHandler {
       case STRAIN_PATH:
         return method === "GET" ? text(200, String(Math.round(deps.strainMs()))) : wrongMethod("GET");
       default:
+        if (path.startsWith(HEAL_PATH)) return method === "GET" ? healAnswer(deps, path) : wrongMethod("GET");
         if (!path.startsWith(PROMOTE)) return undefined;
         return method === "POST" ? promoteAnswer(deps, path.slice(PROMOTE.length), headers) : wrongMethod("POST");
     }
@@ -109,6 +112,14 @@ async function promoteAnswer(
     const isRefused = error === errors.memberNotLearner || error === errors.learnerNotReady;
     return text(error === errors.memberNotFound ? 404 : isRefused ? 412 : 500, promotionFailure(error));
   }
+}
+
+async function healAnswer({ donate, clusterId }: PeerRouteDeps, path: string): Promise<PeerHttpAnswer> {
+  const [, cluster, member] = /^([0-9a-f]{1,16})\/([0-9a-f]{1,16})$/.exec(path.slice(HEAL_PATH.length)) ?? [];
+  if (member === undefined) return text(400, `the path must be ${HEAL_PATH}CLUSTER-ID/MEMBER-ID`);
+  if (cluster !== hexId(clusterId)) return text(412, "cluster ID mismatch");
+  const donation = await donate(BigInt(`0x${member}`));
+  return "index" in donation ? text(200, String(donation.index)) : text(503, donation.refusal);
 }
 
 function versionAnswer({ versions }: PeerRouteDeps): PeerHttpAnswer {

@@ -49,7 +49,7 @@ export class MemberRunner {
   /** Resolves when the next life serves clients, or has failed. Undefined if there is no restart in progress. */
   #restarting: Promise<void> | undefined;
   #isFirst = true;
-  #isStopping = false;
+  readonly #stopping = new AbortController();
 
   constructor(config: Config, host: Host, events: RunnerEvents) {
     this.#config = config;
@@ -77,11 +77,22 @@ export class MemberRunner {
     await this.#restarting;
   }
 
+  get #isStopping(): boolean {
+    return this.#stopping.signal.aborted;
+  }
+
   async #live(): Promise<void> {
     // The flag applies only to the first life. A member that restarts from a snapshot has a leader.
     const config = this.#isFirst ? this.#config : { ...this.#config, forceNewCluster: false };
     this.#isFirst = false;
-    const life = await openLife(config, this.#host, { ...this.#events, onReplaced: () => this.#restart() });
+    const { signal } = this.#stopping;
+    let life: Life;
+    try {
+      life = await openLife(config, this.#host, { ...this.#events, onReplaced: (why) => this.#restart(why) }, signal);
+    } catch (error) {
+      if (signal.aborted && error === signal.reason) return;
+      throw error;
+    }
     // The member was stopped while it read its data.
     if (this.#isStopping) return await life.end(0);
     this.#life = life;
@@ -101,7 +112,7 @@ export class MemberRunner {
    * hangs.
    */
   async stop(): Promise<void> {
-    this.#isStopping = true;
+    this.#stopping.abort();
     await this.#formerEnd;
     await this.#life?.member.handOver();
     if (this.#life !== undefined) await this.#end(this.#life, STOP_GRACE_MS);
@@ -109,15 +120,15 @@ export class MemberRunner {
 
   /** Like `stop`, but keeps the leadership until the end, and breaks off the calls of clients. */
   async kill(): Promise<void> {
-    this.#isStopping = true;
+    this.#stopping.abort();
     await this.#formerEnd;
     if (this.#life !== undefined) await this.#end(this.#life, 0);
   }
 
-  #restart(): void {
+  #restart(why = "from a database snapshot"): void {
     const replaced = this.#life;
     if (this.#isStopping || replaced === undefined) return;
-    this.#host.log.info({}, "restarting from a database snapshot");
+    this.#host.log.info({}, `restarting ${why}`);
     this.#life = undefined;
     this.#formerEnd = this.#end(replaced, REPLACE_GRACE_MS, true);
     const restarting = this.#liveAgain()

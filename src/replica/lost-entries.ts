@@ -1,3 +1,4 @@
+import { HEAL_ADVICE } from "../datadir/damaged-data.ts";
 import type { Env } from "../platform/env.ts";
 import type { Logger } from "../platform/log.ts";
 
@@ -11,9 +12,11 @@ const REPEAT_MS = 10_000;
 export class LostEntries {
   readonly #env: Pick<Env, "now">;
   readonly #log: Logger;
+  readonly #onFound: (() => void) | undefined;
   #toldAt: number | undefined;
 
-  constructor(env: Pick<Env, "now">, log: Logger) {
+  constructor(env: Pick<Env, "now">, log: Logger, onFound?: () => void) {
+    this.#onFound = onFound;
     this.#env = env;
     this.#log = log;
   }
@@ -25,7 +28,8 @@ export class LostEntries {
     this.#log.error(
       { "last-index": last, "acknowledged-index": acknowledged },
       "this member has lost log entries that it had acknowledged: its data directory is an older copy, or the disk has lost " +
-        "writes; give it its newest data directory back, or replace it by a new member",
+        `writes; give it its newest data directory back, or replace it by a new member, or ${HEAL_ADVICE}`,
     );
+    this.#onFound?.();
   };
 }

@@ -40,6 +40,8 @@ export interface ReplicaDeps {
   readonly isCorrupt: () => boolean;
   readonly onReplaced: () => void;
   readonly onFatal: (error: unknown) => void;
+  /** Called repeatedly while this member lacks entries that it has acknowledged. */
+  readonly onLostEntries?: (() => void) | undefined;
 }
 
 /**
@@ -78,7 +80,7 @@ export class Replica {
     const { machine, backend, memberId, wal } = data;
     const { limits, maxRequestBytes, heartbeatMs, backendFlushMs, windowEntries, slowApplyMs, electionMs } = config;
     this.#slowLog = new SlowLog(env, log, { heartbeatMs, slowApplyMs }, observer);
-    this.#lostEntries = new LostEntries(env, log);
+    this.#lostEntries = new LostEntries(env, log, deps.onLostEntries);
     this.strain = new Strain(env, config);
     this.memberId = memberId;
     this.clusterId = data.clusterId;
@@ -156,6 +158,14 @@ export class Replica {
   }
 
   receiveSnapshot: Snapshots["receive"] = (message, file) => this.#snapshots.receive(message, file);
+
+  /** Starts to send the applied state to a member, as a snapshot that Raft has not asked for. */
+  sendState(to: bigint, term: number): void {
+    if (this.observer.sentSnapshots.of(hexId(to)).running > 0) return;
+    const { appliedIndex: index, appliedTerm, confState } = this.machine;
+    const snapshot = { metadata: { index, term: appliedTerm, confState }, data: new Uint8Array(0) };
+    this.#snapshots.send({ type: "MsgSnap", from: this.memberId, to, term, snapshot });
+  }
 
   /**
    * Replicates the command. `waiter` receives the result when this member has applied the command, which is then on the

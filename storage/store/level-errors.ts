@@ -10,9 +10,15 @@ export class BackendError extends Error {
 export function damagedError(path: string, cause: Error): BackendError {
   return new BackendError(
     `the state store ${path} is damaged (${cause.message}): it was not changed. If the log of this member is intact, get ` +
-      "the state from another running member: quorate rebuild --data-dir DATA-DIR --endpoints CLIENT-URL[,CLIENT-URL]",
+      "the state from another running member: quorate rebuild --data-dir DATA-DIR --endpoints CLIENT-URL[,CLIENT-URL]. " +
+      "quorate heal, with the flags of this member, replaces both store and log",
     { cause },
   );
+}
+
+/** Whether the error is from `damagedError`. Only its name and its message survive the way from another thread. */
+export function isStoreDamage(error: unknown): boolean {
+  return error instanceof BackendError && /^the state store .* is damaged \(/s.test(error.message);
 }
 
 /** The cause to report for damage in a file. */

@@ -59,7 +59,8 @@ export function segmentsAmong(directory: string, names: readonly string[]): Segm
 
 const WHAT_TO_DO =
   "The log was not changed. This member must not continue with a damaged log, because it would forget entries or votes that " +
-  "other members rely on. No command can repair a log: restore its original files, or replace the member (etcdctl member " +
+  "other members rely on. Get new data from the other members (quorate heal, with the flags of this member), " +
+  "restore its original files, or replace the member (etcdctl member " +
   "remove ID, etcdctl member add NAME, and a start with an empty data directory). The cluster works without this member as " +
   "long as a majority of its members runs.";
 
@@ -67,7 +68,8 @@ const WHAT_TO_DO =
 export function foreign(directory: string, { what, isStoreLost }: Mismatch): WalDamagedError {
   const whatToDo = isStoreLost
     ? "The log is intact. Its first entries were removed because a state store already had them: restore that store, or get " +
-      "the state from another running member (quorate rebuild --data-dir DATA-DIR --endpoints CLIENT-URL[,CLIENT-URL])"
+      "the state from another running member (quorate rebuild --data-dir DATA-DIR --endpoints CLIENT-URL[,CLIENT-URL]), " +
+      "or use quorate heal with the flags of this member"
     : `Start this member with its own log (--wal-dir). ${WHAT_TO_DO}`;
   return new WalDamagedError(
     `The state store and the log in ${directory} do not belong together: ${what}. ${whatToDo}`,

@@ -131,6 +131,7 @@ const boolFlags: readonly { flag: string; key?: keyof Config; fallback?: boolean
   { flag: "auto-tls" },
   { flag: "peer-auto-tls" },
   { flag: "force-new-cluster", key: "forceNewCluster", fallback: false },
+  { flag: "heal", key: "heal", fallback: false },
   { flag: "adopt-etcd", key: "adoptEtcd", fallback: false },
   { flag: "initial-election-tick-advance", key: "initialElectionTickAdvance", fallback: true },
   { flag: "pre-vote", key: "preVote", fallback: true },

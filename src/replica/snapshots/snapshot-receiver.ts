@@ -1,4 +1,5 @@
 import type { Backend } from "../../../storage/backend.ts";
+import type { BoltReader } from "../../../storage/bbolt/reader.ts";
 import type { Disk, DiskFile } from "../../../storage/disk/disk.ts";
 import { hexId } from "../../api/ids.ts";
 import { correctMembers } from "../../datadir/adopted-cluster.ts";
@@ -20,6 +21,8 @@ export interface SnapshotReceiverDeps {
   readonly commitIndex: () => number;
   /** Passes the saved snapshot to Raft. Resolves with whether the log will start from it. */
   readonly onReceived: (message: SnapshotMessage) => Promise<boolean>;
+  /** Looks at a valid file before its state can be taken. Throws to refuse it. */
+  readonly inspect?: (rows: BoltReader, index: number) => Promise<void>;
 }
 
 /**
@@ -153,6 +156,7 @@ export class SnapshotReceiver {
     } finally {
       observer.isBuildingStore = false;
     }
+    await this.#deps.inspect?.(bolt, metadata.index);
     await nameState(disk, memberDir, metadata);
     return { ...message, snapshot: { metadata, data: new Uint8Array(0) } };
   }

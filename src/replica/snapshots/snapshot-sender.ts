@@ -85,7 +85,8 @@ export class SnapshotSender {
   async #send({ from, to, term }: SnapshotMessage): Promise<void> {
     const { env, log, observer, backend, state, transport, isCorrupt, report, limits } = this.#deps;
     const { signal } = this.#stopping;
-    const metadata = { index: state.appliedIndex, term: state.appliedTerm, confState: state.confState };
+    // A message cannot name a term after its own, which a donor sets low (donor.ts). The file has the true one.
+    const metadata = { index: state.appliedIndex, term: Math.min(state.appliedTerm, term), confState: state.confState };
     const data = Buffer.from(v2StoreJson(state.cluster, metadata.index));
     const store = new OutgoingStore(backend);
     const held = { to, index: metadata.index };

@@ -1,0 +1,82 @@
+import type { BoltReader } from "../../../storage/bbolt/reader.ts";
+import type { LogPoint } from "../../../storage/wal/wal.ts";
+import { type PeerCallbacks, type SnapshotMessage, SnapshotRefusedError } from "../../peer/transport.ts";
+import { SnapshotReceiver, type SnapshotReceiverDeps } from "../../replica/snapshots/snapshot-receiver.ts";
+
+export interface IntakeDeps extends Omit<SnapshotReceiverDeps, "commitIndex" | "onReceived" | "inspect"> {
+  /** Called before anything is written to `memberDir`. */
+  readonly prepare: () => Promise<void>;
+  /** Returns why the state must not replace that of this member. */
+  readonly objectionTo: (rows: BoltReader, index: number) => Promise<string | undefined>;
+  /** Called when a transfer has ended, with or without a result. */
+  readonly onEnded: () => void;
+}
+
+/** The peer port of a member that heals. It takes one state that is recent enough, and no part in Raft. */
+export class Intake implements PeerCallbacks {
+  /** The received state. It is complete and on disk. */
+  point: LogPoint | undefined;
+  objection: string | undefined;
+  /** Why the last transfer failed. */
+  failure: string | undefined;
+  isReceiving = false;
+  readonly #deps: IntakeDeps;
+  readonly #receiver: SnapshotReceiver;
+  /** The lowest index that a donor has named during this healing. */
+  #floor: Promise<number> = Promise.resolve(Number.POSITIVE_INFINITY);
+
+  constructor(deps: IntakeDeps) {
+    this.#deps = deps;
+    this.#receiver = new SnapshotReceiver({
+      ...deps,
+      commitIndex: () => 0,
+      inspect: async (rows, index) => {
+        this.objection = await deps.objectionTo(rows, index);
+        if (this.objection !== undefined) throw new SnapshotRefusedError(409, this.objection);
+      },
+      onReceived: async ({ snapshot: { metadata } }) => {
+        this.point = { index: metadata.index, term: metadata.term };
+        return true;
+      },
+    });
+  }
+
+  /** Must be called when a donor is asked, because its state may arrive before its answer. `index` must not reject. */
+  expect(index: Promise<number | undefined>): void {
+    this.#floor = Promise.all([this.#floor, index]).then(([floor, named]) => Math.min(floor, named ?? floor));
+  }
+
+  async onSnapshot(message: SnapshotMessage, file: AsyncIterable<Buffer>): Promise<void> {
+    // A snapshot from before this healing may lack entries that this member has acknowledged.
+    const isRecent = message.snapshot.metadata.index >= (await this.#floor);
+    if (!isRecent || this.point !== undefined) throw new SnapshotRefusedError(503, "the member needs another state");
+    this.isReceiving = true;
+    try {
+      await this.#deps.prepare();
+      // The sender need not lead, so its term says nothing about the state.
+      await this.#receiver.receive({ ...message, term: Number.MAX_SAFE_INTEGER }, file);
+    } catch (error) {
+      this.failure = error instanceof Error ? error.message : String(error);
+      throw error;
+    } finally {
+      this.isReceiving = false;
+      this.#deps.onEnded();
+    }
+  }
+
+  /** Resolves when all disk access has ended. */
+  stop(): Promise<void> {
+    return this.#receiver.stop();
+  }
+
+  readonly handle = async () => ({ status: 503, body: "the member is healing\n" });
+  readonly isRemoved = (): boolean => false;
+  readonly onMessage = ignore;
+  readonly onUnreachable = ignore;
+  readonly onGone = ignore;
+  readonly onRemoved = ignore;
+}
+
+function ignore(): void {
+  // The member must not vote, acknowledge or confirm anything before it has its new data.
+}

@@ -1,0 +1,131 @@
+/** Decides when a member with --heal replaces its data: at its start, and for damage that it finds while it runs. */
+import { AlarmRequestAlarmAction, AlarmType } from "../../../proto/generated/etcdserverpb.ts";
+import type { Config } from "../../config/config.ts";
+import { ConfigError } from "../../config/flag-values.ts";
+import { asideNumbers, isDamage, isMarkedDamaged, LostDataError, markDamaged } from "../../datadir/damaged-data.ts";
+import { type MemberData, release } from "../../datadir/member-data.ts";
+import { memberDirOf } from "../../datadir/state-files.ts";
+import type { Member, MemberDeps } from "../member.ts";
+import { type HealingDeps, heal, OwnDataError } from "./healing.ts";
+import { PeerSearch } from "./peer-search.ts";
+
+/** Former data is never deleted. A disk that is damaged this often needs a person, before the copies fill it. */
+const MAX_COPIES = 10;
+/** A disk that hangs must not keep a damaged member running. */
+const MARK_MS = 2_000;
+
+export interface SelfHealingEvents {
+  readonly onFatal: (reason: unknown) => void;
+  /** The caller must end this life and open the next one. */
+  readonly onReplaced: (why: string) => void;
+}
+
+export class SelfHealing {
+  /** Set when this life must end because of damage. Resolves when the caller has been told. */
+  ending: Promise<void> | undefined;
+  readonly #config: Config;
+  readonly #deps: HealingDeps;
+  readonly #events: SelfHealingEvents;
+  #isOpen = false;
+  #hasHealed = false;
+
+  constructor(config: Config, deps: HealingDeps, events: SelfHealingEvents) {
+    this.#config = config;
+    this.#deps = deps;
+    this.#events = events;
+  }
+
+  /** Opens the data with `bootstrap`, after healing it if necessary. */
+  async open(bootstrap: () => Promise<MemberData>, signal: AbortSignal): Promise<MemberData> {
+    let found = await this.#examine(bootstrap);
+    if (typeof found === "string") {
+      await this.#heal(found, signal);
+      found = await bootstrap();
+    }
+    this.#isOpen = true;
+    return found;
+  }
+
+  /** Replaces `onFatal`. A member that has only lost data goes on in this process. After other damage, the next start heals. */
+  readonly onFatal = (error: unknown): void => {
+    const fail = (): void => this.#events.onFatal(error);
+    if (!isDamage(error)) return fail();
+    // While the data is opened, `bootstrap` rejects with the same error.
+    if (this.#isOpen) this.ending ??= this.#mark().then(error instanceof LostDataError ? this.#restart : fail, fail);
+  };
+
+  readonly #restart = (): void => this.#events.onReplaced("to heal");
+
+  watch(data: MemberData): Pick<MemberDeps, "onLostEntries" | "onCorrupt"> {
+    return {
+      onLostEntries: () => this.onFatal(new LostDataError("this member has lost log entries that it had acknowledged")),
+      onCorrupt: () => {
+        // The alarm is in the data, so it needs no mark. The timer lets the apply of its entry end first.
+        if (isNamedCorrupt(data)) this.#deps.env.setTimer(this.#restart, 0);
+      },
+    };
+  }
+
+  /** The alarm was about the former store. If the new one differs, too, the next comparison raises it again. */
+  started(member: Member, data: MemberData): void {
+    if (!this.#hasHealed || !isNamedCorrupt(data)) return;
+    const alarm = { action: AlarmRequestAlarmAction.DEACTIVATE, memberID: data.memberId, alarm: AlarmType.CORRUPT };
+    member.ready
+      .then(() => member.propose({ alarm }))
+      .catch((error: unknown) => this.#deps.log.warn({ error: String(error) }, "could not disarm the alarm CORRUPT"));
+  }
+
+  /** Returns the data, or why it must be healed. */
+  async #examine(bootstrap: () => Promise<MemberData>): Promise<MemberData | string> {
+    if (await isMarkedDamaged(this.#deps.disk, this.#config)) return "it found its data damaged or incomplete while it ran";
+    let data: MemberData;
+    try {
+      data = await bootstrap();
+    } catch (error) {
+      if (isDamage(error)) return error.message;
+      if (error instanceof ConfigError && (await this.#hasLostItsDisk())) return "it has run before, and has no data";
+      throw error;
+    }
+    if (!isNamedCorrupt(data)) return data;
+    await release(data);
+    return "the alarm CORRUPT names it";
+  }
+
+  /** The first start of a member fails early if the members have changed since --initial-cluster was written. */
+  async #hasLostItsDisk(): Promise<boolean> {
+    if ((await this.#deps.disk.list(memberDirOf(this.#config))).length > 0) return false;
+    const answers = await new PeerSearch(this.#config, this.#deps).ask();
+    return answers.some((answer) => typeof answer !== "string" && answer.own.clientURLs.length > 0);
+  }
+
+  async #heal(cause: string, signal: AbortSignal): Promise<void> {
+    const { disk, log } = this.#deps;
+    const { length } = await asideNumbers(disk, this.#config);
+    if (length >= MAX_COPIES) {
+      throw new ConfigError(
+        `this member does not heal again, because it has ${length} directories damaged-N in ${this.#config.dataDir} or ` +
+          `its --wal-dir: check the disk, and delete them; nothing was changed. The reason to heal: ${cause}`,
+      );
+    }
+    try {
+      await heal(this.#config, this.#deps, cause, signal);
+      this.#hasHealed = true;
+    } catch (error) {
+      if (!(error instanceof OwnDataError)) throw error;
+      // The member must run, so that the operator can compare its data and copy it.
+      log.error({ reason: error.message }, "this member does not heal, because it may have the last copy of some data");
+    }
+  }
+
+  #mark(): Promise<void> {
+    const { env, disk } = this.#deps;
+    return new Promise((resolve, reject) => {
+      const timer = env.setTimer(() => reject(new Error("the disk hangs")), MARK_MS);
+      markDamaged(disk, this.#config).then(resolve, reject).finally(() => timer.cancel());
+    });
+  }
+}
+
+function isNamedCorrupt({ machine, memberId }: MemberData): boolean {
+  return machine.alarms.list(AlarmType.CORRUPT).some(({ memberID }) => memberID === memberId);
+}

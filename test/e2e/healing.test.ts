@@ -1,0 +1,114 @@
+import { mkdir, readdir, readFile, rm } from "node:fs/promises";
+import { join } from "node:path";
+import { afterEach, expect, test } from "vitest";
+import { rpcs } from "../../proto/generated/services.ts";
+import { expectSameKeys } from "./agreement.ts";
+import { type Cluster, MemberProcess, quorate, startCluster } from "./cluster.ts";
+import { changeLargest, filesIn, flipped, walOf } from "./damage.ts";
+
+const FLAGS = ["--wal-segment-bytes=1048576", "--heartbeat-interval=50", "--election-timeout=500"];
+
+let cluster: Cluster;
+afterEach(() => cluster?.destroy());
+
+/** Runs `quorate heal` with the flags of the member. */
+function healOnce({ name, dataDir, clientPort, peerPort, flags }: MemberProcess): MemberProcess {
+  const command = new MemberProcess(name, dataDir, clientPort, peerPort, ["heal", ...flags], quorate);
+  command.start();
+  return command;
+}
+
+/** Stops the member. Returns the damaged file and its content. */
+async function damageLog(member: MemberProcess): Promise<{ readonly path: string; readonly content: Buffer }> {
+  await member.kill("SIGTERM");
+  const [path] = await filesIn(walOf(member), /\.wal$/);
+  await changeLargest([path], flipped);
+  return { path, content: await readFile(path) };
+}
+
+test("without the flag, the error names the command, which heals once and needs no user", async () => {
+  cluster = await startCluster(3, FLAGS);
+  const member = cluster.member(0);
+  const client = cluster.client(member);
+  await client.put("key", "value");
+  await client.unary(rpcs.AuthUserAdd, { name: "root", password: "secret" });
+  await client.unary(rpcs.AuthUserGrantRole, { user: "root", role: "root" });
+  await client.unary(rpcs.AuthAuthEnable, {});
+
+  const tooEarly = healOnce(member);
+  expect(await tooEarly.exited()).toMatchObject({ code: 1 });
+  expect(await readdir(member.dataDir)).toEqual(["member"]);
+
+  const { path, content } = await damageLog(member);
+  member.start();
+  expect(await member.exited()).toMatchObject({ code: 1 });
+  expect(member.log).toContain("quorate heal");
+
+  expect(await healOnce(member).exited()).toMatchObject({ code: 0 });
+  expect((await readFile(path.replace("/member/", "/damaged-1/member/"))).equals(content)).toBe(true);
+  member.start();
+  await cluster.ready();
+  await client.login("root", "secret");
+  expect((await client.range({ key: "key" })).count).toBe(1);
+});
+
+test("a member that was part of the only majority for a write waits for the other member that has it", async () => {
+  cluster = await startCluster(3, [...FLAGS, "--heal"]);
+  const holder = await cluster.leader();
+  const [victim, behind] = (await cluster.followers()) as [MemberProcess, MemberProcess];
+  await behind.kill();
+  await cluster.client(holder).put("key", "value");
+  await Promise.all([holder.kill(), victim.kill()]);
+  await rm(victim.dataDir, { recursive: true });
+
+  // Nobody answers, so it starts as a founder of a new cluster. It learns of its former life later.
+  victim.start();
+  await victim.logged("joined the cluster's peers");
+  behind.start();
+  await victim.logged("it has no leader");
+  expect(behind.log).not.toContain("elected leader");
+
+  holder.start();
+  await cluster.ready();
+  expect((await cluster.client(victim).range({ key: "key" })).count).toBe(1);
+  await expectSameKeys(cluster);
+});
+
+test("two damaged members of three wait and change nothing", async () => {
+  cluster = await startCluster(3, [...FLAGS, "--heal"]);
+  const [damaged, empty] = [cluster.member(0), cluster.member(1)];
+  const { path, content } = await damageLog(damaged);
+  await empty.kill();
+  await rm(empty.dataDir, { recursive: true });
+  for (const member of [damaged, empty]) member.start();
+  for (const member of [damaged, empty]) await member.logged("it has no leader");
+
+  for (const member of [damaged, empty]) expect(await member.kill("SIGTERM")).toMatchObject({ signal: "SIGTERM" });
+  expect((await readFile(path)).equals(content)).toBe(true);
+  expect(await readdir(damaged.dataDir)).toEqual(["member"]);
+  expect(await readdir(cluster.directory)).not.toContain(empty.name);
+});
+
+test("a member of two waits, and stops healing after ten copies", async () => {
+  cluster = await startCluster(2, [...FLAGS, "--heal"]);
+  const member = cluster.member(0);
+  await damageLog(member);
+  member.start();
+  await member.logged("the cluster has no majority without member");
+  await member.kill();
+
+  for (let n = 1; n <= 10; n++) await mkdir(join(member.dataDir, `damaged-${n}`));
+  member.start();
+  expect(await member.exited()).toMatchObject({ code: 1 });
+  expect(member.log).toContain("it has 10 directories damaged-N");
+});
+
+test("the only member keeps its damaged data", async () => {
+  cluster = await startCluster(1, [...FLAGS, "--heal"]);
+  const member = cluster.member(0);
+  const { path, content } = await damageLog(member);
+  member.start();
+  expect(await member.exited()).toMatchObject({ code: 1 });
+  expect(member.log).toContain("--initial-cluster names no other member");
+  expect((await readFile(path)).equals(content)).toBe(true);
+});
