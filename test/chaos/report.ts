@@ -20,6 +20,8 @@ const JUDGED: readonly (readonly [word: string, kinds: RegExp])[] = [
 /** The duration of these says nothing about the cluster. */
 const WAITS = /^(watch|lock|hold)$/;
 
+const KILLS = /^(kill|power-loss)-/;
+
 /** Returns the path of the page. A caller that has checked the round passes the verdicts. */
 export async function writeChaosReport(directory: string, verdicts = checkRound(directory)): Promise<string> {
   const file = join(directory, "report.html");
@@ -42,15 +44,20 @@ function reportOf(directory: string, verdicts: readonly Verdict[]): Report {
   });
   const operations = recorded.map((one): Operation => shifted(WAITS.test(one.kind) ? { ...one, isWait: true } : one));
   const faults = events.filter((event) => event.kind === "fault");
-  const phases = leadersOf(events, start + durationMs);
-  const named = events.flatMap((event) => ("member" in event ? [event.member] : []));
+  const phases = phasesOf(events, start + durationMs);
+  const named = events.flatMap((event) =>
+    event.kind === "fault" ? event.members : "member" in event ? [event.member] : [],
+  );
   const members = [...new Set([...founders, ...named])];
   const notes = [...events.flatMap(notesOf), { who: "nemesis", text: "all faults are undone", at: calmAt }];
   return {
     title: `Round ${seed}`,
     facts: [
       ["Settings", `seed ${seed}, ${founders.length} members, ${network}, election timeout ${electionMs} ms`],
-      ["Leaders", "A leader is drawn until the leader of a later term is known, even if it was down by then."],
+      [
+        "Members",
+        "A leader is drawn until it is killed or a later term has a leader. Members that were killed together are drawn as down until the last one is started.",
+      ],
     ],
     durationMs,
     members,
@@ -79,15 +86,21 @@ function timeOf(event: ChaosEvent): number {
   return event.kind === "fault" ? event.from : event.at;
 }
 
-function leadersOf(events: readonly ChaosEvent[], end: number): Phase[] {
+function phasesOf(events: readonly ChaosEvent[], end: number): Phase[] {
   const seen = events.filter((event) => event.kind === "leader").sort((a, b) => a.at - b.at);
   const leaders = seen.filter(
     (one) => one === seen.find(({ member, term }) => member === one.member && term === one.term),
   );
-  return leaders.map(({ member, term, at }) => {
-    const until = Math.max(at, leaders.find((other) => other.term > term)?.at ?? end);
+  const down = events
+    .filter((event) => event.kind === "fault")
+    .filter(({ name }) => KILLS.test(name))
+    .flatMap(({ members, from, until }) => members.map((member): Phase => ({ member, role: "down", from, until })));
+  const leading = leaders.map(({ member, term, at }): Phase => {
+    const kills = down.filter((one) => one.member === member && one.from > at).map(({ from }) => from);
+    const until = Math.max(at, Math.min(leaders.find((other) => other.term > term)?.at ?? end, ...kills));
     return { member, role: "leader", term, from: at, until };
   });
+  return [...down, ...leading];
 }
 
 function notesOf(event: ChaosEvent): Note[] {

@@ -127,6 +127,7 @@ describe.skipIf(CHROMIUM === undefined)("a report page", () => {
     story.events.push({ kind: "leader", member: "m1", term: 2, at: story.now });
     story.write(put(KEY, "a"));
     story.fault("isolate", 3_000);
+    story.events.push({ kind: "fault", name: "kill-one", members: ["m2"], detail: "", from: 1_500, until: 2_500 });
     story.now += 2_000;
     story.events.push({ kind: "leader", member: "m2", term: 3, at: story.now });
     story.write(put(KEY, "b"));
@@ -145,6 +146,7 @@ describe.skipIf(CHROMIUM === undefined)("a report page", () => {
 
     await press(page, "0");
     expect((await windowOf(page)).span).toBeGreaterThan(10);
+    expect(await drawn(page)).toMatch(/^down$/m);
     await page
       .getByRole("button", { name: /^Go to 2\.0/ })
       .first()

@@ -1,11 +1,11 @@
 /** The bands of faults and of clients. */
 import type { Fault, Operation } from "../model.ts";
-import { type Band, CHARACTER, LEFT } from "./pen.ts";
+import { type Band, CHARACTER, LEFT, type Pen } from "./pen.ts";
 import { describeOperation, duration } from "./text.ts";
 import { Track, tracksBy } from "./track.ts";
 
 const ROW = 16;
-const FAULT_ROWS = 5;
+const MOST_FAULT_ROWS = 8;
 /** The lanes of many clients become thinner, to fit into this height. */
 const CLIENTS_HEIGHT = 260;
 
@@ -14,30 +14,36 @@ export function describeFault({ name, members, detail, from, until }: Fault): st
   return [name, unnamed, detail, until > from ? `for ${duration(until - from)}` : ""].filter(Boolean).join(" ");
 }
 
+/** Puts each fault into the first row that is free, with room for `characters` of its text even if it is short. */
+function arrange(pen: Pen, faults: readonly Fault[], rows: number, characters: number) {
+  const ends = new Array<number>(rows).fill(0);
+  return faults.map((fault) => {
+    const [x, width] = pen.extent(fault, 3);
+    const free = ends.findIndex((end) => end <= x);
+    const row = free >= 0 ? free : ends.indexOf(Math.min(...ends));
+    const text = describeFault(fault);
+    const room = Math.max(width, Math.min(text.length + 2, characters) * CHARACTER);
+    ends[row] = Math.max(ends[row] ?? 0, x + room + 1);
+    return { fault, text, x, width, room, row, fits: free >= 0 };
+  });
+}
+
 export function faultLanes(faults: readonly Fault[]): Band {
   const track = new Track(faults);
+  const overlap = faults.reduce((most, { from }) => Math.max(most, track.within({ from, until: from }).length), 0);
+  const rows = Math.min(MOST_FAULT_ROWS, overlap + 1);
   return {
-    height: FAULT_ROWS * ROW + 6,
+    height: rows * ROW + 6,
     draw(pen, top) {
       pen.name("Faults", top + 12);
-      const ends = new Array<number>(FAULT_ROWS).fill(0);
       const shown = track.within(pen.window);
-      // A short fault has its name beside it, if there is room for that.
-      const hasRoom = shown.length * 100 < FAULT_ROWS * (pen.width - LEFT);
-      for (const fault of shown) {
-        const [x, width] = pen.extent(fault, 3);
-        const free = ends.findIndex((end) => end <= x);
-        const row = free >= 0 ? free : ends.indexOf(Math.min(...ends));
+      const characters = [60, 30, 20, 12].find((some) => arrange(pen, shown, rows, some).every(({ fits }) => fits));
+      for (const { fault, text, x, width, room, row, fits } of arrange(pen, shown, rows, characters ?? 0)) {
         const y = top + 4 + row * ROW;
-        const text = describeFault(fault);
-        const room = hasRoom
-          ? Math.max(width, Math.min(text.length + 2, shown.length < 8 ? 60 : 26) * CHARACTER)
-          : width;
         pen.box("fault", x, y, width, ROW - 2);
         if (pen.x(fault.from) >= LEFT) pen.box("unknown", x, y, 1.5, ROW - 2);
-        if (free >= 0) pen.text("ink", text, x + 4, y + ROW / 2, room - 6);
+        if (fits) pen.text("ink", text, x + 4, y + ROW / 2, room - 6);
         pen.spot(x, y, room, ROW, () => text);
-        ends[row] = Math.max(ends[row] ?? 0, x + room + 1);
       }
     },
   };

@@ -31,9 +31,9 @@ export function memberLanes(report: Report): Band {
     report.notes.map((note) => ({ ...note, from: note.at, until: note.at })),
     ({ who }) => who,
   );
-  const row = report.messages.length === 0 ? BAR + 10 : members.length > 5 ? 48 : 60;
+  const row = report.messages.length === 0 ? BAR + 16 : members.length > 5 ? 48 : 60;
   const middleOf = (name: string): number | undefined =>
-    members.includes(name) ? (members.indexOf(name) + 0.5) * row : undefined;
+    members.includes(name) ? (members.indexOf(name) + 0.5) * row + 6 : undefined;
 
   /** Each is a dot above the lane. The latest ones get their text, as far as there is room. */
   const drawNotes = (pen: Pen, member: string, y: number): void => {
@@ -92,7 +92,7 @@ export function memberLanes(report: Report): Band {
     const shown = all.length <= MOST_ARROWS ? all : all.filter(({ purpose }) => purpose === "election");
     if (shown !== all) {
       const hint = `Zoom in to see all ${count(all.length)} messages`;
-      pen.text("faint", hint, pen.width - hint.length * CHARACTER - 4, top + members.length * row + 3);
+      pen.text("faint", hint, pen.width - hint.length * CHARACTER - 4, top + members.length * row + 9);
     }
     if (shown.length > MOST_ARROWS) return;
     const labels: { readonly x: number; readonly y: number; readonly width: number }[] = [];
@@ -130,7 +130,7 @@ export function memberLanes(report: Report): Band {
   };
 
   return {
-    height: members.length * row + (report.messages.length === 0 ? 2 : 12),
+    height: members.length * row + (report.messages.length === 0 ? 2 : 16),
     middleOf,
     draw(pen, top) {
       for (const member of members) drawMember(pen, member, top + (middleOf(member) ?? 0));
