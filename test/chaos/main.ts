@@ -97,10 +97,14 @@ async function judge(directory: string, options: Options): Promise<Pick<Result, 
     const problems = events.flatMap((event) => (event.kind === "problem" ? event.text : []));
     return { faults, operations: 0, failures: ["the round did not finish", ...problems] };
   }
-  const failures = (await verdictsOf(directory, options)).flatMap(({ name, isSatisfied, summary }) =>
-    isSatisfied ? [] : `${name}: ${summary}`,
-  );
-  if (Object.keys(faults).length === 0) failures.push("no fault took effect");
+  const verdicts = await verdictsOf(directory, options);
+  const failures = verdicts.flatMap(({ name, isSatisfied, summary }) => (isSatisfied ? [] : `${name}: ${summary}`));
+  if (Object.keys(faults).length === 0) {
+    const summary = "no fault took effect";
+    failures.push(summary);
+    verdicts.push({ name: "faults", isSatisfied: false, checked: 0, summary, evidence: [] });
+  }
+  if (failures.length > 0 || options.keep) await writeChaosReport(directory, verdicts);
   return {
     faults,
     operations: operationsOf(directory).filter(({ outcome }) => outcome !== "unknown").length,
@@ -112,7 +116,7 @@ async function checkAgain(directory: string, options: Options): Promise<boolean>
   const verdicts = await verdictsOf(directory, options);
   for (const { name, isSatisfied, summary } of verdicts)
     console.log(`${isSatisfied ? "ok    " : "FAILED"} ${name}: ${summary}`);
-  console.log(`report: ${await writeChaosReport(directory)}`);
+  console.log(`report: ${await writeChaosReport(directory, verdicts)}`);
   return verdicts.every(({ isSatisfied }) => isSatisfied);
 }
 
@@ -161,7 +165,7 @@ async function runRounds(options: Options): Promise<boolean> {
     for (const failure of failures) console.log(`  ${failure}`);
     hasPassed &&= failures.length === 0;
     if (failures.length === 0 && !options.keep) rmSync(directory, { recursive: true });
-    else console.log(`  ${existsSync(join(directory, "round.json")) ? await writeChaosReport(directory) : directory}`);
+    else console.log(`  ${existsSync(join(directory, "round.json")) ? join(directory, "report.html") : directory}`);
     if (options.plant && failures.length > 0) break;
   }
   console.log(`\nTotals in ${file}\n${totalsText(readResults(file))}`);

@@ -110,9 +110,9 @@ function notesOf(event: ChaosEvent): Note[] {
   return [{ who: event.member, text, at: event.at }];
 }
 
-/** The start of the last operation of the evidence, or else the time of the event that the summary describes. */
-function momentOf({ evidence, summary }: Verdict, events: readonly ChaosEvent[]): number | undefined {
-  if (evidence.length > 0) return evidence.at(-1)?.from;
+/** The moment that the checker names, or else the time of the event that the summary describes. */
+function momentOf({ at, summary }: Verdict, events: readonly ChaosEvent[]): number | undefined {
+  if (at !== undefined) return at;
   const term = Number(/\bterm (\d+)/.exec(summary)?.[1]);
   const event =
     events.find((one) => one.kind === "problem" && summary.includes(one.text)) ??

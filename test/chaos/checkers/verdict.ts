@@ -19,6 +19,8 @@ export interface Verdict {
   readonly summary: string;
   /** The operations behind the first violations. */
   readonly evidence: readonly Operation[];
+  /** The start of the last operation behind the first violation that has any. */
+  readonly at?: number | undefined;
 }
 
 const VIOLATIONS_SHOWN = 3;
@@ -30,6 +32,7 @@ export class Findings {
   readonly #counts = new Map<string, number>();
   readonly #messages: string[] = [];
   readonly #evidence = new Set<Entry>();
+  #at: number | undefined;
 
   /** `least`: what the checker counts, and how many of each a round needs to prove anything. */
   constructor(name: string, least: Readonly<Record<string, number>>) {
@@ -45,6 +48,7 @@ export class Findings {
   report(message: string, ...evidence: readonly (Entry | undefined)[]): void {
     if (this.#messages.push(message) > VIOLATIONS_SHOWN) return;
     for (const entry of evidence) if (entry !== undefined) this.#evidence.add(entry);
+    if (this.#evidence.size > 0) this.#at ??= Math.max(...[...this.#evidence].map(({ from }) => from));
   }
 
   verdict(): Verdict {
@@ -61,6 +65,7 @@ export class Findings {
       checked: counts.reduce((sum, [, count]) => sum + count, 0),
       summary: problems.length > 0 ? problems.join("; ") : counts.map(([what, count]) => `${count} ${what}`).join(", "),
       evidence: [...this.#evidence].map(operationOf).sort((a, b) => a.from - b.from),
+      at: this.#at,
     };
   }
 }
