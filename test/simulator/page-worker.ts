@@ -9,6 +9,7 @@ import { parseArgs } from "node:util";
 import { mutants } from "./mutants/table.ts";
 import { planWithReleased, type ReleasedProgram } from "./program.ts";
 import { reportOf } from "./seed-report.ts";
+import { sometimesWithSlowLeaders } from "./slow-leader.ts";
 import { drawPlan } from "./swarm.ts";
 
 async function main(): Promise<void> {
@@ -16,7 +17,9 @@ async function main(): Promise<void> {
   const { values } = parseArgs({ options: { seed: text, out: text, mutant: text, released: text } });
   const { seed = "", out = "" } = values;
   const drawn = drawPlan(seed);
-  const plan = mutants.find(({ name }) => name === values.mutant)?.direct?.(drawn) ?? drawn;
+  const mutant = mutants.find(({ name }) => name === values.mutant);
+  const isPlain = mutant === undefined && values.released === undefined;
+  const plan = isPlain ? sometimesWithSlowLeaders(drawn) : (mutant?.direct?.(drawn) ?? drawn);
   const released: ReleasedProgram | undefined = values.released && createRequire(__filename)(values.released);
   const report = await (released ? reportOf(planWithReleased(plan), { released }) : reportOf(plan, {}));
   writeFileSync(out, JSON.stringify(report));
