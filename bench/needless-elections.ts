@@ -7,18 +7,21 @@ import { spawn } from "node:child_process";
 import { setTimeout as sleep } from "node:timers/promises";
 import { parseArgs } from "node:util";
 import { rpcs } from "../proto/generated/services.ts";
-import { type Cluster, startCluster } from "../test/e2e/cluster.ts";
+import { type Cluster, quorate, startCluster } from "../test/e2e/cluster.ts";
 
 interface Situation {
   /** Clients that write without a pause, at each member. */
   readonly writers: number;
   readonly busyProcesses?: number;
+  /** Of the members. */
+  readonly env?: Readonly<Record<string, string>>;
 }
 
 const SITUATIONS: Readonly<Record<string, Situation>> = {
   idle: { writers: 0 },
   "full-load": { writers: 200 },
   "busy-cores": { writers: 1, busyProcesses: 10 },
+  "slow-syncs": { writers: 10, env: { NODE_OPTIONS: `--import=${new URL("slow-syncs.mjs", import.meta.url)}` } },
 };
 
 const { values, positionals } = parseArgs({
@@ -47,8 +50,9 @@ async function write(cluster: Cluster, writers: number, end: number): Promise<nu
   return puts;
 }
 
-async function elections(name: string, { writers, busyProcesses = 0 }: Situation): Promise<number> {
-  const cluster = await startCluster(3, ["--auto-compaction-mode=periodic", "--auto-compaction-retention=30s"]);
+async function elections(name: string, { writers, busyProcesses = 0, env }: Situation): Promise<number> {
+  const flags = ["--auto-compaction-mode=periodic", "--auto-compaction-retention=30s"];
+  const cluster = await startCluster(3, flags, quorate, env);
   const term = async (): Promise<number> =>
     (await cluster.client(await cluster.leader()).unary(rpcs.MaintenanceStatus, {})).raftTerm;
   // They end with their parent, however that ends.
