@@ -144,6 +144,13 @@ const accepted: Record<string, (story: Story) => void> = {
     s.read(KEY);
     s.expire(0);
   },
+  "a lease that outlasts a long election": (s) => {
+    s.lease();
+    s.now += 12_000;
+    s.events.push({ kind: "leader", member: "m2", term: 9, at: s.now });
+    s.read(KEY);
+    s.expire(3_000);
+  },
   "a lease that ends while its client is cut off": (s) => {
     s.fault("partition-clients", 4_000);
     askInVain(s);

@@ -105,11 +105,9 @@ function goneInTime(
     .filter(isCall)
     .filter((call) => call.outcome.kind === "ok" && readKind(call) === "linearizable");
   const troubles = events.flatMap((event) => {
-    // The cluster may have had no leader since its last read, for example while all members were starting.
-    if (event.kind === "leader") {
-      return [{ from: reads.findLast(({ until }) => until < event.at)?.from ?? event.at, until: event.at }];
-    }
-    return event.kind === "fault" ? [event] : [];
+    if (event.kind !== "leader") return event.kind === "fault" ? [event] : [];
+    // There may have been no leader since the last read. The nemesis learns of an election a little after the clients.
+    return [{ from: reads.findLast(({ until }) => until < event.at - electionMs)?.from ?? 0, until: event.at }];
   });
   for (const { id, calls, endRevision } of leases) {
     if (endRevision === undefined) continue;
