@@ -166,7 +166,8 @@ async function runRounds(options: Options): Promise<boolean> {
     hasPassed &&= failures.length === 0;
     if (failures.length === 0 && !options.keep) rmSync(directory, { recursive: true });
     else console.log(`  ${existsSync(join(directory, "round.json")) ? join(directory, "report.html") : directory}`);
-    if (options.plant && failures.length > 0) break;
+    // A round with too little to check has not found the mistake.
+    if (options.plant && failures.some((failure) => !failure.includes("too little to check"))) break;
   }
   console.log(`\nTotals in ${file}\n${totalsText(readResults(file))}`);
   return hasPassed;
