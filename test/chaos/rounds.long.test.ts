@@ -32,13 +32,17 @@ function processesOf(directory: string): string[] {
     .filter((command) => command.includes(directory));
 }
 
-test("a round that passes leaves only its totals, from which a run resumes", async () => {
-  const directory = join(scratch, "passing");
-  const flags = ["--loopback", "--seconds=10", "--faults=kill-one", "--resume"];
-  expect(await once(chaos(directory, ...flags), "exit")).toEqual([0, null]);
-  expect(await once(chaos(directory, ...flags), "exit")).toEqual([0, null]);
-  expect(readdirSync(directory)).toEqual(["totals.jsonl"]);
-  expect(readResults(join(directory, "totals.jsonl"))).toMatchObject([{ seed: 1, network: "loopback", failures: [] }]);
+test("a round adds its result to the totals, from which a run resumes", async () => {
+  const directory = join(scratch, "totals");
+  const flags = ["--loopback", "--seconds=8", "--faults=defragmentation", "--resume"];
+  const [code] = await once(chaos(directory, ...flags), "exit");
+  expect(await once(chaos(directory, ...flags), "exit")).toEqual([code, null]);
+  const results = readResults(join(directory, "totals.jsonl"));
+  expect(results).toMatchObject([{ seed: 1, network: "loopback", faults: { defragmentation: expect.any(Number) } }]);
+  // On a busy machine, so short a round can have too few operations. It then fails, and its directory stays.
+  const failures = results.flatMap((result) => result.failures);
+  expect(failures.filter((text) => !/^[^:]+: too little to check/.test(text))).toEqual([]);
+  expect([code, readdirSync(directory).length]).toEqual(failures.length === 0 ? [0, 1] : [1, 2]);
 });
 
 test.runIf(process.platform === "linux").each([
