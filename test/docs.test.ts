@@ -61,6 +61,7 @@ const BLOCKS: Readonly<Record<string, string>> = {
   "ETCDCTL_ENDPOINTS=127.0.0.1:2379 etcdctl snapshot save backup.db": "test/e2e/backup.long.test.ts",
   "bin/quorate restore backup.db --data-dir data/new1 --name new1 \\": "test/e2e/backup.long.test.ts",
   "bin/quorate import /var/lib/etcd --data-dir data/new1 --name new1 \\": "test/e2e/backup.long.test.ts",
+  "bin/quorate heal --config-file /etc/quorate.yaml": "test/e2e/healing.test.ts",
   "bin/quorate rebuild --data-dir data/quorate1 --endpoints http://127.0.0.1:22379,http://127.0.0.1:32379":
     "test/e2e/disaster.long.test.ts",
   "cp -a data/quorate1 data/quorate1.copy": "test/e2e/disaster.long.test.ts",

@@ -136,14 +136,19 @@ export class MemoryDisk implements Disk {
   async rename(from: string, to: string): Promise<void> {
     await this.#enter("rename", to);
     const parent = this.#parent(from);
-    if (parent !== this.#parent(to)) throw refusal("EXDEV", to);
+    const target = this.#parent(to);
     const node = parent.names.get(posix.basename(from));
     if (node === undefined) throw refusal("ENOENT", from);
-    const replaced = parent.names.get(posix.basename(to));
+    const replaced = target.names.get(posix.basename(to));
     if (replaced?.kind === "directory" && replaced.names.size > 0) throw refusal("ENOTEMPTY", to);
     parent.names.delete(posix.basename(from));
-    parent.names.set(posix.basename(to), node);
-    parent.unsynced.push({ removed: posix.basename(from), set: [posix.basename(to), node] });
+    const set = [posix.basename(to), node] as const;
+    target.names.set(...set);
+    parent.unsynced.push({ removed: posix.basename(from), set: parent === target ? set : undefined });
+    if (parent === target) return;
+    // A crash never loses a file that moves to another directory, but may leave it in both.
+    target.durable.set(...set);
+    target.unsynced.push({ removed: undefined, set });
   }
 
   async remove(path: string): Promise<void> {

@@ -223,7 +223,7 @@ describe("a damaged state store", () => {
     member.start();
     expect(await member.exited()).toEqual({ code: 1, signal: null });
     expect(member.log).toMatch(/begins at entry \d+, and the state store is missing or new. The log is intact/);
-    expect(member.log).not.toContain("No command can repair");
+    expect(member.log).not.toContain("must not continue with a damaged log");
     expect(existsSync(join(member.dataDir, "member", "state"))).toBe(false);
     expect(member.log).toContain("quorate rebuild");
     expect((await rebuild(member, other.endpoint)).code).toBe(0);

@@ -4,17 +4,24 @@ import { afterEach, expect, test } from "vitest";
 import { rpcs } from "../../proto/generated/services.ts";
 import { expectSameKeys } from "./agreement.ts";
 import { type Cluster, MemberProcess, quorate, startCluster } from "./cluster.ts";
-import { changeLargest, filesIn, flipped, walOf } from "./damage.ts";
+import { changeLargest, changeValue, filesIn, flipped, walOf } from "./damage.ts";
+import { etcdBinary } from "./etcdctl.ts";
+import { until } from "./until.ts";
 
 const FLAGS = ["--wal-segment-bytes=1048576", "--heartbeat-interval=50", "--election-timeout=500"];
 
 let cluster: Cluster;
-afterEach(() => cluster?.destroy());
+const commands: MemberProcess[] = [];
+afterEach(async () => {
+  await Promise.all(commands.splice(0).map((command) => command.kill()));
+  await cluster?.destroy();
+});
 
 /** Runs `quorate heal` with the flags of the member. */
 function healOnce({ name, dataDir, clientPort, peerPort, flags }: MemberProcess): MemberProcess {
   const command = new MemberProcess(name, dataDir, clientPort, peerPort, ["heal", ...flags], quorate);
   command.start();
+  commands.push(command);
   return command;
 }
 
@@ -72,6 +79,39 @@ test("a member that was part of the only majority for a write waits for the othe
   await cluster.ready();
   expect((await cluster.client(victim).range({ key: "key" })).count).toBe(1);
   await expectSameKeys(cluster);
+});
+
+test("a store that differs and may have the only copy of a change is not replaced", async () => {
+  cluster = await startCluster(3, [...FLAGS, "--heal", "--corrupt-check-time=1s"]);
+  const [member] = (await cluster.followers()) as [MemberProcess];
+  await cluster.client(member).put("key", "the last value");
+  await member.kill("SIGTERM");
+  await changeValue(member, "the last value", true);
+  member.start();
+  await member.logged("it may have the last copy of some data");
+  await until("it runs again", () => /last copy.*ready to serve/s.test(member.log));
+  expect(await readdir(member.dataDir)).toEqual(["member"]);
+});
+
+test.skipIf(etcdBinary === undefined)("a member heals under a leader that is an etcd, but not from one", async () => {
+  cluster = await startCluster(3, [], [etcdBinary as string, quorate, quorate]);
+  const [etcd, donor, member] = cluster.members as [MemberProcess, MemberProcess, MemberProcess];
+  await cluster.client(etcd).put("key", "value");
+  await Promise.all([donor.kill(), member.kill()]);
+  await rm(member.dataDir, { recursive: true });
+  const command = healOnce(member);
+  await command.logged("it is an etcd or Quorate 0.1");
+  command.signal("SIGSTOP");
+
+  donor.start();
+  await cluster.ready([donor]);
+  const targetID = (await cluster.client(etcd).status()).header?.memberId ?? 0n;
+  await cluster.client(await cluster.leader()).unary(rpcs.MaintenanceMoveLeader, { targetID });
+  command.signal("SIGCONT");
+  expect(await command.exited()).toMatchObject({ code: 0 });
+  member.start();
+  await cluster.ready([member]);
+  expect((await cluster.client(member).range({ key: "key" })).count).toBe(1);
 });
 
 test("two damaged members of three wait and change nothing", async () => {

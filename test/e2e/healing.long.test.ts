@@ -1,0 +1,87 @@
+import { cp, readdir, rename, rm, truncate } from "node:fs/promises";
+import { join } from "node:path";
+import { afterEach, expect, test } from "vitest";
+import { rpcs } from "../../proto/generated/services.ts";
+import { expectAcknowledged, expectSameKeys, reconnecting } from "./agreement.ts";
+import { type Cluster, type MemberProcess, startCluster } from "./cluster.ts";
+import { changeLargest, changeValue, filesIn, flipped, stateOf, walOf } from "./damage.ts";
+import { Load } from "./load.ts";
+import { until } from "./until.ts";
+
+let cluster: Cluster;
+afterEach(() => cluster?.destroy());
+
+const remove = (path: string): Promise<void> => rm(path, { recursive: true });
+const segments = (member: MemberProcess) => filesIn(walOf(member), /\.wal$/);
+const copyOf = ({ dataDir }: MemberProcess): string => `${dataDir}.copy`;
+
+const DAMAGE: Record<string, (member: MemberProcess) => Promise<void>> = {
+  "flipped bytes in the log": async (member) => changeLargest(await segments(member), flipped),
+  "a zeroed start of the log": async (member) => changeLargest(await segments(member), (file) => file.fill(0, 0, 512)),
+  "a log that is cut": async (member) =>
+    changeLargest(await segments(member), (file, used) => file.subarray(0, used >> 1)),
+  "a lost log": (member) => remove(walOf(member)),
+  "flipped bytes in the store": async (member) =>
+    changeLargest(await filesIn(stateOf(member), /\.(ldb|log)$/), flipped),
+  "an empty manifest of the store": async (member) => {
+    for (const path of await filesIn(stateOf(member), /^MANIFEST/)) await truncate(path);
+  },
+  "a lost store": (member) => remove(stateOf(member)),
+  "an empty disk": (member) => remove(member.dataDir),
+  "an older copy of all data": async (member) => {
+    await remove(member.dataDir);
+    await rename(copyOf(member), member.dataDir);
+  },
+  "a row with a wrong checksum": (member) => changeValue(member, "first marked value", false),
+  "a wrong value with a valid checksum": (member) => changeValue(member, "second marked value", true),
+};
+
+test("eleven kinds of damage to one of three members heal under writes", { timeout: 400_000 }, async () => {
+  cluster = await startCluster(3, ["--heal", "--corrupt-check-time=1s", "--wal-segment-bytes=1048576"]);
+  const clients = cluster.members.map((member) => cluster.client(member));
+  const idsOf = () => Promise.all(clients.map(async (client) => (await client.status()).header?.memberId));
+  const ids = await idsOf();
+  await cluster.client(cluster.member(0)).put("first", "first marked value");
+  await cluster.client(cluster.member(0)).put("second", "second marked value");
+  const load = new Load(clients, 1, "load");
+
+  let victim = cluster.member(0);
+  for (const [round, [kind, damage]] of Object.entries(DAMAGE).entries()) {
+    const isCopy = kind.startsWith("an older copy");
+    // Only the leader to which a member has acknowledged entries can tell it that it has lost them.
+    const chosen = round % 2 === 0 ? (await cluster.followers())[0] : await cluster.leader();
+    // A member that has never healed still has its whole log, from which it creates a lost store.
+    if (kind !== "a lost store") victim = chosen as MemberProcess;
+    if (isCopy) {
+      await victim.kill("SIGTERM");
+      await cp(victim.dataDir, copyOf(victim), { recursive: true });
+      victim.start();
+      await cluster.ready();
+    }
+    await load.progress(100);
+    // So that the store has the applied entries when the member stops.
+    await reconnecting(() => cluster.client(victim).get("first"));
+    await victim.kill("SIGTERM");
+    await damage(victim);
+    victim.start();
+    // A row may be read only while the member runs. It then exits, and its supervisor starts it again.
+    await until(`healed: ${kind}`, () => !victim.running || victim.log.includes("healed this member"));
+    if (!victim.running) {
+      expect(kind, victim.log).toBe("a row with a wrong checksum");
+      victim.start();
+    }
+    await victim.logged("healed this member");
+    await until(`serves again: ${kind}`, () => /healed this member.*ready to serve/s.test(victim.log));
+    await cluster.ready();
+    const hasCopy = (await readdir(victim.dataDir)).some((name) => name.startsWith("damaged-"));
+    expect(hasCopy, kind).toBe(kind !== "an empty disk");
+    expect(await readdir(join(victim.dataDir, "member"))).not.toContain("healing");
+  }
+
+  await load.progress(100);
+  await load.stop();
+  await expectAcknowledged(cluster, load, "load");
+  await expectSameKeys(cluster);
+  expect(await idsOf()).toEqual(ids);
+  expect((await cluster.client(cluster.member(0)).unary(rpcs.MaintenanceAlarm, {})).alarms).toEqual([]);
+});

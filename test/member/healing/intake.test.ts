@@ -1,0 +1,46 @@
+import { expect, test, vi } from "vitest";
+import { Intake } from "../../../src/member/healing/intake.ts";
+import type { SnapshotMessage } from "../../../src/peer/transport.ts";
+import { Observer } from "../../../src/platform/observer.ts";
+import { MemoryDisk } from "../../../storage/disk/memory-disk.ts";
+import { createMemoryBackend } from "../../../storage/store/memory-backend.ts";
+import { FakeEnv } from "../../platform/fake-env.ts";
+
+function snapshotAt(index: number): SnapshotMessage {
+  const metadata = { index, term: 2, confState: { voters: [1n, 2n, 3n], learners: [] } };
+  return { type: "MsgSnap", from: 2n, to: 1n, term: 2, snapshot: { metadata, data: new Uint8Array(0) } };
+}
+
+async function* garbage(): AsyncIterable<Buffer> {
+  yield Buffer.alloc(100);
+}
+
+test("a snapshot is read only if it is as recent as a donor has said during this healing", async () => {
+  const ignore = (): void => undefined;
+  const prepare = vi.fn(async () => undefined);
+  const disk = new MemoryDisk();
+  await disk.makeDirectory("/incoming");
+  const intake = new Intake({
+    env: new FakeEnv(),
+    disk,
+    log: { debug: ignore, info: ignore, warn: ignore, error: ignore },
+    observer: new Observer(),
+    memberDir: "/incoming",
+    openBackend: async () => createMemoryBackend(),
+    prepare,
+    objectionTo: async () => undefined,
+    onEnded: ignore,
+  });
+  const offer = (index: number) => expect(intake.onSnapshot(snapshotAt(index), garbage())).rejects;
+
+  await offer(100).toThrow("needs another state");
+  intake.expect(Promise.resolve(undefined));
+  await offer(100).toThrow("needs another state");
+  intake.expect(Promise.resolve(50));
+  await offer(49).toThrow("needs another state");
+  expect(prepare).not.toHaveBeenCalled();
+
+  intake.expect(Promise.resolve(60));
+  await offer(50).toThrow("the file is of no use");
+  expect(intake.point).toBeUndefined();
+});
