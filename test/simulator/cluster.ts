@@ -99,7 +99,10 @@ export function createCluster(
 }
 
 /** The command line of a member. A joining member gets the current member list. */
-function commandLine({ number, isFounder }: Machine, plan: Plan, { newest }: Roster): string[] {
+function commandLine(machine: Machine, plan: Plan, { newest }: Roster): string[] {
+  const { number } = machine;
+  // A member that has to heal gets the current list, too.
+  const isFounder = machine.isFounder && !(plan.heals && machine.damage !== "none");
   const urls = isFounder
     ? Array.from({ length: plan.members }, (_, i) => peerUrl(i + 1))
     : newest.records.flatMap(({ peerURLs }) => peerURLs);
@@ -110,6 +113,7 @@ function commandLine({ number, isFounder }: Machine, plan: Plan, { newest }: Ros
     "initial-cluster": urls.map((url) => `m${hostOf(url)}=${url}`).join(),
     "initial-cluster-token": TOKEN,
     ...(isFounder ? {} : { "initial-cluster-state": "existing" }),
+    ...(plan.heals ? { heal: "true" } : {}),
     "heartbeat-interval": plan.heartbeatMs,
     "election-timeout": plan.electionMs,
     "pre-vote": String(plan.preVote),

@@ -31,7 +31,7 @@ const LATE_WRITES = 8;
 export function flipBit(machine: Machine, random: Random, entries?: Entries): Flip | undefined {
   if (entries !== undefined) return flipEntry(machine, random, entries);
   const { disk } = machine;
-  const all = disk.paths().filter((path) => path.endsWith(".wal"));
+  const all = disk.paths().filter(isSegment);
   const last = all.at(-1);
   if (last === undefined) return undefined;
   const where = random.pick(["header", "middle", "tail", "late", "late"] as const);
@@ -53,7 +53,7 @@ export function flipBit(machine: Machine, random: Random, entries?: Entries): Fl
  */
 function flipEntry({ disk }: Machine, random: Random, { from, through }: Entries): Flip | undefined {
   const places: { readonly path: string; readonly start: number; readonly end: number; readonly index: number }[] = [];
-  const paths = disk.paths().filter((path) => path.endsWith(".wal"));
+  const paths = disk.paths().filter(isSegment);
   for (const path of paths) {
     const content = disk.peek(path);
     const limit = path === paths.at(-1) ? (marksOf(content).at(-1) ?? 0) : content.length;
@@ -112,4 +112,9 @@ function place(
       return [marks[at] ?? 0, marks[at + 1] ?? 0];
     }
   }
+}
+
+/** Not those that a healing has moved aside. */
+function isSegment(path: string): boolean {
+  return path.endsWith(".wal") && !path.includes("/damaged-");
 }

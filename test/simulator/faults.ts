@@ -728,6 +728,7 @@ export class Faults {
       case "lostDisk":
         machine.damage = "lost";
         machine.disk = new MemoryDisk();
+        machine.copies = 0;
         history.probe({ ...probe, what: "lost" });
         this.#note(kind, `member ${number}`);
         break;

@@ -297,6 +297,8 @@ export type Probe = { readonly member: number; readonly life: number } & (
    * A fault removed or changed synced data on this member's disk. `lost` means that it returns with an empty disk. Its
    * earlier promises do not count any more. The plan keeps such members a minority.
    */
+  /** The member has replaced its data by the state at this entry. */
+  | { readonly kind: "healed"; readonly index: number; readonly term: number }
   | { readonly kind: "damaged"; readonly what: "lost" | "log" | "state" }
   /** Ready.softState reports that this member has become leader, or is no longer leader. */
   | { readonly kind: "leader"; readonly term: number }

@@ -26,10 +26,17 @@ export interface Machine {
   damage: "none" | "log" | "state" | "lost";
   /** The damage may look like an incomplete write at the end of the log. */
   damagedTail: boolean;
+  /** The number of copies of damaged data that its member had set aside when it last opened its data. */
+  copies: number;
   /** The data that is certainly on disk, according to the log. */
   durable: { readonly lastIndex: number; readonly term: number; readonly vote: bigint };
   /** It stays down until the end of the run. */
   retired: boolean;
+}
+
+/** The number of directories into which a healing has moved data. */
+export function copiesOn({ disk }: Machine): number {
+  return new Set(disk.paths().flatMap((path) => /^\/data\/damaged-\d+\//.exec(path) ?? [])).size;
 }
 
 export function createMachine(
@@ -54,6 +61,7 @@ export function createMachine(
     hasJoined: false,
     damage: "none",
     damagedTail: false,
+    copies: 0,
     durable: { lastIndex: 0, term: 0, vote: 0n },
     retired: false,
   };

@@ -10,12 +10,13 @@ import type { Env } from "../../src/platform/env.ts";
 import type { Logger } from "../../src/platform/log.ts";
 import { Observer as Measurements } from "../../src/platform/observer.ts";
 import type { ReadSlice } from "../../src/services/read-pace.ts";
+import { damagedError } from "../../storage/store/level-errors.ts";
 import type { MemoryBackend, MemoryBackendOptions } from "../../storage/store/memory-backend.ts";
 import type { WalBatch } from "../../storage/wal/wal.ts";
 import { fakePasswords } from "../member/auth/fake-passwords.ts";
 import type { FaultCounts } from "./fault-counts.ts";
 import type { History } from "./history.ts";
-import type { Machine } from "./machine.ts";
+import { copiesOn, type Machine } from "./machine.ts";
 import { lookAt, type Observer, observeMachine, observeWal, tellMembers } from "./probes.ts";
 import type { Roster } from "./roster.ts";
 import { driveDisk, storeHooks, tear } from "./sim-disk.ts";
@@ -198,8 +199,8 @@ export class Life implements Owner {
         passwords: fakePasswords,
         observer: new Measurements(),
         openBackend: async (path): Promise<MemoryBackend> => {
-          if (machine.damage === "state" && path.endsWith("/state")) {
-            throw new Error("the state store is damaged (simulated checksum)");
+          if (machine.damage === "state" && path.endsWith("/state") && copiesOn(machine) === machine.copies) {
+            throw damagedError(path, new Error("simulated checksum"));
           }
           return await machine.stores.open(disk, path, this.#storeHooks);
         },

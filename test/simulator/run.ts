@@ -1,4 +1,6 @@
+import type { Restored } from "../../raft/types.ts";
 import { ConfigError } from "../../src/config/flag-values.ts";
+import { isDamage } from "../../src/datadir/damaged-data.ts";
 import { DEFAULT_SLICE } from "../../src/services/read-pace.ts";
 import { WalDamagedError } from "../../storage/wal/wal.ts";
 import { checkAnswers, Permissions } from "./checkers/permissions.ts";
@@ -7,7 +9,7 @@ import { FaultCounts } from "./fault-counts.ts";
 import { Faults } from "./faults.ts";
 import { History, type Operation, type Violation } from "./history.ts";
 import { attachProbeCheckers, type Checked, checkHistory } from "./judge.ts";
-import type { Machine } from "./machine.ts";
+import { copiesOn, type Machine } from "./machine.ts";
 import type { Life, LifeDeps } from "./member-life.ts";
 import { Operator } from "./operator.ts";
 import { originalPuts, prepareFounders } from "./origin.ts";
@@ -74,7 +76,9 @@ function keysOf({ workload }: Plan): string[] {
 }
 
 /** Runs one seed, from the first start to the last check. */
-export async function runPlan(plan: Plan, options: RunOptions = {}): Promise<RunResult> {
+export async function runPlan(drawn: Plan, options: RunOptions = {}): Promise<RunResult> {
+  // The released version does not know the flag.
+  const plan = options.released === undefined ? drawn : { ...drawn, heals: false };
   const before = process.cpuUsage();
   options.released?.setLimits(limitsOfPlan(plan));
   const run = new Run(plan, await prepareFounders(plan), options);
@@ -122,6 +126,8 @@ class Run {
   readonly #witnesses = new Map<Life, { readonly lives: readonly Life[]; readonly faultChanges: number }>();
   /** The number of starts and ends of faults. */
   #faultChanges = 0;
+  /** The peer URLs of the newest membership. */
+  #addresses = "";
 
   constructor(plan: Plan, prepared: readonly Prepared[], options: RunOptions) {
     this.#plan = plan;
@@ -185,6 +191,7 @@ class Run {
       readSlice: { keys: plan.readSliceKeys, bytes: DEFAULT_SLICE.bytes },
       onOpened: (life, { memberId, restored, wal }) => {
         this.#roster.learn(memberId, life.machine.number);
+        if (plan.heals) this.#noteHealing(life, restored);
         this.#inspect(life, wal.lastIndex, restored.hardState);
         life.machine.hasJoined = true;
         this.#faults.booted(life.machine);
@@ -247,6 +254,7 @@ class Run {
     const calls = random.split("joining");
     this.#roster.onChange = () => {
       this.#callJoiners(() => (this.#faults.isOver ? 1 : calls.logReal(START_MS.from, START_MS.to)));
+      if (plan.heals) world.schedule(undefined, 0, "new list", () => this.#restartHealers());
       this.#changed();
     };
     history.onProbe = (probe) => this.#faults.seen(probe);
@@ -540,7 +548,15 @@ class Run {
       return;
     }
     const text = textOf(error);
-    if (machine.damage !== "none") {
+    if (
+      machine.damage !== "none" &&
+      this.#plan.heals &&
+      this.#roster.isMember(machine.number) &&
+      !/does not heal again/.test(text)
+    ) {
+      // It found the damage while it ran, or no member has answered. Its next start heals.
+      if (isDamage(error) || error instanceof ConfigError) return;
+    } else if (machine.damage !== "none") {
       machine.retired = true;
       this.counts.add(error instanceof WalDamagedError ? "damaged log refused" : `${machine.damage} disk refused`);
       return;
@@ -566,6 +582,30 @@ class Run {
     if (!voters.some((voter) => voter?.life?.booted?.machine.cluster.isRemoved(id))) return;
     machine.retired = true;
     this.counts.add("removed member ended");
+  }
+
+  /** A member that has healed is sound again. Its disk may then be damaged anew. */
+  #noteHealing({ machine, number }: Life, { before, hardState }: Restored): void {
+    const copies = copiesOn(machine);
+    if (copies === machine.copies && !(machine.damage === "lost" && before.index > 0)) return;
+    const where = { member: machine.number, life: number };
+    if (machine.damage === "none") this.#report("member", `member ${machine.number} has healed without damage`);
+    this.history.probe({ ...where, kind: "healed", ...before });
+    this.history.probe({ ...where, kind: "damaged", what: "lost" });
+    this.counts.add(`${machine.damage} disk healed`);
+    machine.copies = copies;
+    machine.damage = "none";
+    machine.durable = { lastIndex: before.index, term: hardState.term, vote: hardState.vote };
+  }
+
+  /** A member that waits to heal may have outdated addresses in its flags. */
+  #restartHealers(): void {
+    const addresses = this.#roster.newest.records.flatMap(({ peerURLs }) => peerURLs).join();
+    if (addresses === this.#addresses) return;
+    this.#addresses = addresses;
+    for (const { life, damage } of this.#cluster.machines) {
+      if (damage !== "none" && life?.booted === undefined) life?.end({ kind: "kill" });
+    }
   }
 
   /** After damage to a disk, a start must find everything that was promised from it, or fail. */

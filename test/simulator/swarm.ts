@@ -167,6 +167,8 @@ export interface Plan {
   readonly progressNotifyMs: number;
   /** Leaders store the remaining time of leases, far more often than usual. */
   readonly leaseCheckpoints: boolean;
+  /** Members run with --heal, so they return after damage to their disks. */
+  readonly heals: boolean;
   readonly workload: WorkloadPlan;
   readonly membership: MembershipPlan | undefined;
   readonly users: UsersPlan | undefined;
@@ -270,6 +272,7 @@ function drawShort(seed: string): Plan {
     readSliceKeys: random.pick([1, 3, 1_000]),
     progressNotifyMs: random.pick([100, 1_000, 600_000]),
     leaseCheckpoints: random.split("lease checkpoints").chance(0.2),
+    heals: random.split("healing").chance(0.4),
     workload: {
       clients,
       // Many slow clients send as many requests as few fast ones, and leave more unfinished ones at a disconnected

@@ -30,6 +30,7 @@ interface Promises extends Held {
  * - When any member returns an entry as committed, the entry was on the disks of a majority of the current voters.
  * - A member starts with every entry that it acknowledged, and with a term and vote that are not older than those in
  *   its messages, however its last life ended.
+ * - A member that has healed is at least as up to date as the last entry that it acknowledged before.
  * - A leader does not replace an entry that a member acknowledged to it in the same term, because it still counts that
  *   acknowledgement.
  * - At the end, every running member has applied every entry that any member applied, at the same index. log-matching
@@ -110,6 +111,13 @@ export function createDurability(history: Pick<History, "report" | "facts">): Pr
     // The data that it read is on disk.
     promises.acknowledged = promises.log.lastIndex;
     applied.set(member, probe.appliedIndex);
+  };
+
+  const healed = ({ log, acknowledged }: Held, probe: Probe & { readonly kind: "healed" }, { at }: Stamp): void => {
+    const last = log.at(acknowledged);
+    if (last === undefined || probe.term > last.term || (probe.term === last.term && probe.index >= last.index)) return;
+    const state = `member ${probe.member} heals to entry ${probe.index} of term ${probe.term}`;
+    history.report(name, `${state}, having acknowledged entry ${last.index} of term ${last.term}`, at);
   };
 
   const firstLost = (held: Held, probe: Probe & { readonly kind: "started" }): LogEntry | undefined => {
@@ -220,6 +228,9 @@ export function createDurability(history: Pick<History, "report" | "facts">): Pr
           break;
         case "voted":
           spoke(promises, probe.term, probe.vote);
+          break;
+        case "healed":
+          healed(promises, probe, stamp);
           break;
         case "damaged":
           if (probe.what !== "state") promises.isDamaged = true;

@@ -1,3 +1,4 @@
+import { healingMutants } from "./healing.ts";
 import { membershipMutants } from "./membership.ts";
 import type { Mutant } from "./mutant.ts";
 import { raftMutants } from "./raft.ts";
@@ -13,6 +14,7 @@ export const mutants: readonly Mutant[] = [
   ...membershipMutants,
   ...storageMutants,
   ...snapshotMutants,
+  ...healingMutants,
   ...stateMutants,
   ...serverMutants,
   ...slowLeaderMutants,
