@@ -11,6 +11,7 @@ import { rpcs } from "../proto/generated/services.ts";
 import { type Cluster, type MemberProcess, quorate, startCluster } from "../test/e2e/cluster.ts";
 import { type Relay, withDistantCluster } from "../test/e2e/distant-cluster.ts";
 import { etcdBinary } from "../test/e2e/etcdctl.ts";
+import { hangDisk, MAY_HANG } from "../test/e2e/hanging-disk.ts";
 import { until } from "../test/e2e/until.ts";
 import { machine } from "./machine.ts";
 import { OutageClient } from "./outage-client.ts";
@@ -20,9 +21,9 @@ type Strike = (leader: MemberProcess, id: bigint) => () => unknown;
 /** Runs `use` with a new cluster. */
 type Fault = (binary: string, use: (cluster: Cluster, strike: Strike) => Promise<void>) => Promise<void>;
 
-function onLoopback(strike: Strike): Fault {
+function onLoopback(strike: Strike, env = {}): Fault {
   return async (binary, use) => {
-    const cluster = await startCluster(3, [], binary);
+    const cluster = await startCluster(3, [], binary, env);
     await use(cluster, strike).finally(() => cluster.destroy());
   };
 }
@@ -51,6 +52,7 @@ const FAULTS: Readonly<Record<string, Fault>> = {
     leader.signal("SIGSTOP");
     return () => leader.signal("SIGCONT");
   }),
+  "disk-hangs": onLoopback(hangDisk, MAY_HANG),
   "cut-off": (binary, use) =>
     withDistantCluster(0, [], binary, (cluster, relays) => use(cluster, cutOff(cluster, relays))),
 };
@@ -70,6 +72,9 @@ async function round(cluster: Cluster, strike: Strike): Promise<OutageClient> {
   await cluster.ready();
   // A member that has just returned is no successor yet.
   await Promise.all(cluster.members.map((member) => until("a put", () => works(cluster, member))));
+  // A member that has given up its office counts as slow for a while.
+  for (const member of cluster.members)
+    await until("recovery", async () => (await cluster.client(member).status()).errors.length === 0);
   const leader = await cluster.leader();
   const { ID, header } = await cluster.client(leader).unary(rpcs.LeaseLeaseGrant, { TTL: 10 });
   const others = cluster.members.filter((member) => member !== leader).map((member) => cluster.client(member));
@@ -115,6 +120,8 @@ console.log("| Leader | Program | Puts: median | longest | Renewals: median | lo
 console.log(`|${"---|".repeat(7)}`);
 for (const name of positionals.length > 0 ? positionals : Object.keys(FAULTS)) {
   for (const [program, binary] of programs) {
+    // The disk of a static program cannot be made to hang from the outside.
+    if (name === "disk-hangs" && program === "etcd") continue;
     if (binary === undefined)
       throw new Error("etcd must be on the PATH: on Debian, scripts/install-etcd.sh downloads it");
     const done: OutageClient[] = [];

@@ -56,7 +56,9 @@ function tickFollower(raft: Raft): void {
   if (!isVoter(raft, raft.id)) return;
   // A leader that is silent for an election timeout counts as gone. The voters need not draw lots to find a successor.
   if (raft.electionElapsed >= raft.config.electionTicks) leaderGone(raft, raft.leader);
-  if (raft.electionElapsed < raft.electionTimeoutTicks + (raft.isFit ? 0 : raft.config.electionTicks)) return;
+  // Without pre-vote, each campaign of a fit member that cannot win would restart this wait before it is over.
+  const waits = !raft.isFit && raft.config.preVote;
+  if (raft.electionElapsed < raft.electionTimeoutTicks + (waits ? raft.config.electionTicks : 0)) return;
   if (raft.log.writes.length > 0) return;
   raft.yields = false;
   restartElectionTimer(raft);

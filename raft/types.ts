@@ -159,7 +159,7 @@ export type Input =
   | { readonly kind: "gone"; readonly node: NodeId }
   /** A leader becomes a follower in the same term. The others elect a new leader when they miss its heartbeats. */
   | { readonly kind: "stepDown" }
-  /** While a member is unfit to lead, it campaigns an election timeout later, so only if no other member was elected. */
+  /** While a member is unfit to lead, it campaigns an election timeout later, so only if no other member was elected. Needs preVote. */
   | { readonly kind: "fitness"; readonly isFit: boolean }
   /**
    * On a leader, transfers the leadership to this voter. On a follower that names itself, asks the leader for it.

@@ -61,8 +61,8 @@ export const slowLeaderMutants: readonly Mutant[] = [
   {
     name: "unfit-member-campaigns-as-usual",
     file: "raft/election.ts",
-    from: "(raft.isFit ? 0 : raft.config.electionTicks)",
-    to: "0",
+    from: "(waits ? raft.config.electionTicks : 0)",
+    to: "(waits ? 0 : 0)",
     why: "A member that has just given up its office for being slow wins the next election.",
     seenBy: ["slow leader"],
     direct: playing(5, "log hangs", "log is slow", "store hangs"),
