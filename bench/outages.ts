@@ -72,7 +72,7 @@ async function round(cluster: Cluster, strike: Strike): Promise<OutageClient> {
   await cluster.ready();
   // A member that has just returned is no successor yet.
   await Promise.all(cluster.members.map((member) => until("a put", () => works(cluster, member))));
-  // A member that has given up its office counts as slow for a while.
+  // A member that has given up the leadership counts as slow for a while.
   for (const member of cluster.members)
     await until("recovery", async () => (await cluster.client(member).status()).errors.length === 0);
   const leader = await cluster.leader();

@@ -54,7 +54,7 @@ export function tick(raft: Raft): void {
 function tickFollower(raft: Raft): void {
   raft.electionElapsed++;
   if (!isVoter(raft, raft.id)) return;
-  // A leader that is silent for an election timeout counts as gone. The voters need not draw lots to find a successor.
+  // A leader that is silent for an election timeout counts as gone. A fixed order is faster than random timeouts.
   if (raft.electionElapsed >= raft.config.electionTicks) leaderGone(raft, raft.leader);
   // Without pre-vote, each campaign of a fit member that cannot win would restart this wait before it is over.
   const waits = !raft.isFit && raft.config.preVote;

@@ -18,7 +18,7 @@ import { confirmReads, enqueueRead } from "./read-index.ts";
 import { handleAppend, handleAppendResponse, handleHeartbeat, handleHeartbeatResponse } from "./replication.ts";
 import { handleSnapshot } from "./snapshot.ts";
 import type { Leadership, Raft } from "./state.ts";
-import { becomeFollower, isMember, isVoter, progressOf } from "./state.ts";
+import { becomeFollower, isMember, isVoter, progressOf, restartElectionTimer } from "./state.ts";
 import type { Message, NodeId } from "./types.ts";
 import { NONE } from "./types.ts";
 
@@ -183,6 +183,8 @@ function stepInTerm(raft: Raft, message: InTerm): void {
 function follow(raft: Raft, leader: NodeId): boolean {
   if (raft.role === "leader") return false;
   if (raft.role !== "follower" || raft.yields) becomeFollower(raft, raft.term, leader);
+  // The member had taken this leader for gone, and was waiting for its turn.
+  if (raft.electionTimeoutTicks < raft.config.electionTicks) restartElectionTimer(raft);
   raft.electionElapsed = 0;
   raft.leader = leader;
   return true;

@@ -3,7 +3,7 @@
  *
  * 1. The state is received and built in `DATA-DIR/incoming`. The member's own data is unchanged.
  * 2. The file `member/healing` is created. From now on, no member starts with this directory.
- * 3. Log and state move to `DATA-DIR/damaged-N`. A log in a separate --wal-dir moves to `WAL-DIR/damaged-N`.
+ * 3. Log and state move to `DATA-DIR/damaged-N`. A log in a separate --wal-dir or on another disk moves to `WAL-DIR/damaged-N`.
  * 4. The received state is put in place, and a log is created that starts after it.
  * 5. The file `member/healing` is removed.
  *
@@ -19,6 +19,7 @@ import { memberDirOf, nameOf, stateFiles } from "./state-files.ts";
 
 const HEALING_MARK = "healing";
 const DAMAGED_MARK = "damaged";
+const PROBE = "probe";
 const ASIDE = /^damaged-(\d+)$/;
 
 export const HEAL_ADVICE = "get its data from the other members (quorate heal, with the flags of this member)";
@@ -39,6 +40,10 @@ export async function refuseHalfHealed(disk: Disk, config: Config): Promise<void
 /** Notes damage that the next start might not find by itself. */
 export function markDamaged(disk: Disk, config: Config): Promise<void> {
   return mark(disk, memberDirOf(config), DAMAGED_MARK);
+}
+
+export async function unmarkDamaged(disk: Disk, memberDir: string): Promise<void> {
+  if ((await disk.list(memberDir)).includes(DAMAGED_MARK)) await disk.remove(`${memberDir}/${DAMAGED_MARK}`);
 }
 
 export async function isMarkedDamaged(disk: Disk, config: Config): Promise<boolean> {
@@ -69,8 +74,16 @@ export async function replaceData(
 ): Promise<readonly string[]> {
   const memberDir = memberDirOf(config);
   const incoming = incomingDirOf(config);
+  if (!(await isOnSameDisk(disk, incoming, memberDir))) {
+    await disk.removeTree(incoming);
+    throw new ConfigError(
+      `this member cannot heal, because ${memberDir} is on another file system than ${config.dataDir}: mount that file ` +
+        "system at --data-dir itself; nothing was changed",
+    );
+  }
+  const isLogApart = config.walDir !== `${memberDir}/wal` || !(await isOnSameDisk(disk, incoming, config.walDir));
   await mark(disk, memberDir, HEALING_MARK);
-  const aside = await moveAside(disk, config);
+  const aside = await moveAside(disk, config, isLogApart);
   await disk.rename(`${incoming}/${nameOf(point)}`, stateFiles(memberDir).state);
   await disk.syncDirectory(incoming);
   await disk.syncDirectory(memberDir);
@@ -80,19 +93,31 @@ export async function replaceData(
   const wal = await createWal(disk, config.walDir, metadata, first, { segmentBytes: config.walSegmentBytes });
   await wal.close();
   await disk.removeTree(incoming);
-  if (await isMarkedDamaged(disk, config)) await disk.remove(`${memberDir}/${DAMAGED_MARK}`);
+  await unmarkDamaged(disk, memberDir);
   await disk.remove(`${memberDir}/${HEALING_MARK}`);
   await disk.syncDirectory(memberDir);
   return aside;
 }
 
+/** Whether files can move between the directories. Operators put parts of a data directory on other disks, by links or mounts. */
+async function isOnSameDisk(disk: Disk, incoming: string, other: string): Promise<boolean> {
+  await mark(disk, incoming, PROBE);
+  try {
+    await disk.rename(`${incoming}/${PROBE}`, `${other}/${PROBE}`);
+  } catch (error) {
+    if ((error as NodeJS.ErrnoException).code === "EXDEV") return false;
+    throw error;
+  }
+  await disk.remove(`${other}/${PROBE}`);
+  return true;
+}
+
 /** Moves files instead of the two directories, which hold the locks and may be mount points. */
-async function moveAside(disk: Disk, config: Config): Promise<readonly string[]> {
+async function moveAside(disk: Disk, config: Config, isLogApart: boolean): Promise<readonly string[]> {
   const { dataDir, walDir } = config;
   const memberDir = memberDirOf(config);
   const name = `damaged-${Math.max(0, ...(await asideNumbers(disk, config))) + 1}`;
   const aside = `${dataDir}/${name}`;
-  const isLogApart = walDir !== `${memberDir}/wal`;
   const logAside = isLogApart ? `${walDir}/${name}` : `${aside}/member/wal`;
   const stays = (file: string): boolean =>
     [HEALING_MARK, DAMAGED_MARK].includes(file) ||

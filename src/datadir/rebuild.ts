@@ -28,6 +28,7 @@ import { lookAtWal, readWalStart } from "../../storage/wal/wal-look.ts";
 import type { LogContent } from "../../storage/wal/wal-replay.ts";
 import { hexId } from "../api/ids.ts";
 import { storedPoint } from "../state/open-machine.ts";
+import { unmarkDamaged } from "./damaged-data.ts";
 import { contentOf, objectionTo, type StoreContent } from "./fuller-store.ts";
 import {
   dropUntaken,
@@ -106,7 +107,9 @@ export async function rebuildState(
     const look = await lookAtWal(disk, walDir, Number.POSITIVE_INFINITY);
     if (look?.damage !== undefined) throw look.damage;
     if (look?.content === undefined) throw nothingHere;
-    return await fromAny(places, sources, look.content, deps);
+    const rebuilt = await fromAny(places, sources, look.content, deps);
+    await unmarkDamaged(disk, memberDir);
+    return rebuilt;
   } finally {
     for (const lock of locks) await lock.release();
   }

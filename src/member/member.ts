@@ -23,6 +23,7 @@ import type { Command } from "../state/command.ts";
 import { AccessControl } from "./auth/access-control.ts";
 import type { Passwords } from "./auth/passwords.ts";
 import { ClusterKeeper } from "./cluster/cluster-keeper.ts";
+import { strainText } from "./cluster/resignation.ts";
 import { versionsOf } from "./cluster/versions.ts";
 import { CountedChanges } from "./counted-changes.ts";
 import { Donor } from "./healing/donor.ts";
@@ -241,7 +242,7 @@ function routesOf(config: Config, env: Env, parts: Omit<MemberParts, "roles">): 
     },
     readBarrier: () => replica.reads.barrier(PATIENT),
     hashKv: (revision, isFresh) => upkeep.hashes.ask(revision, isFresh),
-    strainMs: () => replica.strain.worstMs,
+    strain: () => strainText(replica),
     position: () => positionOf(replica.machine),
     versions: () => versionsOf(members, config.etcdVersion),
   });

@@ -34,7 +34,7 @@ export interface PeerRouteDeps {
   readonly readBarrier: () => Promise<void>;
   readonly hashKv: (revision: number, isFresh: boolean) => Promise<KvHash>;
   readonly position: () => Position;
-  readonly strainMs: () => number;
+  readonly strain: () => string;
   readonly donate: (to: bigint) => Promise<Donation>;
   readonly versions: () => Versions;
 }
@@ -67,7 +67,7 @@ export function createPeerRoutes(deps: PeerRouteDeps): PeerHttpHandler {
       case "/downgrade/enabled":
         return method === "GET" ? downgradeAnswer(deps) : wrongMethod("GET");
       case STRAIN_PATH:
-        return method === "GET" ? text(200, String(Math.round(deps.strainMs()))) : wrongMethod("GET");
+        return method === "GET" ? text(200, deps.strain()) : wrongMethod("GET");
       default:
         if (path.startsWith(HEAL_PATH)) return method === "GET" ? healAnswer(deps, path) : wrongMethod("GET");
         if (!path.startsWith(PROMOTE)) return undefined;

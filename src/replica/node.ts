@@ -234,7 +234,7 @@ export class Node {
     const { env, backend, onTick } = this.#deps;
     const dueAt = env.now() + this.#options.heartbeatMs;
     this.#tickTimer = env.setTimer(() => {
-      // Nobody waits for a flush until too many changes are staged.
+      // A flush delays the apply only when too many changes are staged.
       const flushingSince = backend.stagedBytes < this.#limits.stagedBytes ? undefined : this.#flusher.flushingSince;
       const starts = [this.#appendsSince[0], flushingSince].filter((since) => since !== undefined);
       onTick?.(env.now() - dueAt, starts.length === 0 ? undefined : Math.min(...starts));

@@ -1,4 +1,5 @@
-import { mkdir, readdir, readFile, rm } from "node:fs/promises";
+import { existsSync } from "node:fs";
+import { cp, mkdir, mkdtemp, readdir, readFile, rm, symlink } from "node:fs/promises";
 import { join } from "node:path";
 import { afterEach, expect, test } from "vitest";
 import { rpcs } from "../../proto/generated/services.ts";
@@ -151,4 +152,24 @@ test("the only member keeps its damaged data", async () => {
   expect(await member.exited()).toMatchObject({ code: 1 });
   expect(member.log).toContain("--initial-cluster names no other member");
   expect((await readFile(path)).equals(content)).toBe(true);
+});
+
+test.runIf(existsSync("/dev/shm"))("a log that is linked to another disk is set aside on that disk", async () => {
+  cluster = await startCluster(3, FLAGS);
+  const member = cluster.member(0);
+  await cluster.client(member).put("key", "value");
+  await damageLog(member);
+  const elsewhere = await mkdtemp("/dev/shm/quorate-log-");
+  try {
+    await cp(walOf(member), elsewhere, { recursive: true });
+    await rm(walOf(member), { recursive: true });
+    await symlink(elsewhere, walOf(member));
+    expect(await healOnce(member).exited()).toMatchObject({ code: 0 });
+    expect(await readdir(join(elsewhere, "damaged-1"))).toContainEqual(expect.stringMatching(/\.wal$/));
+    member.start();
+    await cluster.ready();
+    await expectSameKeys(cluster);
+  } finally {
+    await rm(elsewhere, { recursive: true });
+  }
 });

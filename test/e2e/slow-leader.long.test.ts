@@ -64,7 +64,7 @@ async function conditionOf(member: MemberProcess): Promise<object> {
 test.each([
   { cause: "its disk is too slow", impair: hangDisk },
   { cause: "its event loop is blocked again and again", impair: starve },
-])("a leader gives up its office because $cause, and no lease is lost", async ({ cause, impair }) => {
+])("a leader gives up the leadership because $cause, and no lease is lost", async ({ cause, impair }) => {
   cluster = await startCluster(3, [], quorate, MAY_HANG);
   const slow = await cluster.leader();
   const [follower] = (await cluster.followers()) as [MemberProcess];
@@ -76,7 +76,7 @@ test.each([
   const heal = impair(slow);
   const outlasted = sleep(OUTLASTS_LEASE_MS);
   await client.put("during", "the fault");
-  await slow.logged(`the leader gives up its office because ${cause}`);
+  await slow.logged(`the leader gives up the leadership because ${cause}`);
   await until("another member leads", async () => ![0n, slowId].includes((await client.status()).leader));
   const errors = [`etcdserver: gave up the leadership because ${cause}`];
   expect(await conditionOf(slow)).toEqual({ fit: 0, resignations: 1, errors });

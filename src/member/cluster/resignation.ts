@@ -16,8 +16,14 @@ export interface ResignationDeps {
   readonly electionMs: number;
 }
 
-/** The route at which a member tells its `Strain.worstMs`. Members of etcd and of Quorate 0.1 do not have it. */
+/** The route at which a member answers with `strainText`. Members of etcd and of Quorate 0.1 do not have it. */
 export const STRAIN_PATH = "/quorate/strain";
+
+/** The `Strain.worstMs` of this member, followed by the ids of the voters that it reaches. */
+export function strainText({ strain, machine, transport }: Replica): string {
+  const reached = machine.confState.voters.filter((id) => transport.activeSince(id) !== undefined);
+  return [Math.round(strain.worstMs), ...reached.map(hexId)].join(" ");
+}
 
 /** Another member is better only if it has at most this share of the leader's trouble. Less would cause needless elections. */
 const BETTER_SHARE = 0.25;
@@ -27,7 +33,7 @@ const RETRY_SHARE = 0.25;
 const CAUSES = { disk: "its disk is too slow", "event loop": "its event loop is blocked again and again" } as const;
 
 /**
- * A leader in trouble gives up its office if a majority without it is clearly better. With fewer, the next leader would have
+ * A leader in trouble gives up the leadership if a majority without it is clearly better. With fewer, the next leader would have
  * to wait for this member, too, or could not even be elected. So if all disks are slow, the leader stays.
  */
 export class Resignation {
@@ -78,7 +84,7 @@ export class Resignation {
     }
     this.#resignedFor = cause;
     replica.observer.resignations++;
-    log.warn({ ...fields, to: hexId(successor.id) }, `the leader gives up its office because ${CAUSES[cause]}`);
+    log.warn({ ...fields, to: hexId(successor.id) }, `the leader gives up the leadership because ${CAUSES[cause]}`);
     await leadership.transferTo(successor.id);
     if (stillLeads()) replica.enqueue({ kind: "stepDown" });
   }
@@ -92,22 +98,24 @@ export class Resignation {
       const asked = voters
         .filter((id) => id !== replica.memberId)
         .map(async (id) => {
-          if ((await this.#strainOf(id)) <= BETTER_SHARE * ownMs) better.push(id);
+          if ((await this.#strainOf(id, voters)) <= BETTER_SHARE * ownMs) better.push(id);
           if (better.length >= majority(voters.length)) resolve(better);
         });
       Promise.all(asked).then(() => resolve([]), reject);
     });
   }
 
-  /** A member that does not say is not known to be better. */
-  async #strainOf(id: bigint): Promise<number> {
+  /** A member is not better if it does not say, or if it would need the vote of this one to be elected. */
+  async #strainOf(id: bigint, voters: readonly bigint[]): Promise<number> {
     const { replica, electionMs } = this.#deps;
     try {
       // A blocked leader needs long to read the answer.
       const request = { method: "GET", path: STRAIN_PATH, timeoutMs: 5 * electionMs };
       const { status, body } = await replica.transport.request(id, request);
-      const text = body.toString();
-      return status === 200 && /^\d+\n$/.test(text) ? Number(text) : Number.POSITIVE_INFINITY;
+      const [ms = "", ...reached] = body.toString().trim().split(" ");
+      const others = voters.filter((other) => other !== replica.memberId && reached.includes(hexId(other)));
+      const canWin = others.length + 1 >= majority(voters.length);
+      return status === 200 && /^\d+$/.test(ms) && canWin ? Number(ms) : Number.POSITIVE_INFINITY;
     } catch (error) {
       if (error instanceof PeerCallError) return Number.POSITIVE_INFINITY;
       throw error;

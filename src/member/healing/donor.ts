@@ -27,6 +27,7 @@ export interface DonorDeps {
 export class Donor {
   readonly #config: Config;
   readonly #deps: DonorDeps;
+  readonly #committingFor = new Set<bigint>();
   #isReady = false;
 
   constructor(config: Config, deps: DonorDeps) {
@@ -48,11 +49,14 @@ export class Donor {
     if (refusal !== undefined) return { refusal };
     // The announcement changes nothing, every version of etcd knows it, and no alarm refuses it.
     const memberAttributes = { name: this.#config.name, clientUrls: [...this.#config.advertiseClientUrls] };
+    this.#committingFor.add(to);
     try {
       await replica.propose({ clusterMemberAttrSet: { memberID: replica.memberId, memberAttributes } });
     } catch (error) {
       if (!(error instanceof ApiError)) throw error;
       return { refusal: `it could not commit an entry (${error.message})` };
+    } finally {
+      this.#committingFor.delete(to);
     }
     replica.sendState(to, NO_LEADERS_TERM);
     return { index: replica.machine.appliedIndex };
@@ -66,6 +70,8 @@ export class Donor {
     if (voters.filter((id) => id !== to).length < majority(voters.length)) {
       return `the cluster has no majority without member ${hexId(to)}`;
     }
+    const isSending = replica.observer.sentSnapshots.of(hexId(to)).running > 0;
+    if (isSending || this.#committingFor.has(to)) return "it is already sending a state to this member";
     if (isCorrupt()) return "the alarm CORRUPT is active for its own store";
     if (replica.role.leader === NONE) return "it has no leader";
     return this.#isReady ? undefined : "it is starting";

@@ -21,7 +21,6 @@ import type { Disk } from "../../../storage/disk/disk.ts";
 import type { LogPoint, WalMetadata } from "../../../storage/wal/wal.ts";
 import { lookAtWal } from "../../../storage/wal/wal-look.ts";
 import { hexId } from "../../api/ids.ts";
-import { ETCD_API_VERSION } from "../../platform/version.ts";
 import { type Config, requestTimeoutMs } from "../../config/config.ts";
 import { ConfigError } from "../../config/flag-values.ts";
 import { incomingDirOf, isDamage, replaceData } from "../../datadir/damaged-data.ts";
@@ -31,9 +30,10 @@ import type { JoinDeps } from "../../datadir/join.ts";
 import { checkRowsBesideKeys, rowsBesideKeys } from "../../datadir/restored-machine.ts";
 import { StartResources } from "../../datadir/start-resources.ts";
 import { memberDirOf, stateFiles } from "../../datadir/state-files.ts";
-import { PeerCallError, type PeerCallbacks, type PeerIdentity, type PeerTransport } from "../../peer/transport.ts";
+import { type PeerCallbacks, PeerCallError, type PeerIdentity, type PeerTransport } from "../../peer/transport.ts";
 import type { Env } from "../../platform/env.ts";
 import type { Observer } from "../../platform/observer.ts";
+import { ETCD_API_VERSION } from "../../platform/version.ts";
 import { storedPoint } from "../../state/open-machine.ts";
 import { type Donation, HEAL_PATH } from "./donor.ts";
 import { Intake } from "./intake.ts";
@@ -229,7 +229,9 @@ class Healing {
     const { env, log } = this.#deps;
     if (reason !== this.#told.reason || env.now() - this.#told.at >= REPEAT_MS) {
       this.#told = { reason, at: env.now() };
-      const advice = "a majority of the voters must work without this member; its data is unchanged until then";
+      const advice =
+        "a majority of the voters must work without this member; its data is unchanged until then. If you have " +
+        "repaired that data, start the member without --heal";
       log.warn({ reason, advice }, "cannot heal yet");
     }
     await this.#sleep(this.#config.electionMs / 2);

@@ -50,6 +50,7 @@ export class Intake implements PeerCallbacks {
     // A snapshot from before this healing may lack entries that this member has acknowledged.
     const isRecent = message.snapshot.metadata.index >= (await this.#floor);
     if (!isRecent || this.point !== undefined) throw new SnapshotRefusedError(503, "the member needs another state");
+    if (this.isReceiving) throw new SnapshotRefusedError(503, "the member is receiving another state");
     this.isReceiving = true;
     try {
       await this.#deps.prepare();

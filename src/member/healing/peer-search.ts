@@ -54,6 +54,9 @@ export class PeerSearch {
     if (known !== undefined && known.nodeID !== own.id) {
       return `${url}: its member at this address is ${hexId(own.id)}, and the log is that of ${hexId(known.nodeID)}`;
     }
+    if (known === undefined && own.name !== "" && own.name !== this.#config.name) {
+      return `${url}: its member at this address has the name ${own.name}, and this one ${this.#config.name}`;
+    }
     return { url, clusterId, own };
   }
 

@@ -21,7 +21,7 @@ export interface SelfHealingEvents {
 }
 
 export class SelfHealing {
-  /** Set when this life must end because of damage. Resolves when the caller has been told. */
+  /** Set when this life must end because of damage. Resolves after `onFatal` or `onReplaced` was called. */
   ending: Promise<void> | undefined;
   readonly #config: Config;
   readonly #deps: HealingDeps;
@@ -49,9 +49,10 @@ export class SelfHealing {
   /** Replaces `onFatal`. A member that has only lost data goes on in this process. After other damage, the next start heals. */
   readonly onFatal = (error: unknown): void => {
     const fail = (): void => this.#events.onFatal(error);
-    if (!isDamage(error)) return fail();
+    if (!isDamage(error)) fail();
     // While the data is opened, `bootstrap` rejects with the same error.
-    if (this.#isOpen) this.ending ??= this.#mark().then(error instanceof LostDataError ? this.#restart : fail, fail);
+    else if (this.#isOpen)
+      this.ending ??= this.#mark().then(error instanceof LostDataError ? this.#restart : fail, fail);
   };
 
   readonly #restart = (): void => this.#events.onReplaced("to heal");
@@ -72,12 +73,16 @@ export class SelfHealing {
     const alarm = { action: AlarmRequestAlarmAction.DEACTIVATE, memberID: data.memberId, alarm: AlarmType.CORRUPT };
     member.ready
       .then(() => member.propose({ alarm }))
-      .catch((error: unknown) => this.#deps.log.warn({ error: String(error) }, "could not disarm the alarm CORRUPT"));
+      .catch((error: unknown) => {
+        const advice = "if it stays, run etcdctl alarm disarm";
+        this.#deps.log.warn({ error: String(error), advice }, "could not disarm the alarm CORRUPT");
+      });
   }
 
   /** Returns the data, or why it must be healed. */
   async #examine(bootstrap: () => Promise<MemberData>): Promise<MemberData | string> {
-    if (await isMarkedDamaged(this.#deps.disk, this.#config)) return "it found its data damaged or incomplete while it ran";
+    if (await isMarkedDamaged(this.#deps.disk, this.#config))
+      return "it found its data damaged or incomplete while it ran";
     let data: MemberData;
     try {
       data = await bootstrap();
@@ -121,7 +126,9 @@ export class SelfHealing {
     const { env, disk } = this.#deps;
     return new Promise((resolve, reject) => {
       const timer = env.setTimer(() => reject(new Error("the disk hangs")), MARK_MS);
-      markDamaged(disk, this.#config).then(resolve, reject).finally(() => timer.cancel());
+      markDamaged(disk, this.#config)
+        .then(resolve, reject)
+        .finally(() => timer.cancel());
     });
   }
 }
