@@ -28,7 +28,7 @@ import { lookAtWal, readWalStart } from "../../storage/wal/wal-look.ts";
 import type { LogContent } from "../../storage/wal/wal-replay.ts";
 import { hexId } from "../api/ids.ts";
 import { storedPoint } from "../state/open-machine.ts";
-import { unmarkDamaged } from "./damaged-data.ts";
+import { HEAL_ADVICE, unmarkDamaged } from "./damaged-data.ts";
 import { contentOf, objectionTo, type StoreContent } from "./fuller-store.ts";
 import {
   dropUntaken,
@@ -96,7 +96,7 @@ export async function rebuildState(
   const { memberDir, walDir, walOptions } = places;
   const nothingHere = new RebuildError(
     `there is no log of a member in ${walDir}: rebuild is for a member that has its log but lost its state. If the log is ` +
-      "lost, remove the member from the cluster and add a new one",
+      `elsewhere, add --wal-dir. If it is lost, ${HEAL_ADVICE}`,
   );
   if ((await lookAtWal(disk, walDir, Number.POSITIVE_INFINITY)) === undefined) throw nothingHere;
   await disk.makeDirectory(memberDir);

@@ -43,6 +43,12 @@ export class SelfHealing {
       found = await bootstrap();
     }
     this.#isOpen = true;
+    if (found.machine.cluster.members().length > 1 && new PeerSearch(this.#config, this.#deps).isHopeless) {
+      this.#deps.log.warn(
+        { advice: "list all members there, and set --initial-cluster-state=existing" },
+        "--initial-cluster names no other member, so this member cannot heal, and would found a new cluster on an empty disk",
+      );
+    }
     return found;
   }
 
