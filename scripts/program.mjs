@@ -2,7 +2,7 @@
  * Makes the files of dist/program/. They contain all JavaScript of the program and of its packages, so that a running member
  * reads none of them again. Only native modules are outside.
  */
-import { mkdirSync, writeFileSync } from "node:fs";
+import { mkdirSync, statSync, writeFileSync } from "node:fs";
 import { join, relative, sep } from "node:path";
 import { fileURLToPath } from "node:url";
 import { build } from "esbuild";
@@ -43,8 +43,9 @@ export async function joinProgram(folder, { inputs, define }) {
   });
   const loaders = [...local].sort().map((module) => `"${module}": () => require("./${module}")`);
   const stdin = { contents: `module.exports = { ${loaders} };`, resolveDir: root };
+  const node = [process.version, process.platform, process.arch, statSync(process.execPath).size].join();
   const files = {
-    "quorate.js": await joined("src/start"),
+    "quorate.js": await joined("src/start", {}, { BUILT_WITH: JSON.stringify(node) }),
     "main.js": main,
     "local.js": await joined(undefined, { ...asFunction, stdin }, define),
     "serve.js": { ...serve, text: withModules(serve.text) },

@@ -2,7 +2,7 @@
  * The first code that runs, as dist/program/quorate.js and in the single executable. It runs the bundle of main.ts with the
  * code that V8 compiled for it during the build, which halves the time of a command.
  */
-import { readFileSync } from "node:fs";
+import { readFileSync, statSync } from "node:fs";
 import { dirname, join } from "node:path";
 import { getRawAsset, isSea } from "node:sea";
 import { Script } from "node:vm";
@@ -14,7 +14,18 @@ function read(name: string): Buffer {
   return isSea() ? Buffer.from(getRawAsset(name) as ArrayBuffer) : readFileSync(join(folder, name));
 }
 
-/** V8 ignores a cache that is for another version or other flags, such as those of a member. */
+/** The version, system and size of the Node that made the caches. */
+declare const BUILT_WITH: string;
+
+/**
+ * V8 ignores a cache that is for another version or other flags, such as those of a member. It may crash on one of another
+ * build or processor, and a packed file is installed anywhere.
+ */
+function cache(name: string): Buffer | undefined {
+  const node = (): string => [process.version, process.platform, process.arch, statSync(process.execPath).size].join();
+  return isSea() || node() === BUILT_WITH ? read(name) : undefined;
+}
+
 function run(name: string, cachedData?: Buffer): unknown {
   const filename = join(folder, name);
   const module = { exports: {} };
@@ -33,8 +44,8 @@ let local: unknown;
 function load(id: string): unknown {
   if (id === "./serve.js") return run("serve.js");
   if (id !== "./local.js") return require(id);
-  local ??= run("local.js", read("local.cache"));
+  local ??= run("local.js", cache("local.cache"));
   return local;
 }
 
-run("main.js", read("main.cache"));
+run("main.js", cache("main.cache"));
