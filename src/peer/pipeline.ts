@@ -66,7 +66,7 @@ export class Pipeline {
   async #sendFrom(first: Message): Promise<void> {
     for (let message: Message | undefined = first; message !== undefined; message = this.#queue.shift()) {
       const url = this.#urls.current() ?? "";
-      const failure = await this.#post(url, encode(raftpb.Message, toWire(message)));
+      const failure = await this.#post(url, message);
       if (this.#closed) return;
       if (failure === undefined) continue;
       this.#urls.failed(url);
@@ -75,7 +75,8 @@ export class Pipeline {
     this.#inFlight--;
   }
 
-  async #post(url: string, body: Buffer): Promise<string | undefined> {
+  async #post(url: string, message: Message): Promise<string | undefined> {
+    const body = encode(raftpb.Message, toWire(message));
     // A long message gets more time, enough for 1 MB/s.
     const timeoutMs = this.#limits.writeTimeoutMs + body.length / 1000;
     try {
@@ -89,7 +90,8 @@ export class Pipeline {
         headers: { ...requestHeaders(this.#identity), "Content-Type": "application/protobuf" },
         body,
         timeoutMs,
-        repeatable: true,
+        // The leader may have appended a proposal before the connection broke, and would append it again (G-7).
+        repeatable: message.type !== "MsgProp",
       });
       if (this.#closed) return undefined;
       if (status === 204) {

@@ -1,7 +1,7 @@
 /**
  * The interface of the peer transport, which speaks etcd's peer protocol over HTTP/1.1.
  *
- * Messages may be lost. A receiver may get a message twice. Messages of one stream keep their order, but a message on
+ * Messages may be lost. A receiver may get a message twice, except for a proposal. Messages of one stream keep their order, but a message on
  * another stream or in a POST may overtake them. Nothing that a peer sends makes a method throw or block.
  */
 import type { Message, NodeId } from "../../raft/types.ts";

@@ -356,3 +356,29 @@ describe("a member is not harmed by a peer that it dials and that sends", () => 
     expect(a.transport.traffic(2n)?.receivedBytes).toBeGreaterThan(28 * 8);
   });
 });
+
+it("G-7: a forwarded proposal is not posted again if its connection breaks after the leader has read it", async () => {
+  const posted: string[] = [];
+  const peer = await fakePeer((request, response) => {
+    if (request.method !== "POST") return;
+    const chunks: Buffer[] = [];
+    request.on("data", (chunk) => chunks.push(chunk));
+    request.on("end", () => {
+      const isProposal = Buffer.concat(chunks).includes("only once");
+      posted.push(isProposal ? "proposal" : "heartbeat");
+      if (isProposal) request.socket.resetAndDestroy();
+      else response.writeHead(204).end();
+    });
+  });
+  // One at a time, so that the proposal uses the connection of the heartbeat, and a repetition would come before the next.
+  const member = await openMember(1n, { limits: { pipelineInFlight: 1 } });
+  member.transport.setPeers([{ id: 2n, urls: [peer.url] }]);
+  const entries = [{ type: 0 as const, data: Buffer.from("only once") }];
+  member.transport.send([
+    heartbeat(1n, 2n, 0),
+    { type: "MsgProp", from: 1n, to: 2n, term: 0, entries },
+    heartbeat(1n, 2n, 0),
+  ]);
+  await until(() => posted.length >= 3, "three requests");
+  expect(posted).toEqual(["heartbeat", "proposal", "heartbeat"]);
+});
