@@ -67,6 +67,7 @@ const COMPANIONS: Readonly<Record<string, Readonly<Record<string, string>>>> = {
 /** Flags that do not set anything, or that only Quorate has. */
 const LEFT_OUT: ReadonlySet<string> = new Set([
   "config-file",
+  "heal",
   "rpc-transport",
   "etcd-version",
   "wal-segment-bytes",
