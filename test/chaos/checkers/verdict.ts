@@ -1,27 +1,8 @@
+import type { Operation, Verdict } from "../../report/model.ts";
 import type { KeyValue, Request, Response } from "../../simulator/history.ts";
 import type { Entry, WatchMessage } from "../history.ts";
 
-/** An entry of the history in words. */
-export interface Operation {
-  readonly client: string;
-  readonly member?: string;
-  readonly kind: string;
-  readonly text: string;
-  readonly from: number;
-  readonly until: number;
-  readonly outcome: "ok" | "refused" | "unknown";
-}
-
-export interface Verdict {
-  readonly name: string;
-  readonly isSatisfied: boolean;
-  readonly checked: number;
-  readonly summary: string;
-  /** The operations behind the first violations. */
-  readonly evidence: readonly Operation[];
-  /** The start of the last operation behind the first violation that has any. */
-  readonly at?: number | undefined;
-}
+export type { Operation, Verdict };
 
 const VIOLATIONS_SHOWN = 3;
 
