@@ -15,7 +15,7 @@ test("the command line checks a member in the same way when it reads metrics", a
   const port = await freePort();
   await once(server.listen(port, "127.0.0.1"), "listening");
   const read = (ca: string, verifiesServer: boolean): Promise<unknown> => {
-    const access = { secureContext: new TlsContext({}, Buffer.from(ca)), verifiesServer };
+    const access = { secureContext: async () => new TlsContext({}, Buffer.from(ca)), verifiesServer };
     const session = { reach: async (url: string) => ({ url, access }) } as unknown as Session;
     return metricsOf(session, `https://127.0.0.1:${port}`);
   };
