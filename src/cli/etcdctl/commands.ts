@@ -317,6 +317,14 @@ export const commands: readonly Command[] = [
     load: async () => (await import("./mirror.ts")).makeMirror,
   },
   {
+    name: "backup",
+    args: "DIRECTORY",
+    about: "save a current snapshot under a new name, check it, and delete old ones",
+    flags: [flag("keep", "how many backups of this cluster stay in DIRECTORY; 0: all", "number", "0")],
+    load: async () =>
+      (await import("./backup.ts")).backupWith(withStores(async () => (await import("../status.ts")).status)),
+  },
+  {
     name: "edit",
     args: "KEY",
     about: "change a value in your editor ($VISUAL or $EDITOR)",

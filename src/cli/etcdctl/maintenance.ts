@@ -3,8 +3,9 @@ import { rpcs } from "../../../proto/generated/services.ts";
 import { hexId } from "../../api/ids.ts";
 import type { Action } from "./command.ts";
 import { badArguments, CommandFailure, exitCodeAfter, messageOf, requestMessage } from "./failure.ts";
-import { clamped, durationText, parseInt64, parseUint64 } from "./go-text.ts";
+import { clamped, durationText, parseInt64, parseUint64, quotedText } from "./go-text.ts";
 import type { Printer } from "./printer.ts";
+import { tableText } from "./table.ts";
 
 export const compaction: Action = async ({ args, flags, session, deps }) => {
   const [text, ...more] = args;
@@ -17,10 +18,21 @@ export const compaction: Action = async ({ args, flags, session, deps }) => {
   deps.out(`compacted revision ${revision}\n`);
 };
 
-export const listAlarms: Action = async ({ args, session, printer }) => {
+/** Scripts get etcdctl's lines, with decimal ids. People get a table, with the names and ids of `member list`. */
+export const listAlarms: Action = async ({ args, flags, session, printer, deps }) => {
   if (args.length > 0) throw badArguments("alarm list command accepts no arguments");
   const request = { action: AlarmRequestAlarmAction.GET };
-  showAlarms(printer, await (await session.connection).call(rpcs.MaintenanceAlarm, request, { isRepeatable: true }));
+  const connection = await session.connection;
+  const response = await connection.call(rpcs.MaintenanceAlarm, request, { isRepeatable: true });
+  const isForPerson = process.stdout.isTTY && !flags.isGiven("write-out") && response.alarms.length > 0;
+  if (printer.format !== "table" && !isForPerson) return showAlarms(printer, response);
+  const { members } = await connection.call(rpcs.ClusterMemberList, {}, { isRepeatable: true });
+  const rows = response.alarms.map(({ memberID, alarm }) => {
+    const name = members.find(({ ID }) => ID === memberID)?.name;
+    const member = memberID === 0n ? "(all members)" : name === undefined ? "(removed)" : quotedText(name).slice(1, -1);
+    return [alarmName(alarm), member, hexId(memberID)];
+  });
+  deps.out(tableText({ head: ["alarm", "name", "id"], rows }));
 };
 
 export const disarm: Action = async ({ args, session, printer }) => {
@@ -37,15 +49,16 @@ export const disarm: Action = async ({ args, session, printer }) => {
   showAlarms(printer, { header: undefined, alarms: disarmed }, header);
 };
 
+const alarmName = (type: number): string =>
+  Object.entries(AlarmType).find(([, number]) => number === type)?.[0] ?? String(type);
+
 function showAlarms(printer: Printer, response: AlarmResponse, header = response.header): void {
   const { alarms } = response;
-  const nameOf = (type: number): string =>
-    Object.entries(AlarmType).find(([, number]) => number === type)?.[0] ?? String(type);
   printer.response(rpcs.MaintenanceAlarm, response, {
-    simple: () => alarms.map(({ memberID, alarm }) => `memberID:${memberID} alarm:${nameOf(alarm)} `),
+    simple: () => alarms.map(({ memberID, alarm }) => `memberID:${memberID} alarm:${alarmName(alarm)} `),
     fields: () => [
       ...printer.headerFields(header),
-      ...alarms.flatMap(({ memberID, alarm }) => [`"MemberID" : ${memberID}`, `"AlarmType" : ${nameOf(alarm)}`, ""]),
+      ...alarms.flatMap(({ memberID, alarm }) => [`"MemberID" : ${memberID}`, `"AlarmType" : ${alarmName(alarm)}`, ""]),
     ],
   });
 }

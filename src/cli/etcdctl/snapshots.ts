@@ -1,6 +1,8 @@
 import { createHash } from "node:crypto";
 import { open, rename, rm } from "node:fs/promises";
+import { dirname } from "node:path";
 import { rpcs } from "../../../proto/generated/services.ts";
+import { syncDirectory } from "../../../storage/disk/directory-sync.ts";
 import type { Connection } from "../../connect/connection.ts";
 import type { Action } from "./command.ts";
 import { badArguments, CommandFailure, Exit, requestMessage } from "./failure.ts";
@@ -28,15 +30,20 @@ export const save: Action = async ({ args, flags, session, deps }) => {
   // Only a limit that the user has set counts, because large snapshots take long.
   const signal = flags.isGiven("command-timeout") ? AbortSignal.timeout(session.timeoutMs) : undefined;
   try {
-    await write(path, connection, signal);
+    await saveSnapshot(path, connection, signal);
   } catch (error) {
     throw new CommandFailure(Exit.interrupted, requestMessage(error));
   }
   deps.out(`Snapshot saved at ${path}\n`);
 };
 
-/** The file gets its name when it is complete and its checksum is right. */
-async function write(path: string, connection: Connection, signal: AbortSignal | undefined): Promise<void> {
+/** The file gets its name when it is complete, its checksum is right, and `check` has accepted it. */
+export async function saveSnapshot(
+  path: string,
+  connection: Connection,
+  signal: AbortSignal | undefined,
+  check?: (part: string) => Promise<void>,
+): Promise<void> {
   const part = `${path}.part`;
   const file = await open(part, "w", 0o600);
   const progress = progressLine();
@@ -63,11 +70,15 @@ async function write(path: string, connection: Connection, signal: AbortSignal |
     if (!hash.digest().equals(end)) throw new Error("the snapshot was damaged on its way: its checksum is wrong");
     await file.sync();
     await file.close();
+    progress.end();
+    await check?.(part);
     await rename(part, path);
+    await syncDirectory(dirname(path));
   } catch (error) {
     await file.close().catch(() => undefined);
     await rm(part, { force: true });
-    throw signal?.aborted === true ? new Error("context deadline exceeded") : error;
+    if (signal?.aborted !== true) throw error;
+    throw signal.reason?.name === "TimeoutError" ? new Error("context deadline exceeded") : signal.reason;
   } finally {
     signal?.removeEventListener("abort", cancel);
     progress.end();

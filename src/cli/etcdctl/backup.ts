@@ -1,0 +1,91 @@
+/** `quorate backup`: what a nightly job needs around `snapshot save`. */
+import { mkdir, readdir, rm } from "node:fs/promises";
+import { join } from "node:path";
+import { rpcs } from "../../../proto/generated/services.ts";
+import { hexId } from "../../api/ids.ts";
+import type { Connection } from "../../connect/connection.ts";
+import type { ClientDeps, Run } from "../subcommand.ts";
+import type { Action } from "./command.ts";
+import { badArguments, CommandFailure, Exit, isRequestError, messageOf, requestMessage } from "./failure.ts";
+import type { Session } from "./session.ts";
+import { saveSnapshot } from "./snapshots.ts";
+
+/** The names sort by time. */
+const NAME = /^backup-\d{8}T\d{6}Z-([0-9a-f]+)-rev(\d+)\.db$/;
+
+interface Source {
+  readonly connection: Connection;
+  readonly clusterId: string;
+  /** The backup contains at least this revision. */
+  readonly revision: number;
+}
+
+/** `status` is the subcommand that reads all rows of a file. */
+export const backupWith =
+  (loadStatus: () => Promise<Run<ClientDeps>>): Action =>
+  async ({ args, flags, session, deps }) => {
+    const [directory, ...more] = args;
+    if (!directory || more.length > 0) throw badArguments("backup expects one argument <directory>");
+    const keep = Number(flags.number("keep"));
+    if (keep < 0) throw badArguments("--keep must be a number of backups, or 0 for all");
+    await mkdir(directory, { recursive: true, mode: 0o700 });
+    const source = await currentMember(session);
+    const time = deps.wallTime().replace(/[-:]|\.\d+/g, "");
+    const name = `backup-${time}-${source.clusterId}-rev${source.revision}.db`;
+    const path = join(directory, name);
+    const limit = flags.isGiven("command-timeout") ? [AbortSignal.timeout(session.timeoutMs)] : [];
+    const signal = AbortSignal.any([deps.interruption(), ...limit]);
+    const status = await loadStatus();
+    let keys = 0;
+    await saveSnapshot(path, source.connection, signal, async (part) => {
+      let printed = "";
+      const out = (text: string | Uint8Array): string => (printed += text);
+      if ((await status(["--write-out=json", part], { ...deps, out })) !== 0) throw new Error("its check has failed");
+      keys = (JSON.parse(printed) as { totalKey: number }).totalKey;
+    }).catch((error: unknown) => {
+      throw new CommandFailure(Exit.failed, `no backup was saved, and none deleted: ${requestMessage(error)}`);
+    });
+    deps.out(`Saved and checked ${path}: ${keys} ${keys === 1 ? "key" : "keys"}\n`);
+    if (keep > 0) await prune(directory, name, source, keep, deps);
+  };
+
+/** A member that is cut off would give an old state. One that answers a linearizable read has all acknowledged writes. */
+async function currentMember(session: Session): Promise<Source> {
+  const failures: string[] = [];
+  for (const address of await session.addresses) {
+    try {
+      const connection = await session.connect([address]);
+      const { header } = await connection.call(rpcs.KVRange, { key: "\0", countOnly: true }, { isRepeatable: true });
+      return { connection, clusterId: hexId(header?.clusterId ?? 0n), revision: header?.revision ?? 0 };
+    } catch (error) {
+      if (isRequestError(error) && (error.reason === "userEmpty" || error.reason === "permissionDenied")) throw error;
+      if (!isRequestError(error) && !(error instanceof CommandFailure)) throw error;
+      failures.push(`  ${address}: ${isRequestError(error) ? requestMessage(error) : messageOf(error)}`);
+    }
+  }
+  throw new CommandFailure(
+    Exit.failed,
+    `no member has confirmed that its data is current:\n${failures.join("\n")}`,
+    "`quorate doctor` says why. `quorate snapshot save FILE` saves what one member has, also without a majority.",
+  );
+}
+
+/**
+ * Deletes only backups of this cluster that this command has named. One with a higher revision stays: the cluster has lost its
+ * data or was restored since, so that file may be the last copy.
+ */
+async function prune(directory: string, saved: string, source: Source, keep: number, deps: ClientDeps): Promise<void> {
+  const others = (await readdir(directory))
+    .filter((name) => name !== saved && NAME.exec(name)?.[1] === source.clusterId)
+    .sort()
+    .reverse();
+  for (const name of others.slice(keep - 1)) {
+    const path = join(directory, name);
+    if (Number(NAME.exec(name)?.[2]) > source.revision) {
+      deps.err(`Kept ${path}: it has a higher revision than the cluster. Delete it if nobody needs it.\n`);
+    } else {
+      await rm(path, { force: true });
+      deps.out(`Deleted ${path}\n`);
+    }
+  }
+}

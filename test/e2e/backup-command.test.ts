@@ -1,0 +1,59 @@
+import { mkdtemp, readdir, rm, stat, writeFile } from "node:fs/promises";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
+import { afterAll, beforeAll, describe, expect, test } from "vitest";
+import { freePorts } from "../ports.ts";
+import { type Cluster, quorate, startCluster } from "./cluster.ts";
+import { etcdBinary, run } from "./etcdctl.ts";
+import { metricsOf, sumOf } from "./metrics.ts";
+
+const programs = Object.entries({ quorate, etcd: etcdBinary }).filter(([, binary]) => binary !== undefined);
+
+describe.each(programs)("quorate backup of %s", (program, binary) => {
+  let cluster: Cluster;
+  let directory: string;
+  beforeAll(async () => {
+    directory = await mkdtemp(join(tmpdir(), "quorate-backups-"));
+    cluster = await startCluster(3, [], binary);
+    await cluster.client(cluster.member(0)).put("a", "1");
+  });
+  afterAll(async () => {
+    await cluster?.destroy();
+    await rm(directory, { recursive: true, force: true });
+  });
+  const backUp = (endpoints: readonly string[], ...flags: string[]) =>
+    run(quorate, ["backup", directory, `--endpoints=${endpoints}`, "--dial-timeout=1s", ...flags]);
+
+  test("passes over a member that is down, and deletes only old backups that cannot be the last copy", async () => {
+    const id = (await cluster.client(cluster.member(0)).status()).header?.clusterId.toString(16);
+    const [beforeLoss, oldest, old, ofOther, foreign] = [
+      `backup-20190101T000000Z-${id}-rev900.db`,
+      `backup-20200101T000000Z-${id}-rev1.db`,
+      `backup-20200102T000000Z-${id}-rev1.db`,
+      "backup-20200101T000000Z-abc-rev1.db",
+      "before-upgrade.db",
+    ];
+    for (const name of [beforeLoss, oldest, old, ofOther, foreign]) await writeFile(join(directory, name), "");
+    const { code, stdout, stderr } = await backUp(
+      [`127.0.0.1:${await freePorts(1)}`, ...cluster.endpoints],
+      "--keep=2",
+    );
+    expect([code, stderr]).toEqual([0, expect.stringContaining(`Kept ${join(directory, beforeLoss)}`)]);
+    const [, saved = ""] = /^Saved and checked .*\/(backup-.*-rev2\.db): 1 key\nDeleted .*\n$/.exec(stdout) ?? [];
+    expect((await readdir(directory)).sort()).toEqual([beforeLoss, ofOther, old, saved, foreign].sort());
+    expect((await stat(join(directory, saved))).mode & 0o777).toBe(0o600);
+    if (program !== "quorate") return;
+    const times = await Promise.all(
+      cluster.members.map(async (member) => sumOf(await metricsOf(member), "quorate_snapshot_saved_timestamp_seconds")),
+    );
+    expect(times.filter((time) => time !== 0)).toEqual([expect.closeTo(Date.now() / 1_000, -2)]);
+  });
+
+  test("changes nothing if the member may be out of date", async () => {
+    const before = await readdir(directory);
+    await Promise.all(cluster.members.slice(1).map((member) => member.kill()));
+    const { code, stderr } = await backUp([cluster.member(0).endpoint], "--keep=1", "--command-timeout=1s");
+    expect([code, stderr]).toEqual([1, expect.stringContaining("no member has confirmed that its data is current")]);
+    expect(await readdir(directory)).toEqual(before);
+  });
+});
