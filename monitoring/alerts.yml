@@ -1,7 +1,15 @@
 # Alert rules for Prometheus. They expect that the members are scraped as the job "quorate": see docs/operations.md.
+# Each runbook_url is a page of the manual. Replace "docs/" by the address at which your team reads it.
 groups:
   - name: quorate
     rules:
+      # One name for each id. A member that has never started has no name, so its id stands in.
+      - record: quorate:member_name
+        expr: |
+          topk by (job, server_id) (1, group by (job, server_id, name) (
+            label_replace(quorate_member_info{job="quorate",name=""}, "name", "$1", "server_id", "(.*)")
+              or quorate_member_info{job="quorate",name!=""}))
+
       - alert: QuorateMemberDown
         expr: up{job="quorate"} == 0
         for: 1m
@@ -10,15 +18,19 @@ groups:
         annotations:
           summary: The member {{ $labels.instance }} does not answer.
           description: The cluster works without it as long as a majority of the members is left.
+          runbook_url: docs/operations.md#repair
 
       - alert: QuorateMemberUnreachable
-        expr: max by (job, Remote) (etcd_network_active_peers{job="quorate"}) == 0
+        expr: |
+          label_replace(max by (job, Remote) (etcd_network_active_peers{job="quorate"}) == 0, "server_id", "$1", "Remote", "(.*)")
+            * on (job, server_id) group_left (name) quorate:member_name
         for: 1m
         labels:
           severity: warning
         annotations:
-          summary: No other member reaches the member with the id {{ $labels.Remote }}.
+          summary: No other member reaches the member {{ $labels.name }} (id {{ $labels.Remote }}).
           description: Its process has ended, or the network between the members is broken.
+          runbook_url: docs/operations.md#repair
 
       - alert: QuorateNoMajority
         expr: sum by (job) (up{job="quorate"}) <= count by (job) (up{job="quorate"}) / 2
@@ -28,6 +40,7 @@ groups:
         annotations:
           summary: Only {{ $value }} members answer, which is no majority.
           description: The cluster accepts no writes until more members are started.
+          runbook_url: docs/operations.md#find-out-why-there-is-no-leader
 
       - alert: QuorateNoLeader
         expr: etcd_server_has_leader{job="quorate"} == 0
@@ -37,6 +50,7 @@ groups:
         annotations:
           summary: The member {{ $labels.instance }} knows no leader.
           description: It serves neither writes nor linearizable reads. It is cut off, or the cluster has no majority.
+          runbook_url: docs/operations.md#find-out-why-there-is-no-leader
 
       - alert: QuorateManyLeaderChanges
         expr: increase(etcd_server_leader_changes_seen_total{job="quorate"}[15m]) >= 4
@@ -46,6 +60,7 @@ groups:
         annotations:
           summary: The leader has changed {{ $value | humanize }} times in 15 minutes.
           description: The usual reasons are a slow disk, a slow network, or a lack of CPU.
+          runbook_url: docs/operations.md#a-member-that-is-only-half-alive
 
       - alert: QuorateMemberTooSlow
         expr: quorate_fit_to_lead{job="quorate"} == 0
@@ -55,14 +70,18 @@ groups:
         annotations:
           summary: The member {{ $labels.instance }} is too slow to lead.
           description: Its disk needs longer than an election timeout for a write, or it gets too little processor time.
+          runbook_url: docs/operations.md#a-member-that-is-only-half-alive
 
       - alert: QuorateAlarm
-        expr: max by (job, server_id, alarm_type) (etcd_debugging_server_alarms{job="quorate"}) == 1
+        expr: |
+          (max by (job, server_id, alarm_type) (etcd_debugging_server_alarms{job="quorate"}) == 1)
+            * on (job, server_id) group_left (name) quorate:member_name
         labels:
           severity: critical
         annotations:
-          summary: The member with the id {{ $labels.server_id }} has raised the alarm {{ $labels.alarm_type }}.
+          summary: The member {{ $labels.name }} (id {{ $labels.server_id }}) has raised the alarm {{ $labels.alarm_type }}.
           description: With NOSPACE, the cluster accepts no writes that need space. With CORRUPT, the member is damaged.
+          runbook_url: docs/operations.md#{{ if eq $labels.alarm_type "NOSPACE" }}disk-quota{{ else }}alarm-corrupt{{ end }}
 
       - alert: QuorateStoreAlmostFull
         expr: |
@@ -74,6 +93,7 @@ groups:
         annotations:
           summary: The state store of {{ $labels.instance }} takes {{ $value | humanizePercentage }} of its quota.
           description: Compact the history, delete keys, or raise --quota-backend-bytes on all members.
+          runbook_url: docs/operations.md#disk-quota
 
       - alert: QuorateMemoryAlmostFull
         expr: quorate_state_heap_bytes{job="quorate"} / quorate_state_heap_quota_bytes{job="quorate"} > 0.8
@@ -83,6 +103,7 @@ groups:
         annotations:
           summary: The keys of {{ $labels.instance }} take {{ $value | humanizePercentage }} of the memory for them.
           description: At 100 %, the cluster accepts no writes. Delete keys, or raise --max-old-space-size.
+          runbook_url: docs/operations.md#memory
 
       - alert: QuorateSlowDisk
         expr: |
@@ -93,15 +114,20 @@ groups:
         annotations:
           summary: One write in a hundred to the log of {{ $labels.instance }} takes {{ $value | humanizeDuration }}.
           description: Every write of a client waits for the log of a majority.
+          runbook_url: docs/operations.md#sizing
 
       - alert: QuorateSlowNetwork
         expr: |
-          histogram_quantile(0.99, rate(etcd_network_peer_round_trip_time_seconds_bucket{job="quorate"}[5m])) > 0.15
+          label_replace(
+            histogram_quantile(0.99, rate(etcd_network_peer_round_trip_time_seconds_bucket{job="quorate"}[5m])) > 0.15,
+            "server_id", "$1", "To", "(.*)")
+            * on (job, server_id) group_left (name) quorate:member_name
         for: 10m
         labels:
           severity: warning
         annotations:
-          summary: The member {{ $labels.To }} answers {{ $labels.instance }} only after {{ $value | humanizeDuration }}.
+          summary: The member {{ $labels.name }} answers {{ $labels.instance }} only after {{ $value | humanizeDuration }}.
+          runbook_url: docs/operations.md#run-a-cluster-on-several-machines
 
       - alert: QuorateBehind
         expr: |
@@ -112,6 +138,7 @@ groups:
         annotations:
           summary: The member {{ $labels.instance }} has not applied {{ $value }} committed entries.
           description: It cannot keep up with the writes.
+          runbook_url: docs/operations.md#sizing
 
       - alert: QuorateBusy
         expr: rate(quorate_event_loop_busy_seconds_total{job="quorate"}[5m]) > 0.95
@@ -121,6 +148,7 @@ groups:
         annotations:
           summary: The member {{ $labels.instance }} uses all of its CPU core.
           description: A member handles all requests on one core. Further requests wait.
+          runbook_url: docs/operations.md#profiles
 
       - alert: QuorateFailedCalls
         expr: |
@@ -132,6 +160,7 @@ groups:
           severity: warning
         annotations:
           summary: "{{ $value | humanizePercentage }} of the {{ $labels.grpc_method }} calls to {{ $labels.instance }} fail."
+          runbook_url: docs/operations.md#logs
 
       - alert: QuorateFewOpenFilesLeft
         expr: process_open_fds{job="quorate"} / process_max_fds{job="quorate"} > 0.8
@@ -141,3 +170,24 @@ groups:
         annotations:
           summary: The process of {{ $labels.instance }} has {{ $value | humanizePercentage }} of its files open.
           description: Raise its limit (ulimit -n), or look for clients that open many connections.
+          runbook_url: docs/operations.md#connections
+
+      - alert: QuorateCertificateExpires
+        expr: quorate_certificate_expiry_timestamp_seconds{job="quorate"} - time() < 14 * 86400
+        for: 1h
+        labels:
+          severity: warning
+        annotations:
+          summary: The certificate {{ $labels.file }} of {{ $labels.instance }} expires in {{ $value | humanizeDuration }}.
+          description: New connections will then fail. Replace the file of --{{ $labels.flag }}; no restart is needed.
+          runbook_url: docs/operations.md#serve-clients-over-tls
+
+      # Fires only in clusters that were backed up in the last two weeks.
+      - alert: QuorateOldBackup
+        expr: time() - max by (job) (max_over_time(quorate_snapshot_saved_timestamp_seconds{job="quorate"}[14d]) > 0) > 26 * 3600
+        labels:
+          severity: warning
+        annotations:
+          summary: The last backup is {{ $value | humanizeDuration }} old.
+          description: The job that makes backups fails, or does not run.
+          runbook_url: docs/operations.md#back-up

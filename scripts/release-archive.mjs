@@ -2,13 +2,14 @@
 import { createHash } from "node:crypto";
 import { readFileSync } from "node:fs";
 import { join } from "node:path";
-import { GZIP_LEVEL, outputOf, put, putProgram, source } from "./release-files.mjs";
+import { GZIP_LEVEL, outputOf, put, putManual, putProgram, source } from "./release-files.mjs";
 
 /** `program` is the folder of the executable. Returns the paths of the new files, which are in `work`. */
 export async function writeArchive({ program, version, work }) {
   const name = `quorate-${version}-linux-${process.arch}`;
   const folder = join(work, name);
   putProgram(program, folder);
+  putManual(folder);
   put(join(folder, "quorate.service"), source("systemd/quorate.service"));
   put(join(folder, "quorate.yaml"), source("packaging/quorate.yaml"));
   put(join(folder, "LICENSE"), source("LICENSE"));

@@ -6,7 +6,7 @@ import { lstatSync, mkdirSync, readdirSync, readFileSync, symlinkSync } from "no
 import { join } from "node:path";
 import { gzipSync } from "node:zlib";
 import { root } from "./ensure.mjs";
-import { GZIP_LEVEL, outputOf, put, putProgram, source } from "./release-files.mjs";
+import { GZIP_LEVEL, outputOf, put, putManual, putProgram, source } from "./release-files.mjs";
 import { librariesOf } from "./release-libraries.mjs";
 import { debianVersion } from "./release-version.mjs";
 
@@ -47,6 +47,7 @@ export async function writeDebianPackage({ program, version, work }) {
 /** The names etcd, etcdctl and etcdutl stay out of /usr/bin, where etcd's own packages have them. */
 function putFiles(program, tree, version) {
   putProgram(program, join(tree, "usr/lib/quorate"));
+  putManual(join(tree, "usr/share/doc/quorate"));
   mkdirSync(join(tree, "usr/bin"));
   symlinkSync("../lib/quorate/quorate", join(tree, "usr/bin/quorate"));
   const unit = source("systemd/quorate.service").replace("=/usr/local/bin/quorate ", "=/usr/bin/quorate ");

@@ -28,6 +28,15 @@ export function putProgram(program, folder) {
   for (const name of ["etcd", "etcdctl", "etcdutl"]) symlinkSync("quorate", join(folder, name));
 }
 
+/** The doctor and the alerts name pages of the manual. Its links to the source do not work in this copy. */
+export function putManual(folder) {
+  for (const top of ["docs", "monitoring"]) {
+    const files = readdirSync(join(root, top), { recursive: true }).filter((file) => /\.\w+$/.test(file));
+    for (const file of files) put(join(folder, top, file), readFileSync(join(root, top, file)));
+  }
+  put(join(folder, "README.md"), source("README.md"));
+}
+
 /** Returns the output of a command. The error of a failed command contains its stderr. */
 export async function outputOf(command, args, cwd) {
   const { stdout } = await promisify(execFile)(command, args, { cwd }).catch((error) => {

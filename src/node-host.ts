@@ -6,6 +6,7 @@ import { hasOpenFilesIn, lockHolder } from "../storage/disk/node-lock.ts";
 import { withoutSync } from "../storage/disk/unsynced-disk.ts";
 import { openLevelBackend } from "../storage/store/level-backend.ts";
 import { serveClients } from "./clients/client-port.ts";
+import { withCertificateMetrics } from "./clients/metrics/certificate-metrics.ts";
 import type { ReadMetrics } from "./clients/metrics/process-metrics.ts";
 import { serveMetrics } from "./clients/metrics-port.ts";
 import type { Config } from "./config/config.ts";
@@ -25,9 +26,10 @@ import { heapLimitBytes } from "./platform/heap-limit.ts";
 import { KeptPorts } from "./platform/kept-ports.ts";
 import { checkFree } from "./platform/listener.ts";
 import type { Logger } from "./platform/log.ts";
-import { createNodeEnv } from "./platform/node-env.ts";
+import { createNodeEnv, wallClock } from "./platform/node-env.ts";
 import { Observer } from "./platform/observer.ts";
 import { type ConnectionRoom, connectionRoom, openFilesLimit } from "./platform/open-files.ts";
+import { warnOfExpiries } from "./platform/tls/expiry.ts";
 import { createMissingCertificate } from "./platform/tls/self-signed.ts";
 import type { TlsConfig } from "./platform/tls/tls-config.ts";
 import { TlsFiles } from "./platform/tls/tls-files.ts";
@@ -44,7 +46,7 @@ export interface NodeHost extends Host {
 }
 
 /** Creates the host for a member on this machine. Rejects if a member cannot run with its certificates or limits. */
-export async function createNodeHost(config: Config, log: Logger, processMetrics: ReadMetrics): Promise<NodeHost> {
+export async function createNodeHost(config: Config, log: Logger, ofProcess: ReadMetrics): Promise<NodeHost> {
   const env = createNodeEnv();
   const { clientTls, peerTls } = config;
   const peers = await openTlsFiles(peerTls, log);
@@ -55,6 +57,7 @@ export async function createNodeHost(config: Config, log: Logger, processMetrics
     log.warn({ error: message }, "could not copy the state store, which would have made it faster");
   const forMetrics = config.listenMetricsUrls.length === 0 ? 0 : Math.min(METRICS_CONNECTIONS, room.clients >> 2);
   const observer = new Observer({ hasCallSeconds: config.hasExtensiveMetrics });
+  const processMetrics = withCertificateMetrics(ofProcess, clients ? [clients, peers] : [peers]);
   const ports = { env, logger: log, tls: clients, observer, processMetrics };
   const passwords = createPasswords(config.bcryptCost);
   const keptPorts = new KeptPorts(env, room.clients - forMetrics);
@@ -123,7 +126,10 @@ async function checkAddresses(config: Config): Promise<void> {
 
 async function openTlsFiles(config: TlsConfig, log: Logger): Promise<TlsFiles> {
   await createMissingCertificate(config, log);
-  return new TlsFiles(config, log);
+  const files = new TlsFiles(config, log);
+  // A generated certificate has its own warning, with other advice.
+  if (config.selfSigned === undefined) warnOfExpiries(files.current().expiries, wallClock(), log);
+  return files;
 }
 
 /** Divides the connections that the limit of open files allows. Throws if that is too low for a member. */

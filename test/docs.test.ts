@@ -59,6 +59,7 @@ const BLOCKS: Readonly<Record<string, string>> = {
   "etcdctl alarm disarm": "test/e2e/maintenance.long.test.ts",
   "NODE_OPTIONS=--max-old-space-size=4096 bin/quorate --config-file /etc/quorate.yaml": "test/e2e/memory.long.test.ts",
   "ETCDCTL_ENDPOINTS=127.0.0.1:2379 etcdctl snapshot save backup.db": "test/e2e/backup.long.test.ts",
+  "bin/quorate backup /var/backups/quorate --keep 14": "test/e2e/backup-command.test.ts",
   "bin/quorate restore backup.db --data-dir data/new1 --name new1 \\": "test/e2e/backup.long.test.ts",
   "bin/quorate import /var/lib/etcd --data-dir data/new1 --name new1 \\": "test/e2e/backup.long.test.ts",
   "bin/quorate heal --config-file /etc/quorate.yaml": "test/e2e/healing.test.ts",
@@ -126,6 +127,15 @@ test("links between Markdown pages lead to a file and a heading that exist", () 
     });
   });
   expect(broken).toEqual([]);
+});
+
+test("each alert names a section of the manual", () => {
+  const anchors = anchorsOf(readFileSync(join(root, "docs/operations.md"), "utf8"));
+  const [, ...alerts] = readFileSync(join(root, "monitoring/alerts.yml"), "utf8").split("- alert: ");
+  for (const alert of alerts) {
+    const [, link = "none"] = /runbook_url: docs\/operations\.md#(.+)/.exec(alert) ?? [];
+    for (const anchor of link.split(/\{\{.*?\}\}/).filter(Boolean)) expect(anchors, alert).toContain(anchor);
+  }
 });
 
 test("files and folders named in Markdown pages exist", () => {

@@ -77,6 +77,9 @@ export class Observer {
   /** How long snapshots of the state store were open for a backup or another member, in seconds. */
   readonly storeSnapshots = doubling(0.01, 17);
 
+  /** When a client last got a whole backup, in milliseconds since 1970. 0 if none has. */
+  backedUpAt = 0;
+
   /** Removals of compacted revisions, and their slices, which block the member. In milliseconds. */
   readonly compactions = doubling(100, 14);
   readonly compactionSlices = doubling(1, 13);

@@ -5,12 +5,14 @@ import { validateAlarm } from "../api/validate.ts";
 import { compareVersions } from "../api/versions.ts";
 import type { Server } from "../member/server.ts";
 import type { Env } from "../platform/env.ts";
+import type { Observer } from "../platform/observer.ts";
 import type { MinimumPace } from "./client-pace.ts";
 import { sendDatabase } from "./snapshot.ts";
 import { createStreamCalls } from "./stream-call.ts";
 
 export interface MaintenanceServiceOptions {
   readonly env: Env;
+  readonly observer?: Observer;
   /** Aborted when the member begins to stop. */
   readonly stopping: AbortSignal;
   readonly slowestClient: MinimumPace;

@@ -3,11 +3,13 @@ import { errors } from "../api/errors.ts";
 import type { RequestReceiver, ResponseStream } from "../api/rpc.ts";
 import type { Server } from "../member/server.ts";
 import type { Env } from "../platform/env.ts";
+import type { Observer } from "../platform/observer.ts";
 import type { DatabaseFile } from "../replica/snapshots/databases.ts";
 import { ClientPace, type MinimumPace } from "./client-pace.ts";
 
 export interface SendOptions {
   readonly env: Env;
+  readonly observer?: Observer;
   readonly version: () => string;
   readonly slowestClient: MinimumPace;
   /** Ends the call. */
@@ -21,7 +23,7 @@ export interface SendOptions {
 export function sendDatabase(
   server: Pick<Server, "openDatabase">,
   responses: ResponseStream<SnapshotResponse>,
-  { env, version, slowestClient, end }: SendOptions,
+  { env, observer, version, slowestClient, end }: SendOptions,
 ): RequestReceiver<SnapshotRequest> {
   const over = new AbortController();
   let isRequested = false;
@@ -31,11 +33,13 @@ export function sendDatabase(
     for (;;) {
       await pace.ready();
       const piece = over.signal.aborted ? undefined : await file.next();
-      if (piece === undefined || over.signal.aborted) return;
+      if (over.signal.aborted) return;
+      if (piece === undefined) break;
       const { bytes: blob, remainingBytes } = piece;
       responses.send({ header: undefined, remainingBytes, blob, version: version() });
       pace.sent(blob.length);
     }
+    if (observer !== undefined) observer.backedUpAt = env.wallClock();
   };
   const serve = async (): Promise<void> => {
     const file = await server.openDatabase(over.signal);

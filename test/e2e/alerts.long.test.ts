@@ -1,6 +1,7 @@
 import { randomBytes } from "node:crypto";
 import { afterAll, beforeAll, describe, expect, test } from "vitest";
 import { type Cluster, type MemberProcess, quorate, startCluster } from "./cluster.ts";
+import { patient, run } from "./etcdctl.ts";
 import { hangDisk, MAY_HANG } from "./hanging-disk.ts";
 import { alertQueries, dashboardQueries } from "./monitoring.ts";
 import { hasPrometheus, Prometheus } from "./prometheus.ts";
@@ -53,6 +54,9 @@ describe.skipIf(!hasPrometheus)("Prometheus with the project's own rules", () =>
     await lost?.kill();
     await fires("QuorateMemberDown", "QuorateMemberUnreachable");
     expect(await prometheus.firing()).not.toContain("QuorateNoLeader");
+    expect(await prometheus.annotationsOf("QuorateMemberUnreachable")).toMatchObject([
+      { summary: expect.stringContaining(`the member ${lost?.name} (id `) },
+    ]);
     await second?.kill();
     await fires("QuorateNoLeader", "QuorateNoMajority");
     lost?.start();
@@ -79,5 +83,17 @@ describe.skipIf(!hasPrometheus)("Prometheus with the project's own rules", () =>
     };
     await expect(fill()).rejects.toThrow("database space exceeded");
     await fires("QuorateAlarm", "QuorateStoreAlmostFull");
+    const [annotations] = await prometheus.annotationsOf("QuorateAlarm");
+    expect(annotations).toMatchObject({ runbook_url: "docs/operations.md#disk-quota" });
+    const [, name, id] = /^The member (m\d) \(id (\w+)\) has/.exec(annotations?.["summary"] ?? "") ?? [];
+    const { stdout } = await run(quorate, [
+      "alarm",
+      "list",
+      "-w",
+      "table",
+      `--endpoints=${cluster.endpoints}`,
+      ...patient,
+    ]);
+    expect(stdout).toMatch(new RegExp(`│ NOSPACE │ +${name} │ +${id} │`));
   });
 });

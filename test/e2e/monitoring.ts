@@ -15,9 +15,9 @@ interface Query {
 
 export function alertQueries(): readonly Query[] {
   const { groups } = parse(readFileSync(alertsFile, "utf8")) as {
-    groups: readonly { rules: readonly { alert: string; expr: string }[] }[];
+    groups: readonly { rules: readonly { alert?: string; record?: string; expr: string }[] }[];
   };
-  return groups.flatMap(({ rules }) => rules.map(({ alert, expr }) => ({ of: alert, expr })));
+  return groups.flatMap(({ rules }) => rules.map(({ alert, record, expr }) => ({ of: alert ?? record ?? "", expr })));
 }
 
 /** With values for the variables that Grafana replaces. */

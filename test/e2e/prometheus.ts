@@ -12,6 +12,7 @@ export const hasPrometheus = spawnSync("prometheus", ["--version"], { stdio: "ig
 interface Alert {
   readonly state: "pending" | "firing";
   readonly labels: Readonly<Record<string, string>>;
+  readonly annotations: Readonly<Record<string, string>>;
 }
 
 /** A Prometheus that scrapes a cluster every two seconds, with the alert rules of the project. */
@@ -66,6 +67,11 @@ export class Prometheus {
   async firing(): Promise<ReadonlySet<string>> {
     const { alerts } = (await this.#get("/alerts")) as { alerts: readonly Alert[] };
     return new Set(alerts.filter(({ state }) => state === "firing").map(({ labels }) => labels["alertname"] ?? ""));
+  }
+
+  async annotationsOf(name: string): Promise<readonly Alert["annotations"][]> {
+    const { alerts } = (await this.#get("/alerts")) as { alerts: readonly Alert[] };
+    return alerts.filter(({ labels }) => labels["alertname"] === name).map(({ annotations }) => annotations);
   }
 
   async #get(path: string): Promise<unknown> {

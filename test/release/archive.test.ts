@@ -19,13 +19,18 @@ test("the archive has one folder, whose files belong to root and can be read by 
     .trim()
     .split("\n")
     .map((line) => line.replace(/ +\d+ \S+ \S+ /, " "));
-  expect(entries.filter((entry) => !/^-rw-r--r-- root\/root .*\/native\/.+\.node$/.test(entry))).toEqual([
+  expect(entries).toContain(`-rw-r--r-- root/root ${name}/docs/operations.md`);
+  const inFolder = /^(-rw-r--r--|drwxr-xr-x) root\/root [^/]+\/(native|docs|monitoring)\/./;
+  expect(entries.filter((entry) => !inFolder.test(entry))).toEqual([
     `drwxr-xr-x root/root ${name}/`,
     `-rw-r--r-- root/root ${name}/LICENSE`,
     `-rw-r--r-- root/root ${name}/LICENSES.txt`,
+    `-rw-r--r-- root/root ${name}/README.md`,
+    `drwxr-xr-x root/root ${name}/docs/`,
     `lrwxrwxrwx root/root ${name}/etcd -> quorate`,
     `lrwxrwxrwx root/root ${name}/etcdctl -> quorate`,
     `lrwxrwxrwx root/root ${name}/etcdutl -> quorate`,
+    `drwxr-xr-x root/root ${name}/monitoring/`,
     `drwxr-xr-x root/root ${name}/native/`,
     `-rwxr-xr-x root/root ${name}/quorate`,
     `-rw-r--r-- root/root ${name}/quorate.service`,

@@ -68,6 +68,9 @@ export function addServerMetrics(page: MetricPage, server: Server, observer: Obs
   addHealth(page, observer);
   const id = { server_id: hexId(memberId) };
   page.gauge("etcd_server_id", "The id of this member as a label.", () => [{ labels: id, value: 1 }]);
+  page.gauge("quorate_member_info", "The id and the name of each member of the cluster as labels.", () =>
+    state.cluster.members().map(({ id, name }) => ({ labels: { server_id: hexId(id), name }, value: 1 })),
+  );
 }
 
 function addPromotions(page: MetricPage, observer: Observer): void {

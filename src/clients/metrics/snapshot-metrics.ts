@@ -2,7 +2,7 @@ import type { Labelled } from "../../platform/labelled.ts";
 import type { Observer, TransferCounts } from "../../platform/observer.ts";
 import type { MetricPage } from "./metric-page.ts";
 
-/** Snapshots of the state that members send to each other. The series of a member begin with its first snapshot. */
+/** Snapshots of the state that members send to each other and to clients. The series of a member begin with its first snapshot. */
 export function addSnapshotMetrics(page: MetricPage, observer: Observer): void {
   addTransfers(page, "send", "To", observer.sentSnapshots);
   addTransfers(page, "receive", "From", observer.receivedSnapshots);
@@ -14,6 +14,11 @@ export function addSnapshotMetrics(page: MetricPage, observer: Observer): void {
   });
   page.gauge("etcd_server_snapshot_apply_in_progress_total", "1 while a received snapshot becomes the state.", () =>
     observer.isBuildingStore ? 1 : 0,
+  );
+  page.gauge(
+    "quorate_snapshot_saved_timestamp_seconds",
+    "When this member last sent a whole backup to a client; 0 if it has not since its start.",
+    () => observer.backedUpAt / 1_000,
   );
 }
 

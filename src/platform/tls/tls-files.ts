@@ -2,6 +2,7 @@ import { constants, createPrivateKey, type KeyObject, X509Certificate } from "no
 import { readFileSync } from "node:fs";
 import type { SecureContextOptions } from "node:tls";
 import type { Logger } from "../log.ts";
+import { type Expiry, endOfAuthorities, endOfChain } from "./expiry.ts";
 import { revokedSerials } from "./revocation-list.ts";
 import type { NamedFile, TlsConfig, TlsFileNames, TlsProtocols } from "./tls-config.ts";
 import { TlsContext } from "./tls-context.ts";
@@ -29,6 +30,7 @@ export interface TlsMaterial {
   readonly client: TlsContext;
   /** The serial numbers of revoked certificates. */
   readonly revoked: ReadonlySet<string>;
+  readonly expiries: readonly Expiry[];
 }
 
 /**
@@ -138,7 +140,7 @@ function materialOf({ files: names, protocols, clientCertRequired }: TlsConfig, 
   const { cert, key, clientCert, clientKey, trustedCa: ca, crl } = contents;
   checkPair(names.cert, names.key, cert, key);
   checkPair(names.clientCert, names.clientKey, clientCert, clientKey);
-  if (names.trustedCa !== undefined && ca !== undefined) certificatesIn(names.trustedCa, ca);
+  const expiries = expiriesOf(names, contents);
   const clientOptions = contextOptions(protocols, clientCert ?? cert, clientKey ?? key);
   return {
     // A server that asks for no certificates needs no authorities.
@@ -149,7 +151,21 @@ function materialOf({ files: names, protocols, clientCertRequired }: TlsConfig, 
     ),
     client: contextOf(clientOptions, ca, names.clientCert ?? names.cert),
     revoked: revokedIn(names.crl, crl),
+    expiries,
   };
+}
+
+function expiriesOf(names: TlsFileNames, contents: Contents): Expiry[] {
+  const read = (kind: FileKind): { readonly file: NamedFile; readonly certificates: X509Certificate[] }[] => {
+    const [file, pem] = [names[kind], contents[kind]];
+    return file === undefined || pem === undefined ? [] : [{ file, certificates: certificatesIn(file, pem) }];
+  };
+  const chains = [...read("cert"), ...read("clientCert")];
+  const own = chains.flatMap(({ certificates }) => certificates);
+  return [
+    ...chains.map(({ file, certificates }) => ({ ...file, endsAt: endOfChain(certificates) })),
+    ...read("trustedCa").map(({ file, certificates }) => ({ ...file, endsAt: endOfAuthorities(certificates, own) })),
+  ];
 }
 
 /**
