@@ -26,7 +26,7 @@ import { heapLimitBytes } from "./platform/heap-limit.ts";
 import { KeptPorts } from "./platform/kept-ports.ts";
 import { checkFree } from "./platform/listener.ts";
 import type { Logger } from "./platform/log.ts";
-import { createNodeEnv, wallClock } from "./platform/node-env.ts";
+import { createNodeEnv } from "./platform/node-env.ts";
 import { Observer } from "./platform/observer.ts";
 import { type ConnectionRoom, connectionRoom, openFilesLimit } from "./platform/open-files.ts";
 import { warnOfExpiries } from "./platform/tls/expiry.ts";
@@ -49,8 +49,8 @@ export interface NodeHost extends Host {
 export async function createNodeHost(config: Config, log: Logger, ofProcess: ReadMetrics): Promise<NodeHost> {
   const env = createNodeEnv();
   const { clientTls, peerTls } = config;
-  const peers = await openTlsFiles(peerTls, log);
-  const clients = clientTls && (await openTlsFiles(clientTls, log));
+  const peers = await openTlsFiles(peerTls, env, log);
+  const clients = clientTls && (await openTlsFiles(clientTls, env, log));
   const room = roomForConnections(config, log);
   const onCopied = reportEvery(1_000_000, (rows) => log.info({ rows }, "copying the state store, row by row"));
   const onCopyFailed = ({ message }: Error): void =>
@@ -124,11 +124,11 @@ async function checkAddresses(config: Config): Promise<void> {
   await checkFree([...listenPeerUrls, ...listenClientUrls, ...listenClientHttpUrls, ...listenMetricsUrls]);
 }
 
-async function openTlsFiles(config: TlsConfig, log: Logger): Promise<TlsFiles> {
+async function openTlsFiles(config: TlsConfig, env: Env, log: Logger): Promise<TlsFiles> {
   await createMissingCertificate(config, log);
   const files = new TlsFiles(config, log);
   // A generated certificate has its own warning, with other advice.
-  if (config.selfSigned === undefined) warnOfExpiries(files.current().expiries, wallClock(), log);
+  if (config.selfSigned === undefined) warnOfExpiries(files.current().expiries, env.wallClock(), log);
   return files;
 }
 
