@@ -231,6 +231,15 @@ export function judge(inspected: readonly Inspected[]): Judgement {
   }
   if (best === undefined) return { best, hasQuorum: false, remarks };
   const commit = Math.max(...usable.map((member) => logIn(member).commit));
+  // Within one history, the most recent log has all committed entries.
+  if (commit > logIn(best).lastIndex) {
+    const longer = usable.find((member) => logIn(member).commit === commit);
+    remarks.push(
+      `${longer?.dataDir} has committed entries up to ${commit}, which ${best.dataDir} lacks despite its later term. One of them ` +
+        "was started anew, on an empty disk or with --force-new-cluster. Keep both, and inspect the members of one history at a time",
+    );
+    return { best: undefined, hasQuorum: false, remarks };
+  }
   const hasQuorum = notOutdated(best.voters, commit).every(({ ids }) => {
     const here = ids.filter((id) => usable.some(({ memberId }) => memberId === id));
     return here.length > ids.length / 2;

@@ -380,6 +380,17 @@ describe("quorate inspect", () => {
     expect((await look("a")).damage).toHaveLength(1);
   });
 
+  test("does not recommend a majority that has founded the cluster again on empty disks", async () => {
+    const old = { ...(await withLog("a")), memberId: OWN };
+    const log = { firstIndex: 1, lastIndex: 7, lastTerm: 9, term: 9, vote: OTHER, commit: 7, tornBytes: 0 };
+    const empty = [OTHER, 8n].map((memberId) => ({ ...old, dataDir: `new${memberId}`, memberId, log }));
+    expect(judge([...empty, old])).toEqual({
+      best: undefined,
+      hasQuorum: false,
+      remarks: [expect.stringContaining(`${old.dataDir} has committed entries up to`)],
+    });
+  });
+
   test("reports that an intact majority does not need --force-new-cluster", async () => {
     const a = { ...(await withLog("a")), memberId: OWN };
     const b = { ...(await withLog("b")), memberId: OTHER };
