@@ -342,6 +342,17 @@ export const commands: readonly Command[] = [
     load: async () => (await import("./diff.ts")).diff,
   },
   {
+    name: "space",
+    args: "[PREFIX]",
+    about: "print which prefixes use the space, history included",
+    notes: ["Reads all values and their history at a moderate pace. Works when the store is full."],
+    flags: [
+      flag("separator", "what ends a part of a key", "text", "/"),
+      flag("limit", "print at most this many prefixes and keys", "number", "20"),
+    ],
+    load: async () => (await import("./space.ts")).space,
+  },
+  {
     name: "top",
     args: "",
     about: "show the members and their load, again every second",

@@ -105,6 +105,15 @@ export class Session {
     return { url: urlOf(address, access.isSecure), access };
   }
 
+  /** The user of --user, or else the common name of --cert, which members take as the user. */
+  async userName(): Promise<string | undefined> {
+    const { user } = await this.#ownAccess();
+    const path = this.#flags.text("cert");
+    if (user !== undefined || path === "") return user?.name;
+    const [{ X509Certificate }, { readFile }] = await Promise.all([import("node:crypto"), import("node:fs/promises")]);
+    return [new X509Certificate(await readFile(path)).toLegacyObject().subject?.CN].flat().at(-1);
+  }
+
   close(): void {
     for (const connection of this.#opened) connection.close();
   }

@@ -1,0 +1,138 @@
+/** Which prefixes use the space of a cluster. Only reads, so it works with a full store. */
+import { decode } from "../../../../proto/codec.ts";
+import { Event, KeyValue, sizeKeyValue } from "../../../../proto/generated/mvccpb.ts";
+import { rpcs } from "../../../../proto/generated/services.ts";
+import { checkedResponse, reachedRevision } from "../../../connect/change.ts";
+import type { Connection } from "../../../connect/connection.ts";
+import type { WireRange } from "../../../connect/key-range.ts";
+import { CompactedError, RequestError } from "../../../connect/request-error.ts";
+import { WatchStream } from "../../etcdctl/watch-stream.ts";
+import { type PrefixSize, PrefixSizes } from "./prefix-sizes.ts";
+import { pagesOf } from "./range-reader.ts";
+import { isSameRange, latestRevision, prefixRange, type Reader, readableRanges } from "./readable.ts";
+
+export interface SpaceQuestion {
+  readonly prefix: string;
+  readonly separator: string;
+  readonly rows: number;
+}
+
+export interface SpaceProgress {
+  readonly done: number;
+  readonly total: number;
+  readonly unit: "revisions" | "keys" | "keys of the oldest revision";
+}
+
+export interface SpaceReport {
+  /** The whole prefix, and then its largest parts, each before the parts that it contains. */
+  readonly rows: readonly PrefixSize[];
+  readonly oldestRevision: number;
+  readonly revision: number;
+  /** The user may read only some keys of the prefix. */
+  readonly isRestricted: boolean;
+}
+
+const ATTEMPTS = 3;
+const PROGRESS_MS = 200;
+
+/** Starts again if a compaction deletes the history that it reads. */
+export async function* measureSpace(
+  reader: Reader,
+  { prefix, separator, rows }: SpaceQuestion,
+  signal: AbortSignal,
+): AsyncGenerator<SpaceProgress | SpaceReport> {
+  const { connection } = reader;
+  const ranges = await readableRanges(reader, prefix, signal);
+  const isRestricted = !isSameRange(prefixRange(prefix), ranges[0]);
+  for (let attempt = 1; ; attempt++) {
+    const sizes = new PrefixSizes(prefix, separator);
+    const revision = await latestRevision(connection, ranges, { signal });
+    try {
+      const oldestRevision = yield* addChanges(connection, ranges, revision, sizes, signal);
+      // The store has the pairs of its oldest revision, and every later change.
+      const hasChanges = !sizes.isEmpty;
+      if (hasChanges && oldestRevision > 1) {
+        const at = { revision: oldestRevision, signal };
+        yield* read(connection, ranges, at, "keys of the oldest revision", (key, bytes) => sizes.addStored(key, bytes));
+      }
+      yield* read(connection, ranges, { revision, signal }, "keys", (key, bytes) => {
+        if (!hasChanges) sizes.addStored(key, bytes);
+        sizes.addCurrent(key, bytes);
+      });
+      yield { rows: sizes.largest(rows), oldestRevision, revision, isRestricted };
+      return;
+    } catch (error) {
+      if (!(error instanceof RequestError) || error.reason !== "compacted") throw error;
+      if (attempt < ATTEMPTS) continue;
+      throw new RequestError("Aborted", "the history is compacted faster than it can be read: choose a longer prefix");
+    }
+  }
+}
+
+/** Adds the changes after the oldest revision, and returns that revision. */
+async function* addChanges(
+  connection: Connection,
+  ranges: readonly WireRange[],
+  revision: number,
+  sizes: PrefixSizes,
+  signal: AbortSignal,
+): AsyncGenerator<SpaceProgress, number> {
+  let oldest = 1;
+  for (let at = 0; at < ranges.length && oldest < revision; at++) {
+    const stream = new WatchStream(connection, { ...ranges[at], startRevision: oldest + 1 }, signal);
+    // Only a report of progress shows the end if the last revision has changed other keys.
+    const timer = setInterval(() => stream.requestProgress(), PROGRESS_MS);
+    stream.requestProgress();
+    try {
+      for await (const response of stream.responses()) {
+        for (const event of checkedResponse(response).events) {
+          const { kv } = decode(Event, event);
+          const { key, modRevision } = decode(KeyValue, kv);
+          if (modRevision <= revision) sizes.addStored(key, kv.length);
+        }
+        const reached = reachedRevision(response);
+        if (reached >= revision) break;
+        yield { done: reached - oldest, total: revision - oldest, unit: "revisions" };
+      }
+      signal.throwIfAborted();
+    } catch (error) {
+      if (!(error instanceof CompactedError) || !sizes.isEmpty) throw error;
+      oldest = error.compactRevision;
+      at = -1;
+    } finally {
+      clearInterval(timer);
+    }
+  }
+  return Math.min(oldest, revision);
+}
+
+async function* read(
+  connection: Connection,
+  ranges: readonly WireRange[],
+  options: { readonly revision: number; readonly signal: AbortSignal },
+  unit: SpaceProgress["unit"],
+  add: (key: string, bytes: number) => void,
+): AsyncGenerator<SpaceProgress> {
+  const total = await countKeys(connection, ranges, options);
+  let [done, shownAt] = [0, Number.NEGATIVE_INFINITY];
+  for await (const pairs of pagesOf(connection, ranges, options)) {
+    for (const pair of pairs) add(pair.key, sizeKeyValue(pair));
+    done += pairs.length;
+    if (performance.now() - shownAt < PROGRESS_MS) continue;
+    shownAt = performance.now();
+    yield { done, total, unit };
+  }
+}
+
+export async function countKeys(
+  connection: Connection,
+  ranges: readonly WireRange[],
+  { revision = 0, signal }: { readonly revision?: number; readonly signal: AbortSignal },
+): Promise<number> {
+  let total = 0;
+  for (const range of ranges) {
+    const request = { ...range, revision, countOnly: true };
+    total += (await connection.call(rpcs.KVRange, request, { signal, isRepeatable: true })).count;
+  }
+  return total;
+}
