@@ -1,12 +1,12 @@
 import { exactKey, keyBytes, wireKey } from "../../connect/key-range.ts";
+import type { PrefixSize } from "../console/keys/prefix-sizes.ts";
+import { measureSpace, type SpaceReport } from "../console/keys/space.ts";
+import { sizeText } from "../size-text.ts";
 import type { Action } from "./command.ts";
 import { badArguments } from "./failure.ts";
 import { quoted } from "./go-text.ts";
 import type { Views } from "./printer.ts";
 import { progressLine } from "./progress-line.ts";
-import { sizeText } from "../size-text.ts";
-import type { PrefixSize } from "../console/keys/prefix-sizes.ts";
-import { measureSpace, type SpaceReport } from "../console/keys/space.ts";
 
 export const space: Action = async ({ args, flags, session, printer }) => {
   const [prefix = "", ...more] = args;
