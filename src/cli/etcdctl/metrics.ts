@@ -1,36 +1,85 @@
-import { request as requestHttp } from "node:http";
-import { text } from "node:stream/consumers";
+import { once } from "node:events";
+import { type IncomingMessage, request as requestHttp } from "node:http";
 import { parseAddress, placeOf } from "../../platform/address.ts";
 import { connectSecurely } from "../../platform/tls/secure-connection.ts";
 import type { Session } from "./session.ts";
 
 const TIMEOUT_MS = 5_000;
+/** An etcd with --metrics=extensive sends a tenth of this. */
+const MAX_BYTES = 16 << 20;
 
-/** Returns the values of a member's metrics at /metrics. Those that differ only in their labels are added up. */
-export async function metricsOf(session: Session, address: string): Promise<ReadonlyMap<string, number>> {
+export interface Series {
+  readonly labels: Readonly<Record<string, string>>;
+  readonly value: number;
+}
+
+/** A page of metrics in the text format of Prometheus. */
+export class Metrics {
+  /** Labels are parsed on demand, because callers use few of the thousands of lines. */
+  readonly #lines = new Map<string, (readonly [labels: string, value: number])[]>();
+
+  constructor(page: string) {
+    for (const [, name = "", labels = "", value] of page.matchAll(/^(\w+)(?:\{(.*)\})? (\S+)$/gm)) {
+      const lines = this.#lines.get(name) ?? [];
+      lines.push([labels, Number(value)]);
+      this.#lines.set(name, lines);
+    }
+  }
+
+  /** Values that differ only in their labels are added up. */
+  get(name: string): number | undefined {
+    return this.#lines.get(name)?.reduce((sum, [, value]) => sum + value, 0);
+  }
+
+  series(name: string): Series[] {
+    return (this.#lines.get(name) ?? []).map(([labels, value]) => ({ labels: labelsOf(labels), value }));
+  }
+}
+
+function labelsOf(text: string): Record<string, string> {
+  const pairs = [...text.matchAll(/\b(\w+)="((?:[^"\\]|\\.)*)"/g)];
+  return Object.fromEntries(
+    pairs.map(([, name, value = ""]) => [name, value.replace(/\\(.)/g, (_, char) => (char === "n" ? "\n" : char))]),
+  );
+}
+
+export async function metricsOf(session: Session, address: string, timeoutMs = TIMEOUT_MS): Promise<Metrics> {
+  const { status, body } = await pageOf(session, address, "/metrics", timeoutMs);
+  if (status !== 200) throw new Error(`${address} answers the request for /metrics with the status ${status}`);
+  return new Metrics(body);
+}
+
+/** Requests a page of a member over HTTP. The time limit includes the body. */
+export async function pageOf(
+  session: Session,
+  address: string,
+  path: string,
+  timeoutMs: number,
+): Promise<{ readonly status: number | undefined; readonly body: string }> {
   const { url, access } = await session.reach(address);
   const place = parseAddress(url);
   if (place === undefined) throw new Error(`${address} is not an address`);
-  const options = {
-    ...(place.kind === "unix" ? { socketPath: place.path } : { host: place.host, port: place.port }),
-    path: "/metrics",
-    timeout: TIMEOUT_MS,
-  };
   const { verifiesServer } = access;
   const context = place.isSecure ? await access.secureContext() : undefined;
-  const body = await new Promise<string>((resolve, reject) => {
-    const createConnection =
-      context &&
-      (() => connectSecurely({ ...placeOf(place), timeout: TIMEOUT_MS }, place, context, { verifiesServer }));
-    const request = requestHttp({ ...options, ...(createConnection && { createConnection }) });
-    request.on("response", (response) => text(response).then(resolve, reject));
-    request.on("timeout", () => request.destroy(new Error(`${address} did not send its metrics in time`)));
-    request.on("error", reject);
-    request.end();
+  const signal = AbortSignal.timeout(timeoutMs);
+  const request = requestHttp({
+    ...(place.kind === "unix" ? { socketPath: place.path } : { host: place.host, port: place.port }),
+    ...(context === undefined
+      ? { agent: false }
+      : { createConnection: () => connectSecurely(placeOf(place), place, context, { verifiesServer }) }),
+    path,
+    signal,
   });
-  const values = new Map<string, number>();
-  for (const [, name = "", value] of body.matchAll(/^([a-z_0-9]+)(?:\{.*\})? (\S+)$/gm)) {
-    values.set(name, (values.get(name) ?? 0) + Number(value));
+  try {
+    // A later error also ends the body, and is reported there.
+    const [response] = (await once(request.on("error", () => undefined).end(), "response")) as [IncomingMessage];
+    let body = "";
+    for await (const text of response.setEncoding("utf8")) {
+      body += text;
+      if (body.length > MAX_BYTES) throw new Error(`${address} sends more than ${MAX_BYTES} bytes for ${path}`);
+    }
+    return { status: response.statusCode, body };
+  } catch (error) {
+    throw signal.aborted ? new Error(`${address} did not send ${path} in time`) : error;
   }
-  return values;
 }

@@ -35,7 +35,7 @@ export interface SessionDeps {
 export class Session {
   readonly #flags: Flags;
   readonly #deps: SessionDeps;
-  readonly #opened: Connection[] = [];
+  readonly #opened = new Set<Connection>();
   #access: Promise<Access> | undefined;
   #addresses: Promise<readonly string[]> | undefined;
   #connection: Promise<Connection> | undefined;
@@ -133,7 +133,8 @@ export class Session {
     };
     const endpoints = new Endpoints(urls.map((url) => new Endpoint(url, new CommandChannel(url, options))));
     const connection = new Connection(endpoints, new Login(user), this.timeoutMs);
-    this.#opened.push(connection);
+    this.#opened.add(connection);
+    connection.closed.addEventListener("abort", () => this.#opened.delete(connection));
     return { connection, endpoints };
   }
 

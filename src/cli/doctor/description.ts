@@ -1,0 +1,14 @@
+import type { Command } from "../etcdctl/command.ts";
+import { doctorFlags, EXIT_CODES } from "./flags.ts";
+
+export const doctorCommand: Command = {
+  name: "doctor",
+  args: "",
+  about: "say what is wrong with the cluster, and what to do next",
+  notes: [
+    "It changes nothing, and also works without a majority. A member has 2s to answer, or --command-timeout if it is set.",
+    `Exit code: 0 if the cluster is healthy or there are only notices, ${EXIT_CODES.warning} for warnings, ${EXIT_CODES.critical} for critical problems.`,
+  ],
+  flags: doctorFlags,
+  load: async () => (await import("./command.ts")).doctor,
+};

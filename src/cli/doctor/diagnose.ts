@@ -1,0 +1,123 @@
+/** Applies the rules, and sums up their problems. Pure. */
+import type { Diagnosis, MemberHealth, Problem, Severity } from "./diagnosis.ts";
+import { type Evidence, namesOf, type Patient } from "./evidence.ts";
+import { needsLogin } from "./look.ts";
+import {
+  badEndpoints,
+  causeOf,
+  differentClusters,
+  isNothingReachable,
+  nothingReachable,
+  refusedLogin,
+} from "./rules/addresses.ts";
+import { frequentElections, slowMembers } from "./rules/pace.ts";
+import { disconnected, evenVoters, membersDown, neverStarted, noLeader, promotable } from "./rules/quorum.ts";
+import { corrupt, fewFiles, space } from "./rules/space.ts";
+import { certificates, oldBackup, programOf, reportedBackup, usersOff, versions } from "./rules/upkeep.ts";
+import { counted, listed, visible } from "./wording.ts";
+
+const SEVERITIES: readonly Severity[] = ["critical", "warning", "notice", "ok"];
+
+/** The worst one is first. A cause hides its symptoms. */
+export function problemsOf(evidence: Evidence): Problem[] {
+  if (isNothingReachable(evidence)) return nothingReachable(evidence);
+  const stopped = noLeader(evidence);
+  const slow = slowMembers(evidence);
+  const works = stopped.length === 0 && evidence.hasLeader;
+  const rules = [
+    ...[corrupt, space, differentClusters, refusedLogin, badEndpoints],
+    ...(works ? [membersDown, neverStarted, disconnected] : []),
+    ...(works && slow.length === 0 ? [frequentElections, promotable] : []),
+    ...(works ? [evenVoters, usersOff] : []),
+    ...[fewFiles, certificates, oldBackup, versions],
+  ];
+  const problems = [...stopped, ...slow, ...rules.flatMap((rule) => rule(evidence))];
+  return problems.sort((a, b) => SEVERITIES.indexOf(a.severity) - SEVERITIES.indexOf(b.severity));
+}
+
+export function diagnosisOf(evidence: Evidence, problems: readonly Problem[]): Diagnosis {
+  const diagnosis: Diagnosis = {
+    summary: summaryOf(evidence, problems),
+    severity: problems[0]?.severity ?? "ok",
+    problems,
+    members: evidence.members.map((member) => healthOf(evidence, member, problems)),
+    unchecked: isNothingReachable(evidence) ? [] : uncheckedOf(evidence),
+  };
+  // Names, addresses, paths and errors come from other people, and can be in any of these texts.
+  return JSON.parse(JSON.stringify(diagnosis, (_, value) => (typeof value === "string" ? visible(value) : value)));
+}
+
+function summaryOf({ members, answering, leader, hasLeader }: Evidence, problems: readonly Problem[]): string {
+  const [worst] = problems;
+  if (worst !== undefined && worst.severity !== "notice") {
+    return `${worst.title}${problems.length > 1 ? ` (and ${counted(problems.length - 1, "more problem")})` : ""}.`;
+  }
+  if (answering.length === 0) return "Members answer, but tell nothing about the cluster without a login.";
+  if (!hasLeader) return "The cluster is electing a leader.";
+  const led = leader === undefined ? "" : `, led by ${leader.name}`;
+  const notices = problems.length > 0 ? `, with ${counted(problems.length, "notice")}` : "";
+  return `The cluster is healthy: ${counted(members.length, "member")}${led}${notices}.`;
+}
+
+const STATES: Readonly<Record<string, string>> = {
+  "alarm-corrupt": "data differs",
+  "alarm-nospace": "out of space",
+  "slow-disk": "slow disk",
+  "half-alive": "half alive",
+  "member-error": "reports an error",
+  "member-behind": "behind",
+  "member-cut-off": "cut off from the leader",
+  "members-disconnected": "misses a peer",
+  "quota-nearly-full": "nearly full",
+  "memory-nearly-full": "nearly full",
+};
+
+function healthOf({ answering }: Evidence, member: Patient, problems: readonly Problem[]): MemberHealth {
+  const { name, id, vitals, isAlive } = member;
+  const leads = vitals?.isLeader ?? (isAlive && answering.some((other) => other.vitals.leaderId === id));
+  const state = (): string => {
+    if (!isAlive) return member.isStarted ? "unreachable" : "never started";
+    if (vitals === undefined) return "not reachable from here";
+    const [own] = problems.filter(({ members }) => members.includes(name)).flatMap(({ kind }) => STATES[kind] ?? []);
+    return own ?? (vitals.hasLeader ? `healthy, ${programOf(vitals)}` : "has no leader");
+  };
+  return {
+    name,
+    id,
+    address: member.address ?? member.clientUrls[0] ?? "",
+    role: member.isLearner ? "learner" : leads ? "leader" : vitals === undefined ? "unknown" : "follower",
+    isReachable: isAlive,
+    state: state(),
+  };
+}
+
+function uncheckedOf(evidence: Evidence): string[] {
+  const { survey, members, answering, backups } = evidence;
+  const lines: string[] = [];
+  const refusal = survey.looks.find((look) => look.refusal !== undefined)?.refusal;
+  if (refusal !== undefined) {
+    const why = needsLogin(refusal)
+      ? "the cluster tells them only to a user, or only to root. Use --user"
+      : refusal.reason === "noLeader"
+        ? "a login needs a leader. A client certificate for root needs none"
+        : refusal.message;
+    lines.push(`${survey.isListed ? "The status of members" : "The names and the status of members"}: ${why}.`);
+  } else if (!survey.isListed) lines.push("The list of members: no endpoint tells it. Name a voter in --endpoints.");
+  for (const { name, failure, isHeard, clientUrls } of members.filter(({ isAlive, vitals }) => isAlive && !vitals)) {
+    const why = failure === undefined ? "its address is unknown" : `${causeOf(failure)} (${clientUrls[0]})`;
+    lines.push(`${name}: ${why}.${isHeard ? " The other members reach it." : ""} Add an address of it to --endpoints.`);
+  }
+  const unmeasured = answering.filter(({ metrics }) => metrics === undefined);
+  if (unmeasured.length > 0) {
+    const why =
+      survey.looks.find(({ url }) => url === unmeasured[0]?.address)?.whyNoMetrics ??
+      "another member sends its metrics";
+    lines.push(
+      `Disk, quota, elections and peers of ${listed(namesOf(unmeasured))}: /metrics cannot be read (${why}). Use --metrics-urls.`,
+    );
+  }
+  if (backups === undefined && reportedBackup(evidence) === undefined) {
+    lines.push("Backups: name their directory with --backups.");
+  }
+  return lines;
+}

@@ -1,0 +1,45 @@
+/** The result of an examination. Its texts have no control characters. The page of the console imports these types. */
+
+export type Severity = "ok" | "notice" | "warning" | "critical";
+
+export interface Diagnosis {
+  /** One sentence. */
+  readonly summary: string;
+  /** That of the worst problem. */
+  readonly severity: Severity;
+  /** The worst one first. */
+  readonly problems: readonly Problem[];
+  readonly members: readonly MemberHealth[];
+  /** What could not be checked, and why. */
+  readonly unchecked: readonly string[];
+}
+
+export interface Problem {
+  /** For scripts, such as "member-down". Several problems can have the same kind. */
+  readonly kind: string;
+  readonly severity: Exclude<Severity, "ok">;
+  readonly title: string;
+  readonly meaning: string;
+  readonly ifIgnored: string;
+  readonly nextStep: string;
+  /** A line for a POSIX shell. */
+  readonly command?: string;
+  /** A file in docs/ and its anchor, such as "operations.md#disk-quota". */
+  readonly manual: string;
+  /** Names. */
+  readonly members: readonly string[];
+}
+
+export interface MemberHealth {
+  /** The id, if the member has no name yet or the list of members cannot be read. */
+  readonly name: string;
+  /** In hexadecimal digits. */
+  readonly id: string;
+  /** Empty if it is unknown. */
+  readonly address: string;
+  readonly role: "leader" | "follower" | "learner" | "unknown";
+  /** Whether the member answers this program or the other members. */
+  readonly isReachable: boolean;
+  /** A few words. */
+  readonly state: string;
+}

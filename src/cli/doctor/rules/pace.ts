@@ -1,0 +1,136 @@
+/** Problems of members that run, but too slowly. */
+import type { Problem } from "../diagnosis.ts";
+import { type Answering, commandOf, type Evidence, oldestWithin, type Rule } from "../evidence.ts";
+import type { Measured } from "../vitals.ts";
+import { counted, MINUTE_MS, spanText } from "../wording.ts";
+
+const HALF_ALIVE = "operations.md#a-member-that-is-only-half-alive";
+/** The mean time of a synced write. A good disk needs a hundredth of it. */
+const SLOW_SYNC_MS = 250;
+const DISK_WINDOW_MS = 5 * MINUTE_MS;
+/** With fewer writes in that window, one slow write would decide. */
+const ENOUGH_SYNCS = 20;
+const BEHIND_ENTRIES = 1_000;
+const ELECTIONS = { count: 4, withinMs: 15 * MINUTE_MS };
+
+/** Returns at most one problem for each member: the one that explains the others. */
+export const slowMembers: Rule = (evidence) =>
+  evidence.answering.flatMap(
+    (member) => slowDisk(evidence, member) ?? halfAlive(member) ?? behind(evidence, member) ?? [],
+  );
+
+function meanSyncMs(now: Measured, then: Measured | undefined, leastSyncs: number): number {
+  if (then === undefined || now.syncs - then.syncs < leastSyncs) return 0;
+  return (1_000 * (now.syncSeconds - then.syncSeconds)) / (now.syncs - then.syncs);
+}
+
+/** A write that hangs is in no metric yet. It shows as work that waits while no write ends. */
+function isHanging({ leader, voters }: Evidence, member: Answering): boolean {
+  const { vitals, before, isHeard } = member;
+  const [now, then] = [vitals.measured, before?.measured];
+  if (now === undefined || then === undefined || now.syncs !== then.syncs) return false;
+  const isUnfit = now.quorate?.isFit === false;
+  if ((isUnfit || voters.length === 1) && now.pending > 0 && then.pending > 0) return true;
+  if (!vitals.hasLeader || leader?.before === undefined || leader === member) return false;
+  const hasWork = leader.before.committed > vitals.applied || leader.vitals.committed > leader.before.committed;
+  // etcd answers no heartbeat while it waits for its disk.
+  return hasWork && (now.quorate === undefined ? isHeard === false : isUnfit);
+}
+
+function slowDisk(evidence: Evidence, member: Answering): Problem | undefined {
+  const { name, vitals, before } = member;
+  if (vitals.measured === undefined) return undefined;
+  const recent = oldestWithin(evidence, member, DISK_WINDOW_MS)?.vitals.measured;
+  const ms = Math.max(
+    meanSyncMs(vitals.measured, before?.measured, 1),
+    meanSyncMs(vitals.measured, recent, ENOUGH_SYNCS),
+  );
+  const hangs = isHanging(evidence, member);
+  if (!hangs && ms < SLOW_SYNC_MS) return undefined;
+  const successor = evidence.answering.find(({ isLearner, isHeard, vitals: other, before: then }) => {
+    const isFast = other.measured !== undefined && meanSyncMs(other.measured, then?.measured, 1) < SLOW_SYNC_MS / 4;
+    return !other.isLeader && !isLearner && isHeard && isFast && other.applied >= (before?.committed ?? 0);
+  });
+  const canMove = vitals.isLeader && !hangs && successor !== undefined;
+  return {
+    kind: "slow-disk",
+    severity: hangs && evidence.voters.length <= 2 && !member.isLearner ? "critical" : "warning",
+    title: hangs ? `The disk of ${name} hangs` : `The disk of ${name} is slow: a write takes ${Math.round(ms)} ms`,
+    meaning: hangs
+      ? "The member has entries for its log, but no write has ended for seconds."
+      : "Each change waits for a synced write on a majority of the members. A good disk needs less than 10 ms.",
+    ifIgnored:
+      "Requests through this member are slow or time out. If another member fails, all writes wait for this disk.",
+    nextStep: `Check the disk of ${name}, and stop other programs that use it. Move the member to a local SSD.${canMove ? ` Until then, let ${successor.name} lead:` : ""}`,
+    ...(canMove && { command: commandOf(evidence, ["move-leader", successor.id], [member]) }),
+    manual: HALF_ALIVE,
+    members: [name],
+  };
+}
+
+/** A lack of memory belongs to the alarm that it has raised. */
+function halfAlive({ name, vitals }: Answering): Problem | undefined {
+  const error = vitals.errors.find((text) => !text.includes("out of memory"))?.replace(/^etcdserver: /, "");
+  if (error === undefined) return undefined;
+  const hasResigned = error.startsWith("gave up the leadership");
+  return {
+    kind: hasResigned ? "half-alive" : "member-error",
+    severity: "warning",
+    title: hasResigned ? `${name} ${error}` : `${name} reports an error: ${error}`,
+    meaning: "The member runs, but cannot do its work as it should.",
+    ifIgnored: "Its own clients wait. If another member fails, the whole cluster becomes as slow as this one.",
+    nextStep: `Read the log of ${name}, and check the disk, the processor and the swap of its machine.`,
+    manual: HALF_ALIVE,
+    members: [name],
+  };
+}
+
+/** Compares with what was committed a sample earlier, because members are not asked at the same instant. */
+function behind({ answering }: Evidence, { name, vitals, before }: Answering): Problem | undefined {
+  if (before === undefined || !vitals.hasLeader) return undefined;
+  const lag = Math.max(...answering.map((member) => member.before?.committed ?? 0)) - vitals.applied;
+  const isStuck = vitals.applied === before.applied;
+  if (lag < (isStuck ? 1 : BEHIND_ENTRIES)) return undefined;
+  return {
+    kind: "member-behind",
+    severity: "warning",
+    title: `${name} is ${counted(lag, "entry", "entries")} behind`,
+    meaning: isStuck
+      ? "It applies no entries at the moment. It may be loading a snapshot, or defragmenting."
+      : "It applies entries, but has not caught up. That is normal for a while after a start.",
+    ifIgnored: "Its clients wait, or read old data. If another member fails, writes wait until it has caught up.",
+    nextStep: `If this lasts, read the log of ${name}, and check its network, its disk and its processor.`,
+    manual: "operations.md#sizing",
+    members: [name],
+  };
+}
+
+export const frequentElections: Rule = (evidence) => {
+  const [worst] = evidence.answering
+    .flatMap((member) => {
+      const { measured } = member.vitals;
+      if (measured?.startedAt === undefined) return [];
+      const old = oldestWithin(evidence, member, ELECTIONS.withinMs);
+      // The first leader of a life is no change.
+      const life = { count: measured.leaderChanges - 1, ms: evidence.survey.at - measured.startedAt };
+      const then = old?.vitals.measured?.leaderChanges ?? measured.leaderChanges;
+      return [life, { count: measured.leaderChanges - Math.max(1, then), ms: old?.ageMs ?? 0 }];
+    })
+    // A count over a longer time does not tell when the elections were.
+    .filter(({ count, ms }) => count >= ELECTIONS.count && ms <= ELECTIONS.withinMs)
+    .sort((a, b) => b.count - a.count);
+  if (worst === undefined) return [];
+  return [
+    {
+      kind: "frequent-elections",
+      severity: "warning",
+      title: `The leader has changed ${worst.count} times in the last ${spanText(worst.ms)}`,
+      meaning: "Members miss the heartbeats of the leader, unless an operator has moved or restarted it.",
+      ifIgnored: "Requests wait or fail during each election.",
+      nextStep:
+        "Check the disks, the processors and the network of the members. For distant members, raise --election-timeout.",
+      manual: "operations.md#sizing",
+      members: [],
+    },
+  ];
+};

@@ -1,0 +1,208 @@
+/** Problems of the majority: members that are missing, or that cannot reach each other. */
+import type { Problem } from "../diagnosis.ts";
+import { commandOf, type Evidence, namesOf, type Patient, type Rule } from "../evidence.ts";
+import { counted, listed } from "../wording.ts";
+import { causeOf, failedLooks, sinceText } from "./addresses.ts";
+
+const NO_LEADER = "operations.md#find-out-why-there-is-no-leader";
+const CHECK_PEERS =
+  "Check the firewall and the routes between their peer URLs. With TLS, look for `rejected connection on peer endpoint` in their logs.";
+
+function whyMissing({ name, isStarted, failure, clientUrls }: Patient): string {
+  if (!isStarted) return `The member ${name} was added, but has never started.`;
+  if (failure === undefined) return `The other members do not hear from ${name}.`;
+  return `${name} at ${clientUrls[0]}: ${causeOf(failure)}.`;
+}
+
+const sinceOf = (evidence: Evidence, members: readonly Patient[]): string =>
+  sinceText(
+    evidence,
+    members.map(({ id }) => id),
+  );
+
+/** Returns the pairs of running members that have no connection. */
+function brokenLinks({ members }: Evidence): (readonly [Patient, Patient])[] {
+  const alive = members.filter(({ isAlive }) => isAlive);
+  const misses = ({ vitals }: Patient, { id }: Patient): boolean =>
+    vitals?.measured !== undefined && vitals.measured.peers.get(id)?.isActive !== true;
+  return alive.flatMap((a, at) =>
+    alive.slice(at + 1).flatMap((b) => (misses(a, b) || misses(b, a) ? [[a, b] as const] : [])),
+  );
+}
+
+function linksText(links: readonly (readonly Patient[])[]): string {
+  const text = ({ name, peerUrls }: Patient): string => (peerUrls.length > 0 ? `${name} (${peerUrls[0]})` : name);
+  return links.map((pair) => `There is no connection between ${listed(pair.map(text))}.`).join(" ");
+}
+
+/** Returns at most one problem. With it, the cluster does not work, and smaller faults between members do not matter. */
+export const noLeader: Rule = (evidence) => {
+  const { voters, majority, hasLeader, answering, survey } = evidence;
+  const missing = voters.filter(({ isAlive }) => !isAlive);
+  const hasMajority = voters.length - missing.length >= majority;
+  if (answering.length === 0 || (hasLeader && hasMajority)) return [];
+  const common = {
+    severity: "critical",
+    ifIgnored:
+      "Writes, linearizable reads and logins fail until a majority is connected. No acknowledged write is lost by that.",
+    manual: NO_LEADER,
+  } as const;
+  const start =
+    "Start the missing members, or repair the network. Do not restart a member that still answers. If the others are lost for good, see the next section of the manual.";
+  if (!hasMajority) {
+    return [
+      {
+        ...common,
+        kind: "no-majority",
+        title: `${missing.length} of ${voters.length} members unreachable${sinceOf(evidence, missing)}, so the cluster has no majority`,
+        meaning: `${missing.map(whyMissing).join(" ")} A leader needs ${majority} of the ${voters.length} voters.`,
+        nextStep: start,
+        members: namesOf(missing),
+      },
+    ];
+  }
+  const links = brokenLinks(evidence);
+  if (links.length > 0) {
+    return [
+      {
+        ...common,
+        kind: "members-disconnected",
+        title: "The cluster has no leader, because its members cannot reach each other",
+        meaning: `Enough members run. ${linksText(links)}`,
+        nextStep: CHECK_PEERS,
+        members: namesOf([...new Set(links.flat())]),
+      },
+    ];
+  }
+  const silent = failedLooks(evidence).map(({ url }) => url);
+  // Without the list, members may be missing that nothing here mentions.
+  const mayLack = silent.length > 0 || !survey.isListed;
+  return [
+    {
+      ...common,
+      kind: "no-leader",
+      title: "The cluster has no leader",
+      meaning: `${listed(namesOf(answering))} cannot elect one.${silent.length > 0 ? ` No member answers at ${listed(silent)}.` : ""}`,
+      nextStep: mayLack
+        ? start
+        : "Read the logs of the members. Elections fail if disks hang, if messages are lost, or if --election-timeout is too short for the network.",
+      members: namesOf(answering),
+    },
+  ];
+};
+
+function reserveText({ voters, majority }: Evidence): string {
+  const spare = voters.filter(({ isAlive, vitals }) => isAlive && vitals?.hasLeader !== false).length - majority;
+  return spare > 0
+    ? `The cluster works, and survives the loss of ${counted(spare, "more member")}.`
+    : "The cluster works, but stops when one more member fails.";
+}
+
+export const membersDown: Rule = (evidence) => {
+  const { members } = evidence;
+  const down = members.filter(({ isAlive, isStarted }) => !isAlive && isStarted);
+  if (down.length === 0) return [];
+  const isUncertain = down.some(({ isHeard }) => isHeard === undefined);
+  const doubt = isUncertain
+    ? " Without the metrics of the others, it is unknown whether they have the same trouble."
+    : "";
+  return [
+    {
+      kind: "member-down",
+      severity: "warning",
+      title: `${down.length} of ${members.length} members unreachable${sinceOf(evidence, down)}: ${listed(namesOf(down))}`,
+      meaning: `${down.map(whyMissing).join(" ")}${doubt}`,
+      ifIgnored: reserveText(evidence),
+      nextStep: `Check the machine and the process of ${listed(namesOf(down))}, and start it. If it ends again, its log says why. Replace a member that is lost for good.`,
+      manual: "operations.md#repair",
+      members: namesOf(down),
+    },
+  ];
+};
+
+export const neverStarted: Rule = (evidence) =>
+  evidence.members
+    .filter(({ isAlive, isStarted }) => !isAlive && !isStarted)
+    .map(({ id, name, peerUrls, isLearner }) => ({
+      kind: "member-not-started",
+      severity: "warning",
+      title: `The ${isLearner ? "learner" : "member"} ${name} was added, but has never started`,
+      meaning: `The cluster waits for it at ${listed(peerUrls)}.${isLearner ? "" : " It already counts for the majority."}`,
+      ifIgnored: isLearner ? "The cluster may refuse to add another learner." : reserveText(evidence),
+      nextStep:
+        "Start it with an empty data directory and --initial-cluster-state=existing. If it was added by mistake, remove it:",
+      command: commandOf(evidence, ["member", "remove", id]),
+      manual: "operations.md#add-a-member",
+      members: [name],
+    }));
+
+export const disconnected: Rule = (evidence) => {
+  const cutOff: readonly Patient[] = evidence.answering.filter(({ vitals }) => !vitals.hasLeader);
+  const links = brokenLinks(evidence).filter((pair) => !pair.some((member) => cutOff.includes(member)));
+  const problems = cutOff.map(
+    ({ name, peerUrls }): Problem => ({
+      kind: "member-cut-off",
+      severity: "warning",
+      title: `${name} runs, but is cut off from the leader`,
+      meaning: `It answers clients, but gets no messages from the leader${peerUrls.length > 0 ? ` at its peer URL ${peerUrls[0]}` : ""}. Writes through it fail, and its data gets old.`,
+      ifIgnored: reserveText(evidence),
+      nextStep: CHECK_PEERS,
+      manual: NO_LEADER,
+      members: [name],
+    }),
+  );
+  if (links.length === 0) return problems;
+  const members = namesOf([...new Set(links.flat())]);
+  return [
+    ...problems,
+    {
+      kind: "members-disconnected",
+      severity: "warning",
+      title: `Some members cannot reach each other: ${listed(members)}`,
+      meaning: linksText(links),
+      ifIgnored: "When the leader fails, the others may be unable to elect a new one.",
+      nextStep: CHECK_PEERS,
+      manual: NO_LEADER,
+      members,
+    },
+  ];
+};
+
+/** As etcd requires it for a promotion. */
+const READY_SHARE = 0.9;
+
+export const promotable: Rule = (evidence) => {
+  const committed = Math.max(...evidence.answering.map(({ before, vitals }) => (before ?? vitals).committed));
+  return evidence.answering
+    .filter(({ isLearner, vitals }) => isLearner && vitals.hasLeader && vitals.applied >= READY_SHARE * committed)
+    .map(({ id, name }) => ({
+      kind: "learner-ready",
+      severity: "notice",
+      title: `The learner ${name} has caught up, and can be promoted`,
+      meaning: "A learner has a copy of the data, but does not vote.",
+      ifIgnored: "It does not help the cluster to survive the loss of a member.",
+      nextStep: "Give it a vote, unless it is meant to stay a learner:",
+      command: commandOf(evidence, ["member", "promote", id]),
+      manual: "operations.md#add-a-member",
+      members: [name],
+    }));
+};
+
+/** A cluster with a learner or a missing member is being changed or repaired. */
+export const evenVoters: Rule = ({ members, survey }) => {
+  const { length } = members;
+  if (!survey.isListed || length % 2 === 1 || members.some(({ isLearner, isAlive }) => isLearner || !isAlive))
+    return [];
+  return [
+    {
+      kind: "even-voters",
+      severity: "notice",
+      title: `The cluster has an even number of voters: ${length}`,
+      meaning: `It stops when it loses ${counted(length / 2, "member")}, like a cluster of ${length - 1}.`,
+      ifIgnored: "One more member can fail, without any gain in safety.",
+      nextStep: `Add a member${length > 2 ? ", or remove one" : ""}.`,
+      manual: "operations.md#add-a-member",
+      members: [],
+    },
+  ];
+};
