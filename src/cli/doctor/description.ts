@@ -1,7 +1,6 @@
-import type { Command } from "../etcdctl/command.ts";
 import { doctorFlags, EXIT_CODES } from "./flags.ts";
 
-export const doctorCommand: Command = {
+export const doctorDescription = {
   name: "doctor",
   args: "",
   about: "say what is wrong with the cluster, and what to do next",
@@ -10,5 +9,4 @@ export const doctorCommand: Command = {
     `Exit code: 0 if the cluster is healthy or there are only notices, ${EXIT_CODES.warning} for warnings, ${EXIT_CODES.critical} for critical problems.`,
   ],
   flags: doctorFlags,
-  load: async () => (await import("./command.ts")).doctor,
 };

@@ -5,7 +5,7 @@ export const EXIT_CODES = { ok: 0, notice: 0, warning: 10, critical: 20 } as con
 
 export const doctorFlags: readonly Flag[] = [
   { name: "backups", kind: "text", help: "directory with the backups of the cluster, or one backup" },
-  { name: "backup-age", kind: "duration", fallback: "25h", help: "age from which the newest backup is too old" },
+  { name: "backup-age", kind: "duration", fallback: "26h", help: "age from which the newest backup is too old" },
   {
     name: "certificate-warning",
     kind: "duration",

@@ -1,5 +1,4 @@
 /** What an operator has to look after: versions, certificates, backups and users. */
-import { join } from "node:path";
 import { parseAddress } from "../../../platform/address.ts";
 import type { Problem } from "../diagnosis.ts";
 import { type Answering, commandOf, type Evidence, namesOf, type Rule } from "../evidence.ts";
@@ -116,12 +115,11 @@ export function reportedBackup({ members, survey, options }: Evidence): number |
 }
 
 export const oldBackup: Rule = (evidence) => {
-  const { backups, options, survey, leader, answering } = evidence;
+  const { backups, options, survey, hasLeader, answering } = evidence;
   const at = backups === undefined ? reportedBackup(evidence) : (backups.newest?.at ?? 0);
   if (at === undefined || (at > 0 && survey.at - at <= options.backupAgeMs)) return [];
-  const file = `backup-${new Date(survey.at).toISOString().replace(/[-:]|\.\d+/g, "")}.db`;
-  const path = backups?.isDirectory ? join(options.backups ?? "", file) : file;
-  const source = leader ?? answering.find(({ isLearner }) => !isLearner);
+  const directory = backups?.isDirectory ? options.backups : undefined;
+  const canSave = hasLeader && answering.length > 0;
   const meaning = (): string => {
     if (backups === undefined) return `No member has sent a backup in the last ${spanText(options.backupAgeMs)}.`;
     if (backups.newest !== undefined) return `${backups.newest.path} is from ${timeText(at, survey.at)}.`;
@@ -135,8 +133,8 @@ export const oldBackup: Rule = (evidence) => {
       title: at === 0 ? "No backup was found" : `The newest backup is ${spanText(survey.at - at)} old`,
       meaning: meaning(),
       ifIgnored: `After a wrong delete or the loss of all disks, ${at === 0 ? "the data" : "every later change"} is lost.`,
-      nextStep: `Check the job that makes the backups, and make one now${source?.address === undefined ? "." : ":"}`,
-      ...(source?.address !== undefined && { command: commandOf(evidence, ["snapshot", "save", path], [source]) }),
+      nextStep: `Check the job that makes the backups, and make one now${canSave ? ":" : "."}`,
+      ...(canSave && { command: commandOf(evidence, ["backup", directory ?? "backups"]) }),
       manual: "operations.md#back-up",
       members: [],
     },
