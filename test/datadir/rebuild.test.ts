@@ -381,7 +381,8 @@ describe("quorate inspect", () => {
   });
 
   test("does not recommend a majority that has founded the cluster again on empty disks", async () => {
-    const old = { ...(await withLog("a")), memberId: OWN };
+    await withStore(await logOf("a", 20, 12), 10);
+    const old = await look("a");
     const log = { firstIndex: 1, lastIndex: 7, lastTerm: 9, term: 9, vote: OTHER, commit: 7, tornBytes: 0 };
     const empty = [OTHER, 8n].map((memberId) => ({ ...old, dataDir: `new${memberId}`, memberId, log }));
     expect(judge([...empty, old])).toEqual({
