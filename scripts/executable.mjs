@@ -78,7 +78,9 @@ function writeBlob(native, work) {
   const names = Object.fromEntries(Object.entries(native).map(([name, file]) => [name, basename(file)]));
   writeFileSync(join(work, "native.json"), JSON.stringify(names));
   const files = [
-    ...["main.js", "main.cache", "local.js", "local.cache", "serve.js"].map((name) => join(program, name)),
+    ...["main.js", "main.cache", "local.js", "local.cache", "serve.js", "console.js"].map((name) =>
+      join(program, name),
+    ),
     ...Object.values(native),
     join(work, "native.json"),
   ];

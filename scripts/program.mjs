@@ -3,8 +3,9 @@
  * reads none of them again. Only native modules are outside.
  */
 import { mkdirSync, statSync, writeFileSync } from "node:fs";
-import { join, relative, sep } from "node:path";
+import { basename, join, relative, sep } from "node:path";
 import { fileURLToPath } from "node:url";
+import { gzipSync } from "node:zlib";
 import { build } from "esbuild";
 import { licensesOf, markAsCommonJs, packages, shared } from "./join.mjs";
 import { threads } from "./modules.mjs";
@@ -49,6 +50,7 @@ export async function joinProgram(folder, { inputs, define }) {
     "main.js": main,
     "local.js": await joined(undefined, { ...asFunction, stdin }, define),
     "serve.js": { ...serve, text: withModules(serve.text) },
+    "console.js": await joinConsole(),
     "engine-flags.js": await joined("src/platform/print-engine-flags"),
   };
   mkdirSync(folder, { recursive: true });
@@ -60,12 +62,35 @@ export async function joinProgram(folder, { inputs, define }) {
   markAsCommonJs(folder);
 }
 
+/** `quorate console` with its page, and `quorate doctor`. It is made from the source, so that it can be made alone. */
+export async function joinConsole() {
+  const { outputFiles, metafile } = await build({
+    absWorkingDir: root,
+    entryPoints: { page: "src/cli/console/page/main.tsx" },
+    outdir: "page",
+    bundle: true,
+    minify: true,
+    target: ["chrome111", "firefox115", "safari16.4"],
+    legalComments: "none",
+    logLevel: "warning",
+    metafile: true,
+    write: false,
+  });
+  const page = outputFiles.map(({ path, contents }) => [
+    `/${basename(path)}`,
+    gzipSync(contents, { level: 9 }).toString("base64"),
+  ]);
+  const options = { ...asFunction, entryPoints: ["src/cli/console/program.ts"] };
+  const { text, inputs } = await joined(undefined, options, { CONSOLE_PAGE: JSON.stringify(Object.fromEntries(page)) });
+  return { text, inputs: [...inputs, ...Object.keys(metafile.inputs)] };
+}
+
 async function joined(module, options = {}, define = {}) {
   const { outputFiles, metafile } = await build({
     ...shared,
+    entryPoints: module === undefined ? [] : [join("dist", `${module}.js`)],
     ...options,
     absWorkingDir: root,
-    entryPoints: module === undefined ? [] : [join("dist", `${module}.js`)],
     bundle: true,
     format: "cjs",
     define: { "import.meta.url": "moduleUrl", ...define },
@@ -81,7 +106,7 @@ async function joined(module, options = {}, define = {}) {
 
 /**
  * Keeps main.js small, because each command reads all of it. What main.ts and the tables of commands load on demand goes to
- * local.js, except for the commands for clusters. That is all that works with the data and settings of a member on this machine.
+ * local.js, except for the commands for clusters and console.js. That is all that works with the data and settings of a member.
  * A module that is in both bundles exists twice, so they must share no state and no classes.
  */
 function leaveOut(modules) {
@@ -94,6 +119,7 @@ function leaveOut(modules) {
         if (kind !== "dynamic-import" || !tables.includes(nameOf(importer)) || path === "./serve.js") return undefined;
         const module = nameOf(join(resolveDir, path));
         if (module.startsWith("dist/src/cli/etcdctl/")) return undefined;
+        if (module === "dist/src/cli/console/program.js") return { path: "./console.js", external: true };
         modules.add(module);
         return { path: module, namespace: "local" };
       });

@@ -12,7 +12,7 @@ ensureEtcd();
 const vitest = (...words) => run(join(root, "node_modules", ".bin", "vitest"), ["run", ...words]);
 const words = process.argv.slice(2);
 if (words.some((word) => word.includes("long.test") || word.includes("alerts"))) ensurePrometheus();
-if (words.some((word) => word === ".long.test.ts" || word.includes("test/report"))) ensureChromium();
+if (words.some((word) => word === ".long.test.ts" || /test\/(report|console)/.test(word))) ensureChromium();
 if (words.length === 1 && words[0] === ".long.test.ts") {
   vitest("--exclude", "test/timing/**", ...words);
   say("now the suites that measure time, with the machine to themselves");

@@ -42,7 +42,7 @@ let local: unknown;
 
 /** The `require` of the bundles. */
 function load(id: string): unknown {
-  if (id === "./serve.js") return run("serve.js");
+  if (id === "./serve.js" || id === "./console.js") return run(id.slice(2));
   if (id !== "./local.js") return require(id);
   local ??= run("local.js", cache("local.cache"));
   return local;

@@ -5,7 +5,7 @@ import { fileURLToPath } from "node:url";
 import { describe, expect, test } from "vitest";
 
 const root = join(dirname(fileURLToPath(import.meta.url)), "..");
-const files = tracked("*.ts").filter((file) => /^(proto|raft|storage|src)\//.test(file));
+const files = tracked("*.ts", "*.tsx").filter((file) => /^(proto|raft|storage|src)\//.test(file));
 
 /** The files of the project, including new ones, without those that git ignores or that were deleted. */
 function tracked(...patterns: string[]): string[] {

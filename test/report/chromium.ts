@@ -1,4 +1,4 @@
-/** Starts the Chromium of this machine, for tests and pictures of report pages. */
+/** Starts the Chromium of this machine, for tests and pictures of report pages and the console. */
 import { existsSync } from "node:fs";
 import { delimiter, join } from "node:path";
 import { type Browser, chromium } from "playwright-core";
@@ -18,7 +18,7 @@ const OFFLINE = [
   "--disable-quic",
   "--disable-sync",
   "--no-first-run",
-  "--host-resolver-rules=MAP * ~NOTFOUND",
+  "--host-resolver-rules=MAP * ~NOTFOUND, EXCLUDE 127.0.0.1, EXCLUDE localhost",
 ];
 
 export async function launchChromium(): Promise<Browser> {

@@ -21,7 +21,7 @@ export interface Call extends ParsedWords {
 /** Rejects with a CommandFailure if the exit code is not 0. */
 export type Action = (call: Call) => Promise<void>;
 
-interface Description {
+export interface Description {
   /** One word, or two for a command in a group. */
   readonly name: string;
   readonly args: string;
@@ -43,4 +43,9 @@ export interface LocalCommand extends Description {
   readonly loadLocal: () => Promise<Run<ClientDeps>>;
 }
 
-export type Command = ClientCommand | LocalCommand;
+/** A command for clusters whose code is in another bundle. That bundle has a program of its own, with this command. */
+export interface BundledCommand extends Description {
+  readonly loadProgram: (program: string) => Promise<Run<ClientDeps>>;
+}
+
+export type Command = ClientCommand | LocalCommand | BundledCommand;

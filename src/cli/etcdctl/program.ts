@@ -65,6 +65,7 @@ interface Chosen extends Found {
 
 async function run({ program, commands, command, group, rest }: Chosen, deps: ClientDeps): Promise<number> {
   if ("loadLocal" in command) return await (await command.loadLocal())(withoutGlobalFlags(rest), deps);
+  if ("loadProgram" in command) return await (await command.loadProgram(program))([command.name, ...rest], deps);
   const inherited = [...(groupFlags.get(group) ?? []), ...globalFlags];
   const parsed = parseFlags([...(command.flags ?? []), ...inherited], rest);
   if (parsed === undefined) {

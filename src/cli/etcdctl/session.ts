@@ -93,6 +93,11 @@ export class Session {
     return connection;
   }
 
+  /** Opens a connection to all endpoints, without waiting for a member or for the login. */
+  async open(): Promise<Connection> {
+    return (await this.#open(await this.addresses)).connection;
+  }
+
   /** Opens a connection to one member, without waiting for it. */
   async openMember(address: string): Promise<{ readonly connection: Connection; readonly endpoint: Endpoint }> {
     const { connection, endpoints } = await this.#open([address]);

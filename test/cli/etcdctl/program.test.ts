@@ -12,7 +12,8 @@ describe("help", () => {
   test.each(commands.map(({ name }) => name))("%s loads, and describes itself", async (name) => {
     const command = commands.find((each) => each.name === name);
     if (command === undefined) throw new Error(name);
-    expect(await ("load" in command ? command.load() : command.loadLocal())).toBeTypeOf("function");
+    const load = "load" in command ? command.load : "loadLocal" in command ? command.loadLocal : command.loadProgram;
+    expect(await load("quorate")).toBeTypeOf("function");
     expect((await typed([...name.split(" "), "--help"])).out).toMatch(/^Usage: quorate [a-z]/);
   });
 

@@ -1,0 +1,5 @@
+import { route } from "./route.ts";
+
+export const healthRoutes = {
+  endpoints: route({}, (cluster) => cluster.session.addresses),
+};

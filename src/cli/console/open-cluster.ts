@@ -1,0 +1,42 @@
+import { Client } from "../../connect/client.ts";
+import type { Connection } from "../../connect/connection.ts";
+import { KeyPrefix } from "../../connect/key-prefix.ts";
+import type { Session } from "../etcdctl/session.ts";
+
+/** A cluster that the console shows. It is open even while no member can be reached. */
+export class OpenCluster {
+  readonly name: string;
+  readonly session: Session;
+  /** To all endpoints. It connects and logs in with the first request. */
+  readonly connection: Connection;
+  readonly client: Client;
+  readonly #kept = new Map<unknown, unknown>();
+
+  /** Without a name, the first endpoint is the name. */
+  static async open(name: string | undefined, session: Session): Promise<OpenCluster> {
+    const connection = await session.open();
+    return new OpenCluster(name ?? (await session.addresses)[0] ?? "", session, connection);
+  }
+
+  private constructor(name: string, session: Session, connection: Connection) {
+    this.name = name;
+    this.session = session;
+    this.connection = connection;
+    this.client = new Client(connection, KeyPrefix.none);
+  }
+
+  /** Aborted when the command ends. Kept objects stop their work with it. */
+  get closed(): AbortSignal {
+    return this.connection.closed;
+  }
+
+  /** Returns the one object of this class that belongs to the cluster. The first call creates it. */
+  kept<T>(Kind: new (cluster: OpenCluster) => T): T {
+    if (!this.#kept.has(Kind)) this.#kept.set(Kind, new Kind(this));
+    return this.#kept.get(Kind) as T;
+  }
+
+  close(): void {
+    this.session.close();
+  }
+}

@@ -1,0 +1,15 @@
+/** The pages, in the order of the navigation. The frame shows the title as the heading. */
+import type { FunctionComponent } from "preact";
+import { HealthPage } from "./health/health-page.tsx";
+
+export const pages: readonly { readonly name: string; readonly title: string; readonly Page: FunctionComponent }[] = [
+  { name: "health", title: "Health", Page: HealthPage },
+
+  // keys
+
+  // live
+
+  // cluster
+
+  // permissions
+];

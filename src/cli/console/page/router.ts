@@ -1,0 +1,39 @@
+/** The place of the user is in the fragment, as in `#/keys?key=/a&cluster=test`, so that back, reload and links work. */
+import { SharedValue, useShared } from "./shared-value.ts";
+
+export type Params = Readonly<Record<string, string | undefined>>;
+
+export interface Place {
+  readonly cluster: string;
+  readonly page: string;
+  readonly params: Params;
+}
+
+/** The names of the open clusters. */
+export const clusters: readonly [string, ...string[]] = JSON.parse(
+  decodeURIComponent(document.body.dataset.clusters ?? ""),
+);
+
+function placeNow(): Place {
+  const [, page, query] = /^#\/([^?]*)\??(.*)$/s.exec(location.hash) ?? [];
+  const { cluster = clusters[0], ...params } = Object.fromEntries(new URLSearchParams(query));
+  return { cluster, page: page || "health", params };
+}
+
+export const place = new SharedValue(placeNow());
+addEventListener("hashchange", () => place.set(placeNow()));
+
+export const usePlace = (): Place => useShared(place);
+
+/** Returns the target of a link within the current cluster. */
+export function href(page: string, params: Params = {}, cluster = place.value.cluster): string {
+  const given = Object.entries({ ...params, cluster: clusters.length > 1 ? cluster : undefined });
+  const query = new URLSearchParams(given.filter((entry): entry is [string, string] => entry[1] !== undefined));
+  return `#/${page}${query.size > 0 ? "?" : ""}${String(query).replaceAll("%2F", "/")}`;
+}
+
+/** With `replace`, the back button skips the current place, as it should for each letter of a search. */
+export function navigate(page: string, params: Params = {}, { replace = false } = {}): void {
+  history[replace ? "replaceState" : "pushState"](null, "", href(page, params));
+  place.set(placeNow());
+}
