@@ -39,13 +39,13 @@ describe.each([
       keepaliveTimeoutMs: 60_000,
     };
     const endpoints = new Endpoints([new Endpoint(url, new GrpcJsChannel(url, settings))]);
-    return { connection: new Connection(endpoints, new Login({ name: userName, password: "pw" }), 30_000), userName };
+    const connection = new Connection(endpoints, new Login({ name: userName, password: "pw" }), 30_000);
+    return { connection, session: { userName: async () => userName } };
   }
 
   function indexOf(reader: Reader, memoryBytes?: number): KeyIndex {
-    const index = new KeyIndex(reader, memoryBytes);
-    onTestFinished(() => index.close());
-    return index;
+    onTestFinished(() => reader.connection.close());
+    return new KeyIndex(reader, memoryBytes);
   }
 
   const putOf = (key: string, value = "v", modRevision = 0) => ({ key, value: Buffer.from(value), modRevision });
@@ -75,7 +75,7 @@ describe.each([
   });
 
   test("the index has all keys although others change them while it loads", async () => {
-    const index = indexOf(root);
+    const index = indexOf(readerOf("root"));
     const first = index.tree("/", TOP, signal);
     for (let at = 0; at < 30; at++) {
       await Promise.all([client.delete(`many/${at % 3}/${at}`), client.put(`many/new-${at}`, "")]);
@@ -88,7 +88,7 @@ describe.each([
   });
 
   test("beyond its memory, the index says so, and still has every folder and every beginning", async () => {
-    const index = indexOf(root, 90_000);
+    const index = indexOf(readerOf("root"), 90_000);
     await expect
       .poll(() => index.tree("/", TOP, signal), PATIENT)
       .toMatchObject({ state: "full", listings: [{ entries: [{ key: "many/" }, { key: "zebra/" }] }] });
@@ -98,7 +98,7 @@ describe.each([
   });
 
   test("the index continues after a restart of the member and a compaction", async () => {
-    const index = indexOf(root);
+    const index = indexOf(readerOf("root"));
     await index.tree("/", TOP, signal);
     await cluster.member(0).kill();
     await expect.poll(async () => (await index.tree("/", TOP, signal)).problem, PATIENT).toBeDefined();
@@ -165,7 +165,6 @@ describe.each([
     await access.allow("ann", { level: "write", range: { prefix: "many/" } });
     await access.enable();
     const ann = readerOf("ann");
-    onTestFinished(() => ann.connection.close());
     const index = indexOf(ann);
     const entries = [{ key: "other" }, { key: "zebra/", count: 4 }];
     const top = expect.poll(() => index.tree("/", TOP, signal), PATIENT);

@@ -13,7 +13,7 @@ export const space: Action = async ({ args, flags, session, printer }) => {
   const rows = Number(flags.number("limit"));
   if (more.length > 0) throw badArguments("space needs at most one prefix");
   if (rows < 1) throw badArguments("--limit must be at least 1");
-  const reader = { connection: await session.connection, userName: await session.userName() };
+  const reader = { connection: await session.connection, session };
   const question = { prefix: wireKey(prefix), separator: wireKey(flags.text("separator")), rows };
   const progress = progressLine();
   try {

@@ -49,7 +49,6 @@ export class KeyIndex {
   readonly #reader: Reader;
   readonly #memoryBytes: number;
   #copy: Promise<Copy> | undefined;
-  readonly #closed = new AbortController();
 
   constructor(reader: Reader, memoryBytes = MEMORY_BYTES) {
     this.#reader = reader;
@@ -63,11 +62,7 @@ export class KeyIndex {
 
   async search(text: string, from: string, signal: AbortSignal): Promise<Overview> {
     const copy = await this.#prepared("", [{ prefix: text, from }], signal);
-    return copy.overview([matches(copy.names, text, from)]);
-  }
-
-  close(): void {
-    this.#closed.abort();
+    return copy.overview([copy.matches(text, from)]);
   }
 
   async #prepared(separator: string, views: readonly View[], signal: AbortSignal): Promise<Copy> {
@@ -78,11 +73,11 @@ export class KeyIndex {
   }
 
   async #start(): Promise<Copy> {
-    const { signal } = this.#closed;
+    const signal = this.#reader.connection.closed;
     try {
       const ranges = await readableRanges(this.#reader, "", signal);
       const revision = await latestRevision(this.#reader.connection, ranges, { signal });
-      const copy = new Copy(this.#reader, ranges, this.#memoryBytes, signal, () => {
+      const copy = new Copy(this.#reader, ranges, this.#memoryBytes, () => {
         this.#copy = undefined;
       });
       await settledWithin(FIRST_WAIT_MS, copy.start(revision));
@@ -107,19 +102,14 @@ class Copy {
   readonly #looks = new Map<string, { readonly at: number; readonly done: Promise<void> }>();
   #state: Overview["state"] = "loading";
   #problem: string | undefined;
+  #lastSearch: { readonly id: string; readonly listing: Listing } | undefined;
   #usedAt = performance.now();
 
-  constructor(
-    reader: Reader,
-    ranges: readonly WireRange[],
-    memoryBytes: number,
-    closed: AbortSignal,
-    onEnd: () => void,
-  ) {
+  constructor(reader: Reader, ranges: readonly WireRange[], memoryBytes: number, onEnd: () => void) {
     this.#reader = reader;
     this.#ranges = ranges;
     this.#memoryBytes = memoryBytes;
-    this.#signal = AbortSignal.any([closed, this.#ended.signal]);
+    this.#signal = AbortSignal.any([reader.connection.closed, this.#ended.signal]);
     this.#ended.signal.addEventListener("abort", onEnd);
   }
 
@@ -133,6 +123,13 @@ class Copy {
   overview(listings: readonly Listing[]): Overview {
     const isRestricted = !isSameRange(prefixRange(""), this.#ranges[0]);
     return { listings, state: this.#state, knownKeys: this.names.size, isRestricted, problem: this.#problem };
+  }
+
+  /** The page repeats its search, which reads all names. */
+  matches(text: string, from: string): Listing {
+    const id = JSON.stringify([text, from, this.names.changes]);
+    if (this.#lastSearch?.id !== id) this.#lastSearch = { id, listing: matches(this.names, text, from) };
+    return this.#lastSearch.listing;
   }
 
   /** Adds the keys of a page ahead of the loading, and one key for each of its folders. */

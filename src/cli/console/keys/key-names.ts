@@ -72,10 +72,15 @@ export class KeyNames {
   /** The number of keys before each block. Undefined after a change. */
   #ranks: number[] | undefined;
   #size = 0;
+  #changes = 0;
   #memory = BLOCK_OVERHEAD;
 
   get size(): number {
     return this.#size;
+  }
+
+  get changes(): number {
+    return this.#changes;
   }
 
   /** In bytes. */
@@ -98,6 +103,7 @@ export class KeyNames {
       for (const { memory } of halves) this.#memory += memory;
     }
     this.#size++;
+    this.#changes++;
     this.#ranks = undefined;
   }
 
@@ -112,6 +118,7 @@ export class KeyNames {
       this.#memory -= block.memory;
     }
     this.#size--;
+    this.#changes++;
     this.#ranks = undefined;
   }
 

@@ -3,12 +3,12 @@ import { rpcs } from "../../../../proto/generated/services.ts";
 import type { CallOptions, Connection } from "../../../connect/connection.ts";
 import { afterPrefix, OPEN, type WireRange } from "../../../connect/key-range.ts";
 import { RequestError } from "../../../connect/request-error.ts";
+import type { Session } from "../../etcdctl/session.ts";
 import { isBefore } from "./range-reader.ts";
 
 export interface Reader {
   readonly connection: Connection;
-  /** Undefined without a user. */
-  readonly userName: string | undefined;
+  readonly session: Pick<Session, "userName">;
 }
 
 const WRITE_ONLY = 1;
@@ -20,7 +20,7 @@ export const isSameRange = (one: WireRange, other: WireRange | undefined): boole
 
 /** Returns the parts of a prefix that the user may read, in order. Rejects if there is none. */
 export async function readableRanges(
-  { connection, userName }: Reader,
+  { connection, session }: Reader,
   prefix: string,
   signal: AbortSignal,
 ): Promise<readonly WireRange[]> {
@@ -32,8 +32,9 @@ export async function readableRanges(
   } catch (error) {
     const reason = error instanceof RequestError ? error.reason : undefined;
     if (reason === "futureRevision") return [whole];
-    if (reason !== "permissionDenied" || userName === undefined) throw error;
-    const { roles } = await connection.call(rpcs.AuthUserGet, { name: userName }, options);
+    const name = reason === "permissionDenied" ? await session.userName() : undefined;
+    if (name === undefined) throw error;
+    const { roles } = await connection.call(rpcs.AuthUserGet, { name }, options);
     const answers = await Promise.all(roles.map((role) => connection.call(rpcs.AuthRoleGet, { role }, options)));
     const granted = answers
       .flatMap(({ perm }) => perm.filter(({ permType }) => permType !== WRITE_ONLY))
@@ -54,6 +55,19 @@ export async function latestRevision(
   const request = { key: ranges[0]?.key ?? OPEN, countOnly: true };
   const { header } = await connection.call(rpcs.KVRange, request, { ...options, isRepeatable: true });
   return header?.revision ?? 0;
+}
+
+export async function countKeys(
+  connection: Connection,
+  ranges: readonly WireRange[],
+  { revision = 0, signal }: { readonly revision?: number; readonly signal: AbortSignal },
+): Promise<number> {
+  let total = 0;
+  for (const range of ranges) {
+    const request = { ...range, revision, countOnly: true };
+    total += (await connection.call(rpcs.KVRange, request, { signal, isRepeatable: true })).count;
+  }
+  return total;
 }
 
 /** The parts of the ranges that are within the bounds. */

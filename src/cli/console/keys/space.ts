@@ -1,7 +1,6 @@
 /** Which prefixes use the space of a cluster. Only reads, so it works with a full store. */
 import { decode } from "../../../../proto/codec.ts";
 import { Event, KeyValue, sizeKeyValue } from "../../../../proto/generated/mvccpb.ts";
-import { rpcs } from "../../../../proto/generated/services.ts";
 import { checkedResponse, reachedRevision } from "../../../connect/change.ts";
 import type { Connection } from "../../../connect/connection.ts";
 import type { WireRange } from "../../../connect/key-range.ts";
@@ -9,7 +8,7 @@ import { CompactedError, RequestError } from "../../../connect/request-error.ts"
 import { WatchStream } from "../../etcdctl/watch-stream.ts";
 import { type PrefixSize, PrefixSizes } from "./prefix-sizes.ts";
 import { pagesOf } from "./range-reader.ts";
-import { isSameRange, latestRevision, prefixRange, type Reader, readableRanges } from "./readable.ts";
+import { countKeys, isSameRange, latestRevision, prefixRange, type Reader, readableRanges } from "./readable.ts";
 
 export interface SpaceQuestion {
   readonly prefix: string;
@@ -122,17 +121,4 @@ async function* read(
     shownAt = performance.now();
     yield { done, total, unit };
   }
-}
-
-export async function countKeys(
-  connection: Connection,
-  ranges: readonly WireRange[],
-  { revision = 0, signal }: { readonly revision?: number; readonly signal: AbortSignal },
-): Promise<number> {
-  let total = 0;
-  for (const range of ranges) {
-    const request = { ...range, revision, countOnly: true };
-    total += (await connection.call(rpcs.KVRange, request, { signal, isRepeatable: true })).count;
-  }
-  return total;
 }

@@ -1,0 +1,185 @@
+/** An import first checks the whole file against the cluster. It then writes only what it has announced. */
+import { useState } from "preact/hooks";
+import { sizeText } from "../../../size-text.ts";
+import { call } from "../api.ts";
+import { Dialog } from "../dialog.tsx";
+import { JobStatus } from "../feedback.tsx";
+import { useJob, type Work } from "../hooks.ts";
+import { UserText } from "../user-text.tsx";
+import { keysText, numberText } from "./counts.ts";
+import { batchesOf, type ImportedPair, LARGEST_FILE_BYTES, readImportFile } from "./import-file.ts";
+
+interface Plan {
+  readonly puts: readonly (ImportedPair & { readonly modRevision: number })[];
+  readonly added: readonly string[];
+  readonly overwritten: readonly string[];
+  readonly unchanged: number;
+  readonly warnings: readonly string[];
+}
+
+interface Outcome {
+  readonly written: number;
+  readonly total: number;
+  readonly skipped: readonly string[];
+}
+
+const LISTED_KEYS = 100;
+
+export function ImportKeys({ onClose }: { readonly onClose: () => void }) {
+  const job = useJob();
+  const [plan, setPlan] = useState<Plan>();
+  const [outcome, setOutcome] = useState<Outcome>();
+
+  const choose = (input: HTMLInputElement): void => {
+    const file = input.files?.[0];
+    if (file === undefined) return;
+    setPlan(undefined);
+    setOutcome(undefined);
+    void job.run(async (signal, report) => {
+      try {
+        setPlan(await planOf(file, signal, report));
+      } catch (error) {
+        throw signal.aborted ? new Error("Canceled. Nothing was changed.") : error;
+      }
+    });
+  };
+
+  const write: Work = async (signal, report) => {
+    const { puts } = plan as Plan;
+    const skipped: string[] = [];
+    let done = 0;
+    setPlan(undefined);
+    try {
+      for (const batch of batchesOf(puts)) {
+        report({ label: "Importing", done, total: puts.length });
+        // A batch is never interrupted, so that the outcome is known.
+        signal.throwIfAborted();
+        skipped.push(...(await call("keys.import", { puts: [...batch] })));
+        done += batch.length;
+      }
+    } finally {
+      setOutcome({ written: done - skipped.length, total: puts.length, skipped });
+    }
+  };
+
+  return (
+    <Dialog title="Import keys" onClose={job.isRunning ? job.cancel : onClose}>
+      <div class="stack">
+        <label class="field">
+          <span>
+            A JSON export, or the output of <code>etcdctl get -w json</code>
+          </span>
+          <input
+            type="file"
+            aria-disabled={job.isRunning}
+            onClick={(event) => {
+              if (job.isRunning) event.preventDefault();
+              // Otherwise the same file could not be chosen again.
+              else event.currentTarget.value = "";
+            }}
+            onChange={({ currentTarget }) => choose(currentTarget)}
+          />
+        </label>
+        <div class="stack" role="status">
+          {plan && <PlanView plan={plan} />}
+          {outcome && <OutcomeView outcome={outcome} />}
+        </div>
+        <JobStatus job={job} />
+        <div class="actions" hidden={job.isRunning}>
+          <button type="button" onClick={onClose}>
+            {plan?.puts.length ? "Cancel" : "Close"}
+          </button>
+          {plan !== undefined && plan.puts.length > 0 && (
+            <button
+              type="button"
+              class={plan.overwritten.length > 0 ? "danger" : "primary"}
+              onClick={() => job.run(write)}
+            >
+              Write {keysText(plan.puts.length)}
+            </button>
+          )}
+        </div>
+      </div>
+    </Dialog>
+  );
+}
+
+async function planOf(file: File, ...[signal, report]: Parameters<Work>): Promise<Plan> {
+  if (file.size > LARGEST_FILE_BYTES) {
+    throw new Error(`The file is larger than ${sizeText(LARGEST_FILE_BYTES)}. Export and import one prefix at a time.`);
+  }
+  report({ label: "Reading the file" });
+  const { pairs, warnings } = readImportFile(new Uint8Array(await file.arrayBuffer()));
+  const puts: Plan["puts"][number][] = [];
+  let [done, leases] = [0, 0];
+  for (const batch of batchesOf(pairs)) {
+    report({ label: "Checking", done, total: pairs.length });
+    const present = await call("keys.checkImport", { puts: [...batch] }, signal);
+    for (const [at, { isSame, modRevision, hasLease }] of present.entries()) {
+      if (isSame) continue;
+      puts.push({ ...(batch[at] as ImportedPair), modRevision });
+      if (hasLease) leases++;
+    }
+    done += batch.length;
+  }
+  return {
+    puts,
+    added: puts.filter(({ modRevision }) => modRevision === 0).map(({ key }) => key),
+    overwritten: puts.filter(({ modRevision }) => modRevision > 0).map(({ key }) => key),
+    unchanged: pairs.length - puts.length,
+    warnings: [
+      ...warnings,
+      ...(leases > 0 ? [`Overwritten keys with a lease (${leases}) will no longer expire.`] : []),
+    ],
+  };
+}
+
+function PlanView({ plan }: { readonly plan: Plan }) {
+  return (
+    <>
+      <p>{plan.puts.length > 0 ? "Nothing is changed yet. The import would:" : "There is nothing to import."}</p>
+      <KeyList title={`add ${keysText(plan.added.length)}`} keys={plan.added} />
+      <KeyList title={`overwrite ${keysText(plan.overwritten.length)}`} keys={plan.overwritten} />
+      {plan.unchanged > 0 && <p class="muted">Already the same as in the file: {keysText(plan.unchanged)}.</p>}
+      {plan.warnings.map((warning) => (
+        <p key={warning} class="note warning">
+          {warning}
+        </p>
+      ))}
+    </>
+  );
+}
+
+function OutcomeView({ outcome: { written, total, skipped } }: { readonly outcome: Outcome }) {
+  return (
+    <>
+      <p class={written === total ? "note ok" : "note warning"}>
+        Imported {numberText(written)} of {keysText(total)}.{" "}
+        {written + skipped.length < total && "Choose the file again to continue."}
+      </p>
+      <KeyList
+        title={`Not written, because others changed them meanwhile: ${keysText(skipped.length)}`}
+        keys={skipped}
+      />
+    </>
+  );
+}
+
+function KeyList({ title, keys }: { readonly title: string; readonly keys: readonly string[] }) {
+  if (keys.length === 0) return null;
+  return (
+    <details open={keys.length <= 5}>
+      <summary>
+        <strong>{title}</strong>
+      </summary>
+      <ul class="key-list">
+        {keys.slice(0, LISTED_KEYS).map((key) => (
+          <li key={key}>
+            <UserText bytes={key} />
+          </li>
+        ))}
+        {keys.length > LISTED_KEYS && <li>and {numberText(keys.length - LISTED_KEYS)} more</li>}
+      </ul>
+    </details>
+  );
+}

@@ -1,0 +1,109 @@
+import "./keys.css";
+import { useLayoutEffect, useRef, useState } from "preact/hooks";
+import { bytesOf } from "../../text.ts";
+import { href, navigate, usePlace } from "../router.ts";
+import { UserText } from "../user-text.tsx";
+import { ImportKeys } from "./import-dialog.tsx";
+import { KeyTree, SearchResults } from "./key-browser.tsx";
+import { CreateKey, DeletePrefix, ExportKeys } from "./key-dialogs.tsx";
+import { useSeparator } from "./separator.ts";
+
+const DIALOGS = { create: CreateKey, import: ImportKeys, export: ExportKeys, delete: DeletePrefix };
+
+export function KeysPage() {
+  const { params } = usePlace();
+  const { key, search = "" } = params;
+  const [separator, setSeparator] = useSeparator();
+  const separatorBytes = bytesOf(separator);
+  const prefix = key === undefined ? (params.prefix ?? "") : folderOf(key, separatorBytes);
+  const [dialog, setDialog] = useState<keyof typeof DIALOGS>();
+  const OpenDialog = dialog && DIALOGS[dialog];
+  // A dialog may have changed keys, so the recent changes are read again.
+  const [closedDialogs, setClosedDialogs] = useState(0);
+  const close = (): void => {
+    setDialog(undefined);
+    setClosedDialogs(closedDialogs + 1);
+  };
+
+  // On a phone, the key takes the place of the tree.
+  const [list, detail] = [useRef<HTMLElement>(null), useRef<HTMLElement>(null)];
+  useLayoutEffect(() => {
+    if (list.current?.offsetParent === null) detail.current?.focus();
+  }, [key]);
+
+  return (
+    <div class={key === undefined ? "keys-page" : "keys-page has-key"}>
+      <section ref={list} class="card stack key-finder" aria-label="Find a key">
+        <div class="row">
+          <input
+            type="search"
+            class="grow"
+            aria-label="Search all keys"
+            placeholder="Search all keys"
+            value={search}
+            maxLength={250}
+            spellcheck={false}
+            autocapitalize="off"
+            onInput={({ currentTarget }) =>
+              navigate("keys", { ...params, search: currentTarget.value || undefined }, { replace: true })
+            }
+          />
+          <label class="row muted">
+            Separator
+            <input
+              class="mono key-separator"
+              value={separator}
+              maxLength={8}
+              placeholder="none"
+              onInput={({ currentTarget }) => setSeparator(currentTarget.value)}
+            />
+          </label>
+        </div>
+        {search === "" ? <KeyTree key={separator} separator={separatorBytes} /> : <SearchResults search={search} />}
+        <div class="row">
+          <button type="button" class="primary" onClick={() => setDialog("create")}>
+            New key
+          </button>
+          <button type="button" onClick={() => setDialog("import")}>
+            Import
+          </button>
+        </div>
+      </section>
+      <section
+        ref={detail}
+        class="card stack key-detail"
+        aria-label={key === undefined ? "Prefix" : "Key"}
+        tabIndex={-1}
+      >
+        {key === undefined ? (
+          <>
+            <div class="row">
+              <h2 class="grow key-title">{prefix === "" ? "All keys" : <UserText bytes={prefix} />}</h2>
+              <button type="button" onClick={() => setDialog("export")}>
+                Export
+              </button>
+              {prefix !== "" && (
+                <button type="button" onClick={() => setDialog("delete")}>
+                  Delete prefix
+                </button>
+              )}
+            </div>
+          </>
+        ) : (
+          <>
+            <a class="key-back" href={href("keys", { search: params.search, prefix })}>
+              ← Back to the keys
+            </a>
+            <UserText bytes={key} />
+          </>
+        )}
+      </section>
+      {OpenDialog && <OpenDialog key={prefix} prefix={prefix} onClose={close} />}
+    </div>
+  );
+}
+
+function folderOf(key: string, separator: string): string {
+  const at = separator === "" ? -1 : key.lastIndexOf(separator);
+  return at < 0 ? "" : key.slice(0, at + separator.length);
+}
