@@ -1,14 +1,117 @@
-import { test } from "vitest";
-import { axe, describeConsole, picture } from "./harness.ts";
+import { once } from "node:events";
+import { connect, createServer, type Socket } from "node:net";
+import type { Page } from "playwright-core";
+import { expect, onTestFinished, test } from "vitest";
+import { freePort } from "../ports.ts";
+import { axe, describeConsole, PHONE, picture } from "./harness.ts";
 
-describeConsole("the frame", (stage) => {
-  test("shows the first page, and says when the command has ended", async () => {
-    const at = await stage.console();
-    const page = await stage.open("health", { at });
-    await page.getByRole("main").getByText("127.0.0.1").first().waitFor();
+const summary = (page: Page, text: string | RegExp): Promise<void> =>
+  page.getByRole("heading", { level: 2, name: text }).waitFor({ timeout: 60_000 });
+const lost = (page: Page) => page.getByRole("alert").getByText("The connection to the console is lost");
+
+/** Forwards another port to the console, as ssh does. */
+async function tunnelTo(url: string) {
+  const target = new URL(url);
+  const sockets: Socket[] = [];
+  const server = createServer((near) => {
+    const far = connect(Number(target.port), "127.0.0.1");
+    sockets.push(near, far);
+    for (const socket of [near, far]) socket.on("error", () => socket.destroy());
+    near.pipe(far).pipe(near);
+  });
+  const port = await freePort();
+  const open = () => once(server.listen(port, "127.0.0.1"), "listening");
+  const close = (): void => {
+    server.close();
+    for (const socket of sockets.splice(0)) socket.destroy();
+  };
+  const hang = (): void => {
+    server.close();
+    for (const socket of sockets) socket.unpipe();
+  };
+  onTestFinished(close);
+  await open();
+  return { url: `http://localhost:${port}/${target.search}`, open, close, hang };
+}
+
+describeConsole("the frame and the page Health", (stage) => {
+  test("a healthy cluster, by keyboard and in more tabs than a browser has connections", async () => {
+    const page = await stage.open("");
+    await summary(page, /^The cluster is healthy: 3 members, led by m\d\.$/);
+    await axe(page);
+    await picture(page, "health-ok");
+    const focused = () => page.evaluate("document.activeElement.textContent");
+    await page.keyboard.press("Tab");
+    expect(await focused()).toBe("Skip to the content");
+    await page.keyboard.press("Enter");
+    expect(await focused()).toBe("Health");
+    for (let count = 0; count < 6; count++) {
+      const [tab] = await Promise.all([page.waitForEvent("popup"), page.evaluate("void open(location.href)")]);
+      await summary(tab, "The cluster is healthy");
+    }
+  });
+
+  test("works through a tunnel, and says when it hangs and when the command has ended", async () => {
+    const running = await stage.console();
+    const tunnel = await tunnelTo(running.url);
+    const page = await stage.open("health", { at: tunnel });
+    await page.clock.install();
+    await page.reload();
+    await summary(page, "The cluster is healthy");
+    tunnel.hang();
+    await expect
+      .poll(() => page.clock.fastForward(31_000).then(() => lost(page).isVisible()), { timeout: 30_000 })
+      .toBe(true);
+    await page.getByText("Not current.", { exact: false }).last().waitFor();
+    await tunnel.open();
+    await page.getByText(/^Checked at/).waitFor();
+    expect(await lost(page).count()).toBe(0);
+    await running.stop();
+    await lost(page).waitFor();
+  });
+
+  test("switches between clusters, one of which is away", async () => {
+    const name = '<img src=x onerror="throw 1">';
+    const at = await stage.console("here", "--", name, `--endpoints=127.0.0.1:${await freePort()}`);
+    const page = await stage.open("health", { at, ...PHONE, colorScheme: "dark" });
+    await summary(page, "The cluster is healthy");
+    await page.getByRole("navigation", { name: "Clusters" }).getByRole("link", { name }).click();
+    await page.getByText("Next step").waitFor();
+    expect(await page.title()).toBe(`(critical) Health · ${name} · Quorate console`);
+    await axe(page);
+    await picture(page, "health-away");
+    await page.goBack();
+    await summary(page, "The cluster is healthy");
+  });
+
+  test("names the broken member, also without a majority and without a login, and recovers", async () => {
+    const cluster = await stage.site.cluster();
+    const page = await stage.open("health");
+    await summary(page, "The cluster is healthy");
+    const first = await cluster.leader();
+    await first.kill();
+    await summary(page, new RegExp(`^1 of 3 members unreachable since .*${first.name}`));
+    const broken = page.getByRole("list", { name: "Members" }).getByRole("listitem").filter({ hasText: "unreachable" });
+    expect(await broken.locator("strong").allTextContents()).toEqual([first.name]);
+    expect(await page.getByRole("term").allTextContents()).toEqual([
+      "What it means",
+      "If nobody acts",
+      "Next step",
+      "Manual",
+    ]);
     await axe(page);
     await picture(page, "health");
-    await at.stop();
-    await page.getByRole("alert").getByText("The connection to the console is lost").waitFor();
+
+    const second = await cluster.leader();
+    await second.kill();
+    // A login needs a leader.
+    const late = await stage.open("elsewhere", { at: await stage.console("--user=ann:secret") });
+    await late.getByRole("link", { name: "What to do" }).click({ timeout: 60_000 });
+    await summary(late, /^2 of 3 members unreachable/);
+    await picture(late, "health-no-majority");
+
+    for (const member of [first, second]) member.start();
+    await summary(late, "The cluster is healthy");
+    await late.getByRole("listitem").getByText("2 of 3 members unreachable").first().waitFor();
   });
 });

@@ -1,40 +1,15 @@
 /** Real members, the real command, and Chromium. */
-import { type ChildProcess, spawn } from "node:child_process";
-import { once } from "node:events";
+import { readFileSync } from "node:fs";
 import { join } from "node:path";
-import { createInterface } from "node:readline";
 import axeCore from "axe-core";
 import type { Browser, BrowserContextOptions, Page } from "playwright-core";
 import { afterAll, afterEach, describe, expect } from "vitest";
 import { describeClusters, type Site } from "../connect/clusters.ts";
-import { quorate, root } from "../e2e/cluster.ts";
-import { freePort } from "../ports.ts";
+import { root } from "../e2e/cluster.ts";
 import { CHROMIUM, launchChromium } from "../report/chromium.ts";
+import { type RunningConsole, startConsole } from "./running-console.ts";
 
 export const PHONE = { viewport: { width: 390, height: 800 } } as const;
-
-export interface RunningConsole {
-  /** With the token. */
-  readonly url: string;
-  readonly process: ChildProcess;
-  stop(): Promise<void>;
-}
-
-/** Starts `quorate console` with these words. */
-export async function startConsole(words: readonly string[], env: NodeJS.ProcessEnv = {}): Promise<RunningConsole> {
-  const own = [`--port=${await freePort()}`, ...(env.BROWSER === undefined ? ["--no-browser"] : [])];
-  const child = spawn(quorate, ["console", ...own, ...words], {
-    stdio: ["ignore", "pipe", "inherit"],
-    env: { ...process.env, ...env },
-  });
-  const kill = (): boolean => child.kill();
-  process.once("exit", kill);
-  const exited = once(child, "exit").finally(() => process.off("exit", kill));
-  const [line] = await Promise.race([once(createInterface(child.stdout), "line"), exited]);
-  const url = /http:\S+/.exec(String(line))?.[0];
-  if (url === undefined) throw new Error(`quorate console has printed no address: ${line}`);
-  return { url, process: child, stop: async () => void (kill() && (await exited)) };
-}
 
 /** The consoles and pages of the tests with one cluster. */
 export class Stage {
@@ -111,13 +86,17 @@ export async function axe(page: Page): Promise<void> {
 }
 
 /**
- * With CONSOLE_PICTURES=docs, writes docs/console/NAME.png. With another folder, writes the page there in both widths and
+ * With CONSOLE_PICTURES=docs, writes docs/console/NAME.png if the manual shows it. With another folder, writes the page there in both widths and
  * both themes. Only the tests with Quorate make pictures.
  */
 export async function picture(page: Page, name: string): Promise<void> {
   const folder = process.env.CONSOLE_PICTURES;
   if (!folder || expect.getState().currentTestName?.includes("with etcd")) return;
-  if (folder === "docs") return void (await page.screenshot({ path: join(root, "docs", "console", `${name}.png`) }));
+  if (folder === "docs") {
+    const isShown = readFileSync(join(root, "docs", "console.md"), "utf8").includes(`(console/${name}.png)`);
+    if (isShown) await page.screenshot({ path: join(root, "docs", "console", `${name}.png`) });
+    return;
+  }
   const usual = page.viewportSize() ?? PHONE.viewport;
   for (const [size, viewport] of Object.entries({ phone: PHONE.viewport, wide: usual })) {
     await page.setViewportSize(viewport);

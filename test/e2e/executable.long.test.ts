@@ -7,6 +7,8 @@ import { tmpdir } from "node:os";
 import { basename, join } from "node:path";
 import { afterAll, afterEach, beforeAll, describe, expect, test } from "vitest";
 import { sizeFlags, thisEngine } from "../../src/platform/engine-flags.ts";
+import { startConsole } from "../console/running-console.ts";
+import { freePort } from "../ports.ts";
 import { type Cluster, createCluster, root, startCluster } from "./cluster.ts";
 import { run } from "./etcdctl.ts";
 import { segmentsOf } from "./log-cuts.ts";
@@ -114,6 +116,20 @@ describe.runIf(process.platform === "linux")("the program", () => {
       child.kill("SIGTERM");
     }
     expect(await once(child, "exit")).toEqual([null, "SIGTERM"]);
+  });
+
+  test("the executable contains the console, its page, and the licenses of the page's libraries", async () => {
+    const { url, stop } = await startConsole(
+      [`--endpoints=127.0.0.1:${await freePort()}`],
+      {},
+      installations.executable(newFolder()),
+    );
+    try {
+      expect(await (await fetch(url.replace("/?", "/page.js?"))).text()).toContain("Skip to the content");
+    } finally {
+      await stop();
+    }
+    expect(readFileSync(join(built, "LICENSES.txt"), "utf8")).toContain("This program contains preact ");
   });
 
   test("a command for data has the heap of a member", async () => {

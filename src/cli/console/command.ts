@@ -1,4 +1,6 @@
 import { once } from "node:events";
+import { doctorFlags } from "../doctor/flags.ts";
+import { doctorOptions } from "../doctor/options.ts";
 import type { Action, Call } from "../etcdctl/command.ts";
 import { badArguments } from "../etcdctl/failure.ts";
 import { parseFlags } from "../etcdctl/flags.ts";
@@ -6,6 +8,7 @@ import { globalFlags } from "../etcdctl/global-flags.ts";
 import { quotedText } from "../etcdctl/go-text.ts";
 import { Session } from "../etcdctl/session.ts";
 import { openBrowser } from "./browser.ts";
+import { Checkups } from "./health.ts";
 import { OpenCluster } from "./open-cluster.ts";
 import { startServer } from "./server.ts";
 
@@ -15,14 +18,17 @@ export const serveConsole: Action = async (call) => {
   if (port !== undefined && (port < 0 || port > 65_535)) throw badArguments("--port must be between 0 and 65535");
   const clusters: OpenCluster[] = [];
   try {
-    for (const { name, session } of sessionsOf(call)) {
-      const cluster = await OpenCluster.open(name, session);
+    for (const { name, session, flags } of sessionsOf(call)) {
+      if ((await session.addresses).length === 0) throw badArguments("--endpoints names no address");
+      const cluster = await OpenCluster.open(name, session, doctorOptions(flags, call.program));
       const isTwice = clusters.some((other) => other.name === cluster.name);
       clusters.push(cluster);
       if (isTwice) throw badArguments(`two clusters have the name ${quotedText(cluster.name)}`);
     }
     const interrupted = deps.interruption();
     const server = await startServer(clusters, port);
+    // The first examination runs while the browser starts.
+    for (const cluster of clusters) cluster.kept(Checkups);
     deps.out(`The console is at ${server.url}\nThis address has your permissions: do not share it. Ctrl-C ends it.\n`);
     const removeFile = flags.bool("no-browser") ? undefined : openBrowser(server.url, deps.err);
     if (!interrupted.aborted) await once(interrupted, "abort");
@@ -34,20 +40,20 @@ export const serveConsole: Action = async (call) => {
 };
 
 /** A further cluster inherits nothing, so that a password never goes to a cluster for which it was not meant. */
-function sessionsOf({ args, beforeDashes = args.length, session, input, log }: Call) {
+function sessionsOf({ args, beforeDashes = args.length, flags, session, input, log }: Call) {
   const groups: string[][] = beforeDashes < args.length ? [[]] : [];
   for (const word of args.slice(beforeDashes)) {
     if (word === "--") groups.push([]);
     else groups.at(-1)?.push(word);
   }
   const further = groups.map((words) => {
-    const parsed = parseFlags(globalFlags, words);
+    const parsed = parseFlags([...globalFlags, ...doctorFlags], words);
     if (parsed === undefined || !(parsed.flags.isGiven("endpoints") || parsed.flags.isGiven("discovery-srv"))) {
       throw badArguments("each cluster after -- needs its own --endpoints");
     }
-    return { name: nameIn(parsed.args), session: new Session(parsed.flags, { input, log }) };
+    return { name: nameIn(parsed.args), flags: parsed.flags, session: new Session(parsed.flags, { input, log }) };
   });
-  return [{ name: nameIn(args.slice(0, beforeDashes)), session }, ...further];
+  return [{ name: nameIn(args.slice(0, beforeDashes)), flags, session }, ...further];
 }
 
 function nameIn(args: readonly string[]): string | undefined {

@@ -1,3 +1,4 @@
+import { doctorFlags } from "../doctor/flags.ts";
 import type { Description } from "../etcdctl/command.ts";
 
 export const consoleDescription: Description = {
@@ -12,5 +13,6 @@ export const consoleDescription: Description = {
   flags: [
     { name: "port", kind: "number", help: "port of the page (default: 2378, or any free one if that is in use)" },
     { name: "no-browser", kind: "bool", help: "only print the address" },
+    ...doctorFlags,
   ],
 };

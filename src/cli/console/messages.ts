@@ -25,5 +25,8 @@ export type CommandMessage =
   | { readonly type: "end"; readonly id: number; readonly value?: unknown }
   | { readonly type: "failure"; readonly id: number; readonly failure: Failure };
 
+/** The command sends an empty message this often, so that the page notices a tunnel that hangs. */
+export const HEARTBEAT_MS = 5_000;
+
 /** The limit for a message of the page, in bytes. */
 export const LARGEST_MESSAGE = 32 * 1024 * 1024;

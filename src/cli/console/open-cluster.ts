@@ -1,26 +1,29 @@
 import { Client } from "../../connect/client.ts";
 import type { Connection } from "../../connect/connection.ts";
 import { KeyPrefix } from "../../connect/key-prefix.ts";
+import type { DoctorOptions } from "../doctor/options.ts";
 import type { Session } from "../etcdctl/session.ts";
 
 /** A cluster that the console shows. It is open even while no member can be reached. */
 export class OpenCluster {
   readonly name: string;
   readonly session: Session;
+  readonly doctorOptions: DoctorOptions;
   /** To all endpoints. It connects and logs in with the first request. */
   readonly connection: Connection;
   readonly client: Client;
   readonly #kept = new Map<unknown, unknown>();
 
   /** Without a name, the first endpoint is the name. */
-  static async open(name: string | undefined, session: Session): Promise<OpenCluster> {
+  static async open(name: string | undefined, session: Session, doctorOptions: DoctorOptions): Promise<OpenCluster> {
     const connection = await session.open();
-    return new OpenCluster(name ?? (await session.addresses)[0] ?? "", session, connection);
+    return new OpenCluster(name ?? (await session.addresses)[0] ?? "", session, connection, doctorOptions);
   }
 
-  private constructor(name: string, session: Session, connection: Connection) {
+  private constructor(name: string, session: Session, connection: Connection, doctorOptions: DoctorOptions) {
     this.name = name;
     this.session = session;
+    this.doctorOptions = doctorOptions;
     this.connection = connection;
     this.client = new Client(connection, KeyPrefix.none);
   }

@@ -4,7 +4,7 @@ import * as v from "valibot";
 import type { WebSocket } from "ws";
 import { isRequestError, messageOf } from "../etcdctl/failure.ts";
 import type { Downloads } from "./downloads.ts";
-import type { CommandMessage, Failure, PageMessage } from "./messages.ts";
+import { type CommandMessage, type Failure, HEARTBEAT_MS, type PageMessage } from "./messages.ts";
 import type { OpenCluster } from "./open-cluster.ts";
 import { type AnyRoute, checked, integer, Refusal } from "./route.ts";
 import { routes } from "./routes.ts";
@@ -87,7 +87,9 @@ export function servePage(socket: WebSocket, clusters: readonly OpenCluster[], d
     }
   });
   socket.on("error", () => socket.terminate());
+  const heartbeats = setInterval(() => socket.send(""), HEARTBEAT_MS);
   socket.on("close", () => {
+    clearInterval(heartbeats);
     for (const { canceled } of requests.values()) canceled.abort();
   });
 }

@@ -67,6 +67,8 @@ export function visible(bytes: string, most = 200): string {
 /** Returns one word for bash and zsh. It has no hidden character, and stays on one line. */
 export function shellWord(bytes: string): string {
   if (/^[\w@%+:,./-][\w@%+=:,./-]*$/.test(bytes)) return bytes;
+  // No argument can have this byte. Shells would cut the word there, and so name another key. This makes them refuse.
+  if (bytes.includes("\0")) return `"\${A_ZERO_BYTE_CANNOT_BE_TYPED:?}"`;
   const pieces = piecesOf(bytes);
   if (!pieces.some(({ isEscape }) => isEscape)) return `'${(textOf(bytes) as string).replaceAll("'", "'\\''")}'`;
   return `$'${bytes.replace(/[^ -~]|['\\!]/g, (byte) => `\\x${hex(byte.charCodeAt(0), 2)}`)}'`;

@@ -1,14 +1,22 @@
-import { announce } from "./announce.tsx";
+import { useState } from "preact/hooks";
 
+const SHOWN_MS = 3_000;
+
+/** The result is in the button, because an open dialog hides announcements. */
 export function CopyButton({ text, label = "Copy" }: { readonly text: string; readonly label?: string }) {
-  const copy = (): Promise<void> =>
-    navigator.clipboard.writeText(text).then(
-      () => announce("Copied."),
-      () => announce("The browser does not allow copying. Select the text, and copy it yourself."),
+  const [result, setResult] = useState<string>();
+  const copy = async (): Promise<void> => {
+    setResult(
+      await navigator.clipboard.writeText(text).then(
+        () => "Copied",
+        () => "The browser forbids copying",
+      ),
     );
+    setTimeout(() => setResult(undefined), SHOWN_MS);
+  };
   return (
-    <button type="button" onClick={copy}>
-      {label}
+    <button type="button" aria-live="polite" onClick={copy}>
+      {result ?? label}
     </button>
   );
 }

@@ -30,8 +30,12 @@ export function Dialog({ title, onClose, wide = false, children }: DialogProps) 
     event.preventDefault();
     onClose();
   };
+  // Browsers let a page refuse Escape only once.
+  const closed = (): void => {
+    if (dialog.current?.isConnected) onClose();
+  };
   return (
-    <dialog ref={dialog} class={wide ? "wide" : ""} aria-labelledby={id} onCancel={cancel}>
+    <dialog ref={dialog} class={wide ? "wide" : ""} aria-labelledby={id} onCancel={cancel} onClose={closed}>
       <h2 id={id}>
         {title} {clusters.length > 1 && <span class="badge">{place.value.cluster}</span>}
       </h2>
@@ -61,11 +65,11 @@ export function Confirm({ action, danger = false, disabled = false, run, childre
       <form class="stack" onSubmit={submit}>
         {children}
         <JobStatus job={job} />
-        <div class="actions" hidden={job.isRunning}>
-          <button type="button" onClick={dialog.onClose}>
+        <div class="actions">
+          <button type="button" hidden={job.isRunning} onClick={dialog.onClose}>
             {job.error === undefined ? "Cancel" : "Close"}
           </button>
-          <button type="submit" class={danger ? "danger" : "primary"} disabled={disabled}>
+          <button type="submit" class={danger ? "danger" : "primary"} disabled={disabled} aria-disabled={job.isRunning}>
             {action}
           </button>
         </div>

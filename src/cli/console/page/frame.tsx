@@ -1,8 +1,11 @@
 /** What surrounds every page. */
 import type { FunctionComponent } from "preact";
 import { useEffect, useErrorBoundary, useRef } from "preact/hooks";
+import type { HealthReport } from "../health.ts";
 import { Announcements } from "./announce.tsx";
 import { ErrorNote } from "./feedback.tsx";
+import { Reports } from "./health/reports.ts";
+import { useStream } from "./hooks.ts";
 import { isLinkLost } from "./link.ts";
 import { pages } from "./pages.ts";
 import { clusters, href, usePlace } from "./router.ts";
@@ -12,44 +15,69 @@ export function Frame() {
   const { cluster, page } = usePlace();
   const shown = clusters.includes(cluster) ? pages.find(({ name }) => name === page) : undefined;
   const title = shown?.title ?? "Not found";
-  const main = useRef<HTMLElement>(null);
+  const reports = useStream("health.reports", clusters.includes(cluster) ? {} : undefined);
+  const report = reports.error === undefined ? reports.value : undefined;
+  const trouble = report?.severity === "warning" || report?.severity === "critical" ? report.severity : undefined;
+  const heading = useRef<HTMLHeadingElement>(null);
+  const isFirst = useRef(true);
   useEffect(() => {
-    document.title = `${title} · ${cluster} · Quorate console`;
-  }, [title, cluster]);
+    document.title = `${trouble === undefined ? "" : `(${trouble}) `}${title} · ${cluster} · Quorate console`;
+  }, [title, cluster, trouble]);
+  useEffect(() => {
+    // A screen reader then reads the title. A page may have placed the focus itself.
+    if (!isFirst.current && !document.activeElement?.closest("main")) heading.current?.focus();
+    isFirst.current = false;
+  }, [page]);
   return (
-    <>
+    <Reports.Provider value={reports}>
       <header class="top">
-        <button type="button" class="skip" onClick={() => main.current?.focus()}>
+        <button type="button" class="skip" onClick={() => heading.current?.focus()}>
           Skip to the content
         </button>
         <span class="brand">Quorate</span>
-        <nav aria-label="Pages">
+        <nav class="pages" aria-label="Pages">
           {pages.map(({ name, title }) => (
             <a key={name} href={href(name)} aria-current={name === page ? "page" : undefined}>
               {title}
+              {name === "health" && trouble && <span class={`dot ${trouble}`} role="img" aria-label={trouble} />}
             </a>
           ))}
         </nav>
         <ClusterChoice />
       </header>
-      <main ref={main} tabIndex={-1}>
-        <h1 class="sr-only">{title}</h1>
+      <main>
+        <h1 ref={heading} class="sr-only" tabIndex={-1}>
+          {title}
+        </h1>
         {useShared(isLinkLost) && (
           <p class="note critical" role="alert">
             <strong>The connection to the console is lost, so this page is not current.</strong> It continues when the
             connection is back. If <code>quorate console</code> has ended, start it again and open its new address.
           </p>
         )}
+        <div class="outage" aria-live="polite">
+          {page !== "health" && report !== undefined && <Outage report={report} />}
+        </div>
         {shown === undefined ? (
           <p class="empty">
             This console has no such page or cluster. <a href={href("health", {}, clusters[0])}>Go to the start.</a>
           </p>
         ) : (
-          <Contained key={`${page} ${cluster}`} Page={shown.Page} />
+          <Contained key={page} Page={shown.Page} />
         )}
         <Announcements />
       </main>
-    </>
+    </Reports.Provider>
+  );
+}
+
+/** Only what explains failures of other pages. A warning such as an old backup can last for days. */
+function Outage({ report: { severity, summary, members } }: { readonly report: HealthReport }) {
+  if (severity !== "critical" && members.every(({ isReachable }) => isReachable)) return null;
+  return (
+    <p class={`note ${severity}`}>
+      {summary} <a href={href("health")}>What to do</a>
+    </p>
   );
 }
 
@@ -63,15 +91,12 @@ function ClusterChoice() {
   const { cluster, page } = usePlace();
   if (clusters.length === 1) return <span class="cluster-name">{clusters[0]}</span>;
   return (
-    <label class="cluster-name">
-      Cluster
-      <select value={cluster} onChange={({ currentTarget }) => location.assign(href(page, {}, currentTarget.value))}>
-        {clusters.map((name) => (
-          <option key={name} value={name}>
-            {name}
-          </option>
-        ))}
-      </select>
-    </label>
+    <nav class="cluster-name" aria-label="Clusters">
+      {clusters.map((name) => (
+        <a key={name} href={href(page, {}, name)} aria-current={name === cluster ? "true" : undefined}>
+          {name}
+        </a>
+      ))}
+    </nav>
   );
 }

@@ -1,9 +1,10 @@
 /** The WebSocket to the command. It is opened again when it breaks. */
-import { type CommandMessage, type Failure, LARGEST_MESSAGE, type PageMessage } from "../messages.ts";
+import { type CommandMessage, type Failure, HEARTBEAT_MS, LARGEST_MESSAGE, type PageMessage } from "../messages.ts";
 import { place } from "./router.ts";
 import { SharedValue } from "./shared-value.ts";
 
 const RETRY_MS = 1_000;
+const LONGEST_SILENCE_MS = 6 * HEARTBEAT_MS;
 
 export class CallError extends Error {
   /** The name of an error of etcd's API, such as `permissionDenied`, or `linkLost`. */
@@ -36,6 +37,18 @@ let socket = connect();
 
 function connect(): WebSocket {
   const next = new WebSocket(`ws://${location.host}/${location.search}`);
+  let silence = setTimeout(giveUp, LONGEST_SILENCE_MS);
+  function giveUp(): void {
+    clearTimeout(silence);
+    next.onclose = null;
+    next.close();
+    unsent.length = 0;
+    isLinkLost.set(true);
+    for (const [id, receive] of receivers) receive({ type: "failure", id, failure: linkLost(true) });
+    setTimeout(() => {
+      socket = connect();
+    }, RETRY_MS);
+  }
   next.onopen = () => {
     for (const text of unsent.splice(0)) next.send(text);
     if (!isLinkLost.value) return;
@@ -43,17 +56,13 @@ function connect(): WebSocket {
     reconnections.set(reconnections.value + 1);
   };
   next.onmessage = ({ data }) => {
+    clearTimeout(silence);
+    silence = setTimeout(giveUp, LONGEST_SILENCE_MS);
+    if (data === "") return;
     const message: CommandMessage = JSON.parse(data);
     receivers.get(message.id)?.(message);
   };
-  next.onclose = () => {
-    unsent.length = 0;
-    isLinkLost.set(true);
-    for (const [id, receive] of receivers) receive({ type: "failure", id, failure: linkLost(true) });
-    setTimeout(() => {
-      socket = connect();
-    }, RETRY_MS);
-  };
+  next.onclose = giveUp;
   return next;
 }
 

@@ -21,7 +21,12 @@ function placeNow(): Place {
 }
 
 export const place = new SharedValue(placeNow());
-addEventListener("hashchange", () => place.set(placeNow()));
+addEventListener("hashchange", () => {
+  const next = placeNow();
+  // Another cluster gets a new document, so that no draft and no running job can reach it.
+  if (next.cluster === place.value.cluster) place.set(next);
+  else location.reload();
+});
 
 export const usePlace = (): Place => useShared(place);
 

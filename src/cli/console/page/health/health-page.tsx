@@ -1,6 +1,140 @@
-import { Await } from "../feedback.tsx";
-import { useCall } from "../hooks.ts";
+import "./health.css";
+import { useContext } from "preact/hooks";
+import type { MemberHealth, Problem, Severity } from "../../../doctor/diagnosis.ts";
+import type { HealthChange, HealthReport } from "../../health.ts";
+import { Command } from "../copy.tsx";
+import { ErrorNote, Progress } from "../feedback.tsx";
+import { href } from "../router.ts";
+import { Reports } from "./reports.ts";
 
+const SIGNS: Readonly<Record<Severity, string>> = { ok: "✓", notice: "i", warning: "!", critical: "✕" };
+
+/** Problems that the page Cluster can mend. */
+const MENDABLE =
+  /^(member-(down|not-started)|learner-ready|even-voters|alarm-nospace|(quota|memory)-nearly-full|never-compacted|unused-space)$|backup/;
+
+const timeText = (at: number): string => new Date(at).toLocaleTimeString(undefined, { hourCycle: "h23" });
+
+/** The texts of a diagnosis have no hidden characters. */
 export function HealthPage() {
-  return <Await loaded={useCall("health.endpoints", {})}>{(endpoints) => <p>{endpoints.join(", ")}</p>}</Await>;
+  const { value: report, error, reload } = useContext(Reports);
+  return (
+    <div class="health">
+      <ErrorNote error={error} retry={reload} />
+      {report === undefined && error === undefined && <Progress label="Examining the members…" />}
+      {report !== undefined && <Report report={report} isCurrent={error === undefined} />}
+    </div>
+  );
+}
+
+function Report({ report, isCurrent }: { readonly report: HealthReport; readonly isCurrent: boolean }) {
+  const { summary, severity, at, members, problems, unchecked, changes } = report;
+  const tone = !isCurrent ? "" : severity === "notice" ? "ok" : severity;
+  return (
+    <>
+      <div class={`health-summary ${tone}`}>
+        <span class="health-sign" aria-hidden="true">
+          {tone === "" ? "?" : SIGNS[tone]}
+        </span>
+        <div>
+          <h2 aria-live="polite">{summary}</h2>
+          <p class="muted">
+            {isCurrent ? "Checked" : "Not current. Last checked"} at {timeText(at)}
+          </p>
+        </div>
+      </div>
+      {members.length > 0 && (
+        <ul class="health-members" aria-label="Members">
+          {members.map((member) => (
+            <Member key={member.id} member={member} problems={problems} isCurrent={isCurrent} />
+          ))}
+        </ul>
+      )}
+      {problems.map((problem) => (
+        <ProblemCard key={`${problem.kind} ${problem.members}`} problem={problem} />
+      ))}
+      {changes.length > 1 && <Changes changes={changes} />}
+      {unchecked.length > 0 && (
+        <section class="health-aside">
+          <h3>Not checked</h3>
+          <ul class="muted">
+            {unchecked.map((text) => (
+              <li key={text}>{text}</li>
+            ))}
+          </ul>
+        </section>
+      )}
+    </>
+  );
+}
+
+interface MemberProps {
+  readonly member: MemberHealth;
+  readonly problems: readonly Problem[];
+  readonly isCurrent: boolean;
+}
+
+function Member({ member: { name, id, address, role, isReachable, state }, problems, isCurrent }: MemberProps) {
+  const own = problems.find(({ severity, members }) => severity !== "notice" && members.includes(name));
+  const tone = !isReachable ? "critical" : (own?.severity ?? (state.startsWith("healthy") ? "ok" : "warning"));
+  return (
+    <li class={`card ${isCurrent ? tone : ""}`}>
+      <div class="row">
+        <span class="health-sign" aria-hidden="true">
+          {isCurrent ? SIGNS[tone] : "?"}
+        </span>
+        <strong class="grow">
+          <bdi>{name}</bdi>
+        </strong>
+        {role !== "unknown" && <span class={role === "leader" ? "badge notice" : "badge"}>{role}</span>}
+      </div>
+      <p class="health-state">{state}</p>
+      <p class="mono muted">{address}</p>
+      <p class="mono muted">{id}</p>
+    </li>
+  );
+}
+
+function ProblemCard({ problem }: { readonly problem: Problem }) {
+  const { kind, severity, title, meaning, ifIgnored, nextStep, command, manual } = problem;
+  return (
+    <section class="card stack health-problem">
+      <h3>
+        <span class={`badge ${severity}`}>{severity}</span> {title}
+      </h3>
+      <dl class="facts">
+        <dt>What it means</dt>
+        <dd>{meaning}</dd>
+        <dt>If nobody acts</dt>
+        <dd>{ifIgnored}</dd>
+        <dt>Next step</dt>
+        <dd class="stack">
+          <p class="health-next">{nextStep}</p>
+          {command !== undefined && <Command text={command} />}
+          {MENDABLE.test(kind) && <a href={href("cluster")}>Members and maintenance</a>}
+          {kind === "users-off" && <a href={href("permissions")}>Users and roles</a>}
+        </dd>
+        <dt>Manual</dt>
+        <dd class="mono">docs/{manual}</dd>
+      </dl>
+    </section>
+  );
+}
+
+function Changes({ changes }: { readonly changes: readonly HealthChange[] }) {
+  return (
+    <section class="health-aside">
+      <h3>Since the console started</h3>
+      <ol>
+        {changes.map(({ at, severity, summary }) => (
+          <li key={at} class={`health-change ${severity}`}>
+            <time class="muted">
+              {new Date(at).toDateString() === new Date().toDateString() ? timeText(at) : new Date(at).toLocaleString()}
+            </time>{" "}
+            {summary}
+          </li>
+        ))}
+      </ol>
+    </section>
+  );
 }
