@@ -1,6 +1,8 @@
 /** All that the page may ask. A route has the name `subject.route`. */
 import { healthRoutes } from "./health.ts";
 import { keyRoutes } from "./keys/routes.ts";
+import { liveRoutes } from "./live/routes.ts";
+import { permissionRoutes } from "./permissions/routes.ts";
 
 export const routes = {
   health: healthRoutes,
@@ -11,7 +13,7 @@ export const routes = {
 
   // cluster
 
-  // live
+  live: liveRoutes,
 
-  // permissions
+  permissions: permissionRoutes,
 };

@@ -2,15 +2,17 @@
 import type { FunctionComponent } from "preact";
 import { HealthPage } from "./health/health-page.tsx";
 import { KeysPage } from "./keys/keys-page.tsx";
+import { LivePage } from "./live/live-page.tsx";
+import { PermissionsPage } from "./permissions/permissions-page.tsx";
 
 export const pages: readonly { readonly name: string; readonly title: string; readonly Page: FunctionComponent }[] = [
   { name: "health", title: "Health", Page: HealthPage },
 
   { name: "keys", title: "Keys", Page: KeysPage },
 
-  // live
+  { name: "live", title: "Live", Page: LivePage },
 
   // cluster
 
-  // permissions
+  { name: "permissions", title: "Permissions", Page: PermissionsPage },
 ];

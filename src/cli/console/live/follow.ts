@@ -1,0 +1,109 @@
+import { decode } from "../../../../proto/codec.ts";
+import { WatchCreateRequest, type WatchRequest, type WatchResponse } from "../../../../proto/generated/etcdserverpb.ts";
+import { Event, EventEventType, KeyValue } from "../../../../proto/generated/mvccpb.ts";
+import { rpcs } from "../../../../proto/generated/services.ts";
+import { onAbort } from "../../../connect/abortable.ts";
+import type { Connection, OpenStream } from "../../../connect/connection.ts";
+import type { WireRange } from "../../../connect/key-range.ts";
+import { errorOfStatusText, RequestError, requestErrorOf } from "../../../connect/request-error.ts";
+import type { WatchPosition } from "../../../connect/watch.ts";
+
+/** `position` is the one after the step. The value of `pair` is a view of the whole response. */
+export type Step = { readonly position: WatchPosition } & (
+  | { readonly kind: "change"; readonly isDelete: boolean; readonly pair: KeyValue }
+  /** Follows the changes of each response. */
+  | { readonly kind: "response"; readonly term: number; readonly newest: number }
+  | { readonly kind: "connected"; readonly memberId: bigint; readonly address: string }
+  | { readonly kind: "broken"; readonly error: RequestError }
+  /** The revisions from `from` to `position.revision` are no longer in the history. */
+  | { readonly kind: "compacted"; readonly from: number }
+);
+
+/** Keeps the position of a quiet range ahead of compactions, and shows a new term soon. */
+const PROGRESS_MS = 1_000;
+
+/**
+ * Returns each change of a range once, also if members fail, until the signal is aborted. Unlike the library's watch, it
+ * reports broken streams and continues after a compaction. It also asks for fragments: without them, etcd sends the history
+ * in responses of 1,000 revisions, which take a gigabyte if the values are large.
+ */
+export async function* follow(
+  connection: Connection,
+  range: WireRange,
+  after: WatchPosition,
+  signal: AbortSignal,
+): AsyncGenerator<Step, void, undefined> {
+  let position = after;
+  for (let attempt = 0; ; attempt++) {
+    let stream: OpenStream<WatchRequest, WatchResponse> | undefined;
+    let release = (): void => undefined;
+    try {
+      stream = await connection.open(rpcs.WatchWatch, signal);
+      release = start(stream, range, position.revision + 1, signal);
+      for await (const step of stepsOf(stream, position)) {
+        if (step.kind === "response") attempt = 0;
+        position = step.position;
+        yield step;
+      }
+    } catch (error) {
+      signal.throwIfAborted();
+      await connection.recover(error, stream, attempt, signal);
+      yield { kind: "broken", error: requestErrorOf(error), position };
+    } finally {
+      release();
+    }
+  }
+}
+
+/** Returns a function that ends the watch. */
+function start(
+  { call }: OpenStream<WatchRequest, WatchResponse>,
+  range: WireRange,
+  startRevision: number,
+  signal: AbortSignal,
+): () => void {
+  const request = WatchCreateRequest.create({ ...range, startRevision, fragment: true });
+  call.write({ requestUnion: { kind: "createRequest", value: request } });
+  const timer = setInterval(() => call.write({ requestUnion: { kind: "progressRequest", value: {} } }), PROGRESS_MS);
+  const forget = onAbort(signal, () => call.cancel());
+  return () => {
+    clearInterval(timer);
+    forget();
+    call.cancel();
+  };
+}
+
+/** Ends after a compaction has canceled the watch. Rejects if the stream ends in another way. */
+async function* stepsOf(
+  { call, endpoint }: OpenStream<WatchRequest, WatchResponse>,
+  after: WatchPosition,
+): AsyncGenerator<Step, void, undefined> {
+  let position = after;
+  /** The member begins with the whole revision, of which the caller already has so many changes. */
+  let repeated = after.changes;
+  for await (const { header, events, created, canceled, cancelReason, compactRevision, fragment } of call) {
+    if (compactRevision > 0) {
+      yield { kind: "compacted", from: position.revision + 1, position: { revision: compactRevision - 1, changes: 0 } };
+      return;
+    }
+    if (canceled) throw errorOfStatusText(cancelReason);
+    const newest = header?.revision ?? 0;
+    if (created) yield { kind: "connected", memberId: header?.memberId ?? 0n, address: endpoint.address, position };
+    else if (events.length === 0 && newest > position.revision) position = { revision: newest, changes: 0 };
+    const changes = events.map((encoded) => {
+      const { type, kv } = decode(Event, encoded);
+      return { isDelete: type === EventEventType.DELETE, pair: decode(KeyValue, kv) };
+    });
+    for (const [at, { isDelete, pair }] of changes.entries()) {
+      const revision = pair.modRevision;
+      if (revision === after.revision + 1 && repeated-- > 0) continue;
+      const next = changes[at + 1];
+      const endsRevision = next === undefined ? !fragment : next.pair.modRevision !== revision;
+      const before = revision === position.revision + 1 ? position.changes : 0;
+      position = endsRevision ? { revision, changes: 0 } : { revision: revision - 1, changes: before + 1 };
+      yield { kind: "change", isDelete, pair, position };
+    }
+    yield { kind: "response", term: header?.raftTerm ?? 0, newest, position };
+  }
+  throw new RequestError("Unavailable", "the member ended the watch");
+}

@@ -1,0 +1,201 @@
+import type { Change, ChangeKind, Notice } from "../../live/changes.ts";
+import { bytesOf } from "../../text.ts";
+import { announce } from "../announce.tsx";
+import { ErrorNote } from "../feedback.tsx";
+import { href, navigate, type Params, usePlace } from "../router.ts";
+import { type Column, Table } from "../table.tsx";
+import { UserText } from "../user-text.tsx";
+import { isWarning, MOST_ROWS, useChangeLog } from "./change-log.ts";
+import { ExcerptText, Filter, KeyLink, numberText, RangeText } from "./parts.tsx";
+
+type Log = ReturnType<typeof useChangeLog>;
+
+const TONES: Readonly<Record<ChangeKind, string>> = { create: "ok", put: "notice", delete: "critical" };
+
+const clock = new Intl.DateTimeFormat("en-GB", { timeStyle: "medium" });
+
+const COLUMNS: readonly Column<Change>[] = [
+  { title: "Revision", numeric: true, cell: ({ revision }) => revision },
+  {
+    title: "Seen",
+    cell: ({ time }) => <span class="muted">{time === undefined ? "earlier" : clock.format(time)}</span>,
+  },
+  { title: "Change", cell: ({ kind }) => <span class={`badge ${TONES[kind]}`}>{kind}</span> },
+  { title: "Key", cell: ({ key }) => <KeyLink excerpt={key} /> },
+  { title: "Value", cell: ({ value }) => value.size > 0 && <ExcerptText excerpt={value} /> },
+];
+
+export function ChangesView() {
+  const { params } = usePlace();
+  const { prefix = "", text = "" } = params;
+  const kind = Object.hasOwn(TONES, params.kind ?? "") ? (params.kind as ChangeKind) : undefined;
+  const part = /^\d{1,9}$/.test(params.part ?? "") ? Number(params.part) : 0;
+  const log = useChangeLog({ prefix: bytesOf(prefix), text: bytesOf(text), kind, part });
+  const set = (changed: Params): void => navigate("live", { ...params, ...changed }, { replace: true });
+  const isLive = log.mode === "live";
+  const toggle = (): void => {
+    (isLive ? log.pause : log.resume)();
+    announce(isLive ? "Paused." : "Resumed.", { quiet: true });
+  };
+  const parts = log.last?.parts ?? [];
+  return (
+    <>
+      <div class="toolbar">
+        <Filter
+          label="Prefix"
+          value={prefix}
+          onChange={(typed) => set({ prefix: typed || undefined, part: undefined })}
+        />
+        <Filter label="Key or value contains" value={text} onChange={(typed) => set({ text: typed || undefined })} />
+        <label class="field">
+          Change
+          <select value={kind ?? ""} onChange={({ currentTarget }) => set({ kind: currentTarget.value || undefined })}>
+            <option value="">all</option>
+            {Object.keys(TONES).map((each) => (
+              <option key={each}>{each}</option>
+            ))}
+          </select>
+        </label>
+        <button type="button" class={isLive ? "pause" : "pause primary"} onClick={toggle}>
+          {isLive ? "Pause" : "Resume"}
+        </button>
+        <button type="button" onClick={log.clear}>
+          Clear
+        </button>
+      </div>
+      <ErrorNote error={log.error} retry={log.retry} />
+      {parts.length > 0 && (
+        <div class="note notice">
+          <p>The user of this console may read only some of these keys. The page shows one range at a time:</p>
+          <ul>
+            {parts.map((range, at) => (
+              <li key={range.key}>
+                <RangeText range={range} />{" "}
+                {at === (part < parts.length ? part : 0) ? (
+                  <span class="badge ok">shown</span>
+                ) : (
+                  <a href={href("live", { ...params, part: String(at) })}>Show</a>
+                )}
+              </li>
+            ))}
+          </ul>
+        </div>
+      )}
+      <div class="stack notices" role="log" aria-label="Events of the cluster">
+        {log.notices.map((notice) => (
+          <p key={`${notice.kind} ${notice.time}`} class={isWarning(notice) ? "note warning" : "note notice"}>
+            <span class="muted">{clock.format(notice.time)}</span> <NoticeText notice={notice} />
+          </p>
+        ))}
+      </div>
+      {log.error === undefined && <Status log={log} />}
+      <LeftOut log={log} />
+      {(log.error === undefined || log.total > 0) && (
+        <div class="changes">
+          <Table
+            label="Changes"
+            columns={COLUMNS}
+            rows={log.rows}
+            keyOf={({ id }) => id}
+            empty={isLive ? "Changes appear here as they happen." : "No changes."}
+          />
+        </div>
+      )}
+    </>
+  );
+}
+
+function Status({ log }: { readonly log: Log }) {
+  const { mode, last, position, start, total } = log;
+  if (mode !== "paused" && last?.member === undefined) {
+    return (
+      <p class="row status">
+        <span class="badge warning">Connecting</span>
+        Waiting for a member with a leader.{position && ` The list continues after revision ${position.revision}.`}
+      </p>
+    );
+  }
+  const isBehind = (position?.revision ?? 0) < (last?.openedAt ?? 0);
+  const [tone, state] = mode === "paused" ? ["", "Paused"] : isBehind ? ["notice", "Catching up"] : ["ok", "Live"];
+  return (
+    <p class="row status">
+      <span class={`badge ${tone}`}>{state}</span>
+      <span>
+        {numberText(total)} {total === 1 ? "change" : "changes"}
+        {start && position && ` after revision ${start.revision}, up to ${position.revision}`}
+        {isBehind && ` of ${last?.openedAt}`}.{" "}
+        <span class="muted">
+          {mode === "paused" ? (
+            "Resume continues from there."
+          ) : (
+            <>
+              From the member <UserText text={last?.member ?? ""} />.
+            </>
+          )}
+        </span>
+      </span>
+      {mode !== "live" && isBehind && (
+        <button type="button" class="small" onClick={() => mode === "paused" && log.pageFrom(position)}>
+          Next {MOST_ROWS}
+        </button>
+      )}
+    </p>
+  );
+}
+
+function LeftOut({ log: { total, rows, start, resumed, pageFrom } }: { readonly log: Log }) {
+  if (total === rows.length) return null;
+  return (
+    <p class="note row">
+      <span class="grow">
+        Only the newest {rows.length} are shown. Left out: {numberText(total - rows.length)}.
+      </span>
+      {resumed !== undefined && total - resumed.total > rows.length && (
+        <button type="button" class="small" onClick={() => pageFrom(resumed.position)}>
+          Read from the pause
+        </button>
+      )}
+      <button type="button" class="small" onClick={() => pageFrom(start)}>
+        Read from the first
+      </button>
+    </p>
+  );
+}
+
+function NoticeText({ notice }: { readonly notice: Notice }) {
+  switch (notice.kind) {
+    case "moved":
+      return (
+        <>
+          The member <UserText text={notice.from} /> {notice.hadNoLeader ? "had no leader" : "stopped sending changes"}.
+          The list continues from <UserText text={notice.to} /> after revision {notice.revision}, without a gap.
+        </>
+      );
+    case "elected":
+      return (
+        <>
+          The cluster has elected a leader
+          {notice.leader !== undefined && (
+            <>
+              : <UserText text={notice.leader} />
+            </>
+          )}
+          . No change is lost by that.
+        </>
+      );
+    case "compacted":
+      return (
+        <>
+          Changes may be missing: a compaction has removed the revisions {notice.from} to {notice.revision} before the
+          page read them.
+        </>
+      );
+    case "rewound":
+      return (
+        <>
+          The cluster has gone back from revision {notice.from} to {notice.revision}, as after a restore. Earlier
+          changes in the list may be undone.
+        </>
+      );
+  }
+}

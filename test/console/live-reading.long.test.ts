@@ -1,0 +1,188 @@
+/** What the Live and Permissions pages read, without a browser: large amounts, and answers against real requests. */
+import { afterAll, beforeAll, describe, expect, test } from "vitest";
+import { rpcs } from "../../proto/generated/services.ts";
+import { type Batch, batches, type ChangesRequest } from "../../src/cli/console/live/changes.ts";
+import { follow } from "../../src/cli/console/live/follow.ts";
+import { Holders } from "../../src/cli/console/live/holders.ts";
+import { LeasedKeys } from "../../src/cli/console/live/leased-keys.ts";
+import { Directory } from "../../src/cli/console/permissions/directory.ts";
+import { ACTIONS } from "../../src/cli/console/permissions/verdict.ts";
+import { CommandChannel } from "../../src/cli/etcdctl/channel/command-channel.ts";
+import { Client } from "../../src/connect/client.ts";
+import { Connection } from "../../src/connect/connection.ts";
+import { Endpoint } from "../../src/connect/endpoint.ts";
+import { Endpoints } from "../../src/connect/endpoints.ts";
+import { KeyPrefix } from "../../src/connect/key-prefix.ts";
+import { afterPrefix, wireRange } from "../../src/connect/key-range.ts";
+import { Login } from "../../src/connect/login.ts";
+import type { RequestError } from "../../src/connect/request-error.ts";
+import { type Cluster, quorate, startCluster } from "../e2e/cluster.ts";
+import { etcdBinary } from "../e2e/etcdctl.ts";
+import { until } from "../e2e/until.ts";
+import { Random } from "../simulator/random.ts";
+
+const ALL_KEYS = wireRange({ prefix: "" });
+const { signal } = new AbortController();
+const times = <Item>(count: number, make: (at: number) => Item): Item[] =>
+  Array.from({ length: count }, (_, at) => make(at));
+
+describe.each(Object.entries({ Quorate: quorate, etcd: etcdBinary }))("with %s", (_, binary) => {
+  const it = test.skipIf(binary === undefined);
+  const opened: Connection[] = [];
+  let cluster: Cluster;
+  let connection: Connection;
+  let client: Client;
+
+  function connectAs(name: string): Connection {
+    const url = `http://${cluster.endpoints[0]}`;
+    const channel = new CommandChannel(url, { keepaliveMs: 60_000, keepaliveTimeoutMs: 60_000 });
+    const made = new Connection(
+      new Endpoints([new Endpoint(url, channel)]),
+      new Login({ name, password: "p" }),
+      60_000,
+    );
+    opened.push(made);
+    return made;
+  }
+
+  /** Reads until the stream ends or has reached the present. */
+  async function history({ prefix = "", ...request }: Partial<ChangesRequest> & { prefix?: string }): Promise<Batch[]> {
+    const all: Batch[] = [];
+    const whole = { text: "", limit: 200, isPage: false, ...request };
+    for await (const batch of batches(connection, wireRange({ prefix }), whole, signal)) {
+      all.push(batch);
+      if (batch.position.revision >= batch.openedAt) break;
+    }
+    return all;
+  }
+
+  beforeAll(async () => {
+    if (binary === undefined) return;
+    cluster = await startCluster(1, ["--bcrypt-cost=4", "--unsafe-no-fsync"], binary);
+    connection = connectAs("root");
+    client = new Client(connection, KeyPrefix.none);
+  });
+
+  afterAll(async () => {
+    for (const each of opened) each.close();
+    await cluster?.destroy();
+  });
+
+  it("a flood is counted exactly, and can be read in pages, also within one revision of several fragments", async () => {
+    const keys = times(900, (at) => `flood/${String(at).padStart(4, "0")}${"k".repeat(5_000)}`);
+    await Promise.all(keys.map((key) => client.put(key, "")));
+    const { revision } = await client.delete({ prefix: "flood/" });
+    const after = { revision: revision - 1, changes: 0 };
+    const live = await history({ prefix: "flood/", after });
+    expect(live.reduce((sum, { count }) => sum + count, 0)).toBe(900);
+    expect(live.every(({ changes }) => changes.length <= 200)).toBe(true);
+    const seen: string[] = [];
+    for (let position = after; position.revision < revision; ) {
+      const page = await history({ prefix: "flood/", after: position, limit: 400, isPage: true });
+      seen.push(...page.flatMap(({ changes }) => changes.map(({ key }) => key.start.slice(0, 10))));
+      position = (page.at(-1) as Batch).position;
+    }
+    expect(seen).toEqual(keys.map((key) => key.slice(0, 10)));
+  });
+
+  it("the history of values of 1 MB arrives in small responses, and the filter sees whole values", async () => {
+    const { revision } = await client.put("large/start", "");
+    for (let at = 0; at < 12; at++) await client.put("large/one", `${"v".repeat(1_000_000)}end ${at}.`);
+    const after = { revision, changes: 0 };
+    let inResponse = 0;
+    for await (const step of follow(connection, wireRange({ prefix: "large/" }), after, signal)) {
+      inResponse = step.kind === "change" ? inResponse + 1 : 0;
+      expect(inResponse).toBeLessThan(5);
+      if (step.position.revision === revision + 12) break;
+    }
+    const found = (await history({ prefix: "large/", text: "end 7.", after })).flatMap(({ changes }) => changes);
+    expect(found).toMatchObject([
+      { kind: "put", revision: revision + 8, value: { start: "v".repeat(120), size: 1_000_006 } },
+    ]);
+  });
+
+  it("a position that the cluster has not reached is reported", async () => {
+    const [first] = await history({ after: { revision: 1e9, changes: 0 } });
+    expect(first?.notices).toMatchObject([{ kind: "rewound", from: 1e9 }]);
+  });
+
+  it("a page of many leases costs only the requests for its rows, and follows changes", async () => {
+    await Promise.all(
+      times(600, async (at) => {
+        const { ID } = await connection.call(rpcs.LeaseLeaseGrant, { ID: BigInt(at + 1), TTL: 600 });
+        if (at < 590)
+          await client.put(`many/${String(at % 295).padStart(3, "0")}/${ID.toString(16)}`, "", { lease: ID });
+      }),
+    );
+    let calls = 0;
+    const counted = connectAs("root");
+    const call = counted.call.bind(counted);
+    counted.call = (...request) => {
+      calls++;
+      return call(...request);
+    };
+    const leased = new LeasedKeys(counted, [ALL_KEYS]);
+    await leased.loaded;
+    const holders = new Holders(counted, leased, signal);
+    const last = await holders.leases({ text: "", offset: 9_000 });
+    expect(last).toMatchObject({ total: 600, offset: 580 });
+    expect(last.rows.map(({ keyCount }) => keyCount)).toEqual([...times(10, () => 1), ...times(10, () => 0)]);
+    expect(calls).toBeLessThan(40);
+    const line = () => holders.lines({ text: "many/007/", offset: 0 });
+    const [holder, next] = (await line()).rows[0]?.places ?? [];
+    await connection.call(rpcs.LeaseLeaseRevoke, { ID: BigInt(`0x${holder?.lease.id}`) });
+    await until("the lock is passed on", async () => (await line()).rows[0]?.placeCount === 1);
+    expect((await line()).rows[0]?.places).toMatchObject([{ key: next?.key }]);
+    leased.close();
+  });
+
+  it("each answer about permissions is what the cluster does with a request of that user", async () => {
+    const random = new Random("permissions");
+    const pick = <Item>(items: readonly Item[]): Item => items[random.below(items.length)] as Item;
+    const keys = ["\0", "a", "a\0", "a/", "a/x", "a0", "b", "b\xff", "c", "\xff"];
+    const roles = times(8, (at) => `role${at}`);
+    for (const name of roles) {
+      await client.access.addRole(name);
+      for (const key of times(3, () => pick(keys))) {
+        const rangeEnd = pick(["", "\0", afterPrefix(key), ...keys.filter((other) => other > key)]);
+        await connection.call(rpcs.AuthRoleGrantPermission, {
+          name,
+          perm: { permType: random.below(3), key, rangeEnd },
+        });
+      }
+    }
+    const users = new Map(times(10, (at) => [`user${at}`, times(at % 5, () => pick(roles))]));
+    users.set("root", ["root"]).set("deputy", ["role0", "root"]);
+    for (const [name, own] of users) {
+      await client.access.addUser(name, "p");
+      for (const role of own) await client.access.giveRole(name, role);
+    }
+    const directory = new Directory(connection, "root", signal);
+    expect(await directory.may("user0", "read", ALL_KEYS)).toMatchObject({ areUsersOn: false });
+    await client.access.enable();
+    const ranges = [ALL_KEYS, ...keys.flatMap((key) => ["", afterPrefix(key)].map((rangeEnd) => ({ key, rangeEnd })))];
+    const outcomes = new Set<string>();
+    for (const name of users.keys()) {
+      const own = connectAs(name);
+      const questions = ACTIONS.flatMap((action) => ranges.map((range) => ({ action, range })));
+      const compare = async ({ action, range }: (typeof questions)[number]): Promise<void> => {
+        const write = () => (range.rangeEnd === "" ? own.call(rpcs.KVPut, range) : own.call(rpcs.KVDeleteRange, range));
+        const isDone = await (action === "read"
+          ? own.call(rpcs.KVRange, { ...range, limit: 1, keysOnly: true })
+          : write()
+        ).then(
+          () => true,
+          (error: RequestError) => (error.reason === "permissionDenied" ? false : Promise.reject(error)),
+        );
+        const { verdict } = await directory.may(name, action, range);
+        expect(
+          [verdict?.isAllowed, verdict?.reason === "noRoles" ? false : verdict?.gaps.length === 0],
+          JSON.stringify([name, action, range]),
+        ).toEqual([isDone, isDone]);
+        outcomes.add(`${verdict?.reason} ${isDone}`);
+      };
+      await Promise.all(questions.map(compare));
+    }
+    expect([...outcomes].sort()).toEqual(["noRoles false", "ranges false", "ranges true", "root true"]);
+  });
+});
