@@ -2,6 +2,8 @@ import { once } from "node:events";
 import { connect, createServer, type Socket } from "node:net";
 import type { Page } from "playwright-core";
 import { expect, onTestFinished, test } from "vitest";
+import { quorate } from "../e2e/cluster.ts";
+import { run } from "../e2e/etcdctl.ts";
 import { freePort } from "../ports.ts";
 import { axe, describeConsole, PHONE, picture } from "./harness.ts";
 
@@ -84,7 +86,7 @@ describeConsole("the frame and the page Health", (stage) => {
     await summary(page, "The cluster is healthy");
   });
 
-  test("names the broken member, also without a majority and without a login, and recovers", async () => {
+  test("names the broken member, also without a majority, and recovers", async () => {
     const cluster = await stage.site.cluster();
     const page = await stage.open("health");
     await summary(page, "The cluster is healthy");
@@ -113,5 +115,19 @@ describeConsole("the frame and the page Health", (stage) => {
     for (const member of [first, second]) member.start();
     await summary(late, "The cluster is healthy");
     await late.getByRole("listitem").getByText("2 of 3 members unreachable").first().waitFor();
+  });
+
+  test("says what it cannot check without a login, and that a password is wrong", async () => {
+    const { endpoints } = await stage.site.cluster();
+    for (const words of ["user add root:secret", "auth enable"]) {
+      const flags = [`--endpoints=${endpoints.join()}`, "--command-timeout=60s", "--dial-timeout=60s"];
+      expect(await run(quorate, [...flags, ...words.split(" ")])).toMatchObject({ code: 0 });
+    }
+    const [anonymous, refused] = await Promise.all([stage.console(), stage.console("--user=root:wrong")]);
+    const page = await stage.open("health", { at: anonymous });
+    await page.getByText("Use --user").first().waitFor({ timeout: 60_000 });
+    await picture(page, "health-no-login");
+    await page.goto(refused.url);
+    await summary(page, /login|password/i);
   });
 });

@@ -131,6 +131,7 @@ Quorate is ready.
 Try in another terminal:
   export ETCDCTL_ENDPOINTS=${endpoints.join()}
   npx quorate put greeting hello && npx quorate get greeting
+  npx quorate console    # shows the cluster in the browser
 
 Ctrl-C stops the cluster and keeps its data.
 `);

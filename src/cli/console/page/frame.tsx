@@ -50,7 +50,7 @@ export function Frame() {
           {title}
         </h1>
         {useShared(isLinkLost) && (
-          <p class="note critical" role="alert">
+          <p class="note critical link-lost" role="alert">
             <strong>The connection to the console is lost, so this page is not current.</strong> It continues when the
             connection is back. If <code>quorate console</code> has ended, start it again and open its new address.
           </p>
