@@ -3,13 +3,14 @@ import { healthRoutes } from "./health.ts";
 import { keyRoutes } from "./keys/routes.ts";
 import { liveRoutes } from "./live/routes.ts";
 import { permissionRoutes } from "./permissions/routes.ts";
+import { valueRoutes } from "./values/routes.ts";
 
 export const routes = {
   health: healthRoutes,
 
   keys: keyRoutes,
 
-  // values
+  values: valueRoutes,
 
   // cluster
 

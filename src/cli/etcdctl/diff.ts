@@ -1,14 +1,12 @@
 import { styleText } from "node:util";
-import { decode } from "../../../proto/codec.ts";
-import { KeyValue } from "../../../proto/generated/mvccpb.ts";
 import { rpcs } from "../../../proto/generated/services.ts";
 import type { Connection } from "../../connect/connection.ts";
-import { keyBytes, wireRange } from "../../connect/key-range.ts";
-import { Pages } from "../../connect/pages.ts";
+import { keyBytes, type WireRange, wireRange } from "../../connect/key-range.ts";
 import { RequestError } from "../../connect/request-error.ts";
 import type { Action } from "./command.ts";
 import { badArguments, CommandFailure, Exit } from "./failure.ts";
 import { clamped, quoted } from "./go-text.ts";
+import { hasSameValue, sideBySide, withValues } from "./revisions.ts";
 
 interface Changed {
   readonly key: string;
@@ -42,32 +40,12 @@ export const diff: Action = async ({ args, flags, session, printer, deps }) => {
   }
 };
 
-/** Both revisions are read in the order of the keys, and values only of keys that differ. */
-async function* changes(
-  connection: Connection,
-  range: { readonly key: string; readonly rangeEnd: string },
-  from: number,
-  to: number,
-): AsyncGenerator<Changed> {
-  const read = (revision: number) =>
-    new Pages(connection, range, { revision, keysOnly: true }).items((row) => decode(KeyValue, row));
-  const valueAt = async ({ key }: KeyValue, revision: number): Promise<Uint8Array | undefined> => {
-    const { kvs } = await connection.call(rpcs.KVRange, { key, revision }, { isRepeatable: true });
-    return kvs[0] && decode(KeyValue, kvs[0]).value;
-  };
-  const [old, present] = [read(from), read(to)];
-  let [before, after] = [(await old.next()).value, (await present.next()).value];
-  while (before !== undefined || after !== undefined) {
-    const isOld = before !== undefined && (after === undefined || before.key <= after.key);
-    const isPresent = after !== undefined && (before === undefined || after.key <= before.key);
-    const key = (isOld ? before : after) as KeyValue;
-    if (!isOld || !isPresent || before?.modRevision !== after?.modRevision) {
-      const [was, is] = [isOld ? await valueAt(key, from) : undefined, isPresent ? await valueAt(key, to) : undefined];
-      const isSame = was !== undefined && is !== undefined && Buffer.from(was).equals(is);
-      if (!isSame) yield { key: key.key, before: was, after: is };
-    }
-    if (isOld) before = (await old.next()).value;
-    if (isPresent) after = (await present.next()).value;
+/** Values are read only for keys that were written in between. */
+async function* changes(connection: Connection, range: WireRange, from: number, to: number): AsyncGenerator<Changed> {
+  for await (const found of sideBySide(connection, range, [from, to])) {
+    if (found.before?.modRevision === found.after?.modRevision) continue;
+    const both = await withValues(connection, found, [from, to]);
+    if (!hasSameValue(both)) yield { key: both.key, before: both.before?.value, after: both.after?.value };
   }
 }
 

@@ -3,19 +3,13 @@ import { once } from "node:events";
 import { mkdtemp, readFile, rm, writeFile } from "node:fs/promises";
 import { tmpdir } from "node:os";
 import { basename, join } from "node:path";
-import { decode } from "../../../proto/codec.ts";
-import {
-  Compare,
-  CompareCompareResult,
-  CompareCompareTarget,
-  PutRequest,
-} from "../../../proto/generated/etcdserverpb.ts";
-import { KeyValue } from "../../../proto/generated/mvccpb.ts";
+import { PutRequest } from "../../../proto/generated/etcdserverpb.ts";
 import { rpcs } from "../../../proto/generated/services.ts";
 import type { Connection } from "../../connect/connection.ts";
 import { wireKey } from "../../connect/key-range.ts";
 import type { Action } from "./command.ts";
 import { badArguments, CommandFailure, Exit, requestMessage } from "./failure.ts";
+import { isStillAt, readPair } from "./revisions.ts";
 
 const LINE_BREAK = 0x0a;
 
@@ -24,8 +18,7 @@ export const edit: Action = async ({ args, session, deps }) => {
   if (name === undefined || more.length > 0) throw badArguments("edit needs one key");
   const connection = await session.connection;
   const key = wireKey(name);
-  const { kvs } = await connection.call(rpcs.KVRange, { key }, { isRepeatable: true });
-  const before = kvs[0] && decode(KeyValue, kvs[0]);
+  const { pair: before } = await readPair(connection, { key });
   const directory = await mkdtemp(join(tmpdir(), "quorate-edit-"));
   // Editors choose their mode by the name of the file.
   const path = join(directory, basename(name) || "value");
@@ -71,15 +64,9 @@ async function replace(
   connection: Connection,
   { key, value, seen }: { readonly key: string; readonly value: Uint8Array; readonly seen: number },
 ): Promise<void> {
-  const isSame = Compare.create({
-    key,
-    result: CompareCompareResult.EQUAL,
-    target: CompareCompareTarget.MOD,
-    targetUnion: { kind: "modRevision", value: seen },
-  });
   const put = PutRequest.create({ key, value, ignoreLease: seen > 0 });
   const { succeeded } = await connection.call(rpcs.KVTxn, {
-    compare: [isSame],
+    compare: [isStillAt(key, seen)],
     success: [{ request: { kind: "requestPut", value: put } }],
   });
   if (!succeeded) throw new Error("another client has changed it in the meantime");

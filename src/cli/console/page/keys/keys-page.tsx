@@ -3,6 +3,8 @@ import { useLayoutEffect, useRef, useState } from "preact/hooks";
 import { bytesOf } from "../../text.ts";
 import { href, navigate, usePlace } from "../router.ts";
 import { UserText } from "../user-text.tsx";
+import { KeyView } from "../values/key-view.tsx";
+import { PrefixUndo } from "../values/prefix-undo.tsx";
 import { ImportKeys } from "./import-dialog.tsx";
 import { KeyTree, SearchResults } from "./key-browser.tsx";
 import { CreateKey, DeletePrefix, ExportKeys } from "./key-dialogs.tsx";
@@ -88,13 +90,14 @@ export function KeysPage() {
                 </button>
               )}
             </div>
+            <PrefixUndo key={`${closedDialogs} ${prefix}`} prefix={prefix} />
           </>
         ) : (
           <>
             <a class="key-back" href={href("keys", { search: params.search, prefix })}>
               ← Back to the keys
             </a>
-            <UserText bytes={key} />
+            <KeyView name={key} />
           </>
         )}
       </section>

@@ -1,0 +1,86 @@
+/** Differences between two texts, and the merge of two changes of one text. */
+import { diff } from "@codemirror/merge";
+
+/** The pieces `from` to `to` of the old text were replaced by `added`. */
+export interface Hunk {
+  readonly from: number;
+  readonly to: number;
+  readonly added: readonly string[];
+}
+
+export interface Conflict {
+  readonly mine: string;
+  readonly theirs: string;
+}
+
+/** The library treats higher codes as halves of characters. */
+const MAX_CODE = 0xd7ff;
+const DIFF_MS = 500;
+
+/** Texts that are very large or very different get fewer, larger hunks. */
+export function hunksOf(before: readonly string[], after: readonly string[]): Hunk[] {
+  const shorter = Math.min(before.length, after.length);
+  let [start, end] = [0, 0];
+  while (start < shorter && before[start] === after[start]) start++;
+  while (end < shorter - start && before.at(-1 - end) === after.at(-1 - end)) end++;
+  // The library compares characters, so each distinct piece becomes one.
+  const codes = new Map<string, number>();
+  const encode = (piece: string): string => {
+    if (!codes.has(piece)) codes.set(piece, codes.size);
+    return String.fromCharCode(codes.get(piece) as number);
+  };
+  const middle = (pieces: readonly string[]) =>
+    pieces
+      .slice(start, pieces.length - end)
+      .map(encode)
+      .join("");
+  const [a, b] = [middle(before), middle(after)];
+  const changes =
+    codes.size > MAX_CODE ? [{ fromA: 0, toA: a.length, fromB: 0, toB: b.length }] : diff(a, b, { timeout: DIFF_MS });
+  return changes.map(({ fromA, toA, fromB, toB }) => ({
+    from: start + fromA,
+    to: start + toA,
+    added: after.slice(start + fromB, start + toB),
+  }));
+}
+
+/** A piece ends with a line, or with a comma within a line, so that changes in one line of JSON can be merged. */
+const piecesOf = (text: string): string[] => text.match(/[^\n,]*(?:,?\n|,)|[^\n,]+/g) ?? [];
+
+/** Returns the merged text in parts. Changes conflict if they overlap, or if one inserts where the other begins or ends. */
+export function merge(base: string, mine: string, theirs: string): (string | Conflict)[] {
+  const pieces = piecesOf(base);
+  const sided = (text: string, isMine: boolean) => hunksOf(pieces, piecesOf(text)).map((hunk) => ({ ...hunk, isMine }));
+  const hunks = [...sided(mine, true), ...sided(theirs, false)].sort((a, b) => a.from - b.from || a.to - b.to);
+  const old = (from: number, to?: number): string => pieces.slice(from, to).join("");
+  const parts: (string | Conflict)[] = [];
+  let [done, merged] = [0, ""];
+  for (let at = 0; at < hunks.length; ) {
+    const first = at;
+    let { from, to } = hunks[at++] as Hunk;
+    for (let next = hunks[at]; next !== undefined; next = hunks[++at]) {
+      const last = hunks[at - 1] as Hunk;
+      const hasInsertion = next.from === next.to || last.from === last.to;
+      if (next.from > to || (next.from === to && !hasInsertion)) break;
+      to = Math.max(to, next.to);
+    }
+    const versionOf = (isMine: boolean): string => {
+      let [text, position] = ["", from];
+      for (const hunk of hunks.slice(first, at).filter((each) => each.isMine === isMine)) {
+        text += old(position, hunk.from) + hunk.added.join("");
+        position = hunk.to;
+      }
+      return text + old(position, to);
+    };
+    const [original, own, other] = [old(from, to), versionOf(true), versionOf(false)];
+    merged += old(done, from);
+    done = to;
+    if (own === original) merged += other;
+    else if (other === original || other === own) merged += own;
+    else {
+      parts.push(merged, { mine: own, theirs: other });
+      merged = "";
+    }
+  }
+  return [...parts, merged + old(done)];
+}

@@ -1,0 +1,217 @@
+import "./values.css";
+import { useEffect, useState } from "preact/hooks";
+import { visible } from "../../text.ts";
+import type { DeletedKey, PrefixChange } from "../../values/history.ts";
+import type { UndoProgress } from "../../values/undo.ts";
+import { Await, JobStatus } from "../feedback.tsx";
+import { useJob } from "../hooks.ts";
+import { href, place, usePlace } from "../router.ts";
+import { useShared } from "../shared-value.ts";
+import { UserText } from "../user-text.tsx";
+import { drafts } from "./drafts.ts";
+import { TONES } from "./key-history.tsx";
+import { PastEnd, usePast } from "./past.tsx";
+import { restore } from "./restore.tsx";
+import { keysText, UndoDialog } from "./undo-dialog.tsx";
+
+const TYPING_MS = 250;
+
+const KeyLink = ({ name }: { readonly name: string }) => (
+  <a href={href("keys", { key: name })}>
+    <UserText bytes={name} plain />
+  </a>
+);
+
+/** The deleted keys and the recent changes under a prefix, and their undo. The prefix is bytes, and empty for all keys. */
+export function PrefixUndo({ prefix }: { readonly prefix: string }) {
+  const [undoing, setUndoing] = useState(0);
+  const [result, setResult] = useState<UndoProgress>();
+  const [round, setRound] = useState(0);
+  const changes = usePast("values.changes", { prefix, from: 0, isThorough: false });
+  const unsaved = useShared(drafts).filter(({ cluster, isTouched }) => isTouched && cluster === place.value.cluster);
+  const refresh = (): void => {
+    setRound((last) => last + 1);
+    changes.loaded.reload();
+  };
+  const onEnd = (progress: UndoProgress): void => {
+    setResult(progress);
+    refresh();
+  };
+  return (
+    <>
+      {unsaved.map(({ key }) => (
+        <p key={key} class="note warning">
+          Your changes of <KeyLink name={key} /> are not saved yet.
+        </p>
+      ))}
+      <Deleted {...{ prefix, round }} onRestored={changes.loaded.reload} onUndo={setUndoing} />
+      <section class="stack value-section" aria-label="Recent changes">
+        <div class="row">
+          <h3 class="value-hint">Recent changes</h3>
+          {changes.loaded.value && <span class="muted">up to revision {changes.loaded.value[0]?.now}</span>}
+          <button type="button" class="small" onClick={refresh}>
+            Refresh
+          </button>
+        </div>
+        <div role="status" class="value-status">
+          {result && <Result {...result} />}
+        </div>
+        <Await loaded={changes.loaded}>
+          {(pages) => (
+            <>
+              <ul class="value-list">
+                {pages
+                  .flatMap(({ items }) => items)
+                  .map((change) => (
+                    <Change key={change.revision} change={change} onUndo={() => setUndoing(change.revision)} />
+                  ))}
+              </ul>
+              {pages.every(({ items }) => items.length === 0) && <p>No change was found.</p>}
+              <PastEnd pages={changes} />
+            </>
+          )}
+        </Await>
+      </section>
+      {undoing > 0 && <UndoDialog prefix={prefix} revision={undoing} onEnd={onEnd} onClose={() => setUndoing(0)} />}
+    </>
+  );
+}
+
+function Change({ change, onUndo }: { readonly change: PrefixChange; readonly onUndo: () => void }) {
+  const kinds = (["created", "changed", "deleted"] as const).filter((kind) => change[kind] > 0);
+  const others = change.created + change.changed + change.deleted - 1;
+  return (
+    <li>
+      <span class="grow">
+        <KeyLink name={change.firstKey} /> {others > 0 && `and ${keysText(others)} more`}
+      </span>
+      {kinds.map((kind) => (
+        <span key={kind} class={`badge ${TONES[kind]}`}>
+          {others > 0 && change[kind].toLocaleString("en")} {kind}
+        </span>
+      ))}
+      <span class="muted">revision {change.revision}</span>
+      <button type="button" class="small" aria-label={`Undo revision ${change.revision}`} onClick={onUndo}>
+        Undo…
+      </button>
+    </li>
+  );
+}
+
+function Result({ isDone, written, transactions, skipped, skippedKeys, wasInterrupted }: UndoProgress) {
+  return (
+    <div class={isDone && skipped === 0 ? "note ok" : "note warning"}>
+      <p>
+        {isDone
+          ? `The undo has written ${keysText(written)} in ${transactions} ${transactions === 1 ? "transaction" : "transactions"}.`
+          : `The undo has stopped after at least ${keysText(written)}. Run it again for the rest, or undo its changes below.`}
+        {wasInterrupted && " An answer was lost, as happens when a leader fails. No key was written twice."}
+      </p>
+      {skipped > 0 && (
+        <details open={skipped <= 5}>
+          <summary>It has skipped {keysText(skipped)} with a later change.</summary>
+          {skippedKeys.map((key) => (
+            <p key={key}>
+              <KeyLink name={key} />
+            </p>
+          ))}
+        </details>
+      )}
+    </div>
+  );
+}
+
+interface DeletedProps {
+  readonly prefix: string;
+  /** The list is read again when this changes. */
+  readonly round: number;
+  readonly onRestored: () => void;
+  readonly onUndo: (revision: number) => void;
+}
+
+function Deleted({ prefix, round, onRestored, onUndo }: DeletedProps) {
+  // A user who misses a key tries the search of the page first.
+  const { search = "" } = usePlace().params;
+  const [typed, setTyped] = useState(search);
+  const [part, setPart] = useState(search);
+  useEffect(() => setTyped(search), [search]);
+  useEffect(() => {
+    const timer = setTimeout(() => setPart(typed.trim()), TYPING_MS);
+    return () => clearTimeout(timer);
+  }, [typed]);
+  const pages = usePast("values.deleted", { prefix, part, from: 0, isThorough: part !== "" && part !== search });
+  const [restored, setRestored] = useState<readonly DeletedKey[]>([]);
+  useEffect(() => {
+    if (round > 0) pages.loaded.reload();
+  }, [round]);
+  const job = useJob();
+  // An older page may have an earlier deletion of the same key.
+  const all = pages.loaded.value?.flatMap(({ items }) => items) ?? [];
+  const keys = all.filter(({ key }, at) => all.findIndex((other) => other.key === key) === at);
+  const bringBack = (item: DeletedKey) =>
+    job.run(async () => {
+      if (restored.includes(item)) return;
+      await restore(item.key, item.revision - 1, 0);
+      setRestored((last) => [...last, item]);
+      onRestored();
+    });
+  return (
+    <section class="stack value-section" aria-label="Deleted keys">
+      <div class="row">
+        <h3 class="value-hint">Deleted keys</h3>
+        <input
+          type="search"
+          aria-label="Find a deleted key"
+          placeholder="Find by a part of the name"
+          maxLength={1_000}
+          value={typed}
+          onInput={(event) => setTyped(event.currentTarget.value)}
+        />
+      </div>
+      <JobStatus job={job} />
+      <Await loaded={pages.loaded}>
+        {(loaded) => (
+          <>
+            {loaded.map(
+              ({ crowded }) =>
+                crowded && (
+                  <p key={crowded} class="note notice">
+                    Revision {crowded} has deleted more keys than this list shows. Find one by its name, or{" "}
+                    <button type="button" class="link" onClick={() => onUndo(crowded)}>
+                      restore all of them…
+                    </button>
+                  </p>
+                ),
+            )}
+            <ul class="value-list">
+              {keys.map((item) => {
+                const isBack = restored.includes(item);
+                const action = isBack ? "Restored" : item.isLeaseGone ? "Restore without lease" : "Restore";
+                return (
+                  <li key={item.key}>
+                    <span class="grow">
+                      <KeyLink name={item.key} />
+                    </span>
+                    {item.isLeaseGone && <span class="badge warning">lease ended</span>}
+                    <span class="muted">revision {item.revision}</span>
+                    <button
+                      type="button"
+                      class="small"
+                      aria-label={`${action} ${visible(item.key)}`}
+                      aria-disabled={isBack}
+                      onClick={() => bringBack(item)}
+                    >
+                      {action}
+                    </button>
+                  </li>
+                );
+              })}
+            </ul>
+            {keys.length === 0 && <p>No deleted key {part !== "" && "with this in its name "}was found.</p>}
+            <PastEnd pages={pages} />
+          </>
+        )}
+      </Await>
+    </section>
+  );
+}

@@ -1,0 +1,108 @@
+import { useState } from "preact/hooks";
+import type { Preview, StepKind, UndoProgress } from "../../values/undo.ts";
+import { items } from "../api.ts";
+import { Confirm } from "../dialog.tsx";
+import { ErrorNote, Progress } from "../feedback.tsx";
+import { useStream, type Work } from "../hooks.ts";
+import { UserText } from "../user-text.tsx";
+
+const STEPS: Readonly<Record<StepKind, readonly [text: string, tone: string]>> = {
+  restore: ["restored", "ok"],
+  revert: ["set back", "notice"],
+  remove: ["deleted", "critical"],
+  leaseGone: ["lease ended", "warning"],
+};
+
+export const keysText = (count: number): string => `${count.toLocaleString("en")} ${count === 1 ? "key" : "keys"}`;
+
+interface Props {
+  readonly prefix: string;
+  readonly revision: number;
+  /** Gets the last progress, also of an undo that has failed or was canceled. */
+  readonly onEnd: (progress: UndoProgress) => void;
+  readonly onClose: () => void;
+}
+
+export function UndoDialog({ prefix, revision, onEnd, onClose }: Props) {
+  const [isAlone, setAlone] = useState(true);
+  const [withoutLease, setWithoutLease] = useState(false);
+  const { value, error } = useStream("values.previewUndo", { prefix, to: revision - 1, last: isAlone ? revision : 0 });
+  const preview = value?.isDone ? value : undefined;
+  const { restore = 0, revert = 0, remove = 0, leaseGone = 0 } = preview?.counts ?? {};
+  const total = restore + revert + remove + (withoutLease ? leaseGone : 0);
+  const run: Work = async (signal, report) => {
+    const [to, last] = (preview as Preview).revisions;
+    let progress: UndoProgress | undefined;
+    try {
+      for await (progress of items("values.undo", { prefix, to, last, withoutLease }, signal)) {
+        const done = progress.written + progress.skipped;
+        report({ label: `${done.toLocaleString("en")} of ${keysText(total)}`, done, total });
+      }
+    } finally {
+      if (progress !== undefined) onEnd(progress);
+    }
+  };
+  const scope = (value: boolean, text: string) => (
+    <label>
+      <input type="radio" name="scope" checked={isAlone === value} onChange={() => setAlone(value)} /> {text}
+    </label>
+  );
+  return (
+    <Confirm
+      title={`Undo revision ${revision}`}
+      action={preview ? `Undo for ${keysText(total)}` : "Undo"}
+      danger={remove > 0}
+      disabled={total === 0}
+      {...{ run, onClose }}
+    >
+      <p>
+        For{" "}
+        {prefix === "" ? (
+          "all keys"
+        ) : (
+          <>
+            the keys that begin with <UserText bytes={prefix} />
+          </>
+        )}
+        , undo:
+      </p>
+      {scope(true, "Only this change")}
+      {scope(false, `This and all later changes, back to revision ${revision - 1}`)}
+      <ErrorNote error={error} />
+      {!preview && !error && <Progress label={`Comparing… ${keysText(value?.compared ?? 0)}`} />}
+      {preview && <Steps preview={preview} />}
+      {leaseGone > 0 && (
+        <label>
+          <input type="checkbox" checked={withoutLease} onChange={() => setWithoutLease(!withoutLease)} /> Also restore{" "}
+          {keysText(leaseGone)} whose lease has ended. Such keys never expire, so a lock among them stays held.
+        </label>
+      )}
+      {total > 0 && (
+        <p class="muted">
+          Keys that have changed after revision {preview?.revisions[1]} are left as they are. Many or large keys need
+          several transactions, and other clients see each of them.
+        </p>
+      )}
+    </Confirm>
+  );
+}
+
+function Steps({ preview: { counts, steps } }: { readonly preview: Preview }) {
+  const kinds = (Object.keys(STEPS) as StepKind[]).filter((kind) => counts[kind] > 0);
+  const more = kinds.reduce((sum, kind) => sum + counts[kind], -steps.length);
+  if (kinds.length === 0) return <p class="note">There is nothing to undo: the keys are as they were before.</p>;
+  return (
+    <>
+      <h3>Preview: {kinds.map((kind) => `${counts[kind].toLocaleString("en")} ${STEPS[kind][0]}`).join(", ")}</h3>
+      {/* biome-ignore lint/a11y/noNoninteractiveTabindex: the keyboard must be able to scroll it. */}
+      <ul class="value-steps" aria-label="Keys of the undo" tabIndex={0}>
+        {steps.map(({ key, kind }) => (
+          <li key={key}>
+            <span class={`badge ${STEPS[kind][1]}`}>{STEPS[kind][0]}</span> <UserText bytes={key} />
+          </li>
+        ))}
+        {more > 0 && <li class="muted">and {keysText(more)} more</li>}
+      </ul>
+    </>
+  );
+}

@@ -1,0 +1,176 @@
+/** Gives keys the values that they had at an earlier revision. The history stays: an undo is a new change. */
+import type { Connection } from "../../../connect/connection.ts";
+import type { WireRange } from "../../../connect/key-range.ts";
+import { RequestError } from "../../../connect/request-error.ts";
+import { hasSameValue, type KeyTwice, sideBySide, withValues } from "../../etcdctl/revisions.ts";
+import { commit, type Write } from "./commit.ts";
+import { currentRevision, leaseTime } from "./history.ts";
+import { type PastChange, replay } from "./replay.ts";
+
+/** What an undo does to a key. `leaseGone` is a deleted key whose lease has ended, such as a released lock. */
+export type StepKind = "restore" | "revert" | "remove" | "leaseGone";
+
+export interface Undo {
+  readonly range: WireRange;
+  /** The undo takes back the changes after the first revision, up to the second. */
+  readonly revisions: readonly [number, number];
+}
+
+export interface Preview {
+  readonly isDone: boolean;
+  readonly revisions: readonly [number, number];
+  /** How many keys were compared. */
+  readonly compared: number;
+  readonly counts: Readonly<Record<StepKind, number>>;
+  /** The first steps. */
+  readonly steps: readonly { readonly key: string; readonly kind: StepKind }[];
+}
+
+export interface UndoProgress {
+  readonly isDone: boolean;
+  readonly written: number;
+  readonly transactions: number;
+  /** How many keys another client has changed since, and the first of them. The undo leaves them alone. */
+  readonly skipped: number;
+  readonly skippedKeys: readonly string[];
+  readonly wasInterrupted: boolean;
+}
+
+interface Step extends Write {
+  readonly kind: StepKind;
+}
+
+const LISTED = 100;
+const KEYS_PER_PAGE = 5_000;
+/** Limits the memory for large values. */
+const PARALLEL_READS = 8;
+/** Below the default limits of a member. With lower limits, a transaction is divided until it fits. */
+const TRANSACTION_KEYS = 128;
+const TRANSACTION_BYTES = 1 << 20;
+
+/** A key gets its old lease if that still exists. Otherwise it keeps the one that it has. */
+export async function stepOf(connection: Connection, both: KeyTwice, signal: AbortSignal): Promise<Step | undefined> {
+  const { key, before, after } = both;
+  const seen = after?.modRevision ?? 0;
+  if (before === undefined) return after && { kind: "remove", key, seen, value: undefined };
+  const isLeaseGone = before.lease !== 0n && (await leaseTime(connection, before.lease, signal)) === undefined;
+  if (hasSameValue(both) && (isLeaseGone || before.lease === after?.lease)) return undefined;
+  const kind = after !== undefined ? "revert" : isLeaseGone ? "leaseGone" : "restore";
+  return { kind, key, seen, value: before.value, lease: isLeaseGone ? undefined : before.lease };
+}
+
+/** Narrows a range, which may have millions of keys, to those from the first to the last that a revision has changed. */
+function changedBy(
+  connection: Connection,
+  range: WireRange,
+  revision: number,
+  signal: AbortSignal,
+): Promise<WireRange> {
+  const collect = async (changes: AsyncIterable<PastChange>): Promise<WireRange> => {
+    let [first, last] = ["", ""];
+    for await (const { pair } of changes) {
+      if (first === "" || pair.key < first) first = pair.key;
+      if (pair.key > last) last = pair.key;
+    }
+    return first === "" ? { key: range.key, rangeEnd: "" } : { key: first, rangeEnd: `${last}\0` };
+  };
+  return replay(connection, { range, from: revision, to: revision }, collect, signal);
+}
+
+/** Yields the steps in groups, with the number of keys compared so far. */
+async function* stepsOf(
+  connection: Connection,
+  { range, revisions }: Undo,
+  signal: AbortSignal,
+): AsyncGenerator<{ readonly compared: number; readonly steps: readonly Step[] }> {
+  let compared = 0;
+  const changed: KeyTwice[] = [];
+  const group = async () => {
+    const read = async (found: KeyTwice) =>
+      stepOf(connection, await withValues(connection, found, revisions, signal), signal);
+    return { compared, steps: (await Promise.all(changed.splice(0).map(read))).filter((step) => step !== undefined) };
+  };
+  const [to, last] = revisions;
+  const keys = last === to + 1 ? await changedBy(connection, range, last, signal) : range;
+  for await (const found of sideBySide(connection, keys, revisions, { signal, pageSize: KEYS_PER_PAGE })) {
+    compared++;
+    if (found.before?.modRevision !== found.after?.modRevision) changed.push(found);
+    if (changed.length === PARALLEL_READS || compared % KEYS_PER_PAGE === 0) yield await group();
+  }
+  yield await group();
+}
+
+const PROGRESS_EVERY_MS = 200;
+
+export async function* previewUndo(connection: Connection, undo: Undo, signal: AbortSignal): AsyncGenerator<Preview> {
+  const counts = { restore: 0, revert: 0, remove: 0, leaseGone: 0 };
+  const listed: { key: string; kind: StepKind }[] = [];
+  const preview = { isDone: false, revisions: undo.revisions, compared: 0, counts };
+  let reported = performance.now();
+  for await (const { compared, steps } of stepsOf(connection, undo, signal)) {
+    preview.compared = compared;
+    for (const { key, kind } of steps) {
+      counts[kind]++;
+      if (listed.length < LISTED) listed.push({ key, kind });
+    }
+    if (performance.now() - reported < PROGRESS_EVERY_MS) continue;
+    reported = performance.now();
+    yield { ...preview, steps: [] };
+  }
+  yield { ...preview, isDone: true, steps: listed };
+}
+
+/** Both revisions are in the past, so the steps are those of the preview. Yields after each transaction. */
+export async function* applyUndo(
+  connection: Connection,
+  undo: Undo & { readonly withoutLease: boolean },
+  signal: AbortSignal,
+): AsyncGenerator<UndoProgress> {
+  const skippedKeys: string[] = [];
+  const progress = { isDone: false, written: 0, transactions: 0, skipped: 0, skippedKeys, wasInterrupted: false };
+
+  async function* write(steps: readonly Step[]): AsyncGenerator<UndoProgress> {
+    const [first] = steps;
+    if (first === undefined) return;
+    const since = await currentRevision(connection, undo.range, signal);
+    const outcome = await commit(connection, steps, { since, isRepeat: false }).catch((error: unknown) => {
+      if (steps.length > 1 && isTooLarge(error)) return undefined;
+      throw error;
+    });
+    if (outcome?.kind === "unknown") {
+      const message = `it is not known whether the last ${steps.length} keys were written: ${outcome.reason}`;
+      throw new RequestError("Unavailable", message, true);
+    }
+    if (outcome?.kind === "written") {
+      progress.written += steps.length;
+      progress.transactions++;
+      progress.wasInterrupted ||= outcome.wasInterrupted;
+      yield { ...progress };
+    } else if (steps.length > 1) {
+      yield* write(steps.slice(0, steps.length >> 1));
+      yield* write(steps.slice(steps.length >> 1));
+    } else if (++progress.skipped <= LISTED) skippedKeys.push(first.key);
+  }
+
+  const waiting: Step[] = [];
+  let bytes = 0;
+  for await (const { steps } of stepsOf(connection, undo, signal)) {
+    for (const step of steps) {
+      if (step.kind === "leaseGone" && !undo.withoutLease) continue;
+      const size = 2 * step.key.length + (step.value?.length ?? 0);
+      if (waiting.length === TRANSACTION_KEYS || bytes + size > TRANSACTION_BYTES) {
+        yield* write(waiting.splice(0));
+        bytes = 0;
+      }
+      waiting.push(step);
+      bytes += size;
+    }
+  }
+  yield* write(waiting);
+  yield { ...progress, isDone: true };
+}
+
+function isTooLarge(error: unknown): boolean {
+  if (!(error instanceof RequestError)) return false;
+  return error.reason === "tooManyOps" || error.reason === "requestTooLarge" || /larger than max/.test(error.message);
+}
