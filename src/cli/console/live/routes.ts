@@ -37,7 +37,7 @@ export const liveRoutes = {
       isPage: v.boolean(),
     },
     async function* (cluster, request, signal) {
-      const ranges = await readable(cluster, request.prefix, signal);
+      const ranges = await readableRanges(cluster, request.prefix, signal);
       const range = (ranges[request.part] ?? ranges[0]) as WireRange;
       const parts = isSameRange(range, prefixRange(request.prefix)) ? [] : ranges.slice(0, MAX_PARTS);
       for await (const batch of batches(cluster.connection, range, request, signal)) yield { ...batch, parts };
@@ -53,10 +53,6 @@ export const liveRoutes = {
   ),
 };
 
-async function readable({ connection, session }: OpenCluster, prefix: string, signal: AbortSignal) {
-  return await readableRanges({ connection, userName: await session.userName() }, prefix, signal);
-}
-
 /** Keeps the leased keys of a cluster while pages ask for them. */
 class Leases {
   readonly #cluster: OpenCluster;
@@ -70,7 +66,7 @@ class Leases {
   async held<Row>(signal: AbortSignal, list: (holders: Holders) => Promise<Listing<Row>>): Promise<Held<Row>> {
     const { connection } = this.#cluster;
     if (this.#leased === undefined) {
-      const ranges = await readable(this.#cluster, "", signal);
+      const ranges = await readableRanges(this.#cluster, "", signal);
       this.#leased ??= new LeasedKeys(connection, ranges);
     }
     const leased = this.#leased;
