@@ -43,7 +43,6 @@ export function CreateKey({ prefix, onClose }: Props) {
           value={name}
           spellcheck={false}
           autocapitalize="off"
-          onFocus={({ currentTarget }) => currentTarget.setSelectionRange(name.length, name.length)}
           onInput={({ currentTarget }) => setName(currentTarget.value)}
         />
       </label>
