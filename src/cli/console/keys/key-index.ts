@@ -80,7 +80,7 @@ export class KeyIndex {
       const copy = new Copy(this.#reader, ranges, this.#memoryBytes, () => {
         this.#copy = undefined;
       });
-      await settledWithin(FIRST_WAIT_MS, copy.start(revision));
+      await copy.start(revision);
       return copy;
     } catch (error) {
       this.#copy = undefined;
@@ -113,11 +113,14 @@ class Copy {
     this.#ended.signal.addEventListener("abort", onEnd);
   }
 
-  /** Resolves when the loading has ended. */
+  /** Resolves after the first page, or for a small cluster after the last. */
   async start(revision: number): Promise<void> {
     for (const range of this.#ranges) void this.#orEnd(this.#follow(range, revision + 1));
     void this.#orEnd(this.#check());
-    await this.#orEnd(this.#load());
+    const readers = this.#ranges.map((range) => this.#readerOf(range));
+    const begun = this.#orEnd(this.#add(readers[0] as RangeReader));
+    const loaded = begun.then(() => this.#orEnd(this.#load(readers)));
+    await Promise.all([settledWithin(WAIT_MS, begun), settledWithin(FIRST_WAIT_MS, loaded)]);
   }
 
   overview(listings: readonly Listing[]): Overview {
@@ -151,7 +154,7 @@ class Copy {
     return this.names.memory > LOADED_SHARE * this.#memoryBytes;
   }
 
-  async #orEnd(work: Promise<void>): Promise<void> {
+  async #orEnd(work: Promise<unknown>): Promise<void> {
     try {
       await work;
     } catch (error) {
@@ -160,9 +163,9 @@ class Copy {
     }
   }
 
-  async #load(): Promise<void> {
-    for (const range of this.#ranges) {
-      for (const reader = this.#readerOf(range); reader.position !== undefined; await reader.rest()) {
+  async #load(readers: readonly RangeReader[]): Promise<void> {
+    for (const reader of readers) {
+      for (; reader.position !== undefined; await reader.rest()) {
         if (this.#isFull) this.#state = "full";
         if (this.#state === "full") return;
         await this.#add(reader);
@@ -177,12 +180,19 @@ class Copy {
     for (const range of within(this.#ranges, bounds)) {
       for (const reader = this.#readerOf(range); reader.position !== undefined; ) {
         if (entries.size > PAGE_ENTRIES || this.#state === "complete") return;
-        let folder: string | undefined;
-        for (const { key } of await this.#add(reader, PAGE_ENTRIES + 1)) {
-          folder = folderOf(key, prefix, separator);
-          entries.add(folder ?? key);
+        // A folder with a known key is left out, so that the member does not count it again.
+        const rank = this.names.rank(reader.position);
+        const known = rank < this.names.rankAfter(prefix) ? this.names.at(rank) : undefined;
+        const folder = known && folderOf(known, prefix, separator);
+        if (folder !== undefined && folder <= reader.position) {
+          entries.add(folder);
+          reader.skip(folder);
+          continue;
         }
-        if (folder !== undefined) reader.skip(folder);
+        const pairs = await this.#add(reader, PAGE_ENTRIES + 1, folder);
+        for (const { key } of pairs) entries.add(folderOf(key, prefix, separator) ?? key);
+        const last = folderOf(pairs.at(-1)?.key ?? "", prefix, separator);
+        if (last !== undefined) reader.skip(last);
         if (this.names.memory > this.#memoryBytes) this.#ended.abort();
       }
     }
@@ -192,11 +202,11 @@ class Copy {
     return new RangeReader(this.#reader.connection, range, { signal: this.#signal, keysOnly: true });
   }
 
-  async #add(reader: RangeReader, limit?: number): Promise<readonly KeyValue[]> {
+  async #add(reader: RangeReader, limit?: number, until?: string): Promise<readonly KeyValue[]> {
     const deleted = new Set<string>();
     this.#deletedDuringReads.add(deleted);
     try {
-      const pairs = await reader.read(limit);
+      const pairs = await reader.read(limit, until);
       for (const { key } of pairs) if (!deleted.has(key)) this.names.add(key);
       return pairs;
     } catch (error) {

@@ -12,11 +12,12 @@ export interface ReadOptions {
   readonly revision?: number;
 }
 
-const MOST_KEYS = 500;
+const MOST_KEYS = 250;
 /** A request cannot limit its bytes. So the number of values in a page follows the size of those before. */
-const VALUES = { first: 16, most: 250, bytes: 1 << 20 };
+const VALUES = { first: 16, bytes: 1 << 20 };
 /** A paced reader waits this many times as long as its requests take. */
 const REST = 3;
+const WIDE_GAP_PAGES = 3;
 const UNPACED_PAGES = 20;
 const LONGEST_REST_MS = 250;
 
@@ -33,6 +34,9 @@ export class RangeReader {
   /** A request ends at its first key plus one in this bit. Bit 0 is the highest of the first byte. Negative: no limit. */
   #bit = -1;
   #emptyPages = 0;
+  /** The width of the last wide gap. Folders with similar names have similar gaps between them. */
+  #gapBit = Number.POSITIVE_INFINITY;
+  #lastKey = "";
   #skippedTo: string;
   #limit: number;
   #pages = 0;
@@ -53,13 +57,12 @@ export class RangeReader {
     return this.#from;
   }
 
-  /** Returns the next pairs. A page before the end can be empty. */
-  async read(limit = this.#limit): Promise<KeyValue[]> {
+  /** Returns the next pairs, but none from `until` on. A page before the end can be empty. */
+  async read(limit = this.#limit, until = OPEN): Promise<KeyValue[]> {
     const key = this.#from;
     if (key === undefined) return [];
     const { signal, keysOnly = false, revision = 0 } = this.#options;
-    const near = plusBit(key, this.#bit);
-    const rangeEnd = near !== OPEN && isBefore(near, this.#end) ? near : this.#end;
+    const rangeEnd = [plusBit(key, this.#bit), until, this.#end].reduce(earlierEnd);
     const startedAt = performance.now();
     const { kvs, more, count } = await this.#connection.call(
       rpcs.KVRange,
@@ -72,15 +75,19 @@ export class RangeReader {
     if (more && last !== undefined) this.#moveTo(`${last.key}\0`);
     else this.#moveTo(rangeEnd);
     if (first === undefined || last === undefined) {
-      this.#bit -= 4 << (this.#emptyPages++ >> 4);
+      this.#emptyPages++;
+      this.#bit -= Math.min(this.#emptyPages, 4) << (this.#emptyPages >> 4);
+      if (this.#emptyPages === WIDE_GAP_PAGES) this.#bit = Math.min(this.#bit, this.#gapBit);
       return pairs;
     }
+    if (this.#emptyPages >= WIDE_GAP_PAGES) this.#gapBit = differingBit(this.#lastKey, first.key) | 7;
+    this.#lastKey = last.key;
     this.#emptyPages = 0;
-    if (count > 8 * limit) this.#bit = differingBit(first.key, last.key);
+    if (count > 16 * limit) this.#bit = differingBit(first.key, last.key);
     else if (count < limit / 2) this.#bit -= 2;
     if (!keysOnly) {
       const fitting = Math.ceil((VALUES.bytes * kvs.length) / kvs.reduce((sum, { length }) => sum + length, 0));
-      this.#limit = Math.max(2, Math.min(fitting, 2 * limit, VALUES.most));
+      this.#limit = Math.max(2, Math.min(fitting, 2 * limit, MOST_KEYS));
     }
     return pairs;
   }
@@ -89,8 +96,8 @@ export class RangeReader {
   skip(prefix: string): void {
     const target = afterPrefix(prefix);
     if (this.#from === undefined || !isBefore(this.#from, target)) return;
-    // The next folder is probably as far away as the one before.
-    this.#bit = differingBit(this.#skippedTo, target);
+    // The next folder probably differs in the same byte as the one before.
+    this.#bit = differingBit(this.#skippedTo, target) | 7;
     this.#skippedTo = target;
     this.#moveTo(target);
   }
@@ -124,6 +131,8 @@ export async function* pagesOf(
 
 /** Whether a key is before the end of a range. */
 export const isBefore = (key: string, rangeEnd: string): boolean => rangeEnd === OPEN || key < rangeEnd;
+
+export const earlierEnd = (one: string, other: string): string => (one !== OPEN && isBefore(one, other) ? one : other);
 
 function plusBit(key: string, bit: number): string {
   if (bit < 0) return OPEN;

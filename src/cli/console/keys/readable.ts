@@ -4,7 +4,7 @@ import type { CallOptions, Connection } from "../../../connect/connection.ts";
 import { afterPrefix, OPEN, type WireRange } from "../../../connect/key-range.ts";
 import { RequestError } from "../../../connect/request-error.ts";
 import type { Session } from "../../etcdctl/session.ts";
-import { isBefore } from "./range-reader.ts";
+import { earlierEnd, isBefore } from "./range-reader.ts";
 
 export interface Reader {
   readonly connection: Connection;
@@ -75,7 +75,7 @@ export function within(ranges: readonly WireRange[], bounds: WireRange): WireRan
   return ranges
     .map(({ key, rangeEnd }) => ({
       key: key < bounds.key ? bounds.key : key,
-      rangeEnd: rangeEnd !== OPEN && isBefore(rangeEnd, bounds.rangeEnd) ? rangeEnd : bounds.rangeEnd,
+      rangeEnd: earlierEnd(rangeEnd, bounds.rangeEnd),
     }))
     .filter(({ key, rangeEnd }) => isBefore(key, rangeEnd));
 }
