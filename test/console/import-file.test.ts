@@ -24,7 +24,7 @@ test("reads etcdctl's output in the encodings that shells write", () => {
 
 test.each([
   ["", "The file is empty."],
-  [ETCDCTL.slice(0, -12), "no complete JSON"],
+  [ETCDCTL.slice(0, -12), "not valid JSON"],
   ["[]", "no JSON object"],
   ['{"a":"1"}', 'no list "kvs"'],
   ['{"header":{}}', "contains no keys"],

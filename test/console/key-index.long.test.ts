@@ -1,5 +1,6 @@
 /** The server side of the Keys page and `quorate space`, on a real member of each program. */
 import { execFile } from "node:child_process";
+import { once } from "node:events";
 import { promisify } from "node:util";
 import { afterAll, beforeAll, describe, expect, onTestFinished, test } from "vitest";
 import { rpcs } from "../../proto/generated/services.ts";
@@ -98,8 +99,16 @@ describe.each([
   });
 
   test("the index continues after a restart of the member and a compaction", async () => {
-    const index = indexOf(readerOf("root"));
+    const reader = readerOf("root");
+    const index = indexOf(reader);
     await index.tree("/", TOP, signal);
+    // The watch continues only after the compaction, so the changes that it needs are gone.
+    const compacted = new AbortController();
+    const open = reader.connection.open.bind(reader.connection);
+    reader.connection.open = async (...request) => {
+      if (!compacted.signal.aborted) await once(compacted.signal, "abort");
+      return await open(...request);
+    };
     await cluster.member(0).kill();
     await expect.poll(async () => (await index.tree("/", TOP, signal)).problem, PATIENT).toBeDefined();
     cluster.member(0).start();
@@ -107,6 +116,7 @@ describe.each([
     for (const key of ["zebra/b", "zebra/c"]) await client.put(key, "1");
     const { header } = await root.connection.call(rpcs.KVDeleteRange, { key: "zebra/a" });
     await root.connection.call(rpcs.KVCompact, { revision: header?.revision ?? 0 });
+    compacted.abort();
     await expect
       .poll(() => index.search("zebra", "", signal), PATIENT)
       .toMatchObject({ problem: undefined, listings: [{ entries: [{ key: "zebra/b" }, { key: "zebra/c" }] }] });

@@ -78,7 +78,7 @@ function parsed(bytes: Uint8Array): Record<string, unknown> {
   try {
     value = JSON.parse(text);
   } catch (error) {
-    throw new Error(`The file is no complete JSON (${(error as Error).message}). ${EXPECTED}`);
+    throw new Error(`The file is not valid JSON (${(error as Error).message}). ${EXPECTED}`);
   }
   if (!isObject(value)) throw new Error(`The file is no JSON object. ${EXPECTED}`);
   return value;
