@@ -1,15 +1,11 @@
-import { createHash } from "node:crypto";
 import { open, rename, rm } from "node:fs/promises";
 import { dirname } from "node:path";
-import { rpcs } from "../../../proto/generated/services.ts";
 import { syncDirectory } from "../../../storage/disk/directory-sync.ts";
 import type { Connection } from "../../connect/connection.ts";
 import type { Action } from "./command.ts";
 import { badArguments, CommandFailure, Exit, requestMessage } from "./failure.ts";
 import { progressLine } from "./progress-line.ts";
-
-const CHECKSUM_BYTES = 32;
-const PAGE_BYTES = 512;
+import { verifiedSnapshot } from "./verified-snapshot.ts";
 
 const mebibytes = (bytes: number): number => Math.round(bytes / (1 << 20));
 
@@ -47,27 +43,13 @@ export async function saveSnapshot(
   const part = `${path}.part`;
   const file = await open(part, "w", 0o600);
   const progress = progressLine();
-  let cancel = (): void => undefined;
   try {
-    // Read from the first moment on: a stream that fails before somebody reads it seems to be empty.
-    const { call } = await connection.read(rpcs.MaintenanceSnapshot, {}, signal);
-    cancel = () => call.cancel();
-    signal?.addEventListener("abort", cancel);
-    const hash = createHash("sha256");
-    // The checksum is at the end of the file, and is not part of what it covers.
-    let end = Buffer.alloc(0);
     let written = 0;
-    for await (const { blob, remainingBytes } of call) {
+    for await (const { blob, remainingBytes } of verifiedSnapshot(connection, signal)) {
       await file.writeFile(blob);
       written += blob.length;
       progress.show(mebibytes(written), mebibytes(written + remainingBytes), "MiB");
-      const held = Buffer.concat([end, blob]);
-      const covered = Math.max(0, held.length - CHECKSUM_BYTES);
-      hash.update(held.subarray(0, covered));
-      end = held.subarray(covered);
     }
-    if (written % PAGE_BYTES !== CHECKSUM_BYTES) throw new Error(`sha256 checksum not found [bytes: ${written}]`);
-    if (!hash.digest().equals(end)) throw new Error("the snapshot was damaged on its way: its checksum is wrong");
     await file.sync();
     await file.close();
     progress.end();
@@ -80,7 +62,6 @@ export async function saveSnapshot(
     if (signal?.aborted !== true) throw error;
     throw signal.reason?.name === "TimeoutError" ? new Error("context deadline exceeded") : signal.reason;
   } finally {
-    signal?.removeEventListener("abort", cancel);
     progress.end();
   }
 }
