@@ -8,6 +8,7 @@ import { globalFlags } from "../etcdctl/global-flags.ts";
 import { quotedText } from "../etcdctl/go-text.ts";
 import { Session } from "../etcdctl/session.ts";
 import { openBrowser } from "./browser.ts";
+import { Sampler } from "./cluster/sampler.ts";
 import { Checkups } from "./health.ts";
 import { OpenCluster } from "./open-cluster.ts";
 import { startServer } from "./server.ts";
@@ -29,6 +30,7 @@ export const serveConsole: Action = async (call) => {
     const server = await startServer(clusters, port);
     // The first examination runs while the browser starts.
     for (const cluster of clusters) cluster.kept(Checkups);
+    for (const cluster of clusters) cluster.kept(Sampler);
     deps.out(`The console is at ${server.url}\nThis address has your permissions: do not share it. Ctrl-C ends it.\n`);
     const removeFile = flags.bool("no-browser") ? undefined : openBrowser(server.url, deps.err);
     if (!interrupted.aborted) await once(interrupted, "abort");

@@ -1,4 +1,5 @@
 /** All that the page may ask. A route has the name `subject.route`. */
+import { clusterRoutes } from "./cluster/routes.ts";
 import { healthRoutes } from "./health.ts";
 import { keyRoutes } from "./keys/routes.ts";
 import { liveRoutes } from "./live/routes.ts";
@@ -12,7 +13,7 @@ export const routes = {
 
   values: valueRoutes,
 
-  // cluster
+  cluster: clusterRoutes,
 
   live: liveRoutes,
 

@@ -1,5 +1,6 @@
 /** The pages, in the order of the navigation. The frame shows the title as the heading. */
 import type { FunctionComponent } from "preact";
+import { ClusterPage } from "./cluster/cluster-page.tsx";
 import { HealthPage } from "./health/health-page.tsx";
 import { KeysPage } from "./keys/keys-page.tsx";
 import { LivePage } from "./live/live-page.tsx";
@@ -12,7 +13,7 @@ export const pages: readonly { readonly name: string; readonly title: string; re
 
   { name: "live", title: "Live", Page: LivePage },
 
-  // cluster
+  { name: "cluster", title: "Cluster", Page: ClusterPage },
 
   { name: "permissions", title: "Permissions", Page: PermissionsPage },
 ];

@@ -1,0 +1,103 @@
+import { isIP } from "node:net";
+import { bytesOf, shellWord } from "../text.ts";
+import type { ClusterState, MemberState, Program } from "./state.ts";
+
+export interface NewMember {
+  readonly name: string;
+  readonly peerUrl: string;
+  readonly clientUrl: string;
+  /** Empty for the default of the program. */
+  readonly dataDir: string;
+  readonly program: Program;
+}
+
+export interface StartCommand {
+  readonly command: string;
+  readonly notes: readonly string[];
+}
+
+const DEFAULT_QUOTA = 2 * 1024 ** 3;
+/** Control characters would act in the terminal, or hide a part of the command. */
+const INVISIBLE = /[\p{Cc}\p{Cf}\p{Zl}\p{Zp}]/u;
+const URL_PARTS = /^(https?):\/\/(\[[0-9a-f:.]+\]|[\w.-]+):([1-9]\d{0,4})$/i;
+
+/** Whether the name can be written in --initial-cluster. */
+const isListable = (name: string): boolean => name !== "" && !/[,=]|^\s|\s$/.test(name) && !INVISIBLE.test(name);
+
+/** Returns what is wrong with the settings of a new member. `others`: the members that it will be together with. */
+export function mistakeOf(member: NewMember, others: readonly MemberState[]): string | undefined {
+  const { name, peerUrl, clientUrl, dataDir } = member;
+  if (name === "") return "Give the new member a name.";
+  if (!isListable(name)) return "A name cannot have a comma, an equals sign, control characters, or space at its ends.";
+  if (dataDir.startsWith("~")) return "Write the data directory in full: a member does not know what ~ stands for.";
+  if (INVISIBLE.test(dataDir)) return "The data directory cannot have control characters.";
+  for (const [kind, url, port] of [
+    ["peer", peerUrl, 2380],
+    ["client", clientUrl, 2379],
+  ] as const) {
+    const [, scheme = "", host, given] = URL_PARTS.exec(url) ?? [];
+    if (!scheme.startsWith("http") || Number(given) > 65_535 || !URL.canParse(url)) {
+      return `The ${kind} URL needs a scheme, a host and a port, and no path, as in http://10.0.0.4:${port}.`;
+    }
+    if (host === "0.0.0.0" || host === "[::]") return `The ${kind} URL must name the machine, which ${host} does not.`;
+  }
+  if (placeOf(peerUrl) === placeOf(clientUrl)) return "The peer URL and the client URL need different ports.";
+  if (others.some((other) => other.name === name)) return `A member is already called ${name}. Choose another name.`;
+  const taken = [peerUrl, clientUrl].find((url) => others.some((other) => uses(other, url)));
+  return taken && `Another member already uses ${taken}. Choose another address.`;
+}
+
+const placeOf = (url: string): string => url.replace(/^\w+:\/\//, "").toLowerCase();
+
+export const uses = ({ peerUrls, clientUrls }: MemberState, url: string): boolean =>
+  [...peerUrls, ...clientUrls].some((own) => placeOf(own) === placeOf(url));
+
+/** The member that was added with this peer URL, and has not started yet. */
+export const announced = ({ members }: ClusterState, { peerUrl }: NewMember): MemberState | undefined =>
+  members.find(({ name, peerUrls }) => name === "" && peerUrls.join() === peerUrl);
+
+/** `members` includes the new one. */
+export function startCommandOf(
+  { name, peerUrl, clientUrl, dataDir, program }: NewMember,
+  members: readonly (Pick<MemberState, "id" | "name" | "peerUrls"> & { readonly quota?: number | undefined })[],
+): StartCommand {
+  // A joining member recognizes the others by their URLs. Their names only have to differ.
+  const names = members.map((member) => (member.peerUrls.includes(peerUrl) ? name : member.name));
+  const initialCluster = members.flatMap(({ id, peerUrls }, at) => {
+    const own = names[at] as string;
+    const isUsable = peerUrls.includes(peerUrl) || (isListable(own) && names.indexOf(own) === names.lastIndexOf(own));
+    return peerUrls.map((url) => `${isUsable ? own : id}=${url}`);
+  });
+  const quota = Math.max(0, ...members.map((member) => member.quota ?? 0));
+  const words = [
+    program,
+    `--name=${name}`,
+    ...(dataDir === "" ? [] : [`--data-dir=${dataDir}`]),
+    "--initial-cluster-state=existing",
+    `--initial-cluster=${initialCluster.join(",")}`,
+    `--initial-advertise-peer-urls=${peerUrl}`,
+    `--listen-peer-urls=${listenUrlOf(peerUrl)}`,
+    `--advertise-client-urls=${clientUrl}`,
+    `--listen-client-urls=${listenUrlOf(clientUrl)}`,
+    ...(quota === 0 || quota === DEFAULT_QUOTA ? [] : [`--quota-backend-bytes=${quota}`]),
+  ];
+  const notes = [
+    `The data directory ${dataDir || `${name}.etcd`} must be empty or missing.`,
+    peerUrl.startsWith("https") &&
+      "TLS between members also needs --peer-cert-file, --peer-key-file and --peer-trusted-ca-file.",
+    clientUrl.startsWith("https") &&
+      "TLS for clients also needs --cert-file and --key-file, and --trusted-ca-file to check clients.",
+    [peerUrl, clientUrl].some((url) => listenUrlOf(url) !== url) &&
+      "A member cannot listen on a host name, so this one listens on all addresses of its machine.",
+    "Add the other settings that your members have, such as timeouts and automatic compaction.",
+  ];
+  return {
+    command: words.map((word) => shellWord(bytesOf(word))).join(" \\\n  "),
+    notes: notes.filter((note) => note !== false),
+  };
+}
+
+function listenUrlOf(url: string): string {
+  const [, scheme, host = "", port] = URL_PARTS.exec(url) ?? [];
+  return host === "localhost" || isIP(host.replace(/[[\]]/g, "")) !== 0 ? url : `${scheme}://0.0.0.0:${port}`;
+}

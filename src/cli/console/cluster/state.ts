@@ -1,0 +1,60 @@
+/** A member at one moment. Figures are undefined if the member does not tell them. */
+export interface MemberState {
+  readonly id: string;
+  /** Empty until the member has started. */
+  readonly name: string;
+  readonly peerUrls: readonly string[];
+  readonly clientUrls: readonly string[];
+  /** The URL at which the member answers. */
+  readonly address: string | undefined;
+  readonly isLearner: boolean;
+  readonly isLeader: boolean;
+  readonly isReachable: boolean;
+  /** The member answers, and follows the leader. Only such voters are counted for a majority. */
+  readonly isWorking: boolean;
+  readonly program: Program | undefined;
+  readonly version: string | undefined;
+  /** The index of the last entry that it has applied. */
+  readonly applied: number | undefined;
+  /** Entries that another member has applied, and this one has not. */
+  readonly lag: number | undefined;
+  readonly size: number | undefined;
+  readonly sizeInUse: number | undefined;
+  readonly quota: number | undefined;
+}
+
+export type Program = "quorate" | "etcd";
+
+export interface AlarmState {
+  /** The id of the member, which may have left the cluster. */
+  readonly member: string;
+  readonly kind: "NOSPACE" | "CORRUPT";
+}
+
+export interface ClusterState {
+  readonly members: readonly MemberState[];
+  readonly alarms: readonly AlarmState[];
+  readonly revision: number | undefined;
+  /** The oldest revision that can be read, or 0 before the first compaction. */
+  readonly compacted: number | undefined;
+}
+
+/** Members are asked at slightly different times, so a busy cluster always shows some lag. */
+const CAUGHT_UP_ENTRIES = 1_000;
+
+/** Members promote a learner that has nine tenths of the log. In a long log, that can still be far behind. */
+export const hasCaughtUp = ({ isWorking, lag, applied = 0 }: MemberState): boolean =>
+  isWorking && lag !== undefined && lag <= Math.min(CAUGHT_UP_ENTRIES, applied / 9);
+
+export const nameOf = ({ name, id }: Pick<MemberState, "name" | "id">): string => name || `member ${id}`;
+
+export const numberText = (value: number): string => value.toLocaleString("en-US");
+
+export function alarmText({ members }: ClusterState, { kind, member }: AlarmState): string {
+  const known = members.find(({ id }) => id === member);
+  return `the alarm ${kind}${member === "0" ? "" : ` of ${nameOf(known ?? { name: "", id: member })}`}`;
+}
+
+/** The size that the quota limits. */
+export const countedSize = ({ program, size, sizeInUse }: MemberState): number | undefined =>
+  program === "quorate" ? sizeInUse : size;

@@ -1,0 +1,138 @@
+import { useState } from "preact/hooks";
+import type { NewMember } from "../../cluster/new-member.ts";
+import type { Operation } from "../../cluster/plans.ts";
+import { type ClusterState, type MemberState, nameOf, type Program } from "../../cluster/state.ts";
+import { bytesOf, visible } from "../../text.ts";
+import { OperationDialog } from "./operation-dialog.tsx";
+
+/** What the user has chosen. For "add", the member is one that has not started. */
+export interface Choice {
+  readonly kind: Operation["kind"];
+  readonly member?: Pick<MemberState, "id" | "name"> & Partial<MemberState>;
+}
+
+interface Props extends Choice {
+  readonly state: ClusterState;
+  readonly onClose: () => void;
+  readonly onPromote: (member: Pick<MemberState, "id" | "name">) => void;
+}
+
+export const labelOf = (member: Pick<MemberState, "id" | "name">): string => visible(bytesOf(nameOf(member)), 60);
+
+export function OperationForm(props: Props) {
+  const { kind, member = { id: "", name: "" }, onClose } = props;
+  const name = labelOf(member);
+  const ask = (operation: Operation, title: string, action: string) => (
+    <OperationDialog {...{ operation, title, action, onClose }} danger={kind === "remove"} />
+  );
+  switch (kind) {
+    case "add":
+    case "replace":
+      return <NewMemberForm {...props} />;
+    case "compact":
+      return <CompactForm {...props} />;
+    case "backup":
+      return <BackupForm {...props} />;
+    case "promote":
+      return ask({ kind, member: member.id }, `Promote ${name}`, "Promote");
+    case "remove":
+      return ask({ kind, member: member.id }, `Remove ${name}`, "Remove");
+    case "lead":
+      return ask({ kind, member: member.id }, `Make ${name} the leader`, "Move the leader");
+    case "defragment":
+      return ask({ kind }, "Defragment", "Defragment");
+    case "disarm":
+      return ask({ kind }, "Disarm the alarms", "Disarm");
+  }
+}
+
+function NewMemberForm({ kind, member, state, onClose, onPromote }: Props) {
+  // A member that does not run leaves its name and its addresses to the new one.
+  const heir = member?.isReachable === false ? member : undefined;
+  const [added, setAdded] = useState<NewMember>({
+    name: heir?.name ?? "",
+    peerUrl: heir?.peerUrls?.[0] ?? "",
+    clientUrl: heir?.clientUrls?.[0] ?? "",
+    dataDir: "",
+    program: member?.program ?? state.members.find(({ program }) => program)?.program ?? "quorate",
+  });
+  const scheme = (urls: readonly string[] = []): string => (urls[0]?.startsWith("https") ? "https" : "http");
+  const field = (key: keyof NewMember, label: string, placeholder: string) => (
+    <label class="field">
+      {label}
+      <input
+        value={added[key]}
+        placeholder={placeholder}
+        maxLength={1_000}
+        autocomplete="off"
+        autocapitalize="off"
+        spellcheck={false}
+        onInput={({ currentTarget }) => setAdded((last) => ({ ...last, [key]: currentTarget.value }))}
+      />
+    </label>
+  );
+  const old = kind === "replace" ? member : undefined;
+  const operation: Operation = old ? { kind: "replace", member: old.id, added } : { kind: "add", added };
+  return (
+    <OperationDialog
+      title={old ? `Replace ${labelOf(old)}` : "Add a member"}
+      action={old ? "Replace" : member ? "Continue" : "Add as a learner"}
+      danger={old !== undefined}
+      operation={added.name && added.peerUrl && added.clientUrl ? operation : undefined}
+      onClose={onClose}
+      onPromote={(id) => onPromote({ id, name: added.name })}
+    >
+      <div class="fields">
+        {field("name", "Name of the new member", "")}
+        <label class="field">
+          Program
+          <select
+            value={added.program}
+            onChange={({ currentTarget }) => setAdded({ ...added, program: currentTarget.value as Program })}
+          >
+            <option value="quorate">Quorate</option>
+            <option value="etcd">etcd</option>
+          </select>
+        </label>
+        {field("peerUrl", "Peer URL", `${scheme(state.members[0]?.peerUrls)}://10.0.0.4:2380`)}
+        {field("clientUrl", "Client URL", `${scheme(state.members[0]?.clientUrls)}://10.0.0.4:2379`)}
+      </div>
+      {field("dataDir", "Data directory (optional)", `/var/lib/${added.program}`)}
+    </OperationDialog>
+  );
+}
+
+function CompactForm({ state, onClose }: Props) {
+  const [text, setText] = useState(String(state.revision ?? ""));
+  const operation = /^\d{1,15}$/.test(text) ? ({ kind: "compact", revision: Number(text) } as const) : undefined;
+  return (
+    <OperationDialog title="Compact the history" action="Delete the history" danger {...{ operation, onClose }}>
+      <label class="field">
+        Oldest revision to keep, as a whole number
+        <input inputMode="numeric" value={text} onInput={({ currentTarget }) => setText(currentTarget.value)} />
+      </label>
+    </OperationDialog>
+  );
+}
+
+function BackupForm({ state, onClose }: Props) {
+  const sources = state.members.filter(({ isLearner }) => !isLearner);
+  const rank = ({ isLeader, isReachable, applied = 0 }: MemberState): number =>
+    isLeader ? Number.MAX_SAFE_INTEGER : isReachable ? applied : -1;
+  const [member, setMember] = useState(sources.toSorted((a, b) => rank(b) - rank(a))[0]?.id);
+  const operation = member === undefined ? undefined : ({ kind: "backup", member } as const);
+  return (
+    <OperationDialog title="Back up" action="Download the backup" {...{ operation, onClose }}>
+      <label class="field">
+        From the member
+        <select value={member} onChange={({ currentTarget }) => setMember(currentTarget.value)}>
+          {sources.map((source) => (
+            <option key={source.id} value={source.id}>
+              {labelOf(source)}
+            </option>
+          ))}
+        </select>
+      </label>
+    </OperationDialog>
+  );
+}

@@ -1,0 +1,140 @@
+import { execFileSync } from "node:child_process";
+import { describe, expect, test } from "vitest";
+import { failureOf } from "../../src/cli/console/cluster/failures.ts";
+import { type NewMember, startCommandOf } from "../../src/cli/console/cluster/new-member.ts";
+import { confirm, factsOf, type Operation, planOf } from "../../src/cli/console/cluster/plans.ts";
+import type { ClusterState, MemberState } from "../../src/cli/console/cluster/state.ts";
+import { RequestError } from "../../src/connect/request-error.ts";
+
+const DOWN = { isReachable: false, isWorking: false };
+const LEARNER = { isLearner: true };
+const added: NewMember = {
+  name: "new",
+  peerUrl: "http://10.0.0.9:2380",
+  clientUrl: "http://10.0.0.9:2379",
+  dataDir: "",
+  program: "etcd",
+};
+
+/** The members are m1, m2 and so on, with the ids 1, 2 and so on. The first one leads. */
+function clusterOf(...members: Partial<MemberState>[]): ClusterState {
+  const usual = (id: number): MemberState => ({
+    id: String(id),
+    name: `m${id}`,
+    peerUrls: [`http://10.0.0.${id}:2380`],
+    clientUrls: [`http://10.0.0.${id}:2379`],
+    address: undefined,
+    isLearner: false,
+    isLeader: id === 1,
+    isReachable: true,
+    isWorking: true,
+    program: "etcd",
+    version: "3.5.0",
+    applied: 100_000,
+    lag: 0,
+    size: 1_000,
+    sizeInUse: 500,
+    quota: 2 * 1024 ** 3,
+  });
+  return { members: members.map((own, at) => ({ ...usual(at + 1), ...own })), alarms: [], revision: 50, compacted: 10 };
+}
+
+const three = clusterOf({}, {}, {});
+const oneDown = clusterOf({}, {}, DOWN);
+const corrupt: ClusterState = { ...three, alarms: [{ kind: "CORRUPT", member: "2" }] };
+const add = (own: Partial<NewMember>): Operation => ({ kind: "add", added: { ...added, ...own } });
+
+describe("plans", () => {
+  test.each<[Operation, ClusterState, string]>([
+    [
+      { kind: "remove", member: "2" },
+      oneDown,
+      "2 of 2 remaining voters will be needed for a majority, and only 1 would work",
+    ],
+    [{ kind: "remove", member: "2" }, clusterOf({}, {}, { isWorking: false }), "would lose its majority"],
+    [{ kind: "remove", member: "1" }, clusterOf({}, LEARNER), "the only voter"],
+    [{ kind: "remove", member: "7" }, three, "no member 7"],
+    [
+      { kind: "remove", member: "2" },
+      clusterOf({ ...DOWN, isLeader: false }, { isWorking: false }, DOWN),
+      "1 of 3 voters answer",
+    ],
+    [{ kind: "promote", member: "2" }, clusterOf({}, { ...LEARNER, ...DOWN }), "does not work yet"],
+    [{ kind: "promote", member: "2" }, clusterOf({}, { ...LEARNER, lag: 5_000 }), "5,000 entries behind"],
+    [{ kind: "promote", member: "2" }, three, "already has a vote"],
+    [{ kind: "lead", member: "3" }, oneDown, "m3 does not work"],
+    [{ kind: "lead", member: "2" }, clusterOf({}, LEARNER), "cannot lead"],
+    [{ kind: "replace", member: "2", added: { ...added, peerUrl: "http://10.0.0.2:2380" } }, three, "m2 still runs"],
+    [{ kind: "replace", member: "2", added }, corrupt, "Rebuild or heal it instead"],
+    [{ kind: "backup", member: "2" }, corrupt, "Choose another member"],
+    [{ kind: "defragment" }, oneDown, "would lose its majority"],
+    [{ kind: "compact", revision: 10 }, three, "already begins at revision 10"],
+    [{ kind: "disarm" }, three, "No alarm"],
+    [add({ name: "a,b" }), three, "cannot have a comma"],
+    [add({ name: "a\x1b[2J" }), three, "control characters"],
+    [add({ peerUrl: "10.0.0.9:2380" }), three, "The peer URL needs a scheme"],
+    [add({ clientUrl: "http://h:70000" }), three, "The client URL needs"],
+    [add({ peerUrl: "http://0.0.0.0:2380" }), three, "must name the machine"],
+    [add({ clientUrl: added.peerUrl }), three, "different ports"],
+    [add({ clientUrl: "https://10.0.0.1:2379" }), three, "already uses"],
+  ])("refuses %j", (operation, state, reason) => {
+    expect(() => planOf(operation, state)).toThrow(reason);
+  });
+
+  test("a removal names the majority that remains", () => {
+    const { effects, warnings } = planOf({ kind: "remove", member: "3" }, oneDown);
+    expect(effects).toEqual(["2 of 2 remaining voters will be needed for a majority."]);
+    expect(warnings).toEqual(["The failure of one more voter will stop the cluster."]);
+  });
+
+  test("Quorate is defragmented while a member is down, with the leader last", () => {
+    const state = clusterOf({ program: "quorate" }, { program: "quorate" }, DOWN);
+    expect(planOf({ kind: "defragment" }, state).steps.map((step) => step.slice(11, 13))).toEqual(["m2", "m1"]);
+  });
+
+  test("disarming warns if a member is still full", () => {
+    const state: ClusterState = { ...clusterOf({ quota: 1_000 }), alarms: [{ kind: "NOSPACE", member: "1" }] };
+    expect(planOf({ kind: "disarm" }, state).warnings).toEqual([expect.stringContaining("m1 still has 1.0 kB")]);
+  });
+
+  test("a preview stays valid while clients write, and not when members or alarms change", () => {
+    const attempt = (state: ClusterState) => () => confirm({ kind: "compact", revision: 20 }, factsOf(three), state);
+    expect(attempt({ ...clusterOf({ size: 9 }, { lag: 3 }, {}), revision: 99 })).not.toThrow();
+    for (const changed of [oneDown, corrupt, clusterOf({}, {}), clusterOf({}, {}, {}, LEARNER)]) {
+      expect(attempt(changed)).toThrow("Nothing was done");
+    }
+  });
+});
+
+test("a shell reads the start command as it is meant", () => {
+  const own = { ...added, name: `-'$(exit 1)" ü`, peerUrl: "https://new.lan:2380", dataDir: "/a b" };
+  const { members } = clusterOf(
+    { name: "a,b", quota: 8e9 },
+    { name: "" },
+    { name: "`x`" },
+    { name: "", peerUrls: [own.peerUrl] },
+  );
+  const { command, notes } = startCommandOf(own, members);
+  expect(
+    execFileSync("bash", ["-c", `printf '%s\\n' ${command}`], { encoding: "utf8" })
+      .trim()
+      .split("\n"),
+  ).toEqual([
+    "etcd",
+    `--name=${own.name}`,
+    "--data-dir=/a b",
+    "--initial-cluster-state=existing",
+    `--initial-cluster=1=http://10.0.0.1:2380,2=http://10.0.0.2:2380,\`x\`=http://10.0.0.3:2380,${own.name}=https://new.lan:2380`,
+    "--initial-advertise-peer-urls=https://new.lan:2380",
+    "--listen-peer-urls=https://0.0.0.0:2380",
+    "--advertise-client-urls=http://10.0.0.9:2379",
+    "--listen-client-urls=http://10.0.0.9:2379",
+    "--quota-backend-bytes=8000000000",
+  ]);
+  expect(notes.join()).toContain("--peer-cert-file");
+});
+
+test("a timeout has an unknown outcome, and a refusal has not", () => {
+  expect(failureOf(new RequestError("Unavailable", "etcdserver: request timed out", true)).isUnknown).toBe(true);
+  expect(failureOf(new RequestError("Unavailable", "etcdserver: unhealthy cluster", true)).isUnknown).toBe(false);
+});
