@@ -3,6 +3,7 @@ import { existsSync, readFileSync } from "node:fs";
 import { dirname, join } from "node:path";
 import { describe, expect, test } from "vitest";
 import { parseConfig } from "../src/config/config.ts";
+import { anchorsOf } from "./anchors.ts";
 import { root } from "./e2e/cluster.ts";
 import { blockOf, blocks, PAGES } from "./e2e/readme-session.ts";
 
@@ -101,19 +102,6 @@ describe("the manual", () => {
     }
   });
 });
-
-/** As GitHub makes them. */
-function anchorsOf(markdown: string): Set<string> {
-  const headings = [...markdown.replaceAll(/^```[\s\S]*?^```$/gm, "").matchAll(/^#+ (.*)$/gm)];
-  return new Set(
-    headings.map(([, heading = ""]) =>
-      heading
-        .toLowerCase()
-        .replaceAll(/[^\p{L}\p{N} _-]/gu, "")
-        .replaceAll(" ", "-"),
-    ),
-  );
-}
 
 test("links between Markdown pages lead to a file and a heading that exist", () => {
   const pages = execFileSync("git", ["ls-files", "*.md"], { cwd: root, encoding: "utf8" }).trim().split("\n");

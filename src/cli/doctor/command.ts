@@ -1,7 +1,7 @@
 import { styleText } from "node:util";
 import type { Action } from "../etcdctl/command.ts";
 import { badArguments, CommandFailure, Exit } from "../etcdctl/failure.ts";
-import type { Diagnosis, MemberHealth, Problem } from "./diagnosis.ts";
+import type { Diagnosis, MemberHealth, Problem, Severity } from "./diagnosis.ts";
 import { Doctor } from "./doctor.ts";
 import { EXIT_CODES } from "./flags.ts";
 import { doctorOptions } from "./options.ts";
@@ -23,12 +23,13 @@ export const doctor: Action = async ({ args, flags, program, session, printer })
   if (code !== 0) throw new CommandFailure(code, "");
 };
 
-const styled = (format: Parameters<typeof styleText>[0], text: string): string =>
+// With a list of formats, Node 20 would also write colors to a pipe.
+const styled = (format: "bold" | (typeof COLORS)[Severity], text: string): string =>
   styleText(format, text, { stream: process.stdout });
 
 function linesOf({ summary, severity, problems, members, unchecked }: Diagnosis): string[] {
   const blocks = [
-    [styled(["bold", COLORS[severity]], summary)],
+    [styled(COLORS[severity], styled("bold", summary))],
     ...problems.map(problemLines),
     memberLines(members),
     unchecked.flatMap((text, at) => labeled(at === 0 ? "Not checked" : "", text)),
@@ -38,7 +39,7 @@ function linesOf({ summary, severity, problems, members, unchecked }: Diagnosis)
 
 function problemLines({ severity, title, meaning, ifIgnored, nextStep, command, manual }: Problem): string[] {
   return [
-    `${styled(["bold", COLORS[severity]], severity.toUpperCase().padEnd(LABEL_WIDTH))}${styled("bold", title)}`,
+    `${styled(COLORS[severity], severity.toUpperCase().padEnd(LABEL_WIDTH))}${styled("bold", title)}`,
     ...labeled("", meaning),
     ...labeled("  If ignored", ifIgnored),
     ...labeled("  Next step", nextStep),

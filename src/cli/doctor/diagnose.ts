@@ -26,7 +26,8 @@ export function problemsOf(evidence: Evidence): Problem[] {
   const works = stopped.length === 0 && evidence.hasLeader;
   const rules = [
     ...[corrupt, space, differentClusters, refusedLogin, badEndpoints],
-    ...(works ? [membersDown, neverStarted, disconnected] : []),
+    ...(works ? [membersDown, neverStarted] : []),
+    ...(works && !slow.some(({ kind }) => kind === "slow-disk") ? [disconnected] : []),
     ...(works && slow.length === 0 ? [frequentElections, promotable] : []),
     ...(works ? [evenVoters, usersOff] : []),
     ...[fewFiles, certificates, oldBackup, versions],

@@ -59,16 +59,11 @@ export class Doctor {
       const problems = problemsOf(evidence);
       const keys = problems.filter(({ kind }) => UNSTEADY.test(kind)).map(keyOf);
       this.#firstSeen = new Map(keys.map((key) => [key, this.#firstSeen.get(key) ?? at]));
-      const confirmed = problems.filter((problem) => at - (this.#firstSeen.get(keyOf(problem)) ?? 0) >= CONFIRM_MS);
+      const isConfirmed = problems.every((problem) => at - (this.#firstSeen.get(keyOf(problem)) ?? 0) >= CONFIRM_MS);
       giveUpAt ??= at + 3 * CONFIRM_MS;
       if (!hasRates && !isNothingReachable(evidence) && at < giveUpAt) continue;
-      if (confirmed.length === problems.length) return diagnosisOf(evidence, problems);
-      // Problems that come and go for so long are no accident.
-      if (at >= giveUpAt)
-        return diagnosisOf(
-          evidence,
-          problems.filter((each) => each.severity === "critical" || confirmed.includes(each)),
-        );
+      // Problems that replace each other for so long are no accident either.
+      if (isConfirmed || at >= giveUpAt) return diagnosisOf(evidence, problems);
     }
   }
 

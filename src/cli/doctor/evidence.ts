@@ -97,6 +97,13 @@ export function evidenceOf(findings: Findings): Evidence {
   };
 }
 
+/** Whether one of two members says that it has no connection to the other. */
+export function isDisconnected(one: Patient, other: Patient): boolean {
+  const misses = ({ vitals }: Patient, { id }: Patient): boolean =>
+    vitals?.measured !== undefined && vitals.measured.peers.get(id)?.isActive !== true;
+  return one !== other && (misses(one, other) || misses(other, one));
+}
+
 export const namesOf = (members: readonly { readonly name: string }[]): string[] => members.map(({ name }) => name);
 
 /** Returns the oldest vitals of a member within a time, from its current life. */

@@ -1,7 +1,7 @@
 /** Asks one address for everything that it tells. */
 import type { Member, StatusResponse } from "../../../proto/generated/etcdserverpb.ts";
 import { rpcs } from "../../../proto/generated/services.ts";
-import type { UnaryRpc } from "../../connect/channel.ts";
+import type { Metadata, UnaryRpc } from "../../connect/channel.ts";
 import { encodeRequest } from "../../connect/endpoint.ts";
 import { type RequestError, requestErrorOf } from "../../connect/request-error.ts";
 import { wallNow } from "../../connect/timers.ts";
@@ -74,7 +74,10 @@ export async function lookAt(session: Session, target: Target, timeoutMs: number
     const health = await pageOf(session, url, "/health?serializable=true", timeoutMs).catch(() => undefined);
     return { ...look, health: health?.body };
   }
-  const text = error.message.replace(/^No connection established\. Last error: | \(\d{4}-.*Z\)$/g, "").trim();
+  const text = error.message
+    .replace(/^No connection established\. Last error: | \(\d{4}-.*Z\)$/g, "")
+    .replace(/^.*:SSL routines:[^:]*:([^:]+):.*$/s, "$1")
+    .trim();
   const known = error.code === "DeadlineExceeded" ? "timeout" : FAILURES.find(([, sign]) => sign.test(text))?.[0];
   // In the remaining cases, the server has closed the connection without a reason.
   const spoken = known === undefined && address?.isSecure === false ? await shake() : handshake;
@@ -125,13 +128,19 @@ async function ask(
   const anonymous = <Request, Response>(
     rpc: UnaryRpc<Request, Response>,
     request: Partial<Request>,
+    metadata: Metadata = {},
   ): Promise<Outcome<Response>> =>
-    outcome(endpoint.call(rpc, encodeRequest(rpc, request), { metadata: {}, deadline: wallNow() + timeoutMs }));
+    outcome(endpoint.call(rpc, encodeRequest(rpc, request), { metadata, deadline: wallNow() + timeoutMs }));
   const call = async <Request, Response>(rpc: UnaryRpc<Request, Response>): Promise<Outcome<Response>> => {
     const first = await anonymous(rpc, {});
     if (!mayLogIn || !needsLogin(first.error)) return first;
-    // A member that answers gets more time for the login, which hashes a password.
-    const second = await outcome(connection.callAt(endpoint, rpc, {}, { timeoutMs: 2 * timeoutMs }));
+    // A login hashes a password, so it gets more time. Without a leader, only an earlier login can help.
+    const { error } = await anonymous(rpc, {}, { hasleader: "true" });
+    const isLeaderless = error?.reason === "noLeader";
+    const second = await outcome(
+      connection.callAt(endpoint, rpc, {}, { timeoutMs: (isLeaderless ? 0.25 : 2.5) * timeoutMs }),
+    );
+    if (isLeaderless && second.error !== undefined) return { error, hasAnswered: true };
     return { ...second, hasAnswered: true };
   };
   const [status, list, read] = await Promise.all([

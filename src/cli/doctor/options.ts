@@ -1,5 +1,6 @@
 import { realpathSync } from "node:fs";
 import { basename, delimiter, join, resolve } from "node:path";
+import { parseAddress } from "../../platform/address.ts";
 import { badArguments } from "../etcdctl/failure.ts";
 import type { Flags } from "../etcdctl/flags.ts";
 import type { SurveyOptions } from "./survey.ts";
@@ -28,10 +29,13 @@ export function doctorOptions(flags: Flags, program: string): DoctorOptions {
     if (flags.milliseconds(name) <= 0) throw badArguments(`--${name} must be longer than 0, not ${flags.text(name)}`);
     return Math.ceil(flags.milliseconds(name));
   };
+  const metricsUrls = flags.list("metrics-urls");
+  const wrong = metricsUrls.find((url) => parseAddress(url.includes("://") ? url : `http://${url}`) === undefined);
+  if (wrong !== undefined) throw badArguments(`--metrics-urls: ${wrong} is not an address`);
   const user = flags.text("password") === "" ? flags.text("user").split(":", 1)[0] : flags.text("user");
   return {
     ...(flags.isGiven("command-timeout") && { timeoutMs: Math.min(duration("command-timeout"), LONGEST_TIMEOUT_MS) }),
-    metricsUrls: flags.list("metrics-urls"),
+    metricsUrls,
     backups: path("backups"),
     backupAgeMs: duration("backup-age"),
     certificateWarningMs: duration("certificate-warning"),

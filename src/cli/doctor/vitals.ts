@@ -139,7 +139,7 @@ function measuredOf(metrics: Metrics): Measured {
       heapQuota: value("quorate_state_heap_quota_bytes"),
       backupAt: time(metrics.get("quorate_snapshot_saved_timestamp_seconds")),
       certificates: metrics.series("quorate_certificate_expiry_timestamp_seconds").map(({ labels, value }) => ({
-        what: `the certificate in ${labels["file"]} (--${labels["flag"]?.replace(/^-+/, "")})`,
+        what: `the file ${labels["file"]} (--${labels["flag"]?.replace(/^-+/, "")})`,
         endsAt: value * 1_000,
       })),
     },

@@ -4,7 +4,7 @@ import { isSamePlace } from "../../../platform/address.ts";
 import type { Problem } from "../diagnosis.ts";
 import type { Evidence, Rule } from "../evidence.ts";
 import type { Failure, FailureKind, Look } from "../look.ts";
-import { capitalized, listed, timeText } from "../wording.ts";
+import { listed, timeText } from "../wording.ts";
 
 const TLS = "operations.md#serve-clients-over-tls";
 const START = "operations.md#run-a-cluster-on-several-machines";
@@ -53,7 +53,7 @@ const CAUSES: Readonly<Record<FailureKind, readonly [cause: string, nextStep: st
   ],
 };
 
-export const causeOf = ({ kind, text }: Failure): string => (kind === "no-member" ? text : CAUSES[kind][0]);
+export const causeOf = ({ kind, text }: Failure): string => (text.startsWith("another ") ? text : CAUSES[kind][0]);
 
 /** The user's addresses at which no member answers. */
 export const failedLooks = ({ survey }: Evidence): Look[] =>
@@ -83,11 +83,13 @@ function byCause(
     const [cause, nextStep, manual] = CAUSES[kind];
     const { ownCertificateEndsAt: end = Number.POSITIVE_INFINITY, survey } = evidence;
     const isOwn = kind === "client-certificate" && end < survey.at;
-    const detail = kind === "timeout" || kind === "refused" ? "" : ` The error is: ${group[0]?.failure?.text}`;
+    const detail = ["timeout", "refused", "tls-needed"].includes(kind)
+      ? ""
+      : ` The error is: ${group[0]?.failure?.text}`;
     return {
       kind: `unreachable-${kind}`,
       ...rest(isOwn ? `your certificate (--cert) ended at ${timeText(end, survey.at)}` : cause, urls),
-      meaning: `${capitalized(cause)} at ${urls}.${detail}`,
+      meaning: `At ${urls}, ${cause}.${detail}`,
       nextStep,
       manual,
       members: [],

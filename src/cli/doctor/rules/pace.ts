@@ -1,6 +1,6 @@
 /** Problems of members that run, but too slowly. */
 import type { Problem } from "../diagnosis.ts";
-import { type Answering, commandOf, type Evidence, oldestWithin, type Rule } from "../evidence.ts";
+import { type Answering, commandOf, type Evidence, isDisconnected, oldestWithin, type Rule } from "../evidence.ts";
 import type { Measured } from "../vitals.ts";
 import { counted, MINUTE_MS, spanText } from "../wording.ts";
 
@@ -32,6 +32,7 @@ function isHanging({ leader, voters }: Evidence, member: Answering): boolean {
   const isUnfit = now.quorate?.isFit === false;
   if ((isUnfit || voters.length === 1) && now.pending > 0 && then.pending > 0) return true;
   if (!vitals.hasLeader || leader?.before === undefined || leader === member) return false;
+  if (isDisconnected(leader, member)) return false;
   const hasWork = leader.before.committed > vitals.applied || leader.vitals.committed > leader.before.committed;
   // etcd answers no heartbeat while it waits for its disk.
   return hasWork && (now.quorate === undefined ? isHeard === false : isUnfit);
@@ -57,7 +58,7 @@ function slowDisk(evidence: Evidence, member: Answering): Problem | undefined {
     severity: hangs && evidence.voters.length <= 2 && !member.isLearner ? "critical" : "warning",
     title: hangs ? `The disk of ${name} hangs` : `The disk of ${name} is slow: a write takes ${Math.round(ms)} ms`,
     meaning: hangs
-      ? "The member has entries for its log, but no write has ended for seconds."
+      ? `Entries wait for its log, but no write has ended for seconds.${vitals.measured.quorate ? "" : " With etcd, a network that loses its answers to the leader looks the same."}`
       : "Each change waits for a synced write on a majority of the members. A good disk needs less than 10 ms.",
     ifIgnored:
       "Requests through this member are slow or time out. If another member fails, all writes wait for this disk.",
@@ -86,9 +87,12 @@ function halfAlive({ name, vitals }: Answering): Problem | undefined {
 }
 
 /** Compares with what was committed a sample earlier, because members are not asked at the same instant. */
-function behind({ answering }: Evidence, { name, vitals, before }: Answering): Problem | undefined {
+function behind({ answering, leader }: Evidence, member: Answering): Problem | undefined {
+  const { name, vitals, before, isHeard } = member;
   if (before === undefined || !vitals.hasLeader) return undefined;
-  const lag = Math.max(...answering.map((member) => member.before?.committed ?? 0)) - vitals.applied;
+  // Then the network is the cause.
+  if (leader !== undefined && (isHeard === false || isDisconnected(leader, member))) return undefined;
+  const lag = Math.max(...answering.map((other) => other.before?.committed ?? 0)) - vitals.applied;
   const isStuck = vitals.applied === before.applied;
   if (lag < (isStuck ? 1 : BEHIND_ENTRIES)) return undefined;
   return {

@@ -1,6 +1,6 @@
 /** Problems of the majority: members that are missing, or that cannot reach each other. */
 import type { Problem } from "../diagnosis.ts";
-import { commandOf, type Evidence, namesOf, type Patient, type Rule } from "../evidence.ts";
+import { commandOf, type Evidence, isDisconnected, namesOf, type Patient, type Rule } from "../evidence.ts";
 import { counted, listed } from "../wording.ts";
 import { causeOf, failedLooks, sinceText } from "./addresses.ts";
 
@@ -10,7 +10,7 @@ const CHECK_PEERS =
 
 function whyMissing({ name, isStarted, failure, clientUrls }: Patient): string {
   if (!isStarted) return `The member ${name} was added, but has never started.`;
-  if (failure === undefined) return `The other members do not hear from ${name}.`;
+  if (failure === undefined) return `No message from ${name} arrives.`;
   return `${name} at ${clientUrls[0]}: ${causeOf(failure)}.`;
 }
 
@@ -21,13 +21,12 @@ const sinceOf = (evidence: Evidence, members: readonly Patient[]): string =>
   );
 
 /** Returns the pairs of running members that have no connection. */
-function brokenLinks({ members }: Evidence): (readonly [Patient, Patient])[] {
+function brokenLinks({ members, leader }: Evidence): (readonly [Patient, Patient])[] {
   const alive = members.filter(({ isAlive }) => isAlive);
-  const misses = ({ vitals }: Patient, { id }: Patient): boolean =>
-    vitals?.measured !== undefined && vitals.measured.peers.get(id)?.isActive !== true;
-  return alive.flatMap((a, at) =>
-    alive.slice(at + 1).flatMap((b) => (misses(a, b) || misses(b, a) ? [[a, b] as const] : [])),
-  );
+  // Messages can also be lost in one direction, on connections that stay open.
+  const isUnheard = (a: Patient, b: Patient): boolean => a === leader && b.isHeard === false;
+  const isBroken = (a: Patient, b: Patient): boolean => isDisconnected(a, b) || isUnheard(a, b) || isUnheard(b, a);
+  return alive.flatMap((a, at) => alive.slice(at + 1).flatMap((b) => (isBroken(a, b) ? [[a, b] as const] : [])));
 }
 
 function linksText(links: readonly (readonly Patient[])[]): string {

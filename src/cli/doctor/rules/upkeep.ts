@@ -15,7 +15,12 @@ export function programOf({ version, measured }: Answering["vitals"]): string {
 export const versions: Rule = ({ answering }) => {
   const measured = answering.filter(({ vitals }) => vitals.measured !== undefined);
   const compared = measured.length > 1 ? measured : answering;
-  const textOf = ({ vitals }: Answering): string => (compared === measured ? programOf(vitals) : vitals.version);
+  // Members of one version of Quorate can have different values of --etcd-version.
+  const played = new Set(measured.flatMap(({ vitals }) => (vitals.measured?.quorate ? [vitals.version] : [])));
+  const textOf = ({ vitals }: Answering): string => {
+    if (compared !== measured) return vitals.version;
+    return `${programOf(vitals)}${played.size > 1 && vitals.measured?.quorate ? ` as etcd ${vitals.version}` : ""}`;
+  };
   const texts = [...new Set(compared.map(textOf))];
   if (texts.length < 2) return [];
   const isMixed = texts.some((text) => text.startsWith("etcd")) && texts.some((text) => text.startsWith("Quorate"));
