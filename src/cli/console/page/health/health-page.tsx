@@ -90,7 +90,7 @@ function Member({ member: { name, id, address, role, isReachable, state }, probl
       </div>
       <p class="health-state">{state}</p>
       <p class="mono muted">{address}</p>
-      <p class="mono muted">{id}</p>
+      {id !== name && <p class="mono muted">{id}</p>}
     </li>
   );
 }
