@@ -134,7 +134,7 @@ async function carryOut({ operation, facts }: Confirmed, signal: AbortSignal, sh
     for await (const report of items("cluster.run", { operation, facts }, signal)) show(report);
     return;
   }
-  const ifStopped = "There is no backup. The browser marks the download as failed.";
+  const ifStopped = "There is no backup. If a download has begun, the browser marks it as failed.";
   const copied = (bytes: number): void => show({ kind: "step", text: `Copied ${sizeText(bytes)}`, ifStopped });
   copied(0);
   const bytes = await save("cluster.backup", { member: operation.member, facts }, signal, copied);
