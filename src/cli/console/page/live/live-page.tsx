@@ -14,7 +14,7 @@ export function LivePage() {
   const shown = VIEWS.find(({ view }) => view === params.view) ?? VIEWS[0];
   return (
     <section class="card stack live">
-      <nav aria-label="Views">
+      <nav class="tabs" aria-label="Views">
         {VIEWS.map(({ view, title }) => (
           <a key={title} href={href("live", { view })} aria-current={view === shown.view ? "true" : undefined}>
             {title}

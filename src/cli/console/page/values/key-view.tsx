@@ -80,7 +80,7 @@ function OneKey({ name }: { readonly name: string }) {
           {written.text} {isOvertaken && "The key has changed again since."}
         </p>
       )}
-      <div class="value-tabs">
+      <div class="tabs">
         {(["Value", "History"] as const).map((each) => (
           <button key={each} type="button" aria-pressed={each === tab} onClick={() => setTab(each)}>
             {each}
