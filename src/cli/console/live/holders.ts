@@ -71,11 +71,10 @@ export class Holders {
 
   /** In the order of their names. */
   async lines({ text, offset }: ListRequest): Promise<Listing<LineRow>> {
-    const lines = new Map<string, LeasedKey[]>();
-    for (const each of this.#leased.keys.values()) if (each.place !== undefined) append(lines, each.place.name, each);
-    const matching = [...lines].filter(([, keys]) => keys.some(({ key }) => key.includes(text)));
-    matching.sort(([a], [b]) => (a < b ? -1 : 1));
-    return await pageOf(matching, offset, async ([name, keys], most) => {
+    const names = new Set<string>();
+    for (const { key, place } of this.#leased.keys.values()) if (place && key.includes(text)) names.add(place.name);
+    const lineOf = ({ place }: LeasedKey): string | undefined => place?.name;
+    return await this.#page([...names].sort(), offset, lineOf, async (name, keys, most) => {
       keys.sort((a, b) => revisionOf(a) - revisionOf(b));
       const places = [];
       for (const each of keys.slice(0, most)) {
@@ -86,26 +85,37 @@ export class Holders {
     });
   }
 
-  /** In the order of their first keys. Leases without keys are at the end. */
+  /** In the order of their first keys that match. Leases without keys are at the end. */
   async leases({ text, offset }: ListRequest): Promise<Listing<LeaseRow>> {
-    const ids = await this.#leased.leaseIds();
-    const leases = new Map<bigint, LeasedKey[]>();
-    const sorted = [...this.#leased.keys.values()].sort((a, b) => (a.key < b.key ? -1 : 1));
-    for (const each of sorted) append(leases, each.lease, each);
-    const keyless = BigInt64Array.from(ids.filter((id) => !leases.has(id))).sort();
-    const matches = ({ key }: LeasedKey): boolean => key.includes(text);
+    const listed = await this.#leased.leaseIds();
     const mayBeId = /^-?[0-9a-f]*$/.test(text);
-    const matching = [...leases.keys(), ...keyless].filter(
-      (id) => text === "" || leases.get(id)?.some(matches) || (mayBeId && idText(id).includes(text)),
-    );
-    return await pageOf(matching, offset, async (id, most) => {
-      const all = leases.get(id) ?? [];
+    const hasId = (id: bigint): boolean => text === "" || (mayBeId && idText(id).includes(text));
+    const hasKey = ({ key }: LeasedKey): boolean => key.includes(text);
+    const found = [...this.#leased.keys.values()].filter((each) => hasKey(each) || hasId(each.lease));
+    const ids = new Set(found.sort(byKey).map(leaseOf));
+    const others = BigInt64Array.from(listed.filter((id) => !ids.has(id) && hasId(id))).sort();
+    return await this.#page([...ids, ...others], offset, leaseOf, async (id, all, most) => {
+      all.sort((a, b) => Number(hasKey(b)) - Number(hasKey(a)) || byKey(a, b));
       const keys = [];
-      for (const each of [...all.filter(matches), ...all.filter((other) => !matches(other))].slice(0, most)) {
-        keys.push(await this.#shown(each));
-      }
+      for (const each of all.slice(0, most)) keys.push(await this.#shown(each));
       return { lease: await this.#time(id), keys, keyCount: all.length };
     });
+  }
+
+  /** The rows are read at the same time, and the keys of a row one by one, so that few large values are in memory. */
+  async #page<Name, Row>(
+    names: readonly Name[],
+    wanted: number,
+    nameOf: (key: LeasedKey) => Name | undefined,
+    rowOf: (name: Name, keys: LeasedKey[], mostKeys: number) => Promise<Row>,
+  ): Promise<Listing<Row>> {
+    const total = names.length;
+    const offset = wanted < total ? wanted : Math.max(0, Math.ceil(total / PAGE_ROWS) - 1) * PAGE_ROWS;
+    const groups = new Map(names.slice(offset, offset + PAGE_ROWS).map((name): [Name, LeasedKey[]] => [name, []]));
+    for (const each of this.#leased.keys.values()) groups.get(nameOf(each) as Name)?.push(each);
+    const most = total === 1 ? KEYS_OF_ONE : FEW_KEYS;
+    const rows = await Promise.all([...groups].map(([name, keys]) => rowOf(name, keys, most)));
+    return { rows, offset, pageSize: PAGE_ROWS, total };
   }
 
   async #time(ID: bigint): Promise<LeaseTime> {
@@ -145,23 +155,12 @@ export class Holders {
   }
 }
 
-/** The rows are read at the same time, and the keys of a row one by one, so that few large values are in memory. */
-async function pageOf<Item, Row>(
-  items: readonly Item[],
-  wanted: number,
-  rowOf: (item: Item, mostKeys: number) => Promise<Row>,
-): Promise<Listing<Row>> {
-  const total = items.length;
-  const offset = wanted < total ? wanted : Math.max(0, Math.ceil(total / PAGE_ROWS) - 1) * PAGE_ROWS;
-  const shown = items.slice(offset, offset + PAGE_ROWS);
-  const rows = await Promise.all(shown.map((item) => rowOf(item, total === 1 ? KEYS_OF_ONE : FEW_KEYS)));
-  return { rows, offset, pageSize: PAGE_ROWS, total };
+function byKey(a: LeasedKey, b: LeasedKey): number {
+  return a.key < b.key ? -1 : 1;
 }
 
-function append<Name>(groups: Map<Name, LeasedKey[]>, name: Name, key: LeasedKey): void {
-  const group = groups.get(name);
-  if (group === undefined) groups.set(name, [key]);
-  else group.push(key);
+function leaseOf({ lease }: LeasedKey): bigint {
+  return lease;
 }
 
 function revisionOf({ place }: LeasedKey): number {
