@@ -57,6 +57,7 @@ describe("merging", () => {
     ["the same change", "a\nb\n", "a\nB\n", "a\nB\n", ["a\nB\n"]],
     ["a deletion and an insertion", "a\nb\nc\n", "b\nc\n", "a\nb\nc\nd\n", ["b\nc\nd\n"]],
     ["one number", "v=1.2\n", "v=1.3\n", "v=2.2\n", ["", { mine: "v=1.3\n", theirs: "v=2.2\n" }, ""]],
+    ["one of three lines", "a\nb\nc", "A\n1\nc", "a\n2\nC", ["A\n", { mine: "1\n", theirs: "2\n" }, "C"]],
     ["two insertions", "a\nz\n", "a\nb\nz\n", "a\nc\nz\n", ["a\n", { mine: "b\n", theirs: "c\n" }, "z\n"]],
     ["a change of a deleted line", "a\nb\nc\n", "a\nB\nc\n", "a\nc\n", ["a\n", { mine: "B\n", theirs: "" }, "c\n"]],
     ["two new values", "", "x", "y", ["", { mine: "x", theirs: "y" }, ""]],

@@ -2,7 +2,7 @@
 import type { Connection } from "../../../connect/connection.ts";
 import type { WireRange } from "../../../connect/key-range.ts";
 import { RequestError } from "../../../connect/request-error.ts";
-import { hasSameValue, type KeyTwice, sideBySide, withValues } from "../../etcdctl/revisions.ts";
+import { hasSameValue, type KeyTwice, readPair, sideBySide, withValues } from "../../etcdctl/revisions.ts";
 import { commit, type Write } from "./commit.ts";
 import { currentRevision, leaseTime } from "./history.ts";
 import { type PastChange, replay } from "./replay.ts";
@@ -130,8 +130,7 @@ export async function* applyUndo(
   const progress = { isDone: false, written: 0, transactions: 0, skipped: 0, skippedKeys, wasInterrupted: false };
 
   async function* write(steps: readonly Step[]): AsyncGenerator<UndoProgress> {
-    const [first] = steps;
-    if (first === undefined) return;
+    if (steps.length === 0) return;
     const since = await currentRevision(connection, undo.range, signal);
     const outcome = await commit(connection, steps, { since, isRepeat: false }).catch((error: unknown) => {
       if (steps.length > 1 && isTooLarge(error)) return undefined;
@@ -146,10 +145,18 @@ export async function* applyUndo(
       progress.transactions++;
       progress.wasInterrupted ||= outcome.wasInterrupted;
       yield { ...progress };
-    } else if (steps.length > 1) {
+    } else if (outcome === undefined) {
       yield* write(steps.slice(0, steps.length >> 1));
       yield* write(steps.slice(steps.length >> 1));
-    } else if (++progress.skipped <= LISTED) skippedKeys.push(first.key);
+    } else {
+      const now = await Promise.all(steps.map(({ key }) => readPair(connection, { key, keysOnly: true }, signal)));
+      const unchanged = steps.filter(({ seen }, at) => seen === (now[at]?.pair?.modRevision ?? 0));
+      for (const step of steps) {
+        if (!unchanged.includes(step) && ++progress.skipped <= LISTED) skippedKeys.push(step.key);
+      }
+      yield { ...progress };
+      yield* write(unchanged);
+    }
   }
 
   const waiting: Step[] = [];

@@ -15,6 +15,8 @@ export interface Draft extends Form {
   /** The version that the user has changed. `seen` is its revision, or 0 for a key that does not exist. */
   readonly base: { readonly value: string; readonly seen: number; readonly asOf: number };
   readonly isTouched: boolean;
+  /** The revision of an older change that this draft takes back. */
+  readonly undoes?: number | undefined;
   /** A save whose outcome is not known yet. */
   readonly sent?: { readonly value: string; readonly text: string } | undefined;
   readonly isSaving?: boolean;

@@ -37,10 +37,13 @@ export function Editing({ draft, state }: Props) {
     if (isOutdated && sent !== undefined && !isSaving) void saveDraft(draft);
   }, [state]);
 
+  /** The user may have typed since this was rendered. */
+  const latest = (): Draft => drafts.value.find((other) => isSame(other, draft)) ?? draft;
+
   /** Returns undefined for wrong hex. */
   const typedValue = (): string | undefined => {
     try {
-      return valueFrom(draft);
+      return valueFrom(latest());
     } catch (error) {
       setMistake({ text: (error as SyntaxError).message, canSave: false });
       return undefined;
@@ -49,16 +52,16 @@ export function Editing({ draft, state }: Props) {
 
   const save = async (isChecked = false): Promise<void> => {
     if (isSaving) return;
-    if (sent !== undefined) return await saveDraft(draft);
+    if (sent !== undefined) return await saveDraft(latest());
     const value = typedValue();
     if (value === undefined) return;
     if (isOutdated) return setMerging(current);
     if (value === base.value && base.seen > 0) return dropDraft(draft);
-    const problem = isChecked ? undefined : await problemOf(draft, value);
-    // The user may have typed or saved during the check.
-    if (!drafts.value.includes(draft)) return;
+    const problem = isChecked ? undefined : await problemOf(latest(), value);
+    // The user may have discarded or saved during the check.
+    if (!drafts.value.includes(latest()) || latest().isSaving) return;
     setMistake(problem ? { text: `This is not valid ${FORMAT_NAMES[format]}: ${problem}`, canSave: true } : undefined);
-    if (!problem) await saveDraft(draft);
+    if (!problem) await saveDraft(latest());
   };
 
   const convert = (to: EditedFormat): void => {
@@ -71,8 +74,7 @@ export function Editing({ draft, state }: Props) {
 
   const type = (text: string): void => {
     setMistake(undefined);
-    const latest = drafts.value.find((other) => isSame(other, draft));
-    setDraft({ ...(latest ?? draft), text, isTouched: true });
+    setDraft({ ...latest(), text, isTouched: true });
   };
 
   const conflict = isOutdated && sent === undefined && (
@@ -80,9 +82,11 @@ export function Editing({ draft, state }: Props) {
       <p>
         <strong>
           {failure === "conflict" && "Not saved. "}
-          {current
-            ? `Another client has changed this key, in revision ${current.modRevision}.`
-            : "This key was deleted."}
+          {!current
+            ? "This key was deleted."
+            : draft.undoes === base.seen
+              ? `This text undoes revision ${base.seen}, but the key has later changes.`
+              : `Another client has changed this key, in revision ${current.modRevision}.`}
         </strong>{" "}
         Your text is kept.{" "}
         {current ? "Merge both changes before you save." : "You can create the key again, without a lease."}

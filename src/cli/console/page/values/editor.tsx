@@ -2,7 +2,7 @@ import { history, historyKeymap, insertNewlineKeepIndent, standardKeymap } from 
 import { jsonLanguage } from "@codemirror/lang-json";
 import { yamlLanguage } from "@codemirror/lang-yaml";
 import { HighlightStyle, syntaxHighlighting } from "@codemirror/language";
-import { EditorState, type Extension } from "@codemirror/state";
+import { EditorState, type Extension, Transaction } from "@codemirror/state";
 import { EditorView, highlightSpecialChars, keymap, lineNumbers } from "@codemirror/view";
 import { tags } from "@lezer/highlight";
 import { useLayoutEffect, useRef } from "preact/hooks";
@@ -48,13 +48,6 @@ const COMMON: Extension = [
       { tag: tags.comment, color: "var(--muted)" },
     ]),
   ),
-  history(),
-  // Tab has no binding, so it leaves the editor. The standard Enter would delete spaces and carriage returns.
-  keymap.of([
-    { key: "Enter", run: insertNewlineKeepIndent, shift: insertNewlineKeepIndent },
-    ...standardKeymap,
-    ...historyKeymap,
-  ]),
   EditorView.theme({
     "&": { maxHeight: "60vh" },
     "&.cm-focused": { outline: "none" },
@@ -62,6 +55,12 @@ const COMMON: Extension = [
     ".cm-content": { caretColor: "currentColor !important", minHeight: "4.5em" },
     ".cm-gutters.cm-gutters": { background: "none", color: "var(--muted)", border: "none", paddingLeft: "4px" },
   }),
+];
+
+const EDITING: Extension = [
+  history(),
+  // The standard Enter would delete spaces and carriage returns.
+  keymap.of([{ key: "Enter", run: insertNewlineKeepIndent, shift: insertNewlineKeepIndent }, ...historyKeymap]),
 ];
 
 /** Shows or edits a text of any size. Only the visible part is in the document. */
@@ -88,6 +87,9 @@ export function Editor({ text, format, label, onChange, onSave }: Props) {
           { key: "Mod-s", run: save },
           { key: "Mod-Enter", run: save },
         ]),
+        isEditable ? EDITING : [],
+        // Tab has no binding, so it leaves the editor.
+        keymap.of(standardKeymap),
         COMMON,
         LANGUAGES[format] ?? [],
         format === "hex" ? [] : [lineNumbers(), EditorView.lineWrapping],
@@ -115,7 +117,11 @@ export function Editor({ text, format, label, onChange, onSave }: Props) {
   useLayoutEffect(() => {
     if (text === known.current) return;
     known.current = text;
-    view.current?.dispatch({ changes: { from: 0, to: view.current.state.doc.length, insert: text } });
+    view.current?.dispatch({
+      changes: { from: 0, to: view.current.state.doc.length, insert: text },
+      // Ctrl+Z after a merge would drop the change of the other client.
+      annotations: Transaction.addToHistory.of(false),
+    });
   }, [text]);
 
   return <div class={isEditable ? "value-editor editable mono" : "value-editor mono"} ref={host} />;

@@ -107,28 +107,25 @@ function Comparison({ name, state, onRevert, change, changes, compacted }: Compa
   const undo = isLatest ? () => open(`Undo revision ${change.revision}`, change.revision - 1) : revert;
   return (
     <div class="stack">
-      <div class="row">
-        <label class="row muted grow value-compare">
-          {other > change.revision
-            ? `From revision ${change.revision} to`
-            : `Revision ${change.revision} compared with`}
-          <select class="value-choice" value={other} onChange={(event) => setOther(Number(event.currentTarget.value))}>
-            <option value={0}>{hasPrevious ? "the one before" : "nothing"}</option>
-            {changes.map(
-              ({ revision }) =>
-                revision !== change.revision && (
-                  <option key={revision} value={revision}>
-                    revision {revision}
-                  </option>
-                ),
-            )}
-          </select>
-        </label>
-        <FormatChoice format={shownFormat} onChoice={setFormat} />
-      </div>
+      <label class="row muted">
+        {other > change.revision ? `From revision ${change.revision} to` : `Revision ${change.revision} compared with`}
+        <select class="value-choice" value={other} onChange={(event) => setOther(Number(event.currentTarget.value))}>
+          <option value={0}>{hasPrevious ? "the one before" : "nothing"}</option>
+          {changes.map(
+            ({ revision }) =>
+              revision !== change.revision && (
+                <option key={revision} value={revision}>
+                  revision {revision}
+                </option>
+              ),
+          )}
+        </select>
+      </label>
       <ErrorNote error={own.error ?? second.error} />
       {isLoaded && <Differences before={before?.value} after={after?.value} format={shownFormat} />}
       <div class="actions">
+        <FormatChoice format={shownFormat} onChoice={setFormat} />
+        <span class="value-hint" />
         {hasPrevious && other === 0 && undo && (
           <button type="button" onClick={undo}>
             Undo this change…

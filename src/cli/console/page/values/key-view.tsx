@@ -27,7 +27,15 @@ export const KeyView = ({ name }: { readonly name: string }) => <OneKey key={nam
 /** Begins to edit `base`, with the text of `value`. Formats that cannot be written back exactly are edited as hex. */
 function edit(name: string, base: { value: string; seen: number; asOf: number }, wanted: Format, value = base.value) {
   const format = isDecoded(wanted) || formOf(value, wanted) === undefined ? "hex" : wanted;
-  setDraft({ ...named(name), ...(formOf(value, format) as Form), format, base, isTouched: value !== base.value });
+  const isTouched = value !== base.value;
+  setDraft({
+    ...named(name),
+    ...(formOf(value, format) as Form),
+    format,
+    base,
+    isTouched,
+    undoes: isTouched ? base.seen : undefined,
+  });
 }
 
 const baseOf = ({ value, modRevision }: Version, asOf = modRevision) => ({ value, seen: modRevision, asOf });

@@ -80,7 +80,7 @@ export function MergeDialog({ draft, version, onClose }: Props) {
           ))}
         </fieldset>
       ))}
-      <h3>What the other client has changed</h3>
+      <h3>What has changed meanwhile</h3>
       <TextDifferences before={formOf(draft.base.value, format)?.text ?? ""} after={theirs.text} />
       {isDecided && <h3>What your save will change in revision {modRevision}</h3>}
       {isDecided && <TextDifferences before={theirs.text} after={text} />}

@@ -47,10 +47,20 @@ export function hunksOf(before: readonly string[], after: readonly string[]): Hu
 /** A piece ends with a line, or with a comma within a line, so that changes in one line of JSON can be merged. */
 const piecesOf = (text: string): string[] => text.match(/[^\n,]*(?:,?\n|,)|[^\n,]+/g) ?? [];
 
+/** Changed values in neighbouring lines are separate changes, of which only one may conflict. */
+function pieceByPiece(hunk: Hunk): Hunk[] {
+  const { from, to, added } = hunk;
+  if (added.length !== to - from) return [hunk];
+  return added.map((piece, at) => ({ from: from + at, to: from + at + 1, added: [piece] }));
+}
+
 /** Returns the merged text in parts. Changes conflict if they overlap, or if one inserts where the other begins or ends. */
 export function merge(base: string, mine: string, theirs: string): (string | Conflict)[] {
   const pieces = piecesOf(base);
-  const sided = (text: string, isMine: boolean) => hunksOf(pieces, piecesOf(text)).map((hunk) => ({ ...hunk, isMine }));
+  const sided = (text: string, isMine: boolean) =>
+    hunksOf(pieces, piecesOf(text))
+      .flatMap(pieceByPiece)
+      .map((hunk) => ({ ...hunk, isMine }));
   const hunks = [...sided(mine, true), ...sided(theirs, false)].sort((a, b) => a.from - b.from || a.to - b.to);
   const old = (from: number, to?: number): string => pieces.slice(from, to).join("");
   const parts: (string | Conflict)[] = [];

@@ -83,7 +83,7 @@ function Change({ change, onUndo }: { readonly change: PrefixChange; readonly on
   return (
     <li>
       <span class="grow">
-        <KeyLink name={change.firstKey} /> {others > 0 && `and ${keysText(others)} more`}
+        <KeyLink name={change.firstKey} /> {others > 0 && `and ${others.toLocaleString("en")} more`}
       </span>
       {kinds.map((kind) => (
         <span key={kind} class={`badge ${TONES[kind]}`}>
@@ -162,7 +162,7 @@ function Deleted({ prefix, round, onRestored, onUndo }: DeletedProps) {
         <input
           type="search"
           aria-label="Find a deleted key"
-          placeholder="Find by a part of the name"
+          placeholder="Part of the name"
           maxLength={1_000}
           value={typed}
           onInput={(event) => setTyped(event.currentTarget.value)}

@@ -7,9 +7,9 @@ import { useStream, type Work } from "../hooks.ts";
 import { UserText } from "../user-text.tsx";
 
 const STEPS: Readonly<Record<StepKind, readonly [text: string, tone: string]>> = {
-  restore: ["restored", "ok"],
-  revert: ["set back", "notice"],
-  remove: ["deleted", "critical"],
+  restore: ["to restore", "ok"],
+  revert: ["to set back", "notice"],
+  remove: ["to delete", "critical"],
   leaseGone: ["lease ended", "warning"],
 };
 
@@ -101,7 +101,7 @@ function Steps({ preview: { counts, steps } }: { readonly preview: Preview }) {
             <span class={`badge ${STEPS[kind][1]}`}>{STEPS[kind][0]}</span> <UserText bytes={key} />
           </li>
         ))}
-        {more > 0 && <li class="muted">and {keysText(more)} more</li>}
+        {more > 0 && <li class="muted">and {more.toLocaleString("en")} more</li>}
       </ul>
     </>
   );
