@@ -17,13 +17,17 @@ type OpenFolders = ReadonlyMap<string, Trail>;
 
 const MOST_OPEN = 64;
 
-export function KeyTree({ separator }: { readonly separator: string }) {
+interface Props {
+  readonly onOverview: (overview: Overview) => void;
+}
+
+export function KeyTree({ separator, onOverview }: Props & { readonly separator: string }) {
   const { key, prefix: chosen } = usePlace().params;
   const target = key ?? chosen ?? "";
   const [open, setOpen] = useState(() => opened(new Map([["", []]]), foldersAbove(target, separator)));
   useEffect(() => setOpen((last) => opened(last, foldersAbove(target, separator))), [target]);
   const views = [...open].map(([prefix, trail]) => ({ prefix, from: trail.at(-1) ?? "" }));
-  const loaded = useStream("keys.tree", { separator, views });
+  const loaded = useStream("keys.tree", { separator, views }, onOverview);
   // The old rows stay until the new ones have come, so that the focus and the scroll position stay.
   const shown = useRef<{ overview: Overview; listings: ReadonlyMap<string, Listing | undefined> } | undefined>(
     undefined,
@@ -82,12 +86,12 @@ export function KeyTree({ separator }: { readonly separator: string }) {
   );
 }
 
-export function SearchResults({ search }: { readonly search: string }) {
+export function SearchResults({ search, onOverview }: Props & { readonly search: string }) {
   const { key } = usePlace().params;
   const text = bytesOf(search);
   const [paged, setPaged] = useState<{ text: string; trail: Trail }>({ text, trail: [] });
   const trail = paged.text === text ? paged.trail : [];
-  const loaded = useStream("keys.search", { text, from: trail.at(-1) ?? "" });
+  const loaded = useStream("keys.search", { text, from: trail.at(-1) ?? "" }, onOverview);
   const shown = useRef<Overview | undefined>(undefined);
   shown.current = loaded.value ?? shown.current;
   const { entries = [], count = 0, next } = shown.current?.listings[0] ?? {};

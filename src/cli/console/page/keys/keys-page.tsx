@@ -1,5 +1,6 @@
 import "./keys.css";
 import { useLayoutEffect, useRef, useState } from "preact/hooks";
+import type { Overview } from "../../keys/key-index.ts";
 import { bytesOf } from "../../text.ts";
 import { href, navigate, usePlace } from "../router.ts";
 import { UserText } from "../user-text.tsx";
@@ -11,6 +12,9 @@ import { CreateKey, DeletePrefix, ExportKeys } from "./key-dialogs.tsx";
 import { useSeparator } from "./separator.ts";
 
 const DIALOGS = { create: CreateKey, import: ImportKeys, export: ExportKeys, delete: DeletePrefix };
+
+/** With more keys, reading the history can delay other clients, so the user has to ask for it. */
+const FEW_KEYS = 10_000;
 
 export function KeysPage() {
   const { params } = usePlace();
@@ -27,11 +31,21 @@ export function KeysPage() {
     setClosedDialogs(closedDialogs + 1);
   };
 
+  const [past, setPast] = useState<"offered" | "shown">();
+  const onOverview = ({ state, knownKeys }: Overview): void => {
+    if (knownKeys > FEW_KEYS) setPast((last) => last ?? "offered");
+    else if (state === "complete") setPast((last) => last ?? "shown");
+  };
+
   // On a phone, the key takes the place of the tree.
   const [list, detail] = [useRef<HTMLElement>(null), useRef<HTMLElement>(null)];
   useLayoutEffect(() => {
     if (list.current?.offsetParent === null) detail.current?.focus();
   }, [key]);
+  const showPast = (): void => {
+    setPast("shown");
+    detail.current?.focus();
+  };
 
   return (
     <div class={key === undefined ? "keys-page" : "keys-page has-key"}>
@@ -61,7 +75,7 @@ export function KeysPage() {
             />
           </label>
         </div>
-        {search === "" ? <KeyTree key={separator} separator={separatorBytes} /> : <SearchResults search={search} />}
+        {search === "" ? <KeyTree key={separator} separator={separatorBytes} onOverview={onOverview} /> : <SearchResults search={search} onOverview={onOverview} />}
         <div class="row">
           <button type="button" class="primary" onClick={() => setDialog("create")}>
             New key
@@ -90,7 +104,14 @@ export function KeysPage() {
                 </button>
               )}
             </div>
-            <PrefixUndo key={`${closedDialogs} ${prefix}`} prefix={prefix} />
+            {past === "shown" && <PrefixUndo key={`${closedDialogs} ${prefix}`} prefix={prefix} />}
+            {past === "offered" && (
+              <p>
+                <button type="button" onClick={showPast}>
+                  Show deleted keys and recent changes
+                </button>
+              </p>
+            )}
           </>
         ) : (
           <>
