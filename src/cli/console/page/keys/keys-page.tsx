@@ -75,7 +75,11 @@ export function KeysPage() {
             />
           </label>
         </div>
-        {search === "" ? <KeyTree key={separator} separator={separatorBytes} onOverview={onOverview} /> : <SearchResults search={search} onOverview={onOverview} />}
+        {search === "" ? (
+          <KeyTree key={separator} separator={separatorBytes} onOverview={onOverview} />
+        ) : (
+          <SearchResults search={search} onOverview={onOverview} />
+        )}
         <div class="row">
           <button type="button" class="primary" onClick={() => setDialog("create")}>
             New key
