@@ -53,10 +53,13 @@ export class Doctor {
 
   async #examine(): Promise<Diagnosis> {
     let giveUpAt: number | undefined;
+    let isPatient = false;
     for (;;) {
-      const { evidence, hasRates } = await this.#gather();
-      const { at } = evidence.survey;
+      const { evidence, hasRates } = await this.#gather(isPatient);
+      const at = Date.now();
       const problems = problemsOf(evidence);
+      // No other member confirms this problem. The cause may be a busy machine, also this one.
+      isPatient ||= problems.some(({ kind }) => kind === "unreachable-timeout");
       const keys = problems.filter(({ kind }) => UNSTEADY.test(kind)).map(keyOf);
       this.#firstSeen = new Map(keys.map((key) => [key, this.#firstSeen.get(key) ?? at]));
       const isConfirmed = problems.every((problem) => at - (this.#firstSeen.get(keyOf(problem)) ?? 0) >= CONFIRM_MS);
@@ -67,13 +70,13 @@ export class Doctor {
     }
   }
 
-  async #gather(): Promise<{ readonly evidence: Evidence; readonly hasRates: boolean }> {
+  async #gather(isPatient: boolean): Promise<{ readonly evidence: Evidence; readonly hasRates: boolean }> {
     const options = this.#options;
     const { signal } = this.#closed;
     const last = this.#history.at(-1)?.at ?? 0;
     await pause(Math.min(GAP_MS, Math.max(0, last + GAP_MS - Date.now())), signal);
     const [survey, backups, ownCertificateEndsAt] = await Promise.all([
-      this.#surveyor.survey(signal),
+      this.#surveyor.survey(signal, isPatient),
       options.backups === undefined ? undefined : backupsAt(options.backups),
       options.cert === undefined ? undefined : endOf(options.cert),
     ]);

@@ -9,6 +9,7 @@ import { type Failure, type Look, lookAt, readMetrics, type Target } from "./loo
 import { type Vitals, vitalsOf } from "./vitals.ts";
 
 const TIMEOUT_MS = 2_000;
+const PATIENT_MS = 8_000;
 /** Limits the connections that a list of members can cause. */
 const MAX_ADDRESSES = 64;
 
@@ -62,18 +63,18 @@ export class Surveyor {
     this.#options = options;
   }
 
-  /** A member that does not answer is a result, not an error. */
-  survey(signal?: AbortSignal): Promise<Survey> {
-    return abortable(this.#survey(), signal);
+  /** A member that does not answer is a result, not an error. `isPatient` extends the default timeout. */
+  survey(signal?: AbortSignal, isPatient = false): Promise<Survey> {
+    return abortable(this.#survey(this.#options.timeoutMs ?? (isPatient ? PATIENT_MS : TIMEOUT_MS)), signal);
   }
 
   close(): void {
     for (const url of this.#connections.keys()) this.#disconnect(url);
   }
 
-  async #survey(): Promise<Survey> {
+  async #survey(timeoutMs: number): Promise<Survey> {
     const session = this.#session;
-    const { timeoutMs = TIMEOUT_MS, metricsUrls = [] } = this.#options;
+    const { metricsUrls = [] } = this.#options;
     const reached = await Promise.all((await session.addresses).map((address) => session.reach(address)));
     const given = reached.map(({ url }) => url);
     const at = Date.now();
