@@ -192,8 +192,6 @@ describeConsole("keys", (stage) => {
     const page = await stage.open("cluster");
     const rows = page.getByRole("table", { name: "Largest prefixes" }).getByRole("row");
     await rows.filter({ hasText: /services\/search\/eu-1.*50 kB.*40 kB/ }).waitFor();
-    await rows.last().scrollIntoViewIfNeeded();
-    await picture(page, "largest-prefixes");
   });
 
   test("with many keys, the history is read only on request", async () => {

@@ -2,6 +2,7 @@ import * as v from "valibot";
 import { rpcs } from "../../../../proto/generated/services.ts";
 import { pause } from "../../../connect/abortable.ts";
 import { keyText } from "../../../connect/key-range.ts";
+import { isRequestError } from "../../etcdctl/failure.ts";
 import { bytes, download, integer, Refusal, route, stream } from "../route.ts";
 import { csvExport, jsonExport } from "./export-file.ts";
 import { checkPuts, writePuts } from "./import-batch.ts";
@@ -10,6 +11,7 @@ import { pagesOf } from "./range-reader.ts";
 import { countKeys, latestRevision, prefixRange, readableRanges } from "./readable.ts";
 import { measureSpace } from "./space.ts";
 
+const SMALL_BYTES = 4_000_000;
 const MOST_VIEWS = 64;
 const MOST_PUTS = 128;
 const SHORTEST_PAUSE_MS = 200;
@@ -85,6 +87,16 @@ export const keyRoutes = {
       name: `${["keys", ...(keyText(prefix).match(/\w+/g) ?? []), `rev${revision}`].join("-")}.${format}`,
       body: format === "json" ? jsonExport(pages, revision) : csvExport(pages),
     };
+  }),
+
+  /** Whether the store is so small that the page may measure it unasked. A user who may not ask for the size has to decide. */
+  isSmall: route({}, async ({ connection }, _, signal) => {
+    try {
+      return (await connection.call(rpcs.MaintenanceStatus, {}, { signal, isRepeatable: true })).dbSize <= SMALL_BYTES;
+    } catch (error) {
+      if (isRequestError(error) && /permission denied/.test(error.message)) return false;
+      throw error;
+    }
   }),
 
   space: stream({ prefix: bytes, separator }, (cluster, request, signal) =>

@@ -5,7 +5,7 @@ import type { PrefixSize } from "../../keys/prefix-sizes.ts";
 import type { SpaceReport } from "../../keys/space.ts";
 import { bytesOf } from "../../text.ts";
 import { announce } from "../announce.tsx";
-import { items } from "../api.ts";
+import { call, items } from "../api.ts";
 import { JobStatus } from "../feedback.tsx";
 import { useJob, type Work } from "../hooks.ts";
 import { href } from "../router.ts";
@@ -13,9 +13,6 @@ import { type Column, Table } from "../table.tsx";
 import { UserText } from "../user-text.tsx";
 import { numberText } from "./counts.ts";
 import { useSeparator } from "./separator.ts";
-
-/** More keys or revisions are read only if the user asks for it. */
-const SMALL = 5_000;
 
 /** Which prefixes use the space, history included. */
 export function LargestPrefixes() {
@@ -25,9 +22,9 @@ export function LargestPrefixes() {
   const measure =
     (isAsked: boolean): Work =>
     async (signal, show) => {
+      if (!isAsked && !(await call("keys.isSmall", {}, signal))) return;
       for await (const step of items("keys.space", { prefix: "", separator: bytesOf(separator) }, signal)) {
         if ("rows" in step) setReport(step);
-        else if (!isAsked && step.total > SMALL) return;
         else show({ ...step, label: `Reading ${numberText(step.total)} ${step.unit}` });
       }
       if (isAsked) announce("The prefixes are measured.", { quiet: true });
