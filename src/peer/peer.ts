@@ -106,6 +106,7 @@ export class Peer {
       sentFailures: this.#sentFailures,
       receivedFailures: this.#receivedFailures,
       disconnections: this.#reachability.disconnections,
+      lostAt: this.#reachability.lostAt,
       roundTrips: this.#roundTrips,
     };
   }

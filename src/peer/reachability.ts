@@ -8,6 +8,8 @@ export class Reachability {
   readonly #peerId: string;
   /** How often the peer became inactive. */
   disconnections = 0;
+  /** When the peer was lost, in milliseconds since 1970. 0 while it is active, and if it has never been. */
+  lostAt = 0;
   #activeSince: number | undefined;
   /** When the peer last became inactive, or when it was added. */
   #inactiveAt: number;
@@ -31,6 +33,7 @@ export class Reachability {
   succeeded(): void {
     if (this.#activeSince !== undefined) return;
     this.#activeSince = this.#env.now();
+    this.lostAt = 0;
     this.#logger.info({ "peer-id": this.#peerId }, "peer became active");
   }
 
@@ -41,6 +44,7 @@ export class Reachability {
     }
     this.#activeSince = undefined;
     this.disconnections++;
+    this.lostAt = this.#env.wallClock();
     this.#inactiveAt = this.#env.now();
     this.#logger.warn(
       { "peer-id": this.#peerId, channel, error },

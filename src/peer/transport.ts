@@ -106,6 +106,8 @@ export interface PeerTraffic {
   readonly receivedFailures: number;
   /** How often the peer became unreachable. */
   readonly disconnections: number;
+  /** In milliseconds since 1970. 0 while the peer is reachable, and if it has never been. */
+  readonly lostAt: number;
   /** In seconds. */
   readonly roundTrips: Distribution;
 }

@@ -56,6 +56,11 @@ function addReachability(page: MetricPage, server: Server): void {
     "1 if the other member is reachable, otherwise 0.",
     each(({ isActive }) => (isActive ? 1 : 0)),
   );
+  page.gauge(
+    "quorate_peer_lost_timestamp_seconds",
+    "When the other member became unreachable; 0 while it is reachable, and if it has never been.",
+    each(({ traffic }) => traffic.lostAt / 1_000),
+  );
   page.counter(
     "etcd_network_disconnected_peers_total",
     "How often the other member became unreachable.",
