@@ -168,6 +168,8 @@ class Copy {
       for (; reader.position !== undefined; await reader.rest()) {
         if (this.#isFull) this.#state = "full";
         if (this.#state === "full") return;
+        // Somebody waits for these pages.
+        await Promise.all([...this.#looks.values()].map(({ done }) => done));
         await this.#add(reader);
       }
     }

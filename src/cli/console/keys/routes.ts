@@ -16,6 +16,8 @@ const MOST_VIEWS = 64;
 const MOST_PUTS = 128;
 const SHORTEST_PAUSE_MS = 200;
 const LONGEST_PAUSE_MS = 2_000;
+/** A search reads all names, so it is repeated only after this many times its duration. */
+const SEARCH_REST = 10;
 /** Deleting a million keys is one request. */
 const DELETE_MS = 120_000;
 /** A prefix that others write to could never be deleted if its count had to stay the same. */
@@ -39,11 +41,11 @@ export const keyRoutes = {
   tree: stream(
     { separator, views: v.pipe(v.array(v.strictObject({ prefix: bytes, from: bytes })), v.maxLength(MOST_VIEWS)) },
     (cluster, { separator, views }, signal) =>
-      changesOf(() => cluster.kept(KeyIndex).tree(separator, views, signal), signal),
+      changesOf(() => cluster.kept(KeyIndex).tree(separator, views, signal), 0, signal),
   ),
 
   search: stream({ text: v.pipe(short(1_000), v.nonEmpty()), from: bytes }, (cluster, { text, from }, signal) =>
-    changesOf(() => cluster.kept(KeyIndex).search(text, from, signal), signal),
+    changesOf(() => cluster.kept(KeyIndex).search(text, from, signal), SEARCH_REST, signal),
   ),
 
   /** Asks the cluster, not the index. Fails unless the user may read all of the prefix. */
@@ -105,7 +107,7 @@ export const keyRoutes = {
 };
 
 /** Yields the overview, and again whenever it differs. */
-async function* changesOf(read: () => Promise<Overview>, signal: AbortSignal): AsyncGenerator<Overview> {
+async function* changesOf(read: () => Promise<Overview>, rest: number, signal: AbortSignal): AsyncGenerator<Overview> {
   for (let last = ""; ; ) {
     const startedAt = performance.now();
     const overview = await read();
@@ -113,6 +115,6 @@ async function* changesOf(read: () => Promise<Overview>, signal: AbortSignal): A
     const text = JSON.stringify(overview);
     if (text !== last) yield overview;
     last = text;
-    await pause(Math.min(SHORTEST_PAUSE_MS + 10 * tookMs, LONGEST_PAUSE_MS), signal);
+    await pause(Math.min(SHORTEST_PAUSE_MS + rest * tookMs, LONGEST_PAUSE_MS), signal);
   }
 }
