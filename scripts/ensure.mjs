@@ -86,17 +86,19 @@ export function ensurePrometheus() {
 
 /** Puts chromium on PATH if it is not there, for the test of report pages. Works only on Debian, like ensureEtcd. */
 export function ensureChromium() {
-  const program = process.env.CHROMIUM_BIN || "chromium";
-  const isThere = () => spawnSync(program, ["--version"], { stdio: "ignore" }).error === undefined;
-  if (isThere()) return;
-  if (process.env.CHROMIUM_BIN) fail(`CHROMIUM_BIN: cannot run ${program}`);
+  const runs = (program) => spawnSync(program, ["--version"], { stdio: "ignore" }).error === undefined;
+  const { CHROMIUM_BIN } = process.env;
+  if (CHROMIUM_BIN && !runs(CHROMIUM_BIN)) fail(`CHROMIUM_BIN: cannot run ${CHROMIUM_BIN}`);
+  // It opens a page in a third of the time that the whole browser needs.
+  const shell = "chromium-headless-shell";
+  if (CHROMIUM_BIN || runs(shell)) return;
   const local = join(root, ".tools", "chromium", "bin");
-  if (!existsSync(join(local, "chromium")) && existsSync("/etc/debian_version")) {
-    say("fetching chromium for the test of report pages (scripts/install-chromium.sh)");
+  if (!existsSync(join(local, shell)) && existsSync("/etc/debian_version")) {
+    say("fetching chromium for the tests of pages (scripts/install-chromium.sh)");
     spawnSync(join(root, "scripts", "install-chromium.sh"), { stdio: ["ignore", "ignore", "inherit"] });
   }
-  if (existsSync(join(local, "chromium"))) process.env.PATH = `${local}${delimiter}${process.env.PATH}`;
-  if (!isThere()) say("chromium is not on PATH or in CHROMIUM_BIN: the test of report pages will be SKIPPED");
+  if (existsSync(join(local, shell)) || runs("chromium")) return;
+  say("chromium is not on PATH or in CHROMIUM_BIN: the tests of pages will be SKIPPED");
 }
 
 export function run(command, args, options = {}) {

@@ -74,8 +74,11 @@ export function describeConsole(name: string, tests: (stage: Stage) => void): vo
   });
 }
 
-/** Fails if axe finds a serious obstacle, or if the page is wider than its window. */
+const isWithEtcd = (): boolean => expect.getState().currentTestName?.includes("with etcd") === true;
+
+/** Fails if axe finds a serious obstacle, or if the page is wider than its window. It is slow, and the pages for etcd are the same. */
 export async function axe(page: Page): Promise<void> {
+  if (isWithEtcd()) return;
   await page.evaluate(`if (!window.axe) { ${axeCore.source} }`);
   const { violations } = await page.evaluate<axeCore.AxeResults>("axe.run({ resultTypes: ['violations'] })");
   const serious = violations.filter(({ impact }) => impact === "serious" || impact === "critical");
@@ -91,7 +94,7 @@ export async function axe(page: Page): Promise<void> {
  */
 export async function picture(page: Page, name: string): Promise<void> {
   const folder = process.env.CONSOLE_PICTURES;
-  if (!folder || expect.getState().currentTestName?.includes("with etcd")) return;
+  if (!folder || isWithEtcd()) return;
   if (folder === "docs") {
     const isShown = readFileSync(join(root, "docs", "console.md"), "utf8").includes(`(console/${name}.png)`);
     if (isShown) await page.screenshot({ path: join(root, "docs", "console", `${name}.png`) });

@@ -3,12 +3,13 @@ import { existsSync } from "node:fs";
 import { delimiter, join } from "node:path";
 import { type Browser, chromium } from "playwright-core";
 
-/** Undefined if there is none in CHROMIUM_BIN or on the PATH. */
+const FOLDERS = [...(process.env.PATH ?? "").split(delimiter), join(import.meta.dirname, "../../.tools/chromium/bin")];
+
+/** Undefined if there is none in CHROMIUM_BIN, on the PATH, or where scripts/install-chromium.sh puts it. */
 export const CHROMIUM =
   process.env.CHROMIUM_BIN ||
-  (process.env.PATH ?? "")
-    .split(delimiter)
-    .map((directory) => join(directory, "chromium"))
+  ["chromium-headless-shell", "chromium"]
+    .flatMap((name) => FOLDERS.map((folder) => join(folder, name)))
     .find((file) => existsSync(file));
 
 /** Without these, Chromium contacts its makers. */
