@@ -2,7 +2,7 @@ import { execFileSync } from "node:child_process";
 import { describe, expect, test } from "vitest";
 import { failureOf } from "../../src/cli/console/cluster/failures.ts";
 import { type NewMember, startCommandOf } from "../../src/cli/console/cluster/new-member.ts";
-import { confirm, factsOf, type Operation, planOf } from "../../src/cli/console/cluster/plans.ts";
+import { confirm, factsOf, type Operation, planOf, successorOf } from "../../src/cli/console/cluster/plans.ts";
 import type { ClusterState, MemberState } from "../../src/cli/console/cluster/state.ts";
 import { RequestError } from "../../src/connect/request-error.ts";
 
@@ -66,6 +66,8 @@ describe("plans", () => {
     [{ kind: "lead", member: "2" }, clusterOf({}, LEARNER), "cannot lead"],
     [{ kind: "replace", member: "2", added: { ...added, peerUrl: "http://10.0.0.2:2380" } }, three, "m2 still runs"],
     [{ kind: "replace", member: "2", added }, corrupt, "Rebuild or heal it instead"],
+    [{ kind: "lead", member: "2" }, corrupt, "m2 has the alarm CORRUPT"],
+    [{ kind: "remove", member: "1" }, { ...clusterOf({}, {}), alarms: corrupt.alarms }, "First rebuild or heal m2"],
     [{ kind: "backup", member: "2" }, corrupt, "Choose another member"],
     [{ kind: "defragment" }, oneDown, "would lose its majority"],
     [{ kind: "compact", revision: 10 }, three, "already begins at revision 10"],
@@ -85,6 +87,10 @@ describe("plans", () => {
     const { effects, warnings } = planOf({ kind: "remove", member: "3" }, oneDown);
     expect(effects).toEqual(["2 of 2 remaining voters will be needed for a majority."]);
     expect(warnings).toEqual(["The failure of one more voter will stop the cluster."]);
+  });
+
+  test("a corrupt member does not take over from a leader that is removed", () => {
+    expect([successorOf(three)?.name, successorOf(corrupt)?.name]).toEqual(["m2", "m3"]);
   });
 
   test("Quorate is defragmented while a member is down, with the leader last", () => {

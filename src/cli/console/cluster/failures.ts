@@ -30,7 +30,7 @@ const REFUSALS: Readonly<Partial<Record<Reason, string>>> = {
 };
 
 /** Whether the member has refused the request, and may accept it in a few seconds. */
-export const isPassing = ({ reason }: RequestError): boolean =>
+export const isTemporary = ({ reason }: RequestError): boolean =>
   reason === "unhealthy" || reason === "learnerNotReady" || reason === "notLeader";
 
 export function failureOf(error: unknown): Failure {

@@ -6,11 +6,11 @@ import type { UnaryRpc } from "../../../connect/channel.ts";
 import { isRequestError } from "../../etcdctl/failure.ts";
 import { sizeText } from "../../size-text.ts";
 import { Refusal } from "../route.ts";
-import { type Failure, isPassing } from "./failures.ts";
+import { type Failure, isTemporary } from "./failures.ts";
 import type { Members } from "./members.ts";
 import { announced, type NewMember, type StartCommand, startCommandOf } from "./new-member.ts";
 import { type Change, defragmentOrderOf, memberOf, planOf, successorOf } from "./plans.ts";
-import { alarmText, type ClusterState, hasCaughtUp, type MemberState, nameOf, numberText } from "./state.ts";
+import { alarmText, type ClusterState, entriesText, hasCaughtUp, type MemberState, nameOf } from "./state.ts";
 
 export type Progress =
   /** `ifStopped` says where the cluster stands if the work ends during this step. */
@@ -26,7 +26,7 @@ const POLL_MS = 500;
 /** Members refuse changes for five seconds after one of them has connected. */
 const PATIENCE_MS = 20_000;
 const CHANGE_TIMEOUT_MS = 15_000;
-/** Of a compaction and a defragmentation, which read the whole store. */
+/** A compaction and a defragmentation read the whole store. */
 const STORE_TIMEOUT_MS = 3_600_000;
 
 const UNKNOWN = "It is unknown whether this step takes effect. Check the list of members before you try again.";
@@ -93,7 +93,7 @@ export class Execution {
           ifStopped,
         );
       } else {
-        const text = `${name} is catching up: ${numberText(lag)} entries to go`;
+        const text = `${name} is catching up: ${entriesText(lag)} to go`;
         yield { kind: "step", text, ifStopped, fraction: applied / (applied + lag) };
       }
       await this.#look();
@@ -202,7 +202,7 @@ export class Execution {
     }
   }
 
-  /** An earlier step can disturb the members for a moment, so a refusal counts only if it stays. */
+  /** Waits until the operation is safe. An earlier step can disturb the members for a moment, so only a lasting refusal is thrown. */
   async #allowed(operation: Change): Promise<void> {
     for (const deadline = performance.now() + PATIENCE_MS; ; await this.#look()) {
       try {
@@ -214,7 +214,7 @@ export class Execution {
     }
   }
 
-  /** Sends a request to the leader. Repeats it only if the leader has refused it for a reason that passes. */
+  /** Sends a request to the leader. Repeats it only if the leader has refused it for a temporary reason. */
   async #change<Request, Response>(
     operation: Change | undefined,
     rpc: UnaryRpc<Request, Response>,
@@ -228,7 +228,7 @@ export class Execution {
       try {
         return await this.#call(leader, rpc, request, timeoutMs);
       } catch (error) {
-        if (!isRequestError(error) || !isPassing(error) || performance.now() > deadline) throw error;
+        if (!isRequestError(error) || !isTemporary(error) || performance.now() > deadline) throw error;
       }
     }
   }

@@ -1,4 +1,5 @@
 import { majority } from "../../../../raft/quorum.ts";
+import { counted } from "../../doctor/wording.ts";
 import { sizeText } from "../../size-text.ts";
 import { Refusal } from "../route.ts";
 import { announced, mistakeOf, type NewMember, uses } from "./new-member.ts";
@@ -6,10 +7,10 @@ import {
   alarmText,
   type ClusterState,
   countedSize,
+  entriesText,
   hasCaughtUp,
   type MemberState,
   nameOf,
-  numberText,
 } from "./state.ts";
 
 /** `member` is an id. */
@@ -87,7 +88,6 @@ export function memberOf({ members }: ClusterState, id: string): MemberState {
 
 const votersOf = (members: readonly MemberState[]): MemberState[] => members.filter(({ isLearner }) => !isLearner);
 const namesOf = (members: readonly MemberState[]): string => members.map(nameOf).join(", ");
-const counted = (count: number, noun: string): string => `${numberText(count)} ${noun}${count === 1 ? "" : "s"}`;
 const present = (...texts: readonly (string | false | undefined)[]): string[] =>
   texts.filter((text) => typeof text === "string");
 
@@ -155,7 +155,7 @@ function promote({ members }: ClusterState, member: MemberState): Plan {
   if (!member.isLearner) throw new Refusal(`${name} already has a vote.`);
   if (!member.isWorking) throw new Refusal(`${name} does not work yet. Start it, and wait until it has caught up.`);
   if (member.lag !== undefined && !hasCaughtUp(member)) {
-    throw new Refusal(`${name} is ${numberText(member.lag)} entries behind. Wait until it has caught up.`);
+    throw new Refusal(`${name} is ${entriesText(member.lag)} behind. Wait until it has caught up.`);
   }
   const voters = [...votersOf(members), member];
   const { effects, warnings } = majorityOf(voters, "voter");
@@ -177,9 +177,9 @@ const corruptText = (member: MemberState): string =>
   `${nameOf(member)} has the alarm CORRUPT, and may have data that the others lack. Rebuild or heal it instead; the Health page has the steps.`;
 
 /** The voter that takes over from a leader that is removed. */
-export const successorOf = ({ members }: ClusterState): MemberState | undefined =>
-  votersOf(members)
-    .filter(({ isWorking, isLeader }) => isWorking && !isLeader)
+export const successorOf = (state: ClusterState): MemberState | undefined =>
+  votersOf(state.members)
+    .filter((voter) => voter.isWorking && !voter.isLeader && !isCorrupt(state, voter))
     .sort((a, b) => (b.applied ?? 0) - (a.applied ?? 0))[0];
 
 const removalSteps = (member: MemberState): string[] =>
@@ -195,6 +195,12 @@ function remove(state: ClusterState, member: MemberState): Plan {
   const remaining = votersOf(state.members).filter((voter) => voter !== member);
   if (remaining.length === 0) throw new Refusal(`${nameOf(member)} is the only voter. Add and promote another first.`);
   const { effects, warnings } = majorityOf(remaining, member.isLearner ? "voter" : "remaining voter");
+  const corrupt = remaining.filter((voter) => isCorrupt(state, voter));
+  if (corrupt.length > 0 && remaining.every((voter) => corrupt.includes(voter) || !voter.isWorking)) {
+    throw new Refusal(
+      `Only voters with the alarm CORRUPT would work. First rebuild or heal ${namesOf(corrupt)}; the Health page has the steps.`,
+    );
+  }
   return {
     steps: removalSteps(member),
     effects,
@@ -230,18 +236,21 @@ function replace(state: ClusterState, old: MemberState, added: NewMember): Plan 
   };
 }
 
-function lead({ members }: ClusterState, member: MemberState): Plan {
+function lead(state: ClusterState, member: MemberState): Plan {
+  const { members } = state;
   const name = nameOf(member);
   if (member.isLeader) throw new Refusal(`${name} is the leader already.`);
   if (member.isLearner) throw new Refusal(`${name} is a learner, which cannot lead. Promote it first.`);
   if (!member.isWorking) throw new Refusal(`${name} does not work. Start it, or choose another voter.`);
+  // A leader sends its store to members that are new or far behind.
+  if (isCorrupt(state, member)) throw new Refusal(`${name} has the alarm CORRUPT. Choose another voter.`);
   return {
     steps: [`Move the leadership from ${namesOf(members.filter(({ isLeader }) => isLeader))} to ${name}.`],
     effects: ["Writes wait during the handover, usually for less than a second. Some may fail and must be repeated."],
     warnings: present(
       member.lag !== undefined &&
         !hasCaughtUp(member) &&
-        `${name} is ${numberText(member.lag)} entries behind, so the handover may time out.`,
+        `${name} is ${entriesText(member.lag)} behind, so the handover may time out.`,
     ),
   };
 }
@@ -352,7 +361,7 @@ function backup(state: ClusterState, member: MemberState): Plan {
       member.isWorking &&
         member.lag !== undefined &&
         !hasCaughtUp(member) &&
-        `${name} is ${numberText(member.lag)} entries behind, which the backup will lack.`,
+        `${name} is ${entriesText(member.lag)} behind, which the backup will lack.`,
     ),
   };
 }

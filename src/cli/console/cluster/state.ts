@@ -1,3 +1,5 @@
+import { counted } from "../../doctor/wording.ts";
+
 /** A member at one moment. Figures are undefined if the member does not tell them. */
 export interface MemberState {
   readonly id: string;
@@ -48,7 +50,7 @@ export const hasCaughtUp = ({ isWorking, lag, applied = 0 }: MemberState): boole
 
 export const nameOf = ({ name, id }: Pick<MemberState, "name" | "id">): string => name || `member ${id}`;
 
-export const numberText = (value: number): string => value.toLocaleString("en-US");
+export const entriesText = (count: number): string => counted(count, "entry", "entries");
 
 export function alarmText({ members }: ClusterState, { kind, member }: AlarmState): string {
   const known = members.find(({ id }) => id === member);

@@ -6,10 +6,10 @@ import {
   alarmText,
   type ClusterState,
   countedSize,
+  entriesText,
   hasCaughtUp,
   type MemberState,
   nameOf,
-  numberText,
 } from "../../cluster/state.ts";
 import { Await } from "../feedback.tsx";
 import { useCall } from "../hooks.ts";
@@ -128,7 +128,7 @@ const columnsOf = (choose: (choice: Choice) => void): Column<MemberState>[] => [
   {
     title: "Lag",
     numeric: true,
-    cell: ({ lag }) => (lag === undefined ? UNKNOWN : `${numberText(lag)} ${lag === 1 ? "entry" : "entries"}`),
+    cell: ({ lag }) => (lag === undefined ? UNKNOWN : entriesText(lag)),
   },
   { title: "Size", cell: (member) => <Size {...member} /> },
   {
