@@ -1,7 +1,7 @@
 import { pack } from "msgpackr";
 import { describe, expect, test } from "vitest";
-import { formOf, hexDump, valueFrom } from "../../src/cli/console/page/values/forms.ts";
-import { hunksOf, merge } from "../../src/cli/console/page/values/merge.ts";
+import { type EditedFormat, type Form, formOf, hexDump, valueFrom } from "../../src/cli/console/page/values/forms.ts";
+import { hunksOf, merge, mergeEdit } from "../../src/cli/console/page/values/merge.ts";
 import { decoded, formatOf, yamlProblem } from "../../src/cli/console/values/formats.ts";
 import { CONFIG_MAP, field, kubernetesObject } from "./value-samples.ts";
 
@@ -63,6 +63,28 @@ describe("merging", () => {
     ["two new values", "", "x", "y", ["", { mine: "x", theirs: "y" }, ""]],
   ])("%s", (_, base, mine, theirs, expected) => {
     expect(merge(base, mine, theirs)).toEqual(expected);
+  });
+
+  const ROWS = "0123456789abcdefghijklmnopqrstuvwxyz";
+
+  test.each<[string, EditedFormat, string, string, string, string]>([
+    ["the same layout", "json", '{"a":1,"b":2}', '{"a":5,"b":2}', '{"a":1,"b":7}', '{"a":5,"b":7}'],
+    ["a line break after JSON", "json", '{"a":1,"b":2}', '{"a":5,"b":2}', '{"a":1,"b":2}\n', '{"a":5,"b":2}\n'],
+    ["a line with another end", "text", "a\r\nb\r\n", "A\r\nb\r\n", "a\r\nb\r\nc\n", "A\r\nb\r\nc\n"],
+    ["the undo of new line ends", "text", "a\nb\nz", "a\r\nb\r\nz", "a\nb\nZ", "a\r\nb\r\nZ"],
+    [
+      "bytes that are no text",
+      "text",
+      ROWS,
+      `!${ROWS.slice(1)}`,
+      `${ROWS.slice(0, -1)}\xff`,
+      `!${ROWS.slice(1, -1)}\xff`,
+    ],
+    ["shifted rows of hex", "hex", ROWS, `!${ROWS.slice(1)}`, `+${ROWS}`, `!${ROWS.slice(1)}`],
+  ])("a merge adds and drops no other bytes: %s", (_, format, base, mine, theirs, expected) => {
+    const { parts, layout } = mergeEdit(base, { ...(formOf(mine, format) as Form), format }, theirs);
+    const text = parts.map((part) => (typeof part === "string" ? part : part.mine)).join("");
+    expect(valueFrom({ text, layout })).toBe(expected);
   });
 
   test("a side without changes never changes the other", () => {

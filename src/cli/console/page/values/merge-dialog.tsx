@@ -4,25 +4,12 @@ import { Confirm } from "../dialog.tsx";
 import { UserText } from "../user-text.tsx";
 import { TextDifferences } from "./differences.tsx";
 import { type Draft, setDraft } from "./drafts.ts";
-import { type Form, formOf, valueFrom } from "./forms.ts";
-import { type Conflict, merge } from "./merge.ts";
+import { type Conflict, mergeEdit } from "./merge.ts";
 
 type Choice = "mine" | "theirs" | "both";
 
-/** Beyond these, the user chooses between the two whole texts. */
-const MAX_CONFLICTS = 50;
-
 const chosen = ({ mine, theirs }: Conflict, choice: Choice | undefined): string =>
   choice === "mine" ? mine : choice === "both" ? theirs.replace(/[^\n,]$/, "$&\n") + mine : theirs;
-
-function merged(draft: Draft, value: string) {
-  const isText = formOf(value, draft.format) !== undefined && formOf(draft.base.value, draft.format) !== undefined;
-  const format = isText ? draft.format : "hex";
-  const inFormat = (bytes: string) => formOf(bytes, format) as Form;
-  const [mine, theirs] = [isText ? draft.text : inFormat(valueFrom(draft)).text, inFormat(value)];
-  const parts = merge(inFormat(draft.base.value).text, mine, theirs.text);
-  return { format, theirs, parts: parts.length > 2 * MAX_CONFLICTS ? [{ mine, theirs: theirs.text }] : parts };
-}
 
 interface Props {
   readonly draft: Draft;
@@ -34,13 +21,13 @@ interface Props {
 /** Makes a draft of the user's change on top of another version. It writes nothing. */
 export function MergeDialog({ draft, version, onClose }: Props) {
   const { value, modRevision } = version;
-  const { format, theirs, parts } = useMemo(() => merged(draft, value), []);
+  const { format, layout, original, theirs, parts } = useMemo(() => mergeEdit(draft.base.value, draft, value), []);
   const [choices, setChoices] = useState<Readonly<Record<number, Choice>>>({});
   const conflicts = parts.flatMap((part, at) => (typeof part === "string" ? [] : [{ ...part, at }]));
   const isDecided = conflicts.every(({ at }) => at in choices);
   const text = parts.map((part, at) => (typeof part === "string" ? part : chosen(part, choices[at]))).join("");
   const base = { value, seen: modRevision, asOf: modRevision };
-  const run = async () => setDraft({ ...draft, format, text, layout: theirs.layout, base, failure: undefined });
+  const run = async () => setDraft({ ...draft, format, text, layout, base, failure: undefined });
   return (
     <Confirm
       title={`Merge with revision ${modRevision}`}
@@ -81,9 +68,9 @@ export function MergeDialog({ draft, version, onClose }: Props) {
         </fieldset>
       ))}
       <h3>What has changed meanwhile</h3>
-      <TextDifferences before={formOf(draft.base.value, format)?.text ?? ""} after={theirs.text} />
+      <TextDifferences before={original} after={theirs} />
       {isDecided && <h3>What your save will change in revision {modRevision}</h3>}
-      {isDecided && <TextDifferences before={theirs.text} after={text} />}
+      {isDecided && <TextDifferences before={theirs} after={text} />}
     </Confirm>
   );
 }

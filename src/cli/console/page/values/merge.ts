@@ -1,5 +1,7 @@
 /** Differences between two texts, and the merge of two changes of one text. */
 import { diff } from "@codemirror/merge";
+import { textOf } from "../../text.ts";
+import { type EditedFormat, type Form, formOf, valueFrom } from "./forms.ts";
 
 /** The pieces `from` to `to` of the old text were replaced by `added`. */
 export interface Hunk {
@@ -16,6 +18,8 @@ export interface Conflict {
 /** The library treats higher codes as halves of characters. */
 const MAX_CODE = 0xd7ff;
 const DIFF_MS = 500;
+/** With more conflicts, the user chooses between the two whole texts. */
+const MAX_CONFLICTS = 50;
 
 /** Texts that are very large or very different get fewer, larger hunks. */
 export function hunksOf(before: readonly string[], after: readonly string[]): Hunk[] {
@@ -93,4 +97,21 @@ export function merge(base: string, mine: string, theirs: string): (string | Con
     }
   }
   return [...parts, merged + old(done)];
+}
+
+/** Merges an edit of the bytes `base` with the bytes `other`. The texts of the result have its format and its layout. */
+export function mergeEdit(base: string, edit: Form & { readonly format: EditedFormat }, other: string) {
+  const format = formOf(base, edit.format) && formOf(other, edit.format) ? edit.format : "hex";
+  const inFormat = (bytes: string) => formOf(bytes, format) as Form;
+  const forms = [inFormat(base), format === edit.format ? edit : inFormat(valueFrom(edit)), inFormat(other)] as const;
+  // One side's layout would change the line ends or the spaces of the other side's text. So the stored texts are merged then.
+  const layout = forms.every((form) => form.layout === forms[0].layout) ? forms[0].layout : "plain";
+  const [original = "", mine = "", theirs = ""] = forms.map((form) =>
+    form.layout === layout ? form.text : textOf(valueFrom(form)),
+  );
+  const parts = merge(original, mine, theirs);
+  // An insertion shifts all later rows of hex, so the two rows of a conflict would not stand for the same bytes.
+  const mostConflicts = format === "hex" ? 0 : MAX_CONFLICTS;
+  const isWhole = parts.filter((part) => typeof part !== "string").length > mostConflicts;
+  return { format, layout, original, theirs, parts: isWhole ? [{ mine, theirs }] : parts };
 }
