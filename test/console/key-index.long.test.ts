@@ -8,6 +8,7 @@ import { checkPuts, writePuts } from "../../src/cli/console/keys/import-batch.ts
 import { KeyIndex } from "../../src/cli/console/keys/key-index.ts";
 import type { Reader } from "../../src/cli/console/keys/readable.ts";
 import type { SpaceReport } from "../../src/cli/console/keys/space.ts";
+import { commit } from "../../src/cli/console/values/commit.ts";
 import { Client } from "../../src/connect/client.ts";
 import { Connection } from "../../src/connect/connection.ts";
 import { Endpoint } from "../../src/connect/endpoint.ts";
@@ -17,6 +18,7 @@ import { KeyPrefix } from "../../src/connect/key-prefix.ts";
 import { Login } from "../../src/connect/login.ts";
 import { type Cluster, quorate, startCluster } from "../e2e/cluster.ts";
 import { etcdBinary } from "../e2e/etcdctl.ts";
+import { LossyRelay } from "./lossy-relay.ts";
 
 const { signal } = new AbortController();
 const PATIENT = { timeout: 30_000 };
@@ -31,8 +33,8 @@ describe.each([
   let root: Reader;
   let client: Client;
 
-  function readerOf(userName: string): Reader {
-    const url = `http://${cluster.member(0).endpoint}`;
+  function readerOf(userName: string, endpoint = cluster.member(0).endpoint): Reader {
+    const url = `http://${endpoint}`;
     const settings = {
       secureContext: undefined,
       verifiesServer: true,
@@ -160,6 +162,34 @@ describe.each([
     expect(text).toMatch(/^ +600 kB +100 kB +500 kB +1 +5 +logs\/\*$/m);
     expect(text).toContain('"logs/\\x1b[2J"');
     await root.connection.call(rpcs.MaintenanceAlarm, { ...alarm, action: 2 });
+  });
+
+  test("a new key is refused if it exists with the same value", async () => {
+    expect(await writePuts(root.connection, [putOf("zebra/b", "1")], signal)).toEqual(["zebra/b"]);
+  });
+
+  test("an import whose answer is lost does not bring back a key that another client has deleted", async () => {
+    const relay = await LossyRelay.start([cluster.member(0).clientPort]);
+    const { connection } = readerOf("root", relay.endpoints[0]);
+    onTestFinished(() => {
+      connection.close();
+      relay.close();
+    });
+    void relay.lose("answer", "do this once");
+    const skipped = writePuts(connection, [putOf("logs/job", "do this once")], signal);
+    await expect.poll(() => client.get("logs/job"), PATIENT).toBeDefined();
+    await client.delete("logs/job");
+    relay.cut();
+    expect([await skipped, await client.get("logs/job")]).toEqual([[], undefined]);
+  });
+
+  test("a full store refuses a save and the check of an import, and neither may have been applied", async () => {
+    const alarm = { memberID: 1n, alarm: 1 };
+    await root.connection.call(rpcs.MaintenanceAlarm, { ...alarm, action: 1 });
+    onTestFinished(async () => void (await root.connection.call(rpcs.MaintenanceAlarm, { ...alarm, action: 2 })));
+    const refusal = { reason: "noSpace", mayBeApplied: false };
+    await expect(commit(root.connection, [{ ...putOf("full"), seen: 0 }], signal)).rejects.toMatchObject(refusal);
+    await expect(checkPuts(root.connection, [putOf("full")], signal)).rejects.toMatchObject(refusal);
   });
 
   test("a user sees the keys that the roles allow, also after a change of them", async () => {

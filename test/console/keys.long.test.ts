@@ -166,6 +166,8 @@ describeConsole("keys", (stage) => {
     try {
       await button(page, "Write 1,000 keys").click();
       await page.locator(".progress").getByRole("button", { name: "Cancel" }).click();
+      await input.setInputFiles(fileOf([["dropped", "1"]]));
+      expect(await input.inputValue()).toBe("");
     } finally {
       for (const member of members) member.signal("SIGCONT");
     }

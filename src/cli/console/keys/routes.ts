@@ -91,7 +91,7 @@ export const keyRoutes = {
     };
   }),
 
-  /** Whether the store is so small that the page may measure it unasked. A user who may not ask for the size has to decide. */
+  /** Whether the store is so small that the page may measure it without a request. False if the user may not read the size. */
   isSmall: route({}, async ({ connection }, _, signal) => {
     try {
       return (await connection.call(rpcs.MaintenanceStatus, {}, { signal, isRepeatable: true })).dbSize <= SMALL_BYTES;

@@ -5,7 +5,9 @@ import { rpcs } from "../../../../proto/generated/services.ts";
 import { pause } from "../../../connect/abortable.ts";
 import type { Connection } from "../../../connect/connection.ts";
 import { RequestError } from "../../../connect/request-error.ts";
+import { counted } from "../../doctor/wording.ts";
 import { isStillAt, readPair } from "../../etcdctl/revisions.ts";
+import { currentRevision } from "./history.ts";
 import { firstOf, isCompacted, replay } from "./replay.ts";
 
 export interface Write {
@@ -26,32 +28,33 @@ export type Outcome =
   /** The answer was lost, and the cluster has not answered since. */
   | { readonly kind: "unknown"; readonly reason: string };
 
-export interface Attempt {
-  /** A revision before the first attempt, at which the keys were as the user has seen them. */
-  readonly since: number;
-  /** An earlier call with the same writes had no known outcome. */
-  readonly isRepeat: boolean;
-}
+/** One transaction that was written, or keys that were left alone because another client has changed them. */
+export type Part = { readonly written: number; readonly wasInterrupted: boolean } | { readonly skipped: string[] };
 
-/** Several elections. */
+/** The time to learn the outcome after a lost answer. It allows for several elections. */
 const FIND_OUT_MS = 15_000;
 const PAUSE_MS = 200;
-const PASSING = new Set(["Unavailable", "DeadlineExceeded", "Canceled", "Internal", "Unknown"]);
+const TEMPORARY = new Set(["Unavailable", "DeadlineExceeded", "Canceled", "Internal", "Unknown"]);
 
 /**
  * Commits the writes in one transaction. Rejects only if nothing was written.
  *
  * If an answer is lost, the history shows whether the transaction was applied. If not, it is sent again. The lost attempt
  * may still arrive, but both have the same condition, so only one of them succeeds.
+ *
+ * The signal has no effect once the transaction is sent. `repeatSince` continues an earlier call whose outcome was unknown. It
+ * is a revision before that call.
  */
 export async function commit(
   connection: Connection,
   writes: readonly Write[],
-  { since, isRepeat }: Attempt,
+  signal: AbortSignal,
+  repeatSince?: number,
 ): Promise<Outcome> {
+  const since = repeatSince ?? (await currentRevision(connection, writes[0] as Write, signal));
   const request = { compare: writes.map(({ key, seen }) => isStillAt(key, seen)), success: writes.map(operationOf) };
   const deadline = performance.now() + FIND_OUT_MS;
-  let wasInterrupted = isRepeat;
+  let wasInterrupted = repeatSince !== undefined;
   /** The cluster has refused an attempt for good. Only an earlier attempt can have succeeded. */
   let refusal: RequestError | "conflict" | undefined;
   for (;;) {
@@ -68,14 +71,50 @@ export async function commit(
       if (!(error instanceof RequestError)) throw error;
       wasInterrupted ||= error.mayBeApplied;
       if (!wasInterrupted) throw error;
-      const canPass = PASSING.has(error.code) && !connection.closed.aborted;
-      if (isSent && !canPass) refusal = error;
-      else if (!canPass || performance.now() > deadline) return { kind: "unknown", reason: error.message };
+      const isTemporary = TEMPORARY.has(error.code) && !connection.closed.aborted;
+      if (isSent && !isTemporary) refusal = error;
+      else if (!isTemporary || performance.now() > deadline) return { kind: "unknown", reason: error.message };
       else await pause(PAUSE_MS, undefined);
     }
   }
   if (refusal === "conflict") return { kind: "conflict" };
-  throw refusal;
+  // The error of a full store may be that of an applied write. The history has shown that this one is not.
+  throw refusal.with({ mayBeApplied: false });
+}
+
+/**
+ * Commits the writes whose keys have not changed, and skips the others. Clients cannot ask for the limits of a transaction, so
+ * one that exceeds them is halved.
+ */
+export async function* commitUnchanged(
+  connection: Connection,
+  writes: readonly Write[],
+  signal: AbortSignal,
+): AsyncGenerator<Part> {
+  if (writes.length === 0) return;
+  const outcome = await commit(connection, writes, signal).catch((error: unknown) => {
+    if (writes.length > 1 && isTooLarge(error)) return undefined;
+    throw error;
+  });
+  if (outcome === undefined) {
+    yield* commitUnchanged(connection, writes.slice(0, writes.length >> 1), signal);
+    yield* commitUnchanged(connection, writes.slice(writes.length >> 1), signal);
+  } else if (outcome.kind === "written") {
+    yield { written: writes.length, wasInterrupted: outcome.wasInterrupted };
+  } else if (outcome.kind === "conflict") {
+    const now = await Promise.all(writes.map(({ key }) => readPair(connection, { key, keysOnly: true }, signal)));
+    const unchanged = writes.filter(({ seen }, at) => seen === (now[at]?.pair?.modRevision ?? 0));
+    yield { skipped: writes.filter((write) => !unchanged.includes(write)).map(({ key }) => key) };
+    yield* commitUnchanged(connection, unchanged, signal);
+  } else {
+    const message = `it is not known whether the last transaction, with ${counted(writes.length, "key")}, was written: ${outcome.reason}`;
+    throw new RequestError("Unavailable", message, true);
+  }
+}
+
+export function isTooLarge(error: unknown): boolean {
+  if (!(error instanceof RequestError)) return false;
+  return error.reason === "tooManyOps" || error.reason === "requestTooLarge" || /larger than max/.test(error.message);
 }
 
 function operationOf({ key, seen, value, lease }: Write): RequestOp {

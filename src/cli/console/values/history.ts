@@ -41,7 +41,7 @@ export interface DeletedKey {
 }
 
 const PAGE = 30;
-/** Many of these may exist again. */
+/** More than a page, because many deleted keys may have been created again. */
 const DELETES_PER_STEP = 200;
 
 const kindOf = (pair: KeyValue): ChangeKind => (pair.version === 1 ? "created" : "changed");
@@ -49,7 +49,7 @@ const kindOf = (pair: KeyValue): ChangeKind => (pair.version === 1 ? "created" :
 /** Asks for a key of the range, because the user may not be allowed to read others. */
 export async function currentRevision(
   connection: Connection,
-  { key }: WireRange,
+  { key }: Pick<WireRange, "key">,
   signal: AbortSignal,
 ): Promise<number> {
   return (await readPair(connection, { key, keysOnly: true }, signal)).revision;
@@ -66,7 +66,7 @@ export async function leaseTime(
   return time.TTL < 0 ? undefined : { secondsLeft: Number(time.TTL), grantedSeconds: Number(time.grantedTTL) };
 }
 
-/** Each version leads to the one before it. Only the gap before a creation needs a search. */
+/** Reads each version at the revision before the next one. Only a deletion has to be searched for with a watch. */
 export async function keyHistory(
   connection: Connection,
   key: string,

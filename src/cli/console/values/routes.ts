@@ -27,7 +27,7 @@ export interface KeyState {
   readonly version: Version | undefined;
 }
 
-/** A watch would send every value of a busy key, and would not notice a member that is cut off as soon. */
+/** The key is polled. A watch would send every value of a busy key, and would take longer to notice an isolated member. */
 const FOLLOW_MS = 500;
 
 const key = v.pipe(bytes, v.minLength(1, "must not be empty"));
@@ -95,23 +95,19 @@ export const valueRoutes = {
   write: route(
     { key, value: v.nullable(bytes), seen: integer(), repeatSince: v.optional(integer(1)) },
     async ({ connection }, { key, value, seen, repeatSince }, signal) => {
-      const since = repeatSince ?? (await currentRevision(connection, { key, rangeEnd: "" }, signal));
       const write = { key, seen, value: value === null ? undefined : keyBytes(value) };
-      return await commit(connection, [write], { since, isRepeat: repeatSince !== undefined });
+      return await commit(connection, [write], signal, repeatSince);
     },
   ),
 
   /** Makes the key as it was at the revision `to`. */
   restore: route({ key, to: integer(1), seen: integer() }, async ({ connection }, { key, to, seen }, signal) => {
     const { pair: before } = await readPair(connection, { key, revision: to }, signal);
-    const { pair: after, revision: since } = await readPair(connection, { key }, signal);
+    const { pair: after } = await readPair(connection, { key }, signal);
     if ((after?.modRevision ?? 0) !== seen) return { kind: "conflict" as const };
     const step = await stepOf(connection, { key, before, after }, signal);
     if (step === undefined) return { kind: "same" as const };
-    return {
-      ...(await commit(connection, [step], { since, isRepeat: false })),
-      isLeaseGone: step.kind === "leaseGone",
-    };
+    return { ...(await commit(connection, [step], signal)), isLeaseGone: step.kind === "leaseGone" };
   }),
 
   history: route({ key, ...lookup }, ({ connection }, request, signal) =>

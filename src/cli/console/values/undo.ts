@@ -1,10 +1,9 @@
 /** Gives keys the values that they had at an earlier revision. The history stays: an undo is a new change. */
 import type { Connection } from "../../../connect/connection.ts";
 import type { WireRange } from "../../../connect/key-range.ts";
-import { RequestError } from "../../../connect/request-error.ts";
-import { hasSameValue, type KeyTwice, readPair, sideBySide, withValues } from "../../etcdctl/revisions.ts";
-import { commit, type Write } from "./commit.ts";
-import { currentRevision, leaseTime } from "./history.ts";
+import { hasSameValue, type KeyTwice, sideBySide, withValues } from "../../etcdctl/revisions.ts";
+import { commitUnchanged, type Write } from "./commit.ts";
+import { leaseTime } from "./history.ts";
 import { type PastChange, replay } from "./replay.ts";
 
 /** What an undo does to a key. `leaseGone` is a deleted key whose lease has ended, such as a released lock. */
@@ -12,7 +11,7 @@ export type StepKind = "restore" | "revert" | "remove" | "leaseGone";
 
 export interface Undo {
   readonly range: WireRange;
-  /** The undo takes back the changes after the first revision, up to the second. */
+  /** The undo reverts the changes after the first revision, up to the second. */
   readonly revisions: readonly [number, number];
 }
 
@@ -130,32 +129,16 @@ export async function* applyUndo(
   const progress = { isDone: false, written: 0, transactions: 0, skipped: 0, skippedKeys, wasInterrupted: false };
 
   async function* write(steps: readonly Step[]): AsyncGenerator<UndoProgress> {
-    if (steps.length === 0) return;
-    const since = await currentRevision(connection, undo.range, signal);
-    const outcome = await commit(connection, steps, { since, isRepeat: false }).catch((error: unknown) => {
-      if (steps.length > 1 && isTooLarge(error)) return undefined;
-      throw error;
-    });
-    if (outcome?.kind === "unknown") {
-      const message = `it is not known whether the last ${steps.length} keys were written: ${outcome.reason}`;
-      throw new RequestError("Unavailable", message, true);
-    }
-    if (outcome?.kind === "written") {
-      progress.written += steps.length;
-      progress.transactions++;
-      progress.wasInterrupted ||= outcome.wasInterrupted;
-      yield { ...progress };
-    } else if (outcome === undefined) {
-      yield* write(steps.slice(0, steps.length >> 1));
-      yield* write(steps.slice(steps.length >> 1));
-    } else {
-      const now = await Promise.all(steps.map(({ key }) => readPair(connection, { key, keysOnly: true }, signal)));
-      const unchanged = steps.filter(({ seen }, at) => seen === (now[at]?.pair?.modRevision ?? 0));
-      for (const step of steps) {
-        if (!unchanged.includes(step) && ++progress.skipped <= LISTED) skippedKeys.push(step.key);
+    for await (const part of commitUnchanged(connection, steps, signal)) {
+      if ("skipped" in part) {
+        progress.skipped += part.skipped.length;
+        skippedKeys.push(...part.skipped.slice(0, LISTED - skippedKeys.length));
+      } else {
+        progress.written += part.written;
+        progress.transactions++;
+        progress.wasInterrupted ||= part.wasInterrupted;
       }
       yield { ...progress };
-      yield* write(unchanged);
     }
   }
 
@@ -175,9 +158,4 @@ export async function* applyUndo(
   }
   yield* write(waiting);
   yield { ...progress, isDone: true };
-}
-
-function isTooLarge(error: unknown): boolean {
-  if (!(error instanceof RequestError)) return false;
-  return error.reason === "tooManyOps" || error.reason === "requestTooLarge" || /larger than max/.test(error.message);
 }

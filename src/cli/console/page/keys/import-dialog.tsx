@@ -31,6 +31,8 @@ export function ImportKeys({ onClose }: { readonly onClose: () => void }) {
   const [outcome, setOutcome] = useState<Outcome>();
 
   const choose = (input: HTMLInputElement): void => {
+    // A file can be dropped at any time. Its name must not stand above the plan of another file.
+    if (job.isRunning) input.value = "";
     const file = input.files?.[0];
     if (file === undefined) return;
     setPlan(undefined);

@@ -1,5 +1,6 @@
 import { useMemo, useState } from "preact/hooks";
 import type { Format } from "../../values/formats.ts";
+import { numberText } from "../keys/counts.ts";
 import { UserText } from "../user-text.tsx";
 import { hunksOf } from "./merge.ts";
 import { useShown } from "./shown.ts";
@@ -29,7 +30,7 @@ function rowsOf(before: readonly string[], after: readonly string[]): Row[] {
       return;
     }
     add("same", before.slice(done, done + head));
-    add("gap", [`${hidden.toLocaleString("en")} equal lines`]);
+    add("gap", [`${numberText(hidden)} equal lines`]);
     add("same", before.slice(end - tail, end));
   };
   for (const { from, to, added } of hunksOf(before, after)) {
@@ -68,7 +69,7 @@ export function TextDifferences({ before, after }: { readonly before: string; re
       ))}
       {rows.length > most && (
         <button type="button" class="link" onClick={() => setMost(most + ROWS_PER_STEP)}>
-          Show more of the other {(rows.length - most).toLocaleString("en")} lines
+          Show more of the other {numberText(rows.length - most)} lines
         </button>
       )}
     </section>

@@ -1,4 +1,4 @@
-/** Values that are being edited. They outlive their view and a reload, and so does a save. */
+/** Values that are being edited. A draft and its unfinished save are kept when the user leaves the key or reloads the page. */
 import { visible } from "../../text.ts";
 import type { Outcome } from "../../values/commit.ts";
 import { announce } from "../announce.tsx";
@@ -15,12 +15,12 @@ export interface Draft extends Form {
   /** The version that the user has changed. `seen` is its revision, or 0 for a key that does not exist. */
   readonly base: { readonly value: string; readonly seen: number; readonly asOf: number };
   readonly isTouched: boolean;
-  /** The revision of an older change that this draft takes back. */
+  /** The revision of an older change that this draft undoes. */
   readonly undoes?: number | undefined;
   /** A save whose outcome is not known yet. */
   readonly sent?: { readonly value: string; readonly text: string } | undefined;
   readonly isSaving?: boolean;
-  /** What became of the last save. */
+  /** Why the last save has failed, or has no known outcome. */
   readonly failure?: Error | "conflict" | undefined;
 }
 
@@ -90,8 +90,11 @@ export async function saveDraft(draft: Draft): Promise<void> {
       outcome instanceof Error
         ? outcome instanceof CallError && (outcome.mayBeApplied || (outcome.reason === "linkLost" && !!draft.sent))
         : outcome.kind === "unknown";
-    const failure = outcome instanceof Error ? outcome : "conflict";
-    setDraft(isUnknown ? typed : { ...typed, sent: undefined, failure });
+    const failure =
+      outcome instanceof Error ? outcome : outcome.kind === "unknown" ? new Error(outcome.reason) : "conflict";
+    if (!isUnknown) setDraft({ ...typed, sent: undefined, failure });
+    // The frame reports a lost link.
+    else setDraft(outcome instanceof Error ? typed : { ...typed, failure });
     announce(`${visible(key)} ${isUnknown ? "may not be" : "is not"} saved. Your text is kept.`);
   } else if (typed.text === sent.text) {
     dropDraft(draft);

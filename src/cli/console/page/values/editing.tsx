@@ -34,7 +34,7 @@ export function Editing({ draft, state }: Props) {
 
   // The key has changed, so the save cannot succeed any more. The request only finds out whether it had.
   useEffect(() => {
-    if (isOutdated && sent !== undefined && !isSaving) void saveDraft(draft);
+    if (isOutdated && sent !== undefined && !isSaving) void saveDraft(latest());
   }, [state]);
 
   /** The user may have typed since this was rendered. */

@@ -5,6 +5,7 @@ import type { DeletedKey, PrefixChange } from "../../values/history.ts";
 import type { UndoProgress } from "../../values/undo.ts";
 import { Await, JobStatus } from "../feedback.tsx";
 import { useJob } from "../hooks.ts";
+import { keysText, numberText } from "../keys/counts.ts";
 import { href, place, usePlace } from "../router.ts";
 import { useShared } from "../shared-value.ts";
 import { UserText } from "../user-text.tsx";
@@ -12,7 +13,7 @@ import { drafts } from "./drafts.ts";
 import { TONES } from "./key-history.tsx";
 import { PastEnd, usePast } from "./past.tsx";
 import { restore } from "./restore.tsx";
-import { keysText, UndoDialog } from "./undo-dialog.tsx";
+import { UndoDialog } from "./undo-dialog.tsx";
 
 const TYPING_MS = 250;
 
@@ -83,11 +84,11 @@ function Change({ change, onUndo }: { readonly change: PrefixChange; readonly on
   return (
     <li>
       <span class="grow">
-        <KeyLink name={change.firstKey} /> {others > 0 && `and ${others.toLocaleString("en")} more`}
+        <KeyLink name={change.firstKey} /> {others > 0 && `and ${numberText(others)} more`}
       </span>
       {kinds.map((kind) => (
         <span key={kind} class={`badge ${TONES[kind]}`}>
-          {others > 0 && change[kind].toLocaleString("en")} {kind}
+          {others > 0 && numberText(change[kind])} {kind}
         </span>
       ))}
       <span class="muted">revision {change.revision}</span>

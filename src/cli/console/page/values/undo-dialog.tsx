@@ -4,6 +4,7 @@ import { items } from "../api.ts";
 import { Confirm } from "../dialog.tsx";
 import { ErrorNote, Progress } from "../feedback.tsx";
 import { useStream, type Work } from "../hooks.ts";
+import { keysText, numberText } from "../keys/counts.ts";
 import { UserText } from "../user-text.tsx";
 
 const STEPS: Readonly<Record<StepKind, readonly [text: string, tone: string]>> = {
@@ -12,8 +13,6 @@ const STEPS: Readonly<Record<StepKind, readonly [text: string, tone: string]>> =
   remove: ["to delete", "critical"],
   leaseGone: ["lease ended", "warning"],
 };
-
-export const keysText = (count: number): string => `${count.toLocaleString("en")} ${count === 1 ? "key" : "keys"}`;
 
 interface Props {
   readonly prefix: string;
@@ -36,7 +35,7 @@ export function UndoDialog({ prefix, revision, onEnd, onClose }: Props) {
     try {
       for await (progress of items("values.undo", { prefix, to, last, withoutLease }, signal)) {
         const done = progress.written + progress.skipped;
-        report({ label: `${done.toLocaleString("en")} of ${keysText(total)}`, done, total });
+        report({ label: `${numberText(done)} of ${keysText(total)}`, done, total });
       }
     } finally {
       if (progress !== undefined) onEnd(progress);
@@ -93,7 +92,7 @@ function Steps({ preview: { counts, steps } }: { readonly preview: Preview }) {
   if (kinds.length === 0) return <p class="note">There is nothing to undo: the keys are as they were before.</p>;
   return (
     <>
-      <h3>Preview: {kinds.map((kind) => `${counts[kind].toLocaleString("en")} ${STEPS[kind][0]}`).join(", ")}</h3>
+      <h3>Preview: {kinds.map((kind) => `${numberText(counts[kind])} ${STEPS[kind][0]}`).join(", ")}</h3>
       {/* biome-ignore lint/a11y/noNoninteractiveTabindex: the keyboard must be able to scroll it. */}
       <ul class="value-steps" aria-label="Keys of the undo" tabIndex={0}>
         {steps.map(({ key, kind }) => (
@@ -101,7 +100,7 @@ function Steps({ preview: { counts, steps } }: { readonly preview: Preview }) {
             <span class={`badge ${STEPS[kind][1]}`}>{STEPS[kind][0]}</span> <UserText bytes={key} />
           </li>
         ))}
-        {more > 0 && <li class="muted">and {more.toLocaleString("en")} more</li>}
+        {more > 0 && <li class="muted">and {numberText(more)} more</li>}
       </ul>
     </>
   );
