@@ -26,27 +26,41 @@ describe.each(programs)("quorate backup of %s", (program, binary) => {
 
   test("passes over a member that is down, and deletes only old backups that cannot be the last copy", async () => {
     const id = (await cluster.client(cluster.member(0)).status()).header?.clusterId.toString(16);
-    const [beforeLoss, oldest, old, ofOther, foreign] = [
+    const [ofLaterRun, beforeLoss, oldest, old, ofOther, foreign] = [
+      `backup-29990101T000000Z-${id}-rev1.db`,
       `backup-20190101T000000Z-${id}-rev900.db`,
       `backup-20200101T000000Z-${id}-rev1.db`,
       `backup-20200102T000000Z-${id}-rev1.db`,
       "backup-20200101T000000Z-abc-rev1.db",
       "before-upgrade.db",
     ];
-    for (const name of [beforeLoss, oldest, old, ofOther, foreign]) await writeFile(join(directory, name), "");
+    for (const name of [ofLaterRun, beforeLoss, oldest, old, ofOther, foreign])
+      await writeFile(join(directory, name), "");
     const { code, stdout, stderr } = await backUp(
       [`127.0.0.1:${await freePorts(1)}`, ...cluster.endpoints],
       "--keep=2",
     );
     expect([code, stderr]).toEqual([0, expect.stringContaining(`Kept ${join(directory, beforeLoss)}`)]);
     const [, saved = ""] = /^Saved and checked .*\/(backup-.*-rev2\.db): 1 key\nDeleted .*\n$/.exec(stdout) ?? [];
-    expect((await readdir(directory)).sort()).toEqual([beforeLoss, ofOther, old, saved, foreign].sort());
+    expect((await readdir(directory)).sort()).toEqual([ofLaterRun, beforeLoss, ofOther, old, saved, foreign].sort());
     expect((await stat(join(directory, saved))).mode & 0o777).toBe(0o600);
     if (program !== "quorate") return;
     const times = await Promise.all(
       cluster.members.map(async (member) => sumOf(await metricsOf(member), "quorate_snapshot_saved_timestamp_seconds")),
     );
     expect(times.filter((time) => time !== 0)).toEqual([expect.closeTo(Date.now() / 1_000, -2)]);
+  });
+
+  test.runIf(program === "quorate")("`snapshot save` needs no sync of the directory", async () => {
+    const refusal = `import fs from "node:fs"; import { syncBuiltinESMExports } from "node:module";
+      const { open } = fs.promises;
+      fs.promises.open = (path, ...rest) =>
+        path === "${directory}" ? Promise.reject(Object.assign(new Error("EACCES"), { code: "EACCES" })) : open(path, ...rest);
+      syncBuiltinESMExports();`;
+    const env = { NODE_OPTIONS: `--import=data:text/javascript,${encodeURIComponent(refusal)}` };
+    const path = join(directory, "single.db");
+    const result = await run(quorate, ["snapshot", "save", path, `--endpoints=${cluster.member(0).endpoint}`], { env });
+    expect(result).toEqual({ code: 0, stdout: `Snapshot saved at ${path}\n`, stderr: "" });
   });
 
   test("changes nothing if the member may be out of date", async () => {

@@ -13,6 +13,9 @@ import { saveSnapshot } from "./snapshots.ts";
 /** The names sort by time. */
 const NAME = /^backup-\d{8}T\d{6}Z-([0-9a-f]+)-rev(\d+)\.db$/;
 
+/** Returns the id of the cluster if this command has named the file. */
+export const clusterOfBackup = (name: string): string | undefined => NAME.exec(name)?.[1];
+
 interface Source {
   readonly connection: Connection;
   readonly clusterId: string;
@@ -72,11 +75,12 @@ async function currentMember(session: Session): Promise<Source> {
 
 /**
  * Deletes only backups of this cluster that this command has named. One with a higher revision stays: the cluster has lost its
- * data or was restored since, so that file may be the last copy.
+ * data or was restored since, so that file may be the last copy. A later one also stays: two runs at the same time would
+ * otherwise delete each other's backups.
  */
 async function prune(directory: string, saved: string, source: Source, keep: number, deps: ClientDeps): Promise<void> {
   const others = (await readdir(directory))
-    .filter((name) => name !== saved && NAME.exec(name)?.[1] === source.clusterId)
+    .filter((name) => name < saved && clusterOfBackup(name) === source.clusterId)
     .sort()
     .reverse();
   for (const name of others.slice(keep - 1)) {

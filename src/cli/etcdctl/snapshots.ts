@@ -7,6 +7,9 @@ import { badArguments, CommandFailure, Exit, requestMessage } from "./failure.ts
 import { progressLine } from "./progress-line.ts";
 import { verifiedSnapshot } from "./verified-snapshot.ts";
 
+/** The user may write to the directory but not read it, or its file system has no sync for directories. */
+const CANNOT_SYNC: ReadonlySet<string | undefined> = new Set(["EACCES", "EPERM", "EINVAL", "ENOTSUP", "ENOSYS"]);
+
 const mebibytes = (bytes: number): number => Math.round(bytes / (1 << 20));
 
 export const save: Action = async ({ args, flags, session, deps }) => {
@@ -55,7 +58,9 @@ export async function saveSnapshot(
     progress.end();
     await check?.(part);
     await rename(part, path);
-    await syncDirectory(dirname(path));
+    await syncDirectory(dirname(path)).catch((error: NodeJS.ErrnoException) => {
+      if (!CANNOT_SYNC.has(error.code)) throw error;
+    });
   } catch (error) {
     await file.close().catch(() => undefined);
     await rm(part, { force: true });

@@ -1,6 +1,7 @@
 import { createHash } from "node:crypto";
 import type { SnapshotResponse } from "../../../proto/generated/etcdserverpb.ts";
 import { rpcs } from "../../../proto/generated/services.ts";
+import { onAbort } from "../../connect/abortable.ts";
 import type { Connection } from "../../connect/connection.ts";
 
 const CHECKSUM_BYTES = 32;
@@ -12,13 +13,12 @@ export type SnapshotPart = Pick<SnapshotResponse, "blob" | "remainingBytes">;
 export async function* verifiedSnapshot(connection: Connection, signal?: AbortSignal): AsyncGenerator<SnapshotPart> {
   // Read from the first moment on: a stream that fails before somebody reads it seems to be empty.
   const { call } = await connection.read(rpcs.MaintenanceSnapshot, {}, signal);
-  const cancel = (): void => call.cancel();
-  signal?.addEventListener("abort", cancel);
+  const forget = onAbort(signal, () => call.cancel());
   try {
     yield* verified(call);
   } finally {
-    signal?.removeEventListener("abort", cancel);
-    cancel();
+    forget();
+    call.cancel();
   }
 }
 
