@@ -3,12 +3,12 @@
 groups:
   - name: quorate
     rules:
-      # One name for each id. A member that has never started has no name, so its id stands in.
+      # One name for each id. The id stands in if the member has never started, or if no member reports names.
       - record: quorate:member_name
         expr: |
-          topk by (job, server_id) (1, group by (job, server_id, name) (
-            label_replace(quorate_member_info{job="quorate",name=""}, "name", "$1", "server_id", "(.*)")
-              or quorate_member_info{job="quorate",name!=""}))
+          topk by (job, server_id) (1, quorate_member_info{job="quorate",name!=""})
+            or on (job, server_id)
+          label_replace(group by (job, server_id) (etcd_debugging_server_alarms{job="quorate"}), "name", "$1", "server_id", "(.*)")
 
       - alert: QuorateMemberDown
         expr: up{job="quorate"} == 0
