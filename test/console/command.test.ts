@@ -95,12 +95,14 @@ test("a wrong request gets an exact error, and a wrong message ends only its con
   expect((await fetched(`/${url.search}`)).status).toBe(200);
 });
 
-test("the browser gets a private file instead of the token, and an interrupt removes it", async () => {
+test("the browser gets a private file instead of the token, and no password, and an interrupt removes it", async () => {
   const folder = mkdtempSync(join(tmpdir(), "quorate-browser-"));
   onTestFinished(() => rmSync(folder, { recursive: true }));
   const browser = join(folder, "browser");
-  writeFileSync(browser, '#!/bin/sh\nprintf %s "$*" > "$0.new" && mv "$0.new" "$0.words"\n', { mode: 0o755 });
-  const other = await startConsole([nowhere], { BROWSER: browser });
+  writeFileSync(browser, '#!/bin/sh\nprintf %s "$*$ETCDCTL_USER" > "$0.new" && mv "$0.new" "$0.words"\n', {
+    mode: 0o755,
+  });
+  const other = await startConsole([nowhere], { BROWSER: browser, ETCDCTL_USER: "root:secret" });
   onTestFinished(other.stop);
   await until("the browser", () => existsSync(`${browser}.words`));
   const file = fileURLToPath(readFileSync(`${browser}.words`, "utf8"));
@@ -118,6 +120,7 @@ test("a wrong command line ends the command with its reason", async () => {
     [[`--port=${url.port}`], "Choose another --port"],
     [["a", "b"], "a cluster has one name"],
     [["a", "--", "b"], "needs its own --endpoints"],
+    [["a", "--", "a", nowhere, "--user=b:c"], "Login for the cluster a\n"],
     [["a", "--", "a", nowhere], 'two clusters have the name "a"'],
   ] as const;
   for (const [words, reason] of cases) {

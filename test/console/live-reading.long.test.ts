@@ -68,6 +68,18 @@ describe.each(Object.entries({ Quorate: quorate, etcd: etcdBinary }))("with %s",
     await cluster?.destroy();
   });
 
+  it("a watch does not wait in silence at a cluster that returns with a lower revision", async () => {
+    const member = cluster.member(0);
+    const read = async (): Promise<void> => {
+      for await (const { kind } of follow(connection, ALL_KEYS, { revision: 1_000_000, changes: 0 }, signal)) {
+        if (kind !== "connected") continue;
+        await member.kill();
+        member.start();
+      }
+    };
+    await expect(read()).rejects.toThrow("gone back to an earlier revision");
+  });
+
   it("a flood is counted exactly, and can be read in pages, also within one revision of several fragments", async () => {
     const keys = times(900, (at) => `flood/${String(at).padStart(4, "0")}${"k".repeat(5_000)}`);
     await Promise.all(keys.map((key) => client.put(key, "")));

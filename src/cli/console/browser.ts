@@ -17,8 +17,10 @@ export function openBrowser(url: string, warn: (text: string) => void): (() => v
     const file = join(folder, "open.html");
     const page = `<!doctype html><meta http-equiv="refresh" content="0;url=${url}"><a href="${url}">Quorate console</a>\n`;
     writeFileSync(file, page, { mode: 0o600 });
+    // The variables of the command can contain a password.
+    const env = Object.fromEntries(Object.entries(process.env).filter(([name]) => !name.startsWith("ETCDCTL_")));
     // Detached, because Ctrl-C must not close a browser that this call has started.
-    spawn(program, [pathToFileURL(file).href], { stdio: "ignore", detached: true })
+    spawn(program, [pathToFileURL(file).href], { stdio: "ignore", detached: true, env })
       .on("error", ({ message }) => fail(message))
       .unref();
     return () => rmSync(folder, { recursive: true, force: true });

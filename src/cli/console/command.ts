@@ -19,9 +19,14 @@ export const serveConsole: Action = async (call) => {
   if (port !== undefined && (port < 0 || port > 65_535)) throw badArguments("--port must be between 0 and 65535");
   const clusters: OpenCluster[] = [];
   try {
-    for (const { name, session, flags } of sessionsOf(call)) {
-      if ((await session.addresses).length === 0) throw badArguments("--endpoints names no address");
-      const cluster = await OpenCluster.open(name, session, doctorOptions(flags, call.program));
+    const sessions = sessionsOf(call);
+    for (const { name, session, flags } of sessions) {
+      const [first] = await session.addresses;
+      if (first === undefined) throw badArguments("--endpoints names no address");
+      // The question for a password does not name its cluster.
+      if (sessions.length > 1 && flags.text("user") !== "") deps.err(`Login for the cluster ${name ?? first}\n`);
+      const options = doctorOptions(flags, call.program);
+      const cluster = new OpenCluster(name ?? first, session, await session.open(), options);
       const isTwice = clusters.some((other) => other.name === cluster.name);
       clusters.push(cluster);
       if (isTwice) throw badArguments(`two clusters have the name ${quotedText(cluster.name)}`);

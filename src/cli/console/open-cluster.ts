@@ -14,13 +14,7 @@ export class OpenCluster {
   readonly client: Client;
   readonly #kept = new Map<unknown, unknown>();
 
-  /** Without a name, the first endpoint is the name. */
-  static async open(name: string | undefined, session: Session, doctorOptions: DoctorOptions): Promise<OpenCluster> {
-    const connection = await session.open();
-    return new OpenCluster(name ?? (await session.addresses)[0] ?? "", session, connection, doctorOptions);
-  }
-
-  private constructor(name: string, session: Session, connection: Connection, doctorOptions: DoctorOptions) {
+  constructor(name: string, session: Session, connection: Connection, doctorOptions: DoctorOptions) {
     this.name = name;
     this.session = session;
     this.doctorOptions = doctorOptions;

@@ -8,14 +8,9 @@ import { valueRoutes } from "./values/routes.ts";
 
 export const routes = {
   health: healthRoutes,
-
   keys: keyRoutes,
-
   values: valueRoutes,
-
   cluster: clusterRoutes,
-
   live: liveRoutes,
-
   permissions: permissionRoutes,
 };

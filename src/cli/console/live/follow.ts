@@ -7,12 +7,13 @@ import type { Connection, OpenStream } from "../../../connect/connection.ts";
 import type { WireRange } from "../../../connect/key-range.ts";
 import { errorOfStatusText, RequestError, requestErrorOf } from "../../../connect/request-error.ts";
 import type { WatchPosition } from "../../../connect/watch.ts";
+import { latestRevision } from "../keys/readable.ts";
 
 /** `position` is the one after the step. The value of `pair` is a view of the whole response. */
 export type Step = { readonly position: WatchPosition } & (
   | { readonly kind: "change"; readonly isDelete: boolean; readonly pair: KeyValue }
   /** Follows the changes of each response. */
-  | { readonly kind: "response"; readonly term: number; readonly newest: number }
+  | { readonly kind: "response"; readonly term: number }
   | { readonly kind: "connected"; readonly memberId: bigint; readonly address: string }
   | { readonly kind: "broken"; readonly error: RequestError }
   /** The revisions from `from` to `position.revision` are no longer in the history. */
@@ -34,10 +35,15 @@ export async function* follow(
   signal: AbortSignal,
 ): AsyncGenerator<Step, void, undefined> {
   let position = after;
+  let wasBroken = false;
   for (let attempt = 0; ; attempt++) {
     let stream: OpenStream<WatchRequest, WatchResponse> | undefined;
     let release = (): void => undefined;
     try {
+      // After a restore, the watch would wait in silence until the cluster reaches the position again.
+      if (wasBroken && (await latestRevision(connection, [range], { signal })) < position.revision) {
+        throw new RequestError("FailedPrecondition", "the cluster has gone back to an earlier revision");
+      }
       stream = await connection.open(rpcs.WatchWatch, signal);
       release = start(stream, range, position.revision + 1, signal);
       for await (const step of stepsOf(stream, position)) {
@@ -48,6 +54,7 @@ export async function* follow(
     } catch (error) {
       signal.throwIfAborted();
       await connection.recover(error, stream, attempt, signal);
+      wasBroken = true;
       yield { kind: "broken", error: requestErrorOf(error), position };
     } finally {
       release();
@@ -103,7 +110,7 @@ async function* stepsOf(
       position = endsRevision ? { revision, changes: 0 } : { revision: revision - 1, changes: before + 1 };
       yield { kind: "change", isDelete, pair, position };
     }
-    yield { kind: "response", term: header?.raftTerm ?? 0, newest, position };
+    yield { kind: "response", term: header?.raftTerm ?? 0, position };
   }
   throw new RequestError("Unavailable", "the member ended the watch");
 }
