@@ -1,5 +1,7 @@
 import { open, readdir, stat } from "node:fs/promises";
-import { join } from "node:path";
+import { basename, join } from "node:path";
+import { hexId } from "../../api/ids.ts";
+import { clusterOfBackup } from "../etcdctl/backup.ts";
 import { messageOf } from "../etcdctl/failure.ts";
 
 export interface Backups {
@@ -16,8 +18,12 @@ const BOLT_MAGIC = { at: 16, value: 0xed0cdaed };
 const SECTOR_BYTES = 512;
 const HASH_BYTES = 32;
 
-/** Finds the newest complete snapshot at a path. Other files, such as logs and interrupted backups, do not count. */
-export async function backupsAt(place: string): Promise<Backups> {
+/** Finds the newest complete snapshot at a path. Logs, interrupted backups and files named for another cluster do not count. */
+export async function backupsAt(place: string, clusterId?: bigint): Promise<Backups> {
+  const counts = (path: string): boolean => {
+    const named = clusterOfBackup(basename(path));
+    return !path.endsWith(".part") && (named === undefined || clusterId === undefined || named === hexId(clusterId));
+  };
   let isDirectory = false;
   try {
     isDirectory = (await stat(place)).isDirectory();
@@ -25,7 +31,7 @@ export async function backupsAt(place: string): Promise<Backups> {
     for (const path of isDirectory ? (await readdir(place)).map((name) => join(place, name)) : [place]) {
       // A script may delete old backups meanwhile.
       const found = await stat(path).catch(() => undefined);
-      if (found?.isFile() && !path.endsWith(".part")) files.push({ path, at: found.mtimeMs, size: found.size });
+      if (found?.isFile() && counts(path)) files.push({ path, at: found.mtimeMs, size: found.size });
     }
     for (const newest of files.sort((a, b) => b.at - a.at)) {
       if (await isSnapshot(newest.path, newest.size)) return { isDirectory, newest };

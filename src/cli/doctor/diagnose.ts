@@ -7,6 +7,7 @@ import {
   causeOf,
   differentClusters,
   isNothingReachable,
+  nothingChecked,
   nothingReachable,
   refusedLogin,
 } from "./rules/addresses.ts";
@@ -25,7 +26,7 @@ export function problemsOf(evidence: Evidence): Problem[] {
   const slow = slowMembers(evidence);
   const works = stopped.length === 0 && evidence.hasLeader;
   const rules = [
-    ...[corrupt, space, differentClusters, refusedLogin, badEndpoints],
+    ...[corrupt, space, differentClusters, refusedLogin, nothingChecked, badEndpoints],
     ...(works ? [membersDown, neverStarted] : []),
     ...(works && !slow.some(({ kind }) => kind === "slow-disk") ? [disconnected] : []),
     ...(works && slow.length === 0 ? [frequentElections, promotable] : []),
@@ -48,13 +49,11 @@ export function diagnosisOf(evidence: Evidence, problems: readonly Problem[]): D
   return JSON.parse(JSON.stringify(diagnosis, (_, value) => (typeof value === "string" ? visible(value) : value)));
 }
 
-function summaryOf({ members, answering, leader, hasLeader }: Evidence, problems: readonly Problem[]): string {
+function summaryOf({ members, leader }: Evidence, problems: readonly Problem[]): string {
   const [worst] = problems;
   if (worst !== undefined && worst.severity !== "notice") {
     return `${worst.title}${problems.length > 1 ? ` (and ${counted(problems.length - 1, "more problem")})` : ""}.`;
   }
-  if (answering.length === 0) return "Members answer, but tell nothing about the cluster without a login.";
-  if (!hasLeader) return "The cluster is electing a leader.";
   const led = leader === undefined ? "" : `, led by ${leader.name}`;
   const notices = problems.length > 0 ? `, with ${counted(problems.length, "notice")}` : "";
   return `The cluster is healthy: ${counted(members.length, "member")}${led}${notices}.`;

@@ -75,12 +75,12 @@ export class Doctor {
     const { signal } = this.#closed;
     const last = this.#history.at(-1)?.at ?? 0;
     await pause(Math.min(GAP_MS, Math.max(0, last + GAP_MS - Date.now())), signal);
-    const [survey, backups, ownCertificateEndsAt] = await Promise.all([
+    const [survey, ownCertificateEndsAt] = await Promise.all([
       this.#surveyor.survey(signal, isPatient),
-      options.backups === undefined ? undefined : backupsAt(options.backups),
       options.cert === undefined ? undefined : endOf(options.cert),
     ]);
-    const { at } = survey;
+    const { at, clusterId } = survey;
+    const backups = options.backups === undefined ? undefined : await backupsAt(options.backups, clusterId);
     const hasRates = at - last < STALE_MS;
     if (!hasRates) this.#firstSeen = new Map();
     const history = this.#history;

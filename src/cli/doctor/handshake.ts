@@ -1,8 +1,9 @@
 import { once } from "node:events";
-import { type Address, placeOf } from "../../platform/address.ts";
+import type { Address } from "../../platform/address.ts";
 import { chainOf } from "../../platform/tls/chain.ts";
 import { connectSecurely } from "../../platform/tls/secure-connection.ts";
 import type { TlsContext } from "../../platform/tls/tls-context.ts";
+import { socketTo } from "../etcdctl/metrics.ts";
 
 export interface CertificateEnd {
   /** Such as "the certificate for clients". */
@@ -16,17 +17,20 @@ export interface Handshake {
   readonly asksForCertificate: boolean;
 }
 
-/** Reads the certificates of a server, also invalid ones. Sends no request. Undefined if the server does not speak TLS. */
+/** Reads the certificates of a server, also invalid ones. Sends no request. Undefined if no TLS server answers. */
 export async function shakeHands(
   address: Address,
   context: TlsContext,
   timeoutMs: number,
 ): Promise<Handshake | undefined> {
-  const socket = connectSecurely(placeOf(address), address, context, { verifiesServer: false });
+  const signal = AbortSignal.timeout(timeoutMs);
+  const plain = await socketTo(address, signal).catch(() => undefined);
+  if (plain === undefined) return undefined;
+  const socket = connectSecurely({ socket: plain }, address, context, { verifiesServer: false });
   // A server may refuse the client's certificate after the handshake. The request for the status reports that.
   socket.on("error", () => undefined);
   try {
-    await once(socket, "secureConnect", { signal: AbortSignal.timeout(timeoutMs) });
+    await once(socket, "secureConnect", { signal });
     const certificates = chainOf(socket.getPeerCertificate(true)).map(({ subject, valid_to }, depth) => ({
       what: depth === 0 ? "the certificate for clients" : `the certificate of the authority "${subject?.CN ?? ""}"`,
       endsAt: Date.parse(valid_to),

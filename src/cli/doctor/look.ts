@@ -53,6 +53,8 @@ export interface Target {
   readonly url: string;
   readonly isGiven: boolean;
   readonly maySendPassword: boolean;
+  /** Whether a member with this id may answer there. A client URL such as localhost can lead to another cluster. */
+  readonly isExpected: (id: string) => boolean;
   readonly member: Awaited<ReturnType<Session["openMember"]>>;
 }
 
@@ -63,11 +65,20 @@ export async function lookAt(session: Session, target: Target, timeoutMs: number
   const address = parseAddress(url);
   const shake = async (): Promise<Handshake | undefined> =>
     address && (await shakeHands(address, await access.secureContext(), timeoutMs));
+  const reading = readMetrics(session, url, timeoutMs);
+  const isStranger = async (): Promise<boolean> => {
+    const id = idIn((await reading).metrics);
+    return id !== undefined && !target.isExpected(id);
+  };
+  const mayLogIn = async (): Promise<boolean> =>
+    access.user !== undefined && target.maySendPassword && (isGiven || !(await isStranger()));
   const [{ error, ...answers }, metrics, handshake] = await Promise.all([
-    ask(target, access.user !== undefined && target.maySendPassword, timeoutMs),
-    readMetrics(session, url, timeoutMs),
+    ask(target, mayLogIn, timeoutMs),
+    reading,
     address?.isSecure ? shake() : undefined,
   ]);
+  if (!isGiven && (await isStranger()))
+    return { url, isGiven, failure: { kind: "no-member", text: "another cluster answers there" } };
   const look = { url, isGiven, ...answers, ...metrics, handshake };
   if (error === undefined) {
     if (answers.status !== undefined) return look;
@@ -103,6 +114,9 @@ const FAILURES: readonly (readonly [FailureKind, RegExp])[] = [
   ["tls-not-spoken", /wrong version number|packet length too long/],
 ];
 
+export const idIn = (metrics: Metrics | undefined): string | undefined =>
+  metrics?.series("etcd_server_id")[0]?.labels["server_id"];
+
 export async function readMetrics(
   session: Session,
   url: string,
@@ -122,7 +136,7 @@ type Answers = Pick<Look, "status" | "refusal" | "list" | "hasUsers"> & { readon
 /** Requests go without a login first, because a login needs a leader. None of them writes to the log. */
 async function ask(
   { member: { connection, endpoint } }: Target,
-  mayLogIn: boolean,
+  mayLogIn: () => Promise<boolean>,
   timeoutMs: number,
 ): Promise<Answers> {
   const anonymous = <Request, Response>(
@@ -133,10 +147,11 @@ async function ask(
     outcome(endpoint.call(rpc, encodeRequest(rpc, request), { metadata, deadline: wallNow() + timeoutMs }));
   const call = async <Request, Response>(rpc: UnaryRpc<Request, Response>): Promise<Outcome<Response>> => {
     const first = await anonymous(rpc, {});
-    if (!mayLogIn || !needsLogin(first.error)) return first;
-    // A login hashes a password, so it gets more time. Without a leader, only an earlier login can help.
+    if (!needsLogin(first.error)) return first;
     const { error } = await anonymous(rpc, {}, { hasleader: "true" });
     const isLeaderless = error?.reason === "noLeader";
+    if (!(await mayLogIn())) return isLeaderless ? { error, hasAnswered: true } : first;
+    // A login hashes a password, so it gets more time. Without a leader, only an earlier login can help.
     const second = await outcome(
       connection.callAt(endpoint, rpc, {}, { timeoutMs: (isLeaderless ? 0.25 : 2.5) * timeoutMs }),
     );

@@ -5,7 +5,7 @@ import { abortable } from "../../connect/abortable.ts";
 import { formatUrl, isSamePlace, isSecureUrl, parseAddress } from "../../platform/address.ts";
 import type { Metrics } from "../etcdctl/metrics.ts";
 import type { Session } from "../etcdctl/session.ts";
-import { type Failure, type Look, lookAt, readMetrics, type Target } from "./look.ts";
+import { type Failure, idIn, type Look, lookAt, readMetrics, type Target } from "./look.ts";
 import { type Vitals, vitalsOf } from "./vitals.ts";
 
 const TIMEOUT_MS = 2_000;
@@ -82,8 +82,11 @@ export class Surveyor {
     const start = (url: string): void => {
       if (!started.has(url) && started.size < MAX_ADDRESSES) started.set(url, look(url));
     };
+    const listedIds = new Set<string>();
+    const isExpected = (id: string): boolean => listedIds.has(id);
     // The first list that arrives starts the others, so that the timeouts of all members run at the same time.
     const follow = (list: readonly Member[] = []): void => {
+      for (const { ID } of list) listedIds.add(hexId(ID));
       for (const url of list.flatMap(({ clientURLs }) => clientURLs.flatMap(plainUrl))) {
         if (!given.some((own) => isSamePlace(own, url))) start(url);
       }
@@ -93,7 +96,8 @@ export class Surveyor {
       this.#connections.set(url, member);
       const maySendPassword = isSecureUrl(url) || !given.every(isSecureUrl);
       const isGiven = given.includes(url);
-      const result = await lookAt(session, { url, isGiven, maySendPassword, member: await member }, timeoutMs);
+      const target = { url, isGiven, maySendPassword, isExpected, member: await member };
+      const result = await lookAt(session, target, timeoutMs);
       // A new connection does not wait for the pauses of the old one, or of the kernel.
       if (result.failure !== undefined) this.#disconnect(url);
       if (isGiven) follow(result.list);
@@ -168,11 +172,10 @@ function clusterOf(looks: readonly Look[]): bigint | undefined {
 }
 
 const appliedAt = ({ status }: Look): number => status?.raftAppliedIndex ?? 0;
-const idIn = (metrics: Metrics): string | undefined => metrics.series("etcd_server_id")[0]?.labels["server_id"];
 
 /** The id of the member that has answered. */
 export const idAt = ({ status, metrics }: Look): string | undefined =>
-  status?.header === undefined ? metrics && idIn(metrics) : hexId(status.header.memberId);
+  status?.header === undefined ? idIn(metrics) : hexId(status.header.memberId);
 
 /** Returns the members that answer, and those that their metrics name. */
 function mentioned(looks: readonly Look[], pages: readonly Metrics[]): Member[] {

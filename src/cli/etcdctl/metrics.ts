@@ -1,7 +1,11 @@
 import { once } from "node:events";
 import { type IncomingMessage, request as requestHttp } from "node:http";
-import { parseAddress, placeOf } from "../../platform/address.ts";
+import { connect, type Socket } from "node:net";
+import { abortable, onAbort } from "../../connect/abortable.ts";
+import { proxyFor } from "../../connect/proxy.ts";
+import { type Address, parseAddress, placeOf } from "../../platform/address.ts";
 import { connectSecurely } from "../../platform/tls/secure-connection.ts";
+import { Route } from "./channel/route.ts";
 import type { Session } from "./session.ts";
 
 const TIMEOUT_MS = 5_000;
@@ -62,15 +66,16 @@ export async function pageOf(
   const { verifiesServer } = access;
   const context = place.isSecure ? await access.secureContext() : undefined;
   const signal = AbortSignal.timeout(timeoutMs);
-  const request = requestHttp({
-    ...(place.kind === "unix" ? { socketPath: place.path } : { host: place.host, port: place.port }),
-    ...(context === undefined
-      ? { agent: false }
-      : { createConnection: () => connectSecurely(placeOf(place), place, context, { verifiesServer }) }),
-    path,
-    signal,
-  });
   try {
+    const plain = await socketTo(place, signal);
+    const socket =
+      context === undefined ? plain : connectSecurely({ socket: plain }, place, context, { verifiesServer });
+    const request = requestHttp({
+      ...(place.kind === "tcp" && { host: place.host, port: place.port }),
+      createConnection: () => socket,
+      path,
+      signal,
+    });
     // A later error also ends the body, and is reported there.
     const [response] = (await once(request.on("error", () => undefined).end(), "response")) as [IncomingMessage];
     let body = "";
@@ -82,4 +87,33 @@ export async function pageOf(
   } catch (error) {
     throw signal.aborted ? new Error(`${address} did not send ${path} in time`) : error;
   }
+}
+
+/** Connects to a member without TLS, through the proxy if gRPC uses one. The signal destroys the socket. */
+export async function socketTo(address: Address, signal: AbortSignal): Promise<Socket> {
+  const guard = (socket: Socket): void => {
+    // The user of the socket gets its errors, too.
+    socket
+      .on("error", () => undefined)
+      .once(
+        "close",
+        onAbort(signal, () => socket.destroy()),
+      );
+  };
+  if (address.kind === "unix" || proxyFor(address, process.env) === undefined) {
+    const socket = connect(placeOf(address));
+    guard(socket);
+    await once(socket, "connect", { signal });
+    return socket;
+  }
+  const route = new Route({ ...address, isSecure: false }, {});
+  let failure: unknown;
+  for (const place of await abortable(route.places(), signal)) {
+    try {
+      return await route.open(place, guard);
+    } catch (error) {
+      failure = error;
+    }
+  }
+  throw failure;
 }

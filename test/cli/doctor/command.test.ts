@@ -40,6 +40,11 @@ test("only complete snapshots and packed files count as backups", async () => {
   };
   for (const [name, content] of Object.entries(others)) await writeFile(join(directory, name), content);
   expect(await backupsAt(directory)).toEqual({ isDirectory: true });
+  const named = join(directory, "backup-20200101T000000Z-abc-rev1.db");
+  await writeFile(named, snapshot);
+  expect((await backupsAt(directory, 0xabcn)).newest?.path).toBe(named);
+  expect(await backupsAt(directory, 0xdefn)).toEqual({ isDirectory: true });
+  await rm(named);
   await writeFile(join(directory, "whole"), snapshot);
   for (const place of [directory, join(directory, "whole")])
     expect((await backupsAt(place)).newest?.path).toBe(join(directory, "whole"));

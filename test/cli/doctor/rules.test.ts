@@ -50,11 +50,13 @@ interface Case extends Partial<Findings> {
   readonly look?: Partial<Look>;
   readonly changed?: Readonly<Record<string, Partial<SurveyedMember>>>;
   readonly accessFlags?: readonly string[];
+  readonly isListed?: boolean;
 }
 
 const SILENT = { vitals: undefined, address: undefined, failure: { kind: "refused", text: "" } } as const;
 
-function diagnose({ all, host = "http://127.0.0.1", look, changed, accessFlags = [], ...findings }: Case): Diagnosis {
+function diagnose(given: Case): Diagnosis {
+  const { all, host = "http://127.0.0.1", look, changed, accessFlags = [], isListed = true, ...findings } = given;
   const members = IDS.map((id, at): SurveyedMember => {
     const address = `${host}:${at + 1}`;
     const vitals = vitalsOf(id, NOW, all);
@@ -72,7 +74,7 @@ function diagnose({ all, host = "http://127.0.0.1", look, changed, accessFlags =
   const looks = [{ url: `${host}:1`, isGiven: true, hasUsers: false, ...look }];
   const limits = { backupAgeMs: 26 * HOUR_MS, certificateWarningMs: 336 * HOUR_MS };
   const evidence = evidenceOf({
-    survey: { at: NOW, clusterId: 1n, members, isListed: true, looks },
+    survey: { at: NOW, clusterId: 1n, members, isListed, looks },
     history: [sample(1_000, all)],
     lostAt: new Map(),
     backups: undefined,
@@ -146,6 +148,31 @@ test("NOSPACE for a lack of memory points to the memory, and is one problem", ()
   const { problems } = diagnose({ all: { alarms: [{ type: "NOSPACE", memberId: "b" }], errors, measured } });
   expect(problems).toMatchObject([{ kind: "alarm-nospace", manual: "operations.md#memory", members: ["m2"] }]);
   expect(kindsOf(diagnose({ all: { measured } }))).toEqual(["memory-nearly-full"]);
+});
+
+test("no command compacts or clears alarms while the alarm CORRUPT is active", () => {
+  const alarms = ["NOSPACE", "CORRUPT"].map((type) => ({ type, memberId: "b" }));
+  for (const sizeInUse of [1e6, 1e9]) {
+    expect(diagnose({ all: { alarms, sizeInUse } }).problems.map(({ kind, command }) => [kind, command])).toEqual([
+      ["alarm-corrupt", undefined],
+      ["alarm-nospace", undefined],
+    ]);
+  }
+});
+
+test("a store is called wrong only if a majority of Quorate's members has other data", () => {
+  const step = (ids: string[], measured: Partial<Measured> = {}): string | undefined => {
+    const alarms = ids.map((memberId) => ({ type: "CORRUPT", memberId }));
+    return diagnose({ all: { alarms, measured } }).problems[0]?.nextStep;
+  };
+  expect(step(["b"])).toContain("rebuild its store");
+  expect(step(["b", "c"])).toMatch(/^Do not delete or replace/);
+  expect(step(["b"], { quorate: undefined })).toMatch(/^Do not delete or replace/);
+});
+
+test("without the list of members, learners that are down do not take the majority from a leader", () => {
+  const all = { measured: { peers: new Map<string, Peer>() } };
+  expect(kindsOf(diagnose({ all, changed: { b: SILENT, c: SILENT }, isListed: false }))).toEqual(["member-down"]);
 });
 
 test("a member with few files left is named", () => {

@@ -146,8 +146,8 @@ export const differentClusters: Rule = ({ survey }) => {
       ifIgnored:
         "Clients with these endpoints write to one cluster and read from another, so their data seems to vanish.",
       nextStep:
-        "Correct --endpoints. If these should be one cluster, a member has started with an empty disk and founded its own: stop it, and replace it.",
-      manual: "operations.md#replace-a-member",
+        "Correct --endpoints. If these should be one cluster, members have started with empty disks and founded their own. Delete no data directory before you have compared the keys: the smaller cluster may have the only copy.",
+      manual: "operations.md#repair",
       members: [],
     },
   ];
@@ -168,3 +168,35 @@ export const refusedLogin: Rule = ({ survey }) =>
         },
       ]
     : [];
+
+/** Members answer, but neither with their status nor with metrics. Silence must not count as health. */
+export const nothingChecked: Rule = ({ answering, survey }) => {
+  const refusals = survey.looks.flatMap(({ refusal }) => refusal ?? []);
+  if (answering.length > 0 || refusals.some(({ reason }) => reason === "authFailed")) return [];
+  if (refusals.length > 0 && refusals.every(({ reason }) => reason === "noLeader")) {
+    return [
+      {
+        kind: "no-leader",
+        severity: "critical",
+        title: "The members that answer have no leader",
+        meaning: "They tell nothing else without a login, and a login needs a leader.",
+        ifIgnored: "Writes, linearizable reads and logins fail at these members.",
+        nextStep: "Start the missing members, or repair the network. Do not restart a member that still answers.",
+        manual: "operations.md#find-out-why-there-is-no-leader",
+        members: [],
+      },
+    ];
+  }
+  return [
+    {
+      kind: "nothing-checked",
+      severity: "warning",
+      title: "Members answer, but tell nothing about the cluster",
+      meaning: "Neither the status nor the metrics of any member can be read.",
+      ifIgnored: "All problems of the cluster stay hidden.",
+      nextStep: "Use --user, or name the addresses of /metrics with --metrics-urls.",
+      manual: "operations.md#ask-the-doctor",
+      members: [],
+    },
+  ];
+};

@@ -39,7 +39,8 @@ export const noLeader: Rule = (evidence) => {
   const { voters, majority, hasLeader, answering, survey } = evidence;
   const missing = voters.filter(({ isAlive }) => !isAlive);
   const hasMajority = voters.length - missing.length >= majority;
-  if (answering.length === 0 || (hasLeader && hasMajority)) return [];
+  // Without the list, a learner that is down looks like a voter. A leader without a majority would step down.
+  if (answering.length === 0 || (hasLeader && (hasMajority || !survey.isListed))) return [];
   const common = {
     severity: "critical",
     ifIgnored:

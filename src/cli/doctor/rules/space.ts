@@ -193,28 +193,33 @@ export const space: Rule = (evidence) => {
     memoryNearlyFull(evidence) ??
     neverCompacted(evidence) ??
     fragmented(evidence);
-  return problem === undefined ? [] : [problem];
+  if (problem === undefined) return [];
+  if (raisedBy(evidence, "CORRUPT") === undefined) return [problem];
+  // `alarm disarm` would also clear CORRUPT, and a compaction would drop history that only one member may have.
+  const { command: _, ...rest } = problem;
+  return [{ ...rest, nextStep: "Resolve the alarm CORRUPT first, and then run the doctor again." }];
 };
 
 export const corrupt: Rule = (evidence) => {
   const members = raisedBy(evidence, "CORRUPT");
   if (members === undefined) return [];
   const names = listed(members);
+  const isMinority = members.length > 0 && evidence.voters.length - members.length >= evidence.majority;
+  // The leader of etcd names a member that differs from itself, also if its own data is the wrong one.
+  const isDecided = isMinority && evidence.answering.every(({ vitals }) => vitals.measured?.quorate !== undefined);
   return [
     {
       kind: "alarm-corrupt",
       severity: "critical",
       title: `The cluster refuses writes: the alarm CORRUPT is active${names === "" ? "" : ` for ${names}`}`,
-      meaning:
-        names === ""
-          ? "The data of the members differs, and the alarm does not tell which one is right."
-          : `The data of ${names} differs from that of the majority.`,
+      meaning: isDecided
+        ? `The data of ${names} differs from that of the majority.`
+        : "The data of the members differs, and the alarm does not prove which one is right.",
       ifIgnored: "All writes fail. If the alarm is only cleared, clients get different answers from different members.",
-      nextStep:
-        names === ""
-          ? "Do not delete or replace a member. Back up each one, and compare the backups."
-          : `Keep the data directory of ${names}. Rebuild its store from another member, or replace it if it runs etcd. Only then clear the alarm with \`alarm disarm\`.`,
-      manual: names === "" ? "operations.md#choose-between-stores-that-differ" : "operations.md#alarm-corrupt",
+      nextStep: isDecided
+        ? `Keep the data directory of ${names}, and rebuild its store from another member. Only then clear the alarm with \`alarm disarm\`.`
+        : "Do not delete or replace a member yet. Back up each one, and compare the backups.",
+      manual: isDecided ? "operations.md#alarm-corrupt" : "operations.md#choose-between-stores-that-differ",
       members,
     },
   ];

@@ -128,7 +128,7 @@ export const oldBackup: Rule = (evidence) => {
   const meaning = (): string => {
     if (backups === undefined) return `No member has sent a backup in the last ${spanText(options.backupAgeMs)}.`;
     if (backups.newest !== undefined) return `${backups.newest.path} is from ${timeText(at, survey.at)}.`;
-    return backups.error ?? `No complete snapshot is at ${options.backups}.`;
+    return backups.error ?? `No complete snapshot of this cluster is at ${options.backups}.`;
   };
   return [
     {

@@ -5,6 +5,8 @@ import { type ChannelSettings, NO_TUNNEL } from "../../../connect/channel.ts";
 import { type HttpProxy, proxyFor } from "../../../connect/proxy.ts";
 import { type Address, formatAddress, parseAddress, placeOf, type SocketPlace } from "../../../platform/address.ts";
 
+type TlsSettings = Pick<ChannelSettings, "secureContext" | "verifiesServer">;
+
 export class Route {
   /** As `hostName` of a channel. */
   readonly hostName: string | undefined;
@@ -12,12 +14,12 @@ export class Route {
   readonly authority: string;
   readonly isSecure: boolean;
   readonly #address: Address;
-  readonly #settings: ChannelSettings;
+  readonly #settings: TlsSettings;
   readonly #proxy: HttpProxy | undefined;
   /** The member or its proxy. */
   readonly #first: SocketPlace;
 
-  constructor(address: Address, settings: ChannelSettings) {
+  constructor(address: Address, settings: TlsSettings) {
     this.#address = address;
     this.#settings = settings;
     this.#proxy = address.kind === "tcp" ? proxyFor(address, process.env) : undefined;
