@@ -1,11 +1,15 @@
 import { once } from "node:events";
+import { cp, rename, rm } from "node:fs/promises";
 import { connect, createServer, type Socket } from "node:net";
 import type { Page } from "playwright-core";
 import { expect, onTestFinished, test } from "vitest";
-import { quorate } from "../e2e/cluster.ts";
+import { quorate, startCluster } from "../e2e/cluster.ts";
 import { run } from "../e2e/etcdctl.ts";
+import { metricsOf, sumOf } from "../e2e/metrics.ts";
+import { until } from "../e2e/until.ts";
 import { freePort } from "../ports.ts";
 import { axe, describeConsole, PHONE, picture } from "./harness.ts";
+import { startConsole } from "./running-console.ts";
 
 const summary = (page: Page, text: string | RegExp): Promise<void> =>
   page.getByRole("heading", { level: 2, name: text }).waitFor({ timeout: 60_000 });
@@ -51,6 +55,40 @@ describeConsole("the frame and the page Health", (stage) => {
       const [tab] = await Promise.all([page.waitForEvent("popup"), page.evaluate("void open(location.href)")]);
       await summary(tab, "The cluster is healthy");
     }
+  });
+
+  test("forgets the former keys and changes when the cluster is restored from a backup", async () => {
+    const cluster = await startCluster(1, [], (await stage.site.cluster()).member(0).binary);
+    onTestFinished(() => cluster.destroy());
+    const member = cluster.member(0);
+    const put = (key: string) => cluster.client(member).put(key, "", {}, 60_000);
+    const at = await startConsole([`--endpoints=${member.endpoint}`]);
+    onTestFinished(at.stop);
+    await put("kept");
+    // An older copy of the directory keeps the id of the cluster, like a restore of etcd.
+    await member.kill("SIGTERM");
+    await cp(member.dataDir, `${member.dataDir}.copy`, { recursive: true });
+    member.start();
+    await member.ready();
+    for (const key of ["lost1", "lost2", "lost3"]) await put(key);
+    const [keys, live] = [await stage.open("keys", { at }), await stage.open("live", { at })];
+    await keys.getByText("4 keys in all").waitFor();
+    const checks = async () =>
+      sumOf(await metricsOf(member), "grpc_server_handled_total", { grpc_method: "Range", grpc_code: "OK" });
+    const before = await checks();
+    await until("the console has read the revision", async () => (await checks()) > before + 12);
+
+    await member.kill("SIGTERM");
+    await rm(member.dataDir, { recursive: true });
+    await rename(`${member.dataDir}.copy`, member.dataDir);
+    member.start();
+    await member.ready();
+    for (const page of [keys, live]) await page.getByText("as after a restore").waitFor({ timeout: 60_000 });
+    await keys.getByText("1 key in all").waitFor();
+    await live.getByText("after revision 2").waitFor();
+    await put("new");
+    await live.getByRole("link", { name: "new", exact: true }).waitFor();
+    await keys.getByText("2 keys in all").waitFor();
   });
 
   test("works through a tunnel, and says when it hangs and when the command has ended", async () => {

@@ -12,6 +12,7 @@ import { freePort } from "../ports.ts";
 import { type Cluster, createCluster, root, startCluster } from "./cluster.ts";
 import { run } from "./etcdctl.ts";
 import { segmentsOf } from "./log-cuts.ts";
+import { metricsOf, sumOf } from "./metrics.ts";
 import { SHORT_LOG } from "./reconfigure.ts";
 import { until } from "./until.ts";
 
@@ -130,6 +131,16 @@ describe.runIf(process.platform === "linux")("the program", () => {
       await stop();
     }
     expect(readFileSync(join(built, "LICENSES.txt"), "utf8")).toContain("This program contains preact ");
+  });
+
+  test("a backup takes one snapshot, although the executable starts again to size its heap", async () => {
+    cluster = await startCluster(1);
+    const folder = newFolder();
+    const { code } = await run(join(built, "quorate"), ["backup", folder, `--endpoints=${cluster.endpoints}`]);
+    const snapshots = sumOf(await metricsOf(cluster.member(0)), "grpc_server_started_total", {
+      grpc_method: "Snapshot",
+    });
+    expect([code, snapshots]).toEqual([0, 1]);
   });
 
   test("a command for data has the heap of a member", async () => {

@@ -1,4 +1,4 @@
-import { once } from "node:events";
+import { abortable } from "../../connect/abortable.ts";
 import { doctorFlags } from "../doctor/flags.ts";
 import { doctorOptions } from "../doctor/options.ts";
 import type { Action, Call } from "../etcdctl/command.ts";
@@ -11,6 +11,7 @@ import { openBrowser } from "./browser.ts";
 import { Sampler } from "./cluster/sampler.ts";
 import { Checkups } from "./health.ts";
 import { OpenCluster } from "./open-cluster.ts";
+import { untilRestored } from "./restore.ts";
 import { startServer } from "./server.ts";
 
 export const serveConsole: Action = async (call) => {
@@ -34,17 +35,35 @@ export const serveConsole: Action = async (call) => {
     const interrupted = deps.interruption();
     const server = await startServer(clusters, port);
     // The first examination runs while the browser starts.
-    for (const cluster of clusters) cluster.kept(Checkups);
-    for (const cluster of clusters) cluster.kept(Sampler);
+    const observing = clusters.map((_, at) => observe(clusters, at, interrupted));
     deps.out(`The console is at ${server.url}\nThis address has your permissions: do not share it. Ctrl-C ends it.\n`);
     const removeFile = flags.bool("no-browser") ? undefined : openBrowser(server.url, deps.err);
-    if (!interrupted.aborted) await once(interrupted, "abort");
-    removeFile?.();
-    await server.close();
+    await Promise.all(observing).finally(() => {
+      removeFile?.();
+      return server.close();
+    });
   } finally {
     for (const cluster of clusters) cluster.close();
   }
 };
+
+/** Runs until the interruption. A restored cluster is opened again, so that nothing of its former data stays in the console. */
+async function observe(clusters: OpenCluster[], at: number, interrupted: AbortSignal): Promise<void> {
+  for (;;) {
+    const cluster = clusters[at] as OpenCluster;
+    cluster.kept(Checkups);
+    cluster.kept(Sampler);
+    try {
+      await abortable(untilRestored(cluster), interrupted);
+    } catch (error) {
+      if (interrupted.aborted) return;
+      throw error;
+    }
+    const { name, session, doctorOptions } = cluster;
+    cluster.close();
+    clusters[at] = new OpenCluster(name, session, await session.open(), doctorOptions, Date.now());
+  }
+}
 
 /** A further cluster inherits nothing, so that a password never goes to a cluster for which it was not meant. */
 function sessionsOf({ args, beforeDashes = args.length, flags, session, input, log }: Call) {

@@ -83,5 +83,13 @@ const stateOf = ({ problems, members }: Diagnosis): string =>
   JSON.stringify([problems.map(({ kind, members }) => [kind, members]), members.map(({ id, role }) => [id, role])]);
 
 export const healthRoutes = {
-  reports: stream({}, (cluster, _, signal) => cluster.kept(Checkups).reports(signal)),
+  reports: stream({}, (cluster, _, signal) =>
+    cluster.kept(Checkups).reports(AbortSignal.any([signal, cluster.closed])),
+  ),
+  /** Fails after a restore. The page then asks again. */
+  restoredAt: stream({}, async function* ({ restoredAt = 0, closed }, _, signal) {
+    yield restoredAt;
+    if (!closed.aborted) await once(closed, "abort", { signal });
+    throw new Error("the cluster was restored");
+  }),
 };

@@ -12,9 +12,18 @@ export class OpenCluster {
   /** To all endpoints. It connects and logs in with the first request. */
   readonly connection: Connection;
   readonly client: Client;
+  /** When the console has noticed that the data was replaced. */
+  readonly restoredAt: number | undefined;
   readonly #kept = new Map<unknown, unknown>();
 
-  constructor(name: string, session: Session, connection: Connection, doctorOptions: DoctorOptions) {
+  constructor(
+    name: string,
+    session: Session,
+    connection: Connection,
+    doctorOptions: DoctorOptions,
+    restoredAt?: number,
+  ) {
+    this.restoredAt = restoredAt;
     this.name = name;
     this.session = session;
     this.doctorOptions = doctorOptions;
@@ -22,7 +31,7 @@ export class OpenCluster {
     this.client = new Client(connection, KeyPrefix.none);
   }
 
-  /** Aborted when the command ends. Kept objects stop their work with it. */
+  /** Aborted when the command ends, and after a restore. Kept objects stop their work with it. */
   get closed(): AbortSignal {
     return this.connection.closed;
   }

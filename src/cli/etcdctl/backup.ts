@@ -31,6 +31,8 @@ export const backupWith =
     if (!directory || more.length > 0) throw badArguments("backup expects one argument <directory>");
     const keep = Number(flags.number("keep"));
     if (keep < 0) throw badArguments("--keep must be a number of backups, or 0 for all");
+    // The single executable starts again for this, so it must come before any effect or question.
+    await deps.loadStores();
     await mkdir(directory, { recursive: true, mode: 0o700 });
     const source = await currentMember(session);
     const time = deps.wallTime().replace(/[-:]|\.\d+/g, "");
@@ -61,7 +63,9 @@ async function currentMember(session: Session): Promise<Source> {
       const { header } = await connection.call(rpcs.KVRange, { key: "\0", countOnly: true }, { isRepeatable: true });
       return { connection, clusterId: hexId(header?.clusterId ?? 0n), revision: header?.revision ?? 0 };
     } catch (error) {
-      if (isRequestError(error) && (error.reason === "userEmpty" || error.reason === "permissionDenied")) throw error;
+      if (isRequestError(error) && (error.reason === "userEmpty" || error.reason === "permissionDenied")) {
+        throw new CommandFailure(Exit.failed, error.message, "A backup needs a user with the role root: use --user.");
+      }
       if (!isRequestError(error) && !(error instanceof CommandFailure)) throw error;
       failures.push(`  ${address}: ${isRequestError(error) ? requestMessage(error) : messageOf(error)}`);
     }

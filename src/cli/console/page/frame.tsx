@@ -16,6 +16,7 @@ export function Frame() {
   const shown = clusters.includes(cluster) ? pages.find(({ name }) => name === page) : undefined;
   const title = shown?.title ?? "Not found";
   const reports = useStream("health.reports", clusters.includes(cluster) ? {} : undefined);
+  const { value: restoredAt = 0 } = useStream("health.restoredAt", clusters.includes(cluster) ? {} : undefined);
   const report = reports.error === undefined ? reports.value : undefined;
   const trouble = report?.severity === "warning" || report?.severity === "critical" ? report.severity : undefined;
   const heading = useRef<HTMLHeadingElement>(null);
@@ -56,6 +57,12 @@ export function Frame() {
           </p>
         )}
         <div class="outage" aria-live="polite">
+          {restoredAt > 0 && (
+            <p class="note notice">
+              At {new Date(restoredAt).toLocaleTimeString("en-GB")}, the cluster had other data, as after a restore from
+              a backup. The console shows only the data since then.
+            </p>
+          )}
           {page !== "health" && report !== undefined && <Outage report={report} />}
         </div>
         {shown === undefined ? (
@@ -63,7 +70,7 @@ export function Frame() {
             This console has no such page or cluster. <a href={href("health", {}, clusters[0])}>Go to the start.</a>
           </p>
         ) : (
-          <Contained key={page} Page={shown.Page} />
+          <Contained key={`${page} ${restoredAt}`} Page={shown.Page} />
         )}
         <Announcements />
       </main>

@@ -98,7 +98,10 @@ export function SearchResults({ search, onOverview }: Props & { readonly search:
   const found = entries.map((entry) => keyRow(entry.key, entry.key, 1, key, search));
   const rows = withPages(found, { prefix: "", level: 1, trail, next, turn: (trail) => setPaged({ text, trail }) });
   const { state, knownKeys = 0 } = shown.current ?? {};
-  const empty = state === "complete" ? "No key contains this text." : "No key is found so far.";
+  const empty =
+    state === "complete"
+      ? "No key contains this text. Deleted keys have a list of their own."
+      : "No key is found so far.";
   return (
     <Results loaded={loaded} overview={shown.current} label="Found keys" rows={rows} empty={empty}>
       <span role="status">

@@ -31,10 +31,10 @@ export function KeysPage() {
     setClosedDialogs(closedDialogs + 1);
   };
 
-  const [past, setPast] = useState<"offered" | "shown">();
+  const [past, setPast] = useState<"counting" | "offered" | "shown">();
   const onOverview = ({ state, knownKeys }: Overview): void => {
-    if (knownKeys > FEW_KEYS) setPast((last) => last ?? "offered");
-    else if (state === "complete") setPast((last) => last ?? "shown");
+    const next = knownKeys > FEW_KEYS ? "offered" : state === "complete" ? "shown" : "counting";
+    setPast((last = "counting") => (last === "counting" ? next : last));
   };
 
   // On a phone, the key takes the place of the tree.
@@ -109,7 +109,7 @@ export function KeysPage() {
               )}
             </div>
             {past === "shown" && <PrefixUndo key={`${closedDialogs} ${prefix}`} prefix={prefix} />}
-            {past === "offered" && (
+            {(past === "offered" || past === "counting") && (
               <p>
                 <button type="button" onClick={showPast}>
                   Show deleted keys and recent changes

@@ -2,11 +2,12 @@ import type { Change, ChangeKind, Notice } from "../../live/changes.ts";
 import { bytesOf } from "../../text.ts";
 import { announce } from "../announce.tsx";
 import { ErrorNote } from "../feedback.tsx";
+import { numberText } from "../keys/counts.ts";
 import { href, navigate, type Params, usePlace } from "../router.ts";
 import { type Column, Table } from "../table.tsx";
 import { UserText } from "../user-text.tsx";
 import { isWarning, MOST_ROWS, useChangeLog } from "./change-log.ts";
-import { ExcerptText, Filter, KeyLink, numberText, RangeText } from "./parts.tsx";
+import { ExcerptText, Filter, KeyLink, RangeText } from "./parts.tsx";
 
 type Log = ReturnType<typeof useChangeLog>;
 

@@ -5,9 +5,10 @@ import type { Held } from "../../live/routes.ts";
 import { bytesOf } from "../../text.ts";
 import { Await, Progress } from "../feedback.tsx";
 import { type Loaded, useCall } from "../hooks.ts";
+import { numberText } from "../keys/counts.ts";
 import { href, navigate, usePlace } from "../router.ts";
 import { type Column, Table } from "../table.tsx";
-import { ExcerptText, Filter, KeyLink, numberText, Pager } from "./parts.tsx";
+import { ExcerptText, Filter, KeyLink, Pager } from "./parts.tsx";
 
 const REFRESH = { everyMs: 1_500 };
 

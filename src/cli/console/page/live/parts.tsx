@@ -1,14 +1,14 @@
 /** Small parts of the Live and Permissions pages. */
+
 import { useEffect, useRef, useState } from "preact/hooks";
 import { afterPrefix, OPEN, type WireRange } from "../../../../connect/key-range.ts";
 import { sizeText } from "../../../size-text.ts";
 import type { Excerpt } from "../../live/excerpt.ts";
+import { numberText } from "../keys/counts.ts";
 import { href } from "../router.ts";
 import { UserText } from "../user-text.tsx";
 
 const TYPING_MS = 250;
-
-export const numberText = (number: number): string => number.toLocaleString("en");
 
 /** A field that reports its text after a pause in the typing. */
 export function Filter(props: {

@@ -1,10 +1,11 @@
+import { numberText } from "../keys/counts.ts";
 import "./permissions.css";
 import type { Permission } from "../../../../../proto/generated/authpb.ts";
 import type { Overview } from "../../permissions/directory.ts";
 import { bytesOf } from "../../text.ts";
 import { Await } from "../feedback.tsx";
 import { useCall } from "../hooks.ts";
-import { Filter, numberText, Pager, RangeText } from "../live/parts.tsx";
+import { Filter, Pager, RangeText } from "../live/parts.tsx";
 import { navigate, usePlace } from "../router.ts";
 import { type Column, Table } from "../table.tsx";
 import { UserText } from "../user-text.tsx";

@@ -6,7 +6,8 @@ import { bytesOf, visible } from "../../text.ts";
 import type { RequestOf } from "../api.ts";
 import { Await } from "../feedback.tsx";
 import { useCall } from "../hooks.ts";
-import { numberText, RangeText } from "../live/parts.tsx";
+import { numberText } from "../keys/counts.ts";
+import { RangeText } from "../live/parts.tsx";
 import { navigate, usePlace } from "../router.ts";
 import { UserText } from "../user-text.tsx";
 
