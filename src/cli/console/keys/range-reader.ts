@@ -12,7 +12,7 @@ export interface ReadOptions {
   readonly revision?: number;
 }
 
-const MOST_KEYS = 250;
+const MOST_KEYS = 100;
 /** A request cannot limit its bytes. So the number of values in a page follows the size of those before. */
 const VALUES = { first: 16, bytes: 1 << 20 };
 /** A paced reader waits this many times as long as its requests take. */
