@@ -144,6 +144,17 @@ test("the known peers are a single member itself, and a removed member with the 
   }
 });
 
+test("an alarm that names no member has a series, too", async () => {
+  const cluster = await startCluster(1);
+  try {
+    const request = { action: pb.AlarmRequestAlarmAction.ACTIVATE, memberID: 0n, alarm: pb.AlarmType.CORRUPT };
+    await cluster.client(cluster.member(0)).unary(rpcs.MaintenanceAlarm, request);
+    expect(sumOf(await metricsOf(cluster.member(0)), "etcd_debugging_server_alarms", { server_id: "0" })).toBe(1);
+  } finally {
+    await cluster.destroy();
+  }
+});
+
 describe("/debug", () => {
   test("serves profiles that developer tools can read, one at a time, at most until the member stops", async () => {
     const [cluster, without] = [await startCluster(1, ["--enable-pprof"]), await startCluster(1)];

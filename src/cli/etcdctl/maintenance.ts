@@ -18,21 +18,23 @@ export const compaction: Action = async ({ args, flags, session, deps }) => {
   deps.out(`compacted revision ${revision}\n`);
 };
 
-/** Scripts get etcdctl's lines, with decimal ids. People get a table, with the names and ids of `member list`. */
+/** The output has etcdctl's lines, with decimal ids. A terminal also gets a table, with the names and ids of `member list`. */
 export const listAlarms: Action = async ({ args, flags, session, printer, deps }) => {
   if (args.length > 0) throw badArguments("alarm list command accepts no arguments");
   const request = { action: AlarmRequestAlarmAction.GET };
   const connection = await session.connection;
   const response = await connection.call(rpcs.MaintenanceAlarm, request, { isRepeatable: true });
+  const isTable = printer.format === "table";
+  if (!isTable) showAlarms(printer, response);
   const isForPerson = process.stdout.isTTY && !flags.isGiven("write-out") && response.alarms.length > 0;
-  if (printer.format !== "table" && !isForPerson) return showAlarms(printer, response);
+  if (!isTable && !isForPerson) return;
   const { members } = await connection.call(rpcs.ClusterMemberList, {}, { isRepeatable: true });
   const rows = response.alarms.map(({ memberID, alarm }) => {
     const name = members.find(({ ID }) => ID === memberID)?.name;
     const member = memberID === 0n ? "(all members)" : name === undefined ? "(removed)" : quotedText(name).slice(1, -1);
     return [alarmName(alarm), member, hexId(memberID)];
   });
-  deps.out(tableText({ head: ["alarm", "name", "id"], rows }));
+  (isTable ? deps.out : deps.err)(tableText({ head: ["alarm", "name", "id"], rows }));
 };
 
 export const disarm: Action = async ({ args, session, printer }) => {

@@ -86,7 +86,8 @@ function addAlarms(page: MetricPage, { state: { alarms, cluster } }: Server): vo
   page.gauge("etcd_debugging_server_alarms", "1 if the member has raised the alarm, otherwise 0.", function* () {
     for (const [alarm_type, type] of ALARMS) {
       const raisedBy = new Set(alarms.list(type).map(({ memberID }) => memberID));
-      for (const { id } of cluster.members()) {
+      // An alarm can also name a removed member, or all members with the id 0.
+      for (const id of new Set([...cluster.members().map(({ id }) => id), ...raisedBy])) {
         yield { labels: { server_id: hexId(id), alarm_type }, value: raisedBy.has(id) ? 1 : 0 };
       }
     }

@@ -93,7 +93,9 @@ describe.for(programs)("with %s", LIMIT, ([, binary]) => {
     await Promise.all([one.kill(), two.kill()]);
     const lost = await finds("no-majority", endpoints);
     expect(lost).toMatchObject({ severity: "critical", members: [one.name, two.name] });
-    expect(lost.title).toMatch(isEtcd ? /^2 of 3 members unreachable, so/ : /^2 of 3 members unreachable since .*\d:\d\d/);
+    expect(lost.title).toMatch(
+      isEtcd ? /^2 of 3 members unreachable, so/ : /^2 of 3 members unreachable since .*\d:\d\d/,
+    );
 
     leader.signal("SIGSTOP");
     await finds("unreachable-timeout", [leader.endpoint]);
