@@ -276,7 +276,7 @@ export const commands: readonly Command[] = [
     ["status", "", "print whether users are required", "status"],
   ]),
   ...inGroup("alarm", () => import("./maintenance.ts"), [
-    ["list", "", "list the alarms", "listAlarms"],
+    ["list", "", "list the alarms", "listAlarms", [flag("names", "print a table with the names of the members")]],
     ["disarm", "", "clear all alarms", "disarm"],
   ]),
   {

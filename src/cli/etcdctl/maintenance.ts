@@ -24,7 +24,7 @@ export const listAlarms: Action = async ({ args, flags, session, printer, deps }
   const request = { action: AlarmRequestAlarmAction.GET };
   const connection = await session.connection;
   const response = await connection.call(rpcs.MaintenanceAlarm, request, { isRepeatable: true });
-  const isTable = printer.format === "table";
+  const isTable = flags.bool("names");
   if (!isTable) showAlarms(printer, response);
   const isForPerson = process.stdout.isTTY && !flags.isGiven("write-out") && response.alarms.length > 0;
   if (!isTable && !isForPerson) return;
