@@ -26,7 +26,7 @@ test("a member warns of a certificate that ends soon, and its metric follows a r
     const lines = cluster.member(0).log.split("\n");
     expect(JSON.parse(lines.find((line) => line.includes('"flag":"peer-cert-file"')) ?? "{}")).toMatchObject({
       level: "warn",
-      msg: "a certificate expires within 30 days",
+      msg: "a certificate expires within 14 days",
       path: join(files.directory, "member.crt"),
     });
     const authorities = { "trusted-ca-file": 30, "peer-trusted-ca-file": 30 };

@@ -8,7 +8,7 @@ export interface Expiry extends NamedFile {
   readonly endsAt: number;
 }
 
-const WARNING_MS = 30 * 86_400_000;
+const WARNING_MS = 14 * 86_400_000;
 
 const endOf = ({ validTo }: X509Certificate): number => Date.parse(validTo);
 
@@ -29,7 +29,7 @@ export function warnOfExpiries(expiries: readonly Expiry[], now: number, log: Lo
     if (endsAt - now > WARNING_MS) continue;
     log.warn(
       { flag, path, "not-after": new Date(endsAt).toISOString(), advice: "replace the file; no restart is needed" },
-      endsAt < now ? "a certificate has expired, so new connections fail" : "a certificate expires within 30 days",
+      endsAt < now ? "a certificate has expired, so new connections fail" : "a certificate expires within 14 days",
     );
   }
 }

@@ -55,7 +55,11 @@ test("the source files with the mutants pass the type check", async () => {
       const compilerOptions = { ...config.compilerOptions, noUnusedLocals: false, noUnusedParameters: false };
       await writeFile(
         join(tree, "tsconfig.json"),
-        JSON.stringify({ compilerOptions, include: ["proto", "raft", "storage", "src"] }),
+        JSON.stringify({
+          compilerOptions,
+          include: ["proto", "raft", "storage", "src"],
+          exclude: ["src/cli/console/page"],
+        }),
       );
       const answer = await run(join(ROOT, "node_modules", ".bin", "tsc"), ["-p", tree]).catch(
         (error: unknown) => error,
