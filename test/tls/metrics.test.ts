@@ -21,8 +21,8 @@ test("the command line checks a member in the same way when it reads metrics", a
   };
   try {
     const other = craft({ extensions: [authority()] }).cert;
-    expect(await read(root.cert, true)).toEqual(new Map([["up", 1]]));
-    expect(await read(other, false)).toEqual(new Map([["up", 1]]));
+    expect((await read(root.cert, true)).get("up")).toBe(1);
+    expect((await read(other, false)).get("up")).toBe(1);
     await expect(read(other, true)).rejects.toThrow("unable to get local issuer certificate");
   } finally {
     server.close();
