@@ -14,7 +14,7 @@ test("the command line checks a member in the same way when it reads metrics", a
   const server = createServer({ cert, key }, (_, response) => response.end("up 1\n"));
   const port = await freePort();
   await once(server.listen(port, "127.0.0.1"), "listening");
-  const read = (ca: string, verifiesServer: boolean): Promise<unknown> => {
+  const read = (ca: string, verifiesServer: boolean) => {
     const access = { secureContext: async () => new TlsContext({}, Buffer.from(ca)), verifiesServer };
     const session = { reach: async (url: string) => ({ url, access }) } as unknown as Session;
     return metricsOf(session, `https://127.0.0.1:${port}`);
