@@ -28,7 +28,10 @@ describe.each([
   ["Quorate", quorate],
   ["etcd", etcdBinary],
 ])("%s", (_, binary) => {
-  if (binary === undefined) return test.skip("is not installed");
+  if (binary === undefined) {
+    console.warn("SKIPPED: without etcd on PATH the index of keys is only tested with Quorate");
+    return test.skip("is not installed");
+  }
   let cluster: Cluster;
   let root: Reader;
   let client: Client;
