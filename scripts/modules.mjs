@@ -10,7 +10,6 @@ export const library = {
 /** The programs that a member runs in threads. */
 export const threads = {
   "password-thread": "src/member/auth/password-thread",
-  "load-thread": "storage/store/load-thread",
 };
 
 /**

@@ -52,9 +52,7 @@ export async function createNodeHost(config: Config, log: Logger, ofProcess: Rea
   const peers = await openTlsFiles(peerTls, env, log);
   const clients = clientTls && (await openTlsFiles(clientTls, env, log));
   const room = roomForConnections(config, log);
-  const onCopied = reportEvery(1_000_000, (rows) => log.info({ rows }, "copying the state store, row by row"));
-  const onCopyFailed = ({ message }: Error): void =>
-    log.warn({ error: message }, "could not copy the state store, which would have made it faster");
+  const onCopied = reportEvery(500_000, (rows) => log.info({ rows }, "copying the state store, row by row"));
   const forMetrics = config.listenMetricsUrls.length === 0 ? 0 : Math.min(METRICS_CONNECTIONS, room.clients >> 2);
   const observer = new Observer({ hasCallSeconds: config.hasExtensiveMetrics });
   const processMetrics = withCertificateMetrics(ofProcess, clients ? [clients, peers] : [peers]);
@@ -67,7 +65,6 @@ export async function createNodeHost(config: Config, log: Logger, ofProcess: Rea
     observer,
     disk: config.unsafeNoFsync ? withoutSync(nodeDisk) : nodeDisk,
     heapBytes: heapLimitBytes(),
-    freeBytes: () => nodeDiskUsage.freeBytes(config.dataDir),
     adoption: { usage: nodeDiskUsage, now: env.now, checkAddresses: () => checkAddresses(config) },
     passwords,
     waitForPredecessor: () =>
@@ -82,8 +79,8 @@ export async function createNodeHost(config: Config, log: Logger, ofProcess: Rea
       await Promise.all([passwords.close(), keptPorts.close()]);
     },
     signer: await openTokenSigner(config),
-    openBackend: (path, onFailure, options) =>
-      openLevelBackend(path, { onCopied, onCopyFailed, ...(onFailure && { onFailure }), ...options }),
+    // The store is always synced: it would be damaged by a crash otherwise.
+    openBackend: (path, onFailure) => openLevelBackend(path, { disk: nodeDisk, onCopied, onFailure }),
     resolveHost,
     discover: (given) => discoverMembers(given, env, log),
     askPeer: async (url, path, timeoutMs) => {

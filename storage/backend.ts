@@ -6,6 +6,8 @@
  * So the disk always has the state after a complete entry, and the consistent index in the same batch says which one.
  * The log has all entries that are not flushed yet.
  *
+ * A row of the bucket `key` is put once, after all others, and never changes. Its key is a revision (schema.ts).
+ *
  * Keys are latin1 strings with one character per byte, so the order of strings is the order of bytes. The backend owns
  * a value once it is staged: nothing may write to it any more. Values that the backend returns must not be written to
  * either.
@@ -26,8 +28,8 @@ export interface Backend {
   /** Synchronous. */
   get(bucket: Bucket, key: string): Uint8Array | undefined;
   /**
-   * Returns the values of many keys, in their order. Values that are not in memory are read without blocking the event
-   * loop. All values are those at the time of the call, even if they are changed, deleted or flushed before the result
+   * Returns the values of many keys, in their order. Blocks the event loop for a few milliseconds at most, even if
+   * the disk is slow. All values are those at the time of the call, even if they are changed, deleted or flushed before the result
    * arrives. The caller limits the number of keys.
    */
   getMany(bucket: Bucket, keys: readonly string[]): Promise<readonly (Uint8Array | undefined)[]>;
@@ -42,51 +44,40 @@ export interface Backend {
   flush(): Promise<void>;
 
   /**
-   * Copies all rows of `source` into this store, which must never have had any. Resolves when they are durable. Faster than
-   * `put` and `flush`, and needs little memory. Calls `onSlice` with all rows, but their pairs may lack the values. If
-   * `onSlice` throws, rejects with that error. After any error, only `close` may be called.
+   * Copies all rows of `source` into this store, which must never have had any. Resolves when they are durable. Calls `onSlice` with
+   * all rows. If it throws, rejects with that error. After any error, only `close` may be called.
    */
-  load(source: RowSource, onSlice: OnSlice, options?: LoadOptions): Promise<void>;
+  load(source: RowSource, onSlice: OnSlice): Promise<void>;
 
-  /** Returns a view of the staged and durable rows at the time of the call. The caller must close it. */
-  snapshot(): BackendSnapshot;
   /**
-   * Whether a snapshot is open. The store then keeps each old row that is changed or deleted in memory, so compactions
-   * of the history wait.
+   * Returns a view of the staged and durable rows at the time of the call. The caller must close it. Until then, the files that it
+   * reads stay on the disk.
    */
+  snapshot(): BackendSnapshot;
   readonly hasSnapshots: boolean;
 
-  /** The size of the store: the last measurement, plus what was flushed since. */
+  /** The size of the store after the last flush. */
   size(): BackendSize;
   /** The same as `size().inUse`. Cheap enough to be read for each request. */
   readonly inUseBytes: number;
-  /** Measures the size now. `size` continues from the result. */
-  measure(): Promise<BackendSize>;
-
+  /** About so much of it is taken by deleted rows of the bucket `key`. */
+  readonly droppedBytes: number;
   /**
-   * Rows that were deleted since the store was opened, without those that were durable when `compact` last started.
-   * They show how much space `compact` may reclaim.
+   * Reclaims the disk space of deleted rows without blocking reads or writes. Resolves when `size` reflects the result. Calls run one
+   * after the other. If the disk is too full for it, it rejects, and the store can still be used.
    */
-  readonly deletedRows: number;
-  /**
-   * Reclaims the disk space of deleted and overwritten rows without blocking reads or writes. Resolves when `size`
-   * reflects the result. Only one compaction runs at a time; calls made during it share the next one.
-   */
-  compact(): Promise<void>;
-
-  /**
-   * Reads the whole store to find damage that normal reads would not detect. Does not block other operations. Rejects
-   * if there is damage. The member then stops before the data gets to another member or into a backup. Rejects with the
-   * signal's reason if the signal is aborted.
-   */
-  verify(signal?: AbortSignal): Promise<void>;
+  compact(options?: CompactOptions): Promise<void>;
 
   close(): Promise<void>;
 }
 
-export interface OpenOptions {
-  /** This process has just written the whole store, so its files are not checked. */
-  readonly isJustWritten?: boolean;
+export interface CompactOptions {
+  /** Files in which deleted rows have a smaller share stay as they are. Default: 0. */
+  readonly minShare?: number;
+  /** Resolves when all changes that are staged at its call are durable. Needed if others call `flush`. */
+  readonly flushed?: () => Promise<void>;
+  /** Called with the part that is done, from 0 to 1. */
+  readonly onProgress?: (part: number) => void;
 }
 
 export interface BackendSize {
@@ -113,14 +104,6 @@ export interface BackendSnapshot {
 }
 
 /** The part of a snapshot that is needed to read all rows. A database file also implements it (bbolt/reader.ts). */
-export interface RowSource extends Pick<BackendSnapshot, "range"> {
-  /** The database file with the same rows. Another thread can read it. */
-  readonly file?: { readonly path: string; readonly bytes: number } | undefined;
-}
-
-export interface LoadOptions {
-  /** Default: true. Without compression, the copy takes half the time, and up to the size of its source. */
-  readonly isCompressed?: boolean;
-}
+export type RowSource = Pick<BackendSnapshot, "range">;
 
 export type OnSlice = (rows: readonly (readonly [key: string, value: Uint8Array])[], bucket: Bucket) => void;

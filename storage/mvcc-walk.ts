@@ -5,7 +5,7 @@ import type { Mvcc, MvccRestore } from "./mvcc/mvcc.ts";
 import { createMvccRestore } from "./mvcc/restore.ts";
 import { slices } from "./row-slices.ts";
 import { BUCKETS, CONSISTENT_INDEX, revisionKey, STORAGE_VERSION, TERM, VERSION_LOWERED } from "./schema.ts";
-import { createMemoryBackend } from "./store/memory-backend.ts";
+import { scratchStore } from "./store/memory-store.ts";
 
 /**
  * The functions in this file read many rows, a limited number per turn of the event loop. Those that get a backend take
@@ -17,14 +17,14 @@ const SLICE_ROWS = 500;
 const HASHED_SLICE_ROWS = 250;
 
 /**
- * Reads the rows that `restore` still needs. Calls `onProgress` after each slice with the number of rows so far and the size
+ * Reads all rows. Calls `onProgress` after each slice with the number of rows so far and the size
  * of their index on the heap.
  */
 export async function restoreMvcc(
   backend: Backend,
   onProgress?: (rows: number, heapBytes: number) => void,
-  restore = createMvccRestore(backend),
 ): Promise<{ readonly mvcc: Mvcc; readonly leased: ReadonlyMap<string, bigint> }> {
+  const restore = createMvccRestore(backend);
   const snapshot = backend.snapshot();
   try {
     let rows = 0;
@@ -37,17 +37,16 @@ export async function restoreMvcc(
         rows += count;
         onProgress?.(rows, restore.heapBytes);
       },
-      restore.next,
     );
   } finally {
     await snapshot.close();
   }
-  return restore.finish(backend);
+  return restore.finish();
 }
 
 /** Returns a restore to which the rows of the bucket `key` can be added. `source` must not change meanwhile. */
 export async function startRestore(source: RowSource): Promise<MvccRestore> {
-  const meta = createMemoryBackend();
+  const meta = scratchStore();
   await walk(source, "meta", undefined, (key, value) => meta.put("meta", key, value));
   return createMvccRestore(meta);
 }
@@ -103,7 +102,6 @@ export async function hashStore(source: RowSource, signal?: AbortSignal): Promis
         sum = crc32c(value, sum);
       },
       () => signal?.throwIfAborted(),
-      "",
       HASHED_SLICE_ROWS,
     );
   }
@@ -130,7 +128,6 @@ async function hashKeys(
       revisionKey(revision + 1, 0),
       (key, value) => hash.row(key, value),
       () => signal?.throwIfAborted(),
-      "",
       HASHED_SLICE_ROWS,
     );
   } finally {
@@ -146,10 +143,9 @@ async function walk(
   to: string | undefined,
   onRow: (key: string, value: Uint8Array) => void,
   onSlice?: (rows: number) => void,
-  from = "",
   sliceRows = SLICE_ROWS,
 ): Promise<void> {
-  for await (const rows of slices(source, bucket, to, sliceRows, from)) {
+  for await (const rows of slices(source, bucket, to, sliceRows)) {
     for (const [key, value] of rows) onRow(key, value);
     onSlice?.(rows.length);
   }

@@ -2,7 +2,7 @@ import type { Bucket, RowSource } from "./backend.ts";
 import { successor } from "./schema.ts";
 
 /**
- * Yields all rows of the bucket from `from` to below `to`, or up to its end if `to` is undefined. A slice has from 1 to `sliceRows`
+ * Yields all rows of the bucket below `to`, or up to its end if `to` is undefined. A slice has from 1 to `sliceRows`
  * rows. The next slice is read while the caller uses the current one.
  */
 export async function* slices(
@@ -10,9 +10,8 @@ export async function* slices(
   bucket: Bucket,
   to: string | undefined,
   sliceRows: number,
-  from = "",
 ): AsyncGenerator<readonly (readonly [key: string, value: Uint8Array])[], void, undefined> {
-  let next = source.range(bucket, from, to, sliceRows);
+  let next = source.range(bucket, "", to, sliceRows);
   try {
     for (;;) {
       const rows = await next;

@@ -37,11 +37,6 @@ export const FINISHED_COMPACT_REVISION = "finishedCompactRev";
 export const STORAGE_VERSION = "storageVersion";
 /** A row in stores of c73ed26 and earlier releases. Nothing reads it, and it is in no hash. */
 export const VERSION_LOWERED = "quorateVersionLowered";
-/**
- * A row of this store alone (src/datadir/store-life.ts). Snapshots do not contain it, so it is in no hash or backup. Releases
- * before it treat it like any other row of the bucket. After a downgrade to one, members can differ in `Hash`, not in `HashKV`.
- */
-export const STORE_LIFE = "quorateStoreLife";
 
 // cluster
 
@@ -104,9 +99,10 @@ export function subOf(revisionKey: string): number {
   return uint64At(revisionKey, 9);
 }
 
-/** Whether the text can be a key of the bucket `key`. */
+/** Whether the text can be a key of the bucket `key`. A main revision has at most 53 bits, and a sub-revision 31. */
 export function isRevisionKey(key: string): boolean {
-  if (key.charCodeAt(8) !== 0x5f) return false;
+  if (key.charCodeAt(8) !== 0x5f || uint32At(key, 0) > 0x1f_ffff) return false;
+  if (uint32At(key, 9) !== 0 || key.charCodeAt(13) > 0x7f) return false;
   return key.length === REVISION_KEY_BYTES || (isTombstoneKey(key) && key.endsWith(TOMBSTONE_MARK));
 }
 

@@ -1,6 +1,6 @@
 import { readFileSync } from "node:fs";
 
-export type ThreadName = "load-thread" | "password-thread";
+export type ThreadName = "password-thread";
 
 /** The build puts the programs here, so that a thread can start after an upgrade has replaced or removed the files. */
 declare const BUNDLED_THREADS: Readonly<Record<ThreadName, string>> | undefined;

@@ -1,4 +1,3 @@
-import { stat } from "node:fs/promises";
 import { join } from "node:path";
 import type { Disk } from "../../storage/disk/disk.ts";
 import { openLevelBackend } from "../../storage/store/level-backend.ts";
@@ -54,28 +53,21 @@ async function defragment(
   const path = await stateOf(place, readOnlyDisk);
   const lock = await disk.lock(`${dataDir}/member/lock`);
   try {
-    const before = await sizeOf(path, readOnlyDisk);
-    const backend = await openLevelBackend(path, {
-      onCompacted: (part) => progress.at("defragmenting", part * before, before),
-    });
+    const backend = await openLevelBackend(path);
+    const before = backend.size().total;
     const stop = (): void => void backend.close();
     signal.addEventListener("abort", stop);
     try {
       signal.throwIfAborted();
-      await backend.compact();
-      signal.throwIfAborted();
+      await backend
+        .compact({ onProgress: (part) => progress.at("defragmenting", part * before, before) })
+        .finally(() => signal.throwIfAborted());
     } finally {
       signal.removeEventListener("abort", stop);
       await backend.close();
     }
-    return { before, after: await sizeOf(path, readOnlyDisk) };
+    return { before, after: backend.size().total };
   } finally {
     await lock.release();
   }
-}
-
-async function sizeOf(directory: string, disk: Disk): Promise<number> {
-  let bytes = 0;
-  for (const name of await disk.list(directory)) bytes += (await stat(join(directory, name))).size;
-  return bytes;
 }

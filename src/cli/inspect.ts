@@ -1,5 +1,5 @@
 import { parseArgs } from "node:util";
-import { openLevelShadow } from "../../storage/store/level-backend.ts";
+import { inspectLevelBackend } from "../../storage/store/level-backend.ts";
 import { hexId } from "../api/ids.ts";
 import type { EtcdData } from "../datadir/etcd-data.ts";
 import { type Inspected, inspectMember, type Judgement, judge } from "../datadir/inspection.ts";
@@ -46,7 +46,7 @@ export async function inspect(words: readonly string[], deps: SubcommandDeps): P
       inspected.push(
         await inspectMember(
           { dataDir, walDir },
-          { disk, openStore: openLevelShadow, userOf: (place) => userOf(place, disk) },
+          { disk, openStore: inspectLevelBackend, userOf: (place) => userOf(place, disk) },
         ),
       );
     }

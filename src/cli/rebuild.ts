@@ -1,5 +1,5 @@
 import { parseArgs } from "node:util";
-import { openLevelShadow } from "../../storage/store/level-backend.ts";
+import { inspectLevelBackend } from "../../storage/store/level-backend.ts";
 import { WalDamagedError } from "../../storage/wal/wal.ts";
 import { hexId } from "../api/ids.ts";
 import { type Config, parseConfig } from "../config/config.ts";
@@ -56,7 +56,7 @@ export async function rebuild(words: readonly string[], deps: SubcommandDeps): P
     const rebuilt = await rebuildState({ memberDir: memberDirOf(config), walDir: config.walDir, walOptions }, sources, {
       disk: deps.disk,
       openBackend: deps.openBackend,
-      openStore: openLevelShadow,
+      openStore: inspectLevelBackend,
       discardsOwnData,
       say: (text) => deps.err(`${text}\n`),
       signal: deps.interruption(),

@@ -43,7 +43,7 @@ export async function openSnapshotFile(
     const { bytes, hasHash } = await measure(file, path);
     if (check === "required" && !hasHash) throw new RestoreError(noHash(path));
     if (check !== "ignored" && hasHash) await checkHash(file, bytes, path, deps.progress, deps.signal);
-    const database: BoltFile = { path, size: async () => bytes, read: (into, position) => file.read(into, position) };
+    const database: BoltFile = { size: async () => bytes, read: (into, position) => file.read(into, position) };
     return {
       read: (work) => readUnchanged(path, before, hasHash, () => work(database)),
       close: () => file.close(),

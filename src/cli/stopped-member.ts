@@ -4,7 +4,7 @@ import type { Disk } from "../../storage/disk/disk.ts";
 import { nodeDiskUsage } from "../../storage/disk/disk-usage.ts";
 import type { LockedFile } from "../../storage/disk/kernel-locks.ts";
 import { hasOpenFilesIn, lockHolder } from "../../storage/disk/node-lock.ts";
-import { openLevelShadow } from "../../storage/store/level-backend.ts";
+import { inspectLevelBackend } from "../../storage/store/level-backend.ts";
 import { lookAtWal, readWal } from "../../storage/wal/wal-look.ts";
 import { parseConfig } from "../config/config.ts";
 import { ConfigError } from "../config/flag-values.ts";
@@ -82,7 +82,7 @@ export async function readStopped<T>(
   await refuseRunningMember(place, disk);
   const path = await stateOf(place, disk);
   try {
-    const backend = await openLevelShadow(path);
+    const backend = await inspectLevelBackend(path);
     if (backend === undefined) throw new RestoreError(`there is no state store in ${path}`);
     try {
       await applyLog(place, backend, deps);
@@ -120,7 +120,6 @@ async function applyLog(place: MemberPlace, backend: Backend, { disk, progress, 
     if (entry.index > log.hardState.commit && machine.confState.voters.length > 1) break;
     machine.apply(entry, () => false);
     left--;
-    if (backend.stagedBytes >= config.limits.flushAtBytes) await backend.flush();
   }
   if (left === 0) return;
   progress.say(

@@ -66,17 +66,6 @@ const defaults = {
   flushAtBytes: 8 << 20,
   /** Staged changes above which no entry is applied until a flush has ended. */
   stagedBytes: 128 << 20,
-  /** The saved index of the keys is renewed after so many changed rows. A start reads the newer ones in about a second. */
-  indexNewerRows: 100_000,
-  /** The same as a share of all keys. A larger index is written less often for the same number of changes. */
-  indexNewerShare: 0.05,
-  /** After about this time, the index is written on after a pause, so that requests hardly wait. */
-  indexSliceMs: 1,
-  indexPauseMs: 5,
-  /** The index is only saved if this remains free on the disk: for some files of the log and a flush of the store. */
-  indexFreeBytes: 512 << 20,
-  /** Delay before the index is saved again after a failure, or because of a further compaction. */
-  indexRestMs: 60_000,
   /** Snapshots that a leader sends at a time. Each reads the whole store. Another follower has to wait. */
   outgoingSnapshots: 2,
   /** Longest time that the log behind a sent snapshot is kept for its receiver. */

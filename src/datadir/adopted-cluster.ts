@@ -8,7 +8,7 @@
 import type { Entry } from "../../raft/types.ts";
 import type { Backend } from "../../storage/backend.ts";
 import { CLUSTER_VERSION, CONF_STATE, DOWNGRADE, memberKey, REMOVED_MEMBER } from "../../storage/schema.ts";
-import { createMemoryBackend } from "../../storage/store/memory-backend.ts";
+import { scratchStore } from "../../storage/store/memory-store.ts";
 import { confStateJson, memberJson, parseMemberJson } from "../../storage/stored-json.ts";
 import { ClusterState } from "../state/cluster.ts";
 import { decodeCommand, decodeConfChange } from "../state/entry.ts";
@@ -45,7 +45,7 @@ export function clusterOfSnapshot({ data, confState }: EtcdSnapshot): KnownClust
  * support the version of the cluster.
  */
 export function clusterAfter(known: KnownCluster, entries: readonly Entry[], maxLearners: number): Cluster {
-  const backend = createMemoryBackend();
+  const backend = scratchStore();
   if (known.version !== undefined) backend.put("cluster", CLUSTER_VERSION, Buffer.from(known.version));
   if (known.downgrade !== undefined) backend.put("cluster", DOWNGRADE, Buffer.from(known.downgrade));
   const cluster = new ClusterState(

@@ -129,8 +129,7 @@ async function build(member: EtcdMember, path: string, deps: AdoptionDeps): Prom
     try {
       const bolt = await openBolt(file);
       const keys = await startRestore(bolt);
-      // The store needs at most the space of etcd's database, so it is within the quota.
-      await backend.load(bolt, copyObserver(keys, member, deps), { isCompressed: false });
+      await backend.load(bolt, copyObserver(keys, member, deps));
       storeCluster(backend, member.cluster, member.listed);
       backend.put("meta", TERM, encodeUint64(member.applied.term));
       await backend.flush();

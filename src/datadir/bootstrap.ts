@@ -1,6 +1,6 @@
 import { must } from "../../raft/assert.ts";
 import type { ConfState, Entry, HardState, Restored } from "../../raft/types.ts";
-import type { Backend, OpenOptions } from "../../storage/backend.ts";
+import type { Backend } from "../../storage/backend.ts";
 import type { Disk } from "../../storage/disk/disk.ts";
 import type { MvccRestore } from "../../storage/mvcc/mvcc.ts";
 import { type MemberRecord, StoredJsonError } from "../../storage/stored-json.ts";
@@ -13,7 +13,6 @@ import { type Config, checkInitialCluster } from "../config/config.ts";
 import { ConfigError } from "../config/flag-values.ts";
 import { PeerCallError } from "../peer/transport.ts";
 import type { Env } from "../platform/env.ts";
-import { stateQuotaBytes } from "../platform/heap-limit.ts";
 import type { StateMachine } from "../state/machine.ts";
 import { type AdoptionDeps, adoptEtcd } from "./adoption.ts";
 import { HEAL_ADVICE, LostDataError, refuseHalfHealed } from "./damaged-data.ts";
@@ -34,10 +33,8 @@ import { membersAfter } from "./members-ahead.ts";
 import { openNospaceNote } from "./nospace-note.ts";
 import { reportEvery } from "./report-every.ts";
 import { restoreMachine } from "./restored-machine.ts";
-import { openIndex, saveIndex } from "./saved-index.ts";
 import { StartResources } from "./start-resources.ts";
 import { isRebuilt, isUndecided, memberDirOf, settleState, stateFiles } from "./state-files.ts";
-import { beginLife } from "./store-life.ts";
 
 /** Takes about two seconds to read. */
 const PROGRESS_LOG_BYTES = 256 << 20;
@@ -49,7 +46,7 @@ const NO_MEMBERS: ConfState = { voters: [], learners: [] };
 export interface BootDeps extends JoinDeps {
   readonly env: Pick<Env, "random">;
   readonly disk: Disk;
-  readonly openBackend: (path: string, options?: OpenOptions) => Promise<Backend>;
+  readonly openBackend: (path: string) => Promise<Backend>;
   readonly onWalSync?: WalOptions["onSync"];
   readonly onWalWrite?: WalOptions["onWrite"];
   /** Returns the configuration with the members that `config.discovery` leads to. Only needed if that is set. */
@@ -122,22 +119,10 @@ async function openData(
         `(quorate rebuild --data-dir DATA-DIR --endpoints CLIENT-URL), ${HEAL_ADVICE}, or restore a backup; nothing was changed`,
     );
   }
-  const backend = await deps.openBackend(state, { isJustWritten: adopted !== undefined });
+  const backend = await deps.openBackend(state);
   resources.backend = backend;
   if (isNew) resources.newState = state;
-  const saved = await openIndex(
-    disk,
-    memberDir,
-    backend,
-    log,
-    stateQuotaBytes(deps.heapBytes ?? Number.POSITIVE_INFINITY),
-  );
-  beginLife(backend, deps.env, saved?.point);
-  const machine = await restoreMachine(backend, config, log, deps.heapBytes, adopted ?? saved?.restore);
-  if (saved !== undefined) {
-    const { keyCount, seenRows } = machine.mvcc;
-    log.info({ keys: keyCount, "newer-rows": seenRows }, "used the saved index of the keys");
-  }
+  const machine = await restoreMachine(backend, config, log, deps.heapBytes, adopted);
   refuseNewerCluster(machine.cluster);
   if (!isLogThere) {
     refuseLostLog(config, machine);
@@ -147,7 +132,7 @@ async function openData(
   const opened = await openOrCreateLog(config, deps, backend, machine, planned);
   resources.wal = opened.wal;
   const nospaceNote = await openNospaceNote(disk, memberDir);
-  return { ...opened, nospaceNote, saveIndex: (options) => saveIndex(disk, memberDir, backend, machine, options) };
+  return { ...opened, nospaceNote };
 }
 
 function walOptionsOf(config: Config, deps: BootDeps): WalOptions {
@@ -188,7 +173,7 @@ async function openOrCreateLog(
   backend: Backend,
   machine: StateMachine,
   planned: Start | undefined,
-): Promise<Omit<MemberData, "unlock" | "saveIndex" | "nospaceNote">> {
+): Promise<Omit<MemberData, "unlock" | "nospaceNote">> {
   const applied = { index: machine.appliedIndex, term: machine.appliedTerm };
   const replay = await openWal(deps.disk, config.walDir, applied, walOptionsOf(config, deps));
   if (replay === undefined)
@@ -230,7 +215,7 @@ async function createLog(
   backend: Backend,
   machine: StateMachine,
   { log: first, ...start }: Start,
-): Promise<Omit<MemberData, "unlock" | "saveIndex" | "nospaceNote">> {
+): Promise<Omit<MemberData, "unlock" | "nospaceNote">> {
   const metadata = { nodeID: start.memberId, clusterID: start.clusterId };
   const { hardState = NO_HARD_STATE, entries } = first;
   const batch = { ...first, mustSync: true };

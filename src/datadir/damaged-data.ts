@@ -10,7 +10,7 @@
  * After a crash before step 5, the healing starts again, and step 3 uses the next N.
  */
 import type { Disk } from "../../storage/disk/disk.ts";
-import { isStoreDamage } from "../../storage/store/level-errors.ts";
+import { isStoreDamage } from "../../storage/store/errors.ts";
 import { type LogPoint, WalDamagedError, type WalMetadata } from "../../storage/wal/wal.ts";
 import { createWal } from "../../storage/wal/wal-log.ts";
 import type { Config } from "../config/config.ts";

@@ -3,7 +3,7 @@ import { NONE } from "../../raft/types.ts";
 import type { Backend, Bucket } from "../../storage/backend.ts";
 import type { Disk } from "../../storage/disk/disk.ts";
 import { restoreMvcc } from "../../storage/mvcc-walk.ts";
-import { createMemoryBackend } from "../../storage/store/memory-backend.ts";
+import { scratchStore } from "../../storage/store/memory-store.ts";
 import { lookAtWal, mismatchOf, type WalLook } from "../../storage/wal/wal-look.ts";
 import { ClusterState } from "../state/cluster.ts";
 import type { ClusterMember } from "../state/machine.ts";
@@ -173,7 +173,7 @@ async function readStore(path: string, openStore: InspectionDeps["openStore"]): 
   try {
     backend = await openStore(path);
     if (backend === undefined) {
-      return { kind: "missing", cluster: new ClusterState(createMemoryBackend(), NO_LIMIT, [], []) };
+      return { kind: "missing", cluster: new ClusterState(scratchStore(), NO_LIMIT, [], []) };
     }
     const { mvcc } = await restoreMvcc(backend);
     const rows = backend.snapshot();

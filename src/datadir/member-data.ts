@@ -5,7 +5,6 @@ import type { LogPoint, Wal } from "../../storage/wal/wal.ts";
 import type { StateMachine } from "../state/machine.ts";
 import type { MembershipFrom } from "./members-ahead.ts";
 import type { NospaceNote } from "./nospace-note.ts";
-import type { SaveOptions } from "./saved-index.ts";
 
 /** The data of this member, opened at its start. */
 export interface MemberData {
@@ -29,8 +28,6 @@ export interface MemberData {
   readonly ahead: MembershipFrom;
   /** The end of the old log, if this start made the member a cluster of one. */
   readonly forcedBehind: LogPoint | undefined;
-  /** Makes the next start faster. Without options, the member must have stopped, and the whole state must be on disk. */
-  readonly saveIndex: (options?: SaveOptions) => Promise<void>;
   readonly nospaceNote: NospaceNote;
   /** Releases the locks of the data and WAL directories. Must be called last. */
   readonly unlock: () => Promise<void>;

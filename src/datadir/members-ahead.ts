@@ -1,6 +1,6 @@
 import { ENTRY_CONF_CHANGE, type Entry } from "../../raft/types.ts";
 import { memberKey, REMOVED_MEMBER } from "../../storage/schema.ts";
-import { createMemoryBackend } from "../../storage/store/memory-backend.ts";
+import { scratchStore } from "../../storage/store/memory-store.ts";
 import { memberJson } from "../../storage/stored-json.ts";
 import { ClusterState } from "../state/cluster.ts";
 import { decodeConfChange } from "../state/entry.ts";
@@ -12,7 +12,7 @@ import type { Cluster } from "../state/machine.ts";
  */
 export function membersAfter(cluster: Cluster, entries: readonly Entry[], maxLearners: number): Cluster {
   const ahead = new ClusterState(
-    createMemoryBackend(),
+    scratchStore(),
     maxLearners,
     cluster.members().map((member) => [memberKey(member.id), Buffer.from(memberJson(member))] as const),
     cluster.removed().map((id) => [memberKey(id), REMOVED_MEMBER] as const),

@@ -4,7 +4,7 @@ import { createMvccRestore } from "../../storage/mvcc/restore.ts";
 import { restoreMvcc } from "../../storage/mvcc-walk.ts";
 import { slices } from "../../storage/row-slices.ts";
 import { BUCKETS } from "../../storage/schema.ts";
-import { createMemoryBackend } from "../../storage/store/memory-backend.ts";
+import { scratchStore } from "../../storage/store/memory-store.ts";
 import type { Config } from "../config/config.ts";
 import { checkHeap } from "../platform/heap-limit.ts";
 import type { Logger } from "../platform/log.ts";
@@ -16,28 +16,28 @@ import { reportEvery } from "./report-every.ts";
 const PROGRESS_ROWS = 200_000;
 const SLICE_ROWS = 1_000;
 
-/** Reads the whole store, or what `begun` still needs of it. Throws if its keys do not fit into a heap of `heapBytes`. */
+/** Reads the whole store, unless `complete` already has its keys. Throws if its keys do not fit into a heap of `heapBytes`. */
 export async function restoreMachine(
   backend: Backend,
   config: Config,
   log: Logger,
   heapBytes = Number.POSITIVE_INFINITY,
-  begun?: MvccRestore,
+  complete?: MvccRestore,
 ): Promise<StateMachine> {
-  checkHeap(heapBytes, begun?.heapBytes ?? 0);
+  checkHeap(heapBytes, complete?.heapBytes ?? 0);
   const onProgress = reportEvery(PROGRESS_ROWS, (rows) => log.info({ rows }, "reading the state store"));
   const onSlice = (rows: number, indexBytes: number): void => {
     checkHeap(heapBytes, indexBytes);
     onProgress(rows);
   };
-  const restored = await restoreMvcc(backend, onSlice, begun);
+  const restored = complete?.finish(backend) ?? (await restoreMvcc(backend, onSlice));
   const rows = await rowsBesideKeys(backend);
   return openStateMachine(backend, restored.mvcc, restored.leased, rows, config.maxLearners);
 }
 
 /** Checks the rows of all buckets except the keys. Throws the same errors as a start with this data. Returns the alarms. */
 export function checkRowsBesideKeys(rows: BucketRows): Alarms {
-  const nothing = createMemoryBackend();
+  const nothing = scratchStore();
   return openStateMachine(nothing, createMvccRestore(nothing).finish().mvcc, new Map(), rows).alarms;
 }
 

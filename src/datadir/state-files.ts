@@ -37,8 +37,6 @@ export function stateFiles(memberDir: string): StateFiles {
 
 /** Step 2. */
 export async function nameState(disk: Disk, memberDir: string, point: LogPoint): Promise<void> {
-  // LevelDB syncs its files, but not the last rename of one of them.
-  await disk.syncDirectory(`${memberDir}/${NEW}`);
   await disk.rename(`${memberDir}/${NEW}`, `${memberDir}/${nameOf(point)}`);
   await disk.syncDirectory(memberDir);
 }
@@ -109,7 +107,6 @@ export async function stateToOpen(disk: Disk, memberDir: string, startOfLog: () 
  * member without a state.
  */
 export async function replaceState(disk: Disk, memberDir: string, aside: string): Promise<void> {
-  await disk.syncDirectory(`${memberDir}/${NEW}`);
   await putAside(disk, memberDir, aside);
   await disk.rename(`${memberDir}/${NEW}`, `${memberDir}/${STATE}`);
   await disk.syncDirectory(memberDir);

@@ -17,28 +17,25 @@ export const FILE_HASH_BYTES = 32;
 
 /** A snapshot of the store as of its construction. Its file is generated while it is read, in bounded memory. */
 export class OutgoingStore {
-  readonly #backend: Backend;
   readonly #rows: BackendSnapshot;
   #planning: Promise<unknown> = Promise.resolve();
   #chunks: AsyncGenerator<Buffer, void, undefined> | undefined;
 
   constructor(backend: Backend) {
-    this.#backend = backend;
     this.#rows = backend.snapshot();
   }
 
   /**
-   * Verifies the store's files, then calls `mayLeave`, which throws if the store must not be sent. Called once. Resolves
-   * with the file and its size. Rejects with the errors of Backend.verify and `mayLeave`, and with the signal's reason.
+   * Reads all rows, which checks their checksums, then calls `mayLeave`, which throws if the store must not be sent. Called once.
+   * Resolves with the file and its size. Rejects with the errors of the store and of `mayLeave`, and with the signal's reason.
    */
   async prepare(
     signal: AbortSignal,
     mayLeave: () => void = () => undefined,
   ): Promise<{ readonly bytes: number; readonly chunks: AsyncIterable<Buffer> }> {
     const prepare = async () => {
-      await this.#backend.verify(signal);
-      mayLeave();
       const plan = await planBolt(this.#rows, signal);
+      mayLeave();
       const chunks = writeBolt(plan, this.#rows);
       this.#chunks = chunks;
       return { bytes: plan.bytes, chunks };

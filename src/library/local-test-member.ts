@@ -1,6 +1,6 @@
 import type { Disk } from "../../storage/disk/disk.ts";
 import { MemoryDisk } from "../../storage/disk/memory-disk.ts";
-import { MemoryStores } from "../../storage/store/memory-stores.ts";
+import { openMemoryStore } from "../../storage/store/memory-store.ts";
 import type { Config } from "../config/config.ts";
 import type { Member } from "../member/member.ts";
 import { createNodeHost, type NodeHost } from "../node-host.ts";
@@ -32,7 +32,6 @@ export class LocalTestMember implements TestMember, Fellow {
   readonly #config: Config;
   readonly #deps: TestMemberDeps;
   readonly #peerUrl: string;
-  readonly #stores = new MemoryStores();
   #disk = new MemoryDisk();
   #running: RunningMember | undefined;
   /** Defined while the member should run. It does so a little later. */
@@ -144,8 +143,7 @@ export class LocalTestMember implements TestMember, Fellow {
       ...host,
       ...(isInMemory && {
         disk,
-        freeBytes: undefined,
-        openBackend: (path: string) => this.#stores.open(disk, path),
+        openBackend: (directory, onFailure) => openMemoryStore({ disk, directory, onFailure }),
       }),
       clock,
       resolveHost: async (name) => name,

@@ -1,4 +1,4 @@
-import type { Backend, OpenOptions } from "../../storage/backend.ts";
+import type { Backend } from "../../storage/backend.ts";
 import type { Disk } from "../../storage/disk/disk.ts";
 import { hexId } from "../api/ids.ts";
 import type { Config } from "../config/config.ts";
@@ -25,9 +25,7 @@ export interface Host {
   readonly log: Logger;
   readonly disk: Disk;
   /** `onFailure` is called when the open store fails. The member must then stop. */
-  readonly openBackend: (path: string, onFailure?: (error: unknown) => void, options?: OpenOptions) => Promise<Backend>;
-  /** The space on the disk of the data directory. Undefined if it is not limited. */
-  readonly freeBytes?: (() => Promise<number>) | undefined;
+  readonly openBackend: (path: string, onFailure?: (error: unknown) => void) => Promise<Backend>;
   readonly askPeer: (url: string, path: string, timeoutMs: number) => Promise<PeerResponse>;
   readonly resolveHost: (host: string) => Promise<string>;
   /** Finds the other members for the flags --discovery-... */
@@ -84,8 +82,7 @@ export async function openLife(
   // A forced cluster has no other members.
   const healing = config.heal && !config.forceNewCluster ? new SelfHealing(config, host, given) : undefined;
   const events = { ...given, onFatal: healing?.onFatal ?? given.onFatal };
-  const openBackend = (path: string, options?: OpenOptions): Promise<Backend> =>
-    host.openBackend(path, events.onFatal, options);
+  const openBackend = (path: string): Promise<Backend> => host.openBackend(path, events.onFatal);
   const { env, observer } = host;
   const onWalSync = () => {
     const startedAt = env.now();

@@ -44,8 +44,6 @@ export interface MemberDeps {
   /** The disk for received snapshots, and how to open a store built from one. Their failures are not fatal. */
   readonly disk: Disk;
   readonly openBackend: (path: string) => Promise<Backend>;
-  /** The space on the disk of the data directory. Undefined if it is not limited. */
-  readonly freeBytes?: (() => Promise<number>) | undefined;
   readonly createTransport: (identity: PeerIdentity, callbacks: PeerCallbacks) => Promise<PeerTransport>;
   readonly passwords: Passwords;
   readonly observer: Observer;
@@ -144,7 +142,6 @@ function createParts(
     clock,
     log,
     heapBytes,
-    freeBytes: deps.freeBytes,
     nospaceNote: data.nospaceNote,
     onFatal,
   });

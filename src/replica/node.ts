@@ -199,20 +199,19 @@ export class Node {
 
   /**
    * Stops the node. Resolves when the log and the applied state are on disk. After a failure, the state is not flushed,
-   * because the failure may have interrupted the apply of an entry. Returns whether the whole state is on disk.
+   * because the failure may have interrupted the apply of an entry.
    */
-  async stop(): Promise<boolean> {
+  async stop(): Promise<void> {
     if (this.#state === "running") this.#state = "stopping";
-    else if (this.#state !== "replaced") return false;
+    else if (this.#state !== "replaced") return;
     this.#endTimers();
     while (this.#appendsSince.length > 0 || this.#logReads.size > 0 || this.#flusher.flushing !== undefined) {
       await Promise.all([this.#appended(), ...this.#logReads, this.#flusher.flushing]);
     }
-    if (this.#hasFailed() || this.#isReplaced()) return false;
+    if (this.#hasFailed() || this.#isReplaced()) return;
     this.#state = "stopped";
     this.#settleTurned();
     if (this.#deps.backend.stagedBytes > 0) await this.#deps.backend.flush();
-    return true;
   }
 
   #endTimers(): void {

@@ -10,8 +10,6 @@ import { hexId } from "../api/ids.ts";
 import { promised, type Waiter } from "../api/waiter.ts";
 import { type Config, requestTimeoutMs } from "../config/config.ts";
 import { type MemberData, release } from "../datadir/member-data.ts";
-import type { SaveOptions } from "../datadir/saved-index.ts";
-import { noteRemoved } from "../datadir/store-life.ts";
 import type { PeerTransport } from "../peer/transport.ts";
 import type { Env } from "../platform/env.ts";
 import type { Logger } from "../platform/log.ts";
@@ -210,20 +208,14 @@ export class Replica {
     return this.#confirming.done;
   }
 
-  /** Called when a part has removed compacted rows, in the same turn. */
+  /** Called when a part has removed compacted rows. */
   staged(): void {
-    noteRemoved(this.backend, this.machine.mvcc);
     this.#node.staged();
   }
 
   /** Resolves when all rows that are staged now are on disk. */
   flushed(): Promise<void> {
     return this.#node.flushed();
-  }
-
-  /** Saves the index of the keys for the next start, while the member works on. */
-  saveIndex(pause: SaveOptions["pause"]): Promise<void> {
-    return this.#data.saveIndex({ pause, flushed: () => this.flushed() });
   }
 
   /** Fails all current and future requests, so that clients ask another member. */
@@ -237,19 +229,10 @@ export class Replica {
     this.#isStopping = true;
     this.turnCallersAway();
     await Promise.all([...this.#parts.map((part) => part.stop?.()), this.#snapshots.stopSending()]);
-    const isOnDisk = await this.#node.stop();
+    await this.#node.stop();
     await this.transport.close();
     await this.#snapshots.stop();
-    if (isOnDisk) await this.#saveLastIndex();
     await release(this.#data);
-  }
-
-  async #saveLastIndex(): Promise<void> {
-    try {
-      await this.#data.saveIndex();
-    } catch (error) {
-      this.#log.warn({ error: String(error) }, "could not save the index of the keys; the next start will take longer");
-    }
   }
 
   #ticked(lateMs: number, writingSince: number | undefined): void {

@@ -2,8 +2,6 @@ import { BoltError } from "./format.ts";
 
 /** The part of a file that the reader uses. A DiskFile implements it. */
 export interface BoltFile {
-  /** Where another thread can open the same file. Undefined if it cannot. */
-  readonly path?: string;
   size(): Promise<number>;
   /**
    * Reads into `into` from `position` on. Resolves with the number of bytes, which is smaller only at the end of the

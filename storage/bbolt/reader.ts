@@ -41,7 +41,6 @@ export async function openBolt(file: BoltFile): Promise<BoltReader> {
   const roots = await trees.buckets();
   return {
     buckets: [...roots.keys()],
-    file: file.path === undefined ? undefined : { path: file.path, bytes: trees.meta.highWater * trees.meta.pageBytes },
 
     async range(bucket, from, to, limit) {
       assert(limit > 0, "a range of no rows was asked for");

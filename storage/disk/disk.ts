@@ -32,14 +32,14 @@ export interface Disk {
 }
 
 export interface DiskFile {
-  /** Where other threads can open the same file. Undefined if it is only in memory. */
-  readonly path?: string;
   size(): Promise<number>;
   /**
    * Reads into `into` from `position` on. Resolves with the number of bytes, which is smaller only at the end of the
    * file.
    */
   read(into: Uint8Array, position: number): Promise<number>;
+  /** The same, but blocks the event loop. Ten times as fast if the system has the data in memory. */
+  readNow(into: Uint8Array, position: number): number;
   /** Writes all of `from`. The data is readable at once, and durable after `sync`. */
   write(from: Uint8Array, position: number): Promise<void>;
   /**

@@ -7,7 +7,7 @@ export const SECTOR_BYTES = 512;
 const ZEROS = Buffer.alloc(4096);
 
 export interface DiskOperation {
-  readonly kind: keyof Disk | Exclude<keyof DiskFile, "path">;
+  readonly kind: keyof Disk | Exclude<keyof DiskFile, "readNow">;
   readonly path: string;
   /** The number of this operation on this disk, from 1 on. */
   readonly count: number;
@@ -225,6 +225,11 @@ class MemoryFile implements DiskFile {
 
   async read(into: Uint8Array, position: number): Promise<number> {
     await this.#enter("read");
+    return this.readNow(into, position);
+  }
+
+  /** Does not count as an operation, because it cannot wait. */
+  readNow(into: Uint8Array, position: number): number {
     const found = this.#node.content.subarray(position, position + into.length);
     into.set(found);
     return found.length;
@@ -283,7 +288,7 @@ class MemoryFile implements DiskFile {
     await this.#enter("close");
   }
 
-  async #enter(kind: Exclude<keyof DiskFile, "path">): Promise<void> {
+  async #enter(kind: Exclude<keyof DiskFile, "readNow">): Promise<void> {
     await this.#disk.before({ kind, path: this.#path, count: ++this.#disk.operations });
   }
 }

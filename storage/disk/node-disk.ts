@@ -1,3 +1,4 @@
+import { readSync } from "node:fs";
 import * as fs from "node:fs/promises";
 import { dirname } from "node:path";
 import { isError } from "../is-error.ts";
@@ -119,6 +120,18 @@ class NodeFile implements DiskFile {
       }
       return done;
     });
+  }
+
+  readNow(into: Uint8Array, position: number): number {
+    try {
+      let done = 0;
+      for (let read = 1; done < into.length && read > 0; done += read) {
+        read = readSync(this.#handle.fd, into, done, into.length - done, position + done);
+      }
+      return done;
+    } catch (error) {
+      throw new DiskError(`read at ${position} of`, this.path, error);
+    }
   }
 
   async write(from: Uint8Array, position: number): Promise<void> {

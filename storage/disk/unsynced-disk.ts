@@ -28,6 +28,10 @@ class UnsyncedFile implements DiskFile {
     return this.#file.read(into, position);
   }
 
+  readNow(into: Uint8Array, position: number): number {
+    return this.#file.readNow(into, position);
+  }
+
   write(from: Uint8Array, position: number): Promise<void> {
     return this.#file.write(from, position);
   }

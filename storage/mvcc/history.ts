@@ -10,6 +10,15 @@ import { DeleteEvent, missingRow, storedKey } from "./stored-pair.ts";
  */
 
 /**
+ * Revisions between `after` and `before` that never existed. Only `etcdutl snapshot restore --bump-revision` creates
+ * such a gap, of about a billion revisions. `history` skips it.
+ */
+export interface Gap {
+  readonly after: number;
+  readonly before: number;
+}
+
+/**
  * The number of changes in each of the latest revisions. For older ones, it only remembers whether there was a single
  * change, which needs one bit. If the number is unknown, the end of a revision is found by two lookups that find no row.
  */

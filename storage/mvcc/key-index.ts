@@ -1,5 +1,4 @@
-import { assert, must } from "../../raft/assert.ts";
-import type { IndexPart } from "./content.ts";
+import { assert } from "../../raft/assert.ts";
 import type { KeyVersion } from "./mvcc.ts";
 
 /**
@@ -78,13 +77,8 @@ const REVISION_BYTES = 24;
 
 /** The heap for which this key counts. */
 export function heapBytes(key: string, index: KeyIndex | undefined): number {
-  return index === undefined ? 0 : heapBytesOf(key.length, index);
-}
-
-/** The same for a key of this length. An undefined index is an OnlyVersion. */
-export function heapBytesOf(keyBytes: number, index: KeyIndex | undefined): number {
-  let bytes = KEY_BYTES + keyBytes;
-  if (index === undefined) return bytes;
+  if (index === undefined) return 0;
+  let bytes = KEY_BYTES + key.length;
   if (index.revisions === undefined) return index.endMain === undefined ? bytes : bytes + END_BYTES;
   for (let part: Generation | undefined = index; part !== undefined; part = part.older) {
     bytes += PART_BYTES + (part.revisions.length / 2) * REVISION_BYTES;
@@ -107,14 +101,6 @@ export function latest(index: KeyIndex): { readonly createRevision: number; read
   assert(isLive(index), "the latest version of a deleted key was asked for");
   if (index.revisions === undefined) return index;
   return { createRevision: index.createRevision, version: index.firstVersion + index.revisions.length / 2 - 1 };
-}
-
-/** Whether the index already has the change of this revision, or a later one. */
-export function includes(index: KeyIndex, main: number, sub: number): boolean {
-  const { revisions } = index;
-  const newestMain = revisions === undefined ? (index.endMain ?? index.main) : lastMain(index);
-  if (newestMain !== main) return newestMain > main;
-  return (revisions === undefined ? (index.endMain === undefined ? index.sub : index.endSub) : lastSub(index)) >= sub;
 }
 
 export function put(index: KeyIndex | undefined, main: number, sub: number): KeyIndex {
@@ -406,26 +392,3 @@ function newestUpTo(revisions: readonly number[], revision: number): number {
 
 /** An index without a history. */
 export type SmallIndex = OnlyVersion | EndedVersion;
-
-/** Returns the generations of the index, the newest first. */
-export function partsOf(index: KeyIndex): readonly IndexPart[] {
-  if (index.revisions === undefined) return [index];
-  const parts: IndexPart[] = [];
-  for (let part: Generation | undefined = index; part !== undefined; part = part.older) {
-    const { createRevision, firstVersion, revisions, closed } = part;
-    parts.push({ createRevision, firstVersion, revisions, closed });
-  }
-  return parts;
-}
-
-/** The reverse of `partsOf`. */
-export function joinedParts(parts: readonly IndexPart[]): KeyIndex {
-  const [newest] = parts;
-  if (newest !== undefined && newest.revisions === undefined) return newest as SmallIndex;
-  let joined: Generation | undefined;
-  for (let i = parts.length - 1; i >= 0; i--) {
-    const part = parts[i] as Omit<Generation, "older">;
-    joined = { ...part, older: joined };
-  }
-  return must(joined, "an index without parts");
-}

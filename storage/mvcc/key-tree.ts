@@ -44,55 +44,8 @@ export class KeyTree {
   #known = 0;
   #size = 0;
 
-  /** Returns a tree with these leaves, which must not be empty. Throws if their keys do not ascend. */
-  static of(leaves: Iterable<PackedLeaf>): KeyTree {
-    const tree = new KeyTree();
-    let nodes: Split[] = [];
-    let before: PackedLeaf | undefined;
-    for (const leaf of leaves) {
-      tree.#size += leaf.count;
-      nodes.push({ key: before === undefined ? "" : keyBetween(before, leaf), right: leaf });
-      if (before !== undefined) before.next = leaf;
-      before = leaf;
-    }
-    while (nodes.length > 1) nodes = parentsOf(nodes);
-    const [root] = nodes;
-    if (root !== undefined) tree.#root = root.right;
-    return tree;
-  }
-
   get size(): number {
     return this.#size;
-  }
-
-  /**
-   * Returns up to `maxLeaves` leaves with the keys from `from` on, and the key with which to continue. They are valid until the
-   * tree changes.
-   */
-  slice(
-    from: string,
-    maxLeaves: number,
-  ): { readonly leaves: readonly PackedLeaf[]; readonly next: string | undefined } {
-    const leaves: PackedLeaf[] = [];
-    let leaf: PackedLeaf | undefined = this.#leafOf(from);
-    const first = leaf.lowerBound(from);
-    if (first > 0) {
-      if (first < leaf.count) leaves.push(leaf.rest(first));
-      leaf = leaf.next;
-    }
-    for (; leaf !== undefined && leaves.length < maxLeaves; leaf = leaf.next) if (leaf.count > 0) leaves.push(leaf);
-    return { leaves, next: leaf?.keyAt(0) };
-  }
-
-  /** The keys that are not deleted, and the heap for which all keys count. */
-  measure(): { readonly liveCount: number; readonly heapBytes: number } {
-    let liveCount = 0;
-    let heapBytes = 0;
-    for (let leaf: PackedLeaf | undefined = this.#leafOf(""); leaf !== undefined; leaf = leaf.next) {
-      liveCount += leaf.countVisible(0, leaf.count, Number.POSITIVE_INFINITY);
-      heapBytes += leaf.heapBytes;
-    }
-    return { liveCount, heapBytes };
   }
 
   get(key: string): KeyIndex | undefined {
@@ -210,18 +163,6 @@ class Entry implements TreeEntry {
   versionAt(revision: number): KeyVersion | undefined {
     return this.leaf.versionAt(this.at, revision);
   }
-}
-
-/** Returns the nodes above these ones, each with its lowest key. Each gets about the same number of children. */
-function parentsOf(nodes: readonly Split[]): Split[] {
-  const parents = Math.ceil(nodes.length / (MAX_KEYS - MIN));
-  return Array.from({ length: parents }, (_, i) => {
-    const from = Math.floor((i * nodes.length) / parents);
-    const children = nodes.slice(from, Math.floor(((i + 1) * nodes.length) / parents));
-    const keys = new PackedLeaf();
-    for (const { key } of children.slice(1)) keys.insert(keys.count, key, NOTHING);
-    return { key: (children[0] as Split).key, right: { keys, children: children.map(({ right }) => right) } };
-  });
 }
 
 function parentOf(left: Node, { key, right }: Split): Inner {

@@ -6,7 +6,6 @@
  * All methods are synchronous. Values are the stored bytes of mvccpb.KeyValue and must not be modified.
  */
 import type { Backend } from "../backend.ts";
-import type { IndexCopy } from "./content.ts";
 
 export interface Revision {
   readonly main: number;
@@ -139,11 +138,6 @@ export interface Mvcc {
   /** The lowest pinned revision. */
   readonly oldestPin: number | undefined;
 
-  /** Begins a copy of the index. Must not be called inside a change. */
-  copyIndex(): IndexCopy;
-  /** Rows that were read to open this store, and that it has written since. */
-  readonly seenRows: number;
-
   readonly operations: Operations;
   readonly keyCount: number;
   /** The V8 heap for which keys and their revisions count, without values (key-index.ts). */
@@ -152,8 +146,6 @@ export interface Mvcc {
 
 /** Restores a store. The caller passes the rows of the `key` bucket in ascending order. */
 export interface MvccRestore {
-  /** All rows from this key on are needed. */
-  readonly next: string;
   row(key: string, value: Uint8Array): void;
   /** Like Mvcc.heapBytes, for the rows so far. */
   readonly heapBytes: number;

@@ -1,14 +1,5 @@
 import { EMPTY, putLatin1, putUint32LE, sizeUint, writeUint } from "../../proto/codec.ts";
-import type { LeafContent } from "./content.ts";
-import {
-  heapBytesOf,
-  isVisible,
-  joinedParts,
-  type KeyIndex,
-  partsOf,
-  type SmallIndex,
-  versionAt,
-} from "./key-index.ts";
+import { isVisible, type KeyIndex, type SmallIndex, versionAt } from "./key-index.ts";
 import {
   after,
   commonBytes,
@@ -102,11 +93,6 @@ export class PackedLeaf {
   /** Whether it must be split after the next insert. */
   get isFull(): boolean {
     return this.count >= MAX_KEYS || (this.#end >= MAX_BYTES && this.count > 1);
-  }
-
-  /** Whether a compaction would change nothing, because each key has a single version. */
-  get isWithoutHistory(): boolean {
-    return this.#others === 0;
   }
 
   /** Whether both leaves fit into one. */
@@ -231,51 +217,6 @@ export class PackedLeaf {
   remove(at: number): void {
     this.#forget(this.#kindAt(at));
     this.#drop(at);
-  }
-
-  /** Returns a leaf with this content. */
-  static with({ count, prefixBytes, newest, others, block, histories }: LeafContent): PackedLeaf {
-    const leaf = new PackedLeaf();
-    leaf.count = count;
-    leaf.#prefixBytes = prefixBytes;
-    leaf.#newest = newest;
-    leaf.#others = others;
-    leaf.#bytes = block;
-    leaf.#end = block.length;
-    if (histories.length > 0)
-      leaf.#onHeap = histories.map((parts) => (parts.length === 0 ? undefined : joinedParts(parts)));
-    return leaf;
-  }
-
-  /** The block is a view, which is valid until the leaf changes. */
-  get content(): LeafContent {
-    return {
-      count: this.count,
-      prefixBytes: this.#prefixBytes,
-      newest: this.#newest,
-      others: this.#others,
-      block: this.#bytes.subarray(0, this.#end),
-      histories: this.#onHeap.map((index) => (index === undefined ? [] : partsOf(index))),
-    };
-  }
-
-  /** Returns a new leaf with the keys from `at` on, and leaves this one unchanged. */
-  rest(at: number): PackedLeaf {
-    const copy = new PackedLeaf();
-    copy.#take([{ leaf: this, from: at, to: this.count }], true);
-    return copy;
-  }
-
-  /** The heap for which all keys count. */
-  get heapBytes(): number {
-    const bytes = this.#bytes;
-    let sum = 0;
-    for (let at = 0; at < this.count; at++) {
-      const restBytes = readUint(bytes, this.#position(at));
-      const isOnlyVersion = bytes[after + restBytes] === ONLY_VERSION;
-      sum += heapBytesOf(this.#prefixBytes + restBytes, isOnlyVersion ? undefined : this.indexAt(at));
-    }
-    return sum;
   }
 
   /** Moves all keys from `at` on to a new leaf, and returns it. `isFinal` means that this one will probably not grow. */

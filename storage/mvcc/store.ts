@@ -10,8 +10,7 @@ import {
   tombstoneKey,
 } from "../schema.ts";
 import { Compaction, type LoneTombstones } from "./compaction.ts";
-import type { CopyEnd, CopyStart, Gap, IndexCopy, LeafContent } from "./content.ts";
-import { type RecentChanges, readPut, readRevision } from "./history.ts";
+import { type Gap, type RecentChanges, readPut, readRevision } from "./history.ts";
 import {
   addedHeapBytes,
   isLive,
@@ -38,8 +37,6 @@ export interface StoreContent {
   readonly compactRevision: number;
   readonly pendingCompaction: number | undefined;
   readonly highestSubAtCompactRevision: number;
-  /** The rows that were read to open the store. */
-  readonly readRows: number;
 }
 
 /** Returns the upper bound of a range that is not a single key. */
@@ -97,7 +94,6 @@ export class Store implements Mvcc {
   #compactRevision: number;
   #pendingCompaction: number | undefined;
   #highestSubAtCompactRevision: number;
-  #seenRows: number;
   #compaction: Compaction | undefined;
   /**
    * Reads below this revision are no longer possible, because a compaction has started to drop the revisions that they
@@ -124,7 +120,6 @@ export class Store implements Mvcc {
     this.#pendingCompaction = restored.pendingCompaction;
     this.#highestSubAtCompactRevision = restored.highestSubAtCompactRevision;
     this.#trimmedTo = restored.compactRevision;
-    this.#seenRows = restored.readRows;
   }
 
   get currentRevision(): number {
@@ -141,10 +136,6 @@ export class Store implements Mvcc {
 
   get heapBytes(): number {
     return this.#heapBytes;
-  }
-
-  get seenRows(): number {
-    return this.#seenRows;
   }
 
   visit(
@@ -287,7 +278,6 @@ export class Store implements Mvcc {
     this.#change = undefined;
     if (events.length > 0) {
       this.#currentRevision = main;
-      this.#seenRows += events.length;
       this.#recent.set(main, events.length);
     }
     return { revision: this.#currentRevision, events };
@@ -409,16 +399,6 @@ export class Store implements Mvcc {
     return true;
   }
 
-  copyIndex(): IndexCopy {
-    assert(this.#change === undefined, "a copy of the index was begun inside a change");
-    const compacted = this.#pendingCompaction === undefined ? this.#compactRevision : -1;
-    return new TreeCopy(this.#tree, { revision: this.#currentRevision, compacted }, () => ({
-      revision: this.#currentRevision,
-      gaps: this.#gaps,
-      tombstones: this.#tombstones,
-    }));
-  }
-
   pin(revision: number): { release(): void } {
     const pin = { revision };
     this.#pins.add(pin);
@@ -433,32 +413,6 @@ export class Store implements Mvcc {
     let oldest: number | undefined;
     for (const { revision } of this.#pins) oldest = Math.min(oldest ?? revision, revision);
     return oldest;
-  }
-}
-
-/** Continues at a key, because leaves may be split and merged between two slices. */
-class TreeCopy implements IndexCopy {
-  readonly start: CopyStart;
-  readonly #tree: KeyTree;
-  readonly #end: () => CopyEnd;
-  #from: string | undefined = "";
-
-  constructor(tree: KeyTree, start: CopyStart, end: () => CopyEnd) {
-    this.#tree = tree;
-    this.start = start;
-    this.#end = end;
-  }
-
-  next(maxLeaves: number): readonly LeafContent[] {
-    if (this.#from === undefined) return [];
-    const { leaves, next } = this.#tree.slice(this.#from, maxLeaves);
-    this.#from = next;
-    return leaves.map(({ content }) => content);
-  }
-
-  get end(): CopyEnd {
-    assert(this.#from === undefined, "a copy of the index was ended before its last slice");
-    return this.#end();
   }
 }
 

@@ -43,32 +43,6 @@ export function storedKey(row: Uint8Array): string {
   return reader.latin1();
 }
 
-const VALUE_TAG = 42;
-
-/** Returns the row of the same pair without its value. Returns a damaged row unchanged. */
-export function withoutValue(row: Uint8Array): Uint8Array {
-  const reader = new Reader(row);
-  try {
-    while (reader.position < reader.end) {
-      const start = reader.position;
-      const tag = reader.tag(reader.end);
-      reader.skip(tag);
-      if (tag === VALUE_TAG) return without(row, start, reader.position);
-    }
-  } catch (error) {
-    if (!(error instanceof DecodeError)) throw error;
-  }
-  return row;
-}
-
-/** What remains is short, so a loop is faster than copying views. */
-function without(row: Uint8Array, from: number, to: number): Uint8Array {
-  const rest = Buffer.allocUnsafe(from + row.length - to);
-  for (let i = 0; i < from; i++) rest[i] = row[i] as number;
-  for (let i = to; i < row.length; i++) rest[from + i - to] = row[i] as number;
-  return rest;
-}
-
 export function decodeRow(row: Uint8Array): KeyValue {
   try {
     return decode(KeyValue, row);

@@ -1,147 +1,140 @@
-/** Opens the state store in LevelDB. */
-
-import { copyFile, mkdtemp, rm, symlink } from "node:fs/promises";
+/** Opens the state store on a real disk: its segments, and its table in LevelDB. */
+import { mkdtemp, readFile } from "node:fs/promises";
 import { tmpdir } from "node:os";
-import { join, resolve } from "node:path";
-import { ClassicLevel } from "classic-level";
-import { must } from "../../raft/assert.ts";
-import type { Backend, OpenOptions } from "../backend.ts";
-import { isError } from "../is-error.ts";
-import { bytesOfCopy, copyStore, hasRoomForCopy, removeCopy } from "./level-copy.ts";
-import { BackendError, damagedError, misread, openError } from "./level-errors.ts";
-import { checkLevelFiles } from "./level-files.ts";
-import { FORMAT_KEY, FORMATS, type LevelFormat, LevelLayout, NEWEST_FORMAT } from "./level-layout.ts";
-import { hasMarksAfterRows, isSplitWithinRow, type LevelFiles, levelFiles } from "./level-manifest.ts";
-import { LevelStore } from "./level-store.ts";
-import type { Level } from "./level-writer.ts";
+import { join } from "node:path";
+import { getHeapStatistics } from "node:v8";
+import type { Backend } from "../backend.ts";
+import type { Disk } from "../disk/disk.ts";
+import { nodeDisk, readOnlyNodeDisk } from "../disk/node-disk.ts";
+import { checkedFiles, isLevelName, type LevelFiles } from "../leveldb/manifest.ts";
+import { BackendError, openError } from "./errors.ts";
+import { checkRoom, copyFormat4 } from "./format-4.ts";
+import { openLevelTable, readLevelTable } from "./level-table.ts";
+import { isSegmentName } from "./segment-set.ts";
+import { SegmentStore, type StoreOptions } from "./segment-store.ts";
 
-/** A copy of this size takes about 10 s. A larger store with such marks only stays as slow as it is. */
-const MAX_OPTIONAL_COPY_BYTES = 256 << 20;
+/**
+ * The file with the name of the format. A store of format 4 is one LevelDB, whose file of this name lists its MANIFEST. So one
+ * rename ends a conversion, and keeps earlier versions away from the result.
+ */
+const MARK = "CURRENT";
+const FORMAT = "quorate 5";
+const TABLE = "table";
 
-export interface LevelBackendOptions extends OpenOptions {
-  /**
-   * Called once, with the first error of any operation on the open store. The operation itself also rejects or throws. A
-   * member with a failing disk must stop before it responds with incomplete data.
-   */
-  readonly onFailure?: (error: BackendError) => void;
-  /** Called from time to time with the number of rows while the store is copied (level-copy.ts). */
+/** Lists of 10,000 objects of 2 KB, or of 100,000 small ones, fit into half of it. */
+const LIST_CACHE_BYTES = 128 << 20;
+/** Of the heap limit, which src/platform/engine-flags.ts derives from the memory of the machine. */
+const LIST_CACHE_SHARE = 1 / 32;
+
+export interface LevelBackendOptions extends Omit<Partial<StoreOptions>, "directory"> {
+  /** Called from time to time with the number of rows while a store of format 4 is converted. */
   readonly onCopied?: (rows: number) => void;
-  /** Called when a copy that would have made the store faster has failed. The store is intact. */
-  readonly onCopyFailed?: (error: Error) => void;
-  /** Called after each step of `compact`, with the part of the store that is done, from 0 to 1. */
-  readonly onCompacted?: (part: number) => void;
 }
 
-/**
- * Reads and checks the whole store, unless this process has just written it. Creates it if the directory has none. Throws
- * BackendError.
- */
-export async function openLevelBackend(path: string, options: LevelBackendOptions = {}): Promise<Backend> {
-  const files = await checkedFiles(path, options);
+/** Reads and checks the whole store. Creates it if the directory has none, and converts an older one. Throws BackendError. */
+export async function openLevelBackend(directory: string, given: LevelBackendOptions = {}): Promise<Backend> {
+  const listCacheBytes = Math.min(LIST_CACHE_BYTES, getHeapStatistics().heap_size_limit * LIST_CACHE_SHARE);
+  const options = { disk: nodeDisk, listCacheBytes, ...given, directory };
+  const { disk } = options;
   try {
-    if (files !== undefined) await copyIfUseful(path, files, options);
-    return await openChecked(path, options);
-  } catch (error) {
-    throw openError(error, path);
-  }
-}
-
-async function copyIfUseful(path: string, files: LevelFiles, options: LevelBackendOptions): Promise<void> {
-  await removeCopy(path);
-  if (isSplitWithinRow(files.version)) return copyInPlace(path, files, options);
-  if (!hasMarksAfterRows(files.version, new LevelLayout(NEWEST_FORMAT).endOfRevisions)) return;
-  if (bytesOfCopy(files) > MAX_OPTIONAL_COPY_BYTES || !(await hasRoomForCopy(path, files))) return;
-  try {
-    await copyInPlace(path, files, options);
-  } catch (error) {
-    await removeCopy(path);
-    options.onCopyFailed?.(isError(error) ? error : new Error(String(error)));
-  }
-}
-
-async function openChecked(path: string, options: LevelBackendOptions): Promise<Backend> {
-  const db: Level = new ClassicLevel(path, { keyEncoding: "buffer", valueEncoding: "buffer" });
-  try {
-    await db.open();
-    if ((await formatOf(db, path)) === NEWEST_FORMAT) {
-      const store = new LevelStore(db, path, options);
-      await store.start();
-      return store;
+    if (!(await isMarked(disk, directory))) {
+      await prepare(options, directory, await checkedFiles(directory), given.onCopied);
+      await mark(disk, directory);
     }
+    const table = await openLevelTable(join(directory, TABLE), false);
+    const store = await SegmentStore.open(options, table);
+    await removeFormat4(disk, directory).catch((error: unknown) => store.close().then(() => Promise.reject(error)));
+    return store;
   } catch (error) {
-    await db.close();
-    throw error;
+    throw openError(error, directory);
   }
-  await db.close();
-  await copyInPlace(path, must(await levelFiles(path), "an opened store has no files"), options);
-  return await openChecked(path, options);
-}
-
-function copyInPlace(path: string, files: LevelFiles, { onCopied }: LevelBackendOptions): Promise<void> {
-  return copyStore(path, files, (copy) => openChecked(copy, {}), onCopied);
 }
 
 /**
- * Opens a store for inspection, without changing it. Returns undefined if there is none. Throws BackendError.
- *
- * LevelDB changes the files of a store when it opens it. So it gets a temporary directory with links to the tables, which
- * LevelDB never changes, and copies of the other files. Only tables that belong to the store are linked, because LevelDB
- * overwrites others.
+ * Opens a store without changing it. It must not be flushed. A store of format 4 is converted into a temporary directory. Returns
+ * undefined if there is no store. Throws BackendError.
  */
-export async function openLevelShadow(path: string): Promise<Backend | undefined> {
-  const files = await checkedFiles(path);
-  if (files === undefined) return undefined;
-  const shadow = await mkdtemp(join(tmpdir(), "quorate-shadow-"));
-  const remove = (): Promise<void> => rm(shadow, { recursive: true, force: true });
+export async function inspectLevelBackend(directory: string): Promise<Backend | undefined> {
+  const open = async (path: string): Promise<Backend> =>
+    SegmentStore.open({ disk: readOnlyNodeDisk, directory: path }, await readLevelTable(join(path, TABLE)));
+  let copy: string | undefined;
+  const remove = async (): Promise<void> => (copy === undefined ? undefined : nodeDisk.removeTree(copy));
   try {
-    for (const name of files.tables) await symlink(resolve(path, name), join(shadow, name));
-    for (const name of ["CURRENT", files.manifest, ...files.logs]) await copyFile(join(path, name), join(shadow, name));
-    const backend = isSplitWithinRow(files.version) ? await openLevelBackend(shadow) : await openChecked(shadow, {});
+    if (await isMarked(readOnlyNodeDisk, directory)) return await open(directory);
+    const files = await checkedFiles(directory);
+    if (files === undefined)
+      return (await nodeDisk.list(directory)).some(isSegmentName) ? await open(directory) : undefined;
+    copy = await mkdtemp(join(tmpdir(), "quorate-store-"));
+    await prepare({ disk: nodeDisk, directory: copy }, directory, files);
+    const backend = await open(copy);
     const close = backend.close.bind(backend);
     backend.close = () => close().finally(remove);
     return backend;
   } catch (error) {
     await remove();
-    throw openError(error, path);
+    throw openError(error, directory);
   }
 }
 
-/** Checks the files before LevelDB opens them, because it would change a damaged store. Undefined if there is no store. */
-async function checkedFiles(path: string, { isJustWritten }: OpenOptions = {}): Promise<LevelFiles | undefined> {
-  let files: LevelFiles | undefined;
+/** Throws if the mark names an unknown format. */
+async function isMarked(disk: Disk, directory: string): Promise<boolean> {
+  if (!(await disk.list(directory)).includes(MARK)) return false;
+  const format = (await readFile(join(directory, MARK), "latin1")).trimEnd();
+  if (format === FORMAT || !/^quorate \d+$/.test(format)) return format === FORMAT;
+  throw new BackendError(
+    `the state store ${directory} has format ${JSON.stringify(format)}, this program knows ${JSON.stringify(FORMAT)}: ` +
+      "run the version that wrote it, or let this member join again with an empty data directory",
+  );
+}
+
+async function mark(disk: Disk, directory: string): Promise<void> {
+  const next = join(directory, `${MARK}.new`);
+  await disk.removeTree(next);
+  const file = await disk.create(next);
+  await file
+    .write(Buffer.from(`${FORMAT}\n`), 0)
+    .then(() => file.sync())
+    .finally(() => file.close());
+  // LevelDB syncs its files, but not the last rename of one of them.
+  await disk.syncDirectory(join(directory, TABLE));
+  await disk.syncDirectory(directory);
+  await disk.rename(next, join(directory, MARK));
+  await disk.syncDirectory(directory);
+}
+
+/** Creates a store without its mark. If `files` are given, it gets the rows of this store of format 4 in `source`. */
+async function prepare(
+  options: StoreOptions,
+  source: string,
+  files: LevelFiles | undefined,
+  onCopied?: (rows: number) => void,
+): Promise<void> {
+  const { disk, directory } = options;
+  const removeCopy = async (): Promise<void> => {
+    const names = (await disk.list(directory)).filter((name) => name === TABLE || isSegmentName(name));
+    for (const name of names) await disk.removeTree(join(directory, name));
+  };
+  await disk.makeDirectory(directory);
+  if (files !== undefined) {
+    await removeCopy();
+    await checkRoom(source, files, directory);
+  }
+  // Every block is compressed that gets smaller, so that the copy does not take more of the quota than the original.
+  const table = await openLevelTable(join(directory, TABLE), true);
+  const store = await SegmentStore.open({ ...options, minSaving: 0, onFailure: undefined }, table);
   try {
-    files = await levelFiles(path);
+    if (files !== undefined) await copyFormat4(source, files, store, onCopied);
+    await store.close();
   } catch (error) {
-    throw openError(error, path);
+    await Promise.allSettled([store.close().finally(() => files && removeCopy())]);
+    throw error;
   }
-  if (isJustWritten) return files;
-  const { log, tables } = await checkLevelFiles(path, files?.logs);
-  // An incomplete table that a crash left does not belong to the store. LevelDB deletes it.
-  const damage = log ?? tables.find(({ file }) => files?.tables.includes(file));
-  if (damage !== undefined) throw damagedError(path, misread(damage));
-  return files;
 }
 
-async function formatOf(db: Level, path: string): Promise<LevelFormat> {
-  const marker = db.getSync(FORMAT_KEY);
-  if (marker !== undefined) {
-    const name = marker.toString("latin1");
-    const known = (FORMATS as readonly string[]).indexOf(name);
-    if (known >= 0) return (known + 1) as LevelFormat;
-    throw new BackendError(
-      `the state store ${path} has format ${JSON.stringify(name)}, this program knows ${JSON.stringify(FORMATS.at(-1))}: ` +
-        "run the version that wrote it, or let this member join again with an empty data directory",
-    );
+/** The files of a converted store, and its saved index. */
+async function removeFormat4(disk: Disk, directory: string): Promise<void> {
+  const isFormer = (name: string): boolean => isLevelName(name) || ["index", "index.new", "copy"].includes(name);
+  for (const name of await disk.list(directory)) {
+    if (name !== MARK && isFormer(name)) await disk.removeTree(join(directory, name));
   }
-  const keys = db.keys({ limit: 1 });
-  const foreign = await keys.next();
-  await keys.close();
-  if (foreign !== undefined) {
-    throw new BackendError(
-      `${path} contains a LevelDB that is not a state store of Quorate: choose another data directory`,
-    );
-  }
-  const value = Buffer.from(FORMATS[NEWEST_FORMAT - 1] as string);
-  await db.batch([{ type: "put", key: FORMAT_KEY, value }], { sync: true });
-  return NEWEST_FORMAT;
 }

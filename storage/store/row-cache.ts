@@ -1,54 +1,91 @@
-/** The memory overhead of a row. */
-const ROW_OVERHEAD_BYTES = 128;
+const SLAB_BYTES = 32 << 10;
+/** The cache has a slot for so many bytes of its largest size. */
+const BYTES_PER_SLOT = 1 << 10;
+/** A slot has the revision and the change of a row, the number of its slab, and its start and end in it. */
+const SLOT_NUMBERS = 5;
+const ENLARGED_MS = 60_000;
 
 /**
- * Caches the most recently read rows, up to `limitBytes`. There are two generations. A row that is found in the old one
- * moves to the young one. When the young one reaches half of the limit, it replaces the old one. So the rows need not
- * be sorted by their last use.
+ * Copies of the rows that were read last. A row has a single possible slot, and its value is in a slab that many rows share.
+ * So the cache has no objects for the garbage collector to trace. When it is full, the oldest slab is removed.
  */
 export class RowCache {
-  readonly #generationBytes: number;
-  #young = new Map<string, Uint8Array>();
-  #old = new Map<string, Uint8Array>();
-  #youngBytes = 0;
+  readonly #usualBytes: number;
+  readonly #enlargedBytes: number;
+  readonly #slots: Float64Array;
+  /** By their numbers, which ascend from 1. */
+  readonly #slabs = new Map<number, Buffer>();
+  #newest = 0;
+  #slab = Buffer.alloc(0);
+  #used = 0;
+  #bytes = 0;
+  /** Defined while the cache is enlarged. */
+  #timer: NodeJS.Timeout | undefined;
 
-  constructor(limitBytes: number) {
-    this.#generationBytes = limitBytes / 2;
+  constructor(usualBytes: number, enlargedBytes: number) {
+    this.#usualBytes = usualBytes;
+    this.#enlargedBytes = Math.max(usualBytes, enlargedBytes);
+    this.#slots = new Float64Array(SLOT_NUMBERS * Math.max(1, Math.ceil(this.#enlargedBytes / BYTES_PER_SLOT)));
   }
 
-  get(key: string): Uint8Array | undefined {
-    const row = this.#young.get(key);
-    if (row !== undefined) return row;
-    const older = this.#old.get(key);
-    if (older !== undefined) this.set(key, older);
-    return older;
+  get(main: number, change: number): Buffer | undefined {
+    const slots = this.#slots;
+    const at = this.#slotOf(main, change);
+    if (slots[at] !== main || slots[at + 1] !== change) return undefined;
+    return this.#slabs.get(slots[at + 2] as number)?.subarray(slots[at + 3], slots[at + 4]);
   }
 
-  /** `row` must not change afterwards, and must not be a view of a much larger buffer. */
-  set(key: string, row: Uint8Array): void {
-    const bytes = key.length + row.length + ROW_OVERHEAD_BYTES;
-    if (bytes > this.#generationBytes) return;
-    if (this.#youngBytes + bytes > this.#generationBytes) {
-      this.#old = this.#young;
-      this.#young = new Map();
-      this.#youngBytes = 0;
+  /** Returns the copy, which never changes. */
+  add(main: number, change: number, value: Buffer): Buffer {
+    if (this.#used + value.length > this.#slab.length) this.#addSlab(value.length);
+    const start = this.#used;
+    this.#slab.set(value, start);
+    this.#used += value.length;
+    const slots = this.#slots;
+    const at = this.#slotOf(main, change);
+    slots[at] = main;
+    slots[at + 1] = change;
+    slots[at + 2] = this.#newest;
+    slots[at + 3] = start;
+    slots[at + 4] = this.#used;
+    return this.#slab.subarray(start, this.#used);
+  }
+
+  delete(main: number, change: number): void {
+    const at = this.#slotOf(main, change);
+    if (this.#slots[at] === main) this.#slots[at + 2] = 0;
+  }
+
+  /** Consecutive revisions have consecutive slots, and the changes of one revision are spread. */
+  #slotOf(main: number, change: number): number {
+    return SLOT_NUMBERS * (((main + Math.imul(change, 20_251)) >>> 0) % (this.#slots.length / SLOT_NUMBERS));
+  }
+
+  #addSlab(neededBytes: number): void {
+    this.#slab = Buffer.allocUnsafeSlow(neededBytes > SLAB_BYTES / 4 ? neededBytes : SLAB_BYTES);
+    this.#used = 0;
+    this.#slabs.set(++this.#newest, this.#slab);
+    this.#bytes += this.#slab.length;
+    this.#trim();
+  }
+
+  #trim(): void {
+    const limit = this.#timer === undefined ? this.#usualBytes : this.#enlargedBytes;
+    for (let oldest = this.#newest - this.#slabs.size + 1; this.#bytes > limit; oldest++) {
+      this.#bytes -= (this.#slabs.get(oldest) as Buffer).length;
+      this.#slabs.delete(oldest);
     }
-    if (!this.#young.has(key)) this.#youngBytes += bytes;
-    this.#young.set(key, row);
   }
 
-  clear(): void {
-    this.#young = new Map();
-    this.#old = new Map();
-    this.#youngBytes = 0;
+  /** Called for each large range. Programs often list the same keys several times, or several do so at the same time. */
+  enlarge(): void {
+    if (this.#timer !== undefined) this.#timer.refresh();
+    else if (this.#enlargedBytes > this.#usualBytes) this.#timer = setTimeout(() => this.shrink(), ENLARGED_MS).unref();
   }
 
-  delete(key: string): void {
-    // Check the size first: a lookup has to compute the hash of a new key, and each put calls this.
-    if (this.#old.size > 0) this.#old.delete(key);
-    const row = this.#young.size > 0 ? this.#young.get(key) : undefined;
-    if (row === undefined) return;
-    this.#young.delete(key);
-    this.#youngBytes -= key.length + row.length + ROW_OVERHEAD_BYTES;
+  shrink(): void {
+    clearTimeout(this.#timer);
+    this.#timer = undefined;
+    this.#trim();
   }
 }

@@ -5,7 +5,7 @@ import { join } from "node:path";
 import { afterEach, beforeEach, describe, expect, test } from "vitest";
 import { lockPath } from "../../storage/disk/node-lock.ts";
 import { openLevelBackend } from "../../storage/store/level-backend.ts";
-import { createMemoryBackend } from "../../storage/store/memory-backend.ts";
+import { createMemoryBackend } from "../storage/memory-backend.ts";
 import { fillWithHistory, snapshotOf } from "./saved-state.ts";
 import { typed } from "./terminal.ts";
 

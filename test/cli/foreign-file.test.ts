@@ -5,7 +5,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { gzipSync } from "node:zlib";
 import { afterEach, beforeEach, expect, test } from "vitest";
-import { createMemoryBackend } from "../../storage/store/memory-backend.ts";
+import { createMemoryBackend } from "../storage/memory-backend.ts";
 import { fillWithHistory, snapshotOf } from "./saved-state.ts";
 import { typed } from "./terminal.ts";
 

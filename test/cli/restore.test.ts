@@ -14,9 +14,9 @@ import type { Disk } from "../../storage/disk/disk.ts";
 import { nodeDisk } from "../../storage/disk/node-disk.ts";
 import { CONF_STATE, CONSISTENT_INDEX, encodeUint64, memberKey, revisionKey, TERM } from "../../storage/schema.ts";
 import { openLevelBackend } from "../../storage/store/level-backend.ts";
-import { createMemoryBackend } from "../../storage/store/memory-backend.ts";
 import { memberJson } from "../../storage/stored-json.ts";
 import { FakeEnv } from "../platform/fake-env.ts";
+import { createMemoryBackend } from "../storage/memory-backend.ts";
 import { typed as typedAt } from "./terminal.ts";
 
 const ROWS = 500;

@@ -5,9 +5,9 @@ import { hasEtcdDatabase } from "../../src/datadir/etcd-data.ts";
 import { rowsBesideKeys } from "../../src/datadir/restored-machine.ts";
 import { v2StoreJson } from "../../src/datadir/v2-store.ts";
 import { memberKey, revisionKey } from "../../storage/schema.ts";
-import { createMemoryBackend } from "../../storage/store/memory-backend.ts";
 import { memberJson } from "../../storage/stored-json.ts";
 import type { EtcdRecord } from "../storage/etcd-log.ts";
+import { createMemoryBackend } from "../storage/memory-backend.ts";
 import { chooser, entries, METADATA, state } from "../storage/wal-fixtures.ts";
 import {
   addition,

@@ -7,9 +7,9 @@ import { PeerCallError } from "../../src/peer/transport.ts";
 import type { Backend } from "../../storage/backend.ts";
 import { MemoryDisk } from "../../storage/disk/memory-disk.ts";
 import { CONSISTENT_INDEX, encodeUint64, TERM } from "../../storage/schema.ts";
-import { createMemoryBackend } from "../../storage/store/memory-backend.ts";
 import { WalDamagedError } from "../../storage/wal/wal.ts";
 import { FakeEnv } from "../platform/fake-env.ts";
+import { createMemoryBackend } from "../storage/memory-backend.ts";
 import { batch, entries, state } from "../storage/wal-fixtures.ts";
 
 const PEERS = ["a=http://127.0.0.1:1", "b=http://127.0.0.1:2"].join();

@@ -11,9 +11,9 @@ import { PeerCallError } from "../../src/peer/transport.ts";
 import { Admission } from "../../src/replica/admission.ts";
 import type { ClusterMember } from "../../src/state/machine.ts";
 import { MemoryDisk } from "../../storage/disk/memory-disk.ts";
-import { createMemoryBackend, type MemoryBackend } from "../../storage/store/memory-backend.ts";
 import { memberJson } from "../../storage/stored-json.ts";
 import { FakeEnv } from "../platform/fake-env.ts";
+import { createMemoryBackend, type MemoryBackend } from "../storage/memory-backend.ts";
 import { batch, chooser, entries, state } from "../storage/wal-fixtures.ts";
 
 const URLS = [1, 2, 3].map((port) => `http://127.0.0.1:${port}`);

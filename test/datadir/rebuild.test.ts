@@ -28,12 +28,12 @@ import {
   SCHEDULED_COMPACT_REVISION,
   TERM,
 } from "../../storage/schema.ts";
-import { openLevelBackend, openLevelShadow } from "../../storage/store/level-backend.ts";
-import { createMemoryBackend } from "../../storage/store/memory-backend.ts";
+import { inspectLevelBackend, openLevelBackend } from "../../storage/store/level-backend.ts";
 import { confStateJson, memberJson } from "../../storage/stored-json.ts";
 import { createWal, openWal } from "../../storage/wal/wal-log.ts";
 import { lookAtWal } from "../../storage/wal/wal-look.ts";
 import { FakeEnv } from "../platform/fake-env.ts";
+import { createMemoryBackend } from "../storage/memory-backend.ts";
 import { batch, entries, METADATA, SMALL, state } from "../storage/wal-fixtures.ts";
 
 const OWN = METADATA.nodeID;
@@ -113,7 +113,7 @@ function deps(disk: Disk = nodeDisk, signal = new AbortController().signal): Reb
     disk,
     signal,
     openBackend: (path) => openLevelBackend(path),
-    openStore: openLevelShadow,
+    openStore: inspectLevelBackend,
     discardsOwnData: false,
     say: () => undefined,
     time: "now",
@@ -322,7 +322,7 @@ describe("quorate inspect", () => {
   const look = (name: string): Promise<Inspected> =>
     inspectMember(
       { dataDir: join(root, name), walDir: join(root, name, "member", "wal") },
-      { disk: readOnlyNodeDisk, openStore: openLevelShadow, userOf: async () => undefined },
+      { disk: readOnlyNodeDisk, openStore: inspectLevelBackend, userOf: async () => undefined },
     );
   const withStore = async (memberDir: string, index: number): Promise<void> => {
     const backend = await openLevelBackend(stateFiles(memberDir).state);
@@ -373,7 +373,7 @@ describe("quorate inspect", () => {
     const memberDir = await logOf("a", 20, 12);
     await damagedStore(memberDir);
     const place = { dataDir: join(root, "a"), walDir: join(memberDir, "wal") };
-    const deps = { disk: readOnlyNodeDisk, openStore: openLevelShadow };
+    const deps = { disk: readOnlyNodeDisk, openStore: inspectLevelBackend };
     const users = [undefined, { pid: undefined }];
     const found = await inspectMember(place, { ...deps, userOf: async () => users.shift() });
     expect(found).toMatchObject({ isRunning: true, runsAs: undefined, damage: [] });

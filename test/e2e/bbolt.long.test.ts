@@ -37,9 +37,9 @@ import {
   TERM,
   userKey,
 } from "../../storage/schema.ts";
-import { createMemoryBackend } from "../../storage/store/memory-backend.ts";
 import { memberJson } from "../../storage/stored-json.ts";
 import { rowsOf } from "../storage/bolt-files.ts";
+import { createMemoryBackend } from "../storage/memory-backend.ts";
 import { createRandom, type Random } from "../storage/random.ts";
 import type { ApiClient } from "./client.ts";
 import { type Cluster, createCluster, type MemberProcess, startCluster } from "./cluster.ts";

@@ -8,8 +8,8 @@ import { type Member, startMember } from "../../src/member/member.ts";
 import type { PeerTransport } from "../../src/peer/transport.ts";
 import { Observer } from "../../src/platform/observer.ts";
 import { MemoryDisk } from "../../storage/disk/memory-disk.ts";
-import { createMemoryBackend } from "../../storage/store/memory-backend.ts";
 import { FakeEnv } from "../platform/fake-env.ts";
+import { createMemoryBackend } from "../storage/memory-backend.ts";
 import { fakePasswords } from "./auth/fake-passwords.ts";
 
 const silent = { debug: () => undefined, info: () => undefined, warn: () => undefined, error: () => undefined };

@@ -10,9 +10,9 @@ import { Observer } from "../../src/platform/observer.ts";
 import type { Command } from "../../src/state/command.ts";
 import type { StateMachine } from "../../src/state/machine.ts";
 import { MemoryDisk } from "../../storage/disk/memory-disk.ts";
-import { createMemoryBackend, type MemoryBackend } from "../../storage/store/memory-backend.ts";
 import { FakeEnv } from "../platform/fake-env.ts";
 import { bucketRows } from "../state/harness.ts";
+import { createMemoryBackend, type MemoryBackend } from "../storage/memory-backend.ts";
 import { fakePasswords } from "./auth/fake-passwords.ts";
 
 /** A complete member, the only one of its cluster, on a disk in memory. */

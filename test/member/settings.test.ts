@@ -5,9 +5,9 @@ import { restoreMachine } from "../../src/datadir/restored-machine.ts";
 import { warnOfOtherLimit } from "../../src/member/cluster/learner-limit.ts";
 import { UnknownCommandError } from "../../src/state/unknown-command.ts";
 import { hashStore } from "../../storage/mvcc-walk.ts";
-import { createMemoryBackend } from "../../storage/store/memory-backend.ts";
 import { drawEntry } from "../state/commands.ts";
 import { dump } from "../state/harness.ts";
+import { createMemoryBackend } from "../storage/memory-backend.ts";
 import { createRandom } from "../storage/random.ts";
 
 const silent = { debug: () => undefined, info: () => undefined, warn: () => undefined, error: () => undefined };

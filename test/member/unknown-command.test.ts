@@ -13,8 +13,8 @@ import type { StateMachine } from "../../src/state/machine.ts";
 import { UnknownCommandError } from "../../src/state/unknown-command.ts";
 import { MemoryDisk } from "../../storage/disk/memory-disk.ts";
 import { CLUSTER_VERSION, CONSISTENT_INDEX, decodeUint64 } from "../../storage/schema.ts";
-import { createMemoryBackend, type MemoryBackend } from "../../storage/store/memory-backend.ts";
 import { FakeEnv } from "../platform/fake-env.ts";
+import { createMemoryBackend, type MemoryBackend } from "../storage/memory-backend.ts";
 import { fakePasswords } from "./auth/fake-passwords.ts";
 
 const silent = { debug: () => undefined, info: () => undefined, warn: () => undefined, error: () => undefined };

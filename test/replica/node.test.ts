@@ -7,9 +7,9 @@ import { Observer } from "../../src/platform/observer.ts";
 import { Node } from "../../src/replica/node.ts";
 import type { Applied, StateMachine } from "../../src/state/machine.ts";
 import type { Backend } from "../../storage/backend.ts";
-import { createMemoryBackend } from "../../storage/store/memory-backend.ts";
 import type { Wal, WalBatch } from "../../storage/wal/wal.ts";
 import { FakeEnv } from "../platform/fake-env.ts";
+import { createMemoryBackend } from "../storage/memory-backend.ts";
 
 /**
  * A cluster of one member: the real driver and the real Raft, with a log and a state machine that the test controls.

@@ -13,7 +13,6 @@ import {
 import { openBolt } from "../../storage/bbolt/reader.ts";
 import { planBolt, writeBolt } from "../../storage/bbolt/writer.ts";
 import { BUCKETS, revisionKey } from "../../storage/schema.ts";
-import { createMemoryBackend } from "../../storage/store/memory-backend.ts";
 import { withRows } from "../../storage/store/overlay.ts";
 import {
   boltFile,
@@ -29,6 +28,7 @@ import {
   sourceOf,
   writtenFile,
 } from "./bolt-files.ts";
+import { createMemoryBackend } from "./memory-backend.ts";
 import { createRandom, type Random } from "./random.ts";
 
 type Content = Record<string, readonly Row[]>;

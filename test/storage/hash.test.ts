@@ -5,7 +5,7 @@ import type { Mvcc } from "../../storage/mvcc/mvcc.ts";
 import { createMvccRestore } from "../../storage/mvcc/restore.ts";
 import { hashCompaction, hashKv, hashStore, restoreMvcc } from "../../storage/mvcc-walk.ts";
 import { BUCKETS } from "../../storage/schema.ts";
-import { createMemoryBackend, type MemoryBackend } from "../../storage/store/memory-backend.ts";
+import { createMemoryBackend, type MemoryBackend } from "./memory-backend.ts";
 
 let backend: MemoryBackend;
 let mvcc: Mvcc;

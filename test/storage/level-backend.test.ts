@@ -6,8 +6,8 @@ import { ClassicLevel } from "classic-level";
 import { afterAll, beforeAll, describe, expect, test } from "vitest";
 import type { Backend } from "../../storage/backend.ts";
 import { revisionKey } from "../../storage/schema.ts";
+import { BackendError } from "../../storage/store/errors.ts";
 import { openLevelBackend } from "../../storage/store/level-backend.ts";
-import { BackendError } from "../../storage/store/level-errors.ts";
 import { backendSuite } from "./backend-suite.ts";
 
 let root: string;

@@ -6,7 +6,7 @@ import { ClassicLevel } from "classic-level";
 import { afterEach, beforeEach, expect, test } from "vitest";
 import type { Bucket } from "../../storage/backend.ts";
 import { BUCKETS, revisionKey } from "../../storage/schema.ts";
-import { openLevelBackend, openLevelShadow } from "../../storage/store/level-backend.ts";
+import { inspectLevelBackend, openLevelBackend } from "../../storage/store/level-backend.ts";
 import { LevelDamagedError, levelFiles } from "../../storage/store/level-manifest.ts";
 import { sealed, sealedWithMark } from "../../storage/store/level-rows.ts";
 
@@ -67,16 +67,16 @@ test("damage in any byte of the MANIFEST is detected, except in its last record"
   }
 });
 
-test("openLevelShadow returns the rows without changing the store or the remains of a crash", async () => {
+test("inspectLevelBackend returns the rows without changing the store or the remains of a crash", async () => {
   writeFileSync(join(path, "000999.ldb"), "left by a crash");
   const before = fingerprint();
-  const shadow = await openLevelShadow(path);
+  const shadow = await inspectLevelBackend(path);
   for (let i = 0; i < 60; i++) expect(shadow?.get("key", `k${i}`)).toEqual(Buffer.alloc(200, i));
   shadow?.put("key", "k0", Buffer.from("changed"));
   await shadow?.flush();
   await shadow?.close();
   expect(fingerprint()).toEqual(before);
-  expect(await openLevelShadow(join(path, "nowhere"))).toBeUndefined();
+  expect(await inspectLevelBackend(join(path, "nowhere"))).toBeUndefined();
 });
 
 test("a damaged last record of the MANIFEST is distinguished from a torn one, because the files that it replaced are missing", async () => {

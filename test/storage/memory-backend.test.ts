@@ -1,6 +1,6 @@
 import { describe, expect, test } from "vitest";
-import { createMemoryBackend, type MemoryBackend } from "../../storage/store/memory-backend.ts";
 import { backendSuite } from "./backend-suite.ts";
+import { createMemoryBackend, type MemoryBackend } from "./memory-backend.ts";
 
 describe("memory backend", () => {
   const opened = new WeakMap<object, MemoryBackend>();

@@ -4,8 +4,8 @@ import type { KeyEvent, KeyVersion, Mvcc } from "../../storage/mvcc/mvcc.ts";
 import { createMvccRestore, storedCompactRevision } from "../../storage/mvcc/restore.ts";
 import { hashKv, restoreMvcc } from "../../storage/mvcc-walk.ts";
 import { revisionKey, subOf, successor } from "../../storage/schema.ts";
-import { createMemoryBackend, type MemoryBackend } from "../../storage/store/memory-backend.ts";
 import { agree } from "../agree.ts";
+import { createMemoryBackend, type MemoryBackend } from "./memory-backend.ts";
 import {
   change,
   compacted,

@@ -12,7 +12,7 @@ import {
   SCHEDULED_COMPACT_REVISION,
   tombstoneKey,
 } from "../../storage/schema.ts";
-import { createMemoryBackend, type MemoryBackend } from "../../storage/store/memory-backend.ts";
+import { createMemoryBackend, type MemoryBackend } from "./memory-backend.ts";
 
 let backend: MemoryBackend;
 let mvcc: Mvcc;

@@ -7,7 +7,7 @@ import type { WatchHub, WatchStream } from "../../src/watch/hub.ts";
 import { createWatchHub, type WatchLimits, type WatchSource } from "../../src/watch/watch-hub.ts";
 import type { Mvcc } from "../../storage/mvcc/mvcc.ts";
 import { createMvccRestore } from "../../storage/mvcc/restore.ts";
-import { createMemoryBackend } from "../../storage/store/memory-backend.ts";
+import { createMemoryBackend } from "../storage/memory-backend.ts";
 
 /** A store with a hub on top, as the driver holds them: every change is published at once. */
 export interface Bench {

@@ -6,8 +6,6 @@ import { STORED_HASHES } from "./kv-hashes.ts";
 export interface CompactorDeps {
   readonly env: Env;
   readonly mvcc: Mvcc;
-  /** Whether a snapshot of the state store is open, for a backup, a hash or another member. */
-  readonly hasSnapshots: () => boolean;
   readonly batchKeys: number;
   readonly pauseMs: number;
   /** Computes and stores the hash of a compaction (N-5). */
@@ -18,11 +16,6 @@ export interface CompactorDeps {
   readonly onFatal: (error: unknown) => void;
 }
 
-/**
- * A removal waits at most this long for open snapshots of the store. When it continues, the store keeps the removed
- * rows for the snapshots in memory, up to a limit.
- */
-const SNAPSHOT_WAIT_MS = 3_600_000;
 /** Keys that are processed in one turn of the event loop, whatever the size of a batch. This takes about a millisecond. */
 const KEYS_PER_TURN = 250;
 
@@ -40,7 +33,7 @@ export class Compactor {
   /** Accepted compactions without a hash, oldest first. There are at most as many as hashes are stored. */
   readonly #unhashed: { readonly target: number; readonly previous: number }[] = [];
   #job: Promise<void> | undefined;
-  /** Whether the removal waits for a snapshot or a range, which a slow client may read. */
+  /** Whether the removal waits for a range, which a slow client may read. */
   #isBlocked = false;
   #stopped = false;
   /** Ends the pause between two slices, if there is one. */
@@ -102,7 +95,6 @@ export class Compactor {
 
   async #remove(): Promise<void> {
     const { env, mvcc, batchKeys } = this.#deps;
-    let removedAt = env.now();
     let keysLeft = batchKeys;
     while (!this.#stopped && mvcc.pendingCompaction !== undefined) {
       // There is no `await` between this check and the slice. So no compaction without a hash can be accepted in
@@ -112,10 +104,9 @@ export class Compactor {
         await this.#deps.storeHash(unhashed.target, unhashed.previous);
         continue;
       }
-      const mustWait = this.#deps.hasSnapshots() && env.now() < removedAt + SNAPSHOT_WAIT_MS;
-      this.#isBlocked = mustWait || (mvcc.oldestPin ?? mvcc.pendingCompaction) < mvcc.pendingCompaction;
+      this.#isBlocked = (mvcc.oldestPin ?? mvcc.pendingCompaction) < mvcc.pendingCompaction;
       if (!this.#isBlocked) {
-        removedAt = env.now();
+        const removedAt = env.now();
         const keys = Math.min(keysLeft, KEYS_PER_TURN);
         const done = mvcc.compactSlice(keys);
         this.#deps.onStaged(env.now() - removedAt);

@@ -8,19 +8,17 @@ export interface DefragmenterDeps {
   readonly log: Logger;
   readonly quotaBytes: number | undefined;
   readonly size: () => BackendSize;
-  readonly deletedRows: () => number;
-  /** The number of keys in the index, as an estimate of the remaining rows. */
-  readonly keyCount: () => number;
+  readonly droppedBytes: () => number;
   readonly isNospace: () => boolean;
   /** Resolves when the accepted compactions have removed their revisions. */
   readonly removed: () => Promise<void>;
-  readonly flushed: () => Promise<void>;
-  readonly compact: () => Promise<void>;
+  /** Backend.compact. */
+  readonly compact: (minShare: number) => Promise<void>;
 }
 
-/** Smaller stores, and fewer deleted rows, are left to LevelDB's own compactions, unless the quota is near. */
-const MIN_STORE_BYTES = 8 << 20;
-const MIN_ROWS = 1_000;
+/** Less is only reclaimed near the quota. */
+const MIN_BYTES = 2 << 20;
+const USUAL_SHARE = 1 / 4;
 /**
  * A client waits this long for the end of a compaction. etcdctl gives up after 5 s, and the background reclaims what is removed
  * later.
@@ -30,19 +28,16 @@ const REMOVAL_WAIT_MS = 2_000;
 const FEW_ROWS_EVERY_MS = 30_000;
 
 /**
- * Reclaims the disk space of deleted rows. This rewrites the store without blocking reads or writes. It takes 1.2 s for
- * 400 MB, and a flush meanwhile takes up to 60 ms instead of 6 ms.
+ * Reclaims the disk space of deleted rows, by rewriting their segments. This does not block reads or writes.
  *
- * It runs in the background when a quarter of the rows is deleted. Near the quota, a smaller part is enough.
+ * It runs in the background when they take a quarter of the store, for the segments in which they take that much. Near the quota, a
+ * smaller share is enough.
  */
 export class Defragmenter {
   readonly #deps: DefragmenterDeps;
   #reclaiming: Promise<void> | undefined;
   #isAskedAgain = false;
   #reclaimedAt = Number.NEGATIVE_INFINITY;
-  /** The store does not know which rows were deleted before it was opened. */
-  #hasCompacted = false;
-  #compactions = 0;
   #stopped = false;
 
   constructor(deps: DefragmenterDeps) {
@@ -56,9 +51,8 @@ export class Defragmenter {
     const before = this.#deps.size().total;
     log.info({ "current-db-size-bytes": before }, "starting defragment");
     await this.#removedSoon();
-    await this.#deps.flushed();
     try {
-      await this.#compact();
+      await this.#deps.compact(0);
     } catch (error) {
       if (this.#stopped) throw errors.stopped;
       throw error;
@@ -87,25 +81,24 @@ export class Defragmenter {
    * it.
    */
   consider(): void {
-    if (this.#stopped || !this.#isWorthIt()) return;
-    if (this.#reclaiming !== undefined) {
-      this.#isAskedAgain = true;
-      return;
-    }
-    this.#start();
+    const minShare = this.#minShare();
+    const dropped = this.#deps.droppedBytes();
+    if (this.#stopped || dropped === 0 || dropped < minShare * this.#deps.size().inUse) return;
+    if (minShare === USUAL_SHARE && dropped < MIN_BYTES) return;
+    if (this.#reclaiming === undefined) this.#start(minShare);
+    else this.#isAskedAgain = true;
   }
 
   /** Resolves when the space of all rows that were deleted before the call is reclaimed, however few they are. */
   async reclaim(): Promise<void> {
     await this.#reclaiming;
-    const isNeeded = !this.#hasCompacted || this.#compactions > 0 || this.#deps.deletedRows() > 0;
-    if (isNeeded && this.#reclaiming === undefined && !this.#stopped) this.#start();
+    if (this.#deps.droppedBytes() > 0 && this.#reclaiming === undefined && !this.#stopped) this.#start(0);
     await this.#reclaiming;
   }
 
-  #start(): void {
+  #start(minShare: number): void {
     this.#isAskedAgain = false;
-    this.#reclaiming = this.#reclaim().finally(() => {
+    this.#reclaiming = this.#reclaim(minShare).finally(() => {
       this.#reclaiming = undefined;
       // Rows that were deleted meanwhile may still take space.
       if (this.#isAskedAgain) this.consider();
@@ -121,39 +114,24 @@ export class Defragmenter {
     this.#stopped = true;
   }
 
-  #isWorthIt(): boolean {
-    const { quotaBytes = Number.POSITIVE_INFINITY, keyCount, isNospace } = this.#deps;
-    const deleted = this.#deps.deletedRows();
+  #minShare(): number {
+    const { env, quotaBytes = Number.POSITIVE_INFINITY, isNospace } = this.#deps;
     const { inUse } = this.#deps.size();
+    if (!isNospace() && inUse < quotaBytes * 0.9) return inUse < quotaBytes * 0.5 ? USUAL_SHARE : 1 / 20;
     // The quota asks every second during an alarm. The store must not be rewritten for a few rows each time.
-    const isRare = this.#deps.env.now() >= this.#reclaimedAt + FEW_ROWS_EVERY_MS;
-    if (deleted === 0) return !this.#hasCompacted && this.#compactions === 0 && isRare && isNospace();
-    if (isNospace() || inUse >= quotaBytes * 0.9) return deleted >= keyCount() / 100 || isRare;
-    if (inUse >= quotaBytes * 0.5) return deleted >= keyCount() / 20;
-    return inUse >= MIN_STORE_BYTES && deleted >= MIN_ROWS && deleted >= keyCount() / 4;
+    return env.now() >= this.#reclaimedAt + FEW_ROWS_EVERY_MS ? 0 : 1 / 100;
   }
 
-  async #compact(): Promise<void> {
-    this.#compactions++;
-    try {
-      await this.#deps.compact();
-      this.#hasCompacted = true;
-    } finally {
-      this.#compactions--;
-    }
-  }
-
-  async #reclaim(): Promise<void> {
+  async #reclaim(minShare: number): Promise<void> {
     const { env, log } = this.#deps;
     const startedAt = env.now();
     const before = this.#deps.size().inUse;
     this.#reclaimedAt = startedAt;
     try {
-      await this.#deps.flushed();
-      await this.#compact();
+      await this.#deps.compact(minShare);
     } catch (error) {
-      // The member stops, or its disk failed. The store reports a failed disk to the member.
-      log.debug({ error: String(error) }, "the space of deleted rows was not given back");
+      // The disk is full, or it has failed. The store reports the latter to the member.
+      if (!this.#stopped) log.warn({ error: String(error) }, "the space of deleted rows was not given back");
       return;
     }
     const { inUse } = this.#deps.size();

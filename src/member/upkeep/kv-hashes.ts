@@ -1,8 +1,6 @@
 import { HASH_OF_NOTHING } from "../../../storage/mvcc/hash.ts";
 import type { Mvcc } from "../../../storage/mvcc/mvcc.ts";
-import { SnapshotLostError } from "../../../storage/store/changed-rows.ts";
 import { errors } from "../../api/errors.ts";
-import { refuseLost } from "../../replica/snapshots/databases.ts";
 
 export interface KvHash {
   readonly hash: number;
@@ -12,8 +10,6 @@ export interface KvHash {
 
 export interface KvHashesDeps {
   readonly mvcc: Mvcc;
-  /** Backend.verify. Called before a hash that must reflect the files on disk. */
-  readonly verify: (signal: AbortSignal) => Promise<void>;
   /** Computes HashKV (N-4) of a readable revision. Rejects with the signal's reason if that is aborted. */
   readonly hash: (revision: number, compactRevision: number, signal: AbortSignal) => Promise<number>;
   /** Computes the hash that a compaction stores (N-5). Called before the compaction removes any row. */
@@ -38,8 +34,8 @@ export class KvHashes {
   readonly #deps: KvHashesDeps;
   readonly #stopping = new AbortController();
   readonly #stored: KvHash[] = [];
-  /** Requested hashes, by revision and whether the files are verified first. */
-  readonly #running = new Map<string, Promise<KvHash>>();
+  /** Requested hashes, by revision. */
+  readonly #running = new Map<number, Promise<KvHash>>();
   #last: Promise<unknown> = Promise.resolve();
   /** The next hash of the whole store. Until it starts, new callers share it. */
   #nextOfStore: Promise<number> | undefined;
@@ -55,8 +51,7 @@ export class KvHashes {
 
   /**
    * Returns the hash at a revision; 0 means the current one. `isFresh` ignores stored hashes and reads the store.
-   * Rejects with an ApiError: future revision, compacted, too many requests, stopped, or too many changes of the store
-   * meanwhile.
+   * Rejects with an ApiError: future revision, compacted, too many requests, or stopped.
    */
   async ask(asked: number, isFresh = false): Promise<KvHash> {
     const { mvcc } = this.#deps;
@@ -70,25 +65,23 @@ export class KvHashes {
     const stored = asked === 0 || isFresh ? undefined : this.#stored.find((hash) => hash.hashRevision === revision);
     if (stored !== undefined) return stored;
     if (revision < mvcc.compactRevision) throw errors.compacted;
-    const question = `${revision} ${isFresh}`;
-    const shared = this.#running.get(question);
+    const shared = this.#running.get(revision);
     if (shared !== undefined) return await shared;
     if (this.#running.size >= this.#deps.maxPending) throw errors.tooManyRequests;
     const own = this.#inTurn(async (signal) => {
-      if (isFresh) await this.#deps.verify(signal);
       // A compaction may have removed the revision while this request waited.
       const { compactRevision } = mvcc;
       if (revision < compactRevision) throw errors.compacted;
-      const hash = await this.#deps.hash(revision, compactRevision, signal).catch(refuseLost);
+      const hash = await this.#deps.hash(revision, compactRevision, signal);
       return { hash, compactRevision, hashRevision: revision };
     });
-    this.#running.set(question, own);
+    this.#running.set(revision, own);
     try {
       return await own;
     } catch (error) {
       if (asked !== 0 || error !== errors.compacted) throw error;
     } finally {
-      this.#running.delete(question);
+      this.#running.delete(revision);
     }
     return await this.ask(0);
   }
@@ -97,22 +90,14 @@ export class KvHashes {
   askStore(): Promise<number> {
     this.#nextOfStore ??= this.#inTurn((signal) => {
       this.#nextOfStore = undefined;
-      return this.#deps.hashStore(signal).catch(refuseLost);
+      return this.#deps.hashStore(signal);
     });
     return this.#nextOfStore;
   }
 
-  /**
-   * Stores the hash of a compaction. Called before the compaction removes any row. If the store changes too much
-   * meanwhile, the compaction continues without a hash.
-   */
+  /** Stores the hash of a compaction. Called before the compaction removes any row. */
   async store(target: number, previous: number): Promise<void> {
-    const hash = await this.#inTurn((signal) => this.#deps.hashCompaction(target, previous, signal)).catch(
-      (error: unknown) => {
-        if (!(error instanceof SnapshotLostError)) throw error;
-      },
-    );
-    if (hash === undefined) return;
+    const hash = await this.#inTurn((signal) => this.#deps.hashCompaction(target, previous, signal));
     this.#stored.push({ hash, compactRevision: previous, hashRevision: target });
     if (this.#stored.length > STORED_HASHES) this.#stored.shift();
   }

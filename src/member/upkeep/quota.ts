@@ -15,12 +15,12 @@ export interface QuotaDeps {
   readonly quotaBytes: number | undefined;
   readonly alarm: NospaceAlarm;
   readonly memory: MemoryQuota;
-  /** Size of the store without a new measurement of the disk. Includes applied changes that are not flushed. */
+  /** Size of the store. Includes applied changes that are not flushed. */
   readonly knownBytes: () => number;
   /** Size of the proposals that are not applied. */
   readonly pendingBytes: () => number;
-  /** Flushes the store and measures it on disk, which updates `knownBytes`. */
-  readonly measure: () => Promise<unknown>;
+  /** Resolves when the applied changes are flushed. They are compressed then, so `knownBytes` may be lower. */
+  readonly flushed: () => Promise<unknown>;
   /** Resolves when this member has applied all entries that the cluster has committed before the call. */
   readonly caughtUp: () => Promise<void>;
   /** `pendingCompaction` is defined while compacted revisions are being removed. */
@@ -44,12 +44,12 @@ const REMOVAL_CHECK_MS = 20;
 /**
  * Enforces the quotas of this member's store, on disk (N-11, N-12) and in memory (memory-quota.ts).
  *
- * The disk quota counts the files of LevelDB, except those that wait for deletion, and the applied changes that are not
+ * The disk quota counts the files of the store, except those that wait for deletion, and the applied changes that are not
  * flushed. For a new request, it also counts the proposals that are not applied.
  *
  * The alarm NOSPACE stops the writes of the whole cluster. So a member that seems to be full first does what it can:
  *
- * 1. It measures the store, because changes since the last measurement count uncompressed.
+ * 1. It flushes the store, because the changes that are not flushed count uncompressed.
  * 2. It catches up with the cluster, because the entries that it has not applied may contain compactions.
  * 3. It waits until the compacted revisions are removed.
  * 4. It reclaims their disk space.
@@ -202,7 +202,6 @@ export class Quota {
     const { log, memberId, quotaBytes, alarm, memory, knownBytes, defragmenter, caughtUp, limits } = this.#deps;
     const hasRoom = (): boolean =>
       memory.share < limits.disarmShare && knownBytes() < this.#quotaBytes * limits.disarmShare;
-    // This also has the store measured again.
     defragmenter.consider();
     if (!alarm.mayClearOwn || !hasRoom() || this.#deps.env.now() < this.#clearFrom) return;
     await caughtUp();
@@ -216,9 +215,9 @@ export class Quota {
 
   /** Step 1. */
   async #fitsMeasured(fits: () => boolean): Promise<boolean> {
-    const { env, quotaBytes, measure } = this.#deps;
+    const { env, quotaBytes, flushed } = this.#deps;
     if (quotaBytes === undefined || env.now() < this.#fullUntil) return fits();
-    this.#measuring ??= measure().finally(() => {
+    this.#measuring ??= flushed().finally(() => {
       this.#measuring = undefined;
     });
     await this.#measuring;

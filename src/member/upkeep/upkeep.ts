@@ -13,7 +13,6 @@ import { Compactor } from "./compactor.ts";
 import { CorruptionAlarm } from "./corruption-alarm.ts";
 import { CorruptionCheck } from "./corruption-check.ts";
 import { Defragmenter } from "./defragmenter.ts";
-import { IndexSaver, type IndexSaverDeps } from "./index-saver.ts";
 import { KvHashes } from "./kv-hashes.ts";
 import { MemoryQuota } from "./memory-quota.ts";
 import { NospaceAlarm } from "./nospace-alarm.ts";
@@ -27,12 +26,11 @@ export interface UpkeepDeps {
   readonly log: Logger;
   /** Heap limit of this process. */
   readonly heapBytes: number;
-  readonly freeBytes: (() => Promise<number>) | undefined;
   readonly nospaceNote: NospaceNote;
   readonly onFatal: (error: unknown) => void;
 }
 
-/** Maintains the store: quotas, compaction, comparison with other members, backups, and the saved index. */
+/** Maintains the store: quotas, compaction, comparison with other members, and backups. */
 export class Upkeep implements Part {
   readonly corruptionAlarm: CorruptionAlarm;
   readonly defragmenter: Defragmenter;
@@ -44,7 +42,6 @@ export class Upkeep implements Part {
   readonly #compactor: Compactor;
   readonly #autoCompaction: AutoCompaction;
   readonly #corruptionCheck: CorruptionCheck;
-  readonly #indexSaver: IndexSaver;
   readonly #holdApplyShare: number;
   #compactRevision: number;
 
@@ -58,10 +55,7 @@ export class Upkeep implements Part {
     this.databases = createDatabases(config, replica, deps);
     this.hashes = createHashes(config, replica, deps);
     this.defragmenter = createDefragmenter(config, replica, deps, () => this.#compactor.finished());
-    this.#compactor = createCompactor(config, replica, deps, this.hashes, () => {
-      this.defragmenter.consider();
-      this.#indexSaver.observe();
-    });
+    this.#compactor = createCompactor(config, replica, deps, this.hashes, () => this.defragmenter.consider());
     this.#memory = new MemoryQuota(deps.heapBytes, {
       stateBytes: () => mvcc.heapBytes + leases.heapBytes,
       pendingBytes: () => proposals.heapBytes,
@@ -69,15 +63,11 @@ export class Upkeep implements Part {
     this.#quota = createQuota(config, replica, deps, this.#memory, this.defragmenter);
     this.#autoCompaction = createAutoCompaction(config, replica, deps);
     this.#corruptionCheck = createCorruptionCheck(config, replica, deps, this.hashes);
-    const save: IndexSaverDeps["save"] = (pause) => replica.saveIndex(pause);
-    this.#indexSaver = new IndexSaver({ ...deps, mvcc, limits: config.limits, save });
   }
 
   start(): void {
     this.#compactor.resume();
     for (const duty of [this.#quota, this.#autoCompaction, this.#corruptionCheck]) duty.start();
-    // The start may have read all rows, and there may be no entry for a long time.
-    this.#indexSaver.observe();
   }
 
   applied(): void {
@@ -89,7 +79,6 @@ export class Upkeep implements Part {
     this.#memory.check();
     this.corruptionAlarm.applied();
     this.#quota.observe();
-    this.#indexSaver.observe();
   }
 
   /** A member that catches up applies entries faster than it removes their history, which would exhaust its heap. */
@@ -99,13 +88,7 @@ export class Upkeep implements Part {
 
   async stop(): Promise<void> {
     for (const duty of [this.#autoCompaction, this.#corruptionCheck, this.defragmenter]) duty.stop();
-    await Promise.all([
-      this.#quota.stop(),
-      this.hashes.stop(),
-      this.databases.stop(),
-      this.#compactor.stop(),
-      this.#indexSaver.stop(),
-    ]);
+    await Promise.all([this.#quota.stop(), this.hashes.stop(), this.databases.stop(), this.#compactor.stop()]);
   }
 
   /** Rejects if the store of this member differs from those of the others. */
@@ -172,7 +155,6 @@ function createHashes({ limits }: Config, { machine, backend, observer }: Replic
   };
   return new KvHashes({
     mvcc,
-    verify: (signal) => backend.verify(signal),
     hash: (revision, compactRevision, signal) =>
       timed(observer.revisionHashes, () => hashKv(backend, mvcc, revision, compactRevision, signal)),
     hashCompaction: (target, previous, signal) => hashCompaction(backend, mvcc, target, previous, signal),
@@ -196,16 +178,14 @@ function createDefragmenter(
     log,
     quotaBytes,
     size: () => backend.size(),
-    deletedRows: () => backend.deletedRows,
-    keyCount: () => machine.mvcc.keyCount,
+    droppedBytes: () => backend.droppedBytes,
     isNospace: () => machine.alarms.isActive(AlarmType.NOSPACE),
     removed,
-    flushed: () => replica.flushed(),
-    compact: async () => {
+    compact: async (minShare) => {
       const startedAt = env.now();
       observer.runningDefragmentations++;
       try {
-        await backend.compact();
+        await backend.compact({ minShare, flushed: () => replica.flushed() });
         observer.defragmentations.observe((env.now() - startedAt) / 1_000);
       } finally {
         observer.runningDefragmentations--;
@@ -225,7 +205,6 @@ function createCompactor(
   return new Compactor({
     env,
     mvcc: replica.machine.mvcc,
-    hasSnapshots: () => replica.backend.hasSnapshots,
     batchKeys: config.compactionBatchKeys,
     pauseMs: config.compactionPauseMs,
     storeHash: (target, previous) => hashes.store(target, previous),
@@ -270,10 +249,7 @@ function createQuota(
     memory,
     knownBytes: () => backend.inUseBytes + backend.stagedBytes,
     pendingBytes: () => proposals.bytes,
-    measure: async () => {
-      await replica.flushed();
-      await backend.measure();
-    },
+    flushed: () => replica.flushed(),
     caughtUp: () => replica.reads.sharedBarrier(),
     history: machine.mvcc,
     defragmenter,

@@ -1,7 +1,6 @@
 import { createHash } from "node:crypto";
 import type { Backend } from "../../../storage/backend.ts";
-import { SnapshotLostError } from "../../../storage/store/changed-rows.ts";
-import { ApiError, Code, errors } from "../../api/errors.ts";
+import { errors } from "../../api/errors.ts";
 import { OutgoingStore } from "../../datadir/store-file.ts";
 
 /** Size of a piece, as in etcd (N-7). */
@@ -83,13 +82,13 @@ class OpenDatabase implements DatabaseFile {
   }
 
   async prepare(): Promise<void> {
-    const { bytes, chunks } = await this.#store.prepare(this.#signal).catch(refuseLost);
+    const { bytes, chunks } = await this.#store.prepare(this.#signal);
     this.#pieces = pieces(bytes, chunks, this.#signal);
   }
 
   async next(): Promise<DatabasePiece | undefined> {
     this.#signal.throwIfAborted();
-    const piece = await this.#pieces?.next().catch(refuseLost);
+    const piece = await this.#pieces?.next();
     this.#signal.throwIfAborted();
     return piece?.value ?? undefined;
   }
@@ -108,11 +107,6 @@ class OpenDatabase implements DatabaseFile {
       this.#onClosed();
     }
   }
-}
-
-/** Turns a lost snapshot into an error that allows the client to retry. */
-export function refuseLost(error: unknown): never {
-  throw error instanceof SnapshotLostError ? new ApiError(Code.Unavailable, `quorate: ${error.message}`) : error;
 }
 
 async function* pieces(

@@ -3,8 +3,8 @@ import { Intake } from "../../../src/member/healing/intake.ts";
 import type { SnapshotMessage } from "../../../src/peer/transport.ts";
 import { Observer } from "../../../src/platform/observer.ts";
 import { MemoryDisk } from "../../../storage/disk/memory-disk.ts";
-import { createMemoryBackend } from "../../../storage/store/memory-backend.ts";
 import { FakeEnv } from "../../platform/fake-env.ts";
+import { createMemoryBackend } from "../../storage/memory-backend.ts";
 
 function snapshotAt(index: number): SnapshotMessage {
   const metadata = { index, term: 2, confState: { voters: [1n, 2n, 3n], learners: [] } };

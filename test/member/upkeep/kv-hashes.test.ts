@@ -6,8 +6,8 @@ import { KvHashes } from "../../../src/member/upkeep/kv-hashes.ts";
 import type { Mvcc } from "../../../storage/mvcc/mvcc.ts";
 import { createMvccRestore } from "../../../storage/mvcc/restore.ts";
 import { SnapshotLostError } from "../../../storage/store/changed-rows.ts";
-import { createMemoryBackend } from "../../../storage/store/memory-backend.ts";
 import { FakeEnv } from "../../platform/fake-env.ts";
+import { createMemoryBackend } from "../../storage/memory-backend.ts";
 
 let env: FakeEnv;
 let mvcc: Mvcc;

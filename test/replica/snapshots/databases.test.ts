@@ -7,8 +7,8 @@ import type { Backend, BackendSnapshot } from "../../../storage/backend.ts";
 import { checkBolt } from "../../../storage/bbolt/check.ts";
 import { openBolt } from "../../../storage/bbolt/reader.ts";
 import { revisionKey } from "../../../storage/schema.ts";
-import { createMemoryBackend } from "../../../storage/store/memory-backend.ts";
 import { boltFile, rowsOf } from "../../storage/bolt-files.ts";
+import { createMemoryBackend } from "../../storage/memory-backend.ts";
 
 const ROWS = 300;
 const NEVER = new AbortController().signal;

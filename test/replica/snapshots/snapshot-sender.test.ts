@@ -4,8 +4,8 @@ import { Observer } from "../../../src/platform/observer.ts";
 import { SnapshotSender } from "../../../src/replica/snapshots/snapshot-sender.ts";
 import type { Cluster } from "../../../src/state/machine.ts";
 import type { Backend, BackendSnapshot } from "../../../storage/backend.ts";
-import { createMemoryBackend } from "../../../storage/store/memory-backend.ts";
 import { FakeEnv } from "../../platform/fake-env.ts";
+import { createMemoryBackend } from "../../storage/memory-backend.ts";
 
 const confState = { voters: [1n, 2n], learners: [], votersOutgoing: [], learnersNext: [], autoLeave: false };
 const message = {

@@ -70,7 +70,7 @@ export const snapshotMutants: readonly Mutant[] = [
   },
   {
     name: "bucket-left-out-of-the-copy",
-    file: "storage/store/memory-backend.ts",
+    file: "../../storage/memory-backend.ts",
     from: `        for (const [key, value] of rows) this.put(bucket, key, value);`,
     to: `        if (bucket !== "lease") for (const [key, value] of rows) this.put(bucket, key, value);`,
     why: "Keys have leases that the member does not know.",

@@ -1,13 +1,16 @@
 import { isError } from "../is-error.ts";
-import type { Damage } from "./level-files.ts";
-import { LevelDamagedError } from "./level-manifest.ts";
 
 /** The state store cannot be opened, read or written. The message says what to do. */
 export class BackendError extends Error {
   override readonly name = "BackendError";
 }
 
-export function damagedError(path: string, cause: Error): BackendError {
+/** A file of a store is not as it was written. The message names the file and the place. */
+export class DamageError extends Error {
+  override readonly name = "DamageError";
+}
+
+function damagedError(path: string, cause: Error): BackendError {
   return new BackendError(
     `the state store ${path} is damaged (${cause.message}): it was not changed. If the log of this member is intact, get ` +
       "the state from another running member: quorate rebuild --data-dir DATA-DIR --endpoints CLIENT-URL[,CLIENT-URL]. " +
@@ -16,21 +19,23 @@ export function damagedError(path: string, cause: Error): BackendError {
   );
 }
 
-/** Whether the error is from `damagedError`. Only its name and its message survive the way from another thread. */
 export function isStoreDamage(error: unknown): boolean {
-  return error instanceof BackendError && /^the state store .* is damaged \(/s.test(error.message);
+  return error instanceof BackendError && isDamage(rootCause(error));
 }
 
-/** The cause to report for damage in a file. */
-export function misread({ file, offset }: Damage): Error {
-  return new Error(`${file} has a wrong checksum at offset ${offset}`);
+function isDamage(cause: Error): boolean {
+  return cause instanceof DamageError || codeOf(cause) === "LEVEL_CORRUPTION";
+}
+
+export function isDiskFull(error: unknown): boolean {
+  return codeOf(rootCause(error)) === "ENOSPC";
 }
 
 /** The error for a failure to open the store. */
 export function openError(error: unknown, path: string): BackendError {
   if (error instanceof BackendError) return error;
   const cause = rootCause(error);
-  if (cause instanceof LevelDamagedError || codeOf(cause) === "LEVEL_CORRUPTION") return damagedError(path, cause);
+  if (isDamage(cause)) return damagedError(path, cause);
   if (codeOf(cause) === "LEVEL_LOCKED") {
     return new BackendError(
       `the state store ${path} is in use by another process: stop that one, or give this one its own data directory`,
@@ -46,8 +51,9 @@ export function openError(error: unknown, path: string): BackendError {
 
 /** The error for a failed operation on an open store. */
 export function operationError(error: unknown, path: string): BackendError {
+  if (error instanceof BackendError) return error;
   const cause = rootCause(error);
-  if (codeOf(cause) === "LEVEL_CORRUPTION") return damagedError(path, cause);
+  if (isDamage(cause)) return damagedError(path, cause);
   return new BackendError(`the state store ${path} failed (${cause.message}): ${adviceFor(cause)}`, { cause });
 }
 
@@ -57,11 +63,11 @@ function adviceFor(cause: Error): string {
   return tooMany ? "raise the limit of open files (ulimit -n)" : "check its disk";
 }
 
-export function rootCause(error: unknown): Error {
+function rootCause(error: unknown): Error {
   const here = isError(error) ? error : new Error(String(error));
   return isError(here.cause) ? rootCause(here.cause) : here;
 }
 
-export function codeOf(error: Error): unknown {
+function codeOf(error: Error): unknown {
   return "code" in error ? error.code : undefined;
 }

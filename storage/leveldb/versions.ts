@@ -1,10 +1,15 @@
 import { readFile } from "node:fs/promises";
 import { join } from "node:path";
-import { logRecords } from "./level-files.ts";
-import { compareVersions, isDeleted, rowKeyOf, versionKey } from "./level-keys.ts";
-import { type LevelFiles, numberOf } from "./level-manifest.ts";
-import { type RowVersion, rowsOfTable } from "./level-tables.ts";
+import { Reader } from "../../proto/codec.ts";
+import { logRecords } from "./log.ts";
+import type { LevelFiles } from "./manifest.ts";
+import { type RowVersion, rowsOfTable } from "./tables.ts";
 
+/**
+ * The key of a version of a row is the key of the row followed by a number of 8 bytes. Its lowest byte is 0 if the row was
+ * deleted and 1 if it was put. The other bytes are the sequence number.
+ */
+const TAG_BYTES = 8;
 /** Rows per slice. */
 const SLICE_ROWS = 1_000;
 /** The header of a batch: sequence number and number of changes. */
@@ -21,9 +26,7 @@ export async function* newestRows(
 ): AsyncGenerator<readonly RowVersion[], void, undefined> {
   const sources: Source[] = [];
   for (const name of files.logs) addSource(sources, versionsInLog(await readFile(join(directory, name))).values());
-  const unread = files.tables
-    .map((name) => ({ name, smallest: files.version.tables.get(numberOf(name))?.smallest as Buffer }))
-    .sort((a, b) => compareVersions(b.smallest, a.smallest));
+  const unread = files.tables.toSorted((a, b) => compareVersions(b.smallest, a.smallest));
   let last: Buffer | undefined;
   let slice: RowVersion[] = [];
   for (;;) {
@@ -38,9 +41,10 @@ export async function* newestRows(
     const [key, value] = next.head;
     advance(sources, next);
     // The newest version of a row comes first. Skip the others.
-    if (last !== undefined && rowKeyOf(last).equals(rowKeyOf(key))) continue;
-    last = key;
-    if (!isDeleted(key)) slice.push([rowKeyOf(key), value]);
+    const rowKey = key.subarray(0, -TAG_BYTES);
+    if (last?.equals(rowKey)) continue;
+    last = rowKey;
+    if (key[rowKey.length] !== 0) slice.push([rowKey, value]);
     if (slice.length < SLICE_ROWS) continue;
     yield slice;
     slice = [];
@@ -76,23 +80,20 @@ function leastOf(sources: readonly Source[]): Source | undefined {
 function versionsInLog(bytes: Buffer): RowVersion[] {
   const versions: RowVersion[] = [];
   for (const { data } of logRecords(bytes).records) {
-    let sequence = data.readBigUInt64LE(0);
-    let at = BATCH_HEADER_BYTES;
-    const text = (): Buffer => {
-      let length = 0;
-      for (let scale = 1; ; scale *= 128) {
-        const byte = data[at++] as number;
-        length += (byte & 127) * scale;
-        if (byte < 128) break;
-      }
-      at += length;
-      return data.subarray(at - length, at);
-    };
-    while (at < data.length) {
-      const kind = data[at++] as number;
-      const key = text();
-      versions.push([versionKey(key, sequence++, kind), kind === 0 ? Buffer.alloc(0) : text()]);
+    const reader = new Reader(data);
+    reader.position = BATCH_HEADER_BYTES;
+    for (let sequence = data.readBigUInt64LE(0); reader.position < reader.end; sequence++) {
+      const kind = reader.uint32();
+      const key = Buffer.concat([reader.bytes(), Buffer.alloc(TAG_BYTES)]);
+      key.writeBigUInt64LE((sequence << 8n) | BigInt(kind), key.length - TAG_BYTES);
+      versions.push([key, kind === 0 ? Buffer.alloc(0) : reader.bytes()]);
     }
   }
   return versions.sort(([a], [b]) => compareVersions(a, b));
+}
+
+/** The order of LevelDB: by row, with the newest version first. */
+function compareVersions(a: Buffer, b: Buffer): number {
+  const byRow = a.compare(b, 0, b.length - TAG_BYTES, 0, a.length - TAG_BYTES);
+  return byRow || Number(b.readBigUInt64LE(b.length - TAG_BYTES) - a.readBigUInt64LE(a.length - TAG_BYTES));
 }

@@ -1,12 +1,13 @@
 import { crc32c } from "../crc32c.ts";
+import { uncompress } from "../snappy.ts";
 
 /** The format of LevelDB's tables (doc/table_format.md of LevelDB). */
-export const FOOTER_BYTES = 48;
-export const MAGIC = 0xdb4775248b80fb57n;
+const FOOTER_BYTES = 48;
+const MAGIC = 0xdb4775248b80fb57n;
 /** Each block is followed by its type of compression and a checksum. */
-export const TRAILER_BYTES = 5;
-export const PLAIN = 0;
-export const SNAPPY = 1;
+const TRAILER_BYTES = 5;
+const PLAIN = 0;
+const SNAPPY = 1;
 
 /** Returns the offset of the first damaged block. */
 export function damageOfTable(bytes: Buffer): number | undefined {
@@ -33,7 +34,7 @@ export function damageOfTable(bytes: Buffer): number | undefined {
   return at === footer ? undefined : at;
 }
 
-/** A version of a row. Its key is described in level-keys.ts. */
+/** A version of a row. Its key is described in versions.ts. */
 export type RowVersion = readonly [key: Buffer, value: Buffer];
 
 /** Yields all rows in a table, in their order. The table must be undamaged (damageOfTable). */
@@ -84,7 +85,7 @@ function contentOf(bytes: Buffer, { offset, size }: Handle): Buffer | undefined 
     case PLAIN:
       return content;
     case SNAPPY:
-      return unsnappy(content);
+      return uncompress(content);
     default:
       return undefined;
   }
@@ -129,41 +130,6 @@ class Reader {
   handle(): Handle {
     return { offset: this.varint(), size: this.varint() };
   }
-}
-
-/** Decompresses Snappy (format_description.txt of Snappy). Returns undefined if the data is invalid. */
-function unsnappy(bytes: Buffer): Buffer | undefined {
-  const reader = new Reader(bytes, 0);
-  const out = Buffer.alloc(reader.varint());
-  let to = 0;
-  let at = reader.at;
-  while (at < bytes.length) {
-    const tag = bytes[at++] ?? 0;
-    const kind = tag & 3;
-    if (kind === 0) {
-      let length = (tag >> 2) + 1;
-      if (length > 60) {
-        const width = length - 60;
-        if (at + width > bytes.length) return undefined;
-        length = bytes.readUIntLE(at, width) + 1;
-        at += width;
-      }
-      if (at + length > bytes.length || to + length > out.length) return undefined;
-      bytes.copy(out, to, at, at + length);
-      at += length;
-      to += length;
-      continue;
-    }
-    const width = kind === 3 ? 4 : kind;
-    if (at + width > bytes.length) return undefined;
-    const length = kind === 1 ? ((tag >> 2) & 7) + 4 : (tag >> 2) + 1;
-    const offset = bytes.readUIntLE(at, width) + (kind === 1 ? (tag >> 5) << 8 : 0);
-    at += width;
-    if (offset === 0 || offset > to || to + length > out.length) return undefined;
-    // Copy byte by byte, because the source may overlap the target.
-    for (let n = 0; n < length; n++, to++) out[to] = out[to - offset] ?? 0;
-  }
-  return to === out.length ? out : undefined;
 }
 
 /** LevelDB modifies the checksums that it stores, because checksums of data that contains checksums are weak. */

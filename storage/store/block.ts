@@ -1,0 +1,77 @@
+/** The blocks of which a segment file consists. README.md describes the format. */
+import { Reader, writeUint } from "../../proto/codec.ts";
+import { crc32c } from "../crc32c.ts";
+import { compress, uncompress } from "../snappy.ts";
+
+export const HEADER_BYTES = 12;
+/** Three varints: a revision, a change and a length. */
+const MAX_ENTRY_BYTES = 8 + 5 + 5;
+
+/** What a block says about its rows besides their values. */
+export interface Directory {
+  main(row: number): number;
+  /** See `changeOf`. */
+  change(row: number): number;
+  length(row: number): number;
+}
+
+export function maxBlockBytes(valueBytes: number, rows: number): number {
+  return HEADER_BYTES + valueBytes + rows * MAX_ENTRY_BYTES;
+}
+
+/**
+ * Writes the block with the rows `from` to `to` - 1 at the start of `out`, and returns it. The values are compressed if that saves
+ * more than the share `minSaving` of them.
+ */
+export function encodeBlock(
+  out: Buffer,
+  values: Buffer,
+  rows: Directory,
+  from: number,
+  to: number,
+  minSaving: number,
+): Buffer {
+  const compressed = minSaving < 1 ? compress?.(values) : undefined;
+  const body = compressed !== undefined && compressed.length < values.length * (1 - minSaving) ? compressed : values;
+  out.set(body, HEADER_BYTES);
+  let end = HEADER_BYTES + body.length;
+  let before = 0;
+  for (let row = from; row < to; row++) {
+    const main = rows.main(row);
+    end = writeUint(rows.length(row), out, writeUint(rows.change(row), out, writeUint(main - before, out, end)));
+    before = main;
+  }
+  out.writeUInt32LE(end, 4);
+  out.writeUInt32LE(body.length, 8);
+  out.writeUInt32LE(crc32c(out.subarray(4, end)), 0);
+  return out.subarray(0, end);
+}
+
+/** The size that the header at this position states. It is not checked yet. */
+export function blockBytesAt(bytes: Buffer, at: number): number {
+  return bytes.readUInt32LE(at + 4);
+}
+
+export function checksumOf(block: Buffer): number {
+  return block.readUInt32LE(0);
+}
+
+export function isIntact(block: Buffer): boolean {
+  return block.length >= HEADER_BYTES && crc32c(block.subarray(4)) === checksumOf(block);
+}
+
+/** Returns the values of an intact block, which have `valueBytes` together. They may be a view of the block. */
+export function valuesOf(block: Buffer, valueBytes: number): Buffer {
+  const body = block.subarray(HEADER_BYTES, HEADER_BYTES + block.readUInt32LE(8));
+  return body.length === valueBytes ? body : uncompress(body);
+}
+
+/** Calls `onRow` for each row of an intact block. */
+export function readDirectory(block: Buffer, onRow: (main: number, change: number, length: number) => void): void {
+  const reader = new Reader(block);
+  reader.position = HEADER_BYTES + block.readUInt32LE(8);
+  for (let main = 0; reader.position < reader.end; ) {
+    main += reader.uint64();
+    onRow(main, reader.uint32(), reader.uint32());
+  }
+}

@@ -1,0 +1,65 @@
+/** The state store without LevelDB, which only knows real disks. */
+import { deserialize, serialize } from "node:v8";
+import type { Backend } from "../backend.ts";
+import { crc32c } from "../crc32c.ts";
+import type { Disk } from "../disk/disk.ts";
+import { MemoryDisk } from "../disk/memory-disk.ts";
+import { DamageError, openError } from "./errors.ts";
+import { SegmentStore, type StoreOptions } from "./segment-store.ts";
+import type { TableFile } from "./table.ts";
+
+const TABLE = "table";
+const NEXT_TABLE = "table.new";
+
+/** Opens or creates a store on a disk in memory, for the simulator and for test clusters. Rejects with BackendError. */
+export async function openMemoryStore(options: StoreOptions): Promise<Backend> {
+  const { disk, directory } = options;
+  const table = await openWholeTable(disk, directory).catch((error: unknown) => {
+    throw openError(error, directory);
+  });
+  return SegmentStore.open(options, table);
+}
+
+/** Returns an empty store for changes that nobody keeps. It must not be flushed. */
+export function scratchStore(): Backend {
+  const nothing = async (): Promise<void> => undefined;
+  const options = { disk: new MemoryDisk(), directory: "", cacheBytes: 0 };
+  return new SegmentStore(options, { rows: new Map(), write: nothing, close: nothing });
+}
+
+/** Each write replaces the whole file, which has a checksum and the rows. */
+async function openWholeTable(disk: Disk, directory: string): Promise<TableFile> {
+  await disk.makeDirectory(directory);
+  // A killed process may not have synced its last rename. LevelDB also makes durable what it finds.
+  await disk.syncDirectory(directory);
+  const rows = await readRows(disk, `${directory}/${TABLE}`);
+  let hasLeftover = (await disk.list(directory)).includes(NEXT_TABLE);
+  const next = `${directory}/${NEXT_TABLE}`;
+  return {
+    rows,
+    async write() {
+      const bytes = Buffer.concat([Buffer.alloc(4), serialize(rows)]);
+      bytes.writeUInt32LE(crc32c(bytes.subarray(4)));
+      if (hasLeftover) await disk.remove(next);
+      hasLeftover = false;
+      const file = await disk.create(next);
+      await file.write(bytes, 0);
+      await file.sync();
+      await file.close();
+      await disk.rename(next, `${directory}/${TABLE}`);
+      await disk.syncDirectory(directory);
+    },
+    close: async () => undefined,
+  };
+}
+
+async function readRows(disk: Disk, path: string): Promise<Map<string, string>> {
+  const file = await disk.open(path);
+  if (file === undefined) return new Map();
+  const bytes = Buffer.alloc(await file.size());
+  await file.read(bytes, 0);
+  await file.close();
+  const isIntact = bytes.length > 4 && bytes.readUInt32LE() === crc32c(bytes.subarray(4));
+  if (!isIntact) throw new DamageError(`${TABLE} has a wrong checksum`);
+  return deserialize(bytes.subarray(4));
+}

@@ -1,0 +1,208 @@
+import { slices } from "../row-slices.ts";
+import { DamageError } from "./errors.ts";
+import { Segment, type SegmentState } from "./segment.ts";
+import type { FileSettings } from "./segment-file.ts";
+import { rangeOf, Segments } from "./segments.ts";
+import { type Changes, type Table, textOf } from "./table.ts";
+
+export interface SegmentSettings extends FileSettings {
+  /** The size at which a segment of a small store is full. */
+  readonly segmentBytes: number;
+}
+
+/** The rows of the table with the records of the segments. The name of the file follows. */
+const RECORDS = "segments/";
+const NAME = /^\d+\.seg$/;
+/**
+ * A segment of a large store is full at this share of the store. So 32 GiB take fewer than 100 open files, and a rewrite needs no
+ * more free space than this share.
+ */
+const FULL_SHARE = 1 / 16;
+/** Rows that a rewrite copies in one turn of the event loop. */
+const REWRITTEN_ROWS = 500;
+
+export function isSegmentName(name: string): boolean {
+  return NAME.test(name);
+}
+
+/** A copy of some consecutive segments without their dropped rows. */
+export interface Rewritten {
+  /** The states that were copied. */
+  readonly states: readonly SegmentState[];
+  readonly copy: Segments;
+}
+
+/** The segment files of a store. Only the table says which of them count, and up to which length. */
+export class SegmentSet {
+  readonly segments: Segments;
+  readonly #settings: SegmentSettings;
+  readonly #table: Table;
+  #lastNumber = 0;
+  /** Files that the table did not list at the start. They are only removed when the store is used. */
+  #unlisted: string[] = [];
+  /** Segments that were replaced, but are still read. */
+  readonly #retired = new Set<Segment>();
+  /** The size of the files that the table lists. */
+  bytes = 0;
+
+  constructor(settings: SegmentSettings, table: Table) {
+    this.#settings = settings;
+    this.#table = table;
+    this.segments = this.#newSegments();
+  }
+
+  #newSegments(): Segments {
+    const create = (): Segment => new Segment(this.#settings, `${String(++this.#lastNumber).padStart(6, "0")}.seg`);
+    return new Segments({ create, fullSize: () => this.#fullSize });
+  }
+
+  get #fullSize(): number {
+    return Math.max(this.#settings.segmentBytes, FULL_SHARE * sum(this.segments.all, ({ size }) => size));
+  }
+
+  /** Reads and checks all files. Rejects with DamageError. */
+  async open(): Promise<void> {
+    const { disk, directory } = this.#settings;
+    const names = (await disk.list(directory)).filter(isSegmentName);
+    if (this.#table.isNew && names.length > 0) throw new DamageError("it has segments, but its table is empty");
+    const records = new Map(this.#table.copy().range(RECORDS, "", undefined, Number.POSITIVE_INFINITY));
+    const { all } = this.segments;
+    for (const [name, record] of records) {
+      all.push(new Segment(this.#settings, name));
+      await all.at(-1)?.open(Buffer.from(record));
+    }
+    all.sort((a, b) => a.index.compare(0, b.index.main(0), b.index.change(0)));
+    this.#unlisted = names.filter((name) => !records.has(name));
+    this.#lastNumber = Math.max(0, ...names.map((name) => Number.parseInt(name, 10)));
+    this.bytes = sum(all, ({ file }) => file.bytes);
+  }
+
+  get retiredBytes(): number {
+    return sum([...this.#retired], ({ file }) => file.bytes);
+  }
+
+  get droppedBytes(): number {
+    return Math.ceil(sum(this.segments.all, ({ file, droppedShare }) => file.bytes * droppedShare));
+  }
+
+  /** Makes the rows of these states durable, and then commits them with `changes`. */
+  async commit(states: readonly SegmentState[], changes: Changes): Promise<void> {
+    await this.#sync(states);
+    await this.#list(states, changes);
+  }
+
+  async #sync(states: readonly SegmentState[]): Promise<void> {
+    const { disk, directory } = this.#settings;
+    await this.#removeUnlisted();
+    for (const { segment, rows } of states) {
+      if (rows === segment.committed.rows) continue;
+      await segment.write(rows);
+      await segment.file.sync();
+    }
+    if (states.some(({ segment }) => segment.committed.rows === 0)) await disk.syncDirectory(directory);
+  }
+
+  async #removeUnlisted(): Promise<void> {
+    const { disk, directory } = this.#settings;
+    for (const name of this.#unlisted.splice(0)) await disk.remove(`${directory}/${name}`);
+  }
+
+  async #list(states: readonly SegmentState[], changes: Changes): Promise<void> {
+    for (const state of states) changes.set(RECORDS + state.segment.file.name, textOf(state.segment.record(state)));
+    await this.#table.write(changes);
+    for (const state of states) state.segment.committed = state;
+    this.bytes = sum(this.segments.all, ({ file }) => file.bytes);
+  }
+
+  /**
+   * Seals the segments in which dropped rows have at least this share, and returns them in groups that fit into one segment. Small
+   * neighbours join a group, so that their number does not grow.
+   */
+  sealGroups(minShare: number): Segment[][] {
+    const fullSize = this.#fullSize;
+    const isDue = ({ droppedShare }: Segment): boolean => droppedShare > 0 && droppedShare >= minShare;
+    const keptSize = ({ size, droppedShare }: Segment): number => size * (1 - droppedShare);
+    const groups: Segment[][] = [[]];
+    for (const segment of this.segments.all) {
+      const isTaken = isDue(segment) || (segment.size < fullSize / 2 && segment !== this.segments.all.at(-1));
+      const group = groups.at(-1) as Segment[];
+      if (isTaken && sum([...group, segment], keptSize) <= fullSize) group.push(segment);
+      else groups.push(isTaken ? [segment] : []);
+    }
+    const due = groups.filter((group) => group.some(isDue));
+    for (const segment of due.flat()) segment.seal();
+    return due;
+  }
+
+  /**
+   * Copies the rows of a group to new files, which are durable but not listed. All rows of the group must be committed. It only
+   * leaves out rows whose drop is committed too, because a crash would undo the others. Ends if `onSlice` throws.
+   */
+  async rewrite(group: readonly Segment[], onSlice: () => void): Promise<Rewritten> {
+    const states = group.map(({ committed }) => committed);
+    const copy = this.#newSegments();
+    const source = {
+      range: (_: unknown, from: string, to: string | undefined, limit: number) => rangeOf(states, from, to, limit),
+    };
+    try {
+      await this.#removeUnlisted();
+      let unwritten = 0;
+      for await (const rows of slices(source, "key", undefined, REWRITTEN_ROWS)) {
+        onSlice();
+        for (const [key, value] of rows) copy.append(key, value);
+        unwritten += sum(rows, ([, value]) => value.length);
+        if (unwritten < this.#settings.writeBytes) continue;
+        for (const { segment, rows: count } of copy.changes()) await segment.write(count);
+        unwritten = 0;
+      }
+      await this.#sync(copy.changes());
+      for (const segment of copy.all) segment.seal();
+      return { states, copy };
+    } catch (error) {
+      // A full disk needs the space. The next start removes what is left.
+      await Promise.allSettled(copy.all.map(({ file }) => file.remove()));
+      throw error;
+    }
+  }
+
+  /** Puts the copy in the place of its originals at once, and commits that. No other commit may run or wait. */
+  async replace({ states, copy }: Rewritten): Promise<void> {
+    const repeatDrops = (stateOf: (segment: Segment) => SegmentState): void => {
+      for (const { segment, dropped } of states) {
+        const { index } = segment;
+        stateOf(segment).dropped.visit((row) => copy.drop(index.main(row), index.change(row)), dropped);
+      }
+    };
+    repeatDrops(({ committed }) => committed);
+    const committed = copy.changes();
+    // These stay staged, as they were.
+    repeatDrops(({ state }) => state);
+    const originals = states.map(({ segment }) => segment);
+    const { all } = this.segments;
+    all.splice(all.indexOf(originals[0] as Segment), originals.length, ...copy.all);
+    for (const segment of originals) this.#retired.add(segment);
+    await this.#list(committed, new Map(originals.map(({ file }) => [RECORDS + file.name, null])));
+    await this.release(originals);
+  }
+
+  /** Keeps the files of these segments until `release`. */
+  retain(segments: readonly Segment[]): void {
+    for (const segment of segments) segment.users++;
+  }
+
+  async release(segments: readonly Segment[]): Promise<void> {
+    const unused = segments.filter((segment) => --segment.users === 0);
+    for (const segment of unused) if (this.#retired.delete(segment)) await segment.file.remove();
+  }
+
+  /** The next start removes the files of retired segments. */
+  async close(): Promise<void> {
+    const segments = [...this.segments.all, ...this.#retired];
+    this.#retired.clear();
+    await Promise.all(segments.map(({ file }) => file.close()));
+  }
+}
+
+function sum<T>(items: readonly T[], sizeOf: (item: T) => number): number {
+  return items.reduce((total, item) => total + sizeOf(item), 0);
+}

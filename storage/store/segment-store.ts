@@ -1,0 +1,300 @@
+import { assert } from "../../raft/assert.ts";
+import type { Backend, BackendSize, BackendSnapshot, Bucket, CompactOptions, OnSlice, RowSource } from "../backend.ts";
+import { slices } from "../row-slices.ts";
+import { BUCKETS, CONSISTENT_INDEX, encodeUint64, isRevisionKey, mainOf } from "../schema.ts";
+import { BackendError, isDiskFull, openError, operationError } from "./errors.ts";
+import { RowCache } from "./row-cache.ts";
+import { changeOf } from "./row-index.ts";
+import type { Segment } from "./segment.ts";
+import { SegmentSet, type SegmentSettings } from "./segment-set.ts";
+import { rangeOf } from "./segments.ts";
+import { Table, type TableFile } from "./table.ts";
+
+export interface StoreSettings extends SegmentSettings {
+  /** The size of the cache of rows, and its size while programs list many keys. */
+  readonly cacheBytes: number;
+  readonly listCacheBytes: number;
+  /** `load` flushes after so many bytes. */
+  readonly loadBytes: number;
+  /** In milliseconds. */
+  readonly now: () => number;
+  /** Called once, with the first error of the open store. The operation itself also fails. The member must then stop. */
+  readonly onFailure?: ((error: BackendError) => void) | undefined;
+}
+
+export type StoreOptions = Pick<StoreSettings, "disk" | "directory"> & Partial<StoreSettings>;
+
+const DEFAULTS: Omit<StoreSettings, "disk" | "directory"> = {
+  blockBytes: 4 << 10,
+  writeBytes: 256 << 10,
+  minSaving: 1 / 8,
+  segmentBytes: 16 << 20,
+  cacheBytes: 16 << 20,
+  listCacheBytes: 0,
+  loadBytes: 8 << 20,
+  now: () => performance.now(),
+};
+
+const LOADED_ROWS = 1_000;
+/** Blocks that the system has in memory are read fastest at once. `getMany` stops doing that after this time. */
+const BLOCKING_MS = 4;
+const INDEX_ROW = rowOf("meta", CONSISTENT_INDEX);
+
+/** The state store: the bucket `key` in segments, and all others in a table. README.md describes it. */
+export class SegmentStore implements Backend {
+  readonly #settings: StoreSettings;
+  readonly #table: Table;
+  readonly #files: SegmentSet;
+  readonly #cache: RowCache;
+  /** Each entry sets it, so it is only added to the table when it is needed there. */
+  #appliedIndex: number | undefined;
+  #stagedBytes = 0;
+  #flushingBytes = 0;
+  #flush: Promise<void> | undefined;
+  /** The last commit that was started. Each waits for the one before it, and fails if that has failed. */
+  #commit: Promise<void> = Promise.resolve();
+  #compaction: Promise<unknown> = Promise.resolve();
+  #snapshots = 0;
+  #hasFailed = false;
+  #closing: Promise<void> | undefined;
+
+  /** Without `open`, the store must be new, and must not be flushed. */
+  constructor(options: StoreOptions, file: TableFile) {
+    this.#settings = { ...DEFAULTS, ...options };
+    this.#table = new Table(file);
+    this.#files = new SegmentSet(this.#settings, this.#table);
+    this.#cache = new RowCache(this.#settings.cacheBytes, this.#settings.listCacheBytes);
+  }
+
+  /** Reads and checks all files. Only writes if the store is new. Closes the table and rejects with BackendError if it fails. */
+  static async open(options: StoreOptions, file: TableFile): Promise<SegmentStore> {
+    let store: SegmentStore | undefined;
+    try {
+      store = new SegmentStore(options, file);
+      await store.#files.open();
+      if (store.#table.isNew) await store.#table.write(new Map());
+      return store;
+    } catch (error) {
+      await Promise.allSettled([(store ?? file).close()]);
+      throw openError(error, options.directory);
+    }
+  }
+
+  get(bucket: Bucket, key: string): Uint8Array | undefined {
+    if (bucket !== "key") return this.#currentTable().get(rowOf(bucket, key));
+    if (!isRevisionKey(key)) return undefined;
+    const main = mainOf(key);
+    const change = changeOf(key);
+    const cached = this.#cache.get(main, change);
+    if (cached !== undefined) return cached;
+    const { segments } = this.#files;
+    const segment = segments.find(main, change);
+    try {
+      return segment && this.#cache.add(main, change, segment.valueNow(segments.foundRow));
+    } catch (error) {
+      throw this.#failed(error);
+    }
+  }
+
+  async getMany(bucket: Bucket, keys: readonly string[]): Promise<readonly (Uint8Array | undefined)[]> {
+    const { now } = this.#settings;
+    const deadline = now() + BLOCKING_MS;
+    const values: (Uint8Array | undefined)[] = [];
+    this.#cache.enlarge();
+    for (const key of keys) {
+      if (bucket === "key" && values.length % 8 === 1 && now() > deadline) {
+        return values.concat(await this.#getSlowly(keys.slice(values.length)));
+      }
+      values.push(this.get(bucket, key));
+    }
+    return values;
+  }
+
+  /** Finds all rows before the first read, because they may be dropped meanwhile. */
+  async #getSlowly(keys: readonly string[]): Promise<(Uint8Array | undefined)[]> {
+    const { segments } = this.#files;
+    const used = [...segments.all];
+    this.#files.retain(used);
+    const reads = keys.map(async (key) => {
+      if (!isRevisionKey(key)) return undefined;
+      const cached = this.#cache.get(mainOf(key), changeOf(key));
+      return cached ?? (await segments.find(mainOf(key), changeOf(key))?.values([segments.foundRow]))?.[0];
+    });
+    await Promise.allSettled(reads);
+    return this.#guarded(Promise.all(reads).finally(() => this.#files.release(used)));
+  }
+
+  put(bucket: Bucket, key: string, value: Uint8Array): void {
+    if (bucket === "key") this.#files.segments.append(key, value);
+    else this.#currentTable().stage(rowOf(bucket, key), value);
+    this.#stagedBytes += key.length + value.length + 1;
+  }
+
+  putAppliedIndex(index: number): void {
+    if (this.#stagedBytes === 0) this.#stagedBytes = INDEX_ROW.length;
+    this.#appliedIndex = index;
+  }
+
+  #currentTable(): Table {
+    if (this.#appliedIndex !== undefined) this.#table.stage(INDEX_ROW, encodeUint64(this.#appliedIndex));
+    this.#appliedIndex = undefined;
+    return this.#table;
+  }
+
+  delete(bucket: Bucket, key: string): void {
+    this.#stagedBytes += bucket === "key" ? 1 : key.length + 1;
+    if (bucket !== "key") {
+      this.#currentTable().stage(rowOf(bucket, key), null);
+    } else if (isRevisionKey(key)) {
+      this.#cache.delete(mainOf(key), changeOf(key));
+      this.#files.segments.drop(mainOf(key), changeOf(key));
+    }
+  }
+
+  get stagedBytes(): number {
+    return this.#stagedBytes + this.#flushingBytes;
+  }
+
+  async flush(): Promise<void> {
+    assert(this.#flush === undefined, "a flush was started while another one runs");
+    if (this.stagedBytes === 0) return;
+    const changes = this.#currentTable().beginFlush();
+    const states = this.#files.segments.changes();
+    this.#flushingBytes += this.#stagedBytes;
+    this.#stagedBytes = 0;
+    this.#commit = this.#guarded(this.#commit.then(() => this.#files.commit(states, changes)));
+    this.#flush = this.#commit.finally(() => {
+      this.#flush = undefined;
+    });
+    await this.#flush;
+    this.#flushingBytes = 0;
+  }
+
+  async load(source: RowSource, onSlice: OnSlice): Promise<void> {
+    let flushing = Promise.resolve();
+    for (const bucket of BUCKETS) {
+      for await (const rows of slices(source, bucket, undefined, LOADED_ROWS)) {
+        onSlice(rows, bucket);
+        for (const [key, value] of rows) {
+          this.put(bucket, key, value);
+          if (this.#stagedBytes < this.#settings.loadBytes) continue;
+          await flushing;
+          flushing = this.flush();
+          // The next `await flushing` reports an error.
+          flushing.catch(() => undefined);
+        }
+      }
+    }
+    await flushing;
+    await this.flush();
+  }
+
+  snapshot(): BackendSnapshot {
+    const table = this.#currentTable().copy();
+    let segments: readonly Segment[] | undefined = [...this.#files.segments.all];
+    const states = segments.map(({ state }) => state);
+    this.#files.retain(segments);
+    this.#snapshots++;
+    return {
+      range: async (bucket, from, to, limit) => {
+        assert(segments !== undefined, "a closed snapshot was read");
+        assert(limit > 0, "a range of no rows was asked for");
+        if (bucket !== "key") return table.range(rowOf(bucket, ""), from, to, limit);
+        return await this.#guarded(rangeOf(states, from, to, limit));
+      },
+      close: async () => {
+        const used = segments;
+        if (used === undefined) return;
+        segments = undefined;
+        this.#snapshots--;
+        await this.#guarded(this.#files.release(used));
+      },
+    };
+  }
+
+  get hasSnapshots(): boolean {
+    return this.#snapshots > 0;
+  }
+
+  size(): BackendSize {
+    return { total: this.inUseBytes + this.#files.retiredBytes, inUse: this.inUseBytes };
+  }
+
+  get inUseBytes(): number {
+    return this.#files.bytes + this.#table.bytes;
+  }
+
+  get droppedBytes(): number {
+    return this.#files.droppedBytes;
+  }
+
+  compact(options: CompactOptions = {}): Promise<void> {
+    const compaction = this.#compaction.then(() => this.#compact(options));
+    // Only its caller gets the error.
+    this.#compaction = compaction.catch(() => undefined);
+    return compaction;
+  }
+
+  async #compact({ minShare = 0, flushed = () => this.flush(), onProgress }: CompactOptions): Promise<void> {
+    const checkOpen = (): void => {
+      if (this.#closing !== undefined) throw new Error("the store was closed");
+    };
+    const groups = this.#files.sealGroups(minShare);
+    if (groups.length > 0) await flushed();
+    for (const [done, group] of groups.entries()) {
+      // A member that stops does not flush any more.
+      if (group.some(({ committed, index }) => committed.rows < index.count)) return;
+      const rewritten = await this.#files.rewrite(group, checkOpen).catch((error: unknown) => {
+        // The store is as it was, and may still have room for its flushes.
+        throw isDiskFull(error) ? operationError(error, this.#settings.directory) : this.#failed(error);
+      });
+      // A flush that has begun refers to the old segments.
+      while (this.#flush !== undefined) await this.#flush.catch(() => undefined);
+      if (this.#hasFailed) {
+        await Promise.allSettled(rewritten.copy.all.map(({ file }) => file.close()));
+        return await this.#commit;
+      }
+      this.#commit = this.#guarded(this.#files.replace(rewritten));
+      await this.#commit;
+      onProgress?.((done + 1) / groups.length);
+    }
+  }
+
+  #guarded<T>(work: Promise<T>): Promise<T> {
+    return work.catch((error: unknown) => {
+      throw this.#failed(error);
+    });
+  }
+
+  /** Returns the error to throw, and reports it if it is the first. Nothing is committed after it. */
+  #failed(cause: unknown): BackendError {
+    const { directory, onFailure } = this.#settings;
+    // A call after `close` does not mean that the disk has failed.
+    if (this.#closing !== undefined) return new BackendError(`the state store ${directory} is closed`, { cause });
+    const error = operationError(cause, directory);
+    if (this.#hasFailed) return error;
+    this.#hasFailed = true;
+    this.#commit = this.#commit.then(() => Promise.reject(error));
+    this.#commit.catch(() => undefined);
+    onFailure?.(error);
+    return error;
+  }
+
+  /** Changes that were not flushed are lost. The log has their entries. */
+  close(): Promise<void> {
+    this.#closing ??= this.#close();
+    return this.#closing;
+  }
+
+  async #close(): Promise<void> {
+    this.#cache.shrink();
+    await this.#compaction;
+    await Promise.allSettled([this.#commit]);
+    await this.#files.close().finally(() => this.#table.close());
+  }
+}
+
+/** The key of a row in the table. */
+function rowOf(bucket: Bucket, key: string): string {
+  return `${bucket}/${key}`;
+}

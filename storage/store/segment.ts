@@ -1,0 +1,135 @@
+import { RowIndex, RowSet } from "./row-index.ts";
+import { type FileSettings, SegmentFile } from "./segment-file.ts";
+
+/** The rows of a segment at some time: the first `rows`, except the dropped ones. */
+export interface SegmentState {
+  readonly segment: Segment;
+  readonly rows: number;
+  readonly dropped: RowSet;
+}
+
+/** A record begins with the size of the file and its checksum. */
+const RECORD_BYTES = 8;
+/** The usual size of a row besides its value, in the directory of its block. */
+const ENTRY_BYTES = 4;
+
+/**
+ * Consecutive rows of the bucket `key`. Rows are only added at the end, and keep their number and their value. A row that is
+ * deleted is only marked as dropped. The newest rows are in memory until `write` has put them into the file.
+ */
+export class Segment {
+  readonly index = new RowIndex();
+  readonly file: SegmentFile;
+  /** The state that the table lists. */
+  committed: SegmentState = { segment: this, rows: 0, dropped: new RowSet() };
+  /** The store, its snapshots and its reads that need the file. */
+  users = 1;
+  /** See `seal`. */
+  isSealed = false;
+  #dropped = new RowSet();
+  #droppedSize = 0;
+  /** Undefined if the segment has changed since `state` was last read. */
+  #state: SegmentState | undefined = this.committed;
+  /** The values from the row #tailRow on. */
+  #tail = Buffer.alloc(0);
+  #tailRow = 0;
+
+  constructor(settings: FileSettings, name: string) {
+    this.file = new SegmentFile(settings, name, this.index);
+  }
+
+  /** Opens an existing segment with its `record`. Rejects with DamageError. */
+  async open(record: Buffer): Promise<void> {
+    await this.file.open(record.readUInt32LE(0), record.readUInt32LE(4));
+    this.#tailRow = this.index.count;
+    new RowSet(record.subarray(RECORD_BYTES)).visit((row) => this.drop(row));
+    this.#state = undefined;
+    this.committed = this.state;
+  }
+
+  /** What the table says about the segment in this state. The file must have exactly its rows. */
+  record({ dropped }: SegmentState): Buffer {
+    const record = Buffer.concat([Buffer.alloc(RECORD_BYTES), dropped.bits]);
+    record.writeUInt32LE(this.file.bytes, 0);
+    record.writeUInt32LE(this.file.checksum, 4);
+    return record;
+  }
+
+  /** The same object until the segment changes. */
+  get state(): SegmentState {
+    this.#state ??= { segment: this, rows: this.index.count, dropped: this.#dropped.copy() };
+    return this.#state;
+  }
+
+  /** The size of all rows without compression. */
+  get size(): number {
+    return this.index.valueBytes + ENTRY_BYTES * this.index.count;
+  }
+
+  /** The share of `size` that dropped rows have. */
+  get droppedShare(): number {
+    return this.#droppedSize / this.size;
+  }
+
+  append(main: number, change: number, value: Uint8Array): void {
+    const used = this.#tailAt(this.index.count);
+    if (used + value.length > this.#tail.length) this.#moveTail(this.#tailRow, 2 * (used + value.length));
+    this.#tail.set(value, used);
+    this.index.add(main, change, value.length);
+    this.#state = undefined;
+  }
+
+  #tailAt(row: number): number {
+    return this.index.start(row) - this.index.start(this.#tailRow);
+  }
+
+  #tailValues(from: number, to: number): Buffer {
+    return this.#tail.subarray(this.#tailAt(from), this.#tailAt(to));
+  }
+
+  /** Keeps the values from this row on, in a buffer of this size. */
+  #moveTail(row: number, bytes: number): void {
+    const kept = this.#tailValues(row, this.index.count);
+    if (bytes !== this.#tail.length) this.#tail = Buffer.allocUnsafeSlow(bytes);
+    this.#tail.set(kept);
+    this.#tailRow = row;
+  }
+
+  /** Writes the first `rows` rows to the file, without a sync. */
+  async write(rows: number): Promise<void> {
+    const used = this.#tailAt(this.index.count);
+    await this.file.append(rows, (from, to) => this.#tailValues(from, to));
+    const left = this.#tailValues(rows, this.index.count).length;
+    // The next flush probably needs as much memory as this one.
+    const isKept = !this.isSealed && 4 * used >= this.#tail.length;
+    this.#moveTail(rows, isKept ? this.#tail.length : left);
+  }
+
+  /** No more rows will be added. */
+  seal(): void {
+    this.isSealed = true;
+    if (this.#tailRow === this.index.count) this.#moveTail(this.#tailRow, 0);
+  }
+
+  isDropped(row: number): boolean {
+    return this.#dropped.has(row);
+  }
+
+  drop(row: number): void {
+    this.#dropped.add(row, this.index.count);
+    this.#droppedSize += this.index.length(row) + ENTRY_BYTES;
+    this.#state = undefined;
+  }
+
+  /** The result is only valid until the next call of any method. Throws DamageError. */
+  valueNow(row: number): Buffer {
+    return row < this.file.rows ? this.file.valueNow(row) : this.#tailValues(row, row + 1);
+  }
+
+  /** Returns the values of these rows, which must ascend. Rejects with DamageError. */
+  async values(rows: readonly number[]): Promise<Buffer[]> {
+    const written = rows.filter((row) => row < this.file.rows);
+    const staged = rows.slice(written.length).map((row) => Buffer.from(this.#tailValues(row, row + 1)));
+    return written.length === 0 ? staged : (await this.file.values(written)).concat(staged);
+  }
+}

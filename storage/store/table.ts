@@ -1,0 +1,142 @@
+import { lowerBound } from "../mvcc/lower-bound.ts";
+import { DamageError } from "./errors.ts";
+import type { Rows } from "./segments.ts";
+
+/** New values by their keys, both as latin1 strings. Null means that the row is deleted. */
+export type Changes = Map<string, string | null>;
+
+/** Where a table is stored. It is only read when it is opened. */
+export interface TableFile {
+  /** The table owns the map from now on. */
+  readonly rows: Map<string, string>;
+  /** Makes all of the changes durable or none. `rows` already has them. Only one write runs at a time. */
+  write(changes: Changes): Promise<void>;
+  close(): Promise<void>;
+}
+
+/**
+ * The row with the sum of the checksums of all others. So a row that is changed, lost or back from the past is noticed.
+ *
+ * It is the last row, and each write has it. LevelDB 1.20 needs that: it aborts the process if a write falls into a gap between
+ * the rows of a running compaction.
+ */
+const SEAL = "~seal";
+
+/**
+ * The rows of a store that can change: all buckets except `key`, and the list of segments. A write of the table is the commit of
+ * the store. All rows are in memory, as strings, which take a third of the space of buffers.
+ */
+export class Table {
+  readonly #file: TableFile;
+  readonly #rows: Map<string, string>;
+  #staged: Changes = new Map();
+  /** The changes of a flush that waits for its segments. */
+  #flushing: Changes = new Map();
+  #sum = 0;
+  /** The size of the keys and values that are written. */
+  bytes = 0;
+  readonly isNew: boolean;
+
+  /** Throws DamageError. */
+  constructor(file: TableFile) {
+    this.#file = file;
+    this.#rows = file.rows;
+    this.isNew = file.rows.size === 0;
+    for (const [key, value] of file.rows) if (key !== SEAL) this.#count(key, value, 1);
+    if (!this.isNew && file.rows.get(SEAL) !== String(this.#sum)) {
+      throw new DamageError("the rows of its table are not those that were written");
+    }
+  }
+
+  get(key: string): Buffer | undefined {
+    let value = this.#staged.get(key);
+    if (value === undefined) value = this.#flushing.get(key);
+    if (value === undefined) value = this.#rows.get(key);
+    return typeof value === "string" ? Buffer.from(value, "latin1") : undefined;
+  }
+
+  stage(key: string, value: Uint8Array | null): void {
+    this.#staged.set(key, value && textOf(value));
+  }
+
+  /** Returns the staged changes, for `write`. The caller may add others. */
+  beginFlush(): Changes {
+    this.#flushing = this.#staged;
+    this.#staged = new Map();
+    return this.#flushing;
+  }
+
+  async write(changes: Changes): Promise<void> {
+    for (const [key, value] of changes) {
+      const before = this.#rows.get(key);
+      if (before !== undefined) this.#count(key, before, -1);
+      if (value === null) this.#rows.delete(key);
+      else this.#rows.set(key, this.#count(key, value, 1));
+    }
+    if (changes === this.#flushing) this.#flushing = new Map();
+    this.#rows.set(SEAL, String(this.#sum));
+    await this.#file.write(changes.set(SEAL, String(this.#sum)));
+  }
+
+  #count(key: string, value: string, sign: number): string {
+    this.#sum = (this.#sum + sign * hashOf(value, hashOf(key, key.length))) >>> 0;
+    this.bytes += sign * (key.length + value.length);
+    return value;
+  }
+
+  /** Returns the rows with the staged changes, as they are now. */
+  copy(): TableCopy {
+    return new TableCopy(
+      [...this.#rows.keys()],
+      [...this.#rows.values()],
+      new Map([...this.#flushing, ...this.#staged]),
+    );
+  }
+
+  close(): Promise<void> {
+    return this.#file.close();
+  }
+}
+
+/** Only sorts its rows if they are read. A hash of the revisions does not do that. */
+export class TableCopy {
+  #keys: readonly string[];
+  #values: readonly string[];
+  /** Undefined when the rows are sorted. */
+  #changes: Changes | undefined;
+
+  constructor(keys: readonly string[], values: readonly string[], changes: Changes) {
+    this.#keys = keys;
+    this.#values = values;
+    this.#changes = changes;
+  }
+
+  /** Like BackendSnapshot.range, for the rows whose keys begin with `prefix`. The keys of the result do not have it. */
+  range(prefix: string, from: string, to: string | undefined, limit: number): Rows {
+    if (this.#changes !== undefined) this.#sort(this.#changes);
+    const first = lowerBound(this.#keys, prefix + from);
+    const end = Math.min(first + limit, lowerBound(this.#keys, prefix + (to ?? "\u0100")));
+    const keys = this.#keys.slice(first, end);
+    return keys.map((key, i) => [key.slice(prefix.length), Buffer.from(this.#values[first + i] as string, "latin1")]);
+  }
+
+  #sort(changes: Changes): void {
+    const written = this.#keys.map((key, i) => [key, this.#values[i] as string] as const);
+    const rows = [...written.filter(([key]) => !changes.has(key)), ...changes].filter((row) => row[1] !== null);
+    rows.sort((a, b) => (a[0] < b[0] ? -1 : 1));
+    this.#keys = rows.map((row) => row[0]);
+    this.#values = rows.map((row) => row[1] as string);
+    this.#changes = undefined;
+  }
+}
+
+export function textOf(bytes: Uint8Array): string {
+  return Buffer.from(bytes.buffer, bytes.byteOffset, bytes.byteLength).toString("latin1");
+}
+
+/** FNV-1a. */
+function hashOf(text: string, seed: number): number {
+  let hash = seed ^ 0x811c9dc5;
+  for (let i = 0; i < text.length; i++) hash = Math.imul(hash ^ text.charCodeAt(i), 0x01000193);
+  return hash;
+}
