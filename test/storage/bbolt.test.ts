@@ -13,7 +13,6 @@ import {
 import { openBolt } from "../../storage/bbolt/reader.ts";
 import { planBolt, writeBolt } from "../../storage/bbolt/writer.ts";
 import { BUCKETS, revisionKey } from "../../storage/schema.ts";
-import { withRows } from "../../storage/store/overlay.ts";
 import {
   boltFile,
   branchPage,
@@ -182,32 +181,6 @@ describe("the file contains the same rows", () => {
     expect((await writtenFile(snapshot)).equals(file)).toBe(true);
     await snapshot.close();
     await backend.close();
-  });
-
-  test("with rows that replace those of the source", async () => {
-    const source = sourceOf({
-      meta: [
-        ["a", value(1)],
-        ["b", value(2)],
-      ],
-      members: [["c", value(3)]],
-    });
-    const changed = withRows(source, {
-      meta: new Map([
-        ["b", value(20, 2)],
-        ["z", value(4)],
-      ]),
-      members: new Map([["c", null]]),
-    });
-    expect(await contentOf(await writtenFile(changed))).toEqual(
-      expected({
-        meta: [
-          ["a", value(1)],
-          ["b", value(20, 2)],
-          ["z", value(4)],
-        ],
-      }),
-    );
   });
 });
 

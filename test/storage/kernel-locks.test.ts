@@ -13,7 +13,7 @@ beforeEach(async () => {
 afterEach(() => rm(directory, { recursive: true, force: true }));
 
 test.skipIf(process.platform !== "linux")("a lock of the kernel is found while it is held", async () => {
-  const [other, path] = [join(directory, "state", "CURRENT"), join(directory, "state", "LOCK")];
+  const [other, path] = [join(directory, "state", "CURRENT"), join(directory, "state", "table", "LOCK")];
   const backend = await openLevelBackend(join(directory, "state"));
   expect(await firstLocked([other, path])).toEqual({ path, pid: process.pid });
   await backend.close();

@@ -1,12 +1,12 @@
 import { randomBytes } from "node:crypto";
-import { copyFile, mkdir, mkdtemp, readdir, readFile, rm, writeFile } from "node:fs/promises";
+import { mkdtemp, readdir, readFile, rm, writeFile } from "node:fs/promises";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
+import { ClassicLevel } from "classic-level";
 import { afterAll, beforeAll, describe, expect, test } from "vitest";
-import { revisionKey } from "../../storage/schema.ts";
-import { openLevelBackend } from "../../storage/store/level-backend.ts";
-import { checkLevelFiles, damageOfLog } from "../../storage/store/level-files.ts";
-import { damageOfTable } from "../../storage/store/level-tables.ts";
+import { damageOfLog } from "../../storage/leveldb/log.ts";
+import { checkedFiles } from "../../storage/leveldb/manifest.ts";
+import { damageOfTable } from "../../storage/leveldb/tables.ts";
 import { createRandom } from "./random.ts";
 
 let root: string;
@@ -24,13 +24,15 @@ const values = {
 /** Writes ten batches of a hundred rows. */
 async function store(name: string, value: (n: number) => Buffer, compact: boolean): Promise<string> {
   const path = join(root, name);
-  const backend = await openLevelBackend(path);
-  for (let batch = 0; batch < 10; batch++) {
-    for (let n = 0; n < 100; n++) backend.put("key", revisionKey(batch * 100 + n + 2, 0), value(n));
-    await backend.flush();
+  const db = new ClassicLevel<string, Buffer>(path, { valueEncoding: "buffer" });
+  await db.open();
+  for (let i = 0; i < 10; i++) {
+    const batch = db.batch();
+    for (let n = 0; n < 100; n++) batch.put(`row ${i * 100 + n}`.padEnd(20), value(n));
+    await batch.write();
   }
-  if (compact) await backend.compact();
-  await backend.close();
+  if (compact) await db.compactRange("a", "z");
+  await db.close();
   return path;
 }
 
@@ -45,7 +47,6 @@ async function largest(path: string, ending: string): Promise<string> {
 describe.each(Object.entries(values))("tables of values %s", (name, value) => {
   test("are valid as LevelDB wrote them, and each flipped bit is detected", async () => {
     const path = await store(`tables ${name}`, value, true);
-    expect(await checkLevelFiles(path)).toEqual({ log: undefined, tables: [] });
     const bytes = await readFile(await largest(path, ".ldb"));
     expect(damageOfTable(bytes)).toBeUndefined();
     const random = createRandom(7);
@@ -70,9 +71,9 @@ describe.each(Object.entries(values))("tables of values %s", (name, value) => {
       expect(damageOfTable(bytes.subarray(0, length))).toBeDefined();
     }
     await writeFile(join(path, "987654.ldb"), bytes.subarray(0, 1_000));
-    await (await openLevelBackend(path)).close();
+    expect((await checkedFiles(path))?.tables.map(({ name }) => join(path, name))).toEqual([file]);
     await writeFile(file, bytes.subarray(0, -1));
-    await expect(openLevelBackend(path)).rejects.toThrow(/is damaged \(\d+\.ldb has a wrong checksum at offset \d+\)/);
+    await expect(checkedFiles(path)).rejects.toThrow(/^\d+\.ldb has a wrong checksum at offset \d+$/);
   });
 });
 
@@ -97,8 +98,7 @@ describe("LevelDB's log", () => {
     const log = await largest(path, ".log");
     await writeFile(log, (await readFile(log)).subarray(0, -5_000));
     await writeFile(join(path, "000777.log"), "");
-    expect((await checkLevelFiles(path)).log).toBeUndefined();
-    await (await openLevelBackend(path)).close();
+    expect((await checkedFiles(path))?.logs).toHaveLength(2);
   });
 
   test("may end anywhere in the last batch of the newest log, while older logs must be complete", async () => {
@@ -116,21 +116,14 @@ describe("LevelDB's log", () => {
     expect(damageOfLog(holed, true)).toBeUndefined();
     expect(damageOfLog(Buffer.alloc(0), true)).toBeUndefined();
   });
+});
 
-  test("is not opened and not changed if it is damaged", async () => {
-    const path = await store("damaged log", values["that do not compress"], false);
-    const file = await largest(path, ".log");
-    const bytes = await readFile(file);
-    bytes[100_000] = (bytes[100_000] as number) ^ 1;
-    await writeFile(file, bytes);
-    const copy = join(root, "copy");
-    await mkdir(copy);
-    for (const name of await readdir(path)) await copyFile(join(path, name), join(copy, name));
-    await expect(openLevelBackend(path)).rejects.toThrow(
-      /\.log has a wrong checksum at offset \d+\): .*quorate rebuild/,
-    );
-    for (const name of await readdir(copy)) {
-      expect((await readFile(join(path, name))).equals(await readFile(join(copy, name))), name).toBe(true);
-    }
-  });
+test("each flipped bit of a MANIFEST is detected, also in its last record, which could be torn", async () => {
+  const path = await store("manifest", values["that compress"], true);
+  const manifest = join(path, (await readFile(join(path, "CURRENT"), "utf8")).trim());
+  const bytes = await readFile(manifest);
+  for (let at = 0; at < bytes.length; at++) {
+    await writeFile(manifest, bytes.with(at, (bytes[at] as number) ^ (1 << (at % 8))));
+    await expect(checkedFiles(path), `byte ${at}`).rejects.toThrow(/^MANIFEST-\d+ at offset \d+: /);
+  }
 });

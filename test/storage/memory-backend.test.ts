@@ -1,18 +1,7 @@
 import { describe, expect, test } from "vitest";
-import { backendSuite } from "./backend-suite.ts";
-import { createMemoryBackend, type MemoryBackend } from "./memory-backend.ts";
+import { createMemoryBackend } from "./memory-backend.ts";
 
 describe("memory backend", () => {
-  const opened = new WeakMap<object, MemoryBackend>();
-  const remember = (backend: MemoryBackend) => {
-    opened.set(backend, backend);
-    return backend;
-  };
-  backendSuite({
-    open: async () => remember(createMemoryBackend()),
-    reopen: async (backend) => remember((opened.get(backend) as MemoryBackend).crash()),
-  });
-
   test("after a crash, a batch exists completely or not at all", async () => {
     for (const [hook, survives] of [
       ["beforeDurable", false],
@@ -59,7 +48,7 @@ describe("memory backend", () => {
     const backend = createMemoryBackend({ beforeDurable: () => Promise.reject(new Error("disk is gone")) });
     backend.put("key", "a", Buffer.from("1"));
     await expect(backend.flush()).rejects.toThrow("disk is gone");
-    await expect(backend.flush()).rejects.toThrow("disk is gone");
+    await expect(backend.flush()).rejects.toThrow("after one has failed");
     expect(backend.crash().get("key", "a")).toBeUndefined();
   });
 });

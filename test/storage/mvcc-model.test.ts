@@ -1,9 +1,8 @@
 import { describe, expect, test } from "vitest";
-import type { CopyEnd, CopyStart, IndexCopy, LeafContent } from "../../storage/mvcc/content.ts";
 import type { KeyEvent, KeyVersion, Mvcc } from "../../storage/mvcc/mvcc.ts";
-import { createMvccRestore, storedCompactRevision } from "../../storage/mvcc/restore.ts";
+import { createMvccRestore } from "../../storage/mvcc/restore.ts";
 import { hashKv, restoreMvcc } from "../../storage/mvcc-walk.ts";
-import { revisionKey, subOf, successor } from "../../storage/schema.ts";
+import { successor } from "../../storage/schema.ts";
 import { agree } from "../agree.ts";
 import { createMemoryBackend, type MemoryBackend } from "./memory-backend.ts";
 import {
@@ -24,9 +23,6 @@ import { createRandom, type Random } from "./random.ts";
 /**
  * Runs random changes, compactions in slices, flushes and crashes, and compares the store with a list of rows. All
  * reads are compared at every readable revision, during and after compactions.
- *
- * Meanwhile the index is copied in slices. After a crash, the store is restored from all rows, or from the last copy that was
- * complete before a flush.
  */
 interface World {
   backend: MemoryBackend;
@@ -34,21 +30,6 @@ interface World {
   model: Model;
   /** The model at the last flush, and the compaction that was pending then. */
   durable: { readonly model: Model; readonly pending: number | undefined };
-  copying:
-    | { readonly copy: IndexCopy; readonly leaves: LeafContent[]; leased: ReadonlyMap<string, bigint> }
-    | undefined;
-  /** Not usable before the next flush. */
-  copied: Saved | undefined;
-  saved: Saved | undefined;
-  /** How often the store was restored from a copy. */
-  restoredCopies: number;
-}
-
-interface Saved {
-  readonly start: CopyStart;
-  readonly leaves: readonly LeafContent[];
-  readonly leased: ReadonlyMap<string, bigint>;
-  readonly end: CopyEnd;
 }
 
 const FEW = ["\x01", "a", "a\0", "ab", "b", "k", "k\xff", "l", "\x80", "\xff", "\xff\xff"];
@@ -72,20 +53,13 @@ async function run(random: Random, keys: readonly string[], steps: number, check
     mvcc: createMvccRestore(backend).finish().mvcc,
     model: EMPTY_MODEL,
     durable: { model: EMPTY_MODEL, pending: undefined },
-    copying: undefined,
-    copied: undefined,
-    saved: undefined,
-    restoredCopies: 0,
   };
   for (let step = 1; step <= steps; step++) {
     await takeStep(world, random, keys);
-    // A copy should often be older than the last compactions, and take long.
-    if (random.chance(world.copying === undefined ? 0.03 : 0.2)) copySome(world, random);
     if (step % checkEvery === 0) await check(world, random, keys);
   }
   while (!world.mvcc.compactSlice(1 + random.below(10)));
   await check(world, random, keys);
-  expect(world.restoredCopies).toBeGreaterThan(0);
 }
 
 async function takeStep(world: World, random: Random, keys: readonly string[]): Promise<void> {
@@ -102,106 +76,33 @@ async function takeStep(world: World, random: Random, keys: readonly string[]): 
   } else if (drawn < 90) {
     mvcc.compactSlice(1 + random.below(6));
   } else if (drawn < 96) {
-    await flush(world);
-  } else if (drawn < 97) {
-    await reopen(world);
+    await world.backend.flush();
+    world.durable = { model: world.model, pending: mvcc.pendingCompaction };
   } else if (drawn < 99) {
-    await crash(world, random.chance(0.8));
+    await crash(world);
   } else {
     await crashInFlush(world);
   }
 }
 
-/** Opens the store from a copy without newer rows. */
-async function reopen(world: World): Promise<void> {
-  const { pendingCompaction, heapBytes } = world.mvcc;
-  const { copy, leaves } = begin(world);
-  for (let slice = copy.next(3); slice.length > 0; slice = copy.next(3)) leaves.push(...slice.map(cloned));
-  await flush(world);
-  world.saved = { start: copy.start, leaves, leased: leasedIn(world.model), end: structuredClone(copy.end) };
-  await restore(world, true);
-  expect(world.mvcc.pendingCompaction).toBe(pendingCompaction);
-  expect(world.mvcc.heapBytes).toBe(heapBytes);
-  expect(world.mvcc.seenRows).toBe(0);
-}
-
-function begin(world: World): NonNullable<World["copying"]> {
-  return { copy: world.mvcc.copyIndex(), leaves: [], leased: leasedIn(world.model) };
-}
-
-function copySome(world: World, random: Random): void {
-  world.copying ??= begin(world);
-  const { copying } = world;
-  const slice = copying.copy.next(1 + random.below(3));
-  copying.leaves.push(...slice.map(cloned));
-  // The leases may be copied at any time.
-  if (random.chance(0.3)) copying.leased = leasedIn(world.model);
-  if (slice.length > 0) return;
-  const { copy, leaves, leased } = copying;
-  world.copied = { start: copy.start, leaves, leased, end: structuredClone(copy.end) };
-  world.copying = undefined;
-}
-
-function cloned(leaf: LeafContent): LeafContent {
-  return { ...structuredClone(leaf), block: Buffer.from(leaf.block) };
-}
-
-function leasedIn(model: Model): ReadonlyMap<string, bigint> {
-  const leased = liveRows(model, "\0", "\0", model.revision).filter(({ lease }) => lease !== 0n);
-  return new Map(leased.map(({ key, lease }) => [key, lease]));
-}
-
-async function flush(world: World): Promise<void> {
-  await world.backend.flush();
-  world.durable = { model: world.model, pending: world.mvcc.pendingCompaction };
-  world.saved = world.copied ?? world.saved;
-  world.copied = undefined;
-}
-
-async function restore(world: World, canUseCopy: boolean): Promise<void> {
-  const { backend, saved } = world;
-  world.copying = undefined;
-  world.copied = undefined;
-  const compactRevision = storedCompactRevision(backend);
-  const isUsable = canUseCopy && saved !== undefined && saved.start.revision >= compactRevision;
-  const content = isUsable
-    ? {
-        start: saved.start,
-        leaves: saved.leaves.map(cloned),
-        leased: new Map(saved.leased),
-        end: saved.end,
-        highestSubAtCompactRevision: await highestSubAt(backend, compactRevision),
-      }
-    : undefined;
-  const restored = await restoreMvcc(backend, undefined, createMvccRestore(backend, content));
-  world.mvcc = restored.mvcc;
-  expect(restored.leased).toEqual(leasedIn(world.durable.model));
-  if (isUsable) world.restoredCopies++;
-}
-
-async function highestSubAt(backend: MemoryBackend, revision: number): Promise<number> {
-  if (revision < 0) return -1;
-  const snapshot = backend.snapshot();
-  const rows = await snapshot.range("key", revisionKey(revision, 0), revisionKey(revision + 1, 0), 10_000);
-  await snapshot.close();
-  return rows.length === 0 ? -1 : subOf((rows.at(-1) as (typeof rows)[0])[0]);
-}
-
-async function crash(world: World, canUseCopy: boolean): Promise<void> {
+async function crash(world: World): Promise<void> {
   world.backend = world.backend.crash({});
+  const restored = await restoreMvcc(world.backend);
+  world.mvcc = restored.mvcc;
   world.model = world.durable.model;
-  await restore(world, canUseCopy);
-  // After the use of a copy, a finished compaction may be repeated.
-  if (world.restoredCopies === 0) expect(world.mvcc.pendingCompaction).toBe(world.durable.pending);
+  expect(world.mvcc.pendingCompaction).toBe(world.durable.pending);
+  const leased = liveRows(world.model, "\0", "\0", world.model.revision).filter(({ lease }) => lease !== 0n);
+  expect(restored.leased).toEqual(new Map(leased.map(({ key, lease }) => [key, lease])));
 }
 
 /**
  * The process crashes after the batch became durable and before the flush resolved. All of it exists after the restart.
  */
 async function crashInFlush(world: World): Promise<void> {
-  await flush(world);
+  await world.backend.flush();
+  world.durable = { model: world.model, pending: world.mvcc.pendingCompaction };
   world.backend = world.backend.crash({ afterDurable: () => new Promise<void>(() => undefined) });
-  await restore(world, true);
+  world.mvcc = (await restoreMvcc(world.backend)).mvcc;
   const key = "crash";
   applyChange(world, [{ kind: "put", key, value: `${world.model.revision}`, lease: 0n }]);
   world.durable = { model: world.model, pending: world.mvcc.pendingCompaction };
@@ -209,7 +110,7 @@ async function crashInFlush(world: World): Promise<void> {
   await Promise.resolve();
   await Promise.resolve();
   applyChange(world, [{ kind: "deleteRange", key, end: "" }]);
-  await crash(world, true);
+  await crash(world);
 }
 
 function randomOps(random: Random, keys: readonly string[]): readonly Op[] {

@@ -55,9 +55,13 @@ describe("the file system", () => {
     expect(into.toString("latin1")).toBe("\0hello\0\0\0\0");
     expect(await file.read(into, 2_999_996)).toBe(4);
     expect(await file.read(into, 3_000_000)).toBe(0);
+    expect(file.readNow(into.fill(0xff), 2)).toBe(10);
+    expect(into.toString("latin1")).toBe("\0hello\0\0\0\0");
+    expect([file.readNow(into, 2_999_996), file.readNow(into, 3_000_000)]).toEqual([4, 0]);
     await file.allocate(10);
     expect(await file.size()).toBe(3_000_000);
     await file.close();
+    expect(() => file.readNow(into, 2)).toThrow(/^read at 2 of .*file: /);
     const again = await nodeDisk.open(join(root, "file"));
     expect(await again?.read(into, 3)).toBe(10);
     await again?.close();

@@ -1,34 +1,34 @@
-import { expect, test } from "vitest";
+import { expect, test, vi } from "vitest";
 import { RowCache } from "../../storage/store/row-cache.ts";
 
-const row = (bytes: number): Buffer => Buffer.alloc(bytes, 7);
-const keys = (prefix: string, count: number): string[] => Array.from({ length: count }, (_, n) => `${prefix}${n}`);
+function filled(cache: RowCache): () => number {
+  const mains = Array.from({ length: 1_000 }, (_, main) => main);
+  for (const main of mains) cache.add(main, 0, Buffer.alloc(1_000, main));
+  return () => mains.filter((main) => cache.get(main, 0)?.equals(Buffer.alloc(1_000, main))).length;
+}
 
-test("rows that are read again stay in the cache, others are removed, and the size is limited", () => {
-  const cache = new RowCache(100_000);
-  const hot = row(1_000);
-  cache.set("hot", hot);
-  for (const key of keys("cold", 1_000)) {
-    cache.set(key, row(1_000));
-    expect(cache.get("hot")).toBe(hot);
-  }
-  const left = keys("cold", 1_000).filter((key) => cache.get(key) !== undefined);
-  expect(left.length).toBeGreaterThan(30);
-  expect(left.length * 1_000).toBeLessThan(100_000);
+test("the cache keeps the newest rows up to its size, and more for a minute after a large range", ({
+  onTestFinished,
+}) => {
+  vi.useFakeTimers();
+  onTestFinished(() => void vi.useRealTimers());
+  const cache = new RowCache(100_000, 2_000_000);
+  expect(filled(cache)()).toBeLessThanOrEqual(100);
+  cache.enlarge();
+  const count = filled(cache);
+  expect(count()).toBe(1_000);
+  vi.advanceTimersByTime(60_000);
+  expect(count()).toBeGreaterThan(30);
+  expect(count()).toBeLessThanOrEqual(100);
 });
 
-test("a deleted row is removed from both generations", () => {
-  const cache = new RowCache(10_000);
-  cache.set("old", row(10));
-  for (const key of keys("more", 40)) cache.set(key, row(100));
-  cache.set("young", row(10));
-  cache.delete("old");
-  cache.delete("young");
-  expect([cache.get("old"), cache.get("young")]).toEqual([undefined, undefined]);
-});
-
-test("a row that is larger than a generation is not cached", () => {
-  const cache = new RowCache(10_000);
-  cache.set("large", row(6_000));
-  expect(cache.get("large")).toBeUndefined();
+test("a row is a copy, is not taken for another row of its slot, and can be deleted", () => {
+  const cache = new RowCache(1 << 20, 0);
+  const value = Buffer.from("value");
+  cache.add(7, 0, value);
+  value.fill(0);
+  expect(String(cache.get(7, 0))).toBe("value");
+  expect([cache.get(7 + 2 ** 32, 0), cache.get(7, 1_024), cache.get(0, 0)]).toEqual([undefined, undefined, undefined]);
+  cache.delete(7, 0);
+  expect(cache.get(7, 0)).toBeUndefined();
 });
