@@ -211,6 +211,7 @@ class MemoryFile implements DiskFile {
   readonly #disk: MemoryDisk;
   readonly #path: string;
   readonly #node: FileNode;
+  #isClosed = false;
 
   constructor(disk: MemoryDisk, path: string, node: FileNode) {
     this.#disk = disk;
@@ -225,11 +226,16 @@ class MemoryFile implements DiskFile {
 
   async read(into: Uint8Array, position: number): Promise<number> {
     await this.#enter("read");
-    return this.readNow(into, position);
+    return this.#copy(into, position);
   }
 
   /** Does not count as an operation, because it cannot wait. */
   readNow(into: Uint8Array, position: number): number {
+    if (this.#isClosed) throw refusal("EBADF", this.#path);
+    return this.#copy(into, position);
+  }
+
+  #copy(into: Uint8Array, position: number): number {
     const found = this.#node.content.subarray(position, position + into.length);
     into.set(found);
     return found.length;
@@ -284,11 +290,14 @@ class MemoryFile implements DiskFile {
     settled();
   }
 
+  /** Operations that have begun still end, as with Node. */
   async close(): Promise<void> {
+    this.#isClosed = true;
     await this.#enter("close");
   }
 
   async #enter(kind: Exclude<keyof DiskFile, "readNow">): Promise<void> {
+    if (this.#isClosed && kind !== "close") throw refusal("EBADF", this.#path);
     await this.#disk.before({ kind, path: this.#path, count: ++this.#disk.operations });
   }
 }

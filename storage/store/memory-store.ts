@@ -8,13 +8,15 @@ import { DamageError, openError } from "./errors.ts";
 import { SegmentStore, type StoreOptions } from "./segment-store.ts";
 import type { TableFile } from "./table.ts";
 
+/** As on a real disk, the table has its own directory. So its syncs do not make the name of a segment durable. */
 const TABLE = "table";
-const NEXT_TABLE = "table.new";
+const ROWS = "rows";
+const NEXT_ROWS = "rows.new";
 
 /** Opens or creates a store on a disk in memory, for the simulator and for test clusters. Rejects with BackendError. */
 export async function openMemoryStore(options: StoreOptions): Promise<Backend> {
   const { disk, directory } = options;
-  const table = await openWholeTable(disk, directory).catch((error: unknown) => {
+  const table = await openWholeTable(disk, `${directory}/${TABLE}`).catch((error: unknown) => {
     throw openError(error, directory);
   });
   return SegmentStore.open(options, table);
@@ -32,9 +34,9 @@ async function openWholeTable(disk: Disk, directory: string): Promise<TableFile>
   await disk.makeDirectory(directory);
   // A killed process may not have synced its last rename. LevelDB also makes durable what it finds.
   await disk.syncDirectory(directory);
-  const rows = await readRows(disk, `${directory}/${TABLE}`);
-  let hasLeftover = (await disk.list(directory)).includes(NEXT_TABLE);
-  const next = `${directory}/${NEXT_TABLE}`;
+  const rows = await readRows(disk, `${directory}/${ROWS}`);
+  let hasLeftover = (await disk.list(directory)).includes(NEXT_ROWS);
+  const next = `${directory}/${NEXT_ROWS}`;
   return {
     rows,
     async write() {
@@ -46,7 +48,7 @@ async function openWholeTable(disk: Disk, directory: string): Promise<TableFile>
       await file.write(bytes, 0);
       await file.sync();
       await file.close();
-      await disk.rename(next, `${directory}/${TABLE}`);
+      await disk.rename(next, `${directory}/${ROWS}`);
       await disk.syncDirectory(directory);
     },
     close: async () => undefined,
@@ -60,6 +62,6 @@ async function readRows(disk: Disk, path: string): Promise<Map<string, string>> 
   await file.read(bytes, 0);
   await file.close();
   const isIntact = bytes.length > 4 && bytes.readUInt32LE() === crc32c(bytes.subarray(4));
-  if (!isIntact) throw new DamageError(`${TABLE} has a wrong checksum`);
+  if (!isIntact) throw new DamageError(`${TABLE}/${ROWS} has a wrong checksum`);
   return deserialize(bytes.subarray(4));
 }

@@ -22,7 +22,7 @@ import {
   memberKey,
   TERM,
 } from "../../storage/schema.ts";
-import { MemoryStores } from "../../storage/store/memory-stores.ts";
+import { openMemoryStore } from "../../storage/store/memory-store.ts";
 import { type MemberRecord, memberJson } from "../../storage/stored-json.ts";
 import type { LogPoint } from "../../storage/wal/wal.ts";
 import { FakeEnv } from "../platform/fake-env.ts";
@@ -148,16 +148,14 @@ export class Machine {
   askPeer: BootDeps["askPeer"] = async () => {
     throw new PeerCallError("nobody there", false);
   };
-  readonly #stores: MemoryStores;
 
-  constructor(disk = new MemoryDisk(), stores = new MemoryStores()) {
+  constructor(disk = new MemoryDisk()) {
     this.disk = disk;
-    this.#stores = stores;
   }
 
   /** The machine after a power failure. `choose` is passed to MemoryDisk.crash. */
   crash(choose: (n: number) => number): Machine {
-    return new Machine(this.disk.crash(choose), this.#stores);
+    return new Machine(this.disk.crash(choose));
   }
 
   async start(...flags: string[]): Promise<MemberData> {
@@ -166,7 +164,7 @@ export class Machine {
       env: new FakeEnv(),
       disk: this.disk,
       log: { debug: ignore, info: ignore, warn: ignore, error: ignore },
-      openBackend: (path) => this.#stores.open(this.disk, path, {}),
+      openBackend: (path) => openMemoryStore({ disk: this.disk, directory: path }),
       askPeer: this.askPeer,
       resolveHost: async (host) => host,
       adoption: { usage: this.usage, now: () => 0, checkAddresses: async () => undefined },

@@ -18,7 +18,7 @@ export function foundersOf(plan: Plan): ReadonlyMap<bigint, number> {
 }
 
 /** The data with which a first member starts. */
-export type Prepared = Pick<Machine, "disk" | "stores">;
+export type Prepared = Pick<Machine, "disk">;
 
 /** All machines, and the plan for their members. */
 export interface Cluster {

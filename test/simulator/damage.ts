@@ -74,6 +74,20 @@ function flipEntry({ disk }: Machine, random: Random, { from, through }: Entries
   return { description: `entry ${index} in ${path}: byte ${offset}`, isTail: false };
 }
 
+/** Flips a bit in a file of the state store that is in use. Returns the place, or undefined if there is no such file. */
+export function flipStoreBit({ disk, life }: Machine, random: Random): string | undefined {
+  const files = disk.paths().filter((path) => path.startsWith("/data/member/state/"));
+  // Only a start reads the table.
+  const isTable = life === undefined && random.chance(0.2);
+  const paths = files.filter((path) => path.endsWith(".seg") !== isTable && disk.peek(path).length > 0);
+  if (paths.length === 0) return undefined;
+  // Clients mostly read the newest rows.
+  const path = random.pick(random.chance(0.5) ? paths.slice(-2) : paths);
+  const offset = random.below(disk.peek(path).length);
+  disk.flip(path, offset, random.below(8));
+  return `${path}: byte ${offset}`;
+}
+
 /**
  * The positions of the marks (storage/wal/wal-tail.ts). A mark shows that everything before the previous one is synced.
  */

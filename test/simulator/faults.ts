@@ -7,11 +7,13 @@ import type { FaultCounts } from "./fault-counts.ts";
 import type { History, Probe } from "./history.ts";
 import type { Machine } from "./machine.ts";
 import type { Life } from "./member-life.ts";
+import { currentProgram } from "./program.ts";
 import type { Random } from "./random.ts";
 import { type DiskState, NO_FAULTS } from "./sim-disk.ts";
 import type { LinkWeather, Network } from "./sim-network.ts";
 import { FAIR_WEATHER } from "./sim-network.ts";
 import type { ClientPort } from "./sim-rpc.ts";
+import { StoreFaults } from "./store-faults.ts";
 import { Succession } from "./succession.ts";
 import type { FaultClass, Plan } from "./swarm.ts";
 import type { World } from "./world.ts";
@@ -79,6 +81,7 @@ interface Laggard {
 
 /** Starts and ends the faults of the plan. Counts only faults that had an effect on members. */
 export class Faults {
+  readonly store: StoreFaults;
   readonly #plan: Plan;
   readonly #deps: FaultDeps;
   readonly #undos = new Set<() => void>();
@@ -100,6 +103,7 @@ export class Faults {
   constructor(plan: Plan, deps: FaultDeps) {
     this.#plan = plan;
     this.#deps = deps;
+    this.store = new StoreFaults({ ...deps, note: (kind, detail) => this.#note(kind, detail) });
   }
 
   get isOver(): boolean {
@@ -132,6 +136,7 @@ export class Faults {
   stop(): void {
     this.#isOver = true;
     this.#succession?.stop();
+    this.store.stop();
     for (const undo of [...this.#undos]) undo();
     const { network, port, cluster } = this.#deps;
     Object.assign(network.weather, this.#calm());
@@ -409,6 +414,17 @@ export class Faults {
         return this.#onDisk(kind, random, () => ({ full: true, fullForStore: random.chance(0.3) }));
       case "slowStore":
         return this.#onDisk(kind, random, () => ({ storeDelayMs: random.logReal(20, 5_000) }));
+      case "storeTrap":
+        this.store.setTraps(random);
+        return undefined;
+      case "defragment":
+        for (const { life, program } of this.#deps.cluster.machines) {
+          // The released version would flush on its own.
+          if (life?.isServing === true && program === currentProgram && random.chance(0.5)) this.store.defragment(life);
+        }
+        return undefined;
+      case "storeRot":
+        return this.#rotStore(random);
       case "starved":
         return this.#starve(random);
       case "logRot":
@@ -721,9 +737,7 @@ export class Faults {
         this.#damageLog(kind, machine, life.number, random);
         break;
       case "storeDamage":
-        machine.damage = "state";
-        history.probe({ ...probe, what: "state" });
-        this.#note(kind, `member ${number}`);
+        this.store.damage(kind, machine, random);
         break;
       case "lostDisk":
         machine.damage = "lost";
@@ -735,6 +749,16 @@ export class Faults {
       default:
         unreachable(kind);
     }
+  }
+
+  /** Damages the store of a running member. If it does not read that block in time, its next start must find the damage. */
+  #rotStore(random: Random): Undo {
+    const sound = this.#sound().filter(({ program }) => program === currentProgram);
+    if (sound.length === 0) return undefined;
+    const machine = random.pick(sound);
+    if (!this.store.damage("storeRot", machine, random)) return undefined;
+    const { life } = machine;
+    return () => life?.end({ kind: "kill" });
   }
 
   #damageLog(kind: FaultClass, machine: Machine, life: number, random: Random, entries?: Entries): void {

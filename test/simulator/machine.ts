@@ -1,5 +1,5 @@
 import { MemoryDisk } from "../../storage/disk/memory-disk.ts";
-import { MemoryStores } from "../../storage/store/memory-stores.ts";
+import type { Flushes } from "./checkers/store-rows.ts";
 import type { Life } from "./member-life.ts";
 import type { Program } from "./program.ts";
 import type { Random } from "./random.ts";
@@ -16,7 +16,8 @@ export interface Machine {
   readonly random: Random;
   program: Program;
   disk: MemoryDisk;
-  readonly stores: MemoryStores;
+  /** What its state stores must contain when they are opened. */
+  readonly stores: Flushes[];
   /** The number of lives so far. */
   lives: number;
   life: Life | undefined;
@@ -55,7 +56,7 @@ export function createMachine(
     random,
     program,
     disk: new MemoryDisk(),
-    stores: new MemoryStores(),
+    stores: [],
     lives: 0,
     life: undefined,
     hasJoined: false,

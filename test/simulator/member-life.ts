@@ -10,19 +10,19 @@ import type { Env } from "../../src/platform/env.ts";
 import type { Logger } from "../../src/platform/log.ts";
 import { Observer as Measurements } from "../../src/platform/observer.ts";
 import type { ReadSlice } from "../../src/services/read-pace.ts";
-import { damagedError } from "../../storage/store/errors.ts";
 import type { WalBatch } from "../../storage/wal/wal.ts";
 import { fakePasswords } from "../member/auth/fake-passwords.ts";
-import type { MemoryBackend, MemoryBackendOptions } from "../storage/memory-backend.ts";
 import type { FaultCounts } from "./fault-counts.ts";
 import type { History } from "./history.ts";
-import { copiesOn, type Machine } from "./machine.ts";
+import type { Machine } from "./machine.ts";
 import { lookAt, type Observer, observeMachine, observeWal, tellMembers } from "./probes.ts";
 import type { Roster } from "./roster.ts";
-import { driveDisk, storeHooks, tear } from "./sim-disk.ts";
+import { driveDisk, tear } from "./sim-disk.ts";
 import { createSimEnv } from "./sim-env.ts";
 import type { Network } from "./sim-network.ts";
 import type { ClientPort, Endpoint } from "./sim-rpc.ts";
+import { SimStores, type StoreActivity } from "./sim-store.ts";
+import type { StorePlan } from "./swarm.ts";
 import { logEntryOf } from "./wire.ts";
 import type { Owner, World } from "./world.ts";
 
@@ -46,6 +46,9 @@ export interface LifeDeps {
   readonly port: ClientPort;
   readonly history: History;
   readonly counts: FaultCounts;
+  /** Counts what the state stores have been through. */
+  readonly storeCounts: FaultCounts;
+  readonly store: StorePlan;
   readonly roster: Roster;
   /** Reports every line of the members' logs. */
   readonly verbose: boolean;
@@ -54,6 +57,7 @@ export interface LifeDeps {
   readonly onOpened: (life: Life, booted: MemberData) => void;
   /** Called when a member starts to take part, serves clients, becomes leader or is no longer leader. */
   readonly onChange: () => void;
+  readonly onStore: (life: Life, activity: StoreActivity) => void;
   readonly onEnded: (life: Life, ending: Ending) => void;
 }
 
@@ -78,7 +82,7 @@ export class Life implements Owner {
   readonly #deps: LifeDeps;
   readonly #env: Env;
   #life: MemberLife | undefined;
-  readonly #storeHooks: MemoryBackendOptions;
+  readonly #stores: SimStores;
   #isStopping = false;
 
   constructor(machine: Machine, config: Config, deps: LifeDeps) {
@@ -97,10 +101,18 @@ export class Life implements Owner {
       handlers: new Map(),
       calls: new Set(),
     };
-    const disk = { ...deps, owner: this, state: machine.diskState, random: random.split("disk") };
+    const stores = new SimStores({
+      machine,
+      plan: deps.store,
+      random: random.split("store"),
+      now: () => deps.world.now,
+      count: (what, count) => deps.storeCounts.add(`store: ${what}`, count),
+      report: (message) => deps.history.report("store", `${this.name}: ${message}`),
+      onBegin: (activity) => deps.onStore(this, activity),
+    });
+    this.#stores = stores;
     machine.life = this;
-    driveDisk(machine.disk, disk);
-    this.#storeHooks = storeHooks(disk);
+    driveDisk(machine.disk, { ...deps, owner: this, state: machine.diskState, random: random.split("disk"), stores });
     deps.world.schedule(this, 0, "start", () => {
       this.#run().catch((error: unknown) => this.end({ kind: "fatal", exitCode: 1, error }));
     });
@@ -171,6 +183,8 @@ export class Life implements Owner {
     }
     diskState.unknown = false;
     diskState.crashAt = undefined;
+    diskState.storeTrap = undefined;
+    if (ending.kind === "powerLoss" || ending.kind === "kill") this.#stores.met("crashes");
     network.leave(machine.number, ending.kind !== "powerLoss");
     port.close(this.endpoint);
     const how =
@@ -198,12 +212,7 @@ export class Life implements Owner {
         disk,
         passwords: fakePasswords,
         observer: new Measurements(),
-        openBackend: async (path): Promise<MemoryBackend> => {
-          if (machine.damage === "state" && path.endsWith("/state") && copiesOn(machine) === machine.copies) {
-            throw damagedError(path, new Error("simulated checksum"));
-          }
-          return await machine.stores.open(disk, path, this.#storeHooks);
-        },
+        openBackend: (path, onFailure) => this.#stores.open(path, onFailure),
         askPeer: (url, path, timeoutMs) => network.ask(machine.number, this, url, path, timeoutMs),
         resolveHost: async (host) => host,
         createTransport: async (identity, callbacks) => network.open(machine.number, this, env, identity, callbacks),

@@ -15,7 +15,7 @@ import { clusterAfter, NO_CLUSTER } from "../../src/datadir/adopted-cluster.ts";
 import { foundingOf } from "../../src/datadir/founding.ts";
 import { MemoryDisk } from "../../storage/disk/memory-disk.ts";
 import { revisionKey } from "../../storage/schema.ts";
-import { MemoryStores } from "../../storage/store/memory-stores.ts";
+import { openMemoryStore } from "../../storage/store/memory-store.ts";
 import { close, configWith, Machine, WAL_DIR, writeDatabase, writeSnapshot } from "../datadir/etcd-directory.ts";
 import { writeEtcdLog } from "../storage/etcd-log.ts";
 import { type Prepared, TOKEN } from "./cluster.ts";
@@ -60,7 +60,7 @@ async function prepare(plan: Plan, number: number): Promise<Prepared> {
     `--wal-segment-bytes=${plan.segmentBytes}`,
   ];
   const config = configWith(...flags);
-  const [disk, stores] = [new MemoryDisk(), new MemoryStores()];
+  const disk = new MemoryDisk();
   const rows = originalPuts(plan).map(({ key, value }, i) => {
     const pair = { key, value: Buffer.from(value), createRevision: i + 2, modRevision: i + 2, version: 1 };
     return [revisionKey(i + 2, 0), Buffer.from(encode(KeyValue, KeyValue.create(pair)))] as const;
@@ -73,7 +73,7 @@ async function prepare(plan: Plan, number: number): Promise<Prepared> {
     );
     const deps = {
       disk,
-      openBackend: (path: string) => stores.open(disk, path),
+      openBackend: (directory: string) => openMemoryStore({ ...plan.store, disk, directory }),
       progress,
       signal: new AbortController().signal,
     };
@@ -90,7 +90,7 @@ async function prepare(plan: Plan, number: number): Promise<Prepared> {
     const log = [...entries, { term: 1, vote: 0n, commit: point.index }, ...(hasSnapshot ? [{ snapshot: point }] : [])];
     await writeEtcdLog(disk, WAL_DIR, [log], 0, { nodeID: memberId, clusterID: clusterIdOf(memberIds) });
     const force = plan.origin === "forced" ? ["--force-new-cluster"] : [];
-    const data = await new Machine(disk, stores).start(...flags, "--adopt-etcd", ...force);
+    const data = await new Machine(disk).start(...flags, "--adopt-etcd", ...force);
     // The checkers know only the members of the run, so the removals are applied before it.
     for (const entry of data.restored.entries) data.machine.apply(entry, () => false);
     await data.backend.flush();
@@ -98,5 +98,5 @@ async function prepare(plan: Plan, number: number): Promise<Prepared> {
   }
   await disk.rename(config.dataDir, "/data");
   await disk.syncDirectory("/");
-  return { disk: disk.restart(), stores };
+  return { disk: disk.restart() };
 }

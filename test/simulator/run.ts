@@ -94,7 +94,7 @@ export async function runPlan(drawn: Plan, options: RunOptions = {}): Promise<Ru
     cpuMs: (user + system) / 1_000,
     events: run.world.events,
     operations: countOperations(run.history),
-    checked: checked.counts,
+    checked: { ...checked.counts, ...run.storeCounts.toRecord() },
     faults: run.counts.toRecord(),
     failure: checked.violations[0],
     plan: describePlan(plan),
@@ -106,6 +106,7 @@ class Run {
   readonly world: World;
   readonly history: History;
   readonly counts = new FaultCounts();
+  readonly storeCounts = new FaultCounts();
   readonly #plan: Plan;
   readonly #cluster: Cluster;
   readonly #workload: Workload;
@@ -186,6 +187,8 @@ class Run {
       port,
       history,
       counts,
+      storeCounts: this.storeCounts,
+      store: plan.store,
       roster: this.#roster,
       verbose: options.onLine !== undefined || options.recorder !== undefined,
       readSlice: { keys: plan.readSliceKeys, bytes: DEFAULT_SLICE.bytes },
@@ -197,6 +200,7 @@ class Run {
         this.#faults.booted(life.machine);
       },
       onChange: () => this.#changed(),
+      onStore: (life, activity) => this.#faults.store.began(life, activity),
       onEnded: (life, ending) => {
         world.trace.note(world.now, life.name, "ends", ending.kind === "fatal" ? firstLine(ending.error) : ending.kind);
         if (ending.kind === "fatal") this.#judgeEnd(life, ending.error);
@@ -556,7 +560,10 @@ class Run {
     ) {
       // It found the damage while it ran, or no member has answered. Its next start heals.
       if (isDamage(error) || error instanceof ConfigError) return;
-    } else if (machine.damage !== "none") {
+    } else if (
+      machine.damage !== "none" &&
+      (machine.damage !== "state" || isDamage(error) || error instanceof ConfigError)
+    ) {
       machine.retired = true;
       this.counts.add(error instanceof WalDamagedError ? "damaged log refused" : `${machine.damage} disk refused`);
       return;
@@ -613,7 +620,11 @@ class Run {
     const { machine } = life;
     switch (machine.damage) {
       case "none":
+        return;
       case "state":
+        // A start checks all blocks. The bit was behind the last one, or its file has been replaced.
+        machine.damage = "none";
+        this.counts.add("damage that met nothing");
         return;
       case "lost": {
         // It asked the first member that responded, which may not know it, or no member knows it any more.

@@ -2,6 +2,7 @@ import { unreachable } from "../../raft/assert.ts";
 import type { DiskOperation, MemoryDisk } from "../../storage/disk/memory-disk.ts";
 import type { FaultCounts } from "./fault-counts.ts";
 import type { Random } from "./random.ts";
+import type { SimStores } from "./sim-store.ts";
 import type { Owner, World } from "./world.ts";
 
 /** The current faults of a machine's disk. faults.ts changes them. */
@@ -15,7 +16,7 @@ export interface DiskState {
   stalledUntil: number;
   /** There is no space for new files and for zeros. Allocated blocks can be written. */
   full: boolean;
-  /** The state store is also affected by the full disk, because it allocates no space in advance. */
+  /** No file of the state store can grow either, because it allocates no space in advance. */
   fullForStore: boolean;
   /** The next sync of a file fails, and so do all later ones. */
   failSync: boolean;
@@ -26,6 +27,8 @@ export interface DiskState {
   storeHangs: boolean;
   /** The machine crashes before it executes this operation. */
   crashAt: { readonly kinds: readonly DiskOperation["kind"][]; left: number; readonly crash: () => void } | undefined;
+  /** The `left`th operation on the files of a state store has this error, or the machine crashes before it. */
+  storeTrap: { left: number; readonly effect: "EIO" | "ENOSPC" | (() => void) } | undefined;
   /** The content of unsynced data is unknown, because a sync failed. */
   unknown: boolean;
 }
@@ -41,6 +44,7 @@ export const NO_FAULTS = {
   storeDelayMs: 0,
   storeHangs: false,
   crashAt: undefined,
+  storeTrap: undefined,
 } as const;
 
 export function createDiskState(syncMs: number, storeFlushMs: number): DiskState {
@@ -54,10 +58,14 @@ export interface DiskDeps {
   readonly state: DiskState;
   readonly random: Random;
   readonly counts: FaultCounts;
+  readonly stores: SimStores;
 }
 
 /** Operations that hang check at this interval whether the fault has ended. */
 const LOOK_MS = 30;
+
+/** The files of a state store, also of one that is being built. */
+const STORE = /\/state(?:\.new)?(?:\/|$)/;
 
 /** Returns a new promise each time, because the callbacks of a promise live as long as the promise. */
 function never(): Promise<never> {
@@ -66,11 +74,13 @@ function never(): Promise<never> {
 
 /** Gives every disk operation a duration, and applies the current faults. */
 export function driveDisk(disk: MemoryDisk, deps: DiskDeps): void {
-  const { owner, state, random, counts } = deps;
+  const { owner, state, random, counts, stores } = deps;
   disk.failedSync = (n) => tear(n, random);
   disk.before = async (operation) => {
     if (owner.dead) return await never();
-    await work(deps, latency(operation.kind, state, random), "disk");
+    const isOfStore = STORE.test(operation.path) && operation.kind !== "removeTree";
+    await (isOfStore ? waitForStore(operation, deps) : work(deps, latency(operation.kind, state, random), "disk"));
+    if (owner.dead) return await never();
     const { crashAt } = state;
     if (crashAt?.kinds.includes(operation.kind) && --crashAt.left <= 0) {
       state.crashAt = undefined;
@@ -78,46 +88,66 @@ export function driveDisk(disk: MemoryDisk, deps: DiskDeps): void {
       crashAt.crash();
       return await never();
     }
-    if (state.failSync && operation.kind === "sync") {
-      state.failSync = false;
-      state.unknown = true;
-      counts.add("failing fsync");
-      throw diskError("EIO", operation.path);
+    const { storeTrap } = state;
+    let code: ErrorCode | undefined;
+    if (isOfStore && storeTrap !== undefined && --storeTrap.left <= 0) {
+      const { effect } = storeTrap;
+      if (typeof effect === "function") {
+        counts.add(`crash at ${operation.kind} of the store`);
+        effect();
+        return await never();
+      }
+      if (effect === "EIO" ? operation.kind !== "close" : needsSpace(operation)) {
+        state.storeTrap = undefined;
+        code = effect;
+      }
     }
-    if (state.full && (operation.kind === "allocate" || operation.kind === "create")) {
-      counts.add("disk full");
-      throw diskError("ENOSPC", operation.path);
-    }
+    code ??= errorOf(operation, isOfStore, state);
+    if (code === undefined) return isOfStore ? stores.operated(operation) : undefined;
+    if (operation.kind === "sync") state.unknown = true;
+    counts.add(`${code === "ENOSPC" ? "disk full" : `failing ${operation.kind}`}${isOfStore ? " for the store" : ""}`);
+    if (isOfStore) stores.met("errors");
+    throw diskError(code, operation.path);
   };
 }
 
-/** Hooks for the state store of one life. */
-export function storeHooks(deps: DiskDeps): {
-  readonly beforeDurable: () => Promise<void>;
-  readonly afterDurable: () => Promise<void>;
-} {
-  const { owner, state, random, counts } = deps;
-  return {
-    beforeDurable: async () => {
-      if (owner.dead) return await never();
-      await work(deps, state.storeFlushMs * (0.5 + random.fraction()), "flush");
-      const since = deps.world.now;
-      // Checks repeatedly, because the fault may end meanwhile.
-      while (state.storeHangs || deps.world.now < since + state.storeDelayMs)
-        await deps.world.delay(owner, LOOK_MS, "slow flush");
-      if (state.failStoreFlush) {
-        state.failStoreFlush = false;
-        counts.add("failing flush of the store");
-        throw diskError("EIO", "state");
-      }
-      if (state.fullForStore) {
-        counts.add("disk full for the store");
-        throw diskError("ENOSPC", "state");
-      }
-    },
-    // After a crash at this point, the batch is on disk, although the flush never ended.
-    afterDurable: () => work(deps, latency("write", state, random), "flushed"),
-  };
+type ErrorCode = "EIO" | "ENOSPC";
+
+function errorOf(operation: DiskOperation, isOfStore: boolean, state: DiskState): ErrorCode | undefined {
+  const { kind } = operation;
+  const failing = isOfStore ? "failStoreFlush" : "failSync";
+  if (kind === "sync" && state[failing]) {
+    state[failing] = false;
+    return "EIO";
+  }
+  if (isOfStore && state.fullForStore && needsSpace(operation)) return "ENOSPC";
+  // The real table does not need a new file for each write.
+  return state.full && (kind === "allocate" || kind === "create") && !isOfTable(operation) ? "ENOSPC" : undefined;
+}
+
+function needsSpace({ kind }: DiskOperation): boolean {
+  return kind === "write" || kind === "create";
+}
+
+function isOfTable({ path }: DiskOperation): boolean {
+  return path.includes("/table");
+}
+
+/** A flush takes `storeFlushMs` for the syncs of a segment, of the table and of its name. */
+async function waitForStore(operation: DiskOperation, deps: DiskDeps): Promise<void> {
+  const { world, owner, state, random } = deps;
+  const { kind, path } = operation;
+  if (kind !== "sync" && kind !== "syncDirectory") {
+    // The other steps of the table only stand in for one write of LevelDB. They take no time, which saves events.
+    if (!isOfTable(operation)) await work(deps, latency(kind, state, random), "store");
+    return;
+  }
+  const share = kind === "sync" ? 0.45 : 0.1;
+  await work(deps, share * state.storeFlushMs * (0.5 + random.fraction()), "flush");
+  if (kind !== "sync" || path.endsWith(".seg")) return;
+  const since = world.now;
+  // Checks repeatedly, because the fault may end meanwhile.
+  while (state.storeHangs || world.now < since + state.storeDelayMs) await world.delay(owner, LOOK_MS, "slow flush");
 }
 
 /**

@@ -48,10 +48,6 @@ export function stallsApply({ tinyLimits, membership, storeFlushMs, slowLeaders 
 /** What happens within minutes. */
 const OFTEN = {
   leaseCheckpointScanMs: 200,
-  indexNewerRows: 10,
-  indexSliceMs: 0,
-  indexPauseMs: 20,
-  indexRestMs: 500,
 } satisfies Partial<Limits>;
 
 /** The limits of every member of the run. */

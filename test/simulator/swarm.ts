@@ -40,6 +40,9 @@ export const FAULT_CLASSES = [
   "slowStore",
   "starved",
   "lastVoter",
+  "defragment",
+  "storeTrap",
+  "storeRot",
 ] as const;
 export type FaultClass = (typeof FAULT_CLASSES)[number];
 
@@ -51,6 +54,9 @@ const OWN_SHARE: Readonly<Partial<Record<FaultClass, number>>> = {
   slowStore: 0.25,
   starved: 0.25,
   lastVoter: 0.5,
+  defragment: 0.7,
+  storeTrap: 0.35,
+  storeRot: 0.15,
 };
 
 export interface WorkloadPlan {
@@ -120,6 +126,18 @@ export interface UsersPlan {
   readonly everyMs: number;
 }
 
+/** The settings of the state stores. storage/store/segment-store.ts describes most of them. */
+export interface StorePlan {
+  readonly blockBytes: number;
+  readonly writeBytes: number;
+  readonly segmentBytes: number;
+  readonly cacheBytes: number;
+  readonly loadBytes: number;
+  readonly minSaving: number;
+  /** The probability that a read of many rows seems slow when it looks at the clock. It then stops blocking the event loop. */
+  readonly slowReads: number;
+}
+
 /** How the first members get their data. origin.ts describes each way. */
 export type Origin = "empty" | "restored" | "adopted" | "forced";
 
@@ -169,6 +187,7 @@ export interface Plan {
   readonly leaseCheckpoints: boolean;
   /** Members run with --heal, so they return after damage to their disks. */
   readonly heals: boolean;
+  readonly store: StorePlan;
   readonly workload: WorkloadPlan;
   readonly membership: MembershipPlan | undefined;
   readonly users: UsersPlan | undefined;
@@ -228,6 +247,25 @@ function prolong(plan: Plan, random: Random): Plan {
 }
 
 function drawShort(seed: string): Plan {
+  const plan = drawCluster(seed);
+  return { ...plan, store: drawStore(new Random(seed).split("store"), plan.workload) };
+}
+
+/** The sizes are multiples of a usual row, so that each plan has many blocks and segments. */
+function drawStore(random: Random, { maxValueBytes }: WorkloadPlan): StorePlan {
+  const rows = (...counts: number[]): number => random.pick(counts) * (30 + maxValueBytes / 4);
+  return {
+    blockBytes: rows(1, 3, 10),
+    writeBytes: rows(2, 10, 1_000),
+    segmentBytes: rows(5, 20, 20, 100),
+    cacheBytes: random.pick([0, 32 << 10, 1 << 20]),
+    loadBytes: rows(20, 100, 1_000),
+    minSaving: random.pick([0, 1 / 8, 1]),
+    slowReads: random.pick([0, 0.1, 0.7]),
+  };
+}
+
+function drawCluster(seed: string): Omit<Plan, "store"> {
   const random = new Random(seed).split("plan");
   const share = random.pick([0, 0.1, 0.2, 0.2, 0.3, 0.3, 0.5, 0.8]);
   const later = new Random(seed).split("later faults");
@@ -362,7 +400,7 @@ function drawMix(random: Random): Record<OperationKind, number> {
 
 /** Describes the plan in one readable block. */
 export function describePlan(plan: Plan): string {
-  const { workload, faults, membership, users, ...rest } = plan;
+  const { workload, faults, membership, users, store, ...rest } = plan;
   const { mix, ...clients } = workload;
   const line = (record: object): string =>
     Object.entries(record)
@@ -370,6 +408,7 @@ export function describePlan(plan: Plan): string {
       .join(" ");
   return [
     `plan      ${line(rest)}`,
+    `store     ${line(store)}`,
     `workload  ${line(clients)}`,
     `mix       ${line(mix)}`,
     `members   ${membership === undefined ? "stay" : line(membership)}`,

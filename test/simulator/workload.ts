@@ -413,7 +413,9 @@ export class Workload {
       this.#knowledge.revision = Math.max(this.#knowledge.revision, response.revision);
       outcome = { kind: "ok", response, header: headerOf(result.response) };
     } else {
-      if (result.code === Code.Internal) report("internal error", `${rpc.path}: ${result.message}`);
+      // A member that finds damage in its store ends. run.ts judges whether it had a reason.
+      if (result.code === Code.Internal && !/the state store \S+ is damaged/.test(result.message))
+        report("internal error", `${rpc.path}: ${result.message}`);
       outcome = outcomeOfError(result.code, result.message);
     }
     history.settle(operation, outcome);

@@ -44,6 +44,7 @@ export type Checker =
   | "slow leader"
   | "permissions"
   | "answers-permitted"
+  | "store"
   | "second life"
   | "damaged log"
   | "member";

@@ -31,7 +31,7 @@ export const program = {
 
   async openLife(config, host, { onReplaced, onFatal, onRemoved }) {
     const { env, log, disk, resolveHost } = host;
-    const openBackend = (path) => host.openBackend(path);
+    const openBackend = async (path) => withFormerMethods(await host.openBackend(path));
     const askPeer = (...request) => withOwnErrors(host.askPeer(...request));
     const booted = await bootstrap(config, { disk, log, openBackend, askPeer, resolveHost });
     const data = (await host.onOpened(booted)) ?? booted;
@@ -79,6 +79,11 @@ export const program = {
     ]);
   },
 };
+
+/** It runs on the current store, because its own needs a real disk. Without deleted rows, it never defragments. */
+function withFormerMethods(backend) {
+  return Object.assign(backend, { deletedRows: 0, measure: async () => backend.size(), verify: async () => undefined });
+}
 
 async function withOwnErrors(work) {
   try {

@@ -1,0 +1,162 @@
+/**
+ * A state store returns the revisions that it was given, and no others: in reads, in snapshots, and after a crash. It then has
+ * the rows and the applied index of its last flush, or of the one that was running.
+ *
+ * Other checkers miss a deleted row that returns, because no client can read it.
+ */
+import type { Backend, BackendSnapshot } from "../../../storage/backend.ts";
+import { crc32c } from "../../../storage/crc32c.ts";
+import { lowerBound } from "../../../storage/mvcc/lower-bound.ts";
+import { slices } from "../../../storage/row-slices.ts";
+import { CONSISTENT_INDEX, decodeUint64 } from "../../../storage/schema.ts";
+import { hashText } from "../trace.ts";
+
+/** Summaries of what a store may contain after a crash. */
+export interface Flushes {
+  last: string;
+  running: string | undefined;
+}
+
+export interface StoreRowsDeps {
+  /** One element for each store that the machine has had. They are recognized by content, because directories are renamed. */
+  readonly stores: Flushes[];
+  readonly count: (what: string, count?: number) => void;
+  readonly report: (message: string) => void;
+}
+
+/** Checks a store that was just opened, and replaces its methods by ones that check their results. */
+export async function checkStoreRows(store: Backend, deps: StoreRowsDeps): Promise<void> {
+  const model = new Model(store);
+  const snapshot = store.snapshot();
+  for await (const rows of slices(snapshot, "key", undefined, 1_000)) model.add(rows);
+  await snapshot.close();
+  checkReads(store, model, deps);
+  followWrites(store, model, recognize(model, deps));
+}
+
+/** The checksums of the rows of the bucket `key`, in ascending order. */
+class Model {
+  readonly rows = new Map<string, number>();
+  readonly #store: Backend;
+  #sum = 0;
+
+  constructor(store: Backend) {
+    this.#store = store;
+  }
+
+  add(rows: readonly (readonly [string, Uint8Array])[]): void {
+    for (const [key, value] of rows) {
+      if (this.rows.has(key)) continue;
+      this.rows.set(key, crc32c(value));
+      this.#toggle(key);
+    }
+  }
+
+  delete(key: string): void {
+    if (this.rows.has(key)) this.#toggle(key);
+    this.rows.delete(key);
+  }
+
+  #toggle(key: string): void {
+    this.#sum ^= Math.imul(hashText(key) | 1, this.rows.get(key) as number);
+  }
+
+  get appliedIndex(): number {
+    const row = this.#store.get("meta", CONSISTENT_INDEX);
+    return row === undefined ? 0 : decodeUint64(row);
+  }
+
+  get summary(): string {
+    return `${this.rows.size} rows with the hash ${this.#sum >>> 0} at entry ${this.appliedIndex}`;
+  }
+}
+
+function recognize(model: Model, { stores, count, report }: StoreRowsDeps): Flushes {
+  const { summary } = model;
+  const known = stores.findLast(({ last, running }) => last === summary || running === summary);
+  // The first store of a machine may have been prepared before the run.
+  const isNew = stores.length === 0 || (model.rows.size === 0 && model.appliedIndex === 0);
+  if (!isNew) count("stores found again");
+  if (!isNew && known === undefined) {
+    const expected = stores.slice(-2).flatMap(({ last, running }) => [last, running ?? []].flat());
+    report(`a store is opened with ${summary}, but the last flushes had ${expected.join("; ")}`);
+  }
+  // The former element stays, because another store of the machine may have the same content.
+  const isShared = isNew || known === undefined || known !== stores.at(-1);
+  if (!isShared) stores.pop();
+  const flushes = { last: summary, running: undefined };
+  stores.push(flushes);
+  return flushes;
+}
+
+function followWrites(store: Backend, model: Model, flushes: Flushes): void {
+  const { put, delete: remove, flush, load } = store;
+  store.put = (bucket, key, value) => {
+    if (bucket === "key") model.add([[key, value]]);
+    put.call(store, bucket, key, value);
+  };
+  store.delete = (bucket, key) => {
+    if (bucket === "key") model.delete(key);
+    remove.call(store, bucket, key);
+  };
+  store.flush = async () => {
+    const { summary } = model;
+    flushes.running = summary;
+    await flush.call(store);
+    flushes.last = summary;
+  };
+  store.load = async (source, onSlice) => {
+    await load.call(store, source, (rows, bucket) => {
+      onSlice(rows, bucket);
+      if (bucket === "key") model.add(rows);
+    });
+    flushes.last = model.summary;
+  };
+}
+
+function checkReads(store: Backend, model: Model, deps: StoreRowsDeps): void {
+  const { get, getMany, snapshot } = store;
+  store.get = (bucket, key) => {
+    const value = get.call(store, bucket, key);
+    if (bucket === "key") compare(key, value, model.rows.get(key), deps);
+    return value;
+  };
+  store.getMany = async (bucket, keys) => {
+    const expected = keys.map((key) => model.rows.get(key));
+    const values = await getMany.call(store, bucket, keys);
+    if (bucket === "key") for (const [i, key] of keys.entries()) compare(key, values[i], expected[i], deps);
+    return values;
+  };
+  store.snapshot = () => checkRanges(snapshot.call(store), model, deps);
+}
+
+function checkRanges(snapshot: BackendSnapshot, model: Model, deps: StoreRowsDeps): BackendSnapshot {
+  const keys = [...model.rows.keys()];
+  const checksums = [...model.rows.values()];
+  const { range } = snapshot;
+  snapshot.range = async (bucket, from, to, limit) => {
+    const rows = await range.call(snapshot, bucket, from, to, limit);
+    if (bucket !== "key") return rows;
+    const first = lowerBound(keys, from);
+    const end = to === undefined ? keys.length : lowerBound(keys, to);
+    if (rows.length === 0 && first < end) deps.report(`a snapshot lacks the row ${hexOf(keys[first])}`);
+    for (const [i, [key, value]] of rows.entries()) {
+      const expected = first + i < end ? keys[first + i] : undefined;
+      if (key === expected) compare(key, value, checksums[first + i], deps);
+      else deps.report(`a snapshot has the row ${hexOf(key)} in the place of ${hexOf(expected)}`);
+    }
+    return rows;
+  };
+  return snapshot;
+}
+
+function compare(key: string, value: Uint8Array | undefined, expected: number | undefined, deps: StoreRowsDeps): void {
+  deps.count("rows read");
+  if ((value && crc32c(value)) === expected) return;
+  const what = value === undefined ? "is missing" : expected === undefined ? "should not exist" : "has another value";
+  deps.report(`the row ${hexOf(key)} ${what}`);
+}
+
+function hexOf(key: string | undefined): string {
+  return key === undefined ? "none" : Buffer.from(key, "latin1").toString("hex");
+}

@@ -1,0 +1,114 @@
+/** The state stores of one life: the real segment store on the simulated disk, with sizes that a short run exceeds. */
+import type { Backend } from "../../storage/backend.ts";
+import type { DiskOperation } from "../../storage/disk/memory-disk.ts";
+import { openMemoryStore } from "../../storage/store/memory-store.ts";
+import { checkStoreRows } from "./checkers/store-rows.ts";
+import type { Machine } from "./machine.ts";
+import type { Random } from "./random.ts";
+import type { StorePlan } from "./swarm.ts";
+
+/** What a store does. Faults aim at each of them. */
+export const STORE_ACTIVITIES = ["start", "flush", "compaction", "rewrite", "snapshot", "load"] as const;
+export type StoreActivity = (typeof STORE_ACTIVITIES)[number];
+
+export interface SimStoreDeps {
+  readonly machine: Machine;
+  readonly plan: StorePlan;
+  readonly random: Random;
+  readonly now: () => number;
+  /** Counts the places that a run has reached. */
+  readonly count: (what: string, count?: number) => void;
+  readonly report: (message: string) => void;
+  readonly onBegin: (activity: StoreActivity) => void;
+}
+
+/** Longer than `getMany` blocks the event loop. */
+const SLOW_READ_MS = 10;
+
+export class SimStores {
+  readonly #deps: SimStoreDeps;
+  readonly #running: StoreActivity[] = [];
+  #slowReads = 0;
+
+  constructor(deps: SimStoreDeps) {
+    this.#deps = deps;
+  }
+
+  async open(directory: string, onFailure: ((error: unknown) => void) | undefined): Promise<Backend> {
+    const { machine, plan, count, report } = this.#deps;
+    const options = { ...plan, disk: machine.disk, directory, now: () => this.#now(), onFailure };
+    const store = await this.#during("start", () => openMemoryStore(options));
+    await checkStoreRows(store, { stores: machine.stores, count, report });
+    this.#observe(store);
+    return store;
+  }
+
+  /** Counts an event once for each activity that it meets. */
+  met(event: string): void {
+    for (const activity of new Set(this.#running)) this.#deps.count(`${event} during a ${activity}`);
+  }
+
+  /** Called before each operation on a file of a store. */
+  operated({ kind, path }: DiskOperation): void {
+    if (!path.endsWith(".seg")) return;
+    if (kind === "create") this.#deps.count("segments created");
+    if (kind === "remove") this.#deps.count("segments removed");
+  }
+
+  /** Simulated time stands still within an event. So this clock jumps by itself, as if a read had waited for the disk. */
+  #now(): number {
+    const { plan, random, now } = this.#deps;
+    if (random.chance(plan.slowReads)) this.#slowReads++;
+    return now() + SLOW_READ_MS * this.#slowReads;
+  }
+
+  #observe(store: Backend): void {
+    const { count } = this.#deps;
+    const { delete: remove, flush, compact, load, snapshot, getMany } = store;
+    let hasDropped = false;
+    store.delete = (bucket, key) => {
+      if (bucket === "key") {
+        hasDropped = true;
+        if (this.#running.includes("rewrite")) count("rows dropped during a rewrite");
+      }
+      remove.call(store, bucket, key);
+    };
+    store.flush = () => {
+      const activity = hasDropped ? "compaction" : "flush";
+      hasDropped = false;
+      return this.#during(activity, () => flush.call(store));
+    };
+    store.compact = (options) => {
+      const onProgress = (part: number): void => {
+        count("rewrites");
+        if (store.size().total > store.size().inUse) count("rewrites of segments that are still read");
+        options?.onProgress?.(part);
+      };
+      const work = (): Promise<void> => compact.call(store, { ...options, onProgress });
+      return store.droppedBytes === 0 ? work() : this.#during("rewrite", work);
+    };
+    store.load = (source, onSlice) => this.#during("load", () => load.call(store, source, onSlice));
+    store.snapshot = () => {
+      const rows = snapshot.call(store);
+      const { range } = rows;
+      rows.range = (...request) => this.#during("snapshot", () => range.apply(rows, request));
+      return rows;
+    };
+    store.getMany = async (bucket, keys) => {
+      const before = this.#deps.now();
+      const values = await getMany.call(store, bucket, keys);
+      if (this.#deps.now() > before) count("reads that waited for the disk");
+      return values;
+    };
+  }
+
+  async #during<T>(activity: StoreActivity, work: () => Promise<T>): Promise<T> {
+    this.#running.push(activity);
+    this.#deps.onBegin(activity);
+    try {
+      return await work();
+    } finally {
+      this.#running.splice(this.#running.indexOf(activity), 1);
+    }
+  }
+}
