@@ -158,6 +158,7 @@ export class SegmentStore implements Backend {
   async flush(): Promise<void> {
     assert(this.#flush === undefined, "a flush was started while another one runs");
     if (this.stagedBytes === 0) return;
+    if (this.#closing !== undefined) throw this.#failed(undefined);
     const changes = this.#currentTable().beginFlush();
     const states = this.#files.segments.changes();
     this.#flushingBytes += this.#stagedBytes;
@@ -248,8 +249,8 @@ export class SegmentStore implements Backend {
         // The store is as it was, and may still have room for its flushes.
         throw isDiskFull(error) ? operationError(error, this.#settings.directory) : this.#failed(error);
       });
-      // A flush that has begun refers to the old segments.
-      while (this.#flush !== undefined) await this.#flush.catch(() => undefined);
+      // A flush that has begun refers to the old segments. This continues before its caller can begin the next one.
+      while (this.#flush !== undefined) await this.#commit.catch(() => undefined);
       if (this.#hasFailed) {
         await Promise.allSettled(rewritten.copy.all.map(({ file }) => file.close()));
         return await this.#commit;
