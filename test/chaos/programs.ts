@@ -55,10 +55,7 @@ export async function buildTestProgram(replacements: readonly Replacement[] = []
   const folder = mkdtempSync(join(BUILDS, "build-"));
   process.once("exit", () => rmSync(folder, { recursive: true, force: true }));
   const outfile = join(folder, "member.cjs");
-  const threads = ["load-thread", "password-thread"].map((name) => [
-    name,
-    readFileSync(join(root, `dist/threads/${name}.js`), "utf8"),
-  ]);
+  const threads = { "password-thread": readFileSync(join(root, "dist/threads/password-thread.js"), "utf8") };
   await build({
     absWorkingDir: root,
     entryPoints: ["src/main.ts"],
@@ -71,7 +68,7 @@ export async function buildTestProgram(replacements: readonly Replacement[] = []
     format: "cjs",
     define: {
       "import.meta.url": JSON.stringify(pathToFileURL(outfile).href),
-      BUNDLED_THREADS: JSON.stringify(Object.fromEntries(threads)),
+      BUNDLED_THREADS: JSON.stringify(threads),
     },
     logLevel: "error",
     plugins: [faults],

@@ -130,9 +130,9 @@ describe("quorate hashkv and quorate status", () => {
   test("refuse damaged data", async () => {
     const dataDir = await memberDirectory();
     const state = join(dataDir, "member", "state");
-    const tables = (await readdir(state)).filter((name) => name.endsWith(".ldb"));
-    expect(tables).not.toEqual([]);
-    for (const path of [file, ...tables.map((name) => join(state, name))]) await damage(path);
+    const segments = (await readdir(state)).filter((name) => name.endsWith(".seg"));
+    expect(segments).not.toEqual([]);
+    for (const path of [file, ...segments.map((name) => join(state, name))]) await damage(path);
     for (const command of ["hashkv", "status"]) {
       expect(await typed([command, file])).toEqual({
         code: 1,

@@ -8,7 +8,7 @@ import { PeerCallError } from "../../src/peer/transport.ts";
 import type { Backend } from "../../storage/backend.ts";
 import { MemoryDisk } from "../../storage/disk/memory-disk.ts";
 import { CONF_STATE, CONSISTENT_INDEX, encodeUint64, memberKey, TERM } from "../../storage/schema.ts";
-import { MemoryStores } from "../../storage/store/memory-stores.ts";
+import { openMemoryStore } from "../../storage/store/memory-store.ts";
 import { confStateJson, memberJson } from "../../storage/stored-json.ts";
 import { createWal } from "../../storage/wal/wal-log.ts";
 import { FakeEnv } from "../platform/fake-env.ts";
@@ -53,24 +53,22 @@ async function sourceAt(index: number): Promise<StateSource> {
   };
 }
 
-/** The disk and the stores of the member. Its state store is damaged as long as it contains the file DAMAGED. */
+/** The disk of the member. Its state store is damaged as long as it contains the file DAMAGED. */
 class Machine {
   readonly disk: MemoryDisk;
-  readonly #stores: MemoryStores;
 
-  constructor(disk: MemoryDisk, stores = new MemoryStores()) {
+  constructor(disk: MemoryDisk) {
     this.disk = disk;
-    this.#stores = stores;
   }
 
   /** The machine after a power failure. `choose` is passed to MemoryDisk.crash. */
   crash(choose: (n: number) => number): Machine {
-    return new Machine(this.disk.crash(choose), this.#stores);
+    return new Machine(this.disk.crash(choose));
   }
 
   readonly openBackend = async (path: string): Promise<Backend> => {
     if ((await this.disk.open(`${path}/DAMAGED`)) !== undefined) throw new Error("the state store is damaged");
-    return await this.#stores.open(this.disk, path, {});
+    return await openMemoryStore({ disk: this.disk, directory: path });
   };
 
   async rebuild(source: StateSource, time: string): Promise<void> {

@@ -7,16 +7,11 @@ import { encode } from "../../proto/codec.ts";
 import { KeyValue } from "../../proto/generated/mvccpb.ts";
 import { type Inspected, type InspectedLog, inspectMember, judge } from "../../src/datadir/inspection.ts";
 import { type RebuildDeps, rebuildState, type StateSource } from "../../src/datadir/rebuild.ts";
-import { rowsBesideKeys } from "../../src/datadir/restored-machine.ts";
-import { saveIndex } from "../../src/datadir/saved-index.ts";
 import { stateFiles } from "../../src/datadir/state-files.ts";
-import { beginLife } from "../../src/datadir/store-life.ts";
-import { openStateMachine } from "../../src/state/open-machine.ts";
 import type { Backend } from "../../storage/backend.ts";
 import { planBolt, writeBolt } from "../../storage/bbolt/writer.ts";
 import type { Disk, DiskFile } from "../../storage/disk/disk.ts";
 import { nodeDisk, readOnlyNodeDisk } from "../../storage/disk/node-disk.ts";
-import { restoreMvcc } from "../../storage/mvcc-walk.ts";
 import {
   CONF_STATE,
   CONSISTENT_INDEX,
@@ -32,7 +27,6 @@ import { inspectLevelBackend, openLevelBackend } from "../../storage/store/level
 import { confStateJson, memberJson } from "../../storage/stored-json.ts";
 import { createWal, openWal } from "../../storage/wal/wal-log.ts";
 import { lookAtWal } from "../../storage/wal/wal-look.ts";
-import { FakeEnv } from "../platform/fake-env.ts";
 import { createMemoryBackend } from "../storage/memory-backend.ts";
 import { batch, entries, METADATA, SMALL, state } from "../storage/wal-fixtures.ts";
 
@@ -100,6 +94,7 @@ function bound(file: DiskFile): DiskFile {
   return {
     size: () => file.size(),
     read: (...args) => file.read(...args),
+    readNow: (...args) => file.readNow(...args),
     write: (...args) => file.write(...args),
     writeSynced: (...args) => file.writeSynced(...args),
     allocate: (...args) => file.allocate(...args),
@@ -144,7 +139,7 @@ async function startable(memberDir: string): Promise<{ applied: number; last: nu
 
 async function damagedStore(memberDir: string): Promise<void> {
   const backend = await openLevelBackend(stateFiles(memberDir).state);
-  backend.put("key", "a", Buffer.from("b"));
+  backend.put("key", revisionKey(2, 0), Buffer.from("b"));
   await backend.flush();
   await backend.close();
 }
@@ -228,20 +223,6 @@ describe("quorate rebuild", () => {
     expect(rebuilt.aside).toBe(`${memberDir}/state.damaged-now`);
     expect(await startable(memberDir)).toEqual({ applied: 15, last: 20, start: 0, hard: `3 ${OWN} 12` });
     expect(readdirSync(memberDir).sort()).toEqual(["rebuilt", "state", "state.damaged-now", "wal"]);
-  });
-
-  // Both stores can have the same bucket `meta`, from which a start would not notice the difference.
-  test("the saved index of the damaged store is moved aside with it", async () => {
-    const memberDir = await logOf("saved", 20, 12);
-    const backend = await openLevelBackend(stateFiles(memberDir).state);
-    const { mvcc, leased } = await restoreMvcc(backend);
-    const machine = openStateMachine(backend, mvcc, leased, await rowsBesideKeys(backend));
-    beginLife(backend, new FakeEnv());
-    await saveIndex(nodeDisk, memberDir, backend, machine);
-    await backend.close();
-    await rebuildState(placesOf(memberDir), [await sourceAt(15, 3)], deps());
-    expect(readdirSync(join(memberDir, "state.damaged-now"))).toContain("index");
-    expect(readdirSync(stateFiles(memberDir).state)).not.toContain("index");
   });
 
   test("a log that ends before the point, or has another entry there, restarts after it and keeps term and vote", async () => {

@@ -11,7 +11,7 @@ import { type Returned, returnToEtcd } from "../../src/datadir/return-to-etcd.ts
 import { PeerCallError } from "../../src/peer/transport.ts";
 import type { Backend } from "../../storage/backend.ts";
 import { MemoryDisk } from "../../storage/disk/memory-disk.ts";
-import { MemoryStores } from "../../storage/store/memory-stores.ts";
+import { openMemoryStore } from "../../storage/store/memory-store.ts";
 import { FakeEnv } from "../platform/fake-env.ts";
 import { sourceOf, writtenFile } from "../storage/bolt-files.ts";
 import { chooser } from "../storage/wal-fixtures.ts";
@@ -34,19 +34,17 @@ const log = { debug: ignore, info: ignore, warn: ignore, error: ignore };
 
 class Machine {
   readonly disk: MemoryDisk;
-  readonly #stores: MemoryStores;
 
-  constructor(disk = new MemoryDisk(), stores = new MemoryStores()) {
+  constructor(disk = new MemoryDisk()) {
     this.disk = disk;
-    this.#stores = stores;
   }
 
   /** The machine after a power failure. `choose` is passed to MemoryDisk.crash. */
   crash(choose: (n: number) => number): Machine {
-    return new Machine(this.disk.crash(choose), this.#stores);
+    return new Machine(this.disk.crash(choose));
   }
 
-  readonly openBackend = (path: string): Promise<Backend> => this.#stores.open(this.disk, path, {});
+  readonly openBackend = (path: string): Promise<Backend> => openMemoryStore({ disk: this.disk, directory: path });
 
   start() {
     const { disk, openBackend } = this;

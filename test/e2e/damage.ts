@@ -1,12 +1,13 @@
 /** Damages the data of a stopped member. */
-import { readdir, readFile, writeFile } from "node:fs/promises";
+import { readdir, readFile, rename, rm, writeFile } from "node:fs/promises";
 import { join } from "node:path";
-import { ClassicLevel } from "classic-level";
 import { expect } from "vitest";
-import { markOf, sealed, sealedWithMark, unsealed } from "../../storage/store/level-rows.ts";
+import type { RowSource } from "../../storage/backend.ts";
+import { openLevelBackend } from "../../storage/store/level-backend.ts";
 import type { MemberProcess } from "./cluster.ts";
 
 export const stateOf = ({ dataDir }: MemberProcess): string => join(dataDir, "member", "state");
+export const tableOf = (member: MemberProcess): string => join(stateOf(member), "table");
 export const walOf = ({ dataDir }: MemberProcess): string => join(dataDir, "member", "wal");
 
 /** The paths of the matching files, sorted. There must be one. */
@@ -41,17 +42,26 @@ export function flipped(content: Buffer, used: number): Buffer {
   return content;
 }
 
-/** Changes a value in the state store. With `hasValidChecksum`, only a comparison with other members can find that. */
-export async function changeValue(member: MemberProcess, text: string, hasValidChecksum: boolean): Promise<void> {
-  const db = new ClassicLevel<Buffer, Buffer>(stateOf(member), { keyEncoding: "buffer", valueEncoding: "buffer" });
-  const rows = (await db.iterator().all()).filter(([, row]) => row.includes(text));
-  expect(rows).toHaveLength(1);
-  for (const [key, row] of rows) {
-    const value = Buffer.from(hasValidChecksum ? (unsealed(key, row) as Buffer) : row);
-    value.write("?", value.indexOf(text));
-    const stated = markOf(key, row);
-    const valid = stated === undefined ? sealed(key, value) : sealedWithMark(key, value, stated);
-    await db.put(key, hasValidChecksum ? valid : value);
-  }
-  await db.close();
+/** Changes a value in the state store. Its files stay valid, so only a comparison with other members can find that. */
+export async function changeValue(member: MemberProcess, part: string | Buffer): Promise<void> {
+  const state = stateOf(member);
+  const [store, copy] = [await openLevelBackend(state), await openLevelBackend(`${state}.changed`)];
+  const rows = store.snapshot();
+  let changes = 0;
+  const changed = (row: Uint8Array): Buffer => {
+    const value = Buffer.from(row);
+    const at = value.indexOf(part);
+    if (at < 0) return value;
+    changes++;
+    return value.fill(value.readUInt8(at) ^ 1, at, at + 1);
+  };
+  const source: RowSource = {
+    range: async (...range) => (await rows.range(...range)).map(([key, value]) => [key, changed(value)]),
+  };
+  await copy.load(source, () => undefined);
+  await rows.close();
+  await Promise.all([store.close(), copy.close()]);
+  expect(changes).toBe(1);
+  await rm(state, { recursive: true });
+  await rename(`${state}.changed`, state);
 }

@@ -141,12 +141,12 @@ describe("a lost quorum", () => {
 });
 
 describe("a damaged state store", () => {
-  const tableOf = (member: MemberProcess): string => {
+  const segmentOf = (member: MemberProcess): string => {
     const state = join(member.dataDir, "member", "state");
     const name = readdirSync(state)
-      .filter((file) => file.endsWith(".ldb"))
+      .filter((file) => file.endsWith(".seg"))
       .sort()[0];
-    if (name === undefined) throw new Error(`no table in ${readdirSync(state)}`);
+    if (name === undefined) throw new Error(`no segment in ${readdirSync(state)}`);
     return join(state, name);
   };
   const flip = (file: string): void => {
@@ -172,13 +172,8 @@ describe("a damaged state store", () => {
     const [member, other] = (await cluster.followers()) as [MemberProcess, MemberProcess];
     const load = new Load([cluster.client(other)], 6, "load");
     await load.progress(500);
-    // At the next start, LevelDB moves its log into a table.
     await member.kill("SIGTERM");
-    member.start();
-    await cluster.ready([member]);
-    await load.progress(200);
-    await member.kill("SIGTERM");
-    const file = tableOf(member);
+    const file = segmentOf(member);
     flip(file);
     member.start();
     expect(await member.exited()).toEqual({ code: 1, signal: null });

@@ -4,7 +4,7 @@ import { afterEach, expect, test } from "vitest";
 import { rpcs } from "../../proto/generated/services.ts";
 import { expectAcknowledged, expectSameKeys, reconnecting } from "./agreement.ts";
 import { type Cluster, type MemberProcess, startCluster } from "./cluster.ts";
-import { changeLargest, changeValue, filesIn, flipped, stateOf, walOf } from "./damage.ts";
+import { changeLargest, changeValue, filesIn, flipped, stateOf, tableOf, walOf } from "./damage.ts";
 import { Load } from "./load.ts";
 import { until } from "./until.ts";
 
@@ -21,10 +21,10 @@ const DAMAGE: Record<string, (member: MemberProcess) => Promise<void>> = {
   "a log that is cut": async (member) =>
     changeLargest(await segments(member), (file, used) => file.subarray(0, used >> 1)),
   "a lost log": (member) => remove(walOf(member)),
-  "flipped bytes in the store": async (member) =>
-    changeLargest(await filesIn(stateOf(member), /\.(ldb|log)$/), flipped),
+  "flipped bytes in a segment of the store": async (member) =>
+    changeLargest(await filesIn(stateOf(member), /\.seg$/), flipped),
   "an empty manifest of the store": async (member) => {
-    for (const path of await filesIn(stateOf(member), /^MANIFEST/)) await truncate(path);
+    for (const path of await filesIn(tableOf(member), /^MANIFEST/)) await truncate(path);
   },
   "a lost store": (member) => remove(stateOf(member)),
   "an empty disk": (member) => remove(member.dataDir),
@@ -32,8 +32,9 @@ const DAMAGE: Record<string, (member: MemberProcess) => Promise<void>> = {
     await remove(member.dataDir);
     await rename(copyOf(member), member.dataDir);
   },
-  "a row with a wrong checksum": (member) => changeValue(member, "first marked value", false),
-  "a wrong value with a valid checksum": (member) => changeValue(member, "second marked value", true),
+  "a segment of the store that is cut": async (member) =>
+    changeLargest(await filesIn(stateOf(member), /\.seg$/), (file, used) => file.subarray(0, used >> 1)),
+  "a wrong value with a valid checksum": (member) => changeValue(member, "marked value"),
 };
 
 test("eleven kinds of damage to one of three members heal under writes", { timeout: 400_000 }, async () => {
@@ -41,8 +42,7 @@ test("eleven kinds of damage to one of three members heal under writes", { timeo
   const clients = cluster.members.map((member) => cluster.client(member));
   const idsOf = () => Promise.all(clients.map(async (client) => (await client.status()).header?.memberId));
   const ids = await idsOf();
-  await cluster.client(cluster.member(0)).put("first", "first marked value");
-  await cluster.client(cluster.member(0)).put("second", "second marked value");
+  await cluster.client(cluster.member(0)).put("marked", "marked value");
   const load = new Load(clients, 1, "load");
 
   let victim = cluster.member(0);

@@ -87,7 +87,7 @@ test("a store that differs and may have the only copy of a change is not replace
   const [member] = (await cluster.followers()) as [MemberProcess];
   await cluster.client(member).put("key", "the last value");
   await member.kill("SIGTERM");
-  await changeValue(member, "the last value", true);
+  await changeValue(member, "the last value");
   member.start();
   await member.logged("it may have the last copy of some data");
   await until("it runs again", () => /last copy.*ready to serve/s.test(member.log));

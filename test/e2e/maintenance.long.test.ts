@@ -1,13 +1,12 @@
 import { randomBytes } from "node:crypto";
 import { readdirSync, readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
-import { ClassicLevel } from "classic-level";
 import { afterEach, describe, expect, test } from "vitest";
 import { AlarmRequestAlarmAction, AlarmType } from "../../proto/generated/etcdserverpb.ts";
 import { rpcs } from "../../proto/generated/services.ts";
-import { markOf, sealed, sealedWithMark, unsealed } from "../../storage/store/level-rows.ts";
 import type { ApiClient, ServiceError } from "./client.ts";
 import { type Cluster, type MemberProcess, quorate, startCluster } from "./cluster.ts";
+import { changeValue, stateOf, tableOf } from "./damage.ts";
 import { etcdctl, hasEtcdctl, run, tryEtcdctl } from "./etcdctl.ts";
 import { addMember } from "./reconfigure.ts";
 import { until } from "./until.ts";
@@ -67,9 +66,7 @@ describe("N-11, N-12: a reached quota", () => {
     const status = await first.status();
     expect(status.dbSizeQuota).toBe(QUOTA);
     expect(status.errors.join()).toMatch(/memberID:\d+ alarm:NOSPACE /);
-    // During a compaction of LevelDB, its input and its output both exist.
-    expect(status.dbSize).toBeLessThan(QUOTA * 2);
-    await until("nothing is there twice", async () => (await first.status()).dbSize < QUOTA * 1.3);
+    expect(status.dbSize).toBeLessThan(QUOTA * 1.1);
 
     for (const client of [first, second, third]) {
       expect(await outcome(client.put("small", "x"))).toEqual(NO_SPACE);
@@ -133,7 +130,7 @@ describe("N-11, N-12: a reached quota", () => {
       cluster = await startCluster(1, extraFlags);
       const [client] = clients() as [ApiClient];
       const overwrite = async (): Promise<void> => {
-        // Two versions of these keys and the 4 MB of LevelDB's log fit into the quota.
+        // Two versions of these keys fit into the quota.
         for (let key = 0; key < 6; key++) await client.put(`key/${key}`, "", { value: randomBytes(750_000) });
       };
       // A new member would get a snapshot instead of the log.
@@ -254,19 +251,17 @@ test("C-6: the history before a write is compacted one period later, whichever m
 });
 
 describe("N-13: a member whose store was damaged", () => {
-  const stateOf = (member: MemberProcess): string => join(member.dataDir, "member", "state");
-
-  /** The first file of the state store with this ending that contains the bytes. */
-  const fileWith = (member: MemberProcess, ending: string, bytes: Buffer): string | undefined => {
-    const files = readdirSync(stateOf(member)).filter((name) => name.endsWith(ending));
-    return files.map((name) => join(stateOf(member), name)).find((path) => readFileSync(path).includes(bytes));
+  /** The first file in the folder with this ending that contains the bytes. */
+  const fileWith = (folder: string, ending: string, bytes: Buffer): string | undefined => {
+    const files = readdirSync(folder).filter((name) => name.endsWith(ending));
+    return files.map((name) => join(folder, name)).find((path) => readFileSync(path).includes(bytes));
   };
-  /** Writes a value and waits until a table of every member contains it. */
+  /** Writes a value and waits until every member has applied it. */
   async function putMarked(): Promise<{ readonly mark: Buffer; readonly value: Buffer }> {
     const mark = randomBytes(16);
     const value = Buffer.concat([mark, randomBytes(2_000)]);
     await cluster.client(cluster.member(0)).put("damaged", "", { value });
-    for (const each of clients()) await each.unary(rpcs.MaintenanceDefragment, {});
+    for (const each of clients()) await each.get("damaged");
     return { mark, value };
   }
 
@@ -275,24 +270,27 @@ describe("N-13: a member whose store was damaged", () => {
     const { mark, value } = await putMarked();
     const [victim] = await cluster.followers();
     if (victim === undefined) throw new Error("no follower");
-    for (const ending of [".ldb", ".log"]) {
-      // These values get into LevelDB's log in two batches. The damage must not be in the last one, which may be
-      // incomplete.
+    const role = Buffer.from(mark.toString("hex"));
+    for (const [folder, ending, part] of [
+      [stateOf(victim), ".seg", mark],
+      [tableOf(victim), ".log", role],
+    ] as const) {
+      // The damage must not be in the last batch of the table, which may be incomplete.
       if (ending === ".log") {
-        await cluster.client(victim).put("log1", "", { value: mark });
-        await until("the first batch is in the log", () => fileWith(victim, ending, mark) !== undefined);
-        await cluster.client(victim).put("log2", "", { value: mark });
+        await cluster.client(victim).unary(rpcs.AuthRoleAdd, { name: role.toString() });
+        await until("the role is in the table", () => fileWith(folder, ending, part) !== undefined);
+        await cluster.client(victim).put("later", "1");
       }
       await victim.kill("SIGTERM");
-      const found = fileWith(victim, ending, mark);
+      const found = fileWith(folder, ending, part);
       if (found === undefined) throw new Error(`no ${ending} of ${victim.name} holds the value`);
       const bytes = readFileSync(found);
-      const at = bytes.indexOf(mark) + 5;
+      const at = bytes.indexOf(part) + 5;
       bytes[at] = (bytes[at] as number) ^ 1;
       writeFileSync(found, bytes);
       victim.start();
       expect(await victim.exited()).toEqual({ code: 1, signal: null });
-      expect(victim.log).toMatch(/\d+\.(ldb|log) has a wrong checksum at offset \d+\): it was not changed/);
+      expect(victim.log).toMatch(/\d+\.(seg|log) has a wrong checksum at offset \d+\): it was not changed/);
       expect(victim.log).toContain("quorate rebuild --data-dir DATA-DIR --endpoints CLIENT-URL");
       const others = cluster.members.filter((member) => member !== victim);
       const endpoints = others.map((member) => `http://${member.endpoint}`).join();
@@ -311,18 +309,7 @@ describe("N-13: a member whose store was damaged", () => {
     if (victim === undefined) throw new Error("no follower");
     const victimId = (await cluster.client(victim).status()).header?.memberId ?? 0n;
     await victim.kill("SIGTERM");
-    const db = new ClassicLevel<Buffer, Buffer>(stateOf(victim), { keyEncoding: "buffer", valueEncoding: "buffer" });
-    const rows = (await db.iterator().all()).filter(([, row]) => row.includes(mark));
-    expect(rows).toHaveLength(1);
-    for (const [key, row] of rows) {
-      const value = Buffer.from(unsealed(key, row) as Buffer);
-      const at = value.indexOf(mark) + 5;
-      value[at] = (value[at] as number) ^ 1;
-      // The last row contains the applied index.
-      const stated = markOf(key, row);
-      await db.put(key, stated === undefined ? sealed(key, value) : sealedWithMark(key, value, stated));
-    }
-    await db.close();
+    await changeValue(victim, mark);
     victim.start();
     await cluster.ready([victim]);
     const others = cluster.members.filter((member) => member !== victim);

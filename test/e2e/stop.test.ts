@@ -74,7 +74,7 @@ test.each(["client", "metrics"])(
   120_000,
 );
 
-test("after a stop and after a kill, the next start uses the saved index, and the content is the same", async () => {
+test("after a stop and after a kill, keys, history and leases are the same", async () => {
   cluster = await startCluster(1, []);
   const member = cluster.member(0);
   const client = cluster.client(member);
@@ -96,7 +96,6 @@ test("after a stop and after a kill, the next start uses the saved index, and th
     await member.kill(signal);
     member.start();
     await member.ready();
-    expect(member.log).toContain("used the saved index of the keys");
     expect(await content()).toEqual(before);
   }
 }, 120_000);

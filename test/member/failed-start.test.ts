@@ -113,7 +113,7 @@ test.each([
 
 test.each([
   ["log", "wal", /\.wal$/],
-  ["state store", "state", /^MANIFEST-/],
+  ["state store", "state/table", /^MANIFEST-/],
 ])("a start with a damaged %s releases everything; the next one works after a repair", async (_, folder, name) => {
   await startAndStop();
   const where = join(directory, "member", folder);

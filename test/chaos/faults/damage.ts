@@ -20,8 +20,9 @@ function filesIn(folder: string, pattern: RegExp): string[] {
 /** Returns what was done, or undefined if there is no suitable file. */
 function damageFile(dataDir: string, random: Random, harm: Harm, sparesNewestLog: boolean): string | undefined {
   const log = filesIn(join(dataDir, "member/wal"), /\.wal$/);
-  const store = filesIn(join(dataDir, "member/state"), /\.(ldb|log)$|^MANIFEST/);
-  const groups = random.shuffled([sparesNewestLog ? log.slice(0, -1) : log, store]);
+  const segments = filesIn(join(dataDir, "member/state"), /\.seg$/);
+  const table = filesIn(join(dataDir, "member/state/table"), /\.(ldb|log)$|^MANIFEST/);
+  const groups = random.shuffled([sparesNewestLog ? log.slice(0, -1) : log, segments, table]);
   for (const file of groups.flatMap((files) => random.shuffled(files))) {
     const content = readFileSync(file);
     const end = content.findLastIndex((byte) => byte !== 0) + 1 - (file === log.at(-1) ? LAST_WRITES_BYTES : 0);

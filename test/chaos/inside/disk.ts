@@ -18,18 +18,25 @@ async function suffer(path: string, grows: boolean): Promise<void> {
   if (grows && obey("full-disk")) throw failure("ENOSPC", path);
 }
 
+interface Write {
+  readonly bytes: Uint8Array;
+  readonly position: number;
+}
+
 class FaultyFile implements DiskFile {
-  readonly path: string;
+  readonly #path: string;
   readonly #file: DiskFile;
   readonly #isLog: boolean;
+  readonly #isSegment: boolean;
   /** Writes that the real file does not have yet, oldest first. */
-  readonly #cached: { readonly bytes: Uint8Array; readonly position: number }[] = [];
+  readonly #cached: Write[] = [];
   #writeBack = Promise.resolve();
 
   constructor(path: string, file: DiskFile) {
-    this.path = path;
+    this.#path = path;
     this.#file = file;
     this.#isLog = path.includes("/wal/");
+    this.#isSegment = path.endsWith(".seg");
   }
 
   async size(): Promise<number> {
@@ -38,16 +45,30 @@ class FaultyFile implements DiskFile {
   }
 
   async read(into: Uint8Array, position: number): Promise<number> {
-    const end = position + into.length;
-    const isCached = this.#cached.some(
-      (write) => write.position < end && position < write.position + write.bytes.length,
-    );
-    if (isCached) await this.#emptyCache();
+    if (this.#cachedIn(position, into.length).length > 0) await this.#emptyCache();
     return await this.#file.read(into, position);
   }
 
+  /** Only segments are read like this, and they have no holes. */
+  readNow(into: Uint8Array, position: number): number {
+    let read = this.#file.readNow(into, position);
+    for (const write of this.#cachedIn(position, into.length)) {
+      const at = write.position - position;
+      const bytes = write.bytes.subarray(Math.max(0, -at), into.length - at);
+      into.set(bytes, Math.max(0, at));
+      read = Math.max(read, Math.max(0, at) + bytes.length);
+    }
+    return read;
+  }
+
+  #cachedIn(position: number, length: number): readonly Write[] {
+    return this.#cached.filter(
+      (write) => write.position < position + length && position < write.position + write.bytes.length,
+    );
+  }
+
   async write(from: Uint8Array, position: number): Promise<void> {
-    if (!this.#isLog && obey("full-disk")) throw failure("ENOSPC", this.path);
+    if (!this.#isLog && obey("full-disk")) throw failure("ENOSPC", this.#path);
     if (this.#caches()) this.#cached.push({ bytes: Uint8Array.from(from), position });
     else await this.#file.write(from, position);
   }
@@ -57,18 +78,18 @@ class FaultyFile implements DiskFile {
       await this.write(from, position);
       return await this.sync();
     }
-    await suffer(this.path, false);
+    await suffer(this.#path, false);
     await this.#file.writeSynced(from, position);
   }
 
   async allocate(size: number): Promise<void> {
-    await suffer(this.path, true);
+    await suffer(this.#path, true);
     await this.#emptyCache();
     await this.#file.allocate(size);
   }
 
   async sync(): Promise<void> {
-    await suffer(this.path, false);
+    await suffer(this.#path, false);
     const cache = this.#cached.length > 0 ? obey("write-cache") : undefined;
     if (cache) {
       await sleep(cache.ms / 2);
@@ -85,7 +106,7 @@ class FaultyFile implements DiskFile {
   }
 
   #caches(): boolean {
-    return this.#isLog && (this.#cached.length > 0 || obey("write-cache") !== undefined);
+    return (this.#isLog || this.#isSegment) && (this.#cached.length > 0 || obey("write-cache") !== undefined);
   }
 
   /** A kill after this leaves a torn write. */
@@ -133,7 +154,7 @@ export const nodeDisk: Disk = {
   },
 };
 
-/** LevelDB does not use a `Disk`, so its faults happen at each flush. */
+/** The table of the store does not use a `Disk`, so its faults happen at the end of each flush. */
 export const openLevelBackend: typeof openRealBackend = async (path, options) => {
   const backend = await openRealBackend(path, options);
   const flush = backend.flush.bind(backend);

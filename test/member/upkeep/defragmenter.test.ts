@@ -7,10 +7,11 @@ const MIB = 1 << 20;
 const silent = { debug: () => undefined, info: () => undefined, warn: () => undefined, error: () => undefined };
 let env: FakeEnv;
 let inUse: number;
-let deleted: number;
-let keys: number;
+let dropped: number;
 let isNospace: boolean;
-let steps: string[];
+/** A number is a compaction of the store with this `minShare`. */
+let steps: (string | number)[];
+let warnings: string[];
 let finish: (() => void)[];
 let fail: Error | undefined;
 let removed: () => Promise<void>;
@@ -18,18 +19,16 @@ let removed: () => Promise<void>;
 function open(quotaBytes: number | undefined): Defragmenter {
   return new Defragmenter({
     env,
-    log: silent,
+    log: { ...silent, warn: (_fields, message) => void warnings.push(message) },
     quotaBytes,
     size: () => ({ total: inUse + 1, inUse }),
-    deletedRows: () => deleted,
-    keyCount: () => keys,
+    droppedBytes: () => dropped,
     isNospace: () => isNospace,
     removed: () => removed(),
-    flushed: async () => void steps.push("flushed"),
-    compact: async () => {
-      steps.push("compact");
-      deleted = 0;
+    compact: async (minShare) => {
+      steps.push(minShare);
       if (fail !== undefined) throw fail;
+      dropped = 0;
       await new Promise<void>((resolve) => finish.push(resolve));
     },
   });
@@ -38,8 +37,8 @@ function open(quotaBytes: number | undefined): Defragmenter {
 beforeEach(() => {
   env = new FakeEnv();
   inUse = 100 * MIB;
-  deleted = 0;
-  keys = 100_000;
+  dropped = 0;
+  warnings = [];
   isNospace = false;
   steps = [];
   finish = [];
@@ -47,59 +46,92 @@ beforeEach(() => {
   removed = async () => void steps.push("removed");
 });
 
-function set(rows: number, mebibytes = 100, nospace = false): void {
-  deleted = rows;
-  inUse = mebibytes * MIB;
+/** The sizes are in MiB. */
+function set(droppedSize: number, storeSize = 100, nospace = false): void {
+  dropped = droppedSize * MIB;
+  inUse = storeSize * MIB;
   isNospace = nospace;
 }
 
-test.each<[string, number | undefined, () => void, boolean]>([
-  ["nothing was deleted", 100 * MIB, () => undefined, false],
-  ["less than a quarter was deleted", undefined, () => set(24_999), false],
-  ["a quarter was deleted", undefined, () => set(25_000), true],
-  ["the store is small", undefined, () => set(90_000, 7), false],
-  ["half the quota is reached, and a twentieth was deleted", 200 * MIB, () => set(5_000), true],
-  ["half the quota is not reached", 201 * MIB, () => set(5_000), false],
-  ["the quota is near, and a single row was deleted", 110 * MIB, () => set(1), true],
-  ["NOSPACE is raised, and a single row was deleted", 1_000 * MIB, () => set(1, 100, true), true],
-])("reclaims space in the background only if it is worth it: %s", async (_what, quotaBytes, arrange, isWorthIt) => {
+test.each<[string, number | undefined, () => void, number[]]>([
+  ["nothing was deleted", 100 * MIB, () => undefined, []],
+  ["less than a quarter was deleted", undefined, () => set(24.9), []],
+  ["a quarter was deleted", undefined, () => set(25), [1 / 4]],
+  ["most of a small store was deleted", undefined, () => set(1.9, 2), []],
+  ["2 MiB of a small store were deleted", undefined, () => set(2, 3), [1 / 4]],
+  ["half the quota is reached, and a twentieth was deleted", 200 * MIB, () => set(5), [1 / 20]],
+  ["half the quota is reached, and less was deleted", 200 * MIB, () => set(4.9), []],
+  ["half of a small quota is reached", 4 * MIB, () => set(0.5, 2), [1 / 20]],
+  ["half the quota is not reached", 201 * MIB, () => set(5), []],
+  ["the quota is near, and a single byte was deleted", 110 * MIB, () => set(1 / MIB), [0]],
+  ["NOSPACE is raised, and a single byte was deleted", 1_000 * MIB, () => set(1 / MIB, 100, true), [0]],
+])("reclaims space in the background only if it is worth it: %s", async (_what, quotaBytes, arrange, shares) => {
   arrange();
   open(quotaBytes).consider();
   await env.settle();
-  expect(steps).toEqual(isWorthIt ? ["flushed", "compact"] : []);
+  expect(steps).toEqual(shares);
+});
+
+test("near the quota, less than a hundredth of the store is reclaimed only every 30 s", async () => {
+  const defragmenter = open(100 * MIB);
+  const sharesAfter = async (ms: number, droppedSize: number): Promise<unknown> => {
+    await env.advance(ms);
+    set(droppedSize);
+    defragmenter.consider();
+    await env.settle();
+    finish.shift()?.();
+    await defragmenter.idle();
+    return steps.splice(0);
+  };
+  expect(await sharesAfter(0, 0.9)).toEqual([0]);
+  expect(await sharesAfter(1_000, 0.9)).toEqual([]);
+  expect(await sharesAfter(1_000, 1)).toEqual([1 / 100]);
+  expect(await sharesAfter(29_999, 0.9)).toEqual([]);
+  expect(await sharesAfter(1, 0.9)).toEqual([0]);
+});
+
+test("a failure in the background is logged, and the next compaction of the history tries again", async () => {
+  const defragmenter = open(undefined);
+  set(50);
+  fail = new Error("no space left on device");
+  defragmenter.consider();
+  await defragmenter.idle();
+  expect([steps, warnings]).toEqual([[1 / 4], ["the space of deleted rows was not given back"]]);
+  defragmenter.consider();
+  expect(steps).toHaveLength(2);
 });
 
 test("runs once at a time, and checks afterwards for rows that were deleted meanwhile", async () => {
   const care = open(undefined);
-  deleted = 50_000;
+  set(50);
   care.consider();
   await env.settle();
-  deleted = 50_000;
+  set(50);
   care.consider();
   await env.settle();
-  expect(steps).toEqual(["flushed", "compact"]);
+  expect(steps).toEqual([1 / 4]);
   let isIdle = false;
   void care.idle().then(() => {
     isIdle = true;
   });
   finish.shift()?.();
   await env.settle();
-  expect([steps, isIdle]).toEqual([["flushed", "compact", "flushed", "compact"], false]);
+  expect([steps, isIdle]).toEqual([[1 / 4, 1 / 4], false]);
   finish.shift()?.();
   await env.settle();
   expect(isIdle).toBe(true);
   care.stop();
-  deleted = 50_000;
+  set(50);
   care.consider();
   await env.settle();
-  expect(steps).toHaveLength(4);
+  expect(steps).toHaveLength(2);
 });
 
-test("N-3: on request it waits for running compactions, and always rewrites the whole store", async () => {
+test("N-3: on request it waits for running compactions, and rewrites every segment that has deleted rows", async () => {
   const care = open(undefined);
   const done = care.defragment();
   await env.settle();
-  expect(steps).toEqual(["removed", "flushed", "compact"]);
+  expect(steps).toEqual(["removed", 0]);
   finish.shift()?.();
   await done;
   fail = new Error("the store is closed");
@@ -114,12 +146,12 @@ test("a client does not wait long for the end of a large compaction", async () =
   await env.advance(1_999);
   expect(steps).toEqual([]);
   await env.advance(1);
-  expect(steps).toEqual(["flushed", "compact"]);
+  expect(steps).toEqual([0]);
   finish[0]?.();
   await done;
 });
 
-test("`reclaim` rewrites the store for a single row, and once for rows that were deleted before the start", async () => {
+test("`reclaim` rewrites the store for a single row, and not without one", async () => {
   const defragmenter = open(100 * MIB);
   const compactions = async (): Promise<number> => {
     const reclaimed = Promise.all([defragmenter.reclaim(), defragmenter.reclaim()]);
@@ -129,7 +161,7 @@ test("`reclaim` rewrites the store for a single row, and once for rows that were
     await reclaimed;
     return running.length;
   };
-  expect([await compactions(), await compactions()]).toEqual([1, 0]);
-  deleted = 1;
+  expect(await compactions()).toBe(0);
+  dropped = 1;
   expect([await compactions(), await compactions()]).toEqual([1, 0]);
 });

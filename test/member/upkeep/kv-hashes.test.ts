@@ -1,18 +1,16 @@
 import { beforeEach, describe, expect, test, vi } from "vitest";
-import { Code, errors } from "../../../src/api/errors.ts";
+import { errors } from "../../../src/api/errors.ts";
 import { DEFAULT_LIMITS } from "../../../src/config/limits.ts";
 import { Compactor } from "../../../src/member/upkeep/compactor.ts";
 import { KvHashes } from "../../../src/member/upkeep/kv-hashes.ts";
 import type { Mvcc } from "../../../storage/mvcc/mvcc.ts";
 import { createMvccRestore } from "../../../storage/mvcc/restore.ts";
-import { SnapshotLostError } from "../../../storage/store/changed-rows.ts";
 import { FakeEnv } from "../../platform/fake-env.ts";
 import { createMemoryBackend } from "../../storage/memory-backend.ts";
 
 let env: FakeEnv;
 let mvcc: Mvcc;
 let asked: string[];
-let verified: number;
 let finishers: ((hash: number) => void)[];
 let hashes: KvHashes;
 
@@ -37,13 +35,9 @@ beforeEach(() => {
   env = new FakeEnv();
   mvcc = createMvccRestore(createMemoryBackend()).finish().mvcc;
   asked = [];
-  verified = 0;
   finishers = [];
   hashes = new KvHashes({
     mvcc,
-    verify: async () => {
-      verified++;
-    },
     hash: (revision, compactRevision, signal) => walk(`${revision}/${compactRevision}`, signal),
     hashCompaction: (target, previous, signal) => walk(`compaction ${target}/${previous}`, signal),
     hashStore: (signal) => walk("store", signal),
@@ -80,13 +74,13 @@ describe("N-4: HashKV on request", () => {
     ]);
   });
 
-  test("a request that verifies the files first does not share a hash that started without verification", async () => {
-    const all = Promise.all([hashes.ask(5), hashes.ask(5, true), hashes.ask(5, true)]);
+  test("a request for a fresh hash reads the store, even if a compaction has stored that hash", async () => {
+    const stored = hashes.store(5, -1);
     await finish(55);
-    expect(verified).toBe(1);
+    await stored;
+    const fresh = hashes.ask(5, true);
     await finish(56);
-    expect((await all).map(({ hash }) => hash)).toEqual([55, 56, 56]);
-    expect(asked).toEqual(["5/-1", "5/-1"]);
+    expect([(await hashes.ask(5)).hash, (await fresh).hash]).toEqual([55, 56]);
   });
 
   test("refuses invalid revisions at once", async () => {
@@ -146,24 +140,7 @@ describe("N-6: Hash of the whole store", () => {
   });
 });
 
-test("a client may retry a hash during which the store changed too much", async () => {
-  const lost = (): Promise<never> => Promise.reject(new SnapshotLostError());
-  const deps = {
-    mvcc,
-    verify: async () => undefined,
-    hash: lost,
-    hashCompaction: lost,
-    hashStore: lost,
-    maxPending: 1,
-  };
-  const failing = new KvHashes(deps);
-  await expect(failing.ask(0)).rejects.toMatchObject({ name: "ApiError", code: Code.Unavailable });
-  await expect(failing.askStore()).rejects.toMatchObject({ name: "ApiError", code: Code.Unavailable });
-});
-
 describe("C-3, N-5: removal", () => {
-  let hasSnapshots = false;
-
   function compactor(
     pauseMs = 10,
     batchKeys = 10,
@@ -177,7 +154,6 @@ describe("C-3, N-5: removal", () => {
     const work = new Compactor({
       env,
       mvcc,
-      hasSnapshots: () => hasSnapshots,
       batchKeys,
       pauseMs,
       storeHash: (target, previous) => hashes.store(target, previous),
@@ -198,29 +174,6 @@ describe("C-3, N-5: removal", () => {
     await env.advance(1_000);
     expect(mvcc.pendingCompaction).toBeUndefined();
     expect(await hashes.ask(8)).toEqual({ hash: 808, compactRevision: -1, hashRevision: 8 });
-  });
-
-  test("a removal waits for snapshots of the store, for an hour at most", async () => {
-    const { work } = compactor();
-    hasSnapshots = true;
-    mvcc.compact(5);
-    work.accepted(5, -1);
-    await finish(505);
-    await env.advance(60_000);
-    expect(mvcc.pendingCompaction).toBe(5);
-    hasSnapshots = false;
-    await env.advance(20);
-    expect(mvcc.pendingCompaction).toBeUndefined();
-
-    hasSnapshots = true;
-    mvcc.compact(8);
-    work.accepted(8, 5);
-    await finish(808);
-    await env.advance(3_590_000);
-    expect(mvcc.pendingCompaction).toBe(8);
-    await env.advance(20_000);
-    expect(mvcc.pendingCompaction).toBeUndefined();
-    hasSnapshots = false;
   });
 
   test("N-5: the stored hash remains available after later compactions", async () => {

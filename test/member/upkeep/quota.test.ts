@@ -30,7 +30,7 @@ let active: AlarmMember[];
 let asked: string[];
 let warnings: string[];
 let failure: Error | undefined;
-let measureFailure: Error | undefined;
+let flushFailure: Error | undefined;
 let caughtUp: () => Promise<void>;
 let onReclaim: () => void;
 /** The heap that the state takes, and that pending proposals may add. */
@@ -68,9 +68,9 @@ function open(quotaBytes: number | undefined, autoDisarm?: boolean): Quota {
     memory: new MemoryQuota(HEAP_BYTES, { stateBytes: () => heap.state, pendingBytes: () => heap.pending }),
     knownBytes: () => known,
     pendingBytes: () => pending,
-    measure: async () => {
-      asked.push("measure");
-      if (measureFailure !== undefined) throw measureFailure;
+    flushed: async () => {
+      asked.push("flush");
+      if (flushFailure !== undefined) throw flushFailure;
       known = disk;
     },
     caughtUp: () => caughtUp(),
@@ -105,7 +105,7 @@ beforeEach(async () => {
   garbage = 0;
   history = { compactRevision: 0, pendingCompaction: undefined };
   warnings = [];
-  measureFailure = undefined;
+  flushFailure = undefined;
   caughtUp = async () => undefined;
   onReclaim = () => undefined;
   env = new FakeEnv();
@@ -132,7 +132,7 @@ test("N-11: an estimate that is too high refuses nothing: the disk is measured",
   known = 5_000;
   disk = 400;
   await quota.admit(100);
-  expect(asked).toEqual(["measure"]);
+  expect(asked).toEqual(["flush"]);
   expect(quota.hasRoom(100)).toBe(true);
 });
 
@@ -262,13 +262,13 @@ test.each<[string, () => unknown]>([
 
 test("a failed measurement is logged, reaches the client, raises no alarm, and is repeated", async () => {
   resize(1_100);
-  measureFailure = new Error("too many open files");
+  flushFailure = new Error("too many open files");
   const quota = open(1_000);
-  await expect(quota.admit(1)).rejects.toBe(measureFailure);
+  await expect(quota.admit(1)).rejects.toBe(flushFailure);
   await env.settle();
   expect(warnings).toEqual(['could not check the quota; trying again {"error":"Error: too many open files"}']);
   expect(active).toEqual([]);
-  measureFailure = undefined;
+  flushFailure = undefined;
   await env.advance(quotaCheckMs);
   expect(active).toEqual([of(ID)]);
 });
@@ -342,7 +342,7 @@ test("memory: writes are refused long before the heap is full, whatever the disk
   await expect(quota.admit(1)).rejects.toBe(errors.noSpace);
   expect(active).toEqual([{ memberID: ID, alarm: AlarmType.NOSPACE }]);
   expect(asked).toContain("raise 5");
-  expect(asked).not.toContain("measure");
+  expect(asked).not.toContain("flush");
 });
 
 test("memory: the alarm is explained until there is room, and cleared only then", async () => {

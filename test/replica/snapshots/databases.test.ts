@@ -40,7 +40,6 @@ beforeEach(() => {
   };
   backend = Object.assign(Object.create(store) as Backend, {
     put: store.put.bind(store),
-    verify: () => store.verify(),
     snapshot: () => counted(store.snapshot()),
   });
   for (let i = 0; i < ROWS; i++) backend.put("key", revisionKey(i + 2, 0), Buffer.alloc(1_000, i));

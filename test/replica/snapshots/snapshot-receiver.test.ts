@@ -16,7 +16,7 @@ import {
   revisionKey,
   TERM,
 } from "../../../storage/schema.ts";
-import { MemoryStores } from "../../../storage/store/memory-stores.ts";
+import { openMemoryStore } from "../../../storage/store/memory-store.ts";
 import { confStateJson, memberJson } from "../../../storage/stored-json.ts";
 import { FakeEnv } from "../../platform/fake-env.ts";
 import { type Row, sourceOf, writtenFile } from "../../storage/bolt-files.ts";
@@ -25,7 +25,6 @@ const DIR = "/a/member";
 const confState = { voters: [1n, 2n], learners: [] };
 
 let disk: MemoryDisk;
-let stores: MemoryStores;
 let observer: Observer;
 let receiver: SnapshotReceiver;
 let received: SnapshotMessage[];
@@ -34,7 +33,6 @@ let decided: boolean;
 beforeEach(async () => {
   disk = new MemoryDisk();
   await disk.makeDirectory(DIR);
-  stores = new MemoryStores();
   observer = new Observer();
   received = [];
   decided = true;
@@ -44,7 +42,7 @@ beforeEach(async () => {
     disk,
     log: { debug: ignore, info: ignore, warn: ignore, error: ignore },
     memberDir: DIR,
-    openBackend: (path) => stores.open(disk, path, {}),
+    openBackend: (path) => openMemoryStore({ disk, directory: path }),
     commitIndex: () => 10,
     onReceived: async (message) => {
       received.push(message);
@@ -104,7 +102,8 @@ describe("a received snapshot", () => {
   test("Raft gets the position of the received state, and the state is saved under a name with that position", async () => {
     expect(await receive(rowsOf())).toBeUndefined();
     expect(received.map(({ snapshot }) => snapshot.metadata)).toEqual([{ index: 25, term: 3, confState }]);
-    expect(left()).toEqual([stateFiles(DIR).part, expect.stringMatching(/\/state-0{15}3-0{14}19\/NUMBER$/)]);
+    const named = `${DIR}/state-0000000000000003-0000000000000019`;
+    expect(left()).toEqual([stateFiles(DIR).part, `${named}/000001.seg`, `${named}/table`]);
   });
 
   test("is counted for its sender, and so is one that is refused", async () => {
