@@ -33,7 +33,7 @@ fi
 
 [ -z "$q_is_brief" ] || exec "$q_node" "$0" "$@"
 
-# Log writes share libuv's thread pool with name lookups, which can take 10 s each, and with LevelDB. libuv runs lookups on
+# Log writes share libuv's thread pool with name lookups, which can take 10 s each, and with the store. libuv runs lookups on
 # at most half of the threads. The other eight are enough for all long tasks of a member at a time. The pool size must be
 # set in the environment, because Node 20 starts the pool before it runs a program.
 export UV_THREADPOOL_SIZE="${UV_THREADPOOL_SIZE:-16}"

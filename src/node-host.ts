@@ -12,7 +12,6 @@ import { serveMetrics } from "./clients/metrics-port.ts";
 import type { Config } from "./config/config.ts";
 import { ConfigError } from "./config/flag-values.ts";
 import { waitForPredecessor } from "./datadir/predecessor.ts";
-import { reportEvery } from "./datadir/report-every.ts";
 import { createPasswords } from "./member/auth/passwords.ts";
 import type { Host } from "./member/life.ts";
 import { PeerDialer } from "./peer/dialer.ts";
@@ -35,6 +34,9 @@ import type { TlsConfig } from "./platform/tls/tls-config.ts";
 import { TlsFiles } from "./platform/tls/tls-files.ts";
 import type { TokenSigner } from "./platform/token-signer.ts";
 
+/** The time between two log lines while a store of an earlier version is converted. */
+const COPY_REPORT_MS = 5_000;
+
 /** The connections to --listen-metrics-urls. They are taken from those of clients. */
 const METRICS_CONNECTIONS = 64;
 
@@ -52,7 +54,12 @@ export async function createNodeHost(config: Config, log: Logger, ofProcess: Rea
   const peers = await openTlsFiles(peerTls, env, log);
   const clients = clientTls && (await openTlsFiles(clientTls, env, log));
   const room = roomForConnections(config, log);
-  const onCopied = reportEvery(500_000, (rows) => log.info({ rows }, "copying the state store, row by row"));
+  let reportAt = Number.NEGATIVE_INFINITY;
+  const onCopied = (rows: number): void => {
+    if (env.now() < reportAt) return;
+    reportAt = env.now() + COPY_REPORT_MS;
+    log.info({ rows }, "copying the state store, row by row");
+  };
   const forMetrics = config.listenMetricsUrls.length === 0 ? 0 : Math.min(METRICS_CONNECTIONS, room.clients >> 2);
   const observer = new Observer({ hasCallSeconds: config.hasExtensiveMetrics });
   const processMetrics = withCertificateMetrics(ofProcess, clients ? [clients, peers] : [peers]);

@@ -53,7 +53,13 @@ async function defragment(
   const path = await stateOf(place, readOnlyDisk);
   const lock = await disk.lock(`${dataDir}/member/lock`);
   try {
-    const backend = await openLevelBackend(path);
+    // A store of an earlier version is converted first, which can take minutes.
+    const backend = await openLevelBackend(path, { onCopied: () => signal.throwIfAborted() }).catch(
+      (error: unknown) => {
+        signal.throwIfAborted();
+        throw error;
+      },
+    );
     const before = backend.size().total;
     const stop = (): void => void backend.close();
     signal.addEventListener("abort", stop);

@@ -43,11 +43,14 @@ export async function userOf(
     // A copy of a running member's directory contains its lock, too.
     if (pid !== undefined && (await hasOpenFilesIn(pid, directory)) !== false) return { pid };
   }
-  // The member's own lock is not visible if it runs in a container, but that of LevelDB is.
+  // The member's own lock is not visible if it runs in a container, but that of the store's table is.
   const locks: string[] = [];
   for (const name of await disk.list(memberDir)) {
-    const store = `${memberDir}/${name}`;
-    if (name.startsWith("state") && (await disk.list(store)).includes("LOCK")) locks.push(`${store}/LOCK`);
+    if (!name.startsWith("state")) continue;
+    // A store of an earlier version is itself a LevelDB.
+    for (const level of [`${memberDir}/${name}/table`, `${memberDir}/${name}`]) {
+      if ((await disk.list(level)).includes("LOCK")) locks.push(`${level}/LOCK`);
+    }
   }
   return await nodeDiskUsage.lockedAmong(locks);
 }

@@ -46,7 +46,7 @@ export interface Server {
 
   /**
    * Returns the stored pairs of versions from `state.mvcc`, in their order. The caller must have pinned their revision.
-   * Pairs that are not in memory are read in a worker thread.
+   * It blocks the event loop only for a few milliseconds, even if the disk is slow.
    */
   values(versions: readonly KeyVersion[]): Promise<readonly Uint8Array[]>;
 

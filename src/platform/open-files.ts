@@ -15,6 +15,12 @@ export interface ConnectionRoom {
  */
 const OWN_FILES = 150;
 /**
+ * The store keeps each segment open: about 50 for 2 GiB of uncompressed values, and fewer than 100 for 32 GiB. OWN_FILES has room
+ * for about 70. A snapshot that is received, or replaced segments that a backup reads, can take as many again. So a limit above
+ * the minimum reserves up to this many more.
+ */
+const MORE_SEGMENTS = 200;
+/**
  * The minimum for a working member. A member of a cluster of three has about a dozen connections from each other one.
  */
 const FEWEST: ConnectionRoom = { clients: 8, peers: 24, calls: 8 };
@@ -34,7 +40,7 @@ export function connectionRoom(limit: number, wanted: ConnectionRoom): Connectio
         "raise it (ulimit -n, LimitNOFILE= of a systemd unit, --ulimit nofile= of docker)",
     );
   }
-  const left = limit - OWN_FILES;
+  const left = limit - OWN_FILES - Math.min(MORE_SEGMENTS, Math.floor((limit - least) / 8));
   const calls = Math.min(wanted.calls, Math.max(FEWEST.calls, Math.floor(left / 16)));
   const peers = Math.min(wanted.peers, Math.max(FEWEST.peers, Math.floor((left - calls) / 2)));
   return { calls, peers, clients: Math.min(wanted.clients, left - calls - peers) };

@@ -21,9 +21,9 @@ import { Pace, type ReadSlice, sortInSlices, Turns } from "./read-pace.ts";
 /** Rows whose size is looked up before the first fetch. Fetches assume that all rows are as large as the largest so far. */
 const SAMPLE_KEYS = 4;
 const MAX_FETCH_KEYS = 256;
-/** So many are read directly, which is faster than a fetch in another thread. */
+/** So many are read directly, which is faster than a fetch. */
 const FEW_KEYS = 16;
-/** Concurrent fetches of all reads. Each uses a thread of the pool that the log also needs for its writes. */
+/** Concurrent fetches of all reads. On a slow disk, they use threads of the pool that the log also needs for its writes. */
 const FETCHES = 2;
 /** Fetches of one read that run, wait, or are done before their rows are needed. */
 const FETCHES_AHEAD = 3;

@@ -8,9 +8,12 @@
  *
  * LevelDB does not open the store. In some stores of e6f0186, its next compaction would bring back old rows.
  */
-import { statfs } from "node:fs/promises";
+import { link, mkdtemp, rm, statfs } from "node:fs/promises";
+import { join } from "node:path";
+import { ClassicLevel } from "classic-level";
 import type { Backend, Bucket } from "../backend.ts";
 import { crc32c } from "../crc32c.ts";
+import { isError } from "../is-error.ts";
 import type { LevelFiles } from "../leveldb/manifest.ts";
 import { newestRows } from "../leveldb/versions.ts";
 import { BUCKETS } from "../schema.ts";
@@ -26,14 +29,41 @@ const MARK_ONLY = 0x796c6e6f;
 const STORE_LIFE = "quorateStoreLife";
 const FLUSH_BYTES = 8 << 20;
 
-/** Throws unless the disk of `target` has room for a copy of the store. */
+/** The start of the name of a directory that `whileLocked` uses. A kill leaves it behind. */
+export const LOCK_PREFIX = "lock-";
+/** Without a LOCK, no process has the store open. The other codes mean that the file system has no hard links. */
+const NO_LINK = ["ENOENT", "EPERM", "ENOTSUP", "ENOSYS"];
+
+/**
+ * Holds the kernel's lock on the store during `work`. Only this lock shows a member in another container (disk/node-lock.ts). Node
+ * cannot take it, so an empty LevelDB does, whose LOCK is a link to that of the store. Rejects with LEVEL_LOCKED.
+ */
+export async function whileLocked(path: string, work: () => Promise<void>): Promise<void> {
+  const holder = await mkdtemp(join(path, LOCK_PREFIX));
+  let db: ClassicLevel | undefined;
+  try {
+    await link(join(path, "LOCK"), join(holder, "LOCK")).catch((error: unknown) => {
+      if (!(isError(error) && "code" in error && NO_LINK.includes(String(error.code)))) throw error;
+    });
+    db = new ClassicLevel(holder);
+    await db.open();
+    await work();
+  } finally {
+    await db?.close();
+    await rm(holder, { recursive: true, force: true });
+  }
+}
+
+/** Throws unless the disk of `target` has room for a copy of the store. `isDiskFull` is true for the error. */
 export async function checkRoom(path: string, { tableBytes }: LevelFiles, target: string): Promise<void> {
   const { bavail, bsize } = await statfs(target);
   const neededBytes = tableBytes + FLUSH_BYTES;
   if (bavail * bsize >= neededBytes) return;
+  const advice = target === path ? "free some space" : "set TMPDIR to a directory with more";
   throw new BackendError(
     `the state store ${path} has an earlier format, and its conversion needs ${Math.ceil(neededBytes / 2 ** 20)} MiB of ` +
-      `free space in ${target}: free some space, or run the earlier version; the store was not changed`,
+      `free space in ${target}: ${advice}, or run the earlier version; the store was not changed`,
+    { cause: Object.assign(new Error("no space left on device"), { code: "ENOSPC" }) },
   );
 }
 

@@ -8,7 +8,7 @@ import type { Disk } from "../disk/disk.ts";
 import { nodeDisk, readOnlyNodeDisk } from "../disk/node-disk.ts";
 import { checkedFiles, isLevelName, type LevelFiles } from "../leveldb/manifest.ts";
 import { BackendError, openError } from "./errors.ts";
-import { checkRoom, copyFormat4 } from "./format-4.ts";
+import { checkRoom, copyFormat4, LOCK_PREFIX, whileLocked } from "./format-4.ts";
 import { openLevelTable, readLevelTable } from "./level-table.ts";
 import { isSegmentName } from "./segment-set.ts";
 import { SegmentStore, type StoreOptions } from "./segment-store.ts";
@@ -37,10 +37,13 @@ export async function openLevelBackend(directory: string, given: LevelBackendOpt
   const options = { disk: nodeDisk, listCacheBytes, ...given, directory };
   const { disk } = options;
   try {
-    if (!(await isMarked(disk, directory))) {
+    const create = async (): Promise<void> => {
+      if (await isMarked(disk, directory)) return;
       await prepare(options, directory, await checkedFiles(directory), given.onCopied);
       await mark(disk, directory);
-    }
+    };
+    const isFormat4 = (await disk.list(directory)).includes(MARK) && !(await isMarked(disk, directory));
+    await (isFormat4 ? whileLocked(directory, create) : create());
     const table = await openLevelTable(join(directory, TABLE), false);
     const store = await SegmentStore.open(options, table);
     await removeFormat4(disk, directory).catch((error: unknown) => store.close().then(() => Promise.reject(error)));
@@ -133,7 +136,8 @@ async function prepare(
 
 /** The files of a converted store, and its saved index. */
 async function removeFormat4(disk: Disk, directory: string): Promise<void> {
-  const isFormer = (name: string): boolean => isLevelName(name) || ["index", "index.new", "copy"].includes(name);
+  const isFormer = (name: string): boolean =>
+    isLevelName(name) || name.startsWith(LOCK_PREFIX) || ["index", "index.new", "copy"].includes(name);
   for (const name of await disk.list(directory)) {
     if (name !== MARK && isFormer(name)) await disk.removeTree(join(directory, name));
   }

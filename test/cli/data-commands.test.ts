@@ -1,9 +1,11 @@
 /** The expected hashes are those that etcdutl 3.6.17 prints for the same file. */
+import { randomBytes } from "node:crypto";
 import { cp, mkdir, mkdtemp, open, readdir, readFile, rename, rm, writeFile } from "node:fs/promises";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { afterEach, beforeEach, describe, expect, test } from "vitest";
 import { lockPath } from "../../storage/disk/node-lock.ts";
+import { revisionKey } from "../../storage/schema.ts";
 import { openLevelBackend } from "../../storage/store/level-backend.ts";
 import { createMemoryBackend } from "../storage/memory-backend.ts";
 import { fillWithHistory, snapshotOf } from "./saved-state.ts";
@@ -163,9 +165,10 @@ describe("quorate defrag", () => {
     const dataDir = await memberDirectory();
     const state = join(dataDir, "member", "state");
     const backend = await openLevelBackend(state);
-    for (let i = 0; i < 2_000; i++) backend.put("lease", String(i), Buffer.from(String(Math.random()).repeat(20)));
+    const keys = Array.from({ length: 2_000 }, (_, i) => revisionKey(1_000 + i, 0));
+    for (const key of keys) backend.put("key", key, randomBytes(200));
     await backend.flush();
-    for (let i = 0; i < 2_000; i++) backend.delete("lease", String(i));
+    for (const key of keys) backend.delete("key", key);
     await backend.flush();
     await backend.close();
     const { code, out } = await typed(["defrag", dataDir, "-w", "json"]);
@@ -216,6 +219,16 @@ test("a running member is refused with its process id", async () => {
   ]);
   await file.close();
   await lock.release();
+});
+
+// The claim of a member in a container is not visible, but the kernel's lock on its store is.
+test.runIf(process.platform === "linux")("a member is refused if only its store shows that it runs", async () => {
+  const dataDir = await memberDirectory();
+  const backend = await openLevelBackend(join(dataDir, "member", "state"));
+  for (const command of ["hashkv", "status", "defrag"]) {
+    expect((await typed([command, dataDir])).err).toContain(`${dataDir} is in use by process ${process.pid}`);
+  }
+  await backend.close();
 });
 
 test("a copy of a running member's directory is read, although it contains the lock", async () => {

@@ -203,6 +203,17 @@ describe("quorate rebuild with a store that can be read", () => {
     expect(aside).toBe(join(memberDir, "state.damaged-now"));
   });
 
+  test("changes nothing if there is no room for the temporary copy from which the store is read", async () => {
+    const memberDir = await memberWith("abcd");
+    const openStore = () => Promise.reject(Object.assign(new Error("no space left"), { code: "ENOSPC" }));
+    const sources = [await sourceAt(12, 3, { fill: putting("x") })];
+    await expect(rebuildState(placesOf(memberDir), sources, { ...deps(), openStore })).rejects.toThrow("no space left");
+    expect(readdirSync(memberDir).sort()).toEqual(["state", "wal"]);
+    const place = { dataDir: join(root, "a"), walDir: join(memberDir, "wal") };
+    const inspected = inspectMember(place, { disk: readOnlyNodeDisk, openStore, userOf: async () => undefined });
+    await expect(inspected).rejects.toThrow("no space left");
+  });
+
   test.each([
     ["is ahead", 15, putting("abcdef")],
     ["is behind", 10, putting("ab")],

@@ -50,14 +50,14 @@ describe("connections that take all open files of the process", () => {
     try {
       member.start();
       await cluster.ready();
-      expect(member.log).toContain('"open-files":256,"client-connections":49,"peer-connections":49');
+      expect(member.log).toContain('"open-files":256,"client-connections":45,"peer-connections":45');
       await client.put("before", "1");
       for (const port of [member.clientPort, member.peerPort]) {
         for (let i = 0; i < SILENT; i++) sockets.push(silent(port));
       }
       await Promise.all(sockets.map(connectedOrClosed));
       await until("both ports refuse", () => {
-        return [`"limit":49,"refused":1`, "refused a peer connection"].every((words) => member.log.includes(words));
+        return [`"limit":45,"refused":1`, "refused a peer connection"].every((words) => member.log.includes(words));
       });
       for (let i = 0; i < 40; i++) await client.put(`during/${i}`, VALUE);
       for (const socket of sockets) socket.destroy();

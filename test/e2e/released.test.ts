@@ -1,14 +1,16 @@
 import { execFileSync } from "node:child_process";
-import { mkdtemp, rm } from "node:fs/promises";
+import { mkdtemp, readdir, rm } from "node:fs/promises";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import { afterAll, beforeAll, describe, expect, test } from "vitest";
+import { ClassicLevel } from "classic-level";
+import { afterAll, beforeAll, describe, expect, onTestFinished, test } from "vitest";
 import { decode } from "../../proto/codec.ts";
 import { KeyValue } from "../../proto/generated/mvccpb.ts";
 import { rpcs } from "../../proto/generated/services.ts";
 import { freePorts } from "../ports.ts";
 import type { ApiClient } from "./client.ts";
 import { Cluster, MemberProcess, quorate, root } from "./cluster.ts";
+import { digestOf, succeed } from "./data-moves.ts";
 import { run } from "./etcdctl.ts";
 
 /** Data directories that the released version e6f0186 has written: see test/fixtures/released. */
@@ -85,6 +87,47 @@ async function expectEverything(client: ApiClient, history = HISTORY): Promise<v
   expect(await client.unary(rpcs.LeaseLeaseTimeToLive, { ID: LEASE.ID, keys: true })).toMatchObject(LEASE);
   expect(await client.unary(rpcs.AuthAuthStatus, {})).toMatchObject({ enabled: false, authRevision: 1 });
 }
+
+describe("a stopped member of the released version", () => {
+  async function extracted(): Promise<string> {
+    const directory = await mkdtemp(join(tmpdir(), "quorate-released-"));
+    onTestFinished(() => rm(directory, { recursive: true }));
+    execFileSync("tar", ["-xzf", ARCHIVE, "-C", directory, "r1"]);
+    return join(directory, "r1");
+  }
+  const reported = async (...words: string[]) => JSON.parse((await succeed(quorate, ...words, "-w", "json")).stdout);
+
+  test("is not changed by inspect, status and hashkv, and has the same data after defrag", async () => {
+    const dataDir = await extracted();
+    const files = async () => [await digestOf(dataDir), (await readdir(dataDir, { recursive: true })).sort()];
+    const before = await files();
+    expect((await succeed(quorate, "inspect", dataDir)).stdout).toContain("has the most recent data");
+    const status = await reported("status", dataDir);
+    expect(status).toMatchObject({ revision: LAST });
+    const hash = { hash: HASH, hashRevision: LAST, compactRevision: COMPACTED };
+    expect(await reported("hashkv", dataDir)).toEqual(hash);
+    expect(await files()).toEqual(before);
+
+    await succeed(quorate, "defrag", dataDir);
+    expect((await readdir(join(dataDir, "member", "state"))).sort()).toEqual(["000001.seg", "CURRENT", "table"]);
+    expect([await reported("status", dataDir), await reported("hashkv", dataDir)]).toEqual([status, hash]);
+  });
+
+  // As a member in another container, this process has no visible claim. It only holds the lock of the store.
+  test("is not converted while another process has its store open", async () => {
+    const dataDir = await extracted();
+    const state = join(dataDir, "member", "state");
+    const db = new ClassicLevel(state);
+    await db.open();
+    onTestFinished(() => db.close());
+    const [client, peer] = await freePorts(2);
+    const listen = [`--listen-client-urls=http://127.0.0.1:${client}`, `--listen-peer-urls=http://127.0.0.1:${peer}`];
+    const advertise = `--advertise-client-urls=http://127.0.0.1:${client}`;
+    const { code, stderr } = await run(quorate, [`--data-dir=${dataDir}`, ...listen, advertise]);
+    expect([code, stderr]).toEqual([1, expect.stringContaining(`${state} is in use by another process`)]);
+    expect((await readdir(state)).filter((name) => /seg$|table|lock-/.test(name))).toEqual([]);
+  });
+});
 
 describe.each(["r1", "r2", "r3"])("the current version on the released version's data of %s", (name) => {
   let directory: string;

@@ -30,7 +30,7 @@ export interface QuotaDeps {
   readonly limits: Limits;
 }
 
-/** After a measurement that found the store full, the shortest time until the next one. */
+/** After a flush that left the store full, the shortest time until the next one. */
 const REMEASURE_MS = 500;
 /** Space is freed again if another compaction arrives or a removal ends meanwhile, but only this often: they may never stop. */
 const FREE_ROUNDS = 3;
@@ -59,7 +59,7 @@ const REMOVAL_CHECK_MS = 20;
 export class Quota {
   readonly #deps: QuotaDeps;
   readonly #quotaBytes: number;
-  #measuring: Promise<unknown> | undefined;
+  #flushing: Promise<unknown> | undefined;
   #fullUntil = 0;
   /** An alarm that a single large request has caused stays for one interval, so that its client can see it. */
   #clearFrom = 0;
@@ -87,7 +87,7 @@ export class Quota {
     await this.#deps.alarm.stop();
   }
 
-  /** Whether a command of this cost may be proposed without a new measurement. */
+  /** Whether a command of this cost may be proposed without a flush first. */
   hasRoom(costBytes: number): boolean {
     const { knownBytes, pendingBytes, memory } = this.#deps;
     return memory.hasRoom && knownBytes() + pendingBytes() + costBytes < this.#quotaBytes;
@@ -112,7 +112,7 @@ export class Quota {
   }
 
   async #admit(fits: () => boolean, deadline: number): Promise<void> {
-    if (await this.#fitsMeasured(fits)) return;
+    if (await this.#fitsFlushed(fits)) return;
     // With an alarm, the command would be refused anyway.
     if (!this.#deps.alarm.isActive) {
       if (await this.#fitsFreed(fits, deadline)) return;
@@ -121,7 +121,7 @@ export class Quota {
     throw errors.noSpace;
   }
 
-  /** Whether the store is within its quotas according to the last measurement. */
+  /** Whether the store is within its quotas as far as is known without a flush. */
   get isWithin(): boolean {
     const { knownBytes, memory } = this.#deps;
     return memory.isWithin && knownBytes() < this.#quotaBytes;
@@ -174,8 +174,7 @@ export class Quota {
     const { alarm, caughtUp } = this.#deps;
     const isWithin = (): boolean => this.isWithin;
     if (alarm.isOwnActive) await this.#clearIfRoom();
-    else if (!isWithin() && !(await this.#fitsMeasured(isWithin)) && !(await this.#isFreedInTime()))
-      await this.#raise();
+    else if (!isWithin() && !(await this.#fitsFlushed(isWithin)) && !(await this.#isFreedInTime())) await this.#raise();
     this.#behindSince = undefined;
     if (alarm.orphans.length === 0 && !alarm.hasUnusedNote) return;
     await caughtUp();
@@ -214,13 +213,13 @@ export class Quota {
   }
 
   /** Step 1. */
-  async #fitsMeasured(fits: () => boolean): Promise<boolean> {
+  async #fitsFlushed(fits: () => boolean): Promise<boolean> {
     const { env, quotaBytes, flushed } = this.#deps;
     if (quotaBytes === undefined || env.now() < this.#fullUntil) return fits();
-    this.#measuring ??= flushed().finally(() => {
-      this.#measuring = undefined;
+    this.#flushing ??= flushed().finally(() => {
+      this.#flushing = undefined;
     });
-    await this.#measuring;
+    await this.#flushing;
     if (fits()) return true;
     this.#fullUntil = env.now() + REMEASURE_MS;
     return false;
@@ -237,7 +236,7 @@ export class Quota {
       if (memory.hasRoom) await defragmenter.reclaim();
       if (this.#stopped) throw errors.stopped;
       this.#fullUntil = 0;
-      if (await this.#fitsMeasured(fits)) return true;
+      if (await this.#fitsFlushed(fits)) return true;
       // Clients have written meanwhile, and their next compaction may be committed already.
       await caughtUp();
       const hasRemovalEnded = !isRemoved && history.pendingCompaction === undefined;

@@ -1,0 +1,50 @@
+import { randomBytes } from "node:crypto";
+import { writeFile } from "node:fs/promises";
+import { join } from "node:path";
+import { expect, onTestFinished, test } from "vitest";
+import type { SnapshotResponse } from "../../proto/generated/etcdserverpb.ts";
+import { rpcs } from "../../proto/generated/services.ts";
+import { createCluster, quorate, startAll, startCluster } from "./cluster.ts";
+import { restoreFlags, succeed } from "./data-moves.ts";
+import { until } from "./until.ts";
+
+const PATIENCE = { timeoutMs: 60_000 };
+const KEYS = 8;
+const VALUE_BYTES = 500_000;
+/** The history fills several segments, and is much larger than the buffers of the connection. */
+const VERSIONS = 9;
+
+test("a backup that is read slowly keeps the history that is compacted and rewritten meanwhile", async () => {
+  const cluster = await startCluster(1);
+  onTestFinished(() => cluster.destroy());
+  const client = cluster.client(cluster.member(0));
+  const overwrite = async (keys: number): Promise<void> => {
+    for (let key = 0; key < keys; key++)
+      await client.put(`key/${key}`, "", { value: randomBytes(VALUE_BYTES) }, 60_000);
+  };
+  for (let version = 0; version < VERSIONS; version++) await overwrite(KEYS);
+  const { hash, compactRevision } = await client.hashKv();
+
+  const pieces: AsyncIterableIterator<SnapshotResponse> = client
+    .stream(rpcs.MaintenanceSnapshot, {})
+    [Symbol.asyncIterator]();
+  const blobs: Uint8Array[] = [(await pieces.next()).value.blob];
+  await overwrite(KEYS / 2);
+  const { revision = 0 } = (await client.status()).header ?? {};
+  await client.unary(rpcs.KVCompact, { revision, physical: true }, PATIENCE);
+  await client.unary(rpcs.MaintenanceDefragment, {}, PATIENCE);
+  // The quota no longer counts the history, but its files stay for the backup.
+  const { dbSize, dbSizeInUse } = await client.status();
+  expect(dbSizeInUse).toBeLessThan((KEYS + 1) * VALUE_BYTES);
+  expect(dbSize).toBeGreaterThan(VERSIONS * KEYS * VALUE_BYTES);
+  for await (const { blob } of pieces) blobs.push(blob);
+  await until("the replaced files are removed", async () => (await client.status()).dbSize < (KEYS + 1) * VALUE_BYTES);
+
+  const file = join(cluster.directory, "saved.db");
+  await writeFile(file, blobs);
+  const restored = await createCluster(1);
+  onTestFinished(() => restored.destroy());
+  await succeed(quorate, "restore", file, ...restoreFlags(restored.member(0)));
+  await startAll(restored);
+  expect(await restored.client(restored.member(0)).hashKv()).toMatchObject({ hash, compactRevision });
+}, 120_000);
