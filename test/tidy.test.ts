@@ -79,7 +79,10 @@ describe("import rules (docs/architecture.md)", () => {
     expect(violations(/^proto\//, /^proto\//)).toEqual([]);
     expect(violations(/^raft\//, /^raft\//)).toEqual([]);
     expect(
-      violations(/^storage\//, /^(storage|proto)\/|^raft\/(types|assert)\.ts$|^node:|^classic-level$|^@node-rs/),
+      violations(
+        /^storage\//,
+        /^(storage|proto)\/|^raft\/(types|assert)\.ts$|^node:|^classic-level$|^snappy$|^@node-rs/,
+      ),
     ).toEqual([]);
   });
 

@@ -7,8 +7,8 @@ import { type ApiError, errors } from "../api/errors.ts";
 import type { Lease, Leases } from "./machine.ts";
 
 const MAX_TTL_SECONDS = 9_000_000_000;
-/** V8 heap that a lease takes, including the deadline that a leader keeps for it. */
-export const LEASE_HEAP_BYTES = 400;
+/** V8 heap that a lease takes, including its row in the store and the deadline that a leader keeps for it. */
+export const LEASE_HEAP_BYTES = 540;
 /** V8 heap that an attached key takes in the two tables that connect keys and leases. */
 const ATTACHED_KEY_HEAP_BYTES = 96;
 

@@ -177,7 +177,7 @@ describe("quorate defrag", () => {
     expect(sizeBefore).toBeGreaterThan(200_000);
     expect(sizeAfter).toBeLessThan(50_000);
     expect(JSON.parse((await typed(["hashkv", dataDir, "-w", "json"])).out)).toEqual(HASH);
-    expect((await typed(["defrag", "--data-dir", dataDir])).out).toMatch(/^[\d.]+ kB before, [\d.]+ kB after\n$/);
+    expect((await typed(["defrag", "--data-dir", dataDir])).out).toMatch(/^([\d.]+ k?B) before, \1 after\n$/);
   });
 
   test("an interruption leaves the store intact", async () => {

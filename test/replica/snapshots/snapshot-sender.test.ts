@@ -28,8 +28,8 @@ let reports: { readonly to: bigint; readonly ok: boolean; readonly index: number
 /** The last entry that the receiver is known to have, and the start of the entries in memory. */
 let match: number | undefined;
 let windowStart: number;
-/** Called while the files of the store are verified. */
-let verify: () => Promise<void>;
+/** Called before each read of the store. */
+let onRead: () => Promise<void>;
 
 beforeEach(() => {
   env = new FakeEnv();
@@ -40,15 +40,14 @@ beforeEach(() => {
   reports = [];
   match = undefined;
   windowStart = 5;
-  verify = async () => undefined;
+  onRead = async () => undefined;
   const store = createMemoryBackend();
   const backend = Object.assign(Object.create(store) as Backend, {
-    verify: () => verify(),
     snapshot(): BackendSnapshot {
       const rows = store.snapshot();
       open++;
       return {
-        range: (...args) => rows.range(...args),
+        range: (...args) => onRead().then(() => rows.range(...args)),
         close: async () => {
           open--;
           await rows.close();
@@ -90,7 +89,8 @@ test("sends the current state, and reports its position to Raft", async () => {
 
 test("does not send a store that is found to be corrupt while its files are read", async () => {
   let finish = (): void => undefined;
-  verify = () => new Promise((resolve) => (finish = resolve));
+  const slowDisk = new Promise<void>((resolve) => (finish = resolve));
+  onRead = () => slowDisk;
   sender.send(message);
   await env.settle();
   isCorrupt = true;
