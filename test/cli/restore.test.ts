@@ -212,7 +212,7 @@ describe("quorate restore", () => {
     };
     const odd = await write((backend) => backend.put("key", "nonsense", Buffer.from("x")));
     expect(await typed("restore", odd, "--skip-hash-check", ...ofA(join(root, "a")))).toBe(1);
-    expect(err).toContain("a stored row has no revision for a key");
+    expect(err).toContain("the bucket key has a row 6e6f6e73656e7365, which is not a revision");
     expect(await left()).toEqual([]);
   });
 
