@@ -11,12 +11,11 @@ import { must } from "../../raft/assert.ts";
 import { isError } from "../is-error.ts";
 import { DamageError } from "../store/errors.ts";
 import { damageOfLog, logRecords } from "./log.ts";
-import { damageOfTable } from "./tables.ts";
+import { damageOfTable, type RowVersion, versionOf } from "./tables.ts";
 
 /** The files with the rows of a LevelDB. */
 export interface LevelFiles {
-  /** `smallest` is the key of a version (versions.ts). */
-  readonly tables: readonly { readonly name: string; readonly smallest: Buffer }[];
+  readonly tables: readonly { readonly name: string; readonly smallest: RowVersion }[];
   readonly tableBytes: number;
   readonly logs: readonly string[];
 }
@@ -24,7 +23,7 @@ export interface LevelFiles {
 /** The result of all changes that a MANIFEST lists. */
 interface Version {
   /** By number. */
-  readonly tables: Map<number, { readonly bytes: number; readonly smallest: Buffer }>;
+  readonly tables: Map<number, { readonly bytes: number; readonly smallest: RowVersion }>;
   log: number;
   previousLog: number;
   /** The offset of the last change if it is torn. */
@@ -84,9 +83,9 @@ async function levelFiles(directory: string): Promise<LevelFiles | undefined> {
     if (contents.length > 0) throw damaged("CURRENT", undefined, "the file is missing");
     return undefined;
   }
-  const manifest = (await read(directory, "CURRENT")).toString("latin1").trimEnd();
-  if (!/^MANIFEST-\d+$/.test(manifest)) throw damaged("CURRENT", 0, "it names no MANIFEST");
-  if (!names.includes(manifest)) throw damaged(manifest, undefined, "the file is missing");
+  const [manifest] = /^MANIFEST-\d+(?=\n$)/.exec((await read(directory, "CURRENT")).toString("latin1")) ?? [];
+  if (manifest === undefined) throw damaged("CURRENT", 0, "it names no MANIFEST");
+  if (!names.includes(manifest)) throw damaged(manifest, undefined, "the file is missing, or CURRENT is wrong");
   const version = readManifest(manifest, await read(directory, manifest));
   const tables = contents.filter((name) => !name.endsWith(".log") && version.tables.has(numberOf(name)));
   const missing = (name: string): DamageError =>
@@ -156,7 +155,8 @@ function readTableChange(reader: Reader, { tables }: Version, isAdded: boolean):
   reader.uint32();
   const number = reader.uint64();
   if (isAdded) {
-    tables.set(number, { bytes: reader.uint64(), smallest: reader.bytes() });
+    const [bytes, smallest] = [reader.uint64(), reader.bytes()];
+    tables.set(number, { bytes, smallest: versionOf(smallest, smallest.length) });
     // The largest key.
     reader.bytes();
   } else {

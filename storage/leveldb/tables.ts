@@ -34,8 +34,20 @@ export function damageOfTable(bytes: Buffer): number | undefined {
   return at === footer ? undefined : at;
 }
 
-/** A version of a row. Its key is described in versions.ts. */
-export type RowVersion = readonly [key: Buffer, value: Buffer];
+/** A version of a row. The key is a latin1 string. */
+export interface RowVersion {
+  readonly key: string;
+  readonly sequence: number;
+  /** Undefined if the row was deleted. */
+  readonly value: Buffer | undefined;
+}
+
+/** The key of a version is the key of its row, a byte that is 0 if the row was deleted, and the sequence number in 7 bytes. */
+export function versionOf(bytes: Buffer, length: number, value?: Buffer): RowVersion {
+  const end = length - 8;
+  const sequence = bytes.readUIntLE(end + 1, 6);
+  return { key: bytes.toString("latin1", 0, end), sequence, value: bytes[end] === 0 ? undefined : value };
+}
 
 /** Yields all rows in a table, in their order. The table must be undamaged (damageOfTable). */
 export function* rowsOfTable(bytes: Buffer): Generator<RowVersion, undefined, undefined> {
@@ -48,19 +60,19 @@ export function* rowsOfTable(bytes: Buffer): Generator<RowVersion, undefined, un
 }
 
 /** Each key shares a prefix with the previous one. */
-function* rowsOfBlock(block: Buffer): Generator<RowVersion, void, undefined> {
-  const end = entriesEnd(block);
+function rowsOfBlock(block: Buffer): RowVersion[] {
+  const rows: RowVersion[] = [];
   const reader = new Reader(block, 0);
-  let key = Buffer.alloc(0);
-  while (reader.at < end) {
+  for (let key = Buffer.alloc(0), end = entriesEnd(block); reader.at < end; ) {
     const shared = reader.varint();
-    const ownBytes = reader.varint();
+    const length = shared + reader.varint();
     const valueBytes = reader.varint();
-    const own = reader.at;
-    reader.at += ownBytes + valueBytes;
-    key = Buffer.concat([key.subarray(0, shared), block.subarray(own, own + ownBytes)]);
-    yield [key, block.subarray(own + ownBytes, reader.at)];
+    if (length > key.length) key = Buffer.concat([key], length);
+    for (let at = shared; at < length; at++) key[at] = block[reader.at++] as number;
+    rows.push(versionOf(key, length, block.subarray(reader.at, reader.at + valueBytes)));
+    reader.at += valueBytes;
   }
+  return rows;
 }
 
 /** The entries are followed by their restart points and the number of these. */

@@ -5,11 +5,6 @@ import { logRecords } from "./log.ts";
 import type { LevelFiles } from "./manifest.ts";
 import { type RowVersion, rowsOfTable } from "./tables.ts";
 
-/**
- * The key of a version of a row is the key of the row followed by a number of 8 bytes. Its lowest byte is 0 if the row was
- * deleted and 1 if it was put. The other bytes are the sequence number.
- */
-const TAG_BYTES = 8;
 /** Rows per slice. */
 const SLICE_ROWS = 1_000;
 /** The header of a batch: sequence number and number of changes. */
@@ -23,28 +18,26 @@ const BATCH_HEADER_BYTES = 12;
 export async function* newestRows(
   directory: string,
   files: LevelFiles,
-): AsyncGenerator<readonly RowVersion[], void, undefined> {
+): AsyncGenerator<readonly (readonly [key: string, value: Buffer])[], void, undefined> {
   const sources: Source[] = [];
   for (const name of files.logs) addSource(sources, versionsInLog(await readFile(join(directory, name))).values());
   const unread = files.tables.toSorted((a, b) => compareVersions(b.smallest, a.smallest));
-  let last: Buffer | undefined;
-  let slice: RowVersion[] = [];
+  let last: string | undefined;
+  let slice: [string, Buffer][] = [];
   for (;;) {
     let next = leastOf(sources);
     for (let table = unread.at(-1); table !== undefined; table = unread.at(-1)) {
-      if (next !== undefined && compareVersions(next.head[0], table.smallest) < 0) break;
+      if (next !== undefined && compareVersions(next.head, table.smallest) < 0) break;
       unread.pop();
       addSource(sources, rowsOfTable(await readFile(join(directory, table.name))));
       next = leastOf(sources);
     }
     if (next === undefined) break;
-    const [key, value] = next.head;
+    const { key, value } = next.head;
     advance(sources, next);
     // The newest version of a row comes first. Skip the others.
-    const rowKey = key.subarray(0, -TAG_BYTES);
-    if (last?.equals(rowKey)) continue;
-    last = rowKey;
-    if (key[rowKey.length] !== 0) slice.push([rowKey, value]);
+    if (key !== last && value !== undefined) slice.push([key, value]);
+    last = key;
     if (slice.length < SLICE_ROWS) continue;
     yield slice;
     slice = [];
@@ -72,7 +65,7 @@ function advance(sources: Source[], source: Source): void {
 function leastOf(sources: readonly Source[]): Source | undefined {
   let least: Source | undefined;
   for (const source of sources) {
-    if (least === undefined || compareVersions(source.head[0], least.head[0]) < 0) least = source;
+    if (least === undefined || compareVersions(source.head, least.head) < 0) least = source;
   }
   return least;
 }
@@ -82,18 +75,16 @@ function versionsInLog(bytes: Buffer): RowVersion[] {
   for (const { data } of logRecords(bytes).records) {
     const reader = new Reader(data);
     reader.position = BATCH_HEADER_BYTES;
-    for (let sequence = data.readBigUInt64LE(0); reader.position < reader.end; sequence++) {
-      const kind = reader.uint32();
-      const key = Buffer.concat([reader.bytes(), Buffer.alloc(TAG_BYTES)]);
-      key.writeBigUInt64LE((sequence << 8n) | BigInt(kind), key.length - TAG_BYTES);
-      versions.push([key, kind === 0 ? Buffer.alloc(0) : reader.bytes()]);
+    for (let sequence = data.readUIntLE(0, 6); reader.position < reader.end; sequence++) {
+      const isPut = reader.uint32() !== 0;
+      versions.push({ key: reader.bytes().toString("latin1"), sequence, value: isPut ? reader.bytes() : undefined });
     }
   }
-  return versions.sort(([a], [b]) => compareVersions(a, b));
+  return versions.sort(compareVersions);
 }
 
 /** The order of LevelDB: by row, with the newest version first. */
-function compareVersions(a: Buffer, b: Buffer): number {
-  const byRow = a.compare(b, 0, b.length - TAG_BYTES, 0, a.length - TAG_BYTES);
-  return byRow || Number(b.readBigUInt64LE(b.length - TAG_BYTES) - a.readBigUInt64LE(a.length - TAG_BYTES));
+function compareVersions(a: RowVersion, b: RowVersion): number {
+  if (a.key === b.key) return b.sequence - a.sequence;
+  return a.key < b.key ? -1 : 1;
 }

@@ -84,7 +84,7 @@ export async function copyFormat4(
       }
       const { bucket, value, mark } = decodeRow(key, stored);
       if (bucket === "key") meta = mark;
-      if (value !== undefined) store.put(bucket, key.toString("latin1", 1), value);
+      if (value !== undefined) store.put(bucket, key.slice(1), value);
     }
     if (store.stagedBytes >= FLUSH_BYTES) await store.flush();
     onCopied?.(rows);
@@ -100,8 +100,8 @@ export async function copyFormat4(
   await store.flush();
 }
 
-function checkFormat(path: string, key: Buffer, stored: Buffer): void {
-  if (key.toString("latin1") !== FORMAT_KEY) {
+function checkFormat(path: string, key: string, stored: Buffer): void {
+  if (key !== FORMAT_KEY) {
     throw new BackendError(
       `${path} contains a LevelDB that is not a state store of Quorate: choose another data directory`,
     );
@@ -113,7 +113,8 @@ function checkFormat(path: string, key: Buffer, stored: Buffer): void {
   );
 }
 
-function decodeRow(key: Buffer, stored: Buffer): { bucket: Bucket; value?: Buffer; mark?: Buffer } {
+function decodeRow(text: string, stored: Buffer): { bucket: Bucket; value?: Buffer; mark?: Buffer } {
+  const key = Buffer.from(text, "latin1");
   const bucket = BUCKET_ORDER[(key[0] as number) - 1];
   const end = stored.length - 4;
   if (bucket !== undefined && end >= 0) {

@@ -9,7 +9,7 @@ import { nodeDisk, readOnlyNodeDisk } from "../disk/node-disk.ts";
 import { checkedFiles, isLevelName, type LevelFiles } from "../leveldb/manifest.ts";
 import { BackendError, openError } from "./errors.ts";
 import { checkRoom, copyFormat4, LOCK_PREFIX, whileLocked } from "./format-4.ts";
-import { openLevelTable, readLevelTable } from "./level-table.ts";
+import { readLevelTable } from "./level-table.ts";
 import { isSegmentName } from "./segment-set.ts";
 import { SegmentStore, type StoreOptions } from "./segment-store.ts";
 
@@ -44,9 +44,10 @@ export async function openLevelBackend(directory: string, given: LevelBackendOpt
     };
     const isFormat4 = (await disk.list(directory)).includes(MARK) && !(await isMarked(disk, directory));
     await (isFormat4 ? whileLocked(directory, create) : create());
-    const table = await openLevelTable(join(directory, TABLE), false);
+    const table = await readLevelTable(join(directory, TABLE));
     const store = await SegmentStore.open(options, table);
-    await removeFormat4(disk, directory).catch((error: unknown) => store.close().then(() => Promise.reject(error)));
+    const opened = table.open().then(() => removeFormat4(disk, directory));
+    await opened.catch((error: unknown) => store.close().then(() => Promise.reject(error)));
     return store;
   } catch (error) {
     throw openError(error, directory);
@@ -79,11 +80,11 @@ export async function inspectLevelBackend(directory: string): Promise<Backend | 
   }
 }
 
-/** Throws if the mark names an unknown format. */
+/** Throws if the mark names a later format. */
 async function isMarked(disk: Disk, directory: string): Promise<boolean> {
   if (!(await disk.list(directory)).includes(MARK)) return false;
   const format = (await readFile(join(directory, MARK), "latin1")).trimEnd();
-  if (format === FORMAT || !/^quorate \d+$/.test(format)) return format === FORMAT;
+  if (format === FORMAT || !/^quorate ([6-9]|\d\d+)$/.test(format)) return format === FORMAT;
   throw new BackendError(
     `the state store ${directory} has format ${JSON.stringify(format)}, this program knows ${JSON.stringify(FORMAT)}: ` +
       "run the version that wrote it, or let this member join again with an empty data directory",
@@ -122,8 +123,9 @@ async function prepare(
     await removeCopy();
     await checkRoom(source, files, directory);
   }
+  const table = await readLevelTable(join(directory, TABLE), true);
+  await table.open();
   // Every block is compressed that gets smaller, so that the copy does not take more of the quota than the original.
-  const table = await openLevelTable(join(directory, TABLE), true);
   const store = await SegmentStore.open({ ...options, minSaving: 0, onFailure: undefined }, table);
   try {
     if (files !== undefined) await copyFormat4(source, files, store, onCopied);

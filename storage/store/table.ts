@@ -20,7 +20,7 @@ export interface TableFile {
  * It is the last row, and each write has it. LevelDB 1.20 needs that: it aborts the process if a write falls into a gap between
  * the rows of a running compaction.
  */
-const SEAL = "~seal";
+export const SEAL = "~seal";
 
 /**
  * The rows of a store that can change: all buckets except `key`, and the list of segments. A write of the table is the commit of
@@ -33,7 +33,7 @@ export class Table {
   /** The changes of a flush that waits for its segments. */
   #flushing: Changes = new Map();
   #sum = 0;
-  /** The size of the keys and values that are written. */
+  /** The size of the values that are written. Keys do not count: LevelDB only stores how each differs from the one before it. */
   bytes = 0;
   readonly isNew: boolean;
 
@@ -80,7 +80,7 @@ export class Table {
 
   #count(key: string, value: string, sign: number): string {
     this.#sum = (this.#sum + sign * hashOf(value, hashOf(key, key.length))) >>> 0;
-    this.bytes += sign * (key.length + value.length);
+    this.bytes += sign * value.length;
     return value;
   }
 

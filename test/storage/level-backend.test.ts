@@ -1,15 +1,19 @@
-import { mkdirSync, readFileSync, writeFileSync } from "node:fs";
-import { join } from "node:path";
+import { cpSync, mkdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";
+import { basename, join } from "node:path";
 import { ClassicLevel } from "classic-level";
 import { expect, test } from "vitest";
 import { revisionKey } from "../../storage/schema.ts";
+import { isStoreDamage } from "../../storage/store/errors.ts";
 import { inspectLevelBackend, openLevelBackend } from "../../storage/store/level-backend.ts";
+import { readLevelTable } from "../../storage/store/level-table.ts";
 import { agree } from "../agree.ts";
 import { createMemoryBackend } from "./memory-backend.ts";
 import { createRandom } from "./random.ts";
 import { contentOf, filesIn, noise, readAndClose, TINY, temporaryPaths } from "./store-fixtures.ts";
 
 const newPath = temporaryPaths();
+/** With 1, the test of damage flips every byte. */
+const STRIDE = Number(process.env.STORE_STRIDE ?? 11);
 
 /** Returns a closed store with several segments, a table and a log of LevelDB, and its content after each flush. */
 async function smallStore(seed: number): Promise<{ path: string; contents: string[][] }> {
@@ -94,4 +98,48 @@ test("a store of a later format is refused and not changed", async () => {
     await expect(open(path)).rejects.toThrow('has format "quorate 6", this program knows "quorate 5"');
   }
   expect(filesIn(path)).toEqual(before);
+});
+
+test("a table that another process has written since it was read is not used", async () => {
+  const { path } = await smallStore(1);
+  const table = await readLevelTable(join(path, "table"));
+  const store = await openLevelBackend(path);
+  store.putAppliedIndex(7);
+  await store.flush();
+  await store.close();
+  await expect(table.open()).rejects.toMatchObject({ code: "LEVEL_LOCKED" });
+});
+
+test("a store with a file that is flipped, cut, missing or foreign is refused and not changed, or read correctly", async () => {
+  const [{ path, contents }, other] = [await smallStore(1), await smallStore(2)];
+  const names = Object.keys(filesIn(path)).filter((name) => !/(^table|LOCK|LOG|LOG\.old)$/.test(name));
+  for (const name of names) {
+    const [file, bytes] = [join(path, name), readFileSync(join(path, name))];
+    const damages = [undefined, readFileSync(join(other.path, name)), Buffer.alloc(0), bytes.subarray(0, -1)];
+    // segment-faults.test.ts flips all bytes of segments.
+    for (let at = 0; at < bytes.length; at += name.endsWith(".seg") ? 200 : STRIDE) {
+      damages.push(Buffer.from(bytes).fill((bytes[at] as number) ^ (1 << (at % 8)), at, at + 1));
+    }
+    for (const [i, damaged] of damages.entries()) {
+      if (damaged === undefined) rmSync(file);
+      else writeFileSync(file, damaged);
+      const before = filesIn(path);
+      const found = await readAndClose(inspectLevelBackend(path)).catch((error: Error) => error);
+      const what = `damage ${i} of ${name}: ${found}`;
+      if (found instanceof Error) {
+        await expect(openLevelBackend(path), what).rejects.toThrow(found.message);
+        expect(isStoreDamage(found), what).toBe(true);
+        // Only the sum of the rows shows that an intact file of the table is from another store.
+        if (i !== 1 || !name.startsWith("table")) expect(found.message, what).toContain(basename(name));
+        agree(filesIn(path), before, what);
+      } else {
+        const copy = newPath();
+        cpSync(path, copy, { recursive: true });
+        agree(await readAndClose(openLevelBackend(copy)), found, what);
+        // A damaged end of LevelDB's log looks like a torn write. The member then applies those entries again.
+        expect(name.endsWith(".log") ? contents : contents.slice(-1), what).toContainEqual(found);
+      }
+    }
+    writeFileSync(file, bytes);
+  }
 });

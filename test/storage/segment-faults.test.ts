@@ -171,8 +171,9 @@ test("a flipped bit, and a file that is cut, missing or from another store, is r
       await expectRefused(name, (copy) => copy.flip(path, at, at % 8));
       await expectRefused(name, (copy) => copy.poke(path, (bytes) => bytes.subarray(0, at)));
     }
-    await expectRefused(name, (copy) => copy.remove(path));
-    await expectRefused(name === "table" ? ".seg" : name, (copy) => copy.poke(path, () => other.peek(path)));
+    const isTable = name.startsWith("table");
+    await expectRefused(isTable ? "table" : name, (copy) => copy.remove(path));
+    await expectRefused(isTable ? ".seg" : name, (copy) => copy.poke(path, () => other.peek(path)));
   }
 });
 

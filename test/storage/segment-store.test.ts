@@ -80,7 +80,7 @@ describe("a store agrees with its model", () => {
       expect(segmentsOn(disk)).toEqual([...open].sort());
       const fileBytes = segmentsOn(disk).reduce((sum, path) => sum + disk.peek(path).length, 0);
       expect(inUseBytes).toBeGreaterThanOrEqual(fileBytes);
-      expect(inUseBytes).toBeLessThan(fileBytes + disk.peek("/state/table").length);
+      expect(inUseBytes).toBeLessThan(fileBytes + disk.peek("/state/table/rows").length);
       for (let lost = 0; lost < 10; lost++) work.change();
       await work.store.close();
       expect([...open]).toEqual([]);
