@@ -42,7 +42,12 @@ interface Subject {
   note(what: string, figure: number): void;
 }
 
-async function newMember(directory: string, binary: string, name: string, first?: MemberProcess): Promise<MemberProcess> {
+async function newMember(
+  directory: string,
+  binary: string,
+  name: string,
+  first?: MemberProcess,
+): Promise<MemberProcess> {
   const [client, peer] = (await freePorts(2)) as [number, number];
   const initial = `${first ? `${first.name}=${first.peerUrl},` : ""}${name}=http://127.0.0.1:${peer}`;
   const flags = [...FLAGS, `--initial-cluster-state=${first ? "existing" : "new"}`];
@@ -82,7 +87,10 @@ async function beside(
     await work(loop.meter);
     if (loop.meter.faultCount > 0) throw new Error(told(loop.meter));
     const { latency } = loop.meter;
-    return { p99Ms: latency.quantile(0.99) / 1_000, perSecond: (1_000 * latency.count) / (performance.now() - startedAt) };
+    return {
+      p99Ms: latency.quantile(0.99) / 1_000,
+      perSecond: (1_000 * latency.count) / (performance.now() - startedAt),
+    };
   } finally {
     await loop.stop();
     closeAll(lanes);
@@ -106,7 +114,10 @@ const backUp = ({ member, directory }: Subject): Promise<unknown> =>
   etcdctl(member, "snapshot", "save", join(directory, "backup.db"));
 
 /** Resolves when a new learner has all keys. */
-async function addMember({ member, directory, keys }: Subject, around: (work: () => Promise<void>) => Promise<unknown>) {
+async function addMember(
+  { member, directory, keys }: Subject,
+  around: (work: () => Promise<void>) => Promise<unknown>,
+) {
   const learner = await newMember(directory, member.binary, "learner", member);
   const [client, itsClient] = [new ApiClient(member.endpoint), new ApiClient(learner.endpoint)];
   const added = await client.unary(rpcs.ClusterMemberAdd, { peerURLs: [learner.peerUrl], isLearner: true });
@@ -115,7 +126,8 @@ async function addMember({ member, directory, keys }: Subject, around: (work: ()
       learner.start();
       await learner.ready(SLOW_MS);
     });
-    if ((await itsClient.get(keyOf(keys - 1), { serializable: true })) === undefined) throw new Error("the learner lacks a key");
+    if ((await itsClient.get(keyOf(keys - 1), { serializable: true })) === undefined)
+      throw new Error("the learner lacks a key");
   } finally {
     await learner.kill();
     await client.unary(rpcs.ClusterMemberRemove, { ID: added.member?.ID ?? 0n });
@@ -129,7 +141,10 @@ async function readAll(subject: Subject): Promise<void> {
   await timed(subject, "snapshot save", () => backUp(subject));
   await addMember(subject, (work) => timed(subject, "a new member until it serves", work));
   const p99 = async (what: string, work: () => Promise<unknown>): Promise<void> =>
-    subject.note(`p99 of puts ${what}, ms`, (await beside(subject, { kind: "put", keys: CALL_KEYS, clients: 1 }, work)).p99Ms);
+    subject.note(
+      `p99 of puts ${what}, ms`,
+      (await beside(subject, { kind: "put", keys: CALL_KEYS, clients: 1 }, work)).p99Ms,
+    );
   await p99("as usual", () => sleep(3_000));
   await p99("during hashkv", () => hashKv(subject));
   await p99("during snapshot save", () => backUp(subject));
@@ -138,7 +153,9 @@ async function readAll(subject: Subject): Promise<void> {
 
 async function backUpUnderLoad(subject: Subject): Promise<void> {
   const load = { kind: "put", keys: CALL_KEYS, clients: 500, pauseMs: 10 } as const;
-  const { perSecond } = await beside(subject, load, () => timed(subject, "snapshot save under load", () => backUp(subject)));
+  const { perSecond } = await beside(subject, load, () =>
+    timed(subject, "snapshot save under load", () => backUp(subject)),
+  );
   subject.note("puts per second meanwhile", perSecond);
 }
 
@@ -186,7 +203,8 @@ async function runPart(name: string): Promise<void> {
   const subjects: Subject[] = [];
   try {
     for (const [column, [program, binary]] of programs.entries()) {
-      if (binary === undefined) throw new Error("etcd must be on the PATH: on Debian, scripts/install-etcd.sh downloads it");
+      if (binary === undefined)
+        throw new Error("etcd must be on the PATH: on Debian, scripts/install-etcd.sh downloads it");
       const directory = await mkdtemp(join(tmpdir(), "quorate-bench-"));
       const member = await newMember(directory, binary, "first");
       const note = (what: string, figure: number): void => {

@@ -1,8 +1,8 @@
+import { EMPTY } from "../proto/codec.ts";
 import type { Backend, Bucket, RowSource } from "./backend.ts";
-import { crc32c } from "./crc32c.ts";
-import { createCompactionHash, createHashKv, type KeyHash } from "./mvcc/hash.ts";
+import { createCompactionHash, createHashKv, type KeyHash, RowChecksum } from "./mvcc/hash.ts";
 import type { Mvcc, MvccRestore } from "./mvcc/mvcc.ts";
-import { createMvccRestore } from "./mvcc/restore.ts";
+import { createMvccRestore, type OnGrown } from "./mvcc/restore.ts";
 import { slices } from "./row-slices.ts";
 import { BUCKETS, CONSISTENT_INDEX, revisionKey, STORAGE_VERSION, TERM, VERSION_LOWERED } from "./schema.ts";
 import { scratchStore } from "./store/memory-store.ts";
@@ -12,19 +12,17 @@ import { scratchStore } from "./store/memory-store.ts";
  * their snapshot, and their pin on the index, before they first await. So they see the store at the time of the call,
  * whatever is applied meanwhile.
  */
-const SLICE_ROWS = 500;
-/** Other requests wait for a slice several times, once for each of their steps. It takes 1 to 2 ms. */
+const SLICE_ROWS = 1_000;
+/** Other requests wait for a slice several times, once for each of their steps. It takes about 0.3 ms. */
 const HASHED_SLICE_ROWS = 250;
 
-/**
- * Reads all rows. Calls `onProgress` after each slice with the number of rows so far and the size
- * of their index on the heap.
- */
+/** Reads all rows. Calls `onProgress` after each slice with the number of rows so far. */
 export async function restoreMvcc(
   backend: Backend,
-  onProgress?: (rows: number, heapBytes: number) => void,
+  onProgress?: (rows: number) => void,
+  onGrown?: OnGrown,
 ): Promise<{ readonly mvcc: Mvcc; readonly leased: ReadonlyMap<string, bigint> }> {
-  const restore = createMvccRestore(backend);
+  const restore = createMvccRestore(backend, onGrown);
   const snapshot = backend.snapshot();
   try {
     let rows = 0;
@@ -35,7 +33,7 @@ export async function restoreMvcc(
       (key, value) => restore.row(key, value),
       (count) => {
         rows += count;
-        onProgress?.(rows, restore.heapBytes);
+        onProgress?.(rows);
       },
     );
   } finally {
@@ -45,10 +43,10 @@ export async function restoreMvcc(
 }
 
 /** Returns a restore to which the rows of the bucket `key` can be added. `source` must not change meanwhile. */
-export async function startRestore(source: RowSource): Promise<MvccRestore> {
+export async function startRestore(source: RowSource, onGrown?: OnGrown): Promise<MvccRestore> {
   const meta = scratchStore();
   await walk(source, "meta", undefined, (key, value) => meta.put("meta", key, value));
-  return createMvccRestore(meta);
+  return createMvccRestore(meta, onGrown);
 }
 
 /**
@@ -84,28 +82,21 @@ export function hashCompaction(
  * `source` must not change meanwhile. Rejects with the signal's reason.
  */
 export async function hashStore(source: RowSource, signal?: AbortSignal): Promise<number> {
-  let sum = 0;
-  let scratch = Buffer.alloc(256);
-  const addText = (text: string): void => {
-    if (text.length > scratch.length) scratch = Buffer.alloc(text.length);
-    sum = crc32c(scratch.subarray(0, scratch.write(text, "latin1")), sum);
-  };
+  const checksum = new RowChecksum(0);
   for (const bucket of BUCKETS) {
-    addText(bucket);
+    checksum.add(bucket, EMPTY);
     await walk(
       source,
       bucket,
       undefined,
       (key, value) => {
-        if (bucket === "meta" && NOT_HASHED.has(key)) return;
-        addText(key);
-        sum = crc32c(value, sum);
+        if (bucket !== "meta" || !NOT_HASHED.has(key)) checksum.add(key, value);
       },
       () => signal?.throwIfAborted(),
       HASHED_SLICE_ROWS,
     );
   }
-  return sum;
+  return checksum.sum();
 }
 
 /** Rows of the bucket `meta`. */

@@ -121,19 +121,20 @@ async function orConfigError<T>(work: () => Promise<T>): Promise<T> {
 }
 
 async function build(member: EtcdMember, path: string, deps: AdoptionDeps): Promise<MvccRestore> {
-  const { disk, openBackend } = deps;
+  const { disk, openBackend, heapBytes = Number.POSITIVE_INFINITY } = deps;
   const file = await disk.open(member.database);
   if (file === undefined) throw new Error(`${member.database} has vanished`);
   try {
     const backend = await openBackend(path);
     try {
       const bolt = await openBolt(file);
-      const keys = await startRestore(bolt);
+      const keys = await startRestore(bolt, (indexBytes) => checkHeap(heapBytes, indexBytes));
       await backend.load(bolt, copyObserver(keys, member, deps));
       storeCluster(backend, member.cluster, member.listed);
       backend.put("meta", TERM, encodeUint64(member.applied.term));
       await backend.flush();
       // The member must not fail to start from this state, because etcd's files are no longer in their place then.
+      keys.index();
       checkRowsBesideKeys(await rowsBesideKeys(backend));
       return keys;
     } finally {
@@ -145,16 +146,11 @@ async function build(member: EtcdMember, path: string, deps: AdoptionDeps): Prom
 }
 
 /** Reports the progress, and adds the rows to `keys`. Throws if they are invalid or do not fit into the memory. */
-function copyObserver(
-  keys: MvccRestore,
-  { rows: total }: EtcdMember,
-  { log, heapBytes = Number.POSITIVE_INFINITY, adoption }: AdoptionDeps,
-): OnSlice {
+function copyObserver(keys: MvccRestore, { rows: total }: EtcdMember, { log, adoption }: AdoptionDeps): OnSlice {
   const onProgress = timeLeft(adoption.now, (fields, what) => log.info(fields, what));
   let copied = 0;
   return (rows, bucket) => {
     if (bucket === "key") for (const [key, value] of rows) keys.row(key, value);
-    checkHeap(heapBytes, keys.heapBytes);
     copied += rows.length;
     onProgress("copying the database", copied, total);
   };

@@ -13,7 +13,7 @@ import { type BucketRows, openStateMachine } from "../state/open-machine.ts";
 import { reportEvery } from "./report-every.ts";
 
 /** Take about two seconds to read. */
-const PROGRESS_ROWS = 200_000;
+const PROGRESS_ROWS = 1_000_000;
 const SLICE_ROWS = 1_000;
 
 /** Reads the whole store, unless `complete` already has its keys. Throws if its keys do not fit into a heap of `heapBytes`. */
@@ -24,13 +24,9 @@ export async function restoreMachine(
   heapBytes = Number.POSITIVE_INFINITY,
   complete?: MvccRestore,
 ): Promise<StateMachine> {
-  checkHeap(heapBytes, complete?.heapBytes ?? 0);
   const onProgress = reportEvery(PROGRESS_ROWS, (rows) => log.info({ rows }, "reading the state store"));
-  const onSlice = (rows: number, indexBytes: number): void => {
-    checkHeap(heapBytes, indexBytes);
-    onProgress(rows);
-  };
-  const restored = complete?.finish(backend) ?? (await restoreMvcc(backend, onSlice));
+  const onGrown = (indexBytes: number): void => checkHeap(heapBytes, indexBytes);
+  const restored = complete?.finish(backend) ?? (await restoreMvcc(backend, onProgress, onGrown));
   const rows = await rowsBesideKeys(backend);
   return openStateMachine(backend, restored.mvcc, restored.leased, rows, config.maxLearners);
 }

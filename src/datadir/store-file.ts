@@ -7,7 +7,7 @@ import { BoltError } from "../../storage/bbolt/format.ts";
 import type { BoltFile } from "../../storage/bbolt/page-file.ts";
 import { type BoltReader, openBolt } from "../../storage/bbolt/reader.ts";
 import { planBolt, writeBolt } from "../../storage/bbolt/writer.ts";
-import { decodeRow } from "../../storage/mvcc/stored-pair.ts";
+import { indexedFields } from "../../storage/mvcc/stored-pair.ts";
 import { CONF_STATE, CONSISTENT_INDEX, decodeUint64, isRevisionKey, TERM } from "../../storage/schema.ts";
 import { parseConfStateJson } from "../../storage/stored-json.ts";
 import { checkRowsBesideKeys, rowsBesideKeys } from "./restored-machine.ts";
@@ -88,7 +88,7 @@ export async function adoptStore(bolt: BoltReader, backend: Backend, onSlice: ()
 function checkPairs(rows: Rows): void {
   for (const [key, value] of rows) {
     if (!isRevisionKey(key)) throw new StoreFileError(`the key ${Buffer.from(key, "latin1").toString("hex")}`);
-    decodeRow(value);
+    indexedFields(value);
   }
 }
 

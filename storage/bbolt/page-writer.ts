@@ -1,3 +1,4 @@
+import { putLatin1 } from "../../proto/codec.ts";
 import { assert } from "../../raft/assert.ts";
 import {
   BRANCH_PAGE,
@@ -80,8 +81,7 @@ export class PageWriter {
         this.#pass(value);
       } else {
         at = this.#room(key.length + value.length);
-        this.#chunk.write(key, at, "latin1");
-        this.#chunk.set(value, at + key.length);
+        this.#chunk.set(value, putLatin1(key, this.#chunk, at));
       }
     }
     this.#fill(pages * PAGE_BYTES - written);

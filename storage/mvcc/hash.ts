@@ -1,5 +1,6 @@
+import { putLatin1 } from "../../proto/codec.ts";
 import { crc32c } from "../crc32c.ts";
-import { isTombstoneKey, mainOf, REVISION_KEY_BYTES, subOf } from "../schema.ts";
+import { isTombstoneKey, mainOf, subOf } from "../schema.ts";
 import type { KeyVersion, Mvcc } from "./mvcc.ts";
 import { storedKey } from "./stored-pair.ts";
 
@@ -11,6 +12,36 @@ export interface KeyHash {
   /** Adds a row of the `key` bucket. Rows must be in ascending order. Rows above the revision are ignored. */
   row(key: string, value: Uint8Array): void;
   sum(): number;
+}
+
+const STAGED_BYTES = 16 << 10;
+
+/** The CRC-32C of keys and values. It collects them, because the native checksum is only fast for many bytes at once. */
+export class RowChecksum {
+  readonly #staged = Buffer.allocUnsafeSlow(STAGED_BYTES);
+  #used = 0;
+  #sum: number;
+
+  constructor(seed: number) {
+    this.#sum = seed;
+  }
+
+  add(key: string, value: Uint8Array): void {
+    const bytes = key.length + value.length;
+    if (this.#used + bytes > STAGED_BYTES) this.sum();
+    if (bytes > STAGED_BYTES) {
+      this.#sum = crc32c(value, crc32c(Buffer.from(key, "latin1"), this.#sum));
+      return;
+    }
+    this.#staged.set(value, putLatin1(key, this.#staged, this.#used));
+    this.#used += bytes;
+  }
+
+  sum(): number {
+    this.#sum = crc32c(this.#staged, this.#sum, this.#used);
+    this.#used = 0;
+    return this.#sum;
+  }
 }
 
 /** The HashKV of an empty store: the checksum of the bucket's name. */
@@ -52,11 +83,9 @@ class KvHash implements KeyHash {
   readonly #revision: number;
   readonly #compactRevision: number;
   readonly #keepsTombstones: boolean;
-  readonly #put = Buffer.alloc(REVISION_KEY_BYTES);
-  readonly #tombstone = Buffer.alloc(REVISION_KEY_BYTES + 1);
-  #sum = HASH_OF_NOTHING;
+  readonly #sum = new RowChecksum(HASH_OF_NOTHING);
   /** The checksum for an empty keep-set. Undefined when the keep-set is known not to be empty. */
-  #sumIfNothingKept: number | undefined = this.#sum;
+  #sumIfNothingKept: RowChecksum | undefined = new RowChecksum(HASH_OF_NOTHING);
 
   constructor(mvcc: Mvcc, revision: number, compactRevision: number, keepsTombstones: boolean) {
     this.#mvcc = mvcc;
@@ -72,19 +101,17 @@ class KvHash implements KeyHash {
     const isTombstone = isTombstoneKey(rowKey);
     if (main > this.#compactRevision) {
       if (this.#sumIfNothingKept !== undefined) this.#noteKept(rowKey, main, isTombstone, value);
-      this.#sum = this.#add(this.#sum, rowKey, isTombstone, value);
-      if (this.#sumIfNothingKept !== undefined) {
-        this.#sumIfNothingKept = this.#add(this.#sumIfNothingKept, rowKey, isTombstone, value);
-      }
+      this.#sum.add(rowKey, value);
+      this.#sumIfNothingKept?.add(rowKey, value);
       return;
     }
     if (isTombstone) return;
     const key = storedKey(value);
     if (isAt(this.#mvcc.get(key, this.#revision), rowKey)) {
       this.#sumIfNothingKept = undefined;
-      this.#sum = this.#add(this.#sum, rowKey, false, value);
+      this.#sum.add(rowKey, value);
     } else if (this.#sumIfNothingKept !== undefined && isAt(this.#mvcc.get(key, this.#compactRevision), rowKey)) {
-      this.#sumIfNothingKept = this.#add(this.#sumIfNothingKept, rowKey, false, value);
+      this.#sumIfNothingKept.add(rowKey, value);
     }
   }
 
@@ -95,14 +122,8 @@ class KvHash implements KeyHash {
     if (isKept) this.#sumIfNothingKept = undefined;
   }
 
-  #add(sum: number, rowKey: string, isTombstone: boolean, value: Uint8Array): number {
-    const bytes = isTombstone ? this.#tombstone : this.#put;
-    bytes.write(rowKey, "latin1");
-    return crc32c(value, crc32c(bytes, sum));
-  }
-
   sum(): number {
-    return this.#sumIfNothingKept ?? this.#sum;
+    return (this.#sumIfNothingKept ?? this.#sum).sum();
   }
 }
 

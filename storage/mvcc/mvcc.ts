@@ -147,8 +147,8 @@ export interface Mvcc {
 /** Restores a store. The caller passes the rows of the `key` bucket in ascending order. */
 export interface MvccRestore {
   row(key: string, value: Uint8Array): void;
-  /** Like Mvcc.heapBytes, for the rows so far. */
-  readonly heapBytes: number;
+  /** Adds the rows so far to the index. Otherwise that is done for many rows at once, and by `finish`. */
+  index(): void;
   /**
    * Also returns every existing key that is attached to a lease. The store uses the given backend, which must have the same
    * rows, or by default the one with which the restore was created.

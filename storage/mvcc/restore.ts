@@ -12,15 +12,21 @@ import {
 } from "../schema.ts";
 import type { LoneTombstones } from "./compaction.ts";
 import { type Gap, RecentChanges } from "./history.ts";
-import { addedHeapBytes, isLive, type KeyIndex, restorePut, restoreTombstone } from "./key-index.ts";
+import { addedHeapBytes, isLive, restorePut, restoreTombstone } from "./key-index.ts";
 import { KeyTree } from "./key-tree.ts";
 import type { Mvcc, MvccRestore } from "./mvcc.ts";
+import { type BatchedRow, RowBatch } from "./row-batch.ts";
 import { Store } from "./store.ts";
-import { decodeRow } from "./stored-pair.ts";
+
+/** Gets the heap that the index takes so far, often and when it is complete. The restore ends if it throws. */
+export type OnGrown = (heapBytes: number) => void;
+
+/** Rows between two calls of OnGrown. */
+const GROWN_ROWS = 500;
 
 /** Reads the compact revisions from the bucket `meta`. Restoring without rows creates an empty store. */
-export function createMvccRestore(backend: Backend): MvccRestore {
-  return new Restore(backend);
+export function createMvccRestore(backend: Backend, onGrown?: OnGrown): MvccRestore {
+  return new Restore(backend, onGrown);
 }
 
 /** Returns -1 if no revision is stored. */
@@ -39,6 +45,8 @@ class Restore implements MvccRestore {
   readonly #gaps: Gap[] = [];
   readonly #tombstones: LoneTombstones[] = [];
   readonly #leased = new Map<string, bigint>();
+  readonly #batch = new RowBatch();
+  readonly #onGrown: OnGrown | undefined;
   #lastKey = "";
   #lastMain = 1;
   #liveCount = 0;
@@ -46,16 +54,13 @@ class Restore implements MvccRestore {
   #heapBytes = 0;
   #isFinished = false;
 
-  constructor(backend: Backend) {
+  constructor(backend: Backend, onGrown: OnGrown | undefined) {
+    this.#onGrown = onGrown;
     const scheduled = storedRevision(backend, SCHEDULED_COMPACT_REVISION);
     this.#backend = backend;
     this.#finished = storedRevision(backend, FINISHED_COMPACT_REVISION);
     this.#compactRevision = Math.max(scheduled, this.#finished);
     this.#pendingCompaction = scheduled > this.#finished ? scheduled : undefined;
-  }
-
-  get heapBytes(): number {
-    return this.#heapBytes;
   }
 
   row(rowKey: string, value: Uint8Array): void {
@@ -66,25 +71,35 @@ class Restore implements MvccRestore {
     const main = mainOf(rowKey);
     const sub = subOf(rowKey);
     this.#noteRevision(main, sub);
-    const pair = decodeRow(value);
-    const { key } = pair;
-    if (isTombstoneKey(rowKey) && main === this.#finished && this.#tree.get(key) === undefined) {
-      this.#tombstones[0] = { main, lastSub: sub };
+    this.#batch.add(main, sub, isTombstoneKey(rowKey), value);
+    if (this.#batch.isFull) this.index();
+  }
+
+  index(): void {
+    let rows = 0;
+    this.#batch.drain((row) => {
+      this.#add(row);
+      if (++rows % GROWN_ROWS === 0) this.#onGrown?.(this.#heapBytes);
+    });
+    this.#onGrown?.(this.#heapBytes);
+  }
+
+  #add({ key, main, sub, isTombstone, createRevision, version, lease }: BatchedRow): void {
+    if (isTombstone && main === this.#finished && this.#tree.get(key) === undefined) {
+      this.#tombstones[0] = { main, lastSub: Math.max(sub, this.#tombstones[0]?.lastSub ?? 0) };
       return;
     }
-    const restore = isTombstoneKey(rowKey)
-      ? (before: KeyIndex | undefined) => restoreTombstone(before, main, sub)
-      : (before: KeyIndex | undefined) => restorePut(before, main, sub, pair.createRevision, pair.version);
-    let wasLive = false;
-    const index = this.#tree.update(key, (before) => {
-      wasLive = before !== undefined && isLive(before);
-      const after = restore(before);
+    this.#tree.update(key, (before) => {
+      if (before !== undefined && isLive(before)) this.#liveCount--;
+      const after = isTombstone
+        ? restoreTombstone(before, main, sub)
+        : restorePut(before, main, sub, createRevision, version);
       this.#heapBytes += addedHeapBytes(key, before, after);
       return after;
     });
-    this.#liveCount += Number(isLive(index)) - Number(wasLive);
-    if (pair.lease !== 0n && isLive(index)) this.#leased.set(key, pair.lease);
-    else this.#leased.delete(key);
+    if (!isTombstone) this.#liveCount++;
+    if (lease !== 0n && !isTombstone) this.#leased.set(key, lease);
+    else if (this.#leased.size > 0) this.#leased.delete(key);
   }
 
   #noteRevision(main: number, sub: number): void {
@@ -98,6 +113,7 @@ class Restore implements MvccRestore {
   finish(backend = this.#backend): { readonly mvcc: Mvcc; readonly leased: ReadonlyMap<string, bigint> } {
     assert(!this.#isFinished, "a restore was finished twice");
     this.#isFinished = true;
+    this.index();
     const mvcc = new Store(backend, {
       tree: this.#tree,
       recent: this.#recent,

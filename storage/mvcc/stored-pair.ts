@@ -5,7 +5,7 @@ import type { KeyEvent, KeyVersion, Revision } from "./mvcc.ts";
 
 /** The stored rows of a pair. The row of a put is the whole KeyValue. The row of a tombstone contains only the key. */
 
-const KEY_TAG = 10;
+const [KEY_TAG, CREATE_TAG, MOD_TAG, VERSION_TAG, VALUE_TAG, LEASE_TAG] = [10, 16, 24, 32, 42, 48];
 
 /**
  * The event of a delete. Its pair is encoded when it is read, because one request may delete a million keys, and most
@@ -43,15 +43,51 @@ export function storedKey(row: Uint8Array): string {
   return reader.latin1();
 }
 
+/** What the index needs of a row. The key is the bytes from `keyAt` to `keyEnd` - 1. */
+export interface IndexedFields {
+  keyAt: number;
+  keyEnd: number;
+  createRevision: number;
+  version: number;
+  lease: bigint;
+}
+
+/** Checks as much as `decodeRow`, in a third of the time, because it creates neither the key nor the value. */
+export function indexedFields(row: Uint8Array): IndexedFields {
+  const fields = { keyAt: 0, keyEnd: 0, createRevision: 0, version: 0, lease: 0n };
+  const reader = new Reader(row);
+  try {
+    while (reader.position < reader.end) {
+      const tag = reader.tag(reader.end);
+      if (tag === KEY_TAG) {
+        fields.keyEnd = reader.limit();
+        fields.keyAt = reader.position;
+        reader.position = fields.keyEnd;
+      } else if (tag === CREATE_TAG) fields.createRevision = reader.int64();
+      else if (tag === VERSION_TAG) fields.version = reader.int64();
+      else if (tag === LEASE_TAG) fields.lease = reader.int64Bits();
+      else if (tag === MOD_TAG || tag === VALUE_TAG || tag >>> 3 > LEASE_TAG >>> 3) reader.skip(tag);
+      else throw new DecodeError(`proto: wrong wireType = ${tag & 7} for field ${tag >>> 3}`);
+    }
+  } catch (error) {
+    throw asDamage(error);
+  }
+  return fields;
+}
+
 export function decodeRow(row: Uint8Array): KeyValue {
   try {
     return decode(KeyValue, row);
   } catch (error) {
-    if (!(error instanceof DecodeError)) throw error;
-    throw new Error("a stored key-value pair is damaged: restore this member from a snapshot or let it join again", {
-      cause: error,
-    });
+    throw asDamage(error);
   }
+}
+
+function asDamage(cause: unknown): unknown {
+  if (!(cause instanceof DecodeError)) return cause;
+  return new Error("a stored key-value pair is damaged: restore this member from a snapshot or let it join again", {
+    cause,
+  });
 }
 
 /** The key is only read for the message, because that takes time. */
