@@ -420,7 +420,8 @@ export class Faults {
       case "defragment":
         for (const { life, program } of this.#deps.cluster.machines) {
           // The released version would flush on its own.
-          if (life?.isServing === true && program === currentProgram && random.chance(0.5)) this.store.defragment(life);
+          if (life?.isServing === true && program === currentProgram && random.chance(0.5))
+            this.store.defragment(life, random);
         }
         return undefined;
       case "storeRot":

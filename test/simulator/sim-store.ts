@@ -7,8 +7,11 @@ import type { Machine } from "./machine.ts";
 import type { Random } from "./random.ts";
 import type { StorePlan } from "./swarm.ts";
 
-/** What a store does. Faults aim at each of them. */
-export const STORE_ACTIVITIES = ["start", "flush", "compaction", "rewrite", "snapshot", "load"] as const;
+/**
+ * What a store does. Faults aim at each of them. A compaction is a flush with dropped rows. A replacement lasts from the commit of a
+ * rewritten segment to the end of the next flush.
+ */
+export const STORE_ACTIVITIES = ["start", "flush", "compaction", "rewrite", "replacement", "snapshot", "load"] as const;
 export type StoreActivity = (typeof STORE_ACTIVITIES)[number];
 
 export interface SimStoreDeps {
@@ -73,14 +76,17 @@ export class SimStores {
       }
       remove.call(store, bucket, key);
     };
-    store.flush = () => {
+    store.flush = async () => {
+      const isReplacing = this.#running.includes("replacement");
       const activity = hasDropped ? "compaction" : "flush";
       hasDropped = false;
-      return this.#during(activity, () => flush.call(store));
+      await this.#during(activity, () => flush.call(store));
+      if (isReplacing) this.#end("replacement");
     };
     store.compact = (options) => {
       const onProgress = (part: number): void => {
         count("rewrites");
+        if (!this.#running.includes("replacement")) this.#begin("replacement");
         if (store.size().total > store.size().inUse) count("rewrites of segments that are still read");
         options?.onProgress?.(part);
       };
@@ -103,12 +109,20 @@ export class SimStores {
   }
 
   async #during<T>(activity: StoreActivity, work: () => Promise<T>): Promise<T> {
-    this.#running.push(activity);
-    this.#deps.onBegin(activity);
+    this.#begin(activity);
     try {
       return await work();
     } finally {
-      this.#running.splice(this.#running.indexOf(activity), 1);
+      this.#end(activity);
     }
+  }
+
+  #begin(activity: StoreActivity): void {
+    this.#running.push(activity);
+    this.#deps.onBegin(activity);
+  }
+
+  #end(activity: StoreActivity): void {
+    this.#running.splice(this.#running.indexOf(activity), 1);
   }
 }

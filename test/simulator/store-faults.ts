@@ -1,4 +1,5 @@
 /** The faults that aim at the state store. faults.ts starts them. */
+import type { Server } from "../../src/member/server.ts";
 import { isError } from "../../storage/is-error.ts";
 import { flipStoreBit } from "./damage.ts";
 import type { History } from "./history.ts";
@@ -22,12 +23,13 @@ const OPERATIONS: Readonly<Record<StoreActivity, number>> = {
   flush: 12,
   compaction: 12,
   rewrite: 60,
+  replacement: 4,
   snapshot: 3,
   load: 60,
 };
 
 /** Errors of a defragmentation that a fault explains. If the member ends because of one, run.ts judges that. */
-const EXPECTED = /\(simulated\)|server stopped|is damaged/;
+const EXPECTED = /\(simulated\)|server stopped|too many requests|is damaged/;
 
 export class StoreFaults {
   readonly #deps: StoreFaultDeps;
@@ -40,8 +42,8 @@ export class StoreFaults {
 
   /** The traps of rare activities stay until they are used. */
   setTraps(random: Random): void {
-    for (const activity of [random.pick(STORE_ACTIVITIES), "rewrite", "load"] as const) {
-      if (random.chance(0.7)) this.#traps.set(activity, random);
+    for (const activity of [random.pick(STORE_ACTIVITIES), "rewrite", "replacement", "load"] as const) {
+      if (random.chance(0.5)) this.#traps.set(activity, random);
     }
   }
 
@@ -63,13 +65,13 @@ export class StoreFaults {
   }
 
   /** A member only rewrites its segments by itself when it has dropped more than a run writes. */
-  defragment(life: Life): void {
+  defragment(life: Life, random: Random): void {
     const { world, history, note } = this.#deps;
-    note("defragment", `member ${life.machine.number}`);
+    const hasBackup = random.chance(0.25);
+    note("defragment", `member ${life.machine.number}${hasBackup ? " during a backup" : ""}`);
     world.schedule(life, 0, "defragment", () => {
-      if (life.isStopping) return;
-      const limits = { aborted: false, signal: new AbortController().signal, deadline: undefined };
-      life.member?.server.defragment(limits).catch((error: unknown) => {
+      if (life.isStopping || life.member === undefined) return;
+      defragment(life.member.server, hasBackup).catch((error: unknown) => {
         const text = isError(error) ? (error.stack ?? error.message) : String(error);
         if (!life.dead && !EXPECTED.test(text)) history.report("member", `${life.name} cannot defragment: ${text}`);
       });
@@ -84,5 +86,17 @@ export class StoreFaults {
     this.#deps.history.probe({ member: machine.number, life: machine.lives, kind: "damaged", what: "state" });
     this.#deps.note(kind, `member ${machine.number} ${place}`);
     return true;
+  }
+}
+
+/** The backup is opened before and read afterwards, so it needs segments that were replaced. */
+async function defragment(server: Server, hasBackup: boolean): Promise<void> {
+  const { signal } = new AbortController();
+  const backup = hasBackup ? await server.openDatabase(signal) : undefined;
+  try {
+    await server.defragment({ aborted: false, signal, deadline: undefined });
+    while ((await backup?.next()) !== undefined);
+  } finally {
+    await backup?.close();
   }
 }

@@ -40,6 +40,9 @@ import {
 } from "./wire.ts";
 import type { Owner, World } from "./world.ts";
 
+/** The member ends after such an error, and run.ts judges whether it had a reason. */
+const STORE_FAULT = /the state store \S+ (?:is damaged|failed .*\(simulated\))/;
+
 export interface WorkloadDeps {
   readonly world: World;
   readonly port: ClientPort;
@@ -413,9 +416,9 @@ export class Workload {
       this.#knowledge.revision = Math.max(this.#knowledge.revision, response.revision);
       outcome = { kind: "ok", response, header: headerOf(result.response) };
     } else {
-      // A member that finds damage in its store ends. run.ts judges whether it had a reason.
-      if (result.code === Code.Internal && !/the state store \S+ is damaged/.test(result.message))
+      if (result.code === Code.Internal && !STORE_FAULT.test(result.message)) {
         report("internal error", `${rpc.path}: ${result.message}`);
+      }
       outcome = outcomeOfError(result.code, result.message);
     }
     history.settle(operation, outcome);

@@ -26,7 +26,8 @@ export interface StoreRowsDeps {
 
 /** Checks a store that was just opened, and replaces its methods by ones that check their results. */
 export async function checkStoreRows(store: Backend, deps: StoreRowsDeps): Promise<void> {
-  const model = new Model(store);
+  const model = new Model();
+  model.setIndex(store.get("meta", CONSISTENT_INDEX));
   const snapshot = store.snapshot();
   for await (const rows of slices(snapshot, "key", undefined, 1_000)) model.add(rows);
   await snapshot.close();
@@ -37,11 +38,12 @@ export async function checkStoreRows(store: Backend, deps: StoreRowsDeps): Promi
 /** The checksums of the rows of the bucket `key`, in ascending order. */
 class Model {
   readonly rows = new Map<string, number>();
-  readonly #store: Backend;
+  /** Not read from the store, because a read could repair it. */
+  appliedIndex = 0;
   #sum = 0;
 
-  constructor(store: Backend) {
-    this.#store = store;
+  setIndex(row: Uint8Array | undefined): void {
+    this.appliedIndex = row === undefined ? 0 : decodeUint64(row);
   }
 
   add(rows: readonly (readonly [string, Uint8Array])[]): void {
@@ -61,11 +63,6 @@ class Model {
     this.#sum ^= Math.imul(hashText(key) | 1, this.rows.get(key) as number);
   }
 
-  get appliedIndex(): number {
-    const row = this.#store.get("meta", CONSISTENT_INDEX);
-    return row === undefined ? 0 : decodeUint64(row);
-  }
-
   get summary(): string {
     return `${this.rows.size} rows with the hash ${this.#sum >>> 0} at entry ${this.appliedIndex}`;
   }
@@ -78,22 +75,26 @@ function recognize(model: Model, { stores, count, report }: StoreRowsDeps): Flus
   const isNew = stores.length === 0 || (model.rows.size === 0 && model.appliedIndex === 0);
   if (!isNew) count("stores found again");
   if (!isNew && known === undefined) {
-    const expected = stores.slice(-2).flatMap(({ last, running }) => [last, running ?? []].flat());
-    report(`a store is opened with ${summary}, but the last flushes had ${expected.join("; ")}`);
+    const { last, running = last } = stores.at(-1) as Flushes;
+    report(`a store is opened with ${summary}, but the last flush had ${last}, and a running one ${running}`);
   }
-  // The former element stays, because another store of the machine may have the same content.
-  const isShared = isNew || known === undefined || known !== stores.at(-1);
-  if (!isShared) stores.pop();
+  // An earlier element stays, because it may be of another store with the same content.
+  if (!isNew && known === stores.at(-1)) stores.pop();
   const flushes = { last: summary, running: undefined };
   stores.push(flushes);
   return flushes;
 }
 
 function followWrites(store: Backend, model: Model, flushes: Flushes): void {
-  const { put, delete: remove, flush, load } = store;
+  const { put, putAppliedIndex, delete: remove, flush, load } = store;
   store.put = (bucket, key, value) => {
     if (bucket === "key") model.add([[key, value]]);
+    if (bucket === "meta" && key === CONSISTENT_INDEX) model.setIndex(value);
     put.call(store, bucket, key, value);
+  };
+  store.putAppliedIndex = (index) => {
+    model.appliedIndex = index;
+    putAppliedIndex.call(store, index);
   };
   store.delete = (bucket, key) => {
     if (bucket === "key") model.delete(key);
@@ -104,12 +105,14 @@ function followWrites(store: Backend, model: Model, flushes: Flushes): void {
     flushes.running = summary;
     await flush.call(store);
     flushes.last = summary;
+    flushes.running = undefined;
   };
   store.load = async (source, onSlice) => {
     await load.call(store, source, (rows, bucket) => {
       onSlice(rows, bucket);
       if (bucket === "key") model.add(rows);
     });
+    model.setIndex(store.get("meta", CONSISTENT_INDEX));
     flushes.last = model.summary;
   };
 }

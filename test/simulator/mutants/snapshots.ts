@@ -70,9 +70,9 @@ export const snapshotMutants: readonly Mutant[] = [
   },
   {
     name: "bucket-left-out-of-the-copy",
-    file: "../../storage/memory-backend.ts",
-    from: `        for (const [key, value] of rows) this.put(bucket, key, value);`,
-    to: `        if (bucket !== "lease") for (const [key, value] of rows) this.put(bucket, key, value);`,
+    file: "storage/store/segment-store.ts",
+    from: `          this.put(bucket, key, value);`,
+    to: `          if (bucket !== "lease") this.put(bucket, key, value);`,
     why: "Keys have leases that the member does not know.",
     seenBy: ["state-hash", "leases", "lease-lists", "hash-kv", "member", "linearizability"],
   },

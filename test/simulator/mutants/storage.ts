@@ -1,6 +1,6 @@
 import type { Mutant } from "./mutant.ts";
 
-/** The write-ahead log, the state store, keys and revisions. */
+/** The write-ahead log, the applied index, keys and revisions. */
 export const storageMutants: readonly Mutant[] = [
   // Writing the log.
   {
@@ -203,14 +203,6 @@ export const storageMutants: readonly Mutant[] = [
 
   // The state store.
   {
-    name: "flush-drops-what-came-during-it",
-    file: "storage/store/overlay.ts",
-    from: `for (const layer of this.#closed.splice(0, this.#flushing)) this.#closedBytes -= layer.bytes;`,
-    to: `for (const layer of this.#closed.splice(0)) this.#closedBytes -= layer.bytes;`,
-    why: "A layer that a snapshot closed during a flush is dropped, together with those that were flushed.",
-    seenBy: ["member", "state-hash", "linearizability"],
-  },
-  {
     name: "index-staged-before-its-effect",
     file: "src/state/apply.ts",
     from: `this.#backend.putAppliedIndex(entry.index);`,
@@ -218,15 +210,6 @@ export const storageMutants: readonly Mutant[] = [
     why:
       "The batch contains the effect of an entry and the index of the previous one. A restart applies the entry " +
       "twice.",
-    seenBy: ["state-hash", "revisions", "member", "durability"],
-  },
-
-  {
-    name: "layer-closed-without-its-index",
-    file: "storage/store/overlay.ts",
-    from: `    if (open.appliedIndex !== undefined) open.rows.meta.set(CONSISTENT_INDEX, encodeUint64(open.appliedIndex));\n`,
-    to: "",
-    why: "The store contains effects and the index of an earlier flush. A restart applies entries twice.",
     seenBy: ["state-hash", "revisions", "member", "durability"],
   },
 
@@ -298,14 +281,6 @@ export const storageMutants: readonly Mutant[] = [
     to: `const before = revision.main;`,
     why: "Watches with prev_kv get the pair after the event.",
     seenBy: ["watch"],
-  },
-  {
-    name: "changes-during-a-save-lost-at-restart",
-    file: "storage/mvcc/restore.ts",
-    from: `this.#lastKey = lastKeyOf(revision);`,
-    to: `this.#lastKey = lastKeyOf(saved.end.revision);`,
-    why: "The saved index may lack changes that were made while it was written. Their rows must be read.",
-    seenBy: ["state-hash", "member"],
   },
   {
     name: "pinned-too-high",

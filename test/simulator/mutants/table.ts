@@ -7,12 +7,14 @@ import { slowLeaderMutants } from "./slow-leader.ts";
 import { snapshotMutants } from "./snapshots.ts";
 import { stateMutants } from "./state.ts";
 import { storageMutants } from "./storage.ts";
+import { storeMutants } from "./store.ts";
 import { watchMutants } from "./watch.ts";
 
 export const mutants: readonly Mutant[] = [
   ...raftMutants,
   ...membershipMutants,
   ...storageMutants,
+  ...storeMutants,
   ...snapshotMutants,
   ...healingMutants,
   ...stateMutants,

@@ -1,0 +1,148 @@
+import type { FaultClass, Plan } from "../swarm.ts";
+import type { Mutant } from "./mutant.ts";
+
+/** A short plan with frequent compactions and rewrites, and with these faults besides. */
+function rewriting(...faults: FaultClass[]): (plan: Plan) => Plan {
+  return (plan) => ({
+    ...plan,
+    faults: ["defragment", ...faults],
+    faultEveryMs: 400,
+    faultLastsMs: 500,
+    safetyMs: 40_000,
+    flushMs: 1,
+    compactionBatch: 1,
+    store: { ...plan.store, cacheBytes: 0, slowReads: 0.7 },
+    workload: { ...plan.workload, clients: 4, thinkMs: 40, mix: { ...plan.workload.mix, compact: 2.4, hashKv: 1.8 } },
+  });
+}
+
+/** The state store: segments and their table. */
+export const storeMutants: readonly Mutant[] = [
+  // Flushes.
+  {
+    name: "commit-before-the-sync-of-the-segment",
+    file: "storage/store/segment-set.ts",
+    from: `    await this.#sync(states);\n    await this.#list(states, changes);`,
+    to: `    await this.#removeUnlisted();
+    const written = states.filter(({ segment, rows }) => rows > segment.committed.rows);
+    for (const { segment, rows } of written) await segment.write(rows);
+    await this.#settings.disk.syncDirectory(this.#settings.directory);
+    await this.#list(states, changes);
+    for (const { segment } of written) await segment.file.sync();`,
+    why: "After a power failure between the two, the table lists rows that the segment does not have.",
+    seenBy: ["member"],
+    direct: rewriting("storeTrap", "powerLoss"),
+  },
+  {
+    name: "name-of-a-new-segment-not-synced",
+    file: "storage/store/segment-set.ts",
+    from: `if (states.some(({ segment }) => segment.committed.rows === 0)) await disk.syncDirectory(directory);`,
+    to: ``,
+    why: "After a power failure, the table lists a file that does not exist.",
+    seenBy: ["member"],
+    direct: rewriting("powerLoss"),
+  },
+  {
+    name: "flush-drops-what-came-during-it",
+    file: "storage/store/segment-set.ts",
+    from: `state.segment.committed = state;`,
+    to: `state.segment.committed = state.segment.state;`,
+    why: "Rows that were added during a flush count as written. They are lost unless the segment changes again.",
+    seenBy: ["store", "member"],
+  },
+  {
+    name: "flush-without-its-index",
+    file: "storage/store/segment-store.ts",
+    from: `const changes = this.#currentTable().beginFlush();`,
+    to: `const changes = this.#table.beginFlush();`,
+    why: "The store contains effects and the index of an earlier flush. A restart applies entries twice.",
+    seenBy: ["store", "state-hash", "revisions", "member", "durability"],
+  },
+  {
+    name: "drops-not-stored",
+    file: "storage/store/segment.ts",
+    from: `Buffer.concat([Buffer.alloc(RECORD_BYTES), dropped.bits])`,
+    to: `Buffer.alloc(RECORD_BYTES)`,
+    why: "The record of a segment lacks its bits. Revisions that a compaction has dropped return at the next start.",
+    seenBy: ["store"],
+  },
+
+  // Rewrites.
+  {
+    name: "drops-during-a-rewrite-not-repeated",
+    file: "storage/store/segment-set.ts",
+    from: `    repeatDrops(({ state }) => state);\n`,
+    to: ``,
+    why: "Revisions return whose drop was staged when the copy replaced their segment.",
+    seenBy: ["store"],
+    direct: rewriting(),
+  },
+  {
+    name: "committed-drops-of-a-rewrite-only-staged",
+    file: "storage/store/segment-set.ts",
+    from: `    repeatDrops(({ committed }) => committed);\n`,
+    to: ``,
+    why: "Revisions whose drop was committed during a rewrite return after a crash before the next flush.",
+    seenBy: ["store"],
+    direct: rewriting("storeTrap", "kill"),
+  },
+  {
+    name: "rewrite-leaves-out-staged-drops",
+    file: "storage/store/segment-set.ts",
+    from: `group.map(({ committed }) => committed);`,
+    to: `group.map(({ state }) => state);`,
+    why: "After a crash before the next flush, the store is back before a compaction, but lacks revisions that it dropped.",
+    seenBy: ["store"],
+    direct: rewriting("storeTrap", "kill"),
+  },
+  {
+    name: "copy-replaces-during-a-flush",
+    file: "storage/store/segment-store.ts",
+    from: `while (this.#flush !== undefined) await this.#commit.catch(() => undefined);`,
+    to: ``,
+    why: "The running flush lists the old segments again, or writes the table at the same time.",
+    seenBy: ["store", "member"],
+    direct: rewriting("kill"),
+  },
+  {
+    name: "originals-removed-before-the-commit",
+    file: "storage/store/segment-set.ts",
+    from: `    for (const segment of originals) this.#retired.add(segment);\n`,
+    to: `    for (const segment of originals) this.#retired.add(segment);\n    await this.release(originals);\n`,
+    why: "After a crash before the commit of a rewrite, the table lists files that are gone.",
+    seenBy: ["member"],
+    direct: rewriting("storeTrap", "kill"),
+  },
+
+  // Reads.
+  {
+    name: "segment-removed-that-a-reader-needs",
+    file: "storage/store/segment-set.ts",
+    from: `--segment.users === 0`,
+    to: `--segment.users >= 0`,
+    why: "A rewrite removes its originals at once, although a backup or a hash still reads a snapshot of them.",
+    seenBy: ["member"],
+    direct: rewriting(),
+  },
+  {
+    name: "snapshot-sees-later-drops",
+    file: "storage/store/segment.ts",
+    from: `dropped: this.#dropped.copy() }`,
+    to: `dropped: this.#dropped }`,
+    why: "A snapshot shares the bits of a segment. It lacks revisions that a compaction drops while it is read.",
+    seenBy: ["store"],
+    direct: rewriting("kill"),
+  },
+  {
+    name: "block-read-unchecked",
+    file: "storage/store/segment-file.ts",
+    from: `if (readBytes < bytes.length || !isIntact(bytes))`,
+    to: `if (readBytes < bytes.length)`,
+    why: "A bit that flips after the start reaches clients and other members.",
+    seenBy: ["store"],
+    direct: (plan) => {
+      const directed = rewriting("storeRot")(plan);
+      return { ...directed, heals: true, store: { ...directed.store, minSaving: 1 } };
+    },
+  },
+];
