@@ -54,6 +54,7 @@ export function tick(raft: Raft): void {
 function tickFollower(raft: Raft): void {
   raft.electionElapsed++;
   if (!isVoter(raft, raft.id)) return;
+  if (raft.role === "precandidate" && raft.repeatsPrevote && raft.electionElapsed < STAGGER_TICKS) sendPrevotes(raft);
   // A leader that is silent for an election timeout counts as gone. A fixed order is faster than random timeouts.
   if (raft.electionElapsed >= raft.config.electionTicks) leaderGone(raft, raft.leader);
   // Without pre-vote, each campaign of a fit member that cannot win would restart this wait before it is over.
@@ -61,6 +62,7 @@ function tickFollower(raft: Raft): void {
   if (raft.electionElapsed < raft.electionTimeoutTicks + (waits ? raft.config.electionTicks : 0)) return;
   if (raft.log.writes.length > 0) return;
   raft.yields = false;
+  raft.repeatsPrevote = waitsForTurn(raft);
   restartElectionTimer(raft);
   // It will not campaign, and must not hold up others for a leader that is gone (isLeaseHeld).
   if (hasLostEntries(raft)) raft.leader = NONE;
@@ -86,6 +88,11 @@ export function leaderGone(raft: Raft, node: NodeId): void {
   raft.leader = NONE;
   raft.electionElapsed = 0;
   raft.electionTimeoutTicks = Math.min(1 + STAGGER_TICKS * rank, raft.config.electionTicks);
+}
+
+/** Only leaderGone sets such a short timeout. */
+function waitsForTurn(raft: Raft): boolean {
+  return raft.leader === NONE && raft.electionTimeoutTicks < raft.config.electionTicks;
 }
 
 function tickLeader(raft: Raft, leadership: Leadership): void {
@@ -163,8 +170,13 @@ function hasLost({ lostThrough, lostInTerm }: Raft, { index, logTerm }: VoteRequ
 function askForPrevotes(raft: Raft): void {
   becomePrecandidate(raft);
   raft.votes.set(raft.id, true);
-  for (const to of raft.voters) if (to !== raft.id) raft.outbox.push(voteRequest(raft, "MsgPreVote", to, false));
+  sendPrevotes(raft);
   settle(raft);
+}
+
+/** Asks the voters that have not answered. */
+function sendPrevotes(raft: Raft): void {
+  for (const to of raft.voters) if (!raft.votes.has(to)) raft.outbox.push(voteRequest(raft, "MsgPreVote", to, false));
 }
 
 /**
@@ -309,9 +321,10 @@ export function handleVoteRequest(raft: Raft, message: VoteRequest): void {
  * wait for its turn. Among more voters, several could do this at once and split the vote.
  */
 function takeTurn(raft: Raft): void {
-  // Only leaderGone sets such a short timeout.
-  const isWaiting = raft.leader === NONE && raft.electionTimeoutTicks < raft.config.electionTicks;
-  if (isWaiting && raft.isFit && raft.log.writes.length === 0 && raft.voters.length <= 3) campaign(raft, false);
+  if (!waitsForTurn(raft) || !raft.isFit || raft.voters.length > 3) return;
+  if (raft.log.writes.length === 0) campaign(raft, false);
+  // At the first tick after its writes.
+  else raft.electionTimeoutTicks = 1;
 }
 
 /**

@@ -43,6 +43,8 @@ export interface Raft {
   electionTimeoutTicks: number;
   /** Whether this candidate leaves the next timeout to a competing candidate. See lookAtRival in election.ts. */
   yields: boolean;
+  /** Its turn after the loss of the leader has come. It asks at each tick, because the others may notice the loss later. */
+  repeatsPrevote: boolean;
   /** As the driver has last said. See the input `fitness`. */
   isFit: boolean;
   /** On a candidate or pre-candidate: the responses so far. */
@@ -137,6 +139,7 @@ export function newState(config: RaftConfig, restored: Restored): Raft {
     lostInTerm: 0,
     electionTimeoutTicks: 0,
     yields: false,
+    repeatsPrevote: false,
     isFit: true,
     votes: new Map(),
     leadership: undefined,
