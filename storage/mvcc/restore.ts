@@ -11,7 +11,7 @@ import {
   subOf,
 } from "../schema.ts";
 import type { LoneTombstones } from "./compaction.ts";
-import { type Gap, RecentChanges } from "./history.ts";
+import type { Gap } from "./history.ts";
 import { addedHeapBytes, isLive, restorePut, restoreTombstone } from "./key-index.ts";
 import { KeyTree } from "./key-tree.ts";
 import type { Mvcc, MvccRestore } from "./mvcc.ts";
@@ -41,7 +41,6 @@ class Restore implements MvccRestore {
   readonly #finished: number;
   readonly #pendingCompaction: number | undefined;
   readonly #tree = new KeyTree();
-  readonly #recent = new RecentChanges();
   readonly #gaps: Gap[] = [];
   readonly #tombstones: LoneTombstones[] = [];
   readonly #leased = new Map<string, bigint>();
@@ -107,7 +106,6 @@ class Restore implements MvccRestore {
     if (main > after + 1) this.#gaps.push({ after, before: main });
     if (main === this.#compactRevision) this.#highestSubAtCompactRevision = sub;
     this.#lastMain = main;
-    this.#recent.set(main, sub + 1);
   }
 
   finish(backend = this.#backend): { readonly mvcc: Mvcc; readonly leased: ReadonlyMap<string, bigint> } {
@@ -116,7 +114,6 @@ class Restore implements MvccRestore {
     this.index();
     const mvcc = new Store(backend, {
       tree: this.#tree,
-      recent: this.#recent,
       gaps: this.#gaps,
       tombstones: this.#tombstones,
       liveCount: this.#liveCount,

@@ -10,7 +10,7 @@ import {
   tombstoneKey,
 } from "../schema.ts";
 import { Compaction, type LoneTombstones } from "./compaction.ts";
-import { type Gap, type RecentChanges, readPut, readRevision } from "./history.ts";
+import { type Gap, readPut, readRevision } from "./history.ts";
 import {
   addedHeapBytes,
   isLive,
@@ -28,7 +28,6 @@ import { DeleteEvent, decodeRow, missingRow } from "./stored-pair.ts";
 /** The index of a store and what belongs to it. */
 export interface StoreContent {
   readonly tree: KeyTree;
-  readonly recent: RecentChanges;
   readonly gaps: readonly Gap[];
   readonly tombstones: LoneTombstones[];
   readonly liveCount: number;
@@ -85,7 +84,6 @@ class PutStep {
 export class Store implements Mvcc {
   readonly #backend: Backend;
   readonly #tree: KeyTree;
-  readonly #recent: RecentChanges;
   readonly #gaps: readonly Gap[];
   readonly #tombstones: LoneTombstones[];
   #liveCount: number;
@@ -110,7 +108,6 @@ export class Store implements Mvcc {
   constructor(backend: Backend, restored: StoreContent) {
     this.#backend = backend;
     this.#tree = restored.tree;
-    this.#recent = restored.recent;
     this.#gaps = restored.gaps;
     this.#tombstones = restored.tombstones;
     this.#liveCount = restored.liveCount;
@@ -276,10 +273,7 @@ export class Store implements Mvcc {
     const { main, events, operationsBefore } = this.#openChange();
     if (sumOf(this.operations) > operationsBefore + 1) this.operations.txns++;
     this.#change = undefined;
-    if (events.length > 0) {
-      this.#currentRevision = main;
-      this.#recent.set(main, events.length);
-    }
+    if (events.length > 0) this.#currentRevision = main;
     return { revision: this.#currentRevision, events };
   }
 
@@ -305,7 +299,7 @@ export class Store implements Mvcc {
         continue;
       }
       const holesThrough = next === this.#compactRevision ? this.#highestSubAtCompactRevision : -1;
-      bytes += readRevision(this.#backend, next, this.#recent.get(next), holesThrough, events);
+      bytes += readRevision(this.#backend, next, holesThrough, events);
       next++;
     }
     return { events, next };

@@ -110,9 +110,12 @@ export class RowIndex implements Directory {
 
   /** Returns the row with this revision, or -1. */
   find(main: number, change: number): number {
-    // Right if each revision has one row, and no row was removed.
-    const guess = main - this.#base;
-    if (guess >= 0 && guess < this.count && this.compare(guess, main, change) === 0) return guess;
+    // The row is there if each revision has one row, and no row was removed.
+    const guess = Math.max(0, Math.min(main - this.#base, this.count - 1));
+    const toGuess = this.compare(guess, main, change);
+    if (toGuess === 0) return guess;
+    // A watcher finds the end of each revision by asking for a row that does not exist.
+    if (toGuess < 0 && guess + 1 < this.count && this.compare(guess + 1, main, change) > 0) return -1;
     let low = 0;
     for (let high = this.count; low < high; ) {
       const middle = (low + high) >>> 1;

@@ -312,14 +312,6 @@ describe("history", () => {
     expect(mvcc.historyOf("none", 7, 506, 2, 1_000_000)).toEqual({ events: [], next: 507 });
   });
 
-  test("a revision with a single change is read with a single lookup, even if it is old", () => {
-    for (let i = 0; i < 20_000; i++) put("hot", `${i}`);
-    const read = vi.spyOn(backend, "get");
-    mvcc.history(6, 1_005, 1_000, 1_000_000);
-    expect(read).toHaveBeenCalledTimes(1_000);
-    read.mockRestore();
-  });
-
   test("W-8: the pair before an event is available", () => {
     const { events } = mvcc.history(2, 5, 10, 1_000_000);
     const pairBefore = (i: number) => {

@@ -1,9 +1,9 @@
 import { availableParallelism } from "node:os";
 import { Worker } from "node:worker_threads";
-import { threadProgram } from "../../../storage/thread-program.ts";
 import type { CallLimits } from "../../api/call-limits.ts";
 import { ApiError, Code, errors } from "../../api/errors.ts";
 import type { PasswordTask } from "./password-thread.ts";
+import { threadProgram } from "./thread-program.ts";
 
 /** Hashes and checks passwords. Rejects with an ApiError if there are too many requests, or if the caller has gone. */
 export interface Passwords {

@@ -268,9 +268,9 @@ export const storageMutants: readonly Mutant[] = [
   },
   {
     name: "history-forgets-the-last-change",
-    file: "storage/mvcc/store.ts",
-    from: `this.#recent.set(main, events.length);`,
-    to: `this.#recent.set(main, Math.max(events.length - 1, 1));`,
+    file: "storage/mvcc/history.ts",
+    from: `if (event === undefined && sub > holesThrough) return bytes;`,
+    to: `if (sub > holesThrough && (event === undefined || (sub > 0 && !readEvent(backend, main, sub + 1)))) return bytes;`,
     why: "A watch that catches up misses the last of several changes in a revision.",
     seenBy: ["watch"],
   },

@@ -10,7 +10,7 @@ export function threadProgram(name: ThreadName): string {
   // Tests load the sources. Node cannot do that in a thread, so they need the build.
   const source =
     typeof BUNDLED_THREADS === "undefined"
-      ? readFileSync(new URL(`../dist/threads/${name}.js`, import.meta.url), "utf8")
+      ? readFileSync(new URL(`../../../dist/threads/${name}.js`, import.meta.url), "utf8")
       : BUNDLED_THREADS[name];
   return `"use strict"; const moduleUrl = ${JSON.stringify(import.meta.url)}; ${source}`;
 }
