@@ -133,6 +133,16 @@ async function filled(disk: MemoryDisk, random: Random, onFailure?: (error: Erro
   return store;
 }
 
+test("a rewrite does not commit deletes that are only staged", async () => {
+  const disk = new MemoryDisk();
+  const store = await filled(disk, createRandom(1));
+  const content = await contentOf(store);
+  await store.compact({ flushed: async () => store.delete("key", revisionKey(1, 0)) });
+  agree(await readAndClose(openOn(disk.crash(() => 0))), content);
+  await store.flush();
+  agree(await readAndClose(openOn(disk.crash(() => 0))), content.slice(1));
+});
+
 test("a full disk during a rewrite leaves a usable store, and no file of the copy", async () => {
   for (let at = 1, isReached = true; isReached; at++) {
     const [disk, failures] = [new MemoryDisk(), [] as Error[]];

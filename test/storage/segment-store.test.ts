@@ -153,6 +153,24 @@ test("N-3: compact reclaims space while flushes follow each other, and a snapsho
   expect(store.size().total).toBe(store.inUseBytes);
 });
 
+test("a rewrite keeps the files that a slow getMany reads", async () => {
+  let [time, reading] = [0, undefined as Promise<void> | undefined];
+  const disk = new MemoryDisk();
+  const store = await openOn(disk, { now: () => (time += 100) });
+  const keys = [revisionKey(2, 0), revisionKey(3, 0)];
+  for (const key of keys) store.put("key", key, Buffer.from("value"));
+  await store.flush();
+  disk.before = () => setImmediate().then(() => reading);
+  const values = store.getMany("key", keys);
+  disk.before = () => undefined;
+  for (const key of keys) store.delete("key", key);
+  reading = store.compact();
+  await reading;
+  expect(segmentsOn(disk)).toHaveLength(1);
+  expect((await values).map(String)).toEqual(["value", "value"]);
+  expect(segmentsOn(disk)).toEqual([]);
+});
+
 test("a row that is no revision, or not after all others, is refused and changes nothing", async () => {
   const store = await openOn(new MemoryDisk());
   store.put("key", tombstoneKey(5, 1), Buffer.from("1"));
