@@ -10,7 +10,7 @@ import { DecodeError, Reader } from "../../proto/codec.ts";
 import { must } from "../../raft/assert.ts";
 import { isError } from "../is-error.ts";
 import { DamageError } from "../store/errors.ts";
-import { damageOfLog, logRecords } from "./log.ts";
+import { readLog } from "./log.ts";
 import { damageOfTable, type RowVersion, versionOf } from "./tables.ts";
 
 /** The files with the rows of a LevelDB. */
@@ -54,7 +54,7 @@ export async function checkedFiles(directory: string): Promise<LevelFiles | unde
   let isNewest = true;
   for (const name of files?.logs.toReversed() ?? []) {
     const bytes = await read(directory, name);
-    check(name, damageOfLog(bytes, isNewest));
+    check(name, readLog(bytes, isNewest).damage);
     if (bytes.length > 0) isNewest = false;
   }
   for (const { name } of files?.tables ?? []) check(name, damageOfTable(await read(directory, name)));
@@ -122,9 +122,8 @@ function read(directory: string, name: string): Promise<Buffer> {
 }
 
 function readManifest(file: string, bytes: Buffer): Version {
-  const damage = damageOfLog(bytes, true);
+  const { records, end, damage } = readLog(bytes);
   if (damage !== undefined) throw damaged(file, damage, "a record that cannot be read");
-  const { records, end } = logRecords(bytes);
   const version: Version = { tables: new Map(), log: 0, previousLog: 0, tornAt: end < bytes.length ? end : undefined };
   for (const { offset, data } of records) {
     try {

@@ -1,3 +1,4 @@
+import { DecodeError, Reader } from "../../proto/codec.ts";
 import { crc32c } from "../crc32c.ts";
 import { uncompress } from "../snappy.ts";
 
@@ -6,23 +7,17 @@ const FOOTER_BYTES = 48;
 const MAGIC = 0xdb4775248b80fb57n;
 /** Each block is followed by its type of compression and a checksum. */
 const TRAILER_BYTES = 5;
-const PLAIN = 0;
 const SNAPPY = 1;
 
 /** Returns the offset of the first damaged block. */
 export function damageOfTable(bytes: Buffer): number | undefined {
   const footer = bytes.length - FOOTER_BYTES;
   if (footer < 0 || bytes.readBigUInt64LE(bytes.length - 8) !== MAGIC) return Math.max(0, footer);
-  const reader = new Reader(bytes, footer);
-  const metaIndex = reader.handle();
-  const index = reader.handle();
-  const blocks: Handle[] = [metaIndex, index];
-  for (const { offset, size } of [index, metaIndex]) {
-    if (!isWhole(bytes, { offset, size }, footer)) return offset;
-    const content = contentOf(bytes, { offset, size });
-    const handles = content && handlesOf(content);
-    if (handles === undefined) return offset;
-    blocks.push(...handles);
+  const blocks = footerHandles(bytes);
+  if (blocks.length === 0) return footer;
+  for (const index of blocks.toReversed()) {
+    if (!isWhole(bytes, index, footer)) return index.offset;
+    for (const handle of handlesIn(bytes, index)) blocks.push(handle);
   }
   blocks.sort((a, b) => a.offset - b.offset);
   // The blocks must follow each other without a gap, so that each byte of the file is covered by a checksum.
@@ -51,33 +46,30 @@ export function versionOf(bytes: Buffer, length: number, value?: Buffer): RowVer
 
 /** Yields all rows in a table, in their order. The table must be undamaged (damageOfTable). */
 export function* rowsOfTable(bytes: Buffer): Generator<RowVersion, undefined, undefined> {
-  const footer = new Reader(bytes, bytes.length - FOOTER_BYTES);
-  footer.handle();
-  const index = contentOf(bytes, footer.handle());
-  for (const handle of (index && handlesOf(index)) ?? [])
-    yield* rowsOfBlock(contentOf(bytes, handle) ?? Buffer.alloc(0));
+  for (const handle of handlesIn(bytes, footerHandles(bytes)[1] as Handle)) yield* entriesIn(bytes, handle, versionOf);
   return undefined;
 }
 
-/** Each key shares a prefix with the previous one. */
-function rowsOfBlock(block: Buffer): RowVersion[] {
-  const rows: RowVersion[] = [];
-  const reader = new Reader(block, 0);
-  for (let key = Buffer.alloc(0), end = entriesEnd(block); reader.at < end; ) {
-    const shared = reader.varint();
-    const length = shared + reader.varint();
-    const valueBytes = reader.varint();
+/** The entries of a whole block. Each key shares a prefix with the previous one. Their restart points and the number of these follow. */
+function entriesIn<T>(
+  bytes: Buffer,
+  { offset, size }: Handle,
+  entryOf: (key: Buffer, length: number, value: Buffer) => T,
+): T[] {
+  const stored = bytes.subarray(offset, offset + size);
+  const block = bytes[offset + size] === SNAPPY ? uncompress(stored) : stored;
+  const end = block.length - 4 - 4 * block.readUInt32LE(block.length - 4);
+  const entries: T[] = [];
+  for (let key = Buffer.alloc(0), reader = new Reader(block); reader.position < end; ) {
+    const shared = reader.uint32();
+    const length = shared + reader.uint32();
+    const valueBytes = reader.uint32();
     if (length > key.length) key = Buffer.concat([key], length);
-    for (let at = shared; at < length; at++) key[at] = block[reader.at++] as number;
-    rows.push(versionOf(key, length, block.subarray(reader.at, reader.at + valueBytes)));
-    reader.at += valueBytes;
+    for (let at = shared; at < length; at++) key[at] = block[reader.position++] as number;
+    entries.push(entryOf(key, length, block.subarray(reader.position, reader.position + valueBytes)));
+    reader.position += valueBytes;
   }
-  return rows;
-}
-
-/** The entries are followed by their restart points and the number of these. */
-function entriesEnd(block: Buffer): number {
-  return block.length < 4 ? 0 : block.length - 4 - 4 * block.readUInt32LE(block.length - 4);
+  return entries;
 }
 
 interface Handle {
@@ -91,57 +83,24 @@ function isWhole(bytes: Buffer, { offset, size }: Handle, footer: number): boole
   return masked(crc32c(bytes.subarray(offset, end + 1))) === bytes.readUInt32LE(end + 1);
 }
 
-function contentOf(bytes: Buffer, { offset, size }: Handle): Buffer | undefined {
-  const content = bytes.subarray(offset, offset + size);
-  switch (bytes[offset + size]) {
-    case PLAIN:
-      return content;
-    case SNAPPY:
-      return uncompress(content);
-    default:
-      return undefined;
+/** Returns the meta index and the index, or nothing if the footer is damaged. */
+function footerHandles(bytes: Buffer): Handle[] {
+  const reader = new Reader(bytes.subarray(-FOOTER_BYTES));
+  try {
+    return [handleOf(reader), handleOf(reader)];
+  } catch (error) {
+    if (error instanceof DecodeError) return [];
+    throw error;
   }
 }
 
-/** Returns the values of an index block. */
-function handlesOf(block: Buffer): Handle[] | undefined {
-  if (block.length < 4) return undefined;
-  const end = entriesEnd(block);
-  const reader = new Reader(block, 0);
-  const handles: Handle[] = [];
-  while (reader.at < end) {
-    reader.varint();
-    const keyBytes = reader.varint();
-    const valueBytes = reader.varint();
-    reader.at += keyBytes;
-    const next = reader.at + valueBytes;
-    handles.push(reader.handle());
-    reader.at = next;
-  }
-  return reader.at === end ? handles : undefined;
+/** The values of an index are the places of other blocks. */
+function handlesIn(bytes: Buffer, index: Handle): Handle[] {
+  return entriesIn(bytes, index, (_key, _length, value) => handleOf(new Reader(value)));
 }
 
-class Reader {
-  at: number;
-  readonly #bytes: Buffer;
-
-  constructor(bytes: Buffer, at: number) {
-    this.#bytes = bytes;
-    this.at = at;
-  }
-
-  varint(): number {
-    let value = 0;
-    for (let scale = 1; ; scale *= 128) {
-      const byte = this.#bytes[this.at++] ?? 0;
-      value += (byte & 127) * scale;
-      if (byte < 128) return value;
-    }
-  }
-
-  handle(): Handle {
-    return { offset: this.varint(), size: this.varint() };
-  }
+function handleOf(reader: Reader): Handle {
+  return { offset: reader.uint64(), size: reader.uint64() };
 }
 
 /** LevelDB modifies the checksums that it stores, because checksums of data that contains checksums are weak. */

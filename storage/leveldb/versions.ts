@@ -1,7 +1,7 @@
 import { readFile } from "node:fs/promises";
 import { join } from "node:path";
 import { Reader } from "../../proto/codec.ts";
-import { logRecords } from "./log.ts";
+import { readLog } from "./log.ts";
 import type { LevelFiles } from "./manifest.ts";
 import { type RowVersion, rowsOfTable } from "./tables.ts";
 
@@ -72,7 +72,7 @@ function leastOf(sources: readonly Source[]): Source | undefined {
 
 function versionsInLog(bytes: Buffer): RowVersion[] {
   const versions: RowVersion[] = [];
-  for (const { data } of logRecords(bytes).records) {
+  for (const { data } of readLog(bytes).records) {
     const reader = new Reader(data);
     reader.position = BATCH_HEADER_BYTES;
     for (let sequence = data.readUIntLE(0, 6); reader.position < reader.end; sequence++) {

@@ -13,6 +13,7 @@ export class RowCache {
   readonly #usualBytes: number;
   readonly #enlargedBytes: number;
   readonly #slots: Float64Array;
+  readonly #slotMask: number;
   /** By their numbers, which ascend from 1. */
   readonly #slabs = new Map<number, Buffer>();
   #newest = 0;
@@ -25,7 +26,8 @@ export class RowCache {
   constructor(usualBytes: number, enlargedBytes: number) {
     this.#usualBytes = usualBytes;
     this.#enlargedBytes = Math.max(usualBytes, enlargedBytes);
-    this.#slots = new Float64Array(SLOT_NUMBERS * Math.max(1, Math.ceil(this.#enlargedBytes / BYTES_PER_SLOT)));
+    this.#slotMask = (1 << (32 - Math.clz32(Math.max(0, this.#enlargedBytes / BYTES_PER_SLOT - 1)))) - 1;
+    this.#slots = new Float64Array(SLOT_NUMBERS * (this.#slotMask + 1));
   }
 
   get(main: number, change: number): Buffer | undefined {
@@ -58,7 +60,7 @@ export class RowCache {
 
   /** Consecutive revisions have consecutive slots, and the changes of one revision are spread. */
   #slotOf(main: number, change: number): number {
-    return SLOT_NUMBERS * (((main + Math.imul(change, 20_251)) >>> 0) % (this.#slots.length / SLOT_NUMBERS));
+    return SLOT_NUMBERS * ((main + Math.imul(change, 20_251)) & this.#slotMask);
   }
 
   #addSlab(neededBytes: number): void {

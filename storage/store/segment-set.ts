@@ -51,8 +51,8 @@ export class SegmentSet {
     this.segments = this.#newSegments();
   }
 
-  #newSegments(): Segments {
-    const create = (): Segment => new Segment(this.#settings, `${String(++this.#lastNumber).padStart(6, "0")}.seg`);
+  #newSegments(settings = this.#settings): Segments {
+    const create = (): Segment => new Segment(settings, `${String(++this.#lastNumber).padStart(6, "0")}.seg`);
     return new Segments({ create, fullSize: () => this.#fullSize });
   }
 
@@ -140,7 +140,9 @@ export class SegmentSet {
    */
   async rewrite(group: readonly Segment[], onSlice: () => void): Promise<Rewritten> {
     const states = group.map(({ committed }) => committed);
-    const copy = this.#newSegments();
+    // The copy must not be larger than its originals, which a conversion may have compressed for a small saving.
+    const isCompressed = group.some(({ file, size }) => file.bytes < size);
+    const copy = this.#newSegments(isCompressed ? { ...this.#settings, minSaving: 0 } : this.#settings);
     const source = {
       range: (_: unknown, from: string, to: string | undefined, limit: number) => rangeOf(states, from, to, limit),
     };

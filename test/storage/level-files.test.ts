@@ -4,10 +4,12 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { ClassicLevel } from "classic-level";
 import { afterAll, beforeAll, describe, expect, test } from "vitest";
-import { damageOfLog } from "../../storage/leveldb/log.ts";
+import { readLog } from "../../storage/leveldb/log.ts";
 import { checkedFiles } from "../../storage/leveldb/manifest.ts";
 import { damageOfTable } from "../../storage/leveldb/tables.ts";
 import { createRandom } from "./random.ts";
+
+const damageOfLog = (bytes: Buffer, isNewest: boolean): number | undefined => readLog(bytes, isNewest).damage;
 
 let root: string;
 beforeAll(async () => {
