@@ -29,6 +29,8 @@ export interface SimStoreDeps {
 const SLOW_READ_MS = 10;
 
 export class SimStores {
+  /** The first error that a store has reported to its member. */
+  failure: unknown;
   readonly #deps: SimStoreDeps;
   readonly #running: StoreActivity[] = [];
   #slowReads = 0;
@@ -37,11 +39,15 @@ export class SimStores {
     this.#deps = deps;
   }
 
-  async open(directory: string, onFailure: ((error: unknown) => void) | undefined): Promise<Backend> {
-    const { machine, plan, count, report } = this.#deps;
+  async open(directory: string, report: ((error: unknown) => void) | undefined): Promise<Backend> {
+    const { machine, plan } = this.#deps;
+    const onFailure = (error: unknown): void => {
+      if (report !== undefined) this.failure ??= error;
+      report?.(error);
+    };
     const options = { ...plan, disk: machine.disk, directory, now: () => this.#now(), onFailure };
     const store = await this.#during("start", () => openMemoryStore(options));
-    await checkStoreRows(store, { stores: machine.stores, count, report });
+    await checkStoreRows(store, { ...this.#deps, stores: machine.stores });
     this.#observe(store);
     return store;
   }

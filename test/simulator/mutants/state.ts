@@ -103,7 +103,7 @@ export const stateMutants: readonly Mutant[] = [
   {
     name: "detachments-lost-at-restart",
     file: "storage/mvcc/restore.ts",
-    from: `    else this.#leased.delete(key);\n`,
+    from: `    else if (this.#leased.size > 0) this.#leased.delete(key);\n`,
     to: "",
     why: "A restarted member attaches keys to leases that they no longer have. A revoke deletes too many keys there.",
     seenBy: ["state-hash", "member", "hash-kv", "linearizability", "revisions"],
