@@ -26,17 +26,18 @@ describe.each([1, 3] as const)("the clock of a cluster of %i", (size) => {
   test("with keepAlive, the dead instance disappears at its time, and the living ones stay", async () => {
     const dead = cluster.connect();
     await using own = connect(cluster.endpoints);
-    await register(dead, "dead");
-    const signals = [await register(db, "living"), await register(own, "own", 10)];
+    // So long that no client renews by the real clock during the test.
+    await register(dead, "dead", 1_800);
+    const signals = [await register(db, "living", 1_800), await register(own, "own", 600)];
     cluster.crash(dead);
-    await cluster.advance("20s", { keepAlive: true });
+    await cluster.advance("20m", { keepAlive: true });
     expect(await keys()).toEqual(["dead", "living", "own"]);
-    await cluster.advance("10s", { keepAlive: true });
+    await cluster.advance("10m", { keepAlive: true });
     expect(await keys()).toEqual(["living", "own"]);
     await cluster.advance("10h", { keepAlive: true });
     expect(await keys()).toEqual(["living", "own"]);
     expect(signals.map(({ aborted }) => aborted)).toEqual([false, false]);
-    await cluster.advance("10s");
+    await cluster.advance("10m");
     expect(await keys()).toEqual(["living"]);
   });
 
