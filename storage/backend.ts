@@ -60,7 +60,7 @@ export interface Backend {
   size(): BackendSize;
   /** The same as `size().inUse`. Cheap enough to be read for each request. */
   readonly inUseBytes: number;
-  /** About so much of it is taken by deleted rows of the bucket `key`. */
+  /** The approximate part of `inUseBytes` that deleted rows of the bucket `key` take. */
   readonly droppedBytes: number;
   /**
    * Reclaims the disk space of deleted rows without blocking reads or writes. Resolves when `size` reflects the result. Calls run one
@@ -81,7 +81,7 @@ export interface CompactOptions {
 }
 
 export interface BackendSize {
-  /** The size of all files of the store (Status.dbSize). */
+  /** The size of the segment files and of the values of all other buckets (Status.dbSize). */
   readonly total: number;
   /** The same without files that are waiting to be deleted (Status.dbSizeInUse). The quota limits this size. */
   readonly inUse: number;

@@ -1,7 +1,7 @@
 /** Opens the state store on a real disk: its segments, and its table in LevelDB. */
 import { mkdtemp, readFile } from "node:fs/promises";
 import { tmpdir } from "node:os";
-import { join } from "node:path";
+import { dirname, join } from "node:path";
 import { getHeapStatistics } from "node:v8";
 import type { Backend } from "../backend.ts";
 import type { Disk } from "../disk/disk.ts";
@@ -46,7 +46,11 @@ export async function openLevelBackend(directory: string, given: LevelBackendOpt
     await (isFormat4 ? whileLocked(directory, create) : create());
     const table = await readLevelTable(join(directory, TABLE));
     const store = await SegmentStore.open(options, table);
-    const opened = table.open().then(() => removeFormat4(disk, directory));
+    const opened = table.open().then(async () => {
+      // LevelDB does not sync its last rename. A killed process may not have synced the rename of the mark or of the store.
+      for (const path of [join(directory, TABLE), directory, dirname(directory)]) await disk.syncDirectory(path);
+      await removeFormat4(disk, directory);
+    });
     await opened.catch((error: unknown) => store.close().then(() => Promise.reject(error)));
     return store;
   } catch (error) {

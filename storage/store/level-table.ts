@@ -38,5 +38,5 @@ export async function readLevelTable(path: string, mayBeNew = false): Promise<Ta
     }
     await batch.write({ sync: true });
   };
-  return { rows, open, write, close: async () => await db?.close() };
+  return { rows, open, write, nextTurn: () => setImmediate(), close: async () => await db?.close() };
 }

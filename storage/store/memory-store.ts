@@ -1,4 +1,4 @@
-/** The state store without LevelDB, which only knows real disks. */
+/** The state store on any Disk. It does not use LevelDB, which needs a real disk. */
 import { deserialize, serialize } from "node:v8";
 import type { Backend } from "../backend.ts";
 import { crc32c } from "../crc32c.ts";
@@ -22,7 +22,7 @@ export async function openMemoryStore(options: StoreOptions): Promise<Backend> {
   return SegmentStore.open(options, table);
 }
 
-/** Returns an empty store for changes that nobody keeps. It must not be flushed. */
+/** Returns an empty store for temporary changes. It must not be flushed. */
 export function scratchStore(): Backend {
   const nothing = async (): Promise<void> => undefined;
   const options = { disk: new MemoryDisk(), directory: "", cacheBytes: 0 };

@@ -19,17 +19,17 @@ export interface FileSettings {
   readonly directory: string;
   /** A block ends with the row that brings its values to this size. A read of one row reads its whole block. */
   readonly blockBytes: number;
-  /** So much is encoded between two writes, which takes half a millisecond. */
+  /** Bytes that are encoded between two writes. This takes half a millisecond. */
   readonly writeBytes: number;
   /** See `encodeBlock`. */
   readonly minSaving: number;
 }
 
 const SCAN_BYTES = 1 << 20;
-/** After so many blocks that could not be compressed, only one in so many is tried. That saves a third of the time of a write. */
+/** After this many incompressible blocks, only one block in this many is compressed. That saves a third of the time of a write. */
 const UNCOMPRESSED_RUN = 16;
 
-/** Holds the last block that was read at once, because the next row is often in it too. */
+/** Holds the last block that was read synchronously, because the next row is often in it too. */
 const last = { bytes: Buffer.allocUnsafeSlow(64 << 10), file: 0, block: -1, values: Buffer.alloc(0) as Buffer };
 let files = 0;
 
@@ -118,13 +118,16 @@ export class SegmentFile {
   async append(to: number, valuesOf: (from: number, to: number) => Buffer): Promise<void> {
     const { disk, blockBytes, writeBytes } = this.#settings;
     const index = this.#index;
+    // A row of this size has its own block, so that a read of a small row does not read it.
+    const largeBytes = 4 * blockBytes;
     this.#file ??= await disk.create(this.#path);
     let memory = Buffer.alloc(0);
     while (this.rows < to) {
       const blocks: [block: Buffer, endRow: number][] = [];
       let used = 0;
       for (let from = this.rows, end = from; from < to && used < writeBytes; from = end) {
-        while (end < to && index.start(end) - index.start(from) < blockBytes) end++;
+        end++;
+        while (end < to && index.start(end) - index.start(from) < blockBytes && index.length(end) < largeBytes) end++;
         const values = valuesOf(from, end);
         const needed = maxBlockBytes(values.length, end - from);
         if (used + needed > memory.length) {

@@ -65,7 +65,7 @@ export class SegmentSet {
     const { disk, directory } = this.#settings;
     const names = (await disk.list(directory)).filter(isSegmentName);
     if (this.#table.isNew && names.length > 0) throw new DamageError("it has segments, but its table is empty");
-    const records = new Map(this.#table.copy().range(RECORDS, "", undefined, Number.POSITIVE_INFINITY));
+    const records = new Map(await this.#table.copy().range(RECORDS, "", undefined, Number.POSITIVE_INFINITY));
     const { all } = this.segments;
     for (const [name, record] of records) {
       all.push(new Segment(this.#settings, name));

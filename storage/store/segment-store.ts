@@ -36,8 +36,10 @@ const DEFAULTS: Omit<StoreSettings, "disk" | "directory"> = {
 };
 
 const LOADED_ROWS = 1_000;
-/** Blocks that the system has in memory are read fastest at once. `getMany` stops doing that after this time. */
+/** Synchronous reads are fastest for blocks in the page cache. `getMany` reads asynchronously after this time. */
 const BLOCKING_MS = 4;
+/** The number of its asynchronous reads at a time. Each takes a thread of the pool that also writes the log. */
+const SLOW_READS = 4;
 const INDEX_ROW = rowOf("meta", CONSISTENT_INDEX);
 
 /** The state store: the bucket `key` in segments, and all others in a table. README.md describes it. */
@@ -115,13 +117,18 @@ export class SegmentStore implements Backend {
     const { segments } = this.#files;
     const used = [...segments.all];
     this.#files.retain(used);
-    const reads = keys.map(async (key) => {
-      if (!isRevisionKey(key)) return undefined;
-      const cached = this.#cache.get(mainOf(key), changeOf(key));
-      return cached ?? (await segments.find(mainOf(key), changeOf(key))?.values([segments.foundRow]))?.[0];
+    const reads = keys.map((key) => {
+      const segment = isRevisionKey(key) ? segments.find(mainOf(key), changeOf(key)) : undefined;
+      const row = segments.foundRow;
+      return async () => segment && (this.#cache.get(mainOf(key), changeOf(key)) ?? (await segment.values([row]))[0]);
     });
-    await Promise.allSettled(reads);
-    return this.#guarded(Promise.all(reads).finally(() => this.#files.release(used)));
+    const started: Promise<Uint8Array | undefined>[] = [];
+    while (started.length < reads.length) {
+      const batch = reads.slice(started.length, started.length + SLOW_READS).map((read) => read());
+      started.push(...batch);
+      await Promise.allSettled(batch);
+    }
+    return this.#guarded(Promise.all(started).finally(() => this.#files.release(used)));
   }
 
   put(bucket: Bucket, key: string, value: Uint8Array): void {

@@ -12,6 +12,8 @@ export interface TableFile {
   /** Makes all of the changes durable or none. `rows` already has them. Only one write runs at a time. */
   write(changes: Changes): Promise<void>;
   close(): Promise<void>;
+  /** Resolves in the next turn of the event loop. Without it, long work does not pause. */
+  readonly nextTurn?: () => Promise<void>;
 }
 
 /**
@@ -86,11 +88,7 @@ export class Table {
 
   /** Returns the rows with the staged changes, as they are now. */
   copy(): TableCopy {
-    return new TableCopy(
-      [...this.#rows.keys()],
-      [...this.#rows.values()],
-      new Map([...this.#flushing, ...this.#staged]),
-    );
+    return new TableCopy(this.#file, new Map([...this.#flushing, ...this.#staged]));
   }
 
   close(): Promise<void> {
@@ -98,35 +96,60 @@ export class Table {
   }
 }
 
+/** Rows that a copy sorts or merges in one turn of the event loop. This takes about a millisecond. */
+const SORTED_ROWS = 2_000;
+
 /** Only sorts its rows if they are read. A hash of the revisions does not do that. */
 export class TableCopy {
   #keys: readonly string[];
-  #values: readonly string[];
-  /** Undefined when the rows are sorted. */
-  #changes: Changes | undefined;
+  #values: readonly (string | null)[];
+  readonly #changes: Changes;
+  readonly #nextTurn: TableFile["nextTurn"];
+  #sorting: Promise<void> | undefined;
 
-  constructor(keys: readonly string[], values: readonly string[], changes: Changes) {
-    this.#keys = keys;
-    this.#values = values;
+  constructor({ rows, nextTurn }: TableFile, changes: Changes) {
+    this.#keys = [...rows.keys()];
+    this.#values = [...rows.values()];
     this.#changes = changes;
+    this.#nextTurn = nextTurn;
   }
 
   /** Like BackendSnapshot.range, for the rows whose keys begin with `prefix`. The keys of the result do not have it. */
-  range(prefix: string, from: string, to: string | undefined, limit: number): Rows {
-    if (this.#changes !== undefined) this.#sort(this.#changes);
+  async range(prefix: string, from: string, to: string | undefined, limit: number): Promise<Rows> {
+    this.#sorting ??= this.#sort();
+    await this.#sorting;
+    if (this.#keys.length > SORTED_ROWS) await this.#nextTurn?.();
     const first = lowerBound(this.#keys, prefix + from);
     const end = Math.min(first + limit, lowerBound(this.#keys, prefix + (to ?? "\u0100")));
     const keys = this.#keys.slice(first, end);
     return keys.map((key, i) => [key.slice(prefix.length), Buffer.from(this.#values[first + i] as string, "latin1")]);
   }
 
-  #sort(changes: Changes): void {
-    const written = this.#keys.map((key, i) => [key, this.#values[i] as string] as const);
-    const rows = [...written.filter(([key]) => !changes.has(key)), ...changes].filter((row) => row[1] !== null);
-    rows.sort((a, b) => (a[0] < b[0] ? -1 : 1));
-    this.#keys = rows.map((row) => row[0]);
-    this.#values = rows.map((row) => row[1] as string);
-    this.#changes = undefined;
+  async #sort(): Promise<void> {
+    const written = this.#keys.length;
+    const keys = this.#keys.concat([...this.#changes.keys()]);
+    const values = this.#values.concat([...this.#changes.values()]);
+    const isBefore = (a: number, b: number): boolean => (keys[a] as string) < (keys[b] as string);
+    const exists = (row: number): boolean =>
+      row < written ? !this.#changes.has(keys[row] as string) : values[row] !== null;
+    // A merge sort, because it can pause. Clients may choose random ids for a million leases.
+    const sorted = async (from: number, to: number): Promise<number[]> => {
+      if (to - from <= SORTED_ROWS) {
+        const rows = Array.from({ length: to - from }, (_, i) => from + i);
+        return rows.filter(exists).sort((a, b) => (isBefore(a, b) ? -1 : 1));
+      }
+      const [a, b] = [await sorted(from, (from + to) >>> 1), await sorted((from + to) >>> 1, to)];
+      const rows: number[] = [];
+      for (let i = 0, j = 0; i + j < a.length + b.length; ) {
+        if ((i + j) % SORTED_ROWS === 0) await this.#nextTurn?.();
+        const isFromA = j === b.length || (i < a.length && isBefore(a[i] as number, b[j] as number));
+        rows.push((isFromA ? a[i++] : b[j++]) as number);
+      }
+      return rows;
+    };
+    const rows = await sorted(0, keys.length);
+    this.#keys = rows.map((row) => keys[row] as string);
+    this.#values = rows.map((row) => values[row] as string);
   }
 }
 

@@ -1,7 +1,10 @@
 import { cpSync, mkdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";
-import { basename, join } from "node:path";
+import { basename, dirname, join } from "node:path";
 import { ClassicLevel } from "classic-level";
 import { expect, test } from "vitest";
+import type { Disk } from "../../storage/disk/disk.ts";
+import { nodeDisk } from "../../storage/disk/node-disk.ts";
+import { slices } from "../../storage/row-slices.ts";
 import { revisionKey } from "../../storage/schema.ts";
 import { isStoreDamage } from "../../storage/store/errors.ts";
 import { inspectLevelBackend, openLevelBackend } from "../../storage/store/level-backend.ts";
@@ -142,4 +145,89 @@ test("a store with a file that is flipped, cut, missing or foreign is refused an
     }
     writeFileSync(file, bytes);
   }
+});
+
+/** Returns a real disk that reports the size of each read, and the number of reads that run at its start. */
+function diskWithReads(onRead: (bytes: number, running: number) => void): Disk {
+  let running = 0;
+  const create: Disk["create"] = async (path) => {
+    const file = await nodeDisk.create(path);
+    const [read, readNow] = [file.read.bind(file), file.readNow.bind(file)];
+    file.read = (into, position) => {
+      onRead(into.length, ++running);
+      return read(into, position).finally(() => running--);
+    };
+    file.readNow = (into, position) => {
+      onRead(into.length, running + 1);
+      return readNow(into, position);
+    };
+    return file;
+  };
+  return { ...nodeDisk, create };
+}
+
+test("the read of a small row does not read the large row after it", async ({ onTestFinished }) => {
+  let readBytes = 0;
+  const store = await openLevelBackend(newPath(), { disk: diskWithReads((bytes) => (readBytes += bytes)) });
+  onTestFinished(() => store.close());
+  store.put("key", revisionKey(2, 0), Buffer.from("small"));
+  store.put("key", revisionKey(2, 1), noise(createRandom(1), 1 << 20));
+  await store.flush();
+  expect(String(store.get("key", revisionKey(2, 0)))).toBe("small");
+  expect(readBytes).toBeLessThan(100);
+});
+
+test("getMany on a slow disk leaves threads for the writes of the log", async ({ onTestFinished }) => {
+  let [time, most] = [0, 0];
+  const disk = diskWithReads((_, running) => (most = Math.max(most, running)));
+  const store = await openLevelBackend(newPath(), { disk, now: () => (time += 100) });
+  onTestFinished(() => store.close());
+  const keys = Array.from({ length: 256 }, (_, i) => revisionKey(2 + i, 0));
+  for (const [i, key] of keys.entries()) store.put("key", key, Buffer.from(String(i)));
+  await store.flush();
+  expect((await store.getMany("key", keys)).map(String)).toEqual(keys.map((_, i) => String(i)));
+  expect(most).toBeLessThanOrEqual(4);
+});
+
+test("a snapshot sorts and returns many leases in many turns of the event loop", async ({ onTestFinished }) => {
+  const store = await openLevelBackend(newPath());
+  onTestFinished(() => store.close());
+  const keys = Array.from({ length: 20_000 }, (_, i) => String((i * 7_919) % 20_000));
+  for (const key of keys.slice(100)) store.put("lease", key, Buffer.from(key));
+  await store.flush();
+  for (const key of keys.slice(0, 200)) store.put("lease", key, Buffer.from(key));
+  for (const key of keys.splice(-100)) store.delete("lease", key);
+  let turns = 0;
+  const count = (): void => {
+    turns++;
+    counting = setImmediate(count);
+  };
+  let counting = setImmediate(count);
+  onTestFinished(() => clearImmediate(counting));
+  const snapshot = store.snapshot();
+  await snapshot.range("lease", "", undefined, 1);
+  const sortTurns = turns;
+  const found: string[] = [];
+  for await (const rows of slices(snapshot, "lease", undefined, 1_000)) found.push(...rows.map((row) => row.join()));
+  await snapshot.close();
+  agree(
+    found,
+    keys.sort().map((key) => `${key},${key}`),
+  );
+  expect(sortTurns).toBeGreaterThan(10);
+  expect(turns - sortTurns).toBeGreaterThan(10);
+});
+
+test("a start syncs the renames of a killed process before it removes the files of format 4", async () => {
+  const path = newPath();
+  await (await openLevelBackend(path)).close();
+  writeFileSync(join(path, "000005.ldb"), "");
+  const calls: string[] = [];
+  const disk: Disk = {
+    ...nodeDisk,
+    syncDirectory: (directory) => nodeDisk.syncDirectory(directory).then(() => void calls.push(directory)),
+    removeTree: (tree) => nodeDisk.removeTree(tree).then(() => void calls.push(tree)),
+  };
+  await (await openLevelBackend(path, { disk })).close();
+  expect(calls).toEqual([join(path, "table"), path, dirname(path), join(path, "000005.ldb")]);
 });
