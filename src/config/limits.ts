@@ -75,7 +75,7 @@ const defaults = {
   /** HashKV calls that wait. Only one hash is computed at a time. */
   pendingHashes: 64,
   /** Maintenance.Snapshot calls at a time. Each reads the whole store twice and keeps its disk space from being reclaimed. */
-  openDatabases: 2,
+  openDatabases: 8,
   /** A client that reads less than this of a snapshot or a range stream in `databasePaceMs` may lose its place to another client. */
   databasePaceBytes: 1 << 20,
   databasePaceMs: 60_000,

@@ -14,7 +14,7 @@ function damagedError(path: string, cause: Error): BackendError {
   return new BackendError(
     `the state store ${path} is damaged (${cause.message}): it was not changed. If the log of this member is intact, get ` +
       "the state from another running member: quorate rebuild --data-dir DATA-DIR --endpoints CLIENT-URL[,CLIENT-URL]. " +
-      "quorate heal, with the flags of this member, replaces both store and log",
+      "quorate heal, with the flags of this member, replaces both store and log. Without other members, restore a backup",
     { cause },
   );
 }

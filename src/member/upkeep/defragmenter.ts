@@ -1,5 +1,6 @@
 import type { BackendSize } from "../../../storage/backend.ts";
-import { errors } from "../../api/errors.ts";
+import { isDiskFull } from "../../../storage/store/errors.ts";
+import { ApiError, Code, errors } from "../../api/errors.ts";
 import type { Env, Timer } from "../../platform/env.ts";
 import type { Logger } from "../../platform/log.ts";
 
@@ -55,7 +56,9 @@ export class Defragmenter {
       await this.#deps.compact(0);
     } catch (error) {
       if (this.#stopped) throw errors.stopped;
-      throw error;
+      if (!isDiskFull(error)) throw error;
+      const needed = "a sixteenth of the size of the store, and at least 16 MiB";
+      throw new ApiError(Code.ResourceExhausted, `quorate: the disk is too full to defragment: free ${needed}`);
     }
     log.info(
       {

@@ -165,3 +165,11 @@ test("`reclaim` rewrites the store for a single row, and not without one", async
   dropped = 1;
   expect([await compactions(), await compactions()]).toEqual([1, 0]);
 });
+
+test("a client learns that the disk is too full for a defragmentation, and how much space it needs", async () => {
+  fail = new Error("the state store failed", { cause: Object.assign(new Error("no space"), { code: "ENOSPC" }) });
+  await expect(open(undefined).defragment()).rejects.toMatchObject({
+    name: "ApiError",
+    message: expect.stringContaining("too full to defragment: free a sixteenth"),
+  });
+});
