@@ -3,7 +3,7 @@ import { NONE } from "../../raft/types.ts";
 import type { Backend, Bucket } from "../../storage/backend.ts";
 import type { Disk } from "../../storage/disk/disk.ts";
 import { restoreMvcc } from "../../storage/mvcc-walk.ts";
-import { isDiskFull } from "../../storage/store/errors.ts";
+import { isCopyFailure } from "../../storage/store/errors.ts";
 import { scratchStore } from "../../storage/store/memory-store.ts";
 import { lookAtWal, mismatchOf, type WalLook } from "../../storage/wal/wal-look.ts";
 import { ClusterState } from "../state/cluster.ts";
@@ -185,8 +185,7 @@ async function readStore(path: string, openStore: InspectionDeps["openStore"]): 
     const state = { appliedIndex, appliedTerm, revision: mvcc.currentRevision };
     return { kind: "read", state, cluster };
   } catch (error) {
-    // A store of an earlier version is read from a temporary copy. No room for that says nothing about the store.
-    if (isDiskFull(error)) throw error;
+    if (isCopyFailure(error)) throw error;
     // Any other cause is reported to the user.
     return { kind: "damaged", why: error instanceof Error ? error.message : String(error) };
   } finally {

@@ -22,7 +22,7 @@ import type { Backend } from "../../storage/backend.ts";
 import type { BoltReader } from "../../storage/bbolt/reader.ts";
 import type { Disk, DiskFile } from "../../storage/disk/disk.ts";
 import { memberKey, successor } from "../../storage/schema.ts";
-import { isDiskFull } from "../../storage/store/errors.ts";
+import { isCopyFailure } from "../../storage/store/errors.ts";
 import type { LogPoint, WalOptions } from "../../storage/wal/wal.ts";
 import { openWal } from "../../storage/wal/wal-log.ts";
 import { lookAtWal, readWalStart } from "../../storage/wal/wal-look.ts";
@@ -149,8 +149,8 @@ async function ownContent(
     return await contentOf(rows, storedPoint(backend).index, signal).finally(() => rows.close());
   } catch (error) {
     signal.throwIfAborted();
-    // There is no room for the temporary copy of an earlier version's store. That store may have data that the others lack.
-    if (isDiskFull(error)) throw error;
+    // The store may have data that the others lack.
+    if (isCopyFailure(error)) throw error;
     say(
       `the state store of this member cannot be read, so it is not compared: ${error instanceof Error ? error.message : error}`,
     );

@@ -31,6 +31,11 @@ export function isDiskFull(error: unknown): boolean {
   return codeOf(rootCause(error)) === "ENOSPC";
 }
 
+/** Whether there was no place for the temporary copy of an earlier version's store. That says nothing about the store. */
+export function isCopyFailure(error: unknown): boolean {
+  return isDiskFull(error) || Reflect.get(rootCause(error), "syscall") === "mkdtemp";
+}
+
 /** The error for a failure to open the store. */
 export function openError(error: unknown, path: string): BackendError {
   if (error instanceof BackendError) return error;

@@ -277,14 +277,16 @@ export class SegmentStore implements Backend {
   /** Returns the error to throw, and reports it if it is the first. Nothing is committed after it. */
   #failed(cause: unknown): BackendError {
     const { directory, onFailure } = this.#settings;
-    // A call after `close` does not mean that the disk has failed.
-    if (this.#closing !== undefined) return new BackendError(`the state store ${directory} is closed`, { cause });
-    const error = operationError(cause, directory);
+    const isClosed = this.#closing !== undefined;
+    const error = isClosed
+      ? new BackendError(`the state store ${directory} is closed`, { cause })
+      : operationError(cause, directory);
     if (this.#hasFailed) return error;
     this.#hasFailed = true;
     this.#commit = this.#commit.then(() => Promise.reject(error));
     this.#commit.catch(() => undefined);
-    onFailure?.(error);
+    // A call after `close` does not mean that the disk has failed.
+    if (!isClosed) onFailure?.(error);
     return error;
   }
 

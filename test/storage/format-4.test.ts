@@ -9,6 +9,7 @@ import type { Backend, BackendSize } from "../../storage/backend.ts";
 import type { Disk } from "../../storage/disk/disk.ts";
 import { nodeDisk } from "../../storage/disk/node-disk.ts";
 import { BUCKETS, encodeUint64, revisionKey, tombstoneKey } from "../../storage/schema.ts";
+import { isCopyFailure } from "../../storage/store/errors.ts";
 import { inspectLevelBackend, openLevelBackend } from "../../storage/store/level-backend.ts";
 import { agree } from "../agree.ts";
 import { extractReleased, hasReleased } from "../released-version.ts";
@@ -163,6 +164,13 @@ describe.skipIf(!hasReleased("c73ed26"))("a store of a released version", () => 
     await expect(openLevelBackend(path, { disk: { ...nodeDisk, create } })).rejects.toThrow("ENOSPC");
     expect(filesIn(path)).toEqual(before);
     await expectConverted(path, content);
+  });
+
+  test("does not count as damaged if there is no place for its temporary copy", async ({ onTestFinished }) => {
+    const { path } = await written(["c73ed26"], 1);
+    vi.stubEnv("TMPDIR", `${path}/missing`);
+    onTestFinished(() => void vi.unstubAllEnvs());
+    await expect(inspectLevelBackend(path)).rejects.toSatisfy(isCopyFailure);
   });
 
   test("is not converted while another process uses it", async ({ onTestFinished }) => {

@@ -27,6 +27,7 @@ const USUAL_SHARE = 1 / 4;
 const REMOVAL_WAIT_MS = 2_000;
 /** Near the quota, even a few deleted rows are reclaimed, but only this often. */
 const FEW_ROWS_EVERY_MS = 30_000;
+const REST_MS = 60_000;
 
 /**
  * Reclaims the disk space of deleted rows, by rewriting their segments. This does not block reads or writes.
@@ -39,6 +40,8 @@ export class Defragmenter {
   #reclaiming: Promise<void> | undefined;
   #isAskedAgain = false;
   #reclaimedAt = Number.NEGATIVE_INFINITY;
+  /** An attempt on a full disk takes the space that the log needs, so it is not repeated at once. */
+  #restsUntil = Number.NEGATIVE_INFINITY;
   #stopped = false;
 
   constructor(deps: DefragmenterDeps) {
@@ -80,14 +83,14 @@ export class Defragmenter {
   }
 
   /**
-   * Called after a compaction of the history, and during the alarm NOSPACE. Starts in the background if it is worth
+   * Called at the start, after a compaction of the history, and during the alarm NOSPACE. Starts in the background if it is worth
    * it.
    */
   consider(): void {
     const minShare = this.#minShare();
     const dropped = this.#deps.droppedBytes();
     if (this.#stopped || dropped === 0 || dropped < minShare * this.#deps.size().inUse) return;
-    if (minShare === USUAL_SHARE && dropped < MIN_BYTES) return;
+    if ((minShare === USUAL_SHARE && dropped < MIN_BYTES) || this.#deps.env.now() < this.#restsUntil) return;
     if (this.#reclaiming === undefined) this.#start(minShare);
     else this.#isAskedAgain = true;
   }
@@ -133,6 +136,7 @@ export class Defragmenter {
     try {
       await this.#deps.compact(minShare);
     } catch (error) {
+      this.#restsUntil = env.now() + REST_MS;
       // The disk is full, or it has failed. The store reports the latter to the member.
       if (!this.#stopped) log.warn({ error: String(error) }, "the space of deleted rows was not given back");
       return;

@@ -67,6 +67,7 @@ export class Upkeep implements Part {
 
   start(): void {
     this.#compactor.resume();
+    this.defragmenter.consider();
     for (const duty of [this.#quota, this.#autoCompaction, this.#corruptionCheck]) duty.start();
   }
 

@@ -90,13 +90,16 @@ test("near the quota, less than a hundredth of the store is reclaimed only every
   expect(await sharesAfter(1, 0.9)).toEqual([0]);
 });
 
-test("a failure in the background is logged, and the next compaction of the history tries again", async () => {
+test("a failure in the background is logged, and is not repeated for a minute", async () => {
   const defragmenter = open(undefined);
   set(50);
   fail = new Error("no space left on device");
   defragmenter.consider();
   await defragmenter.idle();
   expect([steps, warnings]).toEqual([[1 / 4], ["the space of deleted rows was not given back"]]);
+  defragmenter.consider();
+  expect(steps).toHaveLength(1);
+  await env.advance(60_000);
   defragmenter.consider();
   expect(steps).toHaveLength(2);
 });
