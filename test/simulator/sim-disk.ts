@@ -25,7 +25,7 @@ export interface DiskState {
   storeDelayMs: number;
   /** No flush of the state store ends. */
   storeHangs: boolean;
-  /** The machine crashes before it executes this operation. */
+  /** The machine crashes before it executes this operation. Those of state stores do not count, because they are so many. */
   crashAt: { readonly kinds: readonly DiskOperation["kind"][]; left: number; readonly crash: () => void } | undefined;
   /** The `left`th operation on the files of a state store has this error, or the machine crashes before it. */
   storeTrap: { left: number; readonly effect: "EIO" | "ENOSPC" | (() => void) } | undefined;
@@ -78,11 +78,11 @@ export function driveDisk(disk: MemoryDisk, deps: DiskDeps): void {
   disk.failedSync = (n) => tear(n, random);
   disk.before = async (operation) => {
     if (owner.dead) return await never();
-    const isOfStore = STORE.test(operation.path) && operation.kind !== "removeTree";
+    const isOfStore = isStoreOperation(operation);
     await (isOfStore ? waitForStore(operation, deps) : work(deps, latency(operation.kind, state, random), "disk"));
     if (owner.dead) return await never();
     const { crashAt } = state;
-    if (crashAt?.kinds.includes(operation.kind) && --crashAt.left <= 0) {
+    if (!isOfStore && crashAt?.kinds.includes(operation.kind) && --crashAt.left <= 0) {
       state.crashAt = undefined;
       counts.add(`crash at ${operation.kind}`);
       crashAt.crash();
@@ -123,6 +123,12 @@ function errorOf(operation: DiskOperation, isOfStore: boolean, state: DiskState)
   if (isOfStore && state.fullForStore && needsSpace(operation)) return "ENOSPC";
   // The real table does not need a new file for each write.
   return state.full && (kind === "allocate" || kind === "create") && !isOfTable(operation) ? "ENOSPC" : undefined;
+}
+
+/** Moving or removing a whole store is not its own work. */
+function isStoreOperation(operation: DiskOperation): boolean {
+  const { kind, path } = operation;
+  return STORE.test(path) && kind !== "removeTree" && (kind !== "rename" || isOfTable(operation));
 }
 
 function needsSpace({ kind }: DiskOperation): boolean {
