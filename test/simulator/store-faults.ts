@@ -29,7 +29,7 @@ const OPERATIONS: Readonly<Record<StoreActivity, number>> = {
 };
 
 /** Errors of a defragmentation that a fault explains. If the member ends because of one, run.ts judges that. */
-const EXPECTED = /\(simulated\)|server stopped|too many requests|is damaged/;
+const EXPECTED = /\(simulated\)|server stopped|too many requests|too full to defragment|is damaged/;
 
 export class StoreFaults {
   readonly #deps: StoreFaultDeps;
