@@ -232,8 +232,7 @@ export class Life implements Owner {
       },
       {
         onReplaced: () => this.#replace(),
-        // A member with --heal runs until it has noted the damage. A change that the failed read left open may end it earlier.
-        onFatal: (error) => this.end({ kind: "fatal", exitCode: 1, error: this.#stores.failure ?? error }),
+        onFatal: (error) => this.end({ kind: "fatal", exitCode: 1, error }),
         onRemoved: () => this.stop({ kind: "removed" }),
       },
     );

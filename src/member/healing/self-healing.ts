@@ -1,5 +1,7 @@
 /** Decides when a member with --heal replaces its data: at its start, and for damage that it finds while it runs. */
+
 import { AlarmRequestAlarmAction, AlarmType } from "../../../proto/generated/etcdserverpb.ts";
+import { isStoreDamage } from "../../../storage/store/errors.ts";
 import type { Config } from "../../config/config.ts";
 import { ConfigError } from "../../config/flag-values.ts";
 import { asideNumbers, isDamage, isMarkedDamaged, LostDataError, markDamaged } from "../../datadir/damaged-data.ts";
@@ -55,7 +57,8 @@ export class SelfHealing {
   /** Replaces `onFatal`. A member that has only lost data goes on in this process. After other damage, the next start heals. */
   readonly onFatal = (error: unknown): void => {
     const fail = (): void => this.#events.onFatal(error);
-    if (!isDamage(error)) fail();
+    // Damage of the store needs no mark, because each start checks all of it. It may have interrupted the apply of an entry.
+    if (!isDamage(error) || (this.#isOpen && isStoreDamage(error))) fail();
     // While the data is opened, `bootstrap` rejects with the same error.
     else if (this.#isOpen)
       this.ending ??= this.#mark().then(error instanceof LostDataError ? this.#restart : fail, fail);
