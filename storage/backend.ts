@@ -100,6 +100,8 @@ export interface BackendSnapshot {
     to: string | undefined,
     limit: number,
   ): Promise<readonly (readonly [key: string, value: Uint8Array])[]>;
+  /** The same rows, but the values of the bucket `key` only have the right length. So it need not read from the disk. */
+  readonly sizes?: RowSource;
   close(): Promise<void>;
 }
 

@@ -19,7 +19,8 @@
 
 import { createHash } from "node:crypto";
 import type { Backend } from "../../storage/backend.ts";
-import type { BoltReader } from "../../storage/bbolt/reader.ts";
+import { checkBolt } from "../../storage/bbolt/check.ts";
+import { type BoltReader, openBolt } from "../../storage/bbolt/reader.ts";
 import type { Disk, DiskFile } from "../../storage/disk/disk.ts";
 import { memberKey, successor } from "../../storage/schema.ts";
 import { isCopyFailure } from "../../storage/store/errors.ts";
@@ -41,7 +42,7 @@ import {
   stateFiles,
   takeBack,
 } from "./state-files.ts";
-import { adoptStore, FILE_HASH_BYTES, isOfFile, openStoreFile, pointOfFile } from "./store-file.ts";
+import { adoptStore, FILE_HASH_BYTES, isOfFile, pointOfFile } from "./store-file.ts";
 
 /** The state cannot be rebuilt. The member is unchanged, except that the remains of an interrupted attempt are removed. */
 export class RebuildError extends Error {
@@ -260,7 +261,8 @@ async function lookInto(
   memberId: bigint,
   signal: AbortSignal,
 ): Promise<{ readonly bolt: BoltReader; readonly point: LogPoint }> {
-  const bolt = await openStoreFile(file, () => signal.throwIfAborted());
+  await checkBolt(file, () => signal.throwIfAborted());
+  const bolt = await openBolt(file);
   const { index, term } = await pointOfFile(bolt);
   const has = async (bucket: string): Promise<boolean> => {
     const key = memberKey(memberId);

@@ -2,10 +2,8 @@
 import { assert, must } from "../../raft/assert.ts";
 import type { SnapshotMetadata } from "../../raft/types.ts";
 import type { Backend, BackendSnapshot } from "../../storage/backend.ts";
-import { checkBolt } from "../../storage/bbolt/check.ts";
 import { BoltError } from "../../storage/bbolt/format.ts";
-import type { BoltFile } from "../../storage/bbolt/page-file.ts";
-import { type BoltReader, openBolt } from "../../storage/bbolt/reader.ts";
+import type { BoltReader } from "../../storage/bbolt/reader.ts";
 import { planBolt, writeBolt } from "../../storage/bbolt/writer.ts";
 import { indexedFields } from "../../storage/mvcc/stored-pair.ts";
 import { CONF_STATE, CONSISTENT_INDEX, decodeUint64, isRevisionKey, TERM } from "../../storage/schema.ts";
@@ -26,15 +24,16 @@ export class OutgoingStore {
   }
 
   /**
-   * Reads all rows, which checks their checksums, then calls `mayLeave`, which throws if the store must not be sent. Called once.
+   * Lays the file out, then calls `mayLeave`, which throws if the store must not be sent. Called once.
    * Resolves with the file and its size. Rejects with the errors of the store and of `mayLeave`, and with the signal's reason.
+   * If a block of the store is damaged, the chunks end with an error before its rows.
    */
   async prepare(
     signal: AbortSignal,
     mayLeave: () => void = () => undefined,
   ): Promise<{ readonly bytes: number; readonly chunks: AsyncIterable<Buffer> }> {
     const prepare = async () => {
-      const plan = await planBolt(this.#rows, signal);
+      const plan = await planBolt(this.#rows.sizes ?? this.#rows, signal);
       mayLeave();
       const chunks = writeBolt(plan, this.#rows);
       this.#chunks = chunks;
@@ -57,15 +56,6 @@ export class OutgoingStore {
 /** A file cannot become the state of a member. The fault is in the file, not in this member. */
 export class StoreFileError extends Error {
   override readonly name = "StoreFileError";
-}
-
-/**
- * Opens a file after checking all its pages. Calls `onPage` during the check. Rejects with BoltError, or with the error
- * that `onPage` throws.
- */
-export async function openStoreFile(file: BoltFile, onPage?: () => void): Promise<BoltReader> {
-  await checkBolt(file, onPage);
-  return await openBolt(file);
 }
 
 type Rows = readonly (readonly [key: string, value: Uint8Array])[];

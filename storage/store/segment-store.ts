@@ -7,7 +7,7 @@ import { RowCache } from "./row-cache.ts";
 import { changeOf } from "./row-index.ts";
 import type { Segment } from "./segment.ts";
 import { SegmentSet, type SegmentSettings } from "./segment-set.ts";
-import { rangeOf } from "./segments.ts";
+import { rangeOf, storedValues, type ValuesOf } from "./segments.ts";
 import { Table, type TableFile } from "./table.ts";
 
 export interface StoreSettings extends SegmentSettings {
@@ -48,6 +48,7 @@ export class SegmentStore implements Backend {
   readonly #table: Table;
   readonly #files: SegmentSet;
   readonly #cache: RowCache;
+  readonly #nextTurn: TableFile["nextTurn"];
   /** Each entry sets it, so it is only added to the table when it is needed there. */
   #appliedIndex: number | undefined;
   #stagedBytes = 0;
@@ -64,6 +65,7 @@ export class SegmentStore implements Backend {
   constructor(options: StoreOptions, file: TableFile) {
     this.#settings = { ...DEFAULTS, ...options };
     this.#table = new Table(file);
+    this.#nextTurn = file.nextTurn;
     this.#files = new SegmentSet(this.#settings, this.#table);
     this.#cache = new RowCache(this.#settings.cacheBytes, this.#settings.listCacheBytes);
   }
@@ -203,13 +205,21 @@ export class SegmentStore implements Backend {
     const states = segments.map(({ state }) => state);
     this.#files.retain(segments);
     this.#snapshots++;
-    return {
-      range: async (bucket, from, to, limit) => {
+    const rangeWith =
+      (valuesOf: ValuesOf): RowSource["range"] =>
+      async (bucket, from, to, limit) => {
         assert(segments !== undefined, "a closed snapshot was read");
         assert(limit > 0, "a range of no rows was asked for");
         if (bucket !== "key") return table.range(rowOf(bucket, ""), from, to, limit);
-        return await this.#guarded(rangeOf(states, from, to, limit));
-      },
+        return await this.#guarded(rangeOf(states, from, to, limit, valuesOf));
+      };
+    const lengthsOf: ValuesOf = async ({ index }, rows) => {
+      await this.#nextTurn?.();
+      return rows.map((row) => zeros(index.length(row)));
+    };
+    return {
+      range: rangeWith(storedValues),
+      sizes: { range: rangeWith(lengthsOf) },
       close: async () => {
         const used = segments;
         if (used === undefined) return;
@@ -307,4 +317,10 @@ export class SegmentStore implements Backend {
 /** The key of a row in the table. */
 function rowOf(bucket: Bucket, key: string): string {
   return `${bucket}/${key}`;
+}
+
+const ZEROS = new ArrayBuffer(64 << 10);
+
+function zeros(length: number): Uint8Array {
+  return length > ZEROS.byteLength ? new Uint8Array(length) : new Uint8Array(ZEROS, 0, length);
 }

@@ -74,12 +74,16 @@ function hexOf(key: string): string {
   return Buffer.from(key, "latin1").toString("hex");
 }
 
+export type ValuesOf = (segment: Segment, rows: readonly number[]) => Promise<Uint8Array[]>;
+export const storedValues: ValuesOf = (segment, rows) => segment.values(rows);
+
 /** Like BackendSnapshot.range, for segments in these states. */
 export async function rangeOf(
   states: readonly SegmentState[],
   from: string,
   to: string | undefined,
   limit: number,
+  valuesOf = storedValues,
 ): Promise<Rows> {
   for (const state of states) {
     const { segment } = state;
@@ -92,7 +96,8 @@ export async function rangeOf(
       if (index.start(row) - index.start(rows[0] ?? row) >= RANGE_BYTES) break;
       rows.push(row);
     }
-    if (rows.length > 0) return (await segment.values(rows)).map((value, i) => [index.key(rows[i] as number), value]);
+    if (rows.length > 0)
+      return (await valuesOf(segment, rows)).map((value, i) => [index.key(rows[i] as number), value]);
   }
   return [];
 }

@@ -2,12 +2,14 @@
  * What a start of etcd 3.5 reads, with its checks: the newest raft snapshot that the log refers to, the database, and the
  * log from that snapshot on.
  */
+
 import { posix } from "node:path";
 import { decode } from "../../proto/codec.ts";
 import * as raftpb from "../../proto/generated/raftpb.ts";
 import * as walpb from "../../proto/generated/walpb.ts";
 import { readSnapFile, snapFilesIn } from "../../src/datadir/etcd-snap-files.ts";
-import { openStoreFile, pointOfFile } from "../../src/datadir/store-file.ts";
+import { pointOfFile } from "../../src/datadir/store-file.ts";
+import { openBolt } from "../../storage/bbolt/reader.ts";
 import type { MemoryDisk } from "../../storage/disk/memory-disk.ts";
 import type { LogPoint } from "../../storage/wal/wal.ts";
 import { ENTRY, HARD_STATE, parseFrame, SNAPSHOT } from "../../storage/wal/wal-record.ts";
@@ -26,7 +28,7 @@ export async function startEtcd(disk: MemoryDisk, memberDir: string): Promise<Et
   const walDir = `${memberDir}/wal`;
   const file = await disk.open(`${memberDir}/snap/db`);
   if (file === undefined) throw new Error("there is no database");
-  const bolt = await openStoreFile(file);
+  const bolt = await openBolt(file);
   const { index: applied } = await pointOfFile(bolt);
   const revisions = (await bolt.range("key", "", undefined, 1e6)).length;
 

@@ -1,10 +1,11 @@
 import type { Backend } from "../../../storage/backend.ts";
 import type { BoltReader } from "../../../storage/bbolt/reader.ts";
+import { openBolt } from "../../../storage/bbolt/reader.ts";
 import type { Disk, DiskFile } from "../../../storage/disk/disk.ts";
 import { hexId } from "../../api/ids.ts";
 import { correctMembers } from "../../datadir/adopted-cluster.ts";
 import { dropUntaken, nameState, stateFiles } from "../../datadir/state-files.ts";
-import { adoptStore, isOfFile, openStoreFile, pointOfFile, StoreFileError } from "../../datadir/store-file.ts";
+import { adoptStore, isOfFile, pointOfFile, StoreFileError } from "../../datadir/store-file.ts";
 import { type SnapshotMessage, SnapshotRefusedError } from "../../peer/transport.ts";
 import type { Env } from "../../platform/env.ts";
 import type { Logger } from "../../platform/log.ts";
@@ -133,7 +134,8 @@ export class SnapshotReceiver {
     const goOn = (): void => {
       if (this.#stopped) throw new SnapshotRefusedError(503, "the member stops");
     };
-    const bolt = await openStoreFile(file, goOn);
+    // The reader checks each page that has rows. The others do not matter for a copy.
+    const bolt = await openBolt(file);
     const metadata = await pointOfFile(bolt);
     const named = message.snapshot.metadata;
     if (metadata.index < named.index || metadata.term > message.term) {
