@@ -8,7 +8,8 @@ import { Meter, nowUs } from "./meter.ts";
 
 /** Longer than any run. */
 const TTL_SECONDS = 3_600;
-const FIRST_ID = 1_000_000;
+/** Several loads may run on the same servers, one after the other. */
+let nextId = 1_000_000;
 const CHECK_EVERY = 16;
 
 export async function startKeepAlive(connections: readonly Connection[], streamsPerConnection: number): Promise<Load> {
@@ -18,7 +19,7 @@ export async function startKeepAlive(connections: readonly Connection[], streams
   let granted = 0;
   const count = connections.length * streamsPerConnection;
   const leases = Array.from({ length: count }, (_, i) => ({
-    id: BigInt(FIRST_ID + i),
+    id: BigInt(nextId++),
     connection: connections[i % connections.length] as Connection,
   }));
   for (const { id, connection } of leases) {
