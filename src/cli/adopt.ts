@@ -4,7 +4,7 @@ import { nodeDiskUsage } from "../../storage/disk/disk-usage.ts";
 import { hexId } from "../api/ids.ts";
 import { type Config, parseConfig } from "../config/config.ts";
 import { ConfigError } from "../config/flag-values.ts";
-import { ReturnError, type Returned, returnToEtcd } from "../datadir/return-to-etcd.ts";
+import { ReturnError, type Returned, returnToEtcd } from "../datadir/etcd/return-to-etcd.ts";
 import { memberDirOf } from "../datadir/state-files.ts";
 import { createNodeEnv } from "../platform/node-env.ts";
 import { outgoingTls } from "../platform/tls/outgoing.ts";

@@ -2,8 +2,8 @@
 import { nodeDiskUsage } from "../../storage/disk/disk-usage.ts";
 import { lockHolder } from "../../storage/disk/node-lock.ts";
 import { hexId } from "../api/ids.ts";
-import { type AdoptableMember, checkAdoption } from "../datadir/adoption-check.ts";
-import type { EtcdPlace } from "../datadir/etcd-member.ts";
+import { type AdoptableMember, checkAdoption } from "../datadir/etcd/adoption-check.ts";
+import type { EtcdPlace } from "../datadir/etcd/etcd-member.ts";
 import { type ClusterAccess, differingMembers, hashesOfCluster, type KeyHash } from "./cluster-hashes.ts";
 import { createProgress } from "./progress.ts";
 import { hashOfKeys } from "./row-summary.ts";

@@ -1,8 +1,8 @@
 import { join } from "node:path";
 import type { Disk } from "../../storage/disk/disk.ts";
 import { openLevelBackend } from "../../storage/store/level-backend.ts";
-import { findEtcdData } from "../datadir/etcd-data.ts";
-import { quoted } from "../datadir/etcd-refusal.ts";
+import { findEtcdData } from "../datadir/etcd/etcd-data.ts";
+import { quoted } from "../datadir/etcd/etcd-refusal.ts";
 import { type DataArguments, dataCommand } from "./data-command.ts";
 import { RestoreError } from "./new-member.ts";
 import { sizeText } from "./size-text.ts";

@@ -9,8 +9,8 @@ import { basename, dirname, join } from "node:path";
 import type { Disk } from "../../storage/disk/disk.ts";
 import { nodeDiskUsage } from "../../storage/disk/disk-usage.ts";
 import { lockHolder } from "../../storage/disk/node-lock.ts";
-import { findEtcdData } from "../datadir/etcd-data.ts";
-import { keepOwnAdvice } from "../datadir/etcd-refusal.ts";
+import { findEtcdData } from "../datadir/etcd/etcd-data.ts";
+import { keepOwnAdvice } from "../datadir/etcd/etcd-refusal.ts";
 import { RestoreError } from "./new-member.ts";
 
 export interface EtcdDirectory {

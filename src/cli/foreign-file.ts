@@ -1,5 +1,5 @@
 /** Recognizes files that are taken for a snapshot by mistake: compressed ones, archives and texts. */
-import { quoted } from "../datadir/etcd-refusal.ts";
+import { quoted } from "../datadir/etcd/etcd-refusal.ts";
 
 /** The number of bytes at the start of a file that `whatElse` needs. */
 export const START_BYTES = 512;

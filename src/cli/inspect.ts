@@ -1,7 +1,7 @@
 import { parseArgs } from "node:util";
 import { inspectLevelBackend } from "../../storage/store/level-backend.ts";
 import { hexId } from "../api/ids.ts";
-import type { EtcdData } from "../datadir/etcd-data.ts";
+import type { EtcdData } from "../datadir/etcd/etcd-data.ts";
 import { type Inspected, inspectMember, type Judgement, judge } from "../datadir/inspection.ts";
 import { processOf, userOf } from "./stopped-member.ts";
 import type { SubcommandDeps } from "./subcommand.ts";

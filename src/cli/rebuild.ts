@@ -4,7 +4,7 @@ import { WalDamagedError } from "../../storage/wal/wal.ts";
 import { hexId } from "../api/ids.ts";
 import { type Config, parseConfig } from "../config/config.ts";
 import { ConfigError } from "../config/flag-values.ts";
-import { refuseEtcdData } from "../datadir/etcd-refusal.ts";
+import { refuseEtcdData } from "../datadir/etcd/etcd-refusal.ts";
 import { type Rebuilt, rebuildState, type StateSource } from "../datadir/rebuild.ts";
 import { memberDirOf } from "../datadir/state-files.ts";
 import { outgoingTls } from "../platform/tls/outgoing.ts";

@@ -5,7 +5,7 @@ import type { RowSource } from "../../storage/backend.ts";
 import { checkBolt } from "../../storage/bbolt/check.ts";
 import { openBolt } from "../../storage/bbolt/reader.ts";
 import { BUCKETS } from "../../storage/schema.ts";
-import { findEtcdData } from "../datadir/etcd-data.ts";
+import { findEtcdData } from "../datadir/etcd/etcd-data.ts";
 import { openSnapshotFile } from "./snapshot-file.ts";
 import { readStopped, type StoppedDeps } from "./stopped-member.ts";
 

@@ -14,10 +14,10 @@ import { ConfigError } from "../config/flag-values.ts";
 import { PeerCallError } from "../peer/transport.ts";
 import type { Env } from "../platform/env.ts";
 import type { StateMachine } from "../state/machine.ts";
-import { type AdoptionDeps, adoptEtcd } from "./adoption.ts";
 import { HEAL_ADVICE, LostDataError, refuseHalfHealed } from "./damaged-data.ts";
-import { refuseEtcdData } from "./etcd-refusal.ts";
-import { refuseLowerVersion, refuseNewerCluster } from "./etcd-version.ts";
+import { type AdoptionDeps, adoptEtcd } from "./etcd/adoption.ts";
+import { refuseEtcdData } from "./etcd/etcd-refusal.ts";
+import { refuseLowerVersion, refuseNewerCluster } from "./etcd/etcd-version.ts";
 import { forceNewCluster, refuseTornForce } from "./force-new-cluster.ts";
 import { foundingOf } from "./founding.ts";
 import {

@@ -9,8 +9,8 @@ import { lookAtWal, mismatchOf, type WalLook } from "../../storage/wal/wal-look.
 import { ClusterState } from "../state/cluster.ts";
 import type { ClusterMember } from "../state/machine.ts";
 import { storedPoint } from "../state/open-machine.ts";
-import { type EtcdData, findEtcdData } from "./etcd-data.ts";
-import { importAdvice } from "./etcd-refusal.ts";
+import { type EtcdData, findEtcdData } from "./etcd/etcd-data.ts";
+import { importAdvice } from "./etcd/etcd-refusal.ts";
 import { membershipsOf, notOutdated } from "./members-ahead.ts";
 import { stateToOpen } from "./state-files.ts";
 

@@ -5,7 +5,7 @@ import { afterEach, beforeEach, expect, test } from "vitest";
 import { adopt } from "../../src/cli/adopt.ts";
 import { parseConfig } from "../../src/config/config.ts";
 import { bootstrap } from "../../src/datadir/bootstrap.ts";
-import { readSnapFile, snapFilesIn } from "../../src/datadir/etcd-snap-files.ts";
+import { readSnapFile, snapFilesIn } from "../../src/datadir/etcd/etcd-snap-files.ts";
 import { release } from "../../src/datadir/member-data.ts";
 import { PeerCallError } from "../../src/peer/transport.ts";
 import { nodeDisk, readOnlyNodeDisk } from "../../storage/disk/node-disk.ts";

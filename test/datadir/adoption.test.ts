@@ -1,9 +1,9 @@
 import { beforeEach, describe, expect, test } from "vitest";
-import { clusterAfter, correctMembers, NO_CLUSTER } from "../../src/datadir/adopted-cluster.ts";
-import { checkAdoption } from "../../src/datadir/adoption-check.ts";
-import { hasEtcdDatabase } from "../../src/datadir/etcd-data.ts";
+import { clusterAfter, correctMembers, NO_CLUSTER } from "../../src/datadir/etcd/adopted-cluster.ts";
+import { checkAdoption } from "../../src/datadir/etcd/adoption-check.ts";
+import { hasEtcdDatabase } from "../../src/datadir/etcd/etcd-data.ts";
+import { v2StoreJson } from "../../src/datadir/etcd/v2-store.ts";
 import { rowsBesideKeys } from "../../src/datadir/restored-machine.ts";
-import { v2StoreJson } from "../../src/datadir/v2-store.ts";
 import { memberKey, revisionKey } from "../../storage/schema.ts";
 import { memberJson } from "../../storage/stored-json.ts";
 import type { EtcdRecord } from "../storage/etcd-log.ts";

@@ -1,7 +1,7 @@
 import { beforeEach, describe, expect, test } from "vitest";
 import { type Config, parseConfig } from "../../src/config/config.ts";
-import { findEtcdData } from "../../src/datadir/etcd-data.ts";
-import { refuseEtcdData } from "../../src/datadir/etcd-refusal.ts";
+import { findEtcdData } from "../../src/datadir/etcd/etcd-data.ts";
+import { refuseEtcdData } from "../../src/datadir/etcd/etcd-refusal.ts";
 import { MemoryDisk } from "../../storage/disk/memory-disk.ts";
 import { AUTH_ENABLED, CONSISTENT_INDEX, encodeUint64, revisionKey } from "../../storage/schema.ts";
 import { createWal } from "../../storage/wal/wal-log.ts";

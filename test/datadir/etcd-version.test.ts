@@ -1,7 +1,7 @@
 import { expect, test } from "vitest";
 import { ENTRY_NORMAL, type Entry } from "../../raft/types.ts";
 import { type Config, parseConfig } from "../../src/config/config.ts";
-import { refuseLowerVersion, refuseNewerCluster } from "../../src/datadir/etcd-version.ts";
+import { refuseLowerVersion, refuseNewerCluster } from "../../src/datadir/etcd/etcd-version.ts";
 import type { Command } from "../../src/state/command.ts";
 import { encodeCommand } from "../../src/state/entry.ts";
 

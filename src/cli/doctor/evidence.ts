@@ -1,5 +1,5 @@
 /** What the rules judge. Everything here is pure. */
-import { quoted } from "../../datadir/etcd-refusal.ts";
+import { quoted } from "../../datadir/etcd/etcd-refusal.ts";
 import type { Backups } from "./backups.ts";
 import type { Problem } from "./diagnosis.ts";
 import type { DoctorOptions } from "./options.ts";

@@ -24,7 +24,7 @@ import { hexId } from "../../api/ids.ts";
 import { type Config, requestTimeoutMs } from "../../config/config.ts";
 import { ConfigError } from "../../config/flag-values.ts";
 import { incomingDirOf, isDamage, replaceData } from "../../datadir/damaged-data.ts";
-import { refuseEtcdData } from "../../datadir/etcd-refusal.ts";
+import { refuseEtcdData } from "../../datadir/etcd/etcd-refusal.ts";
 import { contentOf, objectionTo, type StoreContent } from "../../datadir/fuller-store.ts";
 import type { JoinDeps } from "../../datadir/join.ts";
 import { checkRowsBesideKeys, rowsBesideKeys } from "../../datadir/restored-machine.ts";

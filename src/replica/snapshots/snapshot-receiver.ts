@@ -3,7 +3,7 @@ import type { BoltReader } from "../../../storage/bbolt/reader.ts";
 import { openBolt } from "../../../storage/bbolt/reader.ts";
 import type { Disk, DiskFile } from "../../../storage/disk/disk.ts";
 import { hexId } from "../../api/ids.ts";
-import { correctMembers } from "../../datadir/adopted-cluster.ts";
+import { correctMembers } from "../../datadir/etcd/adopted-cluster.ts";
 import { dropUntaken, nameState, stateFiles } from "../../datadir/state-files.ts";
 import { adoptStore, isOfFile, pointOfFile, StoreFileError } from "../../datadir/store-file.ts";
 import { type SnapshotMessage, SnapshotRefusedError } from "../../peer/transport.ts";

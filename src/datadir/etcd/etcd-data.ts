@@ -10,12 +10,12 @@
  * Quorate start on the data of an etcd.
  */
 
-import { BoltError } from "../../storage/bbolt/format.ts";
-import { openBolt } from "../../storage/bbolt/reader.ts";
-import type { Disk } from "../../storage/disk/disk.ts";
-import { isError } from "../../storage/is-error.ts";
-import { AUTH_ENABLED, CONSISTENT_INDEX, decodeUint64, successor } from "../../storage/schema.ts";
-import { type LogOrigin, originOfLog } from "../../storage/wal/wal-origin.ts";
+import { BoltError } from "../../../storage/bbolt/format.ts";
+import { openBolt } from "../../../storage/bbolt/reader.ts";
+import type { Disk } from "../../../storage/disk/disk.ts";
+import { isError } from "../../../storage/is-error.ts";
+import { AUTH_ENABLED, CONSISTENT_INDEX, decodeUint64, successor } from "../../../storage/schema.ts";
+import { type LogOrigin, originOfLog } from "../../../storage/wal/wal-origin.ts";
 
 /**
  * A file in the directory of an adopted member. The first segments of its log are from etcd. So without this file, a member

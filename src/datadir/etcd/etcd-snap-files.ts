@@ -6,13 +6,13 @@
  *   was received. If it was killed before that, the file is still there.
  */
 import { posix } from "node:path";
-import { DecodeError, decode } from "../../proto/codec.ts";
-import * as raftpb from "../../proto/generated/raftpb.ts";
-import * as snappb from "../../proto/generated/snappb.ts";
-import type { ConfState } from "../../raft/types.ts";
-import { crc32c } from "../../storage/crc32c.ts";
-import type { Disk } from "../../storage/disk/disk.ts";
-import type { LogPoint } from "../../storage/wal/wal.ts";
+import { DecodeError, decode } from "../../../proto/codec.ts";
+import * as raftpb from "../../../proto/generated/raftpb.ts";
+import * as snappb from "../../../proto/generated/snappb.ts";
+import type { ConfState } from "../../../raft/types.ts";
+import { crc32c } from "../../../storage/crc32c.ts";
+import type { Disk } from "../../../storage/disk/disk.ts";
+import type { LogPoint } from "../../../storage/wal/wal.ts";
 
 export interface EtcdSnapshot extends LogPoint {
   readonly confState: ConfState;

@@ -1,6 +1,6 @@
 /** Finds out whether Quorate can continue as the member of a stopped etcd. Changes nothing. */
-import { startRestore } from "../../storage/mvcc-walk.ts";
-import { slices } from "../../storage/row-slices.ts";
+import { startRestore } from "../../../storage/mvcc-walk.ts";
+import { slices } from "../../../storage/row-slices.ts";
 import { type AskPeer, oldMembers } from "./authorization-bugs.ts";
 import {
   type EtcdMember,

@@ -4,9 +4,9 @@
  * asked for theirs.
  */
 
-import { hexId } from "../api/ids.ts";
-import type { PeerResponse } from "../peer/transport.ts";
-import { PeerCallError } from "../peer/transport.ts";
+import { hexId } from "../../api/ids.ts";
+import type { PeerResponse } from "../../peer/transport.ts";
+import { PeerCallError } from "../../peer/transport.ts";
 import type { EtcdMember } from "./etcd-member.ts";
 
 export type AskPeer = (url: string, path: string, timeoutMs: number) => Promise<PeerResponse>;

@@ -2,9 +2,9 @@
  * The error of a member that finds the data of an etcd in its directories. It names the command that imports the data.
  */
 import { resolve } from "node:path";
-import type { Disk } from "../../storage/disk/disk.ts";
-import type { Config } from "../config/config.ts";
-import { ConfigError } from "../config/flag-values.ts";
+import type { Disk } from "../../../storage/disk/disk.ts";
+import type { Config } from "../../config/config.ts";
+import { ConfigError } from "../../config/flag-values.ts";
 import { type EtcdData, findEtcdData } from "./etcd-data.ts";
 
 const DEFAULT_TOKEN = "etcd-cluster";

@@ -14,24 +14,24 @@
  * After a crash between 4 and 5, etcd may have run on the directory. Then its database is ahead of `state`, and only step 5
  * remains.
  */
-import type { SnapshotMetadata } from "../../raft/types.ts";
-import type { Backend } from "../../storage/backend.ts";
-import type { Disk } from "../../storage/disk/disk.ts";
-import { segmentsAmong } from "../../storage/wal/wal-segment.ts";
-import { addStartSegment } from "../../storage/wal/wal-start-segment.ts";
-import { hexId } from "../api/ids.ts";
-import type { Config } from "../config/config.ts";
-import { PeerCallError } from "../peer/transport.ts";
-import type { Logger } from "../platform/log.ts";
-import { storedPoint } from "../state/open-machine.ts";
-import { UnknownCommandError } from "../state/unknown-command.ts";
-import { type BootDeps, bootstrap } from "./bootstrap.ts";
+import type { SnapshotMetadata } from "../../../raft/types.ts";
+import type { Backend } from "../../../storage/backend.ts";
+import type { Disk } from "../../../storage/disk/disk.ts";
+import { segmentsAmong } from "../../../storage/wal/wal-segment.ts";
+import { addStartSegment } from "../../../storage/wal/wal-start-segment.ts";
+import { hexId } from "../../api/ids.ts";
+import type { Config } from "../../config/config.ts";
+import { PeerCallError } from "../../peer/transport.ts";
+import type { Logger } from "../../platform/log.ts";
+import { storedPoint } from "../../state/open-machine.ts";
+import { UnknownCommandError } from "../../state/unknown-command.ts";
+import { type BootDeps, bootstrap } from "../bootstrap.ts";
+import type { MemberData } from "../member-data.ts";
+import { isUndecided, memberDirOf, stateFiles } from "../state-files.ts";
+import { OutgoingStore } from "../store-file.ts";
 import { findEtcdData, hasEtcdDatabase } from "./etcd-data.ts";
 import { refuseEtcdData } from "./etcd-refusal.ts";
-import type { MemberData } from "./member-data.ts";
 import { snapFileBytes, snapFileName } from "./snap-file.ts";
-import { isUndecided, memberDirOf, stateFiles } from "./state-files.ts";
-import { OutgoingStore } from "./store-file.ts";
 
 /** The old state store. Nothing reads it any more. */
 const ASIDE = "quorate-before-return";

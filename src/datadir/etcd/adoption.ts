@@ -14,27 +14,27 @@
  * committed, as after every start.
  */
 import { posix } from "node:path";
-import type { Backend, OnSlice } from "../../storage/backend.ts";
-import { openBolt } from "../../storage/bbolt/reader.ts";
-import type { Disk } from "../../storage/disk/disk.ts";
-import type { DiskUsage } from "../../storage/disk/disk-usage.ts";
-import type { MvccRestore } from "../../storage/mvcc/mvcc.ts";
-import { startRestore } from "../../storage/mvcc-walk.ts";
-import { encodeUint64, TERM } from "../../storage/schema.ts";
-import { hexId } from "../api/ids.ts";
-import type { Config } from "../config/config.ts";
-import { ConfigError } from "../config/flag-values.ts";
-import { checkHeap } from "../platform/heap-limit.ts";
-import type { Logger } from "../platform/log.ts";
+import type { Backend, OnSlice } from "../../../storage/backend.ts";
+import { openBolt } from "../../../storage/bbolt/reader.ts";
+import type { Disk } from "../../../storage/disk/disk.ts";
+import type { DiskUsage } from "../../../storage/disk/disk-usage.ts";
+import type { MvccRestore } from "../../../storage/mvcc/mvcc.ts";
+import { startRestore } from "../../../storage/mvcc-walk.ts";
+import { encodeUint64, TERM } from "../../../storage/schema.ts";
+import { hexId } from "../../api/ids.ts";
+import type { Config } from "../../config/config.ts";
+import { ConfigError } from "../../config/flag-values.ts";
+import { checkHeap } from "../../platform/heap-limit.ts";
+import type { Logger } from "../../platform/log.ts";
+import { timeLeft } from "../report-every.ts";
+import { checkRowsBesideKeys, rowsBesideKeys } from "../restored-machine.ts";
+import { dropUntaken, memberDirOf, replaceState, stateFiles } from "../state-files.ts";
 import { storeCluster } from "./adopted-cluster.ts";
 import { shortageOf, spaceFor } from "./adoption-check.ts";
 import { type AskPeer, oldMembers } from "./authorization-bugs.ts";
 import { ADOPTED_MARK, findEtcdData } from "./etcd-data.ts";
 import { type EtcdMember, ObstacleError, readEtcdMember, refuseChanged } from "./etcd-member.ts";
 import { refuseLowerVersion } from "./etcd-version.ts";
-import { timeLeft } from "./report-every.ts";
-import { checkRowsBesideKeys, rowsBesideKeys } from "./restored-machine.ts";
-import { dropUntaken, memberDirOf, replaceState, stateFiles } from "./state-files.ts";
 
 export interface AdoptionDeps {
   readonly disk: Disk;

@@ -6,13 +6,13 @@
  * also be ahead of the stored commit index, because etcd applies an entry before it stores that index.
  */
 import { resolve } from "node:path";
-import { assert } from "../../raft/assert.ts";
-import type { Entry } from "../../raft/types.ts";
-import { checkBolt } from "../../storage/bbolt/check.ts";
-import { BoltError } from "../../storage/bbolt/format.ts";
-import { type BoltReader, openBolt } from "../../storage/bbolt/reader.ts";
-import type { Disk } from "../../storage/disk/disk.ts";
-import type { DiskUsage } from "../../storage/disk/disk-usage.ts";
+import { assert } from "../../../raft/assert.ts";
+import type { Entry } from "../../../raft/types.ts";
+import { checkBolt } from "../../../storage/bbolt/check.ts";
+import { BoltError } from "../../../storage/bbolt/format.ts";
+import { type BoltReader, openBolt } from "../../../storage/bbolt/reader.ts";
+import type { Disk } from "../../../storage/disk/disk.ts";
+import type { DiskUsage } from "../../../storage/disk/disk-usage.ts";
 import {
   AUTH_ENABLED,
   CLUSTER_VERSION,
@@ -22,20 +22,20 @@ import {
   parseMemberKey,
   successor,
   TERM,
-} from "../../storage/schema.ts";
-import { parseMemberJson } from "../../storage/stored-json.ts";
-import type { LogPoint, WalMetadata } from "../../storage/wal/wal.ts";
-import { lookAtWal, mismatchOf, type WalLook } from "../../storage/wal/wal-look.ts";
-import type { LogContent } from "../../storage/wal/wal-replay.ts";
-import { hexId } from "../api/ids.ts";
-import { compareVersions, NEWEST_ETCD_VERSION } from "../api/versions.ts";
-import { isKeyValueEntry, isKnownCommand } from "../state/entry.ts";
-import type { Cluster } from "../state/machine.ts";
-import { UnknownCommandError } from "../state/unknown-command.ts";
+} from "../../../storage/schema.ts";
+import { parseMemberJson } from "../../../storage/stored-json.ts";
+import type { LogPoint, WalMetadata } from "../../../storage/wal/wal.ts";
+import { lookAtWal, mismatchOf, type WalLook } from "../../../storage/wal/wal-look.ts";
+import type { LogContent } from "../../../storage/wal/wal-replay.ts";
+import { hexId } from "../../api/ids.ts";
+import { compareVersions, NEWEST_ETCD_VERSION } from "../../api/versions.ts";
+import { isKeyValueEntry, isKnownCommand } from "../../state/entry.ts";
+import type { Cluster } from "../../state/machine.ts";
+import { UnknownCommandError } from "../../state/unknown-command.ts";
+import { type InspectedLog, logOf } from "../inspection.ts";
 import { clusterAfter, clusterOfSnapshot, type KnownCluster, NO_CLUSTER } from "./adopted-cluster.ts";
 import { findEtcdData } from "./etcd-data.ts";
 import { type EtcdSnapshot, readSnapFile, receivedDatabase, snapFilesIn } from "./etcd-snap-files.ts";
-import { type InspectedLog, logOf } from "./inspection.ts";
 import { parseV2Store } from "./v2-store.ts";
 
 export interface EtcdPlace {

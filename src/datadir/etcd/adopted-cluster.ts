@@ -5,16 +5,16 @@
  * database, where a member that was promoted can still be a learner, and a member that was removed can still be present.
  * etcd 3.7 takes them from the database.
  */
-import type { Entry } from "../../raft/types.ts";
-import type { Backend } from "../../storage/backend.ts";
-import { CLUSTER_VERSION, CONF_STATE, DOWNGRADE, memberKey, REMOVED_MEMBER } from "../../storage/schema.ts";
-import { scratchStore } from "../../storage/store/memory-store.ts";
-import { confStateJson, memberJson, parseMemberJson } from "../../storage/stored-json.ts";
-import { ClusterState } from "../state/cluster.ts";
-import { decodeCommand, decodeConfChange } from "../state/entry.ts";
-import type { Cluster, ClusterMember } from "../state/machine.ts";
+import type { Entry } from "../../../raft/types.ts";
+import type { Backend } from "../../../storage/backend.ts";
+import { CLUSTER_VERSION, CONF_STATE, DOWNGRADE, memberKey, REMOVED_MEMBER } from "../../../storage/schema.ts";
+import { scratchStore } from "../../../storage/store/memory-store.ts";
+import { confStateJson, memberJson, parseMemberJson } from "../../../storage/stored-json.ts";
+import { ClusterState } from "../../state/cluster.ts";
+import { decodeCommand, decodeConfChange } from "../../state/entry.ts";
+import type { Cluster, ClusterMember } from "../../state/machine.ts";
+import { rowsBesideKeys } from "../restored-machine.ts";
 import type { EtcdSnapshot } from "./etcd-snap-files.ts";
-import { rowsBesideKeys } from "./restored-machine.ts";
 import { parseV2Store } from "./v2-store.ts";
 
 /** The members at one entry of the log. */

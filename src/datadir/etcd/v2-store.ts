@@ -1,6 +1,6 @@
-import { memberKey, parseMemberKey } from "../../storage/schema.ts";
-import { type MemberRecord, stringOf, stringsOf } from "../../storage/stored-json.ts";
-import type { Cluster } from "../state/machine.ts";
+import { memberKey, parseMemberKey } from "../../../storage/schema.ts";
+import { type MemberRecord, stringOf, stringsOf } from "../../../storage/stored-json.ts";
+import type { Cluster } from "../../state/machine.ts";
 
 const NEVER = "0001-01-01T00:00:00Z";
 const EVENT_CAPACITY = 1000;

@@ -1,9 +1,9 @@
-import { ENTRY_NORMAL, type Entry } from "../../raft/types.ts";
-import { compareVersions, NEWEST_ETCD_VERSION } from "../api/versions.ts";
-import type { Config } from "../config/config.ts";
-import { ConfigError } from "../config/flag-values.ts";
-import { decodeCommand } from "../state/entry.ts";
-import type { Cluster } from "../state/machine.ts";
+import { ENTRY_NORMAL, type Entry } from "../../../raft/types.ts";
+import { compareVersions, NEWEST_ETCD_VERSION } from "../../api/versions.ts";
+import type { Config } from "../../config/config.ts";
+import { ConfigError } from "../../config/flag-values.ts";
+import { decodeCommand } from "../../state/entry.ts";
+import type { Cluster } from "../../state/machine.ts";
 
 type ClusterVersion = Pick<Cluster, "version" | "downgrade">;
 
