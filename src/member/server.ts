@@ -7,7 +7,7 @@ import type { Waiter } from "../api/waiter.ts";
 import type { DatabaseFile } from "../replica/snapshots/databases.ts";
 import type { Command } from "../state/command.ts";
 import type { ApplyResult, StateMachine } from "../state/machine.ts";
-import type { WatchHub } from "../watch/hub.ts";
+import type { WatchHub } from "../watch/watch-hub.ts";
 import type { AccessControl } from "./auth/access-control.ts";
 import type { Versions } from "./cluster/versions.ts";
 import type { Measurements } from "./measurements.ts";

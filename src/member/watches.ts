@@ -2,8 +2,7 @@ import type { Mvcc } from "../../storage/mvcc/mvcc.ts";
 import type { Env } from "../platform/env.ts";
 import type { Part } from "../replica/part.ts";
 import type { Applied } from "../state/machine.ts";
-import type { WatchHub } from "../watch/hub.ts";
-import { createWatchHub, type WatchLimits } from "../watch/watch-hub.ts";
+import { WatchHub, type WatchLimits } from "../watch/watch-hub.ts";
 
 export interface WatchesDeps {
   readonly env: Env;
@@ -21,7 +20,7 @@ export class Watches implements Part {
 
   constructor(deps: WatchesDeps) {
     this.#deps = deps;
-    this.hub = createWatchHub(deps.mvcc, deps.limits, () => this.#catchUp());
+    this.hub = new WatchHub(deps.mvcc, deps.limits, () => this.#catchUp());
   }
 
   applied({ events, revision, auth }: Applied): void {

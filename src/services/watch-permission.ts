@@ -1,7 +1,7 @@
 import { ApiError, statusText } from "../api/errors.ts";
 import type { CallContext } from "../api/rpc.ts";
 import type { Server } from "../member/server.ts";
-import type { WatchRefusal } from "../watch/hub.ts";
+import type { WatchRefusal } from "../watch/stream.ts";
 
 /**
  * Decides whether the client may watch a range. A new watch needs a valid token. A running watch continues when the

@@ -1,11 +1,16 @@
 import type { ResponseHeader, WatchResponse } from "../../proto/generated/etcdserverpb.ts";
 import type { EventBatch, Selection } from "./batches.ts";
-import type { WatchRefusal } from "./hub.ts";
 import { eventResponse } from "./responses.ts";
 
 /** The defined numbers of EventFilter. Other numbers in a create request are ignored. */
 export const NO_PUT = 0;
 export const NO_DELETE = 1;
+
+/**
+ * Returns why the client of a stream may not watch a range, or undefined if it may. Called for each new watch, and again by
+ * `recheck` for running ones.
+ */
+export type WatchRefusal = (key: string, rangeEnd: string, isRunning: boolean) => string | undefined;
 
 /**
  * One watch of one stream. Its states:
@@ -43,7 +48,7 @@ export interface Backlog {
   /** All watch this single key, whose events are found in the index. Undefined for all other watchers. */
   readonly key: string | undefined;
   readonly watchers: Set<Watcher>;
-  /** Whether the next slice starts at the watcher that is furthest behind. */
+  /** Whether the last slice started at the watcher that is furthest behind. */
   sweep: boolean;
 }
 
@@ -58,7 +63,7 @@ const RESPONSE_OVERHEAD_BYTES = 256;
 /** Queued bytes of all streams together. While they exceed `maxBytes`, each stream may hold only its equal share. */
 export interface QueueBudget {
   queuedBytes: number;
-  /** Only counted, not limited. */
+  /** Events in the queues, and events taken from them since the start. Only counted, not limited. */
   queuedEvents: number;
   takenEvents: number;
   streams: number;

@@ -3,7 +3,6 @@ import { assert, fail } from "../../raft/assert.ts";
 import type { KeyEvent, Mvcc } from "../../storage/mvcc/mvcc.ts";
 import { errors } from "../api/errors.ts";
 import { collect, collectOne, type EventBatch } from "./batches.ts";
-import type { WatchHub, WatchRefusal, WatchStream } from "./hub.ts";
 import { type KeyRange, RangeSet, rangeEndOf, watchedRange } from "./range-set.ts";
 import {
   canceledResponse,
@@ -27,6 +26,7 @@ import {
   type StreamLimits,
   StreamState,
   type Watcher,
+  type WatchRefusal,
 } from "./stream.ts";
 
 /** The part of the store that the hub needs. After a snapshot was installed, it must read the new store. */
@@ -50,12 +50,25 @@ export interface WatchLimits extends StreamLimits {
   readonly fragmentBytes: number;
 }
 
-/**
- * The hub calls `onWork` when `catchUp` gets something to do, at the start or after `catchUp` returned false. `onWork`
- * must only schedule calls of `catchUp`, until it returns false.
- */
-export function createWatchHub(source: WatchSource, limits: WatchLimits, onWork: () => void): WatchHub {
-  return new Hub(source, limits, onWork);
+export interface WatchStream {
+  create(request: WatchCreateRequest): void;
+  cancel(watchId: bigint): void;
+  /**
+   * Queues a progress response behind the events, if every live watch of the stream has started and caught up, and the
+   * stream has room. Otherwise there is no response, and the client has to ask again.
+   */
+  requestProgress(): void;
+  /**
+   * Returns the next responses in order, about `maxBytes` of them. Their headers contain only the revision, which is 0
+   * where etcd sends none.
+   */
+  take(maxBytes: number): readonly WatchResponse[];
+  /**
+   * The number of queued responses to create and cancel requests. The hub does not limit them, so the caller must stop
+   * reading requests.
+   */
+  readonly queuedReplies: number;
+  close(): void;
 }
 
 /** Watchers that are considered for one slice of history. Others of the same backlog follow when these have moved on. */
@@ -74,13 +87,20 @@ type Admission =
   | { readonly kind: "refused"; readonly reason: string };
 
 /**
- * Keeps this invariant for each live watcher W and each revision r that W should see: r is queued on W's stream, or was
- * taken, if and only if r <= #current and (W is synced or r < W.next).
+ * All watchers of this member. The code is pure and synchronous. The driver passes the events of applied entries to
+ * `publish` and calls `catchUp` for history, and services read the responses of their stream with `take`.
+ *
+ * A synced watcher gets events as they are applied. An unsynced watcher reads history in bounded slices until it has
+ * caught up. When a stream holds more than its limit, its watchers become unsynced. They then hold no events in memory,
+ * only the revision at which they continue.
+ *
+ * The hub keeps this invariant for each live watcher W and each revision r that W should see: r is queued on W's
+ * stream, or was taken, if and only if r <= #current and (W is synced or r < W.next).
  *
  * `publish` and each slice of `catchUp` advance W by whole revisions, and only when they queue the events. So no event
  * is lost or sent twice, and no revision is split, whenever a stream blocks.
  */
-class Hub implements WatchHub {
+export class WatchHub {
   readonly #source: WatchSource;
   readonly #limits: WatchLimits;
   readonly #onWork: () => void;
@@ -100,6 +120,7 @@ class Hub implements WatchHub {
   #armed = false;
   #servesKeys = false;
 
+  /** `onWork` must only schedule calls of `catchUp`, until it returns false. It is called when there is work again. */
   constructor(source: WatchSource, limits: WatchLimits, onWork: () => void) {
     this.#source = source;
     this.#limits = limits;
@@ -128,6 +149,7 @@ class Hub implements WatchHub {
     return this.#unsynced;
   }
 
+  /** `wake` is called when a response is queued on an empty stream. It may schedule a call of `take`, but not make it. */
   openStream(wake: () => void, refusal: WatchRefusal = () => undefined): WatchStream {
     const stream = new StreamState(this.#limits, this.#budget, wake, refusal);
     this.#streams.add(stream);
@@ -144,6 +166,7 @@ class Hub implements WatchHub {
     };
   }
 
+  /** Publishes the events of one applied entry, which is one revision, in the order of their sub-revisions. */
   publish(revision: number, events: readonly KeyEvent[]): void {
     if (events.length === 0) return;
     if (revision !== this.#current + 1) fail(`revision ${revision} is published after ${this.#current}`);
@@ -165,6 +188,7 @@ class Hub implements WatchHub {
     this.#arm();
   }
 
+  /** Serves unsynced watchers from one bounded slice of history. Returns whether there is more to do. */
   catchUp(): boolean {
     const { sliceRevisions, sliceBytes, sliceWatchers } = this.#limits;
     const budget: SliceBudget = { revisions: sliceRevisions, bytes: sliceBytes, watchers: sliceWatchers };
@@ -192,11 +216,13 @@ class Hub implements WatchHub {
   }
 
   #serveBacklog(backlog: Backlog, budget: SliceBudget): void {
-    const lead = this.#chooseLead(backlog);
+    backlog.sweep = !backlog.sweep;
+    const lead = chooseLead(this.#pruneBacklog(backlog), backlog.sweep);
     if (lead === undefined) budget.watchers--;
     else this.#serveSlice(lead, backlog, budget);
   }
 
+  /** Ends the watches that are no longer permitted. Called when permissions have changed. */
   recheck(): void {
     for (const stream of this.#streams) {
       for (const watcher of stream.watchers.values()) {
@@ -209,6 +235,7 @@ class Hub implements WatchHub {
     }
   }
 
+  /** Queues a progress notification for each synced watcher that requested them and had no event since the last call. */
   notifyProgress(): void {
     for (const watcher of this.#progressWatchers) {
       if (watcher.quiet && !watcher.notified && this.#isCurrent(watcher)) {
@@ -415,33 +442,21 @@ class Hub implements WatchHub {
   }
 
   /**
-   * Chooses the watcher at whose position the next slice of history starts. It alternates between the watcher that is
-   * furthest behind and the watcher that has waited longest.
-   *
-   * - Only the furthest behind: each revision is read about once for all watchers, because the slices move forward and
-   *   include the watchers that they pass. But one watcher far behind would delay all that need only the newest
-   *   revisions.
-   * - Only the longest waiting: every watcher gets its turn, but history is read again for each position.
-   *
-   * Also ends watchers that were overtaken by a compaction, and parks watchers whose stream is blocked.
+   * Removes the candidates that this backlog cannot serve, and returns the others. A watcher is parked if its stream is
+   * blocked, ended if a compaction overtook it, and moved if it belongs to the backlog of ranges (see #backlogOf).
    */
-  #chooseLead(backlog: Backlog): Watcher | undefined {
+  #pruneBacklog(backlog: Backlog): Watcher[] {
     const { compactRevision } = this.#source;
+    const ready: Watcher[] = [];
     let candidates = 0;
-    let first: Watcher | undefined;
-    let furthest: Watcher | undefined;
     for (const watcher of backlog.watchers) {
       if (candidates++ === MAX_CANDIDATES) break;
       if (watcher.stream.blocked) this.#park(watcher);
       else if (watcher.next < compactRevision) this.#kill(watcher);
       else if (watcher.next === compactRevision && backlog.key !== undefined) this.#addReady(watcher);
-      else {
-        first ??= watcher;
-        if (furthest === undefined || watcher.next < furthest.next) furthest = watcher;
-      }
+      else ready.push(watcher);
     }
-    backlog.sweep = !backlog.sweep;
-    return backlog.sweep ? furthest : first;
+    return ready;
   }
 
   #park(watcher: Watcher): void {
@@ -490,4 +505,17 @@ class Hub implements WatchHub {
     this.#unsynced--;
     this.#synced.add(watcher);
   }
+}
+
+/**
+ * Chooses the watcher at whose position the next slice of history starts: in a sweep the one that is furthest behind,
+ * otherwise the one that has waited longest. A backlog alternates between them, because each rule alone has a flaw:
+ *
+ * - Furthest behind: each revision is read about once for all watchers, because the slices move forward and include the
+ *   watchers that they pass. But one watcher far behind would delay all that need only the newest revisions.
+ * - Longest waiting: every watcher gets its turn, but history is read again for each position.
+ */
+function chooseLead(ready: readonly Watcher[], sweep: boolean): Watcher | undefined {
+  if (!sweep || ready.length === 0) return ready[0];
+  return ready.reduce((furthest, watcher) => (watcher.next < furthest.next ? watcher : furthest));
 }

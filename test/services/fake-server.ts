@@ -9,7 +9,7 @@ import type { Server } from "../../src/member/server.ts";
 import type { MemberStatus } from "../../src/member/status.ts";
 import type { Command } from "../../src/state/command.ts";
 import type { ClusterMember, StateMachine } from "../../src/state/machine.ts";
-import type { WatchHub } from "../../src/watch/hub.ts";
+import type { WatchHub } from "../../src/watch/watch-hub.ts";
 import { mvccValues } from "../../storage/mvcc-values.ts";
 import { answerOf } from "../answer-of.ts";
 import { Session } from "../state/harness.ts";

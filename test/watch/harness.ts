@@ -3,8 +3,7 @@ import { WatchCreateRequest, WatchResponse } from "../../proto/generated/etcdser
 import { Event, KeyValue } from "../../proto/generated/mvccpb.ts";
 import { DEFAULT_LIMITS } from "../../src/config/limits.ts";
 import { watchLimits } from "../../src/member/watch-limits.ts";
-import type { WatchHub, WatchStream } from "../../src/watch/hub.ts";
-import { createWatchHub, type WatchLimits, type WatchSource } from "../../src/watch/watch-hub.ts";
+import { WatchHub, type WatchLimits, type WatchSource, type WatchStream } from "../../src/watch/watch-hub.ts";
 import type { Mvcc } from "../../storage/mvcc/mvcc.ts";
 import { createMvccRestore } from "../../storage/mvcc/restore.ts";
 import { createMemoryBackend } from "../storage/memory-backend.ts";
@@ -29,7 +28,7 @@ export function createBench(
   watched: (store: Mvcc) => WatchSource = (store) => store,
 ): Bench {
   const store = createMvccRestore(createMemoryBackend()).finish().mvcc;
-  const hub = createWatchHub(
+  const hub = new WatchHub(
     watched(store),
     { ...watchLimits(DEFAULT_LIMITS, 1_572_864), ...changed },
     () => bench.workCalls++,
