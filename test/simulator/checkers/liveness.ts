@@ -102,7 +102,7 @@ export function checkProgress(history: History, truth: Truth): Verdict {
     if (request.kind === "compact" && request.physical) continue;
     if (upheavals.some((other) => overlap(operation, other))) continue;
     if (waitedForARevoke(history, truth, operation)) continue;
-    if (endedWithItsStream(history, operation, recovered.seq)) continue;
+    if (endedWithItsStream(history, operation)) continue;
     findings.report(
       `client ${client} asked member ${member} for ${request.kind} at ${invoked.at}, long after faults had ended: ${outcome.reason}`,
       invoked.at,
@@ -138,22 +138,16 @@ function waitedForARevoke({ facts }: History, { leases }: Truth, { request, invo
   );
 }
 
-/**
- * Whether the keep-alive was on the same stream as an older one that began during the faults. When the older one was not
- * answered in time, its error ended the stream.
- */
-function endedWithItsStream(
-  history: History,
-  { request, returned, client, member }: Operation,
-  since: number,
-): boolean {
+/** Whether the error of an older keep-alive, which is judged by itself, ended the stream of this one. */
+function endedWithItsStream(history: History, { request, invoked, returned, client, member }: Operation): boolean {
   if (request.kind !== "leaseKeepAlive" || returned === undefined) return false;
   return history.operations.some(
     (other) =>
       other.request.kind === "leaseKeepAlive" &&
       other.client === client &&
       other.member === member &&
-      other.invoked.seq < since &&
+      other.invoked.seq < invoked.seq &&
+      other.outcome.kind === "unknown" &&
       other.returned?.at === returned.at,
   );
 }
