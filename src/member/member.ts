@@ -36,6 +36,12 @@ import { Upkeep } from "./upkeep/upkeep.ts";
 import { watchLimits } from "./watch-limits.ts";
 import { Watches } from "./watches.ts";
 
+/**
+ * A former leader keeps running this long. Its clients get the responses to requests that waited for the transfer, and the other
+ * members need not handle its closed connections while they commit the first entries of the new term.
+ */
+const AFTER_HANDOVER_MS = 100;
+
 export interface MemberDeps {
   readonly env: Env;
   /** The clock of leases, simple tokens and automatic compaction, which tests move forward. The default is `env`. */
@@ -175,7 +181,9 @@ function run(config: Config, { env, log, observer }: MemberDeps, parts: MemberPa
     expireLeases: () => leases.clock.expire(),
     handOver: async () => {
       upkeep.stopCompacting();
+      if (!replica.isLeader) return;
       await cluster.leadership.handOver("before stopping");
+      if (!replica.isLeader) await new Promise<void>((resolve) => void env.setTimer(resolve, AFTER_HANDOVER_MS));
     },
     stop: () => replica.stop(),
   };

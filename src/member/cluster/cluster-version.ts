@@ -23,6 +23,8 @@ export interface ClusterVersionDeps {
 
 /** The version of a new cluster if a member does not answer. */
 const UNDECIDED = "3.0.0";
+/** A new leader first serves the clients that have waited for it. */
+const FIRST_POLL_MS = 100;
 
 /**
  * Lets the leader set the cluster version, as X.Y.0, by the rules of etcd:
@@ -43,7 +45,8 @@ export class ClusterVersion {
 
   lead(): void {
     this.#leading = true;
-    this.#poll();
+    if (this.#deps.cluster.version === undefined) this.#poll();
+    else this.#timer = this.#deps.env.setTimer(() => this.#poll(), FIRST_POLL_MS);
   }
 
   stop(): void {
