@@ -1,4 +1,4 @@
-# Alert rules for Prometheus. They expect that the members are scraped as the job "quorate": see docs/operations.md.
+# Alert rules for Prometheus. They expect that the members are scraped as the job "quorate": see docs/monitor.md.
 # Each runbook_url is a page of the manual. Replace "docs/" by the address at which your team reads it.
 groups:
   - name: quorate
@@ -18,7 +18,7 @@ groups:
         annotations:
           summary: The member {{ $labels.instance }} does not answer.
           description: The cluster works without it as long as a majority of the members is left.
-          runbook_url: docs/operations.md#repair
+          runbook_url: docs/repair.md#repair-a-cluster
 
       - alert: QuorateMemberUnreachable
         expr: |
@@ -30,7 +30,7 @@ groups:
         annotations:
           summary: No other member reaches the member {{ $labels.name }} (id {{ $labels.Remote }}).
           description: Its process has ended, or the network between the members is broken.
-          runbook_url: docs/operations.md#repair
+          runbook_url: docs/repair.md#repair-a-cluster
 
       - alert: QuorateNoMajority
         expr: sum by (job) (up{job="quorate"}) <= count by (job) (up{job="quorate"}) / 2
@@ -40,7 +40,7 @@ groups:
         annotations:
           summary: Only {{ $value }} members answer, which is no majority.
           description: The cluster accepts no writes until more members are started.
-          runbook_url: docs/operations.md#find-out-why-there-is-no-leader
+          runbook_url: docs/repair.md#find-out-why-there-is-no-leader
 
       - alert: QuorateNoLeader
         expr: etcd_server_has_leader{job="quorate"} == 0
@@ -50,7 +50,7 @@ groups:
         annotations:
           summary: The member {{ $labels.instance }} knows no leader.
           description: It serves neither writes nor linearizable reads. It is cut off, or the cluster has no majority.
-          runbook_url: docs/operations.md#find-out-why-there-is-no-leader
+          runbook_url: docs/repair.md#find-out-why-there-is-no-leader
 
       - alert: QuorateManyLeaderChanges
         expr: increase(etcd_server_leader_changes_seen_total{job="quorate"}[15m]) >= 4
@@ -60,7 +60,7 @@ groups:
         annotations:
           summary: The leader has changed {{ $value | humanize }} times in 15 minutes.
           description: The usual reasons are a slow disk, a slow network, or a lack of CPU.
-          runbook_url: docs/operations.md#a-member-that-is-only-half-alive
+          runbook_url: docs/repair.md#a-member-that-is-only-half-alive
 
       - alert: QuorateMemberTooSlow
         expr: quorate_fit_to_lead{job="quorate"} == 0
@@ -70,7 +70,7 @@ groups:
         annotations:
           summary: The member {{ $labels.instance }} is too slow to lead.
           description: Its disk needs longer than an election timeout for a write, or it gets too little processor time.
-          runbook_url: docs/operations.md#a-member-that-is-only-half-alive
+          runbook_url: docs/repair.md#a-member-that-is-only-half-alive
 
       - alert: QuorateAlarm
         expr: |
@@ -81,7 +81,7 @@ groups:
         annotations:
           summary: The member {{ $labels.name }} (id {{ $labels.server_id }}) has raised the alarm {{ $labels.alarm_type }}.
           description: With NOSPACE, the cluster accepts no writes that need space. With CORRUPT, the member is damaged.
-          runbook_url: docs/operations.md#{{ if eq $labels.alarm_type "NOSPACE" }}disk-quota{{ else }}alarm-corrupt{{ end }}
+          runbook_url: docs/{{ if eq $labels.alarm_type "NOSPACE" }}capacity.md#disk-quota{{ else }}repair.md#alarm-corrupt{{ end }}
 
       - alert: QuorateStoreAlmostFull
         expr: |
@@ -93,7 +93,7 @@ groups:
         annotations:
           summary: The state store of {{ $labels.instance }} takes {{ $value | humanizePercentage }} of its quota.
           description: Compact the history, delete keys, or raise --quota-backend-bytes on all members.
-          runbook_url: docs/operations.md#disk-quota
+          runbook_url: docs/capacity.md#disk-quota
 
       - alert: QuorateMemoryAlmostFull
         expr: quorate_state_heap_bytes{job="quorate"} / quorate_state_heap_quota_bytes{job="quorate"} > 0.8
@@ -103,7 +103,7 @@ groups:
         annotations:
           summary: The keys of {{ $labels.instance }} take {{ $value | humanizePercentage }} of the memory for them.
           description: At 100 %, the cluster accepts no writes. Delete keys, or raise --max-old-space-size.
-          runbook_url: docs/operations.md#memory
+          runbook_url: docs/capacity.md#memory
 
       - alert: QuorateSlowDisk
         expr: |
@@ -114,7 +114,7 @@ groups:
         annotations:
           summary: One write in a hundred to the log of {{ $labels.instance }} takes {{ $value | humanizeDuration }}.
           description: Every write of a client waits for the log of a majority.
-          runbook_url: docs/operations.md#sizing
+          runbook_url: docs/capacity.md#sizing
 
       - alert: QuorateSlowNetwork
         expr: |
@@ -127,7 +127,7 @@ groups:
           severity: warning
         annotations:
           summary: The member {{ $labels.name }} answers {{ $labels.instance }} only after {{ $value | humanizeDuration }}.
-          runbook_url: docs/operations.md#run-a-cluster-on-several-machines
+          runbook_url: docs/run.md#run-a-cluster-on-several-machines
 
       - alert: QuorateBehind
         expr: |
@@ -138,7 +138,7 @@ groups:
         annotations:
           summary: The member {{ $labels.instance }} has not applied {{ $value }} committed entries.
           description: It cannot keep up with the writes.
-          runbook_url: docs/operations.md#sizing
+          runbook_url: docs/capacity.md#sizing
 
       - alert: QuorateBusy
         expr: rate(quorate_event_loop_busy_seconds_total{job="quorate"}[5m]) > 0.95
@@ -148,7 +148,7 @@ groups:
         annotations:
           summary: The member {{ $labels.instance }} uses all of its CPU core.
           description: A member handles all requests on one core. Further requests wait.
-          runbook_url: docs/operations.md#profiles
+          runbook_url: docs/monitor.md#profiles
 
       - alert: QuorateFailedCalls
         expr: |
@@ -160,7 +160,7 @@ groups:
           severity: warning
         annotations:
           summary: "{{ $value | humanizePercentage }} of the {{ $labels.grpc_method }} calls to {{ $labels.instance }} fail."
-          runbook_url: docs/operations.md#logs
+          runbook_url: docs/monitor.md#logs
 
       - alert: QuorateFewOpenFilesLeft
         expr: process_open_fds{job="quorate"} / process_max_fds{job="quorate"} > 0.8
@@ -170,7 +170,7 @@ groups:
         annotations:
           summary: The process of {{ $labels.instance }} has {{ $value | humanizePercentage }} of its files open.
           description: Raise its limit (ulimit -n), or look for clients that open many connections.
-          runbook_url: docs/operations.md#connections
+          runbook_url: docs/capacity.md#connections
 
       - alert: QuorateCertificateExpires
         expr: quorate_certificate_expiry_timestamp_seconds{job="quorate"} - time() < 14 * 86400
@@ -180,7 +180,7 @@ groups:
         annotations:
           summary: The certificate {{ $labels.file }} of {{ $labels.instance }} expires in {{ $value | humanizeDuration }}.
           description: New connections will then fail. Replace the file of --{{ $labels.flag }}; no restart is needed.
-          runbook_url: docs/operations.md#serve-clients-over-tls
+          runbook_url: docs/secure.md#serve-clients-over-tls
 
       # Fires only in clusters that were backed up in the last two weeks.
       - alert: QuorateOldBackup
@@ -190,4 +190,4 @@ groups:
         annotations:
           summary: The last backup is {{ $value | humanizeDuration }} old.
           description: The job that makes backups fails, or does not run.
-          runbook_url: docs/operations.md#back-up
+          runbook_url: docs/backup.md#back-up

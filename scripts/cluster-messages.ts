@@ -66,7 +66,7 @@ export function failedMessage(
 function adviceFor(error: string, logFile: string): string {
   if (isFullDisk(error)) return "The disk is full. Free some space, then restart the cluster.";
   if (error.includes("EADDRINUSE")) return "Stop the program that uses this port, then restart the cluster.";
-  return `See ${logFile}, and "Repair" in docs/operations.md.`;
+  return `See ${logFile}, and docs/repair.md.`;
 }
 
 const isFullDisk = (error: string): boolean => /ENOSPC|no space left/i.test(error);

@@ -38,6 +38,8 @@ const BLOCKS: Readonly<Record<string, string>> = {
   "ETCDCTL_ENDPOINTS=https://127.0.0.1:2379 etcdctl --cacert ca.crt --cert root.crt --key root.key endpoint status":
     "test/e2e/no-majority.long.test.ts",
   "bin/quorate --adopt-etcd --name infra1 --data-dir /var/lib/etcd \\": "test/e2e/adoption.long.test.ts",
+  "etcdutl snapshot restore backup.db --data-dir copy": "test/e2e/restored-growth.long.test.ts",
+  "etcdctl endpoint health --cluster": "test/e2e/adoption.long.test.ts",
   "bin/quorate adopt --back data/quorate1": "test/e2e/returned-members.long.test.ts",
   "etcdctl put /_etcd/registry/my-cluster/_config/size 3": "test/e2e/discovery.long.test.ts",
   'curl http://127.0.0.1:2379/v3/kv/put --data \'{"key": "Zm9v", "value": "YmFy"}\'': "test/e2e/gateway.test.ts",
@@ -118,11 +120,13 @@ test("links between Markdown pages lead to a file and a heading that exist", () 
 });
 
 test("each alert names a section of the manual", () => {
-  const anchors = anchorsOf(readFileSync(join(root, "docs/operations.md"), "utf8"));
   const [, ...alerts] = readFileSync(join(root, "monitoring/alerts.yml"), "utf8").split("- alert: ");
   for (const alert of alerts) {
-    const [, link = "none"] = /runbook_url: docs\/operations\.md#(.+)/.exec(alert) ?? [];
-    for (const anchor of link.split(/\{\{.*?\}\}/).filter(Boolean)) expect(anchors, alert).toContain(anchor);
+    const [, link = "none"] = /runbook_url: docs\/(.+)/.exec(alert) ?? [];
+    for (const choice of link.split(/\{\{.*?\}\}/).filter(Boolean)) {
+      const [page = "", anchor] = choice.split("#");
+      expect(anchorsOf(readFileSync(join(root, "docs", page), "utf8")), alert).toContain(anchor);
+    }
   }
 });
 

@@ -203,7 +203,7 @@ describe.skipIf(!hasEngine)("the cluster of docker-compose.yml", () => {
     for (const member of cluster.members) await disturb("recreated", [member], (each) => each.recreate());
   }, 300_000);
 
-  test("a member that lost its volume is refused, and is replaced by a new one, as in docs/operations.md", async () => {
+  test("a member that lost its volume is refused, and is replaced by a new one, as in docs/change.md", async () => {
     const lost = cluster.members[1] as ContainerMember;
     const volume = `${cluster.project}_data2`;
     await cluster.compose("rm", "--stop", "--force", lost.name);

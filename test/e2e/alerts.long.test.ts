@@ -84,7 +84,7 @@ describe.skipIf(!hasPrometheus)("Prometheus with the project's own rules", () =>
     await expect(fill()).rejects.toThrow("database space exceeded");
     await fires("QuorateAlarm", "QuorateStoreAlmostFull");
     const [annotations] = await prometheus.annotationsOf("QuorateAlarm");
-    expect(annotations).toMatchObject({ runbook_url: "docs/operations.md#disk-quota" });
+    expect(annotations).toMatchObject({ runbook_url: "docs/capacity.md#disk-quota" });
     const [, name, id] = /^The member (m\d) \(id (\w+)\) has/.exec(annotations?.["summary"] ?? "") ?? [];
     const { stdout } = await run(quorate, ["alarm", "list", "--names", `--endpoints=${cluster.endpoints}`, ...patient]);
     expect(stdout).toMatch(new RegExp(`│ NOSPACE │ +${name} │ +${id} │`));

@@ -5,7 +5,12 @@ import { root } from "./cluster.ts";
 import { run } from "./etcdctl.ts";
 
 /** The pages of the manual for users. */
-export const PAGES = ["README.md", "docs/install.md", "docs/operations.md", "docs/flags.md"] as const;
+export const PAGES = [
+  "README.md",
+  ..."install operations run from-etcd secure change capacity backup monitor repair flags"
+    .split(" ")
+    .map((name) => `docs/${name}.md`),
+];
 
 export interface Block {
   readonly page: string;

@@ -19,7 +19,7 @@ test.each([
   ],
   [
     { code: null, signal: "SIGABRT", error: "" } as const,
-    '!quorate2 crashed (SIGABRT)!\nSee dir/quorate2.log, and "Repair" in docs/operations.md.',
+    "!quorate2 crashed (SIGABRT)!\nSee dir/quorate2.log, and docs/repair.md.",
   ],
 ])("the end of a member is explained with what to do: %o", (end, message) => {
   expect(failedMessage(member, end, STYLE)).toBe(message);

@@ -24,7 +24,7 @@ export interface Problem {
   readonly nextStep: string;
   /** A line for a POSIX shell. */
   readonly command?: string;
-  /** A file in docs/ and its anchor, such as "operations.md#disk-quota". */
+  /** A file in docs/ and its anchor, such as "capacity.md#disk-quota". */
   readonly manual: string;
   /** Names. */
   readonly members: readonly string[];

@@ -146,7 +146,7 @@ test("NOSPACE for a lack of memory points to the memory, and is one problem", ()
   const measured = { quorate: { ...QUORATE, heap: 1e9 } };
   const errors = ["etcdserver: out of memory, not of disk space"];
   const { problems } = diagnose({ all: { alarms: [{ type: "NOSPACE", memberId: "b" }], errors, measured } });
-  expect(problems).toMatchObject([{ kind: "alarm-nospace", manual: "operations.md#memory", members: ["m2"] }]);
+  expect(problems).toMatchObject([{ kind: "alarm-nospace", manual: "capacity.md#memory", members: ["m2"] }]);
   expect(kindsOf(diagnose({ all: { measured } }))).toEqual(["memory-nearly-full"]);
 });
 
@@ -221,7 +221,7 @@ test("members tell that backups are missing only if none of them has restarted m
 test("the same certificate on all members is one problem", () => {
   const certificates = [{ what: "the certificate in /ca.crt (--peer-trusted-ca-file)", endsAt: NOW + 120 * HOUR_MS }];
   expect(diagnose({ all: { measured: { quorate: { ...QUORATE, certificates } } } }).problems).toMatchObject([
-    { title: "A certificate of m1, m2 and m3 ends in 5 days", manual: "operations.md#use-tls-between-members" },
+    { title: "A certificate of m1, m2 and m3 ends in 5 days", manual: "secure.md#use-tls-between-members" },
   ]);
 });
 

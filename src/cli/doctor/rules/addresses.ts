@@ -6,19 +6,19 @@ import type { Evidence, Rule } from "../evidence.ts";
 import type { Failure, FailureKind, Look } from "../look.ts";
 import { listed, timeText } from "../wording.ts";
 
-const TLS = "operations.md#serve-clients-over-tls";
-const START = "operations.md#run-a-cluster-on-several-machines";
+const TLS = "secure.md#serve-clients-over-tls";
+const START = "run.md#run-a-cluster-on-several-machines";
 
 const CAUSES: Readonly<Record<FailureKind, readonly [cause: string, nextStep: string, manual: string]>> = {
   refused: [
     "the connection is refused",
     "No program listens there. Start the member, or correct --endpoints. If it ends again, its log says why.",
-    "operations.md#repair",
+    "repair.md#repair-a-cluster",
   ],
   timeout: [
     "there is no answer in time",
     "Check the machine, the firewall, and whether the process is paused or overloaded. A member that has just started answers only when it has found a majority, so start the others, too.",
-    "operations.md#find-out-why-there-is-no-leader",
+    "repair.md#find-out-why-there-is-no-leader",
   ],
   "no-route": ["there is no way to the address", "Check the machine, the routes, the firewall and the proxy.", START],
   "unknown-host": ["the host name is unknown", "Correct the name in --endpoints, or check the DNS.", START],
@@ -147,7 +147,7 @@ export const differentClusters: Rule = ({ survey }) => {
         "Clients with these endpoints write to one cluster and read from another, so their data seems to vanish.",
       nextStep:
         "Correct --endpoints. If these should be one cluster, members have started with empty disks and founded their own. Delete no data directory before you have compared the keys: the smaller cluster may have the only copy.",
-      manual: "operations.md#repair",
+      manual: "repair.md#repair-a-cluster",
       members: [],
     },
   ];
@@ -163,7 +163,7 @@ export const refusedLogin: Rule = ({ survey }) =>
           meaning: "Only the checks that need no login were made.",
           ifIgnored: "Problems that only a user can see stay hidden.",
           nextStep: "Correct --user and --password, or ETCDCTL_USER.",
-          manual: "operations.md#allow-only-certain-users",
+          manual: "secure.md#allow-only-certain-users",
           members: [],
         },
       ]
@@ -182,7 +182,7 @@ export const nothingChecked: Rule = ({ answering, survey }) => {
         meaning: "They tell nothing else without a login, and a login needs a leader.",
         ifIgnored: "Writes, linearizable reads and logins fail at these members.",
         nextStep: "Start the missing members, or repair the network. Do not restart a member that still answers.",
-        manual: "operations.md#find-out-why-there-is-no-leader",
+        manual: "repair.md#find-out-why-there-is-no-leader",
         members: [],
       },
     ];
@@ -195,7 +195,7 @@ export const nothingChecked: Rule = ({ answering, survey }) => {
       meaning: "Neither the status nor the metrics of any member can be read.",
       ifIgnored: "All problems of the cluster stay hidden.",
       nextStep: "Use --user, or name the addresses of /metrics with --metrics-urls.",
-      manual: "operations.md#ask-the-doctor",
+      manual: "monitor.md#ask-the-doctor",
       members: [],
     },
   ];

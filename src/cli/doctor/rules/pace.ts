@@ -4,7 +4,7 @@ import { type Answering, commandOf, type Evidence, isDisconnected, oldestWithin,
 import type { Measured } from "../vitals.ts";
 import { counted, MINUTE_MS, spanText } from "../wording.ts";
 
-const HALF_ALIVE = "operations.md#a-member-that-is-only-half-alive";
+const HALF_ALIVE = "repair.md#a-member-that-is-only-half-alive";
 /** The mean time of a synced write. A good disk needs a hundredth of it. */
 const SLOW_SYNC_MS = 250;
 const DISK_WINDOW_MS = 5 * MINUTE_MS;
@@ -104,7 +104,7 @@ function behind({ answering, leader }: Evidence, member: Answering): Problem | u
       : "It applies entries, but has not caught up. That is normal for a while after a start.",
     ifIgnored: "Its clients wait, or read old data. If another member fails, writes wait until it has caught up.",
     nextStep: `If this lasts, read the log of ${name}, and check its network, its disk and its processor.`,
-    manual: "operations.md#sizing",
+    manual: "capacity.md#sizing",
     members: [name],
   };
 }
@@ -133,7 +133,7 @@ export const frequentElections: Rule = (evidence) => {
       ifIgnored: "Requests wait or fail during each election.",
       nextStep:
         "Check the disks, the processors and the network of the members. For distant members, raise --election-timeout.",
-      manual: "operations.md#sizing",
+      manual: "capacity.md#sizing",
       members: [],
     },
   ];

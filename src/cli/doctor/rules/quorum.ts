@@ -4,7 +4,7 @@ import { commandOf, type Evidence, isDisconnected, namesOf, type Patient, type R
 import { counted, listed } from "../wording.ts";
 import { causeOf, failedLooks, sinceText } from "./addresses.ts";
 
-const NO_LEADER = "operations.md#find-out-why-there-is-no-leader";
+const NO_LEADER = "repair.md#find-out-why-there-is-no-leader";
 const CHECK_PEERS =
   "Check the firewall and the routes between their peer URLs. With TLS, look for `rejected connection on peer endpoint` in their logs.";
 
@@ -114,7 +114,7 @@ export const membersDown: Rule = (evidence) => {
       meaning: `${down.map(whyMissing).join(" ")}${doubt}`,
       ifIgnored: reserveText(evidence),
       nextStep: `Check the machine and the process of ${listed(namesOf(down))}, and start it. If it ends again, its log says why. Replace a member that is lost for good.`,
-      manual: "operations.md#repair",
+      manual: "repair.md#repair-a-cluster",
       members: namesOf(down),
     },
   ];
@@ -132,7 +132,7 @@ export const neverStarted: Rule = (evidence) =>
       nextStep:
         "Start it with an empty data directory and --initial-cluster-state=existing. If it was added by mistake, remove it:",
       command: commandOf(evidence, ["member", "remove", id]),
-      manual: "operations.md#add-a-member",
+      manual: "change.md#add-a-member",
       members: [name],
     }));
 
@@ -183,7 +183,7 @@ export const promotable: Rule = (evidence) => {
       ifIgnored: "It does not help the cluster to survive the loss of a member.",
       nextStep: "Give it a vote, unless it is meant to stay a learner:",
       command: commandOf(evidence, ["member", "promote", id]),
-      manual: "operations.md#add-a-member",
+      manual: "change.md#add-a-member",
       members: [name],
     }));
 };
@@ -201,7 +201,7 @@ export const evenVoters: Rule = ({ members, survey }) => {
       meaning: `It stops when it loses ${counted(length / 2, "member")}, like a cluster of ${length - 1}.`,
       ifIgnored: "One more member can fail, without any gain in safety.",
       nextStep: `Add a member${length > 2 ? ", or remove one" : ""}.`,
-      manual: "operations.md#add-a-member",
+      manual: "change.md#add-a-member",
       members: [],
     },
   ];

@@ -5,8 +5,8 @@ import { type Answering, commandOf, type Evidence, namesOf, oldestWithin, type R
 import type { Vitals } from "../vitals.ts";
 import { counted, HOUR_MS, listed, percent, spanText } from "../wording.ts";
 
-const QUOTA = "operations.md#disk-quota";
-const MEMORY = "operations.md#memory";
+const QUOTA = "capacity.md#disk-quota";
+const MEMORY = "capacity.md#memory";
 const NEARLY_FULL = 0.8;
 /** Below this share of the quota, unused space and history matter only if they are huge. */
 const NOTABLE = 0.4;
@@ -161,7 +161,7 @@ function neverCompacted(evidence: Evidence): Problem | undefined {
     ifIgnored: "It grows with each write until it reaches the quota, and the cluster then refuses writes.",
     nextStep: "Give the members --auto-compaction-retention=8h. This drops the older revisions now, for good:",
     command: compaction(evidence, revision - Math.min(KEPT_REVISIONS, Math.floor(revision / 10))),
-    manual: "operations.md#compact-the-history",
+    manual: "capacity.md#compact-the-history",
     members: [],
   };
 }
@@ -219,7 +219,7 @@ export const corrupt: Rule = (evidence) => {
       nextStep: isDecided
         ? `Keep the data directory of ${names}, and rebuild its store from another member. Only then clear the alarm with \`alarm disarm\`.`
         : "Do not delete or replace a member yet. Back up each one, and compare the backups.",
-      manual: isDecided ? "operations.md#alarm-corrupt" : "operations.md#choose-between-stores-that-differ",
+      manual: isDecided ? "repair.md#alarm-corrupt" : "repair.md#choose-between-stores-that-differ",
       members,
     },
   ];
@@ -237,6 +237,6 @@ export const fewFiles: Rule = (evidence) =>
     meaning: "Each connection of a client needs one.",
     ifIgnored: "The member refuses new connections.",
     nextStep: "Raise the limit with `ulimit -n` or LimitNOFILE=, or find the client that opens so many connections.",
-    manual: "operations.md#connections",
+    manual: "capacity.md#connections",
     members: [name],
   }));

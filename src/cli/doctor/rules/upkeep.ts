@@ -39,7 +39,7 @@ export const versions: Rule = ({ answering }) => {
         severity: "notice",
         title: "The cluster has members of both etcd and Quorate",
         nextStep: "Finish the change, one member at a time, unless the mix is intended.",
-        manual: "operations.md#replace-etcd-in-place",
+        manual: "from-etcd.md#replace-etcd-in-place",
       },
     ];
   }
@@ -50,7 +50,7 @@ export const versions: Rule = ({ answering }) => {
       severity: "warning",
       title: `The members run different versions: ${listed(texts)}`,
       nextStep: "Finish the upgrade, one member at a time.",
-      manual: "operations.md#upgrade",
+      manual: "change.md#upgrade",
     },
   ];
 };
@@ -98,8 +98,8 @@ export const certificates: Rule = ({ survey, members, answering, ownCertificateE
         "After the end, new connections that depend on it fail. Open ones continue, which hides the fault until a restart.",
       nextStep: "Issue a new certificate, and replace the files. A member needs no restart for its own certificate.",
       manual: whats.every((text) => text.includes("--peer-"))
-        ? "operations.md#use-tls-between-members"
-        : "operations.md#serve-clients-over-tls",
+        ? "secure.md#use-tls-between-members"
+        : "secure.md#serve-clients-over-tls",
       members: names,
     });
   }
@@ -140,7 +140,7 @@ export const oldBackup: Rule = (evidence) => {
       ifIgnored: `After a wrong delete or the loss of all disks, ${at === 0 ? "the data" : "every later change"} is lost.`,
       nextStep: `Check the job that makes the backups, and make one now${canSave ? ":" : "."}`,
       ...(canSave && { command: commandOf(evidence, ["backup", directory ?? "backups"]) }),
-      manual: "operations.md#back-up",
+      manual: "backup.md#back-up",
       members: [],
     },
   ];
@@ -173,7 +173,7 @@ export const usersOff: Rule = (evidence) => {
       ifIgnored: "Whoever reaches that address can read all keys, delete them, and remove members.",
       nextStep: "Require client certificates, or add users and enable authentication. The first user is root:",
       command: commandOf(evidence, ["user", "add", "root"]),
-      manual: "operations.md#allow-only-certain-users",
+      manual: "secure.md#allow-only-certain-users",
       members: [],
     },
   ];
