@@ -39,9 +39,9 @@ import { ENTRY_NORMAL, NONE } from "./types.ts";
 const NO_DATA = new Uint8Array(0);
 
 export function tick(raft: Raft): void {
-  const told = raft.toldHardState.commit;
-  raft.commitDue = told === raft.commitAtTick;
-  raft.commitAtTick = told;
+  const { commit } = raft.prevHardState;
+  raft.commitDue = commit === raft.commitAtTick;
+  raft.commitAtTick = commit;
   if (raft.leadership === undefined) tickFollower(raft);
   else tickLeader(raft, raft.leadership);
 }
@@ -292,7 +292,7 @@ export function isLeaseHeld(raft: Raft, message: VoteRequest): boolean {
  * also answer, because the sender decides whose votes it counts.
  */
 export function handleVoteRequest(raft: Raft, message: VoteRequest): void {
-  lookAtRival(raft, message);
+  yieldToRival(raft, message);
   const { from, term } = message;
   const future = message.type === "MsgPreVote" && term > raft.term;
   const free = raft.vote === from || (raft.vote === NONE && raft.leader === NONE) || future;
@@ -300,7 +300,7 @@ export function handleVoteRequest(raft: Raft, message: VoteRequest): void {
   const granted = free && hasAll && isUpToDate(raft.log, message.index, message.logTerm);
   if (message.type === "MsgPreVote") {
     answerPrevote(raft, message, granted);
-    if (!isUpToDate(raft.log, message.index, message.logTerm)) takeTurn(raft);
+    if (!isUpToDate(raft.log, message.index, message.logTerm)) campaignEarly(raft);
     return;
   }
   if (granted) {
@@ -320,7 +320,7 @@ export function handleVoteRequest(raft: Raft, message: VoteRequest): void {
  * Of three voters, the leader is gone and the second lacks entries that this one has. Only this one can win, so it does not
  * wait for its turn. Among more voters, several could do this at once and split the vote.
  */
-function takeTurn(raft: Raft): void {
+function campaignEarly(raft: Raft): void {
   if (!waitsForTurn(raft) || !raft.isFit || raft.voters.length > 3) return;
   if (raft.log.writes.length === 0) campaign(raft, false);
   // At the first tick after its writes.
@@ -336,7 +336,7 @@ function takeTurn(raft: Raft): void {
  * Pre-vote requests have no such effect. A member that can send but not receive would send them forever. If two others
  * both yielded to it, they would campaign at the same moment after each timeout.
  */
-function lookAtRival(raft: Raft, { type, from, term, index, logTerm }: VoteRequest): void {
+function yieldToRival(raft: Raft, { type, from, term, index, logTerm }: VoteRequest): void {
   if (type !== "MsgVote" || raft.role !== "candidate" || term !== raft.term) return;
   if (from >= raft.id || !isUpToDate(raft.log, index, logTerm)) return;
   raft.yields = true;

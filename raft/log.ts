@@ -3,7 +3,7 @@
  *
  *     0 .. storedFrom .. before.index | entries ......................... lastIndex
  *          on disk only               | in memory
- *     applied <= handed <= min(commit, stable);  commit <= lastIndex;  stable <= taken <= lastIndex
+ *     applied <= applying <= min(commit, stable);  commit <= lastIndex;  stable <= writing <= lastIndex
  *
  * While a received snapshot is being written to disk, `applied` and `stable` are below `before.index`.
  *
@@ -30,7 +30,7 @@
 import { assert, fail } from "./assert.ts";
 import type { Entry, NodeId, Restored } from "./types.ts";
 
-/** A Persist that the driver has taken and not yet reported as done. */
+/** A Persist that is in progress: the driver has not reported it as done yet. */
 export interface Write {
   readonly seq: number;
   /**
@@ -53,12 +53,12 @@ export interface Log {
   commit: number;
   /** The first committed membership change whose commit index is not on disk yet, or 0. See commitInForce. */
   unsettledChange: number;
-  /** The last index returned in Ready.committed. */
-  handed: number;
+  /** The last index returned in Ready.committed. Entries above `applied` are being applied. */
+  applying: number;
   /** The last index that the state machine has reported as applied. */
   applied: number;
-  /** The last index returned in Ready.persist. */
-  taken: number;
+  /** The last index returned in Ready.persist. Entries above `stable` are being written. */
+  writing: number;
   /** The last index up to which the disk is known to agree with the log. */
   stable: number;
   /** The first index that can be read from disk. */
@@ -108,9 +108,9 @@ export function restoreLog(restored: Restored): Log {
     entries: [...entries],
     commit,
     unsettledChange: 0,
-    handed: applied,
+    applying: applied,
     applied,
-    taken: last,
+    writing: last,
     stable: last,
     storedFrom: restored.storedFrom,
     unappliedBytes: sumBytes(entries.slice(applied - before.index)),
@@ -204,11 +204,11 @@ export function merge(log: Log, entries: readonly Entry[]): void {
 function truncateFrom(log: Log, index: number): void {
   assert(index > log.commit, `entry ${index} is committed (up to ${log.commit}) and must not be replaced`);
   log.unappliedBytes -= sumBytes(log.entries.splice(index - log.before.index - 1));
-  log.taken = Math.min(log.taken, index - 1);
-  lowerClaims(log, index - 1);
+  log.writing = Math.min(log.writing, index - 1);
+  lowerStable(log, index - 1);
 }
 
-function lowerClaims(log: Log, through: number): void {
+function lowerStable(log: Log, through: number): void {
   log.stable = Math.min(log.stable, through);
   for (const write of log.writes) write.through = Math.min(write.through, through);
 }
@@ -246,9 +246,9 @@ export function commitInForce(log: Log): number {
 }
 
 /** Returns the next entries to apply: committed, on disk, in force and not returned before. */
-export function takeCommitted(log: Log, maxBytes: number): readonly Entry[] {
-  const entries = entriesBetween(log, log.handed + 1, Math.min(commitInForce(log), log.stable), maxBytes);
-  log.handed += entries.length;
+export function nextCommitted(log: Log, maxBytes: number): readonly Entry[] {
+  const entries = entriesBetween(log, log.applying + 1, Math.min(commitInForce(log), log.stable), maxBytes);
+  log.applying += entries.length;
   return entries;
 }
 
@@ -285,13 +285,13 @@ export function trim(log: Log, index: number): void {
 export function resetToSnapshot(log: Log, index: number, term: number): void {
   assert(index > log.commit, `snapshot ${index} is behind the commit index ${log.commit}`);
   // The disk agrees with the leader's log only up to the commit index.
-  lowerClaims(log, log.commit);
+  lowerStable(log, log.commit);
   log.entries.length = 0;
   log.unappliedBytes = 0;
   log.before = { index, term };
   log.commit = index;
   log.unsettledChange = 0;
-  log.handed = index;
-  log.taken = index;
+  log.applying = index;
+  log.writing = index;
   log.storedFrom = index + 1;
 }

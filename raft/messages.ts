@@ -17,8 +17,8 @@ import { propose } from "./proposals.ts";
 import { confirmReads, enqueueRead } from "./read-index.ts";
 import { handleAppend, handleAppendResponse, handleHeartbeat, handleHeartbeatResponse } from "./replication.ts";
 import { handleSnapshot } from "./snapshot.ts";
-import type { Leadership, Raft } from "./state.ts";
-import { becomeFollower, isMember, isVoter, progressOf, restartElectionTimer } from "./state.ts";
+import type { Raft } from "./state.ts";
+import { becomeFollower, isVoter, progressOf, restartElectionTimer } from "./state.ts";
 import type { Message, NodeId } from "./types.ts";
 import { NONE } from "./types.ts";
 
@@ -46,17 +46,18 @@ type Forwarded = Message & { readonly type: "MsgProp" | "MsgReadIndex" | "MsgTra
 
 /**
  * Only a leader accepts forwarded messages. A follower drops them instead of forwarding them to its leader. Two members
- * that each take the other for the leader would forward a message in circles, and a proposal could be appended long
+ * that each regard the other as the leader would forward a message in circles, and a proposal could be appended long
  * after its proposer gave up. Messages of non-members are dropped, too: this leader has applied the addition of every
  * member.
  */
 function stepForwarded(raft: Raft, message: Forwarded): void {
   const { leadership } = raft;
-  if (leadership === undefined || !isMember(raft, message.from)) return;
+  const pr = leadership && progressOf(leadership, message.from);
+  if (leadership === undefined || pr === undefined) return;
   switch (message.type) {
     case "MsgProp":
       propose(raft, message.entries);
-      awaits(leadership, message.from, lastIndex(raft.log));
+      pr.awaited = lastIndex(raft.log);
       return;
     case "MsgReadIndex":
       enqueueRead(leadership, message.from, message.id);
@@ -69,18 +70,13 @@ function stepForwarded(raft: Raft, message: Forwarded): void {
   }
 }
 
-function awaits(leadership: Leadership, id: NodeId, index: number): void {
-  const pr = progressOf(leadership, id);
-  if (pr !== undefined) pr.awaited = index;
-}
-
 type InTerm = Exclude<Message, Forwarded>;
 
 /** Adopts the term of the message if it is newer. Returns false if the message must be ignored. */
 function settleTerm(raft: Raft, message: InTerm): boolean {
   if (message.term > raft.term) return followTerm(raft, message);
   if (message.term < raft.term) {
-    answerFromThePast(raft, message);
+    answerOlderTerm(raft, message);
     return false;
   }
   return true;
@@ -114,7 +110,7 @@ function followTerm(raft: Raft, message: InTerm): boolean {
  * message it could neither win an election, because the voters hold the lease, nor follow the leader. The same holds
  * for a pre-candidate.
  */
-function answerFromThePast(raft: Raft, message: InTerm): void {
+function answerOlderTerm(raft: Raft, message: InTerm): void {
   switch (message.type) {
     case "MsgApp":
     case "MsgHeartbeat":
@@ -183,7 +179,7 @@ function stepInTerm(raft: Raft, message: InTerm): void {
 function follow(raft: Raft, leader: NodeId): boolean {
   if (raft.role === "leader") return false;
   if (raft.role !== "follower" || raft.yields) becomeFollower(raft, raft.term, leader);
-  // The member had taken this leader for gone, and was waiting for its turn.
+  // The member had considered this leader gone, and was waiting for its turn.
   if (raft.electionTimeoutTicks < raft.config.electionTicks) restartElectionTimer(raft);
   raft.electionElapsed = 0;
   raft.leader = leader;

@@ -10,23 +10,18 @@ import { onOwnVotePersisted } from "./election.ts";
 import { appliedTo, commitPersisted, entriesBetween, lastConfChangeBetween, lastIndex } from "./log.ts";
 import { onOwnProgress } from "./replication.ts";
 import type { Raft } from "./state.ts";
-import type { Message, Persist } from "./types.ts";
+import type { HardState, Message, Persist } from "./types.ts";
 
 const NO_MESSAGES: readonly Message[] = [];
 
 /** Returns the next write. If everything is on disk already, moves the waiting messages to the outbox instead. */
-export function takePersist(raft: Raft): Persist | undefined {
-  const { log, term, vote, toldHardState: told } = raft;
-  const entries = entriesBetween(log, log.taken + 1, lastIndex(log), Number.POSITIVE_INFINITY);
-  const snapshot = raft.receivedSnapshot;
-  const voted = term !== told.term || vote !== told.vote;
-  // See commitInForce.
-  const changed = lastConfChangeBetween(log, told.commit + 1, log.commit) > 0;
+export function nextPersist(raft: Raft): Persist | undefined {
+  const { log, term, vote, receivedSnapshot: snapshot } = raft;
+  const mustSync = needsSync(raft);
   // The commit index can be restored from a majority, so it is written only with something else or after a tick.
-  const isDue = raft.commitDue || changed || entries.length > 0 || snapshot !== undefined;
+  const hardState = mustSync || raft.commitDue ? nextHardState(raft) : undefined;
   raft.commitDue = false;
-  const moved = voted || (isDue && log.commit !== told.commit);
-  if (!moved && entries.length === 0 && snapshot === undefined) {
+  if (!mustSync && hardState === undefined) {
     if (raft.afterPersist.length === 0) return undefined;
     if (log.writes.length === 0) {
       raft.outbox.push(...takeMessages(raft));
@@ -34,26 +29,28 @@ export function takePersist(raft: Raft): Persist | undefined {
     }
     // There is nothing to write, but messages must wait for the writes in progress.
   }
-  raft.lastSeq++;
-  if (moved) raft.toldHardState = { term, vote, commit: log.commit };
+  const entries = entriesBetween(log, log.writing + 1, lastIndex(log), Number.POSITIVE_INFINITY);
+  const seq = ++raft.lastSeq;
+  const snapshotIndex = snapshot?.metadata.index ?? 0;
   raft.receivedSnapshot = undefined;
-  log.taken = lastIndex(log);
-  log.writes.push({
-    seq: raft.lastSeq,
-    through: log.taken,
-    term,
-    vote,
-    snapshotIndex: snapshot?.metadata.index ?? 0,
-    commit: log.commit,
-  });
-  return {
-    seq: raft.lastSeq,
-    hardState: moved ? raft.toldHardState : undefined,
-    entries,
-    snapshot,
-    mustSync: voted || changed || entries.length > 0 || snapshot !== undefined,
-    thenSend: takeMessages(raft),
-  };
+  log.writing = lastIndex(log);
+  log.writes.push({ seq, through: log.writing, term, vote, snapshotIndex, commit: log.commit });
+  return { seq, hardState, entries, snapshot, mustSync, thenSend: takeMessages(raft) };
+}
+
+/** Whether there is a new term, vote, entry or snapshot, or a newly committed membership change (see commitInForce). */
+function needsSync({ log, term, vote, receivedSnapshot, prevHardState: prev }: Raft): boolean {
+  if (term !== prev.term || vote !== prev.vote) return true;
+  if (log.writing < lastIndex(log) || receivedSnapshot !== undefined) return true;
+  return lastConfChangeBetween(log, prev.commit + 1, log.commit) > 0;
+}
+
+/** Returns the hard state if it has changed since the last call. */
+function nextHardState(raft: Raft): HardState | undefined {
+  const { log, term, vote, prevHardState: prev } = raft;
+  if (term === prev.term && vote === prev.vote && log.commit === prev.commit) return undefined;
+  raft.prevHardState = { term, vote, commit: log.commit };
+  return raft.prevHardState;
 }
 
 function takeMessages(raft: Raft): readonly Message[] {

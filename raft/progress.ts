@@ -87,9 +87,9 @@ export function becomeProbe(pr: Progress): void {
 }
 
 export function becomeReplicate(pr: Progress): void {
-  const told = pr.sentCommit;
+  const { sentCommit } = pr;
   enter(pr, "replicate", pr.match + 1);
-  pr.sentCommit = told;
+  pr.sentCommit = sentCommit;
 }
 
 export function becomeSnapshot(pr: Progress, index: number): void {
@@ -153,8 +153,9 @@ export function onRejected(pr: Progress, index: number, hint: number): void {
   pr.probeSent = false;
 }
 
-export function isWindowFull(pr: Progress, maxCount: number, maxBytes: number): boolean {
-  return pr.inflight.length >= maxCount || pr.inflightBytes >= maxBytes;
+/** Whether the leader must wait for a snapshot, or for the response to a probe, before it sends a MsgApp. */
+export function isPaused(pr: Progress): boolean {
+  return pr.state === "snapshot" || (pr.state === "probe" && pr.probeSent);
 }
 
 /** A MsgApp with entries up to `last` was sent. `bytes` is 0 if it had no entries. */

@@ -13,10 +13,10 @@
 
 import { assert, unreachable } from "./assert.ts";
 import { campaign, flushTransfer, hasLostEntries, leaderGone, tick, transferLeader } from "./election.ts";
-import { appliedTo, entriesBetween, isInstalling, lastIndex, takeCommitted, trim } from "./log.ts";
+import { appliedTo, entriesBetween, isInstalling, lastIndex, nextCommitted, trim } from "./log.ts";
 import { applyConfChange } from "./membership.ts";
 import { stepMessage } from "./messages.ts";
-import { onPersisted, takePersist } from "./persist.ts";
+import { nextPersist, onPersisted } from "./persist.ts";
 import type { ProgressState } from "./progress.ts";
 import { onUnreachable } from "./progress.ts";
 import { flushChange, propose } from "./proposals.ts";
@@ -24,18 +24,14 @@ import { flushReads, requestRead } from "./read-index.ts";
 import { flushAppends, onLogRead } from "./replication.ts";
 import { onSnapshotAvailable, onSnapshotReport } from "./snapshot.ts";
 import type { Raft } from "./state.ts";
-import { becomeFollower, newState, progressOf } from "./state.ts";
-import type { ConfState, Entry, Input, NodeId, RaftConfig, Ready, Restored, Role, SoftState } from "./types.ts";
+import { becomeFollower, progressOf } from "./state.ts";
+import type { ConfState, Entry, Input, NodeId, Ready, Role, SoftState } from "./types.ts";
 import { NONE } from "./types.ts";
 
 export { canPropose } from "./proposals.ts";
 export { isConfirmedBy } from "./read-index.ts";
 export { isCommitUntold } from "./replication.ts";
-export type { Raft } from "./state.ts";
-
-export function createRaft(config: RaftConfig, restored: Restored): Raft {
-  return newState(config, restored);
-}
+export { createRaft, type Raft } from "./state.ts";
 
 export function step(raft: Raft, input: Input): void {
   switch (input.kind) {
@@ -109,9 +105,9 @@ export function takeReady(raft: Raft): Ready | undefined {
     flushReads(raft, leadership);
     flushAppends(raft, leadership);
   }
-  const persist = takePersist(raft);
-  const committed = takeCommitted(raft.log, raft.config.maxCommittedBytes);
-  const softState = takeSoftState(raft);
+  const persist = nextPersist(raft);
+  const committed = nextCommitted(raft.log, raft.config.maxCommittedBytes);
+  const softState = nextSoftState(raft);
   const { outbox: messages, readPoints: reads, logReads } = raft;
   const nothing =
     persist === undefined &&
@@ -127,11 +123,11 @@ export function takeReady(raft: Raft): Ready | undefined {
   return { messages, persist, committed, reads, logReads, softState };
 }
 
-function takeSoftState(raft: Raft): SoftState | undefined {
-  const { role, term, leader, toldSoftState: told } = raft;
-  if (role === told.role && term === told.term && leader === told.leader) return undefined;
-  raft.toldSoftState = { role, term, leader };
-  return raft.toldSoftState;
+function nextSoftState(raft: Raft): SoftState | undefined {
+  const { role, term, leader, prevSoftState: prev } = raft;
+  if (role === prev.role && term === prev.term && leader === prev.leader) return undefined;
+  raft.prevSoftState = { role, term, leader };
+  return raft.prevSoftState;
 }
 
 /** The same as status(raft).commit without creating the object, because this is called for every proposal. */
@@ -220,6 +216,9 @@ export function status(raft: Raft): Status {
 
 function onApplied(raft: Raft, index: number): void {
   const { log } = raft;
-  assert(index <= log.handed, `entry ${index} is said to be applied, but only ${log.handed} was handed out`);
+  assert(
+    index <= log.applying,
+    `entry ${index} is said to be applied, but Ready.committed has ended at ${log.applying}`,
+  );
   appliedTo(log, index);
 }

@@ -21,7 +21,7 @@ import type { Progress } from "./progress.ts";
 import {
   becomeProbe,
   becomeReplicate,
-  isWindowFull,
+  isPaused,
   onAcknowledged,
   onAlive,
   onAppendSent,
@@ -90,32 +90,39 @@ export function flushAppends(raft: Raft, leadership: Leadership): void {
 
 /** Whether a follower could now be sent a higher commit index than it was sent before. */
 export function isCommitUntold(raft: Raft): boolean {
-  return raft.leadership?.progress.some((pr) => pr.id !== raft.id && hasNews(raft, pr) && !isFull(raft, pr)) ?? false;
+  return (
+    raft.leadership?.progress.some((pr) => pr.id !== raft.id && hasNewCommit(raft, pr) && !isFull(raft, pr)) ?? false
+  );
 }
 
 function isFull({ config }: Raft, pr: Progress): boolean {
-  return isWindowFull(pr, config.maxInflight, config.maxInflightBytes);
+  return pr.inflight.length >= config.maxInflight || pr.inflightBytes >= config.maxInflightBytes;
 }
 
-function hasNews({ log }: Raft, pr: Progress): boolean {
+function hasNewCommit({ log }: Raft, pr: Progress): boolean {
   return pr.state === "replicate" && pr.sentCommit < Math.min(commitInForce(log), pr.next - 1);
 }
 
 /**
- * Whether to send a new commit index without entries. Such a message and its response would be an extra cost for every
- * batch of a busy leader. So the commit index is normally sent with the next entries, or when the driver requests it.
- * It is urgent in two cases: a caller at that member waits for it, or it may cover a membership change, after which the
- * member may no longer be a peer. In the second case it is sent even if the window is full.
+ * Whether a follower in state replicate gets a MsgApp without entries. Such a message and its response would be an extra cost
+ * for every batch of a busy leader. So a new commit index normally waits for the next entries.
  */
-function isNewsUrgent({ tellsCommit, pendingConfIndex }: Leadership, pr: Progress): boolean {
-  return tellsCommit || pr.awaited > pr.sentCommit || pendingConfIndex > pr.sentCommit;
+function needsEmptyAppend(raft: Raft, { tellsCommit, pendingConfIndex }: Leadership, pr: Progress): boolean {
+  if (pr.nudge) return true;
+  if (!hasNewCommit(raft, pr)) return false;
+  // The commit index may cover a membership change, after which the follower may no longer be a peer.
+  if (pendingConfIndex > pr.sentCommit) return true;
+  // The driver has requested it, or a caller at that follower waits for it.
+  return !isFull(raft, pr) && (tellsCommit || pr.awaited > pr.sentCommit);
 }
 
 /** Returns whether there may be more to send. */
 function sendAppend(raft: Raft, leadership: Leadership, pr: Progress): boolean {
   const { log, config } = raft;
-  if (pr.reading !== undefined || !wantsAppend(raft, leadership, pr)) return false;
+  if (pr.reading !== undefined || isPaused(pr)) return false;
   const full = pr.state === "replicate" && isFull(raft, pr);
+  const isEmpty = full || pr.next > lastIndex(log);
+  if (pr.state === "replicate" && isEmpty && !needsEmptyAppend(raft, leadership, pr)) return false;
   const prevTerm = termAt(log, pr.next - 1);
   if (prevTerm === undefined) {
     // The window is full, but its entries are no longer in memory. Find out where the follower is, with one MsgApp at a
@@ -127,22 +134,6 @@ function sendAppend(raft: Raft, leadership: Leadership, pr: Progress): boolean {
   const entries = full ? [] : entriesBetween(log, pr.next, lastIndex(log), config.maxMessageBytes);
   sendEntries(raft, pr, prevTerm, entries);
   return pr.state === "replicate" && entries.length > 0;
-}
-
-function wantsAppend(raft: Raft, leadership: Leadership, pr: Progress): boolean {
-  const { log } = raft;
-  switch (pr.state) {
-    case "snapshot":
-      return false;
-    case "probe":
-      return !pr.probeSent;
-    case "replicate": {
-      if (pr.nudge) return true;
-      const news = hasNews(raft, pr);
-      if (isFull(raft, pr)) return news && leadership.pendingConfIndex > pr.sentCommit;
-      return pr.next <= lastIndex(log) || (news && isNewsUrgent(leadership, pr));
-    }
-  }
 }
 
 function sendEntries(raft: Raft, pr: Progress, prevTerm: number, entries: readonly Entry[]): void {
@@ -193,7 +184,7 @@ export function onLogRead(raft: Raft, input: Input & { readonly kind: "logRead" 
   }
   if (result.entries[0]?.index !== reading.from) return;
   pr.reading = undefined;
-  if (pr.state === "snapshot" || reading.from !== pr.next || (pr.state === "probe" && pr.probeSent)) return;
+  if (isPaused(pr) || reading.from !== pr.next) return;
   sendEntries(raft, pr, result.prevTerm, result.entries);
 }
 

@@ -41,11 +41,11 @@ export interface Raft {
   heartbeatElapsed: number;
   /** Drawn from [electionTicks, 2 * electionTicks) for each timeout. If `yields` is true, the end of that range. */
   electionTimeoutTicks: number;
-  /** Whether this candidate leaves the next timeout to a competing candidate. See lookAtRival in election.ts. */
+  /** Whether this candidate leaves the next timeout to a competing candidate. See yieldToRival in election.ts. */
   yields: boolean;
-  /** Its turn after the loss of the leader has come. It asks at each tick, because the others may notice the loss later. */
+  /** Whether this pre-candidate asks again at each tick, because the others may notice the loss of the leader later. */
   repeatsPrevote: boolean;
-  /** As the driver has last said. See the input `fitness`. */
+  /** The value of the last input `fitness`. */
   isFit: boolean;
   /** On a candidate or pre-candidate: the responses so far. */
   readonly votes: Map<NodeId, boolean>;
@@ -77,8 +77,8 @@ export interface Raft {
   /** The commit index in the last Persist at the time of the last tick. */
   commitAtTick: number;
   /** The hard state in the last Persist. */
-  toldHardState: HardState;
-  toldSoftState: SoftState;
+  prevHardState: HardState;
+  prevSoftState: SoftState;
 }
 
 export interface Leadership {
@@ -115,7 +115,7 @@ export interface ReadRound {
   readonly requests: readonly ReadRequest[];
 }
 
-export function newState(config: RaftConfig, restored: Restored): Raft {
+export function createRaft(config: RaftConfig, restored: Restored): Raft {
   assert(config.id !== NONE, "a member needs an id");
   assert(
     config.electionTicks > config.heartbeatTicks && config.heartbeatTicks > 0,
@@ -152,8 +152,8 @@ export function newState(config: RaftConfig, restored: Restored): Raft {
     lastSeq: 0,
     commitDue: false,
     commitAtTick: hardState.commit,
-    toldHardState: hardState,
-    toldSoftState: { role: "follower", term: hardState.term, leader: NONE },
+    prevHardState: hardState,
+    prevSoftState: { role: "follower", term: hardState.term, leader: NONE },
   };
   restartElectionTimer(raft);
   return raft;
@@ -195,7 +195,7 @@ function enterTerm(raft: Raft, term: number): void {
 }
 
 /** Changes the role, and drops the state of the previous role: votes, progress, waiting reads and a transfer. */
-function take(raft: Raft, role: Role, leader: NodeId): void {
+function enterRole(raft: Raft, role: Role, leader: NodeId): void {
   raft.role = role;
   raft.leader = leader;
   if (leader !== NONE) raft.yields = false;
@@ -207,24 +207,24 @@ function take(raft: Raft, role: Role, leader: NodeId): void {
 
 export function becomeFollower(raft: Raft, term: number, leader: NodeId): void {
   enterTerm(raft, term);
-  take(raft, "follower", leader);
+  enterRole(raft, "follower", leader);
 }
 
 /** Changes neither the term nor the vote, because a pre-candidate only asks. */
 export function becomePrecandidate(raft: Raft): void {
-  take(raft, "precandidate", NONE);
+  enterRole(raft, "precandidate", NONE);
 }
 
 export function becomeCandidate(raft: Raft): void {
   enterTerm(raft, raft.term + 1);
-  take(raft, "candidate", NONE);
+  enterRole(raft, "candidate", NONE);
   raft.vote = raft.id;
 }
 
 /** Changes only the role. The caller appends the first entry of the term. */
 export function assumeLeadership(raft: Raft, pendingConfIndex: number): Leadership {
   assert(raft.role === "candidate" || raft.role === "precandidate", `a ${raft.role} cannot become leader`);
-  take(raft, "leader", raft.id);
+  enterRole(raft, "leader", raft.id);
   const next = lastIndex(raft.log) + 1;
   const learners = new Set(raft.learners);
   const progress = ascending([...raft.voters, ...learners]).map((id) => newProgress(id, learners.has(id), next));

@@ -5,7 +5,7 @@
  * - log matching: an index and a term name one entry with one predecessor, wherever it is written;
  * - leader completeness: a leader holds all that was committed before;
  * - state machine safety: what is committed at an index, is applied there, everywhere, for ever, and in order;
- * - durability: what a core takes for stable, and what it hands out, is on its own disk;
+ * - durability: what a core considers stable, and what it applies, is on its own disk;
  * - linearizable reads: a read point covers all that was known to be committed when the read was asked for.
  */
 
@@ -15,36 +15,21 @@ import type { Entry, NodeId, ReadPoint } from "../../raft/types.ts";
 import type { Event, Image, Member } from "./cluster.ts";
 import { type Cluster, decodeText, memberOf } from "./cluster.ts";
 
-export interface Checker {
-  readonly leaderOf: Map<number, NodeId>;
+export class Checker {
+  readonly leaderOf = new Map<number, NodeId>();
   /** By "index@term": the entry and the term before it. */
-  readonly written: Map<string, { readonly previousTerm: number | undefined; readonly data: string }>;
+  readonly written = new Map<string, { readonly previousTerm: number | undefined; readonly data: string }>();
   /** committed[i] is the entry at index i + 1. */
-  readonly committed: { readonly term: number; readonly data: string | undefined }[];
-  /** How far each member's commit index was compared. */
-  readonly seenCommit: Map<NodeId, number>;
+  readonly committed: { readonly term: number; readonly data: string | undefined }[] = [];
+  /** How far each member's commit index was compared since its last start. */
+  readonly seenCommit = new Map<NodeId, number>();
   /** What was committed when the read was asked for. */
-  readonly reads: Map<string, number>;
-  answeredReads: number;
-}
-
-export function newChecker(): Checker {
-  return {
-    leaderOf: new Map(),
-    written: new Map(),
-    committed: [],
-    seenCommit: new Map(),
-    reads: new Map(),
-    answeredReads: 0,
-  };
-}
-
-export class Violation extends Error {
-  override readonly name = "Violation";
+  readonly reads = new Map<string, number>();
+  answeredReads = 0;
 }
 
 function check(condition: boolean, message: () => string): asserts condition {
-  if (!condition) throw new Violation(message());
+  if (!condition) throw new Error(message());
 }
 
 function show({ type, data }: Entry): string {
@@ -52,20 +37,10 @@ function show({ type, data }: Entry): string {
 }
 
 export function checkEvent(checker: Checker, cluster: Cluster, event: Event): void {
-  switch (event.kind) {
-    case "writing":
-      checkLogMatching(checker, memberOf(cluster, event.id), event.persist.entries);
-      return;
-    case "applied":
-      checkApplied(checker, memberOf(cluster, event.id), event.entry);
-      return;
-    case "installed":
-      checkInstalled(checker, event.id, event.image);
-      return;
-    case "read":
-      checkRead(checker, event.id, event.point);
-      return;
-  }
+  if (event.kind === "writing") checkLogMatching(checker, memberOf(cluster, event.id), event.persist.entries);
+  if (event.kind === "applied") checkApplied(checker, memberOf(cluster, event.id), event.entry);
+  if (event.kind === "installed") checkInstalled(checker, event.id, event.image);
+  if (event.kind === "read") checkRead(checker, event.id, event.point);
 }
 
 function checkLogMatching(checker: Checker, member: Member, entries: readonly Entry[]): void {
@@ -122,11 +97,11 @@ export function checkMember(checker: Checker, member: Member): void {
     }
   }
   checkCommit(checker, member);
-  check(log.applied <= log.handed, () => `${id}: applied ${log.applied} > handed ${log.handed}`);
+  check(log.applied <= log.applying, () => `${id}: applied ${log.applied} > applying ${log.applying}`);
   check(log.commit <= lastIndex(log), () => `${id}: commit ${log.commit} > last ${lastIndex(log)}`);
   const unapplied = log.entries.reduce((sum, entry) => sum + (entry.index > log.applied ? entryBytes(entry) : 0), 0);
   check(log.unappliedBytes === unapplied, () => `${id}: counts ${log.unappliedBytes} bytes to apply of ${unapplied}`);
-  check(log.handed <= log.commit, () => `${id}: handed ${log.handed} > commit ${log.commit}`);
+  check(log.applying <= log.commit, () => `${id}: applying ${log.applying} > commit ${log.commit}`);
 }
 
 function checkCompleteness(checker: Checker, { raft, id }: Member): void {
@@ -153,7 +128,7 @@ function checkCommit(checker: Checker, { raft, id }: Member): void {
   checker.seenCommit.set(id, Math.max(seen, log.commit));
 }
 
-/** After a write: what the core takes for stable must be on disk as it is in memory. */
+/** After a write: what the core considers stable must be on disk as it is in memory. */
 export function checkStable({ raft, disk, id }: Member): void {
   if (raft === undefined) return;
   const { log } = raft;
@@ -163,9 +138,4 @@ export function checkStable({ raft, disk, id }: Member): void {
     const onDisk = disk.entries[entry.index - disk.start.index - 1]?.term;
     check(onDisk === entry.term, () => `${id} takes ${entry.index}@${entry.term} for stable, the disk has ${onDisk}`);
   }
-}
-
-/** Forget how far a member was compared: it has restarted, and may say anything. */
-export function forget(checker: Checker, id: NodeId): void {
-  checker.seenCommit.delete(id);
 }

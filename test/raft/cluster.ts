@@ -1,12 +1,14 @@
 /**
- * Members of a cluster without a world: each has a core, a disk that remembers only what was written, a small state
+ * Members of a cluster without real I/O. Each has a core, a disk that remembers only what was written, a small state
  * machine, and a queue of what is underway. Nothing happens unless it is asked for, so a test can put any order and any
  * accident between two things.
  */
 
 import { assert, must } from "../../raft/assert.ts";
+import { entriesBetween, type Log } from "../../raft/log.ts";
 import type { Raft } from "../../raft/raft.ts";
 import { createRaft, isCommitUntold, status, step, takeReady } from "../../raft/raft.ts";
+import { ascending } from "../../raft/state.ts";
 import type {
   ConfChange,
   ConfState,
@@ -204,10 +206,15 @@ export function pump(cluster: Cluster, member: Member): void {
       cluster.observe({ kind: "logRead", id, read });
       member.toRead.push(read);
     }
-    if (member.autoPersist) while (member.writes.length > 0) finishWrite(cluster, member);
-    if (member.autoApply) while (member.toApply.length > 0) applyNext(cluster, member);
-    if (member.autoRead) while (member.toRead.length > 0) answerLogRead(member);
+    finishAutomatic(cluster, member);
   }
+}
+
+/** Finishes the waiting work of the kinds that are automatic. */
+export function finishAutomatic(cluster: Cluster, member: Member): void {
+  if (member.autoPersist) while (member.writes.length > 0) finishWrite(cluster, member);
+  if (member.autoApply) while (member.toApply.length > 0) applyNext(cluster, member);
+  if (member.autoRead) while (member.toRead.length > 0) answerLogRead(member);
 }
 
 function nextReady(member: Member, raft: Raft): Ready | undefined {
@@ -289,19 +296,8 @@ export function answerLogRead(member: Member): void {
     step(raft, { kind: "logRead", to, result: { kind: "compacted" } });
     return;
   }
-  const entries: Entry[] = [];
-  let size = 0;
-  for (const entry of disk.entries.slice(from - disk.start.index - 1, through - disk.start.index)) {
-    size += entry.data.byteLength + 16;
-    if (entries.length > 0 && size > maxBytes) break;
-    entries.push(entry);
-  }
+  const entries = entriesBetween({ before: disk.start, entries: disk.entries } as Log, from, through, maxBytes);
   step(raft, { kind: "logRead", to, result: { kind: "entries", prevTerm: termOnDisk(disk, from - 1), entries } });
-}
-
-/** The state machine's files catch up with it. */
-export function flushImage(member: Member): void {
-  member.disk.image = member.image;
 }
 
 /** Cuts the log on disk up to `index`, which the state on disk covers, and offers that state as a snapshot. */
@@ -327,7 +323,7 @@ function offerSnapshot(cluster: Cluster, member: Member, storedBefore: number): 
 
 export function applyNext(cluster: Cluster, member: Member): void {
   const entry = must(member.toApply.shift(), "nothing to apply");
-  // Handed out before a snapshot replaced the state.
+  // Committed before a snapshot replaced the state.
   if (entry.index <= member.image.index) return;
   assert(entry.index === member.image.index + 1, `${member.id} skips from ${member.image.index} to ${entry.index}`);
   const { index, term } = entry;
@@ -362,8 +358,7 @@ function changeConf(conf: ConfState, change: ConfChange): ConfState {
   const learners = conf.learners.filter((id) => id !== change.node);
   if (change.kind === "addVoter") voters.push(change.node);
   if (change.kind === "addLearner") learners.push(change.node);
-  const order = (a: NodeId, b: NodeId) => (a < b ? -1 : 1);
-  return { voters: voters.sort(order), learners: learners.sort(order) };
+  return { voters: ascending(voters), learners: ascending(learners) };
 }
 
 export function leaders(cluster: Cluster): readonly Member[] {

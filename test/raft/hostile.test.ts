@@ -1,29 +1,21 @@
 /**
  * A peer that says anything: well-formed messages with hostile fields, from members, strangers and the receiver itself,
- * go through the codec and, if taken, into members of a running cluster. It may depose leaders, raise terms and make
+ * go through the codec and, if accepted, into members of a running cluster. It may depose leaders, raise terms and make
  * members disagree, as a liar can in any Raft; but nothing throws, and nothing is written that the log on disk refuses.
  */
 
 import { expect, test } from "vitest";
 import { DecodeError, decode, encode } from "../../proto/codec.ts";
 import * as raftpb from "../../proto/generated/raftpb.ts";
-import { lastIndex } from "../../raft/log.ts";
-import { canPropose, createRaft, type Raft, step, takeReady } from "../../raft/raft.ts";
+import { lastIndex, termAt } from "../../raft/log.ts";
+import { canPropose, type Raft, step, takeReady } from "../../raft/raft.ts";
 import type { ConfChange, Entry, HardState, Input, Message, NodeId, Persist } from "../../raft/types.ts";
 import { decodeMessage, fromWire, toWire } from "../../src/peer/message-codec.ts";
 import { entryFault, hardStateFault, placeFault } from "../../storage/wal/wal-rules.ts";
+import { createRandom } from "../storage/random.ts";
+import { newRaft } from "./setup.ts";
 
 type Random = (n: number) => number;
-
-function mulberry32(seed: number): Random {
-  let state = seed;
-  return (n) => {
-    state = (state + 0x6d2b79f5) | 0;
-    let t = Math.imul(state ^ (state >>> 15), 1 | state);
-    t = (t + Math.imul(t ^ (t >>> 7), 61 | t)) ^ t;
-    return Math.floor((((t ^ (t >>> 14)) >>> 0) / 4294967296) * n);
-  };
-}
 
 function pick<T>(random: Random, list: readonly T[]): T {
   return list[random(list.length)] as T;
@@ -43,29 +35,8 @@ interface Member {
 }
 
 function newMember(id: NodeId, random: Random): Member {
-  const raft = createRaft(
-    {
-      id,
-      electionTicks: 5,
-      heartbeatTicks: 1,
-      preVote: true,
-      checkQuorum: true,
-      maxMessageBytes: 200,
-      maxInflight: 4,
-      maxInflightBytes: 400,
-      maxCommittedBytes: 200,
-      maxUncommittedBytes: 2_000,
-      random,
-    },
-    {
-      hardState: { term: 1, vote: 0n, commit: 0 },
-      confState: { voters: IDS, learners: [] },
-      applied: 0,
-      before: { index: 0, term: 0 },
-      entries: [],
-      storedFrom: 1,
-    },
-  );
+  const limits = { maxMessageBytes: 200, maxInflight: 4, maxInflightBytes: 400, maxCommittedBytes: 200 };
+  const raft = newRaft({}, { id, random, electionTicks: 5, maxUncommittedBytes: 2_000, ...limits });
   const hardState = { term: 1, vote: 0n, commit: 0 };
   return { raft, writes: [], toApply: [], hardState, last: 0, lastTerms: [0], installed: 0 };
 }
@@ -91,10 +62,8 @@ function checkWrite(member: Member, persist: Persist): void {
     if (entry.term < (member.lastTerms.at(-1) ?? 0)) throw new Error(`term ${entry.term} falls at ${entry.index}`);
     member.lastTerms.push(entry.term);
     member.last = entry.index;
-    expect(decode(raftpb.Entry, encode(raftpb.Entry, { ...entry, data: Buffer.from(entry.data) }))).toEqual({
-      ...entry,
-      data: Buffer.from(entry.data),
-    });
+    const stored = { ...entry, data: Buffer.from(entry.data) };
+    expect(decode(raftpb.Entry, encode(raftpb.Entry, stored))).toEqual(stored);
   }
   if (hardState === undefined) return;
   none(hardStateFault(member.hardState, hardState, member.last));
@@ -114,12 +83,12 @@ class World {
   readonly random: Random;
   readonly members: ReadonlyMap<NodeId, Member>;
   readonly sent: Message[] = [];
-  taken = 0;
+  accepted = 0;
   leaders = 0;
   applied = 0;
 
   constructor(seed: number) {
-    this.random = mulberry32(seed);
+    this.random = createRandom(seed).below;
     this.members = new Map(IDS.map((id) => [id, newMember(id, this.random)]));
   }
 
@@ -185,7 +154,7 @@ class World {
     }
     // Each replaces a log, so that little happens where they are many.
     if (message.type === "MsgSnap" && this.random(8) > 0) return;
-    this.taken++;
+    this.accepted++;
     this.give(victim, { kind: "message", message });
   }
 }
@@ -210,9 +179,8 @@ function hostile(random: Random, victim: Raft): raftpb.Message {
       : Math.max(0, victim.term + jump - (random(10) === 0 ? 1 : 0));
   const base = random(3) === 0 ? lastIndex(log) : log.commit;
   const index = near(random, base);
-  const termAtIndex = index === log.before.index ? log.before.term : log.entries[index - log.before.index - 1]?.term;
   let at = index;
-  let entryTerm = termAtIndex ?? near(random, victim.term);
+  let entryTerm = termAt(log, index) ?? near(random, victim.term);
   const logTerm = random(10) === 0 ? near(random, entryTerm) : entryTerm;
   const entries = Array.from({ length: random(3) === 0 ? 0 : random(5) }, () => {
     at = Math.min(HUGE, random(30) === 0 ? near(random, at) : at + 1);
@@ -258,7 +226,7 @@ const MESSAGES = 500;
 test("nothing that a peer says makes a member throw, or write what its log on disk refuses", {
   timeout: 60_000,
 }, () => {
-  let taken = 0;
+  let accepted = 0;
   let leaders = 0;
   let applied = 0;
   for (let seed = 1; seed <= SEEDS; seed++) {
@@ -273,13 +241,13 @@ test("nothing that a peer says makes a member throw, or write what its log on di
     } catch (cause) {
       throw new Error(`seed ${seed}, message ${at}: ${cause instanceof Error ? cause.stack : cause}`, { cause });
     }
-    taken += world.taken;
+    accepted += world.accepted;
     leaders += world.leaders;
     applied += world.applied;
   }
-  if (process.env["RAFT_SEEDS"] !== undefined) console.info({ taken, leaders, applied });
-  // Hostility that is refused at the door, or meets a cluster that does nothing, proves nothing.
-  expect(taken).toBeGreaterThan((SEEDS * MESSAGES) / 4);
+  if (process.env["RAFT_SEEDS"] !== undefined) console.info({ accepted, leaders, applied });
+  // The test proves nothing if the codec refuses most messages, or if the cluster makes no progress.
+  expect(accepted).toBeGreaterThan((SEEDS * MESSAGES) / 4);
   expect(leaders).toBeGreaterThan(SEEDS);
   expect(applied).toBeGreaterThan(SEEDS * 10);
 });

@@ -10,9 +10,10 @@
  * `expect ...` commands state what must hold; they print nothing, and no recorded output can make them pass.
  */
 
-import type { Message, NodeId, RaftConfig } from "../../raft/types.ts";
+import { must } from "../../raft/assert.ts";
+import type { EntryType, Input, Message, NodeId, RaftConfig } from "../../raft/types.ts";
 import { NONE } from "../../raft/types.ts";
-import type { Member } from "./cluster.ts";
+import type { Cluster, Member } from "./cluster.ts";
 import {
   addMember,
   answerLogRead,
@@ -23,8 +24,8 @@ import {
   crash,
   deliver,
   encodeText,
+  finishAutomatic,
   finishWrite,
-  flushImage,
   give,
   linkOf,
   memberOf,
@@ -32,11 +33,14 @@ import {
   start,
 } from "./cluster.ts";
 import { expectation } from "./expectations.ts";
-import { idOf, nameOf, parseEntry, parseMessage, showEntries } from "./notation.ts";
+import { idOf, parseEntry, parseMessage } from "./notation.ts";
 import type { Session } from "./session.ts";
 import { newSession, say, showStatus } from "./session.ts";
+import { DEFAULTS } from "./setup.ts";
 
 type Command = (session: Session, words: readonly string[], line: string) => void;
+/** A command whose first word names a member. */
+type MemberCommand = (it: Member, words: readonly string[], session: Session) => void;
 
 /** The script with its outputs as they are now. Throws when an expectation fails. */
 export function runScript(source: string): string {
@@ -69,9 +73,12 @@ export function runScript(source: string): string {
 
 function run(session: Session, line: string): void {
   const [name = "", ...words] = line.split(" ").filter((word) => word !== "");
-  const command = commands[name];
-  if (command === undefined) throw new Error("no such command");
-  command(session, words, line);
+  const [first = "", ...rest] = words;
+  const [command, input, ofMember] = [commands[name], inputs[name], memberCommands[name]];
+  if (command !== undefined) command(session, words, line);
+  else if (input !== undefined) give(session.cluster, member(session, first), input(rest));
+  else if (ofMember !== undefined) ofMember(member(session, first), rest, session);
+  else throw new Error("no such command");
 }
 
 const commands: Readonly<Record<string, Command>> = {
@@ -81,7 +88,6 @@ const commands: Readonly<Record<string, Command>> = {
   add: (session, [name = ""]) => {
     addMember(session.cluster, configOf(session, idOf(name)), blankDisk(session.genesis));
   },
-  given,
   bootstrap,
   /** chance n1 3: n1's election timeouts are electionTicks + 3 from the next one on. */
   chance: ({ chance }, [name = "", value = ""]) => chance.set(idOf(name), Number(value)),
@@ -106,10 +112,7 @@ const commands: Readonly<Record<string, Command>> = {
     if (words.length === 0) deliverAll(session);
     else for (const message of take(session, words)) deliver(session.cluster, message);
   },
-  drop: (session, words) => {
-    const dropped = take(session, words);
-    say(session, `dropped ${dropped.length}`);
-  },
+  drop: (session, words) => say(session, `dropped ${take(session, words).length}`),
   duplicate: (session, words) => {
     const found = take(session, words);
     session.cluster.network.push(...found, ...found);
@@ -130,10 +133,6 @@ const commands: Readonly<Record<string, Command>> = {
   heal: ({ cluster }) => cluster.cut.clear(),
   inject: ({ cluster }, _words, line) => deliver(cluster, parseMessage(line.slice("inject ".length))),
 
-  // Inputs.
-  tick: (session, [name = "", times = "1"]) => {
-    for (let n = 0; n < Number(times); n++) give(session.cluster, member(session, name), { kind: "tick" });
-  },
   /** rounds 10: everyone ticks, everything is delivered, ten times. */
   rounds: (session, [times = "1"]) => {
     for (let n = 0; n < Number(times); n++) {
@@ -141,119 +140,70 @@ const commands: Readonly<Record<string, Command>> = {
       deliverAll(session);
     }
   },
-  campaign: (session, [name = ""]) => give(session.cluster, member(session, name), { kind: "campaign" }),
+  expect: expectation,
+};
+
+/** Commands that give one input to the member that their first word names. */
+const inputs: Readonly<Record<string, (words: readonly string[]) => Input>> = {
+  campaign: () => ({ kind: "campaign" }),
   /** propose n1 a b: both at once. */
-  propose: (session, [name = "", ...data]) => {
-    const proposals = data.map((each) => ({ type: 0 as const, data: encodeText(each) }));
-    give(session.cluster, member(session, name), { kind: "propose", proposals });
-  },
+  propose: (data) => proposalsOf(0, data),
   /** change n1 addVoter:4 */
-  change: (session, [name = "", ...data]) => {
-    const proposals = data.map((each) => ({ type: 1 as const, data: encodeText(each) }));
-    give(session.cluster, member(session, name), { kind: "propose", proposals });
-  },
-  read: (session, [name = "", id = ""]) => {
-    give(session.cluster, member(session, name), { kind: "readIndex", id: encodeText(id) });
-  },
-  transfer: (session, [name = "", to = ""]) => {
-    give(session.cluster, member(session, name), { kind: "transferLeader", to: idOf(to) });
-  },
-  stepDown: (session, [name = ""]) => {
-    give(session.cluster, member(session, name), { kind: "stepDown" });
-  },
-  unfit: (session, [name = ""]) => {
-    give(session.cluster, member(session, name), { kind: "fitness", isFit: false });
-  },
-  gone: (session, [name = "", node = ""]) => {
-    give(session.cluster, member(session, name), { kind: "gone", node: idOf(node) });
-  },
-  unreachable: (session, [name = "", node = ""]) => {
-    give(session.cluster, member(session, name), { kind: "unreachable", node: idOf(node) });
-  },
-  report: (session, [name = "", to = "", verdict = ""]) => {
-    give(session.cluster, member(session, name), { kind: "snapshotReport", to: idOf(to), ok: verdict === "ok" });
-  },
-
-  /** hold n1: it only takes inputs, until release n1. */
-  hold: (session, [name = ""]) => {
-    member(session, name).held = true;
-  },
-  release: (session, [name = ""]) => {
-    member(session, name).held = false;
-    pump(session.cluster, member(session, name));
-  },
-
-  // The disk and the state machine.
-  /** slow n1 disk|apply|reads: done only when the script says so. */
-  slow: (session, [name = "", what = ""]) => setAuto(session, name, what, false),
-  fast: (session, [name = "", what = ""]) => {
-    setAuto(session, name, what, true);
-    pumpWaiting(session, member(session, name));
-  },
-  /** persist n1 [times] */
-  persist: (session, [name = "", times = "1"]) => {
-    const it = member(session, name);
-    for (let n = 0; n < Number(times); n++) finishWrite(session.cluster, it);
-    pump(session.cluster, it);
-  },
-  apply: (session, [name = "", times = "1"]) => {
-    const it = member(session, name);
-    for (let n = 0; n < Number(times); n++) applyNext(session.cluster, it);
-    pump(session.cluster, it);
-  },
-  "answer-log-read": (session, [name = ""]) => {
-    const it = member(session, name);
-    answerLogRead(it);
-    pump(session.cluster, it);
-  },
-  "lose-log-read": (session, [name = ""]) => {
-    member(session, name).toRead.shift();
-  },
+  change: (data) => proposalsOf(1, data),
+  read: ([id = ""]) => ({ kind: "readIndex", id: encodeText(id) }),
+  transfer: ([to = ""]) => ({ kind: "transferLeader", to: idOf(to) }),
+  stepDown: () => ({ kind: "stepDown" }),
+  unfit: () => ({ kind: "fitness", isFit: false }),
+  gone: ([node = ""]) => ({ kind: "gone", node: idOf(node) }),
+  unreachable: ([node = ""]) => ({ kind: "unreachable", node: idOf(node) }),
+  report: ([to = "", verdict]) => ({ kind: "snapshotReport", to: idOf(to), ok: verdict === "ok" }),
   /** trim n1 3: entries up to 3 leave the memory. */
-  trim: (session, [name = "", index = ""]) => {
-    give(session.cluster, member(session, name), { kind: "trim", index: Number(index) });
+  trim: ([index]) => ({ kind: "trim", index: Number(index) }),
+};
+
+const memberCommands: Readonly<Record<string, MemberCommand>> = {
+  given,
+  tick: repeated((cluster, it) => give(cluster, it, { kind: "tick" })),
+  /** hold n1: it only receives inputs, until release n1. */
+  hold: (it) => Object.assign(it, { held: true }),
+  release: (it, _, { cluster }) => pump(cluster, Object.assign(it, { held: false })),
+  /** slow n1 disk|apply|reads|news: done only when the script says so. */
+  slow: (it, [what = ""]) => setAuto(it, what, false),
+  fast: (it, [what = ""], { cluster }) => {
+    setAuto(it, what, true);
+    finishAutomatic(cluster, it);
+    pump(cluster, it);
   },
-  /** compact n1 3: they leave the disk too, and the state there is offered as a snapshot. */
-  compact: (session, [name = "", index = ""]) => {
-    flushImage(member(session, name));
-    compact(session.cluster, member(session, name), Number(index));
+  persist: repeated(finishWrite),
+  apply: repeated(applyNext),
+  "answer-log-read": repeated((_, it) => answerLogRead(it)),
+  "lose-log-read": (it) => it.toRead.shift(),
+  /** compact n1 3: entries up to 3 leave the disk, and the state there is offered as a snapshot. */
+  compact: (it, [index], { cluster }) => {
+    it.disk.image = it.image;
+    compact(cluster, it, Number(index));
   },
   /** shrink n1 3: they leave the disk, and the core has not been told yet. */
-  shrink: (session, [name = "", index = ""]) => {
-    const { disk } = member(session, name);
-    const count = Number(index) - disk.start.index;
-    const last = disk.entries[count - 1];
-    if (last === undefined) throw new Error("not on disk");
-    disk.entries.splice(0, count);
+  shrink: ({ disk }, [index]) => {
+    const last = must(disk.entries.splice(0, Number(index) - disk.start.index).at(-1), "not on disk");
     disk.start = { index: last.index, term: last.term };
   },
-  crash: (session, [name = ""]) => crash(member(session, name)),
-  restart: (session, [name = ""]) => start(session.cluster, member(session, name)),
-
-  // Looking.
-  status: (session, [name = ""]) => showStatus(session, member(session, name)),
-  disk: (session, [name = ""]) => {
-    const { hardState, start: before, entries } = member(session, name).disk;
-    const { term, vote, commit } = hardState;
-    const log = `after ${before.index}@${before.term} ${showEntries(entries)}`;
-    say(session, `${name} has on disk term=${term} vote=${nameOf(vote)} commit=${commit} ${log}`);
-  },
-  expect: (session, words) => expectation(session, words),
+  crash,
+  restart: (it, _, { cluster }) => start(cluster, it),
+  status: (it, _, session) => showStatus(session, it),
 };
 
-// Commands that need a body.
+/** persist n1 [times] */
+function repeated(act: (cluster: Cluster, it: Member) => void): MemberCommand {
+  return (it, [times = "1"], { cluster }) => {
+    for (let n = 0; n < Number(times); n++) act(cluster, it);
+    pump(cluster, it);
+  };
+}
 
-const DEFAULTS: Omit<RaftConfig, "id" | "random"> = {
-  electionTicks: 10,
-  heartbeatTicks: 1,
-  preVote: true,
-  checkQuorum: true,
-  maxMessageBytes: 1_000,
-  maxInflight: 8,
-  maxInflightBytes: 10_000,
-  maxCommittedBytes: 10_000,
-  maxUncommittedBytes: 10_000,
-};
+function proposalsOf(type: EntryType, data: readonly string[]): Input {
+  return { kind: "propose", proposals: data.map((each) => ({ type, data: encodeText(each) })) };
+}
 
 function configOf(session: Session, id: NodeId): RaftConfig {
   // n1 loses patience first.
@@ -287,19 +237,15 @@ function createCluster(session: Session, [size = "", ...words]: readonly string[
 }
 
 /** given n1 term=3 vote=n2 commit=1 log=1@1,2@3: n1 has been restarted with this on its disk. */
-function given(session: Session, [name = "", ...words]: readonly string[]): void {
+function given(it: Member, words: readonly string[], session: Session): void {
   const field = (key: string) => words.find((word) => word.startsWith(`${key}=`))?.slice(key.length + 1);
-  const it = member(session, name);
   const vote = field("vote");
   it.disk.hardState = {
     term: Number(field("term") ?? 0),
     vote: vote === undefined ? NONE : idOf(vote),
     commit: Number(field("commit") ?? 0),
   };
-  it.disk.entries = (field("log") ?? "")
-    .split(",")
-    .filter((word) => word !== "")
-    .map(parseEntry);
+  it.disk.entries = field("log")?.split(",").filter(Boolean).map(parseEntry) ?? [];
   crash(it);
   start(session.cluster, it);
 }
@@ -314,20 +260,12 @@ function member({ cluster }: Session, name: string): Member {
   return memberOf(cluster, idOf(name));
 }
 
-function setAuto(session: Session, name: string, what: string, value: boolean): void {
-  const it = member(session, name);
+function setAuto(it: Member, what: string, value: boolean): void {
   if (what === "disk") it.autoPersist = value;
   else if (what === "apply") it.autoApply = value;
   else if (what === "reads") it.autoRead = value;
   else if (what === "news") it.autoTell = value;
   else throw new Error(`slow or fast what? ${what}`);
-}
-
-function pumpWaiting({ cluster }: Session, it: Member): void {
-  if (it.autoPersist) while (it.writes.length > 0) finishWrite(cluster, it);
-  if (it.autoApply) while (it.toApply.length > 0) applyNext(cluster, it);
-  if (it.autoRead) while (it.toRead.length > 0) answerLogRead(it);
-  pump(cluster, it);
 }
 
 /** Takes what is underway on a link ("n1->n2") or to a member ("n2"), all kinds or the one named after it. */

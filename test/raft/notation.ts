@@ -90,26 +90,17 @@ export function parseEntry(word: string): Entry {
   return { type, index: Number(match[1]), term: Number(match[2]), data: encodeText(match[4] ?? "") };
 }
 
-export function parsePoint(word: string): { index: number; term: number } {
-  const { index, term } = parseEntry(word);
-  return { index, term };
-}
-
 export function parseMessage(line: string): Message {
   const match = /^(n\d+)(?:@(\d+))? -> (n\d+) (\w+) ?(.*)$/.exec(line);
   if (match === null) throw new Error(`not a message: ${line}`);
   const [, sender = "", sentIn = "0", receiver = "", type = "", body = ""] = match;
   const envelope = { from: idOf(sender), to: idOf(receiver), term: Number(sentIn) };
-  const list =
-    /\[(.*)\]/
-      .exec(body)?.[1]
-      ?.split(" ")
-      .filter((word) => word !== "") ?? [];
+  const list = /\[(.*)\]/.exec(body)?.[1]?.match(/\S+/g) ?? [];
   const words = body.replace(/\[.*\]/, "").split(" ");
   const field = (name: string): string | undefined =>
     words.find((word) => word.startsWith(`${name}=`))?.slice(name.length + 1);
   const number = (name: string): number => Number(field(name) ?? 0);
-  const point = (name: string) => parsePoint(field(name) ?? "0@0");
+  const point = (name: string) => parseEntry(field(name) ?? "0@0");
   switch (type) {
     case "MsgApp": {
       const base = point("base");
@@ -138,7 +129,8 @@ export function parseMessage(line: string): Message {
     }
     case "MsgSnap": {
       const voters = (field("voters") ?? "").split(",").map(idOf);
-      const metadata = { ...point("at"), confState: { voters, learners: [] } };
+      const { index, term } = point("at");
+      const metadata = { index, term, confState: { voters, learners: [] } };
       return { ...envelope, type, snapshot: { metadata, data: encodeText('{"commands":[]}') } };
     }
     case "MsgProp":

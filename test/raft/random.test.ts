@@ -6,11 +6,12 @@
  * One seed draws everything; a failure names its seed.
  */
 
+import { inspect } from "node:util";
 import { expect, test } from "vitest";
 import { canPropose, status } from "../../raft/raft.ts";
-import type { Message, NodeId, RaftConfig } from "../../raft/types.ts";
-import type { Checker } from "./checker.ts";
-import { checkEvent, checkMember, checkStable, forget, newChecker } from "./checker.ts";
+import type { Input, Message, NodeId, RaftConfig } from "../../raft/types.ts";
+import { createRandom } from "../storage/random.ts";
+import { Checker, checkEvent, checkMember, checkStable } from "./checker.ts";
 import type { Cluster, Member } from "./cluster.ts";
 import {
   addMember,
@@ -22,8 +23,8 @@ import {
   crash,
   deliver,
   encodeText,
+  finishAutomatic,
   finishWrite,
-  flushImage,
   give,
   leaders,
   linkOf,
@@ -42,19 +43,9 @@ interface World {
   counter: number;
 }
 
-function mulberry32(seed: number): (n: number) => number {
-  let state = seed;
-  return (n) => {
-    state = (state + 0x6d2b79f5) | 0;
-    let t = Math.imul(state ^ (state >>> 15), 1 | state);
-    t = (t + Math.imul(t ^ (t >>> 7), 61 | t)) ^ t;
-    return Math.floor((((t ^ (t >>> 14)) >>> 0) / 4294967296) * n);
-  };
-}
-
 function createWorld(seed: number, size: number): World {
-  const random = mulberry32(seed);
-  const checker = newChecker();
+  const random = createRandom(seed).below;
+  const checker = new Checker();
   const cluster: Cluster = newCluster((event) => checkEvent(checker, cluster, event));
   const checkQuorum = random(8) > 0;
   // Without check-quorum there is no lease, and a removed member could disturb the others as long as it likes.
@@ -79,11 +70,7 @@ function createWorld(seed: number, size: number): World {
     const blank = blankDisk({ voters: bootstrap ? [] : voters, learners: [] });
     const disk = bootstrap && voters.includes(id) ? bootstrapDisk(voters) : blank;
     const member = addMember(cluster, { ...common, id }, disk);
-    member.autoPersist = false;
-    member.autoApply = false;
-    member.autoRead = false;
-    member.autoTell = random(2) === 0;
-    return member;
+    return Object.assign(member, { autoPersist: false, autoApply: false, autoRead: false, autoTell: random(2) === 0 });
   });
   return { cluster, checker, members, random, changesMembers, counter: 0 };
 }
@@ -100,6 +87,10 @@ function within(world: World, member: Member, act: () => void): void {
   checkMember(world.checker, member);
 }
 
+function input(world: World, member: Member, given: Input): void {
+  within(world, member, () => give(world.cluster, member, given));
+}
+
 const MAX_UNDERWAY = 150;
 
 function arrive(world: World, message: Message): void {
@@ -110,9 +101,8 @@ function arrive(world: World, message: Message): void {
   if (message.type === "MsgSnap") report(world, message, to.raft !== undefined);
 }
 
-function report(world: World, message: Message, ok: boolean): void {
-  const sender = memberOf(world.cluster, message.from);
-  within(world, sender, () => give(world.cluster, sender, { kind: "snapshotReport", to: message.to, ok }));
+function report(world: World, { from, to }: Message, ok: boolean): void {
+  input(world, memberOf(world.cluster, from), { kind: "snapshotReport", to, ok });
 }
 
 function moveMessage(world: World): void {
@@ -126,16 +116,10 @@ function moveMessage(world: World): void {
   const fate = random(100);
   const overflow = network.length > MAX_UNDERWAY;
   if (fate >= 8 || overflow) network.splice(at, 1);
-  if (fate >= 4 && fate < 8) {
-    network.splice(at, 1);
-    if (message.type === "MsgSnap") report(world, message, false);
-    return;
-  }
-  if (overflow && fate < 50) {
-    if (message.type === "MsgSnap") report(world, message, false);
-    return;
-  }
-  arrive(world, message);
+  const isLost = fate >= 4 && fate < 8;
+  if (isLost) network.splice(at, 1);
+  if (!isLost && !(overflow && fate < 50)) arrive(world, message);
+  else if (message.type === "MsgSnap") report(world, message, false);
 }
 
 function propose(world: World, member: Member): void {
@@ -144,7 +128,7 @@ function propose(world: World, member: Member): void {
     type: 0 as const,
     data: encodeText(`c${world.counter++}`),
   }));
-  within(world, member, () => give(world.cluster, member, { kind: "propose", proposals }));
+  input(world, member, { kind: "propose", proposals });
 }
 
 function changeMembers(world: World, member: Member): void {
@@ -152,13 +136,13 @@ function changeMembers(world: World, member: Member): void {
   const target = pick(world, world.members);
   const kind = pick(world, ["addVoter", "addVoter", "addLearner", "remove"]);
   const data = encodeText(`${kind}:${target?.id}`);
-  within(world, member, () => give(world.cluster, member, { kind: "propose", proposals: [{ type: 1, data }] }));
+  input(world, member, { kind: "propose", proposals: [{ type: 1, data }] });
 }
 
 function read(world: World, member: Member): void {
   const name = `r${world.counter++}`;
   world.checker.reads.set(name, world.checker.committed.length);
-  within(world, member, () => give(world.cluster, member, { kind: "readIndex", id: encodeText(name) }));
+  input(world, member, { kind: "readIndex", id: encodeText(name) });
 }
 
 function breakLinks(world: World): void {
@@ -176,7 +160,7 @@ function breakLinks(world: World): void {
 }
 
 function restart(world: World, member: Member): void {
-  forget(world.checker, member.id);
+  world.checker.seenCommit.delete(member.id);
   member.held = false;
   start(world.cluster, member);
   checkMember(world.checker, member);
@@ -185,7 +169,7 @@ function restart(world: World, member: Member): void {
 function cutLog(world: World, member: Member): void {
   const { raft, disk } = member;
   if (raft === undefined) return;
-  flushImage(member);
+  disk.image = member.image;
   const { applied } = status(raft);
   if (world.random(2) === 0 && disk.image.index > 0 && disk.image.index <= applied) {
     compact(world.cluster, member, Math.max(disk.start.index, disk.image.index - world.random(6)));
@@ -194,12 +178,12 @@ function cutLog(world: World, member: Member): void {
 }
 
 function stepOnce(world: World): void {
-  const { cluster, members, random } = world;
+  const { members, random } = world;
   const member = pick(world, members);
   if (member === undefined) return;
   const dice = random(1_000);
   if (dice < 460) moveMessage(world);
-  else if (dice < 570) within(world, member, () => give(cluster, member, { kind: "tick" }));
+  else if (dice < 570) input(world, member, { kind: "tick" });
   else if (dice < 740) writeSome(world);
   else if (dice < 850) applySome(world);
   else if (dice < 870) answerSome(world);
@@ -214,11 +198,11 @@ function stepOnce(world: World): void {
   else if (dice < 988) member.toRead.shift();
   else if (dice < 992) {
     const to = pick(world, members)?.id ?? member.id;
-    within(world, member, () => give(cluster, member, { kind: "transferLeader", to }));
+    input(world, member, { kind: "transferLeader", to });
   } else if (dice < 995) {
     const node = pick(world, members)?.id ?? member.id;
-    within(world, member, () => give(cluster, member, { kind: dice < 994 ? "unreachable" : "gone", node }));
-  } else within(world, member, () => give(cluster, member, { kind: "campaign" }));
+    input(world, member, { kind: dice < 994 ? "unreachable" : "gone", node });
+  } else input(world, member, { kind: "campaign" });
 }
 
 function pickWhere(world: World, wanted: (member: Member) => boolean): Member | undefined {
@@ -274,13 +258,8 @@ function recover(world: World): void {
   for (const member of members) {
     member.held = false;
     if (member.raft === undefined) restart(world, member);
-    member.autoPersist = true;
-    member.autoApply = true;
-    member.autoRead = true;
-    member.autoTell = true;
-    while (member.writes.length > 0) finishWrite(cluster, member);
-    while (member.toApply.length > 0) applyNext(cluster, member);
-    while (member.toRead.length > 0) answerLogRead(member);
+    Object.assign(member, { autoPersist: true, autoApply: true, autoRead: true, autoTell: true });
+    finishAutomatic(cluster, member);
     pump(cluster, member);
     checkMember(world.checker, member);
   }
@@ -306,15 +285,8 @@ function recover(world: World): void {
     const up = members.filter((member) => voters.includes(member.id));
     if (proposedIn > 0 && up.every((member) => member.image.commands.at(-1) === "last")) return;
   }
-  const view = members.map((member) => (member.raft === undefined ? "down" : JSON.stringify(show(member))));
+  const view = members.map(({ raft }) => (raft === undefined ? "down" : inspect(status(raft), { depth: 3 })));
   throw new Error(`no progress after everything was mended:\n${view.join("\n")}`);
-}
-
-function show(member: Member): unknown {
-  if (member.raft === undefined) return "down";
-  return JSON.parse(
-    JSON.stringify(status(member.raft), (_key, value) => (typeof value === "bigint" ? `${value}` : value)),
-  );
 }
 
 function arriveMended(world: World, message: Message): void {
@@ -330,13 +302,7 @@ function arriveMended(world: World, message: Message): void {
 
 const STEPS = 3_000;
 
-interface Tally {
-  elections: number;
-  commits: number;
-  reads: number;
-}
-
-function run(seed: number, size: number): Tally {
+function run(seed: number, size: number): Checker {
   const world = createWorld(seed, size);
   let at = 0;
   try {
@@ -347,20 +313,19 @@ function run(seed: number, size: number): Tally {
       cause,
     });
   }
-  const { leaderOf, committed, answeredReads } = world.checker;
-  return { elections: leaderOf.size, commits: committed.length, reads: answeredReads };
+  return world.checker;
 }
 
 const SEEDS = Number(process.env["RAFT_SEEDS"] ?? 120);
 
 for (const size of [3, 5]) {
   test(`${size} members keep Raft's promises under random schedules`, () => {
-    const sum: Tally = { elections: 0, commits: 0, reads: 0 };
+    const sum = { elections: 0, commits: 0, reads: 0 };
     for (let seed = 1; seed <= SEEDS; seed++) {
-      const { elections, commits, reads } = run(seed, size);
-      sum.elections += elections;
-      sum.commits += commits;
-      sum.reads += reads;
+      const { leaderOf, committed, answeredReads } = run(seed, size);
+      sum.elections += leaderOf.size;
+      sum.commits += committed.length;
+      sum.reads += answeredReads;
     }
     if (process.env["RAFT_SEEDS"] !== undefined) console.info(size, sum);
     // A schedule in which nothing happens proves nothing.

@@ -1,31 +1,17 @@
 import { expect, test } from "vitest";
-import { createRaft, status, step, takeReady } from "../../raft/raft.ts";
-import { ENTRY_CONF_CHANGE, ENTRY_NORMAL, type Entry, type EntryType, type RaftConfig } from "../../raft/types.ts";
+import { type Raft, status, step, takeReady } from "../../raft/raft.ts";
+import { ENTRY_CONF_CHANGE, ENTRY_NORMAL, type Entry, type EntryType } from "../../raft/types.ts";
+import { newRaft } from "./setup.ts";
 
-const config: RaftConfig = {
-  id: 1n,
-  electionTicks: 10,
-  heartbeatTicks: 1,
-  preVote: true,
-  checkQuorum: true,
-  maxMessageBytes: 1_000,
-  maxInflight: 10,
-  maxInflightBytes: 10_000,
-  maxCommittedBytes: 10_000,
-  maxUncommittedBytes: 10_000,
-  random: () => 0,
-};
 const entry = (index: number, type: EntryType): Entry => ({ index, term: 2, type, data: new Uint8Array(0) });
 
 /** Of three voters, with everything up to 3 applied. */
-function restored(...types: readonly EntryType[]): ReturnType<typeof createRaft> {
-  return createRaft(config, {
+function restored(...types: readonly EntryType[]): Raft {
+  return newRaft({
     hardState: { term: 2, vote: 0n, commit: 3 },
-    confState: { voters: [1n, 2n, 3n], learners: [] },
     applied: 3,
     before: { index: 3, term: 2 },
     entries: types.map((type, position) => entry(4 + position, type)),
-    storedFrom: 1,
   });
 }
 

@@ -1,5 +1,6 @@
 /** One run of a script: the members, what they have done since it was last recorded, and how that is shown. */
 
+import { must } from "../../raft/assert.ts";
 import { status } from "../../raft/raft.ts";
 import type { ConfState, NodeId, Persist, RaftConfig } from "../../raft/types.ts";
 import { NONE } from "../../raft/types.ts";
@@ -39,14 +40,10 @@ export function say(session: Session, line: string): void {
 }
 
 /** The session's view of what the members do. */
-export function record(session: Session, event: Event): void {
-  if (event.kind === "read") session.reads.set(readKey(event.id, decodeText(event.point.id)), event.point.index);
+function record(session: Session, event: Event): void {
+  if (event.kind === "read") session.reads.set(`${nameOf(event.id)} ${decodeText(event.point.id)}`, event.point.index);
   const line = showEvent(session, event);
   if (line !== undefined) say(session, line);
-}
-
-export function readKey(id: NodeId, read: string): string {
-  return `${nameOf(id)} ${read}`;
 }
 
 /** Writes are shown where the script has made the disk slow: else each is done at once. */
@@ -89,11 +86,7 @@ function showWrite(id: NodeId, { seq, hardState, entries, snapshot, mustSync }: 
 }
 
 export function showStatus(session: Session, it: Member): void {
-  if (it.raft === undefined) {
-    say(session, `${nameOf(it.id)} is down`);
-    return;
-  }
-  const s = status(it.raft);
+  const s = status(must(it.raft, `${nameOf(it.id)} is down`));
   const marks = `commit=${s.commit} applied=${s.applied} last=${s.lastIndex}`;
   const conf = `${showMembers("voters", s.confState.voters)}${showMembers(" learners", s.confState.learners)}`;
   say(

@@ -27,8 +27,8 @@ export const raftMutants: readonly Mutant[] = [
   {
     name: "vote-without-sync",
     file: "raft/persist.ts",
-    from: `mustSync: voted || changed || entries.length > 0 || snapshot !== undefined,`,
-    to: `mustSync: changed || entries.length > 0 || snapshot !== undefined,`,
+    from: `mustSync, thenSend`,
+    to: `mustSync: log.unsettledChange > 0 || entries.length > 0 || snapshot !== undefined, thenSend`,
     why: "The term and the vote are written, but not synced before the response. A power failure loses them.",
     seenBy: ["leader-per-term", "durability"],
   },
@@ -97,12 +97,8 @@ export const raftMutants: readonly Mutant[] = [
   {
     name: "older-term-heard",
     file: "raft/messages.ts",
-    from: `  if (message.term < raft.term) {
-    answerFromThePast(raft, message);
-    return false;
-  }
-  return true;`,
-    to: `  return true;`,
+    from: `if (message.term < raft.term) {`,
+    to: `if (message.term < 0) {`,
     why: "Entries of a deposed leader are accepted, and old acknowledgements are counted.",
     seenBy: ["log-matching", "durability", "member", "liveness"],
   },
@@ -155,18 +151,8 @@ export const raftMutants: readonly Mutant[] = [
   {
     name: "acknowledged-before-disk",
     file: "raft/state.ts",
-    from: `  raft.afterPersist.push({
-    type: "MsgAppResp",
-    from: raft.id,
-    to,
-    term: raft.term,
-    index: furthest,`,
-    to: `  raft.outbox.push({
-    type: "MsgAppResp",
-    from: raft.id,
-    to,
-    term: raft.term,
-    index: furthest,`,
+    from: `raft.afterPersist.push({`,
+    to: `raft.outbox.push({`,
     why: "A follower acknowledges entries that a power failure can still remove.",
     seenBy: ["durability", "member", "log-matching"],
   },
@@ -225,11 +211,8 @@ export const raftMutants: readonly Mutant[] = [
   {
     name: "transfer-never-given-up",
     file: "raft/election.ts",
-    from: `    leadership.transferee = NONE;
-  }
-  if (raft.heartbeatElapsed`,
-    to: `  }
-  if (raft.heartbeatElapsed`,
+    from: `leadership.transferee = NONE;`,
+    to: "",
     why: "A leader that transfers its leadership to a missing member refuses proposals for the rest of its term.",
     seenBy: ["liveness"],
   },
@@ -263,7 +246,7 @@ export const raftMutants: readonly Mutant[] = [
     name: "persisted-covers-later-writes",
     file: "raft/persist.ts",
     from: `log.stable = Math.max(log.stable, done.through);`,
-    to: `log.stable = Math.max(log.stable, log.taken);`,
+    to: `log.stable = Math.max(log.stable, log.writing);`,
     why: "A finished write also confirms writes that started later.",
     seenBy: ["durability", "log-matching", "member"],
   },
@@ -280,19 +263,16 @@ export const raftMutants: readonly Mutant[] = [
   {
     name: "applies-before-its-own-disk",
     file: "raft/log.ts",
-    from: `const entries = entriesBetween(log, log.handed + 1, Math.min(commitInForce(log), log.stable), maxBytes);`,
-    to: `const entries = entriesBetween(log, log.handed + 1, commitInForce(log), maxBytes);`,
+    from: `const entries = entriesBetween(log, log.applying + 1, Math.min(commitInForce(log), log.stable), maxBytes);`,
+    to: `const entries = entriesBetween(log, log.applying + 1, commitInForce(log), maxBytes);`,
     why: "The state store is ahead of the log from which it is recovered.",
     seenBy: ["durability", "member"],
   },
   {
     name: "promises-sent-with-the-write",
     file: "src/replica/node.ts",
-    from: `    this.#deps.wal
-      .append(`,
-    to: `    if (persist.thenSend.length > 0) this.#deps.send(persist.thenSend);
-    this.#deps.wal
-      .append(`,
+    from: `const { hardState, entries, mustSync, snapshot } = persist;`,
+    to: `const { hardState, entries, mustSync, snapshot } = persist;\nthis.#send(persist.thenSend);`,
     why: "Votes and acknowledgements are sent while their data is still being written.",
     seenBy: ["durability", "leader-per-term"],
   },
