@@ -1,7 +1,8 @@
 import type { Config } from "../config/config.ts";
 import type { Logger } from "../platform/log.ts";
 import { QUORATE_COMMIT, QUORATE_VERSION } from "../platform/version.ts";
-import { type Host, type Life, openLife } from "./life.ts";
+import { withTimeout } from "../replica/timers.ts";
+import { type Host, type Life, type LifeEvents, openLife } from "./life.ts";
 import type { Member } from "./member.ts";
 
 /** The time for running client calls when the member stops, and when it restarts from a snapshot. */
@@ -10,11 +11,7 @@ const REPLACE_GRACE_MS = 500;
 /** The further time that a stop may take if the disk hangs. All acknowledged writes are synced already. */
 const STOP_LIMIT_MS = 20_000;
 
-export interface RunnerEvents {
-  readonly onFatal: (reason: unknown) => void;
-  /** The member was removed from the cluster. The caller must call `stop`. */
-  readonly onRemoved: () => void;
-}
+export type RunnerEvents = Omit<LifeEvents, "onReplaced">;
 
 /** Logs the settings of a member that is about to start. */
 export function logStart(config: Config, log: Logger): void {
@@ -86,9 +83,16 @@ export class MemberRunner {
     const config = this.#isFirst ? this.#config : { ...this.#config, forceNewCluster: false };
     this.#isFirst = false;
     const { signal } = this.#stopping;
+    // A life can be replaced before `openLife` has resolved. The restart then waits for that.
+    let isOpen = false;
+    let earlyReason: string | undefined;
+    const onReplaced = (why = "from a database snapshot"): void => {
+      if (isOpen) this.#restart(why);
+      else earlyReason = why;
+    };
     let life: Life;
     try {
-      life = await openLife(config, this.#host, { ...this.#events, onReplaced: (why) => this.#restart(why) }, signal);
+      life = await openLife(config, this.#host, { ...this.#events, onReplaced }, signal);
     } catch (error) {
       if (signal.aborted && error === signal.reason) return;
       throw error;
@@ -96,6 +100,8 @@ export class MemberRunner {
     // The member was stopped while it read its data.
     if (this.#isStopping) return await life.end(0);
     this.#life = life;
+    isOpen = true;
+    if (earlyReason !== undefined) return this.#restart(earlyReason);
     try {
       await life.serve();
     } catch (error) {
@@ -125,7 +131,7 @@ export class MemberRunner {
     if (this.#life !== undefined) await this.#end(this.#life, 0);
   }
 
-  #restart(why = "from a database snapshot"): void {
+  #restart(why: string): void {
     const replaced = this.#life;
     if (this.#isStopping || replaced === undefined) return;
     this.#host.log.info({}, `restarting ${why}`);
@@ -146,15 +152,8 @@ export class MemberRunner {
     if (!this.#isStopping) await this.#live();
   }
 
-  async #end(life: Life, graceMs: number, isReplaced = false): Promise<void> {
-    const { env } = this.#host;
-    let timer: { cancel(): void } | undefined;
-    const late = new Promise<never>((_, reject) => {
-      timer = env.setTimer(
-        () => reject(new Error(`the disk did not finish its work within ${STOP_LIMIT_MS} ms of the stop`)),
-        graceMs + STOP_LIMIT_MS,
-      );
-    });
-    await Promise.race([life.end(graceMs, isReplaced), late]).finally(() => timer?.cancel());
+  #end(life: Life, graceMs: number, isReplaced = false): Promise<void> {
+    const hangs = new Error(`the disk did not finish its work within ${STOP_LIMIT_MS} ms of the stop`);
+    return withTimeout(this.#host.env, life.end(graceMs, isReplaced), graceMs + STOP_LIMIT_MS, hangs);
   }
 }

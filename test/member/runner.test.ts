@@ -4,14 +4,12 @@ import type { Host, Life, LifeEvents } from "../../src/member/life.ts";
 import { MemberRunner } from "../../src/member/runner.ts";
 import { createNodeEnv } from "../../src/platform/node-env.ts";
 import { collectGarbage } from "../garbage.ts";
+import { silent } from "../silent-logger.ts";
 
 const opening = vi.hoisted(() => ({ open: undefined as unknown as (events: LifeEvents) => Promise<Life> }));
 vi.mock("../../src/member/life.ts", () => ({
   openLife: (_config: Config, _host: Host, events: LifeEvents) => opening.open(events),
 }));
-
-const nothing = (): void => undefined;
-const log = { debug: nothing, info: nothing, warn: nothing, error: nothing };
 
 let runner: MemberRunner;
 /** Ends the first life: the member has received a snapshot. */
@@ -37,8 +35,8 @@ beforeEach(async () => {
     first = new WeakRef(life.member);
     return life;
   };
-  const host = { env: createNodeEnv(), log } as unknown as Host;
-  runner = new MemberRunner({} as Config, host, { onFatal: nothing, onRemoved: nothing });
+  const host = { env: createNodeEnv(), log: silent } as unknown as Host;
+  runner = new MemberRunner({} as Config, host, { onFatal: vi.fn(), onRemoved: vi.fn() });
   await runner.start();
   opening.open = () => {
     isOpening = true;
@@ -64,4 +62,18 @@ test("after a stop, the life that is being opened ends before the member has set
   opened(lifeOf("second"));
   await settled;
   expect(steps).toEqual(["first ended", "second ended"]);
+});
+
+test("a life that is replaced before it is open ends, and the next one begins", async () => {
+  opening.open = async ({ onReplaced }) => {
+    opening.open = async () => lifeOf("fourth");
+    onReplaced();
+    return lifeOf("third");
+  };
+  opened(lifeOf("second"));
+  await runner.settled();
+  replace();
+  await vi.waitFor(() => expect(steps).toEqual(["first ended", "second ended", "third ended"]));
+  await runner.settled();
+  expect(runner.member).toBeDefined();
 });
