@@ -12,6 +12,7 @@ import type { Env } from "../../platform/env.ts";
 import type { Observer } from "../../platform/observer.ts";
 import { waitUntilApplied } from "../../replica/applied-wait.ts";
 import type { Leadership } from "../../replica/leadership.ts";
+import { sleep } from "../../replica/timers.ts";
 import type { Applied, Cluster } from "../../state/machine.ts";
 import { tokenOf } from "../auth/access-control.ts";
 import type { MembershipChanges } from "../server.ts";
@@ -43,6 +44,9 @@ const MAX_WAITING = 64;
 const RETRY_MS = 50;
 
 const NO_CONTEXT = new Uint8Array(0);
+
+/** Returns why --strict-reconfig-check refuses a change. */
+type Refusal = (view: View) => ApiError | undefined;
 
 /** The errors that a leader may return for POST /members/promote. */
 const promotionErrors: readonly ApiError[] = [
@@ -82,29 +86,30 @@ export class Membership implements MembershipChanges {
 
   add(peerURLs: readonly string[], isLearner: boolean, limits: CallLimits): Promise<MemberAddResponse> {
     return this.#inTurn(limits, async () => {
-      this.#check((view) => refusalOfAdd(view, isLearner));
       const { env } = this.#deps;
       const id = addedMemberIdOf(peerURLs, env.wallClock());
       const member = { id, name: "", peerURLs, clientURLs: [], isLearner };
       const context = isLearner ? learnerJson(member, this.#deps.maxLearners) : memberJson(member);
       const { ConfChangeAddNode, ConfChangeAddLearnerNode } = ConfChangeType;
-      return this.#change(isLearner ? ConfChangeAddLearnerNode : ConfChangeAddNode, id, context, limits);
+      const type = isLearner ? ConfChangeAddLearnerNode : ConfChangeAddNode;
+      return this.#change(type, id, context, limits, (view) => refusalOfAdd(view, isLearner));
     });
   }
 
   remove(id: bigint, limits: CallLimits): Promise<readonly Member[]> {
     return this.#inTurn(limits, async () => {
-      this.#check((view) => refusalOfRemoval(view, id));
+      const refusal: Refusal = (view) => refusalOfRemoval(view, id);
+      // A refused removal must not move the leadership.
+      this.#check(refusal);
       await this.#moveLeadFrom(id);
-      const { members } = await this.#change(ConfChangeType.ConfChangeRemoveNode, id, "", limits);
-      return members;
+      return (await this.#change(ConfChangeType.ConfChangeRemoveNode, id, "", limits, refusal)).members;
     });
   }
 
   update(id: bigint, peerURLs: readonly string[], limits: CallLimits): Promise<readonly Member[]> {
     return this.#inTurn(limits, async () => {
       const context = memberJson({ id, name: "", peerURLs, clientURLs: [], isLearner: false });
-      return (await this.#change(ConfChangeType.ConfChangeUpdateNode, id, context, limits)).members;
+      return (await this.#change(ConfChangeType.ConfChangeUpdateNode, id, context, limits, () => undefined)).members;
     });
   }
 
@@ -118,19 +123,16 @@ export class Membership implements MembershipChanges {
     const end = Math.min(env.now() + requestTimeoutMs, limits.deadline ?? Number.POSITIVE_INFINITY);
     for (;;) {
       const { role, leader } = softState();
-      const members =
-        role === "leader"
-          ? await this.#unlessNotLeader(this.promoteHere(id, limits))
-          : leader === 0n
-            ? undefined
-            : await this.#promoteThere(leader, id, token, Math.max(1, end - env.now()));
+      let members: readonly Member[] | undefined;
+      if (role === "leader") members = await this.promoteHere(id, limits).catch(ignoreNotLeader);
+      else if (leader !== 0n) members = await this.#promoteThere(leader, id, token, Math.max(1, end - env.now()));
       if (members !== undefined) return members;
       if (limits.aborted) throw errors.canceled;
       if (env.now() + RETRY_MS >= end) {
         if (end === limits.deadline) throw errors.deadlineExceeded;
         throw softState().leader === 0n ? errors.noLeader : errors.timeout;
       }
-      await this.#sleep(RETRY_MS);
+      await sleep(env, RETRY_MS);
     }
   }
 
@@ -154,14 +156,21 @@ export class Membership implements MembershipChanges {
       const { env, raft, appliedIndex } = this.#deps;
       await waitUntilApplied(env, commitIndex(raft), appliedIndex);
       this.#checkProgress(id);
-      this.#check(refusalOfPromotion);
       // Only this entry has the field `isPromote`, which `memberJson` does not support.
       const context = `{"id":${id},"peerURLs":null,"isPromote":true}`;
-      return (await this.#change(ConfChangeType.ConfChangeAddNode, id, context, limits)).members;
+      return (await this.#change(ConfChangeType.ConfChangeAddNode, id, context, limits, refusalOfPromotion)).members;
     });
   }
 
-  async #change(type: number, nodeId: bigint, context: string, limits: CallLimits): Promise<MemberAddResponse> {
+  /** Checks and proposes the change in one synchronous step, because members can fail during any wait before it. */
+  async #change(
+    type: number,
+    nodeId: bigint,
+    context: string,
+    limits: CallLimits,
+    refusal: Refusal,
+  ): Promise<MemberAddResponse> {
+    this.#check(refusal);
     const change = { type, nodeId, context: context === "" ? NO_CONTEXT : Buffer.from(context) };
     const { result } = await this.#deps.propose(change, limits);
     if (result.kind === "error") throw result.error;
@@ -169,7 +178,7 @@ export class Membership implements MembershipChanges {
     return (result as { readonly response: MemberAddResponse }).response;
   }
 
-  #check(refusal: (view: View) => ApiError | undefined): void {
+  #check(refusal: Refusal): void {
     const { env, memberId, cluster, transport, strict } = this.#deps;
     if (!strict) return;
     const activeSince = (id: bigint): number | undefined =>
@@ -202,15 +211,6 @@ export class Membership implements MembershipChanges {
     if (softState().leader !== id) return;
     if (id === memberId) await leadership.handOver("before it is removed");
     else await leadership.takeOver(id, "before that member is removed");
-  }
-
-  async #unlessNotLeader<T>(promise: Promise<T>): Promise<T | undefined> {
-    try {
-      return await promise;
-    } catch (error) {
-      if (error === errors.notLeader) return undefined;
-      throw error;
-    }
   }
 
   /**
@@ -257,7 +257,7 @@ export class Membership implements MembershipChanges {
     if (this.#waiting >= MAX_WAITING) throw errors.tooManyRequests;
     this.#waiting++;
     try {
-      const before = Promise.race([this.#last, this.#sleep(this.#deps.requestTimeoutMs)]);
+      const before = Promise.race([this.#last, sleep(this.#deps.env, this.#deps.requestTimeoutMs)]);
       const mine = before.then(() => {
         if (limits.aborted) throw errors.canceled;
         return work();
@@ -269,12 +269,10 @@ export class Membership implements MembershipChanges {
       this.#waiting--;
     }
   }
+}
 
-  #sleep(milliseconds: number): Promise<void> {
-    return new Promise((resolve) => {
-      this.#deps.env.setTimer(resolve, milliseconds);
-    });
-  }
+function ignoreNotLeader(error: unknown): undefined {
+  if (error !== errors.notLeader) throw error;
 }
 
 /** Members of etcd send the text without this prefix, or with another one. */

@@ -1,23 +1,25 @@
 import { beforeEach, describe, expect, test } from "vitest";
 import { Member, type MemberAddResponse } from "../../../proto/generated/etcdserverpb.ts";
 import { type ConfChange, ConfChangeType } from "../../../proto/generated/raftpb.ts";
-import { createRaft, type Raft, step, takeReady } from "../../../raft/raft.ts";
+import { type Raft, step, takeReady } from "../../../raft/raft.ts";
 import type { SoftState } from "../../../raft/types.ts";
 import { type CallLimits, limitsOf } from "../../../src/api/call-limits.ts";
 import { type ApiError, errors } from "../../../src/api/errors.ts";
-import { Membership } from "../../../src/member/cluster/membership.ts";
+import { Membership, type MembershipDeps } from "../../../src/member/cluster/membership.ts";
 import { PeerCallError, type PeerRequest, type PeerResponse } from "../../../src/peer/transport.ts";
 import { Observer } from "../../../src/platform/observer.ts";
 import { Leadership } from "../../../src/replica/leadership.ts";
 import type { Applied, ClusterMember } from "../../../src/state/machine.ts";
 import { FakeEnv } from "../../platform/fake-env.ts";
+import { newRaft } from "../../raft/setup.ts";
+import { silent } from "../../silent-logger.ts";
+import { appliedWith, clusterOf, memberOf, track } from "../fakes.ts";
 
 /**
  * Member 1 of the voters 1, 2, 3 and the learner 4. Its Raft leads when the test wants it. A table stands for the other
  * members.
  */
 const SELF = 1n;
-const silent = { debug: () => undefined, info: () => undefined, warn: () => undefined, error: () => undefined };
 
 let env: FakeEnv;
 let raft: Raft;
@@ -29,66 +31,28 @@ let proposed: { readonly change: Omit<ConfChange, "id">; readonly answer: (error
 let requests: (PeerRequest & { readonly to: bigint })[];
 let peerAnswer: (request: PeerRequest) => Promise<PeerResponse>;
 let transfers: string[];
-let strict: boolean;
 let observer: Observer;
 
 beforeEach(() => {
   env = new FakeEnv();
   observer = new Observer();
-  raft = createRaft(
-    {
-      id: SELF,
-      electionTicks: 10,
-      heartbeatTicks: 1,
-      preVote: false,
-      checkQuorum: false,
-      maxMessageBytes: 1 << 20,
-      maxInflight: 4,
-      maxInflightBytes: 1 << 20,
-      maxCommittedBytes: 1 << 20,
-      maxUncommittedBytes: 1 << 20,
-      random: () => 0,
-    },
-    {
-      hardState: { term: 1, vote: 0n, commit: 0 },
-      confState: { voters: [1n, 2n, 3n], learners: [4n] },
-      applied: 0,
-      before: { index: 0, term: 0 },
-      entries: [],
-      storedFrom: 1,
-    },
-  );
+  raft = newRaft({ confState: { voters: [1n, 2n, 3n], learners: [4n] } }, { preVote: false, checkQuorum: false });
   soft = { role: "follower", term: 1, leader: 2n };
   applied = 0;
-  members = [1n, 2n, 3n, 4n].map((id) => ({
-    id,
-    name: `m${id}`,
-    peerURLs: [`http://m${id}:1`],
-    clientURLs: [],
-    isLearner: id === 4n,
-  }));
+  members = [1n, 2n, 3n, 4n].map((id) => memberOf(id, { isLearner: id === 4n }));
   activeSince = new Map([2n, 3n, 4n].map((id) => [id, -10_000]));
   proposed = [];
   requests = [];
   peerAnswer = () => Promise.reject(new PeerCallError("no answer", false));
   transfers = [];
-  strict = true;
 });
 
-function open(): Membership {
+function open(deps: Partial<MembershipDeps> = {}): Membership {
   return new Membership({
     env,
     observer,
     memberId: SELF,
-    cluster: {
-      members: () => members,
-      member: (id) => members.find((member) => member.id === id),
-      isRemoved: () => false,
-      removed: () => [],
-      isAtLeast: () => true,
-      version: "3.6.0",
-      downgrade: { enabled: false, targetVersion: "" },
-    },
+    cluster: clusterOf(() => members),
     raft,
     transport: {
       activeSince: (id) => activeSince.get(id),
@@ -106,25 +70,14 @@ function open(): Membership {
     maxLearners: 4,
     propose: (change) =>
       new Promise<Applied>((resolve) => {
-        const answer = (error?: ApiError): void => {
-          const response: MemberAddResponse = { header: undefined, member: undefined, members: [pb(1n), pb(9n)] };
-          resolve({
-            index: 1,
-            requestId: 1n,
-            result: error === undefined ? { kind: "response", response } : { kind: "error", error },
-            revision: 1,
-            events: [],
-            confChange: { kind: "none" },
-            command: undefined,
-            leaderEntry: false,
-            leases: [],
-            auth: undefined,
-          });
-        };
+        const response: MemberAddResponse = { header: undefined, member: undefined, members: [pb(1n), pb(9n)] };
+        const answer = (error?: ApiError): void =>
+          resolve(appliedWith({ result: error ? { kind: "error", error } : { kind: "response", response } }));
         proposed.push({ change, answer });
       }),
-    strict,
+    strict: true,
     requestTimeoutMs: 7_000,
+    ...deps,
   });
 }
 
@@ -136,10 +89,8 @@ function lead(): void {
   soft = { role: "leader", term: 2, leader: SELF };
   step(raft, { kind: "campaign" });
   settle();
-  step(raft, {
-    kind: "message",
-    message: { type: "MsgVoteResp", from: 2n, to: SELF, term: 2, reject: false, commit: 0, logTerm: 0 },
-  });
+  const vote = { type: "MsgVoteResp", from: 2n, to: SELF, term: 2, reject: false, commit: 0, logTerm: 0 } as const;
+  step(raft, { kind: "message", message: vote });
   settle();
 }
 
@@ -162,15 +113,6 @@ function acknowledge(from: bigint, index: number): void {
 
 function limits(timeoutMs?: number, signal = new AbortController().signal): CallLimits {
   return limitsOf(signal, timeoutMs === undefined ? undefined : env.now() + timeoutMs);
-}
-
-function track<T>(promise: Promise<T>): { state: unknown } {
-  const seen: { state: unknown } = { state: "waiting" };
-  promise.then(
-    (value) => (seen.state = value),
-    (error: unknown) => (seen.state = error),
-  );
-  return seen;
 }
 
 async function answered(index: number, error?: ApiError): Promise<Omit<ConfChange, "id">> {
@@ -217,12 +159,10 @@ describe("proposals", () => {
     activeSince.set(3n, -4_000);
     await expect(open().add(["http://a:1"], false, limits())).rejects.toBe(errors.unhealthy);
     await expect(open().remove(2n, limits())).rejects.toBe(errors.unhealthy);
-    strict = false;
-    track(open().add(["http://a:1"], false, limits()));
+    track(open({ strict: false }).add(["http://a:1"], false, limits()));
     await env.settle();
     expect(proposed).toHaveLength(1);
     // The other member becomes active meanwhile.
-    strict = true;
     await env.advance(1_100);
     track(open().add(["http://a:1"], false, limits()));
     await env.settle();
@@ -235,8 +175,7 @@ describe("proposals", () => {
     const second = track(membership.add(["http://b:1"], false, limits()));
     await env.settle();
     expect(proposed).toHaveLength(1);
-    const unstarted = [8n, 9n].map((id) => ({ id, name: "", peerURLs: [], clientURLs: [], isLearner: false }));
-    members = [...members, ...unstarted];
+    members = [...members, memberOf(8n, { name: "" }), memberOf(9n, { name: "" })];
     await answered(0);
     expect(first.state).toMatchObject({ members: [{ ID: 1n }, { ID: 9n }] });
     expect(second.state).toBe(errors.notEnoughStartedMembers);
@@ -283,6 +222,14 @@ describe("a leader transfers the leadership before its removal", () => {
     activeSince.clear();
     await expect(open().remove(SELF, limits())).rejects.toBe(errors.unhealthy);
     expect(transfers).toEqual([]);
+  });
+
+  test("the removal is refused if it would cost the quorum after the transfer", async () => {
+    const failDuringTransfer = async () => void activeSince.delete(3n);
+    const leadership = { handOver: failDuringTransfer, takeOver: failDuringTransfer };
+    const removal = track(open({ leadership }).remove(2n, limits()));
+    await env.settle();
+    expect([removal.state, proposed]).toEqual([errors.unhealthy, []]);
   });
 
   const transfer = (softState: () => SoftState, enqueued: unknown[], isActive = () => true, roundTripMs = 0) =>
@@ -368,6 +315,8 @@ describe("a leader transfers the leadership before its removal", () => {
 });
 
 describe("promotion", () => {
+  const promote = () => open().promote(4n, limits());
+
   test("the leader decides by the progress of the learner", async () => {
     lead();
     acknowledge(2n, 1);
@@ -375,15 +324,15 @@ describe("promotion", () => {
     settle();
     acknowledge(2n, 10);
     acknowledge(4n, 8);
-    await expect(open().promote(4n, limits())).rejects.toBe(errors.learnerNotReady);
+    await expect(promote()).rejects.toBe(errors.learnerNotReady);
     await expect(open().promote(99n, limits())).rejects.toBe(errors.memberNotFound);
     acknowledge(4n, 9);
-    const call = track(open().promote(4n, limits()));
+    const call = track(promote());
     const change = await answered(0);
     expect([change.type, contextOf(change)]).toEqual([0, '{"id":4,"peerURLs":null,"isPromote":true}']);
     expect(call.state).toEqual([pb(1n), pb(9n)]);
     members = members.map((member) => ({ ...member, name: member.id === SELF ? "m1" : "" }));
-    await expect(open().promote(4n, limits())).rejects.toBe(errors.notEnoughStartedMembers);
+    await expect(promote()).rejects.toBe(errors.notEnoughStartedMembers);
     expect([observer.promotions, Array.from(observer.failedPromotions, ([error]) => error)]).toEqual([
       1,
       [errors.learnerNotReady.message, "membership: ID not found", errors.notEnoughStartedMembers.message],
@@ -395,10 +344,10 @@ describe("promotion", () => {
     acknowledge(2n, 1);
     acknowledge(4n, 1);
     applied = 0;
-    const late = track(open().promote(4n, limits()));
+    const late = track(promote());
     await env.advance(1_100);
     expect(late.state).toBe(errors.timeoutWaitApplied);
-    const soon = track(open().promote(4n, limits()));
+    const soon = track(promote());
     await env.advance(500);
     applied = 1;
     await env.advance(20);
@@ -406,15 +355,11 @@ describe("promotion", () => {
     expect(soon.state).toEqual([pb(1n), pb(9n)]);
   });
 
-  const say = (status: number, body: string) => async (): Promise<PeerResponse> => ({
-    status,
-    headers: {},
-    body: Buffer.from(body),
-  });
+  const say = (status: number, body: string) => async () => ({ status, headers: {}, body: Buffer.from(body) });
 
   test("a follower asks the leader, and returns its response", async () => {
     peerAnswer = say(200, '[{"id":9,"peerURLs":["http://a:1"],"name":"n","clientURLs":["http://c:1"]}]\n');
-    expect(await open().promote(4n, limits())).toEqual([
+    expect(await promote()).toEqual([
       { ID: 9n, name: "n", peerURLs: ["http://a:1"], clientURLs: ["http://c:1"], isLearner: false },
     ]);
     expect(requests[0]).toMatchObject({ to: 2n, method: "POST", path: "/members/promote/4" });
@@ -428,26 +373,20 @@ describe("promotion", () => {
       [500, `${errors.invalidAuthToken.message}\n`, errors.invalidAuthToken],
     ] as const) {
       peerAnswer = say(status, text);
-      await expect(open().promote(4n, limits())).rejects.toBe(error);
+      await expect(promote()).rejects.toBe(error);
     }
     // The answer of an etcd that leads, to a token that it does not know.
     peerAnswer = say(500, '{"message":"Internal Server Error"}');
-    await expect(open().promote(4n, limits())).rejects.toThrow(
-      'member promote: unknown error({"message":"Internal Server Error"})',
-    );
+    await expect(promote()).rejects.toThrow('member promote: unknown error({"message":"Internal Server Error"})');
   });
 
   test("a follower sends the token of the caller, as the leader compares it", async () => {
     peerAnswer = say(200, "[]");
-    for (const [name, value] of [
-      ["token", "abc.7"],
-      ["authorization", "Bearer abc.7"],
-      ["authorization", "abc.7"],
-    ]) {
-      await open().promote(4n, { ...limits(), metadata: (asked) => (asked === name ? value : undefined) });
+    for (const sent of [{ token: "abc.7" }, { authorization: "Bearer abc.7" }, { authorization: "abc.7" }]) {
+      await open().promote(4n, { ...limits(), metadata: (name) => Reflect.get(sent, name) });
       expect(requests.at(-1)?.headers).toEqual({ Authorization: "abc.7" });
     }
-    await open().promote(4n, limits());
+    await promote();
     expect(requests.at(-1)?.headers).toEqual({});
   });
 
@@ -457,15 +396,15 @@ describe("promotion", () => {
       const next = answers.shift();
       return next === undefined ? Promise.reject(new PeerCallError("refused", false)) : next();
     };
-    const call = track(open().promote(4n, limits()));
+    const call = track(promote());
     await env.advance(120);
     expect(call.state).toEqual([]);
-    const none = track(open().promote(4n, limits()));
+    const none = track(promote());
     soft = { role: "follower", term: 2, leader: 0n };
     await env.advance(7_100);
     expect(none.state).toBe(errors.noLeader);
     soft = { role: "follower", term: 2, leader: 3n };
-    const unreachable = track(open().promote(4n, limits()));
+    const unreachable = track(promote());
     await env.advance(7_100);
     expect([unreachable.state, requests.at(-1)?.to]).toEqual([errors.timeout, 3n]);
     const limited = track(open().promote(4n, limits(300)));
@@ -475,14 +414,14 @@ describe("promotion", () => {
 
   test("does not repeat a request that the leader may have processed", async () => {
     peerAnswer = () => Promise.reject(new PeerCallError("broken off", true));
-    await expect(open().promote(4n, limits())).rejects.toBe(errors.timeoutConnectionLost);
+    await expect(promote()).rejects.toBe(errors.timeoutConnectionLost);
     expect(requests).toHaveLength(1);
     // The entry before the promotion removed this leader, and it stopped. The next leader would report that there is no
     // such learner.
     peerAnswer = say(500, `${errors.stopped.message}\n`);
-    await expect(open().promote(4n, limits())).rejects.toBe(errors.timeoutLeaderFailure);
+    await expect(promote()).rejects.toBe(errors.timeoutLeaderFailure);
     peerAnswer = say(200, "{");
-    await expect(open().promote(4n, limits())).rejects.toBe(errors.timeout);
+    await expect(promote()).rejects.toBe(errors.timeout);
     expect(requests).toHaveLength(3);
   });
 
