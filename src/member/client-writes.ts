@@ -1,6 +1,6 @@
 import { ResponseHeader } from "../../proto/generated/etcdserverpb.ts";
 import { type CallLimits, withLimits } from "../api/call-limits.ts";
-import { ANONYMOUS, type Credentials } from "../api/caller.ts";
+import { ANONYMOUS, type Caller, type Credentials } from "../api/caller.ts";
 import { errors } from "../api/errors.ts";
 import type { Waiter } from "../api/waiter.ts";
 import type { Env } from "../platform/env.ts";
@@ -38,23 +38,17 @@ export class ClientWrites {
 
   /** See Server.submit. */
   readonly submit = (command: Command, call: CallLimits & Credentials, waiter: Waiter<unknown>): void => {
-    const replica = this.#replica;
     // A login has no user yet.
     const caller = command.authenticate === undefined ? this.#access.callerOf(call) : ANONYMOUS;
     const costs = quotaBytes(command);
     const submission = new Submission(this.#submissions, costs, waiter);
-    if (this.#upkeep.hasRoom(costs)) {
-      replica.submit(command, call, submission, 0, caller);
-      return;
-    }
-    replica.checkBacklog();
+    if (this.#submitIfRoom(command, call, submission, caller)) return;
+    this.#replica.checkBacklog();
     if (this.#waitingBytes > MAX_WAITING_BYTES) throw errors.tooManyRequests;
     const since = this.#env.now();
     const admitted = async (): Promise<void> => {
-      // Many commands may wait for the same space, and the first ones take it.
-      do await withLimits(this.#env, this.#upkeep.admit(costs, since), call);
-      while (!this.#upkeep.hasRoom(costs));
-      replica.submit(command, call, submission, 0, caller);
+      do await withLimits(this.#env, this.#upkeep.quota.waitForRoom(costs, since), call);
+      while (!this.#submitIfRoom(command, call, submission, caller));
     };
     this.#waitingBytes += costs;
     admitted()
@@ -63,6 +57,16 @@ export class ClientWrites {
       })
       .catch((error: unknown) => waiter.fail(error));
   };
+
+  /**
+   * Checks the quota and proposes the command in one synchronous step, so that the check of the next command counts this one.
+   * Many commands may have waited for the same space. Returns false if there is no room.
+   */
+  #submitIfRoom(command: Command, call: CallLimits, submission: Submission, caller: Caller): boolean {
+    if (!this.#upkeep.hasRoom(submission.costs)) return false;
+    this.#replica.submit(command, call, submission, 0, caller);
+    return true;
+  }
 
   header(revision: number): ResponseHeader {
     const header = ResponseHeader.create({ revision });

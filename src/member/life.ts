@@ -1,47 +1,28 @@
 import type { Backend } from "../../storage/backend.ts";
-import type { Disk } from "../../storage/disk/disk.ts";
 import { hexId } from "../api/ids.ts";
 import type { Config } from "../config/config.ts";
 import { bootstrap } from "../datadir/bootstrap.ts";
 import type { AdoptionDeps } from "../datadir/etcd/adoption.ts";
 import type { MemberData } from "../datadir/member-data.ts";
-import type { PeerCallbacks, PeerIdentity, PeerResponse, PeerTransport } from "../peer/transport.ts";
-import type { Env } from "../platform/env.ts";
-import type { Logger } from "../platform/log.ts";
-import type { Observer } from "../platform/observer.ts";
+import type { PeerResponse } from "../peer/transport.ts";
 import { durationText } from "../platform/slow-steps.ts";
-import type { TokenSigner } from "../platform/token-signer.ts";
-import type { Passwords } from "./auth/passwords.ts";
 import { SelfHealing } from "./healing/self-healing.ts";
-import { type Member, startMember } from "./member.ts";
+import { type Member, type MemberDeps, startMember } from "./member.ts";
 
 const SLOW_SYNC_MS = 1_000;
 
 /** The machine on which a member runs: clock, disk, network and client port. */
-export interface Host {
-  readonly env: Env;
-  /** See MemberDeps.clock. */
-  readonly clock?: Env;
-  readonly log: Logger;
-  readonly disk: Disk;
+export interface Host extends Omit<MemberDeps, keyof LifeEvents | "onLostEntries" | "onCorrupt"> {
   /** `onFailure` is called when the open store fails. The member must then stop. */
   readonly openBackend: (path: string, onFailure?: (error: unknown) => void) => Promise<Backend>;
   readonly askPeer: (url: string, path: string, timeoutMs: number) => Promise<PeerResponse>;
   readonly resolveHost: (host: string) => Promise<string>;
   /** Finds the other members for the flags --discovery-... */
   readonly discover?: (config: Config) => Promise<Config>;
-  readonly createTransport: (identity: PeerIdentity, callbacks: PeerCallbacks) => Promise<PeerTransport>;
   /** Opens the addresses for metrics of a member that has just started, if it has any. */
   readonly serveMetrics?: (member: Member) => Promise<OpenClientPort | undefined>;
   /** Opens the client port of a member that is ready. `stopping` is aborted when the member begins to stop. */
   readonly serveClients: (member: Member, stopping: AbortSignal) => Promise<OpenClientPort>;
-  readonly passwords: Passwords;
-  /** Measures all lives of this process. */
-  readonly observer: Observer;
-  /** Signs the tokens of users. Without it, logins give simple tokens. */
-  readonly signer?: TokenSigner | undefined;
-  /** Heap limit of this process; none by default. */
-  readonly heapBytes?: number;
   /** Only needed for --adopt-etcd. */
   readonly adoption?: AdoptionDeps["adoption"];
   /** Called after the data directory was opened. The member starts with the data that it returns. */
@@ -53,11 +34,7 @@ export interface OpenClientPort {
   close(graceMs: number, isReplaced?: boolean): Promise<void>;
 }
 
-export interface LifeEvents {
-  /** The member cannot continue. The process must end with an error. */
-  readonly onFatal: (reason: unknown) => void;
-  /** The member was removed from the cluster. The caller must end its life. */
-  readonly onRemoved: () => void;
+export interface LifeEvents extends Pick<MemberDeps, "onFatal" | "onRemoved"> {
   /** The member received a snapshot, or has another reason. The caller must end its life and open the next one from the disk. */
   readonly onReplaced: (why?: string) => void;
 }

@@ -1,31 +1,10 @@
-import type { Status } from "../../raft/raft.ts";
 import type { PeerTraffic } from "../peer/transport.ts";
 import type { Replica } from "../replica/replica.ts";
 import type { Upkeep } from "./upkeep/upkeep.ts";
 import type { Watches } from "./watches.ts";
 
 /** The state of a running member in numbers. What has happened since the start is in the `Observer`. */
-export interface Measurements {
-  readonly isLeader: boolean;
-  readonly isFitToLead: boolean;
-  readonly raft: Status;
-  readonly pendingProposals: number;
-  /** Changes that are applied and not yet in the state store, in bytes. */
-  readonly stagedBytes: number;
-  readonly hasOpenSnapshots: boolean;
-  readonly log: { readonly firstIndex: number; readonly lastIndex: number; readonly files: number };
-  readonly watch: {
-    readonly streams: number;
-    readonly watchers: number;
-    readonly unsynced: number;
-    readonly queuedEvents: number;
-    readonly sentEvents: number;
-  };
-  /** The estimated heap that the keys and leases take, and the limit above which writes are refused. */
-  readonly stateHeapBytes: number;
-  readonly stateHeapQuotaBytes: number;
-  readonly peers: readonly PeerMeasurements[];
-}
+export type Measurements = Readonly<ReturnType<typeof measure>>;
 
 export interface PeerMeasurements {
   readonly id: bigint;
@@ -33,16 +12,17 @@ export interface PeerMeasurements {
   readonly traffic: PeerTraffic;
 }
 
-export function measure(replica: Replica, { hub }: Watches, { stateQuotaBytes }: Upkeep): Measurements {
-  const { machine, backend, log, proposals } = replica;
+export function measure(replica: Replica, { hub }: Watches, { memory }: Upkeep) {
+  const { machine, backend, wal, proposals } = replica;
   return {
     isLeader: replica.isLeader,
     isFitToLead: replica.strain.isFit,
     raft: replica.status(),
     pendingProposals: proposals.waitingCount,
+    /** Changes that are applied and not yet in the state store. */
     stagedBytes: backend.stagedBytes,
     hasOpenSnapshots: backend.hasSnapshots,
-    log: { firstIndex: log.firstIndex, lastIndex: log.lastIndex, files: log.segmentCount },
+    log: { firstIndex: wal.firstIndex, lastIndex: wal.lastIndex, files: wal.segmentCount },
     watch: {
       streams: hub.streamCount,
       watchers: hub.watcherCount,
@@ -50,8 +30,9 @@ export function measure(replica: Replica, { hub }: Watches, { stateQuotaBytes }:
       queuedEvents: hub.queuedEvents,
       sentEvents: hub.takenEvents,
     },
+    /** The estimated heap of the keys and leases, and the limit above which writes are refused. */
     stateHeapBytes: machine.mvcc.heapBytes + machine.leases.heapBytes,
-    stateHeapQuotaBytes: stateQuotaBytes,
+    stateHeapQuotaBytes: memory.quotaBytes,
     peers: peersOf(replica),
   };
 }

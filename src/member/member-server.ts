@@ -2,9 +2,6 @@ import type { SoftState } from "../../raft/types.ts";
 import { mvccValues } from "../../storage/mvcc-values.ts";
 import { withLimits } from "../api/call-limits.ts";
 import { promised } from "../api/waiter.ts";
-import type { Config } from "../config/config.ts";
-import type { Env } from "../platform/env.ts";
-import type { Logger } from "../platform/log.ts";
 import type { Part } from "../replica/part.ts";
 import type { Replica } from "../replica/replica.ts";
 import type { AccessControl } from "./auth/access-control.ts";
@@ -44,14 +41,15 @@ export class RoleListeners implements Part {
 }
 
 /** Connects the interface of the services with the parts of the member. */
-export function createServer(config: Config, env: Env, log: Logger, parts: MemberParts): Server {
+export function createServer(parts: MemberParts): Server {
   const { replica, access, watches, leases, upkeep, cluster, roles } = parts;
-  const { machine, backend, reads } = replica;
+  const { config, env, log, machine, backend, reads } = replica;
   const writes = new ClientWrites(env, log, replica, access, upkeep);
   const propose: Server["propose"] = (command, limits) => promised((waiter) => writes.submit(command, limits, waiter));
   const versions: Server["versions"] = () => versionsOf(machine.cluster, config.etcdVersion);
-  const lowestReported = () => cluster.version.lowestReported();
   const readBarrier: Server["readBarrier"] = (limits) => reads.barrier(limits);
+  const lowestReported = () => cluster.version.lowestReported();
+  const downgradeDeps = { log, cluster: machine.cluster, versions, lowestReported, readBarrier, propose };
   return {
     memberId: replica.memberId,
     clusterId: replica.clusterId,
@@ -81,16 +79,10 @@ export function createServer(config: Config, env: Env, log: Logger, parts: Membe
     openDatabase: (signal) => upkeep.databases.open(signal),
     compactionFinished: (limits) => withLimits(env, upkeep.compacted(), limits),
     defragment: (limits) => withLimits(env, upkeep.defragmenter.defragment(), limits),
-    downgrade: (action, version, limits) =>
-      downgrade(
-        { log, cluster: machine.cluster, versions, lowestReported, readBarrier, propose },
-        action,
-        version,
-        limits,
-      ),
+    downgrade: (action, version, limits) => downgrade(downgradeDeps, action, version, limits),
     isCorrupt: () => upkeep.corruptionAlarm.isCorrupt,
     onCorrupt: (callback) => upkeep.corruptionAlarm.onCorrupt(callback),
-    status: () => statusOf(config, replica, upkeep, cluster.resignation),
+    status: () => statusOf(replica, upkeep, cluster.resignation),
     measure: () => measure(replica, watches, upkeep),
     onLeaderChange: (callback) => roles.add(callback),
   };

@@ -2,22 +2,19 @@ import { decode } from "../../proto/codec.ts";
 import * as raftpb from "../../proto/generated/raftpb.ts";
 import { unapplied } from "../../raft/raft.ts";
 import type { NodeId } from "../../raft/types.ts";
-import type { Backend } from "../../storage/backend.ts";
-import type { Disk } from "../../storage/disk/disk.ts";
 import { limitsOf, PATIENT } from "../api/call-limits.ts";
 import { type Config, requestTimeoutMs } from "../config/config.ts";
 import { refuseSecondLife } from "../datadir/join.ts";
 import { type MemberData, release } from "../datadir/member-data.ts";
 import type { PeerCallbacks, PeerHttpHandler, PeerIdentity, PeerTransport } from "../peer/transport.ts";
 import type { Env } from "../platform/env.ts";
-import type { Logger } from "../platform/log.ts";
-import type { Observer } from "../platform/observer.ts";
+import { QuietLog } from "../platform/quiet-log.ts";
 import type { TokenSigner } from "../platform/token-signer.ts";
 import { Admission } from "../replica/admission.ts";
 import { FormerLife } from "../replica/former-life.ts";
-import { ForwardedProposals } from "../replica/forwarded-proposals.ts";
 import { PeerInbox } from "../replica/peer-inbox.ts";
-import { Replica } from "../replica/replica.ts";
+import { Replica, type ReplicaDeps } from "../replica/replica.ts";
+import { sleep } from "../replica/timers.ts";
 import { AS_ROOT } from "../state/auth/access.ts";
 import type { Command } from "../state/command.ts";
 import { AccessControl } from "./auth/access-control.ts";
@@ -42,32 +39,17 @@ import { Watches } from "./watches.ts";
  */
 const AFTER_HANDOVER_MS = 100;
 
-export interface MemberDeps {
-  readonly env: Env;
+export interface MemberDeps extends ReplicaDeps {
   /** The clock of leases, simple tokens and automatic compaction, which tests move forward. The default is `env`. */
   readonly clock?: Env;
-  readonly log: Logger;
-  /** The disk for received snapshots, and how to open a store built from one. Their failures are not fatal. */
-  readonly disk: Disk;
-  readonly openBackend: (path: string) => Promise<Backend>;
   readonly createTransport: (identity: PeerIdentity, callbacks: PeerCallbacks) => Promise<PeerTransport>;
   readonly passwords: Passwords;
-  readonly observer: Observer;
   /** Signs the tokens of users. Without it, logins give simple tokens. */
   readonly signer?: TokenSigner | undefined;
   /** Heap limit of this process; none by default. */
   readonly heapBytes?: number;
-  /** The member cannot continue. The process must end with an error. */
-  readonly onFatal: (error: unknown) => void;
   /** The member was removed from the cluster. The caller must stop it, which is not an error. Called once. */
   readonly onRemoved: () => void;
-  /**
-   * A snapshot from the leader replaced log and state. The caller must stop the member and restart it from its disk at
-   * once. Called once.
-   */
-  readonly onReplaced: () => void;
-  /** The member lacks entries that it has acknowledged. */
-  readonly onLostEntries?: (() => void) | undefined;
   /** The alarm CORRUPT was raised for this member or for all members. */
   readonly onCorrupt?: (() => void) | undefined;
 }
@@ -106,7 +88,7 @@ export async function startMember(config: Config, data: MemberData, deps: Member
     close = () => transport.close().finally(() => release(data));
     const parts = createParts(config, data, deps, transport, inbox);
     close = () => parts.replica.stop();
-    return run(config, deps, parts);
+    return run(parts);
   } catch (error) {
     await close().catch((reason: unknown) => deps.log.warn({ error: String(reason) }, "could not clean up"));
     throw error;
@@ -123,57 +105,43 @@ function createParts(
 ): MemberParts {
   const { env, clock = env, log, onFatal, heapBytes = Number.POSITIVE_INFINITY } = deps;
   const { machine } = data;
-  const replica: Replica = new Replica(config, data, {
-    ...deps,
-    transport,
-    isCorrupt: () => upkeep.corruptionAlarm.isCorrupt,
-  });
-  const formerLife = createFormerLife(config, data, deps, transport);
+  const replica: Replica = new Replica(config, data, deps, transport, () => upkeep.corruptionAlarm.isCorrupt);
+  const formerLife = createFormerLife(replica, data, onFatal);
   const limitsOfWatches = watchLimits(config.limits, config.maxRequestBytes);
   const access = new AccessControl({
-    env,
-    clock,
-    log,
+    ...deps,
     machine,
-    passwords: deps.passwords,
-    signer: deps.signer,
     tokenTtlMs: config.authTokenTtlMs,
     areCertificatesUsers: config.areCertificatesUsers,
     requestTimeoutMs: requestTimeoutMs(config),
   });
   const watches = new Watches({ env, mvcc: machine.mvcc, limits: limitsOfWatches, onFatal });
-  const leases = new LeaseKeeper(config, replica, { env, clock, log });
-  const upkeep = new Upkeep(config, replica, {
-    env,
-    clock,
-    log,
-    heapBytes,
-    nospaceNote: data.nospaceNote,
-    onFatal,
-  });
+  const leases = new LeaseKeeper(replica, clock);
+  const upkeep = new Upkeep(replica, { clock, heapBytes, nospaceNote: data.nospaceNote, onFatal });
   if (deps.onCorrupt !== undefined) upkeep.corruptionAlarm.onCorrupt(deps.onCorrupt);
-  const cluster = new ClusterKeeper(config, data, { ...deps, replica, formerLife });
+  const cluster = new ClusterKeeper(replica, data, formerLife, deps.onRemoved);
   const roles = new RoleListeners();
   const parts = { replica, access, watches, leases, upkeep, cluster, roles };
   inbox.open({
     formerLife,
-    forwarded: new ForwardedProposals(env, log),
+    log: new QuietLog(env, log),
     enqueue: replica.enqueue,
-    receiveSnapshot: replica.receiveSnapshot,
-    routes: routesOf(config, env, parts),
+    receiveSnapshot: (message, file) => replica.snapshotReceiver.receive(message, file),
+    routes: routesOf(parts),
     onRefused: () => cluster.departure.leave("refused"),
   });
   return parts;
 }
 
-function run(config: Config, { env, log, observer }: MemberDeps, parts: MemberParts): Member {
+function run(parts: MemberParts): Member {
   const { replica, access, watches, leases, upkeep, cluster, roles } = parts;
-  replica.run([access, watches, leases, upkeep, cluster, roles, new CountedChanges(observer)]);
-  const ready = config.initialCorruptCheck ? cluster.ready.then(() => upkeep.checkOwnStore()) : cluster.ready;
+  replica.run([access, watches, leases, upkeep, cluster, roles, new CountedChanges(replica.observer)]);
+  const checkOwnStore = () => upkeep.corruptionCheck.checkOwnStore();
+  const ready = replica.config.initialCorruptCheck ? cluster.ready.then(checkOwnStore) : cluster.ready;
   // If the member stops before it is ready, only callers that await `ready` get the error.
   ready.catch(() => undefined);
   return {
-    server: createServer(config, env, log, parts),
+    server: createServer(parts),
     ready,
     propose: (command) => replica.propose(command),
     campaign: () => replica.enqueue({ kind: "campaign" }),
@@ -183,37 +151,30 @@ function run(config: Config, { env, log, observer }: MemberDeps, parts: MemberPa
       upkeep.stopCompacting();
       if (!replica.isLeader) return;
       await cluster.leadership.handOver("before stopping");
-      if (!replica.isLeader) await new Promise<void>((resolve) => void env.setTimer(resolve, AFTER_HANDOVER_MS));
+      if (!replica.isLeader) await sleep(replica.env, AFTER_HANDOVER_MS);
     },
     stop: () => replica.stop(),
   };
 }
 
-function identityOf(
-  { advertisePeerUrls: peerUrls, etcdVersion }: Config,
-  { memberId, clusterId, machine }: MemberData,
-): PeerIdentity {
+function identityOf(config: Config, { memberId, clusterId, machine }: MemberData): PeerIdentity {
   return {
     memberId,
     clusterId,
     get serverVersion() {
-      return versionsOf(machine.cluster, etcdVersion).server;
+      return versionsOf(machine.cluster, config.etcdVersion).server;
     },
-    peerUrls,
+    peerUrls: config.advertisePeerUrls,
   };
 }
 
-function createFormerLife(
-  config: Config,
-  data: MemberData,
-  { env, log, onFatal }: MemberDeps,
-  transport: PeerTransport,
-): FormerLife {
+function createFormerLife(replica: Replica, data: MemberData, onFatal: MemberDeps["onFatal"]): FormerLife {
+  const { config, env, log, transport } = replica;
   const { memberId, isFounding } = data;
   return new FormerLife({
     env,
     log,
-    transport: () => transport,
+    transport,
     electionMs: config.electionMs,
     isFounding,
     peers: isFounding ? founders(data).filter((id) => id !== memberId) : [],
@@ -229,10 +190,10 @@ function founders({ machine, restored }: MemberData): NodeId[] {
 }
 
 /** Handles the HTTP requests of other members. */
-function routesOf(config: Config, env: Env, parts: Omit<MemberParts, "roles">): PeerHttpHandler {
-  const { replica, access, leases, upkeep, cluster } = parts;
+function routesOf({ replica, access, leases, upkeep, cluster }: MemberParts): PeerHttpHandler {
+  const { config, env } = replica;
   const { cluster: members } = replica.machine;
-  const donor = new Donor(config, { replica, ready: cluster.ready, isCorrupt: () => upkeep.corruptionAlarm.isCorrupt });
+  const donor = new Donor(replica, cluster.ready, () => upkeep.corruptionAlarm.isCorrupt);
   return createPeerRoutes({
     donate: (to) => donor.donate(to),
     clusterId: replica.clusterId,

@@ -40,7 +40,7 @@ export interface PeerRouteDeps {
 }
 
 const PROTOBUF = "application/protobuf";
-
+const TEXT = "text/plain; charset=utf-8";
 const PROMOTE = "/members/promote/";
 
 /**
@@ -53,11 +53,11 @@ export function createPeerRoutes(deps: PeerRouteDeps): PeerHttpHandler {
       case "/members":
         return method === "GET" ? membersAnswer(deps) : wrongMethod("GET");
       case "/version":
-        return method === "GET" ? versionAnswer(deps) : wrongMethod("GET");
+        return method === "GET" ? json(JSON.stringify(versionsJson(deps.versions()))) : wrongMethod("GET");
       case "/leases":
-        return method === "POST" ? keepAliveAnswer(deps, body, headers) : wrongMethod("POST");
+        return method === "POST" ? leaseAnswer(keepAliveAnswer(deps, body, headers)) : wrongMethod("POST");
       case "/leases/internal":
-        return method === "POST" ? timeToLiveAnswer(deps, body, headers) : wrongMethod("POST");
+        return method === "POST" ? leaseAnswer(timeToLiveAnswer(deps, body, headers)) : wrongMethod("POST");
       case "/members/hashkv":
         // A hash of another cluster's data would look like corruption. etcd 3.5 does not send its cluster id.
         if ((headers["x-etcd-cluster-id"] ?? hexId(deps.clusterId)) !== hexId(deps.clusterId)) {
@@ -77,7 +77,7 @@ export function createPeerRoutes(deps: PeerRouteDeps): PeerHttpHandler {
 }
 
 function text(status: number, message: string): PeerHttpAnswer {
-  return { status, contentType: "text/plain; charset=utf-8", body: Buffer.from(`${message}\n`) };
+  return { status, contentType: TEXT, body: Buffer.from(`${message}\n`) };
 }
 
 function json(body: string, headers: Record<string, string> = {}): PeerHttpAnswer {
@@ -122,41 +122,33 @@ async function healAnswer({ donate, clusterId }: PeerRouteDeps, path: string): P
   return "index" in donation ? text(200, String(donation.index)) : text(503, donation.refusal);
 }
 
-function versionAnswer({ versions }: PeerRouteDeps): PeerHttpAnswer {
-  return json(JSON.stringify(versionsJson(versions())));
-}
-
 async function keepAliveAnswer(deps: PeerRouteDeps, body: Buffer, headers: HttpHeaders): Promise<PeerHttpAnswer> {
-  return leaseAnswer(async () => {
-    const { ID } = decode(LeaseKeepAliveRequest, body);
-    const TTL = await deps.leases.renewHere(ID, headers);
-    if (TTL === 0) return text(404, "lease not found");
-    const response = LeaseKeepAliveResponse.create({ ID, TTL });
-    return { status: 200, contentType: PROTOBUF, body: encode(LeaseKeepAliveResponse, response) };
-  });
+  const { ID } = decode(LeaseKeepAliveRequest, body);
+  const TTL = await deps.leases.renewHere(ID, headers);
+  if (TTL === 0) return text(404, "lease not found");
+  const response = LeaseKeepAliveResponse.create({ ID, TTL });
+  return { status: 200, contentType: PROTOBUF, body: encode(LeaseKeepAliveResponse, response) };
 }
 
 async function timeToLiveAnswer(deps: PeerRouteDeps, body: Buffer, headers: HttpHeaders): Promise<PeerHttpAnswer> {
-  return leaseAnswer(async () => {
-    const request = decode(LeaseInternalRequest, body).leaseTimeToLiveRequest;
-    if (request === undefined) return text(400, "lease request is missing");
-    const found = await deps.leases.timeToLiveHere(request.ID, request.keys, headers);
-    if (found === undefined) return text(404, "lease not found");
-    const leaseTimeToLiveResponse = LeaseTimeToLiveResponse.create({
-      header: ResponseHeader.create(),
-      ID: request.ID,
-      TTL: found.remainingSeconds,
-      grantedTTL: found.grantedSeconds,
-      keys: found.keys,
-    });
-    const response = LeaseInternalResponse.create({ leaseTimeToLiveResponse });
-    return { status: 200, contentType: PROTOBUF, body: encode(LeaseInternalResponse, response) };
+  const request = decode(LeaseInternalRequest, body).leaseTimeToLiveRequest;
+  if (request === undefined) return text(400, "lease request is missing");
+  const found = await deps.leases.timeToLiveHere(request.ID, request.keys, headers);
+  if (found === undefined) return text(404, "lease not found");
+  const leaseTimeToLiveResponse = LeaseTimeToLiveResponse.create({
+    header: ResponseHeader.create(),
+    ID: request.ID,
+    TTL: found.remainingSeconds,
+    grantedTTL: found.grantedSeconds,
+    keys: found.keys,
   });
+  const response = LeaseInternalResponse.create({ leaseTimeToLiveResponse });
+  return { status: 200, contentType: PROTOBUF, body: encode(LeaseInternalResponse, response) };
 }
 
-async function leaseAnswer(work: () => Promise<PeerHttpAnswer>): Promise<PeerHttpAnswer> {
+async function leaseAnswer(answer: Promise<PeerHttpAnswer>): Promise<PeerHttpAnswer> {
   try {
-    return await work();
+    return await answer;
   } catch (error) {
     if (error instanceof DecodeError) return text(400, "error unmarshalling request");
     if (error === errors.notLeader) return text(400, "not a primary lessor");
@@ -165,26 +157,26 @@ async function leaseAnswer(work: () => Promise<PeerHttpAnswer>): Promise<PeerHtt
   }
 }
 
-async function hashAnswer(deps: PeerRouteDeps, body: Buffer): Promise<PeerHttpAnswer> {
-  let revision: unknown;
-  // A field of Quorate, which etcd ignores.
-  let fresh: unknown;
+/** `fresh` is a field of Quorate, which etcd ignores. */
+function parseHashRequest(body: Buffer): { readonly revision: number; readonly isFresh: boolean } | undefined {
   try {
-    const request = body.length === 0 ? {} : (JSON.parse(body.toString("utf8")) as Record<string, unknown>);
-    revision = request["revision"] ?? 0;
-    fresh = request["fresh"];
+    const request = body.length === 0 ? {} : JSON.parse(body.toString("utf8"));
+    const revision = request.revision ?? 0;
+    return Number.isSafeInteger(revision) ? { revision, isFresh: request.fresh === true } : undefined;
   } catch {
-    return text(400, "error unmarshalling request");
+    return undefined;
   }
-  if (typeof revision !== "number" || !Number.isSafeInteger(revision)) {
-    return text(400, "error unmarshalling request");
-  }
+}
+
+async function hashAnswer(deps: PeerRouteDeps, body: Buffer): Promise<PeerHttpAnswer> {
+  const request = parseHashRequest(body);
+  if (request === undefined) return text(400, "error unmarshalling request");
   const headers = () => ({
     "X-Etcd-Cluster-ID": hexId(deps.clusterId),
     [POSITION_HEADER]: positionText(deps.position()),
   });
   try {
-    const { hash, compactRevision, hashRevision } = await deps.hashKv(revision, fresh === true);
+    const { hash, compactRevision, hashRevision } = await deps.hashKv(request.revision, request.isFresh);
     const header = { revision: deps.position().revision };
     const answer = { header, hash, compact_revision: compactRevision, hash_revision: hashRevision };
     return json(JSON.stringify(answer), headers());
@@ -207,10 +199,6 @@ async function downgradeAnswer(deps: PeerRouteDeps): Promise<PeerHttpAnswer> {
     throw error;
   }
   const { version, downgrade } = deps.cluster;
-  const { enabled, targetVersion } = downgrade;
-  return {
-    status: 200,
-    contentType: "text/plain; charset=utf-8",
-    body: Buffer.from(String(enabled && version !== targetVersion)),
-  };
+  const isEnabled = downgrade.enabled && version !== downgrade.targetVersion;
+  return { status: 200, contentType: TEXT, body: Buffer.from(String(isEnabled)) };
 }

@@ -10,6 +10,7 @@ import type { ApplyResult, StateMachine } from "../state/machine.ts";
 import type { WatchHub } from "../watch/watch-hub.ts";
 import type { AccessControl } from "./auth/access-control.ts";
 import type { Versions } from "./cluster/versions.ts";
+import type { LeaseTime } from "./leases/lease-requests.ts";
 import type { Measurements } from "./measurements.ts";
 import type { MemberStatus } from "./status.ts";
 import type { KvHash } from "./upkeep/kv-hashes.ts";
@@ -76,13 +77,7 @@ export interface Server {
    */
   leaseKeepAlive(id: bigint, limits: CallLimits, waiter: Waiter<number>): void;
   /** Asks the leader for the remaining time of a lease. Returns undefined if the lease is unknown (L-6). */
-  leaseTimeToLive(
-    id: bigint,
-    withKeys: boolean,
-    limits: CallLimits,
-  ): Promise<
-    { readonly remainingSeconds: number; readonly grantedSeconds: number; readonly keys: readonly string[] } | undefined
-  >;
+  leaseTimeToLive(id: bigint, withKeys: boolean, limits: CallLimits): Promise<LeaseTime | undefined>;
 
   /** Computes the hash of the key space at a revision (N-4, N-5). 0 means the current revision. */
   hashKv(revision: number, limits: CallLimits): Promise<KvHash>;

@@ -1,5 +1,4 @@
 import { errors } from "../api/errors.ts";
-import type { Config } from "../config/config.ts";
 import type { Replica } from "../replica/replica.ts";
 import type { Resignation } from "./cluster/resignation.ts";
 import type { Upkeep } from "./upkeep/upkeep.ts";
@@ -17,14 +16,9 @@ export interface MemberStatus {
   readonly errors: readonly string[];
 }
 
-export function statusOf(
-  config: Config,
-  replica: Replica,
-  { memoryShortage }: Upkeep,
-  { reason }: Resignation,
-): MemberStatus {
+export function statusOf(replica: Replica, { quota }: Upkeep, { reason }: Resignation): MemberStatus {
   const { leader, term, commit } = replica.status();
-  const { machine, memberId, backend } = replica;
+  const { config, machine, memberId, backend } = replica;
   const size = backend.size();
   return {
     leader,
@@ -37,7 +31,7 @@ export function statusOf(
     dbSizeQuota: config.reportedQuotaBytes,
     errors: [
       ...(leader === 0n ? [errors.noLeader.message] : []),
-      ...[memoryShortage, reason].flatMap((text) => (text === undefined ? [] : [`etcdserver: ${text}`])),
+      ...[quota.memoryShortage, reason].flatMap((text) => (text === undefined ? [] : [`etcdserver: ${text}`])),
     ],
   };
 }

@@ -16,13 +16,13 @@ export interface SubmissionDeps {
 
 /** Receives the result of a client's command, and gives the caller the response or the error. */
 export class Submission implements Waiter<Applied> {
+  readonly costs: number;
   readonly #deps: SubmissionDeps;
-  readonly #costs: number;
   readonly #caller: Waiter<unknown>;
 
   constructor(deps: SubmissionDeps, costs: number, caller: Waiter<unknown>) {
     this.#deps = deps;
-    this.#costs = costs;
+    this.costs = costs;
     this.#caller = caller;
   }
 
@@ -32,7 +32,7 @@ export class Submission implements Waiter<Applied> {
       return;
     }
     const response = result.kind === "response" ? result.response : undefined;
-    const acceptance = this.#deps.acceptance(this.#costs);
+    const acceptance = this.#deps.acceptance(this.costs);
     if (acceptance === undefined) this.#answer(response);
     else this.#answerAfter(acceptance, response);
   }

@@ -1,5 +1,6 @@
 import { errors } from "../api/errors.ts";
 import type { Env } from "../platform/env.ts";
+import { sleep } from "./timers.ts";
 
 const WAIT_MS = 1_000;
 const POLL_MS = 10;
@@ -9,8 +10,6 @@ export async function waitUntilApplied(env: Env, index: number, appliedIndex: ()
   const end = env.now() + WAIT_MS;
   while (appliedIndex() < index) {
     if (env.now() >= end) throw errors.timeoutWaitApplied;
-    await new Promise<void>((resolve) => {
-      env.setTimer(resolve, POLL_MS);
-    });
+    await sleep(env, POLL_MS);
   }
 }

@@ -11,9 +11,6 @@ export interface FlusherDeps {
   /** The state machine is on disk up to this index. */
   readonly onFlushed: (index: number) => void;
   readonly onFailed: (error: unknown) => void;
-}
-
-export interface FlusherOptions {
   readonly intervalMs: number;
   /** That many staged bytes are written before the interval is over. */
   readonly atBytes: number;
@@ -22,7 +19,6 @@ export interface FlusherOptions {
 /** Decides when the staged changes of the state store go to disk. Only one flush runs at a time. */
 export class Flusher {
   readonly #deps: FlusherDeps;
-  readonly #options: FlusherOptions;
   #timer: Timer | undefined;
   #flushing: Promise<void> | undefined;
   /**
@@ -33,9 +29,8 @@ export class Flusher {
   #hasEnded = false;
   #startedAt = 0;
 
-  constructor(deps: FlusherDeps, options: FlusherOptions) {
+  constructor(deps: FlusherDeps) {
     this.#deps = deps;
-    this.#options = options;
     this.#share = shareOf(deps.env);
   }
 
@@ -53,10 +48,10 @@ export class Flusher {
   schedule(): void {
     const staged = this.#deps.backend.stagedBytes;
     if (this.#hasEnded || this.#flushing !== undefined || staged === 0) return;
-    if (staged >= this.#options.atBytes * this.#share) {
+    if (staged >= this.#deps.atBytes * this.#share) {
       this.#flush();
     } else {
-      this.#timer ??= this.#deps.env.setTimer(() => this.#flush(), this.#options.intervalMs * this.#share);
+      this.#timer ??= this.#deps.env.setTimer(() => this.#flush(), this.#deps.intervalMs * this.#share);
     }
   }
 

@@ -4,19 +4,20 @@ import { hexId } from "../api/ids.ts";
 import { parseMembersResponse } from "../datadir/join.ts";
 import { PeerCallError, type PeerTransport } from "../peer/transport.ts";
 import { forDistance } from "../platform/distance.ts";
-import type { Env, Timer } from "../platform/env.ts";
+import type { Env } from "../platform/env.ts";
 import type { Logger } from "../platform/log.ts";
 import { decodeCommand } from "../state/entry.ts";
+import { Timers } from "./timers.ts";
 
 export interface FormerLifeDeps {
   readonly env: Env;
   readonly log: Logger;
   /** The first request is repeated after this time, so that its loss does not delay an election for longer. */
   readonly electionMs: number;
-  readonly transport: () => PeerTransport;
+  readonly transport: Pick<PeerTransport, "request">;
   /** Whether the log contains only the first entries of the cluster, which add its first members. */
   readonly isFounding: boolean;
-  /** The other first members of the cluster. */
+  /** The other first members of the cluster. Empty unless `isFounding` is true. */
   readonly peers: readonly NodeId[];
   /** Throws if this list of members shows that this member has run before. */
   readonly check: (members: readonly MemberRecord[]) => void;
@@ -68,12 +69,12 @@ const PATIENT_MS = 5_000;
 export class FormerLife {
   readonly #deps: FormerLifeDeps;
   readonly #unasked: Set<NodeId>;
-  readonly #timers = new Set<Timer>();
-  #stopped = false;
+  readonly #timers: Timers;
 
   constructor(deps: FormerLifeDeps) {
     this.#deps = deps;
-    this.#unasked = new Set(deps.isFounding ? deps.peers : []);
+    this.#unasked = new Set(deps.peers);
+    this.#timers = new Timers(deps.env);
   }
 
   start(): void {
@@ -81,8 +82,7 @@ export class FormerLife {
   }
 
   stop(): void {
-    this.#stopped = true;
-    for (const timer of this.#timers) timer.cancel();
+    this.#timers.stop();
   }
 
   /** Whether this member accepts messages of the peer. */
@@ -112,27 +112,16 @@ export class FormerLife {
     const timeoutMs = isPatient ? forDistance(PATIENT_MS, electionMs) : electionMs;
     let known: readonly MemberRecord[];
     try {
-      known = parseMembersResponse(
-        await transport().request(id, { method: "GET", path: "/members", timeoutMs }),
-      ).members;
+      known = parseMembersResponse(await transport.request(id, { method: "GET", path: "/members", timeoutMs })).members;
     } catch (error) {
       // The peer is down or still starting.
       if (!(error instanceof PeerCallError) && !(error instanceof StoredJsonError)) return onRefused(error);
       log.debug({ "peer-id": hexId(id), error: error.message }, "could not ask a peer for its members");
-      this.#askLater(id, !isPatient);
+      this.#timers.after(ASK_AGAIN_MS, () => void this.#ask(id, !isPatient));
       return;
     }
-    if (this.#stopped) return;
+    if (this.#timers.isStopped) return;
     if (this.#isNew(known)) this.#unasked.delete(id);
     else this.stop();
-  }
-
-  #askLater(id: NodeId, isPatient: boolean): void {
-    if (this.#stopped) return;
-    const timer = this.#deps.env.setTimer(() => {
-      this.#timers.delete(timer);
-      void this.#ask(id, isPatient);
-    }, ASK_AGAIN_MS);
-    this.#timers.add(timer);
   }
 }

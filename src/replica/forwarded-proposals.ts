@@ -1,30 +1,19 @@
 import type { Message } from "../../raft/types.ts";
 import { hexId } from "../api/ids.ts";
-import type { Env } from "../platform/env.ts";
-import type { Logger } from "../platform/log.ts";
-import { QuietLog } from "../platform/quiet-log.ts";
+import type { QuietLog } from "../platform/quiet-log.ts";
 import { isKnownCommand } from "../state/entry.ts";
 
 /**
  * Drops forwarded proposals that this version cannot apply. A follower of another kind or version may forward such a
  * command for a client (`etcdctl user add` at a member of etcd). If the leader put it into the log, every Quorate member
- * would have to stop. The client's request times out instead.
+ * would have to stop. The client's request times out instead. Returns undefined if nothing is left of the message.
  */
-export class ForwardedProposals {
-  readonly #log: QuietLog;
-
-  constructor(env: Env, log: Logger) {
-    this.#log = new QuietLog(env, log);
-  }
-
-  /** Undefined: nothing is left of the message. */
-  withoutUnknown(message: Message): Message | undefined {
-    if (message.type !== "MsgProp" || message.entries.every(isKnownCommand)) return message;
-    this.#log.warn(
-      { "remote-peer-id": hexId(message.from) },
-      "dropped a command that a member forwarded: this version of Quorate cannot apply it",
-    );
-    const entries = message.entries.filter(isKnownCommand);
-    return entries.length === 0 ? undefined : { ...message, entries };
-  }
+export function withoutUnknownCommands(message: Message, log: QuietLog): Message | undefined {
+  if (message.type !== "MsgProp" || message.entries.every(isKnownCommand)) return message;
+  log.warn(
+    { "remote-peer-id": hexId(message.from) },
+    "dropped a command that a member forwarded: this version of Quorate cannot apply it",
+  );
+  const entries = message.entries.filter(isKnownCommand);
+  return entries.length === 0 ? undefined : { ...message, entries };
 }

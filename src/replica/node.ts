@@ -1,19 +1,10 @@
 import { assert } from "../../raft/assert.ts";
 import { canPropose, isCommitUntold, type Raft, step, takeReady, windowStart } from "../../raft/raft.ts";
-import type {
-  Entry,
-  Input,
-  LogRead,
-  Message,
-  Persist,
-  ReadPoint,
-  Ready,
-  Snapshot,
-  SoftState,
-} from "../../raft/types.ts";
+import type { Entry, Input, LogRead, Message, Persist, ReadPoint, Ready, SoftState } from "../../raft/types.ts";
 import type { Backend } from "../../storage/backend.ts";
-import type { LogPoint, Wal } from "../../storage/wal/wal.ts";
+import type { Wal } from "../../storage/wal/wal.ts";
 import { errors } from "../api/errors.ts";
+import type { Config } from "../config/config.ts";
 import type { Limits } from "../config/limits.ts";
 import type { Env, Timer } from "../platform/env.ts";
 import type { Observer } from "../platform/observer.ts";
@@ -37,12 +28,7 @@ import { createWindow } from "./window.ts";
  */
 const FIRST_SENT = 2;
 
-export interface NodeOptions {
-  readonly heartbeatMs: number;
-  readonly backendFlushMs: number;
-  readonly windowEntries: number;
-  readonly limits: Limits;
-}
+type NodeConfig = Pick<Config, "heartbeatMs" | "backendFlushMs" | "windowEntries" | "limits">;
 
 /** What the node drives. Callbacks must not throw, and may call the node only through `enqueue`. */
 export interface NodeDeps {
@@ -96,7 +82,7 @@ export interface NodeDeps {
  */
 export class Node {
   readonly #deps: NodeDeps;
-  readonly #options: NodeOptions;
+  readonly #options: NodeConfig;
   readonly #limits: Limits;
   readonly #window: ReturnType<typeof createWindow>;
   readonly #flusher: Flusher;
@@ -125,28 +111,25 @@ export class Node {
 
   readonly #isWaiting: (requestId: bigint) => boolean;
 
-  constructor(deps: NodeDeps, options: NodeOptions) {
+  constructor(deps: NodeDeps, options: NodeConfig) {
     this.#deps = deps;
     this.#isWaiting = (id) => deps.proposals.isWaiting(id);
     this.#options = options;
     this.#limits = options.limits;
     this.#window = createWindow(options.windowEntries, options.limits.windowBytes);
-    const { backend, env, observer, machine, onFlushed } = deps;
-    this.#flusher = new Flusher(
-      {
-        backend,
-        env,
-        observer,
-        appliedIndex: () => machine.appliedIndex,
-        onFlushed: (index) => {
-          onFlushed(index);
-          // Too many staged changes may have stopped the apply.
-          this.wake();
-        },
-        onFailed: (error) => this.#fail(error),
+    const { env, machine, onFlushed } = deps;
+    this.#flusher = new Flusher({
+      ...deps,
+      appliedIndex: () => machine.appliedIndex,
+      onFlushed: (index) => {
+        onFlushed(index);
+        // Too many staged changes may have stopped the apply.
+        this.wake();
       },
-      { intervalMs: options.backendFlushMs, atBytes: options.limits.flushAtBytes },
-    );
+      onFailed: (error) => this.#fail(error),
+      intervalMs: options.backendFlushMs,
+      atBytes: options.limits.flushAtBytes,
+    });
     this.#commitNews = new CommitNews({
       env,
       withinMs: options.limits.commitNewsMs,
@@ -171,7 +154,7 @@ export class Node {
 
   /** Queues an input for the next turn. After a stop or a failure, the input is dropped. */
   readonly enqueue = (input: Input): void => {
-    if (this.#state !== "running" && this.#state !== "stopping") return;
+    if (!this.#hasTurns) return;
     this.#inputs.push(input);
     this.wake();
   };
@@ -179,7 +162,7 @@ export class Node {
   /** Resolves when Raft has processed all queued inputs. The result says whether the log will start from a snapshot. */
   turned(): Promise<boolean> {
     return new Promise((resolve) => {
-      if (this.#state !== "running" && this.#state !== "stopping") return resolve(this.#isInstalling);
+      if (!this.#hasTurns) return resolve(this.#isInstalling);
       this.#turned.push(resolve);
       this.wake();
     });
@@ -187,7 +170,7 @@ export class Node {
 
   /** Schedules a turn if none is scheduled. Needed after an input was queued, or when proposals are held. */
   wake(): void {
-    if (this.#scheduled || (this.#state !== "running" && this.#state !== "stopping")) return;
+    if (this.#scheduled || !this.#hasTurns) return;
     this.#scheduled = true;
     this.#deps.env.nextTurn(this.#onTurn);
   }
@@ -208,9 +191,9 @@ export class Node {
     while (this.#appendsSince.length > 0 || this.#logReads.size > 0 || this.#flusher.flushing !== undefined) {
       await Promise.all([this.#appended(), ...this.#logReads, this.#flusher.flushing]);
     }
-    if (this.#hasFailed() || this.#isReplaced()) return;
-    this.#state = "stopped";
-    this.#settleTurned();
+    // The node may have failed, or a snapshot may have replaced its state.
+    if (!this.#hasTurns) return;
+    this.#end("stopped");
     if (this.#deps.backend.stagedBytes > 0) await this.#deps.backend.flush();
   }
 
@@ -221,12 +204,14 @@ export class Node {
     this.#commitNews.end();
   }
 
-  #hasFailed(): boolean {
-    return this.#state === "failed";
+  get #hasTurns(): boolean {
+    return this.#state === "running" || this.#state === "stopping";
   }
 
-  #isReplaced(): boolean {
-    return this.#state === "replaced";
+  #end(state: "stopped" | "replaced" | "failed"): void {
+    this.#state = state;
+    this.#settleTurned();
+    this.#endTimers();
   }
 
   #tick(): void {
@@ -243,7 +228,7 @@ export class Node {
   }
 
   #guard(work: () => void): void {
-    if (this.#state !== "running" && this.#state !== "stopping") return;
+    if (!this.#hasTurns) return;
     try {
       work();
     } catch (error) {
@@ -253,9 +238,7 @@ export class Node {
 
   #fail(error: unknown): void {
     if (this.#state === "failed") return;
-    this.#state = "failed";
-    this.#settleTurned();
-    this.#endTimers();
+    this.#end("failed");
     this.#deps.onFatal(error);
   }
 
@@ -302,7 +285,7 @@ export class Node {
    */
   #isGathering(): boolean {
     const oldestAt = this.#appendsSince[0];
-    if (oldestAt === undefined || this.#soft.role !== "leader" || !this.#isRunning()) return false;
+    if (oldestAt === undefined || this.#soft.role !== "leader" || this.#state !== "running") return false;
     const leftMs = oldestAt + this.#limits.gatherMs - this.#deps.env.now();
     if (leftMs <= 0) return false;
     this.#gatherTimer ??= this.#deps.env.setTimer(() => {
@@ -341,18 +324,17 @@ export class Node {
   #persist(persist: Persist): void {
     const { hardState, entries, mustSync, snapshot } = persist;
     if (snapshot !== undefined) this.#isInstalling = true;
-    this.#deps.wal
-      .append({ hardState, entries, mustSync, ...(snapshot === undefined ? {} : { snapshot: pointOf(snapshot) }) })
-      .then(
-        () => {
-          this.#appendEnded();
-          this.#guard(() => this.#persisted(persist));
-        },
-        (error: unknown) => {
-          this.#appendEnded();
-          this.#fail(error);
-        },
-      );
+    const point = snapshot && { snapshot: { index: snapshot.metadata.index, term: snapshot.metadata.term } };
+    this.#deps.wal.append({ hardState, entries, mustSync, ...point }).then(
+      () => {
+        this.#appendEnded();
+        this.#guard(() => this.#persisted(persist));
+      },
+      (error: unknown) => {
+        this.#appendEnded();
+        this.#fail(error);
+      },
+    );
     this.#appendsSince.push(this.#deps.env.now());
   }
 
@@ -376,9 +358,7 @@ export class Node {
   }
 
   #replace(): void {
-    this.#state = "replaced";
-    this.#settleTurned();
-    this.#endTimers();
+    this.#end("replaced");
     this.#deps.onReplaced();
   }
 
@@ -468,21 +448,13 @@ export class Node {
   /** Resolves when all changes that are staged now are on disk. Rejects if the disk failed. */
   async flushed(): Promise<void> {
     await this.#flusher.flushed();
-    if (!this.#isRunning()) throw errors.stopped;
-  }
-
-  #isRunning(): boolean {
-    return this.#state === "running";
+    if (this.#state !== "running") throw errors.stopped;
   }
 
   /** Schedules a flush for changes that were staged outside apply, such as the deletes of a compaction. */
   staged(): void {
     this.#flusher.schedule();
   }
-}
-
-function pointOf({ metadata: { index, term } }: Snapshot): LogPoint {
-  return { index, term };
 }
 
 function holdsApply(part: Part): boolean {

@@ -7,16 +7,16 @@ import {
   type SnapshotMessage,
   SnapshotRefusedError,
 } from "../peer/transport.ts";
+import type { QuietLog } from "../platform/quiet-log.ts";
 import type { Admission } from "./admission.ts";
 import type { FormerLife } from "./former-life.ts";
-import type { ForwardedProposals } from "./forwarded-proposals.ts";
-import type { Snapshots } from "./snapshots/snapshots.ts";
+import { withoutUnknownCommands } from "./forwarded-proposals.ts";
 
 export interface PeerHandlers {
   readonly formerLife: Pick<FormerLife, "admits">;
-  readonly forwarded: Pick<ForwardedProposals, "withoutUnknown">;
+  readonly log: QuietLog;
   readonly enqueue: (input: Input) => void;
-  readonly receiveSnapshot: Snapshots["receive"];
+  readonly receiveSnapshot: PeerCallbacks["onSnapshot"];
   readonly routes: PeerHttpHandler;
   /** Another member refused this member because it was removed. */
   readonly onRefused: () => void;
@@ -45,7 +45,7 @@ export class PeerInbox implements PeerCallbacks {
     if (handlers === undefined || !this.#admission.admits(message.from) || !handlers.formerLife.admits(message.from)) {
       return;
     }
-    const known = handlers.forwarded.withoutUnknown(message);
+    const known = withoutUnknownCommands(message, handlers.log);
     if (known !== undefined) handlers.enqueue({ kind: "message", message: known });
   }
 

@@ -53,12 +53,7 @@ interface ConfirmedRound {
  */
 export class Reads {
   readonly #env: Env;
-  readonly #requestTimeoutMs: number;
-  readonly #maxPending: number;
-  readonly #retryMs: number;
-  readonly #electionMs: number;
-  readonly #observer: ReadOptions["observer"];
-  readonly #onRetry: ReadOptions["onRetry"];
+  readonly #options: ReadOptions;
   readonly #ask: (id: Uint8Array) => void;
   readonly #appliedIndex: () => number;
   #lastId: bigint;
@@ -77,12 +72,7 @@ export class Reads {
 
   constructor(env: Env, options: ReadOptions, ask: (id: Uint8Array) => void, appliedIndex: () => number) {
     this.#env = env;
-    this.#requestTimeoutMs = options.requestTimeoutMs;
-    this.#maxPending = options.limits.pendingReads;
-    this.#retryMs = options.limits.readRetryMs;
-    this.#electionMs = options.electionMs;
-    this.#observer = options.observer;
-    this.#onRetry = options.onRetry;
+    this.#options = options;
     this.#ask = ask;
     this.#appliedIndex = appliedIndex;
     // After a restart, answers to requests of the previous process may still arrive. Their ids must not match new ones.
@@ -92,9 +82,9 @@ export class Reads {
   /** Notifies `waiter` when a local read is linearizable. Throws an ApiError if the read is refused at once. */
   readonly wait = (callLimits: CallLimits, waiter: Waiter<void>): void => {
     if (this.#stopped) throw errors.stopped;
-    if (this.#count >= this.#maxPending) throw errors.tooManyRequests;
+    if (this.#count >= this.#options.limits.pendingReads) throw errors.tooManyRequests;
     this.#count++;
-    const expiresAt = this.#env.now() + this.#requestTimeoutMs;
+    const expiresAt = this.#env.now() + this.#options.requestTimeoutMs;
     this.#waiting.push({ limits: callLimits, expiresAt, waiter });
     this.#scheduleStart();
   };
@@ -115,18 +105,18 @@ export class Reads {
     return shared;
   }
 
-  /** Takes read indexes from Raft. */
+  /** Receives read indexes from Raft. */
   points(points: readonly ReadPoint[]): void {
     for (const point of points) {
       const round = this.#round;
       if (round === undefined || !this.#isOf(round, point)) {
-        this.#observer.slowReadRounds++;
+        this.#options.observer.slowReadRounds++;
         continue;
       }
       this.#round = undefined;
       const now = this.#env.now();
       this.#answerMs = now - round.startedAt;
-      this.#observer.steps.add("confirm the leader", round.startedAt, now);
+      this.#options.observer.steps.add("confirm the leader", round.startedAt, now);
       if (point.index <= this.#appliedIndex()) this.#resolve(round.readers);
       else this.#confirmed.push({ index: point.index, readers: round.readers });
       if (this.#waiting.length > 0) this.#scheduleStart();
@@ -189,7 +179,7 @@ export class Reads {
 
   /** An answer from a distant leader may regularly take longer than `readRetryMs`. */
   #retryAfterMs(): number {
-    return Math.max(this.#retryMs, Math.min(2 * this.#answerMs, this.#electionMs));
+    return Math.max(this.#options.limits.readRetryMs, Math.min(2 * this.#answerMs, this.#options.electionMs));
   }
 
   #watchTime(): void {
@@ -199,7 +189,7 @@ export class Reads {
       const now = this.#env.now();
       const retryMs = this.#retryAfterMs();
       if (this.#round !== undefined && now - this.#round.askedAt >= retryMs) {
-        this.#onRetry?.(this.#lastId.toString(16).padStart(2 * ID_BYTES, "0"), retryMs);
+        this.#options.onRetry?.(this.#lastId.toString(16).padStart(2 * ID_BYTES, "0"), retryMs);
         this.#request(this.#round);
       }
       this.#waiting = this.#waiting.filter((reader) => !this.#expired(reader, now));
@@ -210,7 +200,7 @@ export class Reads {
         this.#round.readers = this.#round.readers.filter((reader) => !this.#expired(reader, now));
         if (this.#round.readers.length === 0) {
           this.#round = undefined;
-          this.#observer.slowReadRounds++;
+          this.#options.observer.slowReadRounds++;
           if (this.#waiting.length > 0) this.#scheduleStart();
         }
       }
@@ -228,7 +218,7 @@ export class Reads {
           : undefined;
     if (error === undefined) return false;
     this.#count--;
-    this.#observer.failedReads++;
+    this.#options.observer.failedReads++;
     reader.waiter.fail(error);
     return true;
   }

@@ -1,4 +1,13 @@
-import { commitIndex, createRaft, lostEntries, type Raft, type Status, status } from "../../raft/raft.ts";
+import {
+  commitIndex,
+  createRaft,
+  lostEntries,
+  matchOf,
+  type Raft,
+  type Status,
+  status,
+  windowStart,
+} from "../../raft/raft.ts";
 import type { RaftConfig, SoftState } from "../../raft/types.ts";
 import type { Backend } from "../../storage/backend.ts";
 import type { Disk } from "../../storage/disk/disk.ts";
@@ -9,7 +18,9 @@ import { errors } from "../api/errors.ts";
 import { hexId } from "../api/ids.ts";
 import { promised, type Waiter } from "../api/waiter.ts";
 import { type Config, requestTimeoutMs } from "../config/config.ts";
+import { HEAL_ADVICE } from "../datadir/damaged-data.ts";
 import { type MemberData, release } from "../datadir/member-data.ts";
+import { memberDirOf } from "../datadir/state-files.ts";
 import type { PeerTransport } from "../peer/transport.ts";
 import type { Env } from "../platform/env.ts";
 import type { Logger } from "../platform/log.ts";
@@ -17,13 +28,14 @@ import type { Observer } from "../platform/observer.ts";
 import { ROOT } from "../state/auth/auth-state.ts";
 import type { Command } from "../state/command.ts";
 import type { Applied, StateMachine } from "../state/machine.ts";
-import { LostEntries } from "./lost-entries.ts";
 import { Node } from "./node.ts";
 import type { Part } from "./part.ts";
 import { Proposals } from "./proposals.ts";
 import { Reads } from "./reads.ts";
 import { SlowLog } from "./slow-log.ts";
-import { createSnapshots, type Snapshots } from "./snapshots/snapshots.ts";
+import { LogCutter } from "./snapshots/log-cutter.ts";
+import { SnapshotReceiver } from "./snapshots/snapshot-receiver.ts";
+import { SnapshotSender } from "./snapshots/snapshot-sender.ts";
 import { Strain } from "./strain.ts";
 
 export interface ReplicaDeps {
@@ -32,21 +44,27 @@ export interface ReplicaDeps {
   /** The disk for received snapshots, and how to open a store built from one. Their failures are not fatal. */
   readonly disk: Disk;
   readonly openBackend: (path: string) => Promise<Backend>;
-  readonly transport: PeerTransport;
+  /** Measures all lives of this process. */
   readonly observer: Observer;
-  /** Whether the alarm CORRUPT names this member. Other members must not receive its store. */
-  readonly isCorrupt: () => boolean;
-  readonly onReplaced: () => void;
+  /** The member cannot continue. The process must end with an error. */
   readonly onFatal: (error: unknown) => void;
+  /** A snapshot has replaced log and state. The caller must stop the member and restart it from its disk at once. Called once. */
+  readonly onReplaced: () => void;
   /** Called repeatedly while this member lacks entries that it has acknowledged. */
   readonly onLostEntries?: (() => void) | undefined;
 }
+
+/** Often enough that the reason is near the end of the log, among the requests that fail because of it. */
+const REPORT_LOSS_MS = 10_000;
 
 /**
  * This member's copy of the replicated state: log, state machine, proposals, reads and the messages to other members.
  * Components that react to the log are parts (part.ts).
  */
 export class Replica {
+  readonly config: Config;
+  readonly env: Env;
+  readonly log: Logger;
   readonly memberId: bigint;
   readonly clusterId: bigint;
   readonly machine: StateMachine;
@@ -59,26 +77,29 @@ export class Replica {
   readonly strain: Strain;
   /** Queues an input for Raft's next turn. */
   readonly enqueue: Node["enqueue"];
+  readonly snapshotReceiver: SnapshotReceiver;
   readonly #data: MemberData;
-  readonly #log: Logger;
+  readonly #deps: ReplicaDeps;
   readonly #slowLog: SlowLog;
-  readonly #lostEntries: LostEntries;
   readonly #node: Node;
-  readonly #snapshots: Snapshots;
-  readonly #onReplaced: () => void;
-  readonly #maxBacklog: number;
+  readonly #snapshotSender: SnapshotSender;
+  readonly #logCutter: LogCutter;
   #parts: readonly Part[] = [];
   #leader = 0n;
   #isStopping = false;
+  #lossReportedAt = Number.NEGATIVE_INFINITY;
   /** The promise that callers of `confirmLeadership` in one read round and term share. */
   #confirming: { readonly round: Promise<void>; readonly term: number; readonly done: Promise<void> } | undefined;
 
-  constructor(config: Config, data: MemberData, deps: ReplicaDeps) {
-    const { env, log, transport, observer } = deps;
+  /** `isCorrupt` returns whether the alarm CORRUPT names this member. Other members must not receive its store. */
+  constructor(config: Config, data: MemberData, deps: ReplicaDeps, transport: PeerTransport, isCorrupt: () => boolean) {
+    const { env, log, observer } = deps;
     const { machine, backend, memberId, wal } = data;
-    const { limits, maxRequestBytes, heartbeatMs, backendFlushMs, windowEntries, slowApplyMs, electionMs } = config;
-    this.#slowLog = new SlowLog(env, log, { heartbeatMs, slowApplyMs }, observer);
-    this.#lostEntries = new LostEntries(env, log, deps.onLostEntries);
+    const { limits, maxRequestBytes, electionMs } = config;
+    this.config = config;
+    this.env = env;
+    this.log = log;
+    this.#slowLog = new SlowLog(env, log, config, observer);
     this.strain = new Strain(env, config);
     this.memberId = memberId;
     this.clusterId = data.clusterId;
@@ -87,23 +108,18 @@ export class Replica {
     this.transport = transport;
     this.observer = observer;
     this.#data = data;
-    this.#log = log;
-    this.#onReplaced = deps.onReplaced;
-    this.#maxBacklog = limits.backlogEntries;
-    this.raft = createRaft(raftConfigOf(config, memberId, env), data.restored);
+    this.#deps = deps;
+    const raft = createRaft(raftConfigOf(config, memberId, env), data.restored);
+    this.raft = raft;
     const requestOptions = { memberId, maxRequestBytes, requestTimeoutMs: requestTimeoutMs(config), limits, observer };
     this.proposals = new Proposals(env, requestOptions, () => this.#node.wake());
     const askForReads = (id: Uint8Array): void => this.enqueue({ kind: "readIndex", id });
     const onRetry = this.#slowLog.readRetried;
     this.reads = new Reads(env, { ...requestOptions, electionMs, onRetry }, askForReads, () => machine.appliedIndex);
+    const common = { ...deps, raft, wal, machine, backend, windowStart: () => windowStart(raft) };
     this.#node = new Node(
       {
-        raft: this.raft,
-        wal,
-        machine,
-        backend,
-        env,
-        observer,
+        ...common,
         proposals: this.proposals,
         send: (messages) => transport.send(messages),
         onMembersChanged: () => this.#setPeers(),
@@ -112,17 +128,38 @@ export class Replica {
         onTick: (lateMs, writingSince) => this.#ticked(lateMs, writingSince),
         onReads: (points) => this.reads.points(points),
         onSoftState: (state) => this.#roleChanged(state),
-        onFlushed: (index) => this.#snapshots.flushed(index),
-        sendSnapshot: (message) => this.#snapshots.send(message),
-        onEntriesGone: () => this.#snapshots.offer(),
+        onFlushed: (index) => this.#logCutter.flushed(index),
+        sendSnapshot: (message) => this.#snapshotSender.send(message),
+        onEntriesGone: () => this.#logCutter.offer(),
         onReplaced: () => this.#replaced(),
-        onFatal: deps.onFatal,
       },
-      { heartbeatMs, backendFlushMs, windowEntries, limits },
+      config,
     );
     this.enqueue = this.#node.enqueue;
-    const { raft } = this;
-    this.#snapshots = createSnapshots({ ...deps, config, raft, machine, backend, wal, node: this.#node });
+    this.snapshotReceiver = new SnapshotReceiver({
+      ...common,
+      memberDir: memberDirOf(config),
+      commitIndex: () => commitIndex(raft),
+      onReceived: (message) => {
+        this.enqueue({ kind: "message", message });
+        return this.#node.turned();
+      },
+    });
+    this.#snapshotSender = new SnapshotSender({
+      ...common,
+      transport,
+      isCorrupt,
+      limits,
+      matchOf: (to) => matchOf(raft, to),
+      report: (to, ok, index) => this.enqueue({ kind: "snapshotReport", to, ok, index }),
+    });
+    this.#logCutter = new LogCutter({
+      ...common,
+      keepSegments: config.keepSegments,
+      floor: () => this.#snapshotSender.floor,
+      point: () => ({ index: machine.appliedIndex, term: machine.appliedTerm, confState: machine.confState }),
+      enqueue: this.enqueue,
+    });
   }
 
   /** Starts the replica. After each applied entry, it notifies the parts in the given order, and the caller last. */
@@ -130,12 +167,12 @@ export class Replica {
     this.#parts = parts;
     this.#setPeers();
     this.#node.start(parts);
-    this.#snapshots.start();
+    this.#logCutter.start();
     for (const part of parts) part.start?.();
   }
 
   /** The range of the log on disk, and the number of its files. */
-  get log(): Pick<Wal, "firstIndex" | "lastIndex" | "segmentCount"> {
+  get wal(): Pick<Wal, "firstIndex" | "lastIndex" | "segmentCount"> {
     return this.#data.wal;
   }
 
@@ -155,14 +192,12 @@ export class Replica {
     return status(this.raft);
   }
 
-  receiveSnapshot: Snapshots["receive"] = (message, file) => this.#snapshots.receive(message, file);
-
   /** Starts to send the applied state to a member, as a snapshot that Raft has not asked for. */
   sendState(to: bigint, term: number): void {
     if (this.observer.sentSnapshots.of(hexId(to)).running > 0) return;
     const { appliedIndex: index, appliedTerm, confState } = this.machine;
     const snapshot = { metadata: { index, term: appliedTerm, confState }, data: new Uint8Array(0) };
-    this.#snapshots.send({ type: "MsgSnap", from: this.memberId, to, term, snapshot });
+    this.#snapshotSender.send({ type: "MsgSnap", from: this.memberId, to, term, snapshot });
   }
 
   /**
@@ -183,7 +218,8 @@ export class Replica {
 
   /** Throws if too many entries are committed but not applied (G-8). */
   checkBacklog(): void {
-    if (commitIndex(this.raft) > this.machine.appliedIndex + this.#maxBacklog) throw errors.tooManyRequests;
+    if (commitIndex(this.raft) > this.machine.appliedIndex + this.config.limits.backlogEntries)
+      throw errors.tooManyRequests;
   }
 
   /** Replicates a command of the member itself, which has all permissions. Rejects if the state machine refuses the command. */
@@ -228,20 +264,32 @@ export class Replica {
   async stop(): Promise<void> {
     this.#isStopping = true;
     this.turnCallersAway();
-    await Promise.all([...this.#parts.map((part) => part.stop?.()), this.#snapshots.stopSending()]);
+    await Promise.all([...this.#parts.map((part) => part.stop?.()), this.#snapshotSender.stop()]);
     await this.#node.stop();
     await this.transport.close();
-    await this.#snapshots.stop();
+    await Promise.all([this.snapshotReceiver.stop(), this.#logCutter.stop()]);
     await release(this.#data);
   }
 
   #ticked(lateMs: number, writingSince: number | undefined): void {
     if (this.isLeader) this.#slowLog.heartbeatSent(lateMs, this.memberId, this.machine.cluster.members());
-    const lost = lostEntries(this.raft);
-    if (lost !== undefined) this.#lostEntries.found(lost);
+    this.#reportLostEntries();
     const trouble = this.strain.sample(lateMs, writingSince);
     this.enqueue({ kind: "fitness", isFit: this.strain.isFit });
     for (const part of this.#parts) part.ticked?.(trouble);
+  }
+
+  /** The leader does not send acknowledged entries again. So a member that has lost some gets no more, and does not become ready. */
+  #reportLostEntries(): void {
+    const lost = lostEntries(this.raft);
+    if (lost === undefined || this.env.now() - this.#lossReportedAt < REPORT_LOSS_MS) return;
+    this.#lossReportedAt = this.env.now();
+    this.log.error(
+      { "last-index": lost.last, "acknowledged-index": lost.acknowledged },
+      "this member has lost log entries that it had acknowledged: its data directory is an older copy, or the disk has lost " +
+        `writes; give it its newest data directory back, or replace it by a new member, or ${HEAL_ADVICE}`,
+    );
+    this.#deps.onLostEntries?.();
   }
 
   #roleChanged(state: SoftState): void {
@@ -249,7 +297,7 @@ export class Replica {
       this.#leader = state.leader;
       this.#slowLog.leaderChanged(state.leader);
       const what = state.leader === 0n ? "lost leader" : `elected leader ${hexId(state.leader)}`;
-      this.#log.info({}, `raft.node: ${hexId(this.memberId)} ${what} at term ${state.term}`);
+      this.log.info({}, `raft.node: ${hexId(this.memberId)} ${what} at term ${state.term}`);
       if (state.leader !== 0n) this.reads.leaderChanged();
       this.#node.wake();
     }
@@ -259,7 +307,7 @@ export class Replica {
   #replaced(): void {
     if (this.#isStopping) return;
     this.turnCallersAway();
-    this.#onReplaced();
+    this.#deps.onReplaced();
   }
 
   /**

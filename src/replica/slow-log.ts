@@ -2,6 +2,7 @@ import { ENTRY_NORMAL, type Entry } from "../../raft/types.ts";
 import { errors } from "../api/errors.ts";
 import { hexId } from "../api/ids.ts";
 import { requestText } from "../api/request-text.ts";
+import type { Config } from "../config/config.ts";
 import type { Env } from "../platform/env.ts";
 import type { Logger } from "../platform/log.ts";
 import type { Observer } from "../platform/observer.ts";
@@ -9,10 +10,7 @@ import { durationText } from "../platform/slow-steps.ts";
 import { decodeCommand } from "../state/entry.ts";
 import type { Applied } from "../state/machine.ts";
 
-export interface SlowLogOptions {
-  readonly heartbeatMs: number;
-  readonly slowApplyMs: number;
-}
+type SlowLogOptions = Pick<Config, "heartbeatMs" | "slowApplyMs">;
 
 /** Logs and counts what takes a replica too long, in the words of etcd. */
 export class SlowLog {

@@ -5,20 +5,13 @@ const GROUP_ENTRIES = 256;
  * Decides which applied entries stay in memory, where followers can get them without a read of the disk. These are the
  * newest entries, at most `maxEntries` with at most `maxBytes` of data.
  */
-export function createWindow(
-  maxEntries: number,
-  maxBytes: number,
-): {
-  applied(index: number, bytes: number): void;
-  /** Returns the index up to which Raft may drop entries from memory. Undefined if there is nothing new to drop. */
-  trimTo(): number | undefined;
-} {
+export function createWindow(maxEntries: number, maxBytes: number) {
   /** Oldest first. The newest group still grows. */
   const groups: { last: number; bytes: number; count: number }[] = [];
   let totalBytes = 0;
   let totalEntries = 0;
   return {
-    applied(index, bytes) {
+    applied(index: number, bytes: number): void {
       const open = groups.at(-1);
       if (open === undefined || open.count >= GROUP_ENTRIES || open.bytes >= maxBytes / 8) {
         groups.push({ last: index, bytes, count: 1 });
@@ -30,7 +23,8 @@ export function createWindow(
       totalBytes += bytes;
       totalEntries++;
     },
-    trimTo() {
+    /** Returns the index up to which Raft may drop entries from memory. Undefined if there is nothing new to drop. */
+    trimTo(): number | undefined {
       let trim: number | undefined;
       while (groups.length > 1 && (totalEntries > maxEntries || totalBytes > maxBytes)) {
         const oldest = groups.shift();

@@ -1,39 +1,49 @@
-import { expect, test } from "vitest";
+import { expect, test, vi } from "vitest";
 import { PutRequest } from "../../proto/generated/etcdserverpb.ts";
 import { PATIENT } from "../../src/api/call-limits.ts";
 import { errors } from "../../src/api/errors.ts";
-import { programLog } from "../../src/library/program-log.ts";
 import type { AccessControl } from "../../src/member/auth/access-control.ts";
 import { ClientWrites } from "../../src/member/client-writes.ts";
 import type { Upkeep } from "../../src/member/upkeep/upkeep.ts";
 import type { Replica } from "../../src/replica/replica.ts";
 import { FakeEnv } from "../platform/fake-env.ts";
 import { noUsers } from "../services/no-users.ts";
+import { silent } from "../silent-logger.ts";
+import { gate } from "./fakes.ts";
+
+function put(writes: ClientWrites): void {
+  writes.submit({ put: PutRequest.create({ key: "k" }) }, PATIENT, { succeed: vi.fn(), fail: vi.fn() });
+}
+
+function open(env: FakeEnv, replica: Partial<Replica>, hasRoom: () => boolean, waitForRoom: () => Promise<void>) {
+  const upkeep = { hasRoom, quota: { waitForRoom } } as unknown as Upkeep;
+  return new ClientWrites(env, silent, replica as Replica, noUsers as AccessControl, upkeep);
+}
 
 test("G-8: a command that is refused for the backlog is not checked against the quota, whose error would be unhandled", () => {
-  let admitted = 0;
-  const upkeep = {
-    hasRoom: () => false,
-    admit: () => {
-      admitted++;
-      return Promise.reject(errors.noSpace);
-    },
+  const waitForRoom = vi.fn(() => Promise.reject(errors.noSpace));
+  const checkBacklog = (): never => {
+    throw errors.tooManyRequests;
   };
-  const replica = {
-    checkBacklog: () => {
-      throw errors.tooManyRequests;
-    },
-  };
-  const writes = new ClientWrites(
-    new FakeEnv(),
-    programLog(undefined, "info"),
-    replica as unknown as Replica,
-    noUsers as AccessControl,
-    upkeep as unknown as Upkeep,
+  expect(() => put(open(new FakeEnv(), { checkBacklog }, () => false, waitForRoom))).toThrow(errors.tooManyRequests);
+  expect(waitForRoom).not.toHaveBeenCalled();
+});
+
+test("N-11: of the writers that wait for the same measurement, only as many are proposed as there is room for", async () => {
+  const env = new FakeEnv();
+  let [room, measured] = [0, gate()];
+  const replica = { checkBacklog: vi.fn(), submit: vi.fn(() => room--) };
+  const writes = open(
+    env,
+    replica,
+    () => room > 0,
+    () => measured,
   );
-  const caller = { succeed: () => undefined, fail: () => undefined };
-  expect(() => writes.submit({ put: PutRequest.create({ key: "k" }) }, PATIENT, caller)).toThrow(
-    errors.tooManyRequests,
-  );
-  expect(admitted).toBe(0);
+  for (let i = 0; i < 5; i++) put(writes);
+  for (const total of [2, 4]) {
+    measured.open();
+    [room, measured] = [2, gate()];
+    await env.settle();
+    expect(replica.submit).toHaveBeenCalledTimes(total);
+  }
 });

@@ -1,22 +1,19 @@
+import { once } from "node:events";
 import { existsSync } from "node:fs";
 import { mkdtemp, readdir, readFile, readlink, rm, writeFile } from "node:fs/promises";
-import { createServer, type Server } from "node:net";
+import { createServer } from "node:net";
 import { tmpdir } from "node:os";
 import { basename, join } from "node:path";
 import { afterEach, beforeEach, expect, test } from "vitest";
-import { parseConfig } from "../../src/config/config.ts";
-import { bootstrap } from "../../src/datadir/bootstrap.ts";
 import type { MemberData } from "../../src/datadir/member-data.ts";
-import { type Member, startMember } from "../../src/member/member.ts";
+import type { Member, MemberDeps } from "../../src/member/member.ts";
 import { openPeerTransport } from "../../src/peer/http-transport.ts";
 import { createNodeEnv } from "../../src/platform/node-env.ts";
-import { Observer } from "../../src/platform/observer.ts";
 import { nodeDisk } from "../../storage/disk/node-disk.ts";
 import { openLevelBackend } from "../../storage/store/level-backend.ts";
 import { freePorts } from "../ports.ts";
-import { fakePasswords } from "./auth/fake-passwords.ts";
-
-const silent = { debug: () => undefined, info: () => undefined, warn: () => undefined, error: () => undefined };
+import { silent } from "../silent-logger.ts";
+import { configOf, startAlone } from "./lone-member.ts";
 
 let directory: string;
 let port: number;
@@ -30,34 +27,18 @@ beforeEach(async () => {
 afterEach(() => rm(directory, { recursive: true, force: true }));
 
 /** A member on the real disk, with a real peer port. */
-async function start(change = (data: MemberData) => data): Promise<Member> {
+function start(change?: (data: MemberData) => MemberData): Promise<Member> {
   const env = createNodeEnv();
   const url = `http://127.0.0.1:${port}`;
-  const flags = [`--data-dir=${directory}`, `--listen-peer-urls=${url}`, `--initial-advertise-peer-urls=${url}`];
-  const parsed = parseConfig(flags, {}, () => "");
-  if (parsed.kind !== "run") throw new Error(`parsed as ${parsed.kind}`);
-  const { config } = parsed;
-  const booted = await bootstrap(config, {
-    env,
-    disk: nodeDisk,
-    log: silent,
-    openBackend: (path) => openLevelBackend(path),
-    askPeer: () => Promise.reject(new Error("there is nobody else")),
-    resolveHost: async (host) => host,
-  });
-  return await startMember(config, change(booted), {
-    env,
-    log: silent,
-    disk: nodeDisk,
-    passwords: fakePasswords,
-    observer: new Observer(),
-    openBackend: (path) => openLevelBackend(path),
-    createTransport: (identity, callbacks) =>
-      openPeerTransport({ env, logger: silent, identity, listenUrls: config.listenPeerUrls, callbacks }),
-    onFatal: (error) => faults.push(error),
-    onRemoved: () => faults.push("removed"),
-    onReplaced: () => faults.push("replaced"),
-  });
+  const config = configOf(
+    `--data-dir=${directory}`,
+    `--listen-peer-urls=${url}`,
+    `--initial-advertise-peer-urls=${url}`,
+  );
+  const createTransport: MemberDeps["createTransport"] = (identity, callbacks) =>
+    openPeerTransport({ env, logger: silent, identity, listenUrls: config.listenPeerUrls, callbacks });
+  const host = { env, disk: nodeDisk, openBackend: (path: string) => openLevelBackend(path), createTransport };
+  return startAlone(config, host, faults, change);
 }
 
 /** Starts a member, which must succeed, and stops it. */
@@ -79,15 +60,9 @@ async function held(): Promise<string[]> {
   return [...locks, ...links.filter((path) => path.startsWith(directory))];
 }
 
-function listen(): Promise<Server> {
-  return new Promise((resolve, reject) => {
-    const server = createServer().on("error", reject);
-    server.listen(port, "127.0.0.1", () => resolve(server));
-  });
-}
-
 test("a start with an occupied peer port releases the store, the log and the locks", async () => {
-  const other = await listen();
+  const other = createServer().listen(port, "127.0.0.1");
+  await once(other, "listening");
   await expect(start()).rejects.toMatchObject({ code: "EADDRINUSE" });
   expect(await held()).toEqual([]);
   await new Promise((resolve) => other.close(resolve));

@@ -1,19 +1,17 @@
 import { afterEach, beforeEach, expect, test } from "vitest";
 import * as pb from "../../proto/generated/etcdserverpb.ts";
 import { PATIENT } from "../../src/api/call-limits.ts";
+import { errors } from "../../src/api/errors.ts";
 import { promised } from "../../src/api/waiter.ts";
-import { parseConfig } from "../../src/config/config.ts";
-import { bootstrap } from "../../src/datadir/bootstrap.ts";
-import { type Member, startMember } from "../../src/member/member.ts";
-import type { PeerTransport } from "../../src/peer/transport.ts";
-import { Observer } from "../../src/platform/observer.ts";
+import type { Limits } from "../../src/config/limits.ts";
+import type { Member } from "../../src/member/member.ts";
 import type { Command } from "../../src/state/command.ts";
-import type { StateMachine } from "../../src/state/machine.ts";
 import { MemoryDisk } from "../../storage/disk/memory-disk.ts";
 import { FakeEnv } from "../platform/fake-env.ts";
 import { bucketRows } from "../state/harness.ts";
 import { createMemoryBackend, type MemoryBackend } from "../storage/memory-backend.ts";
-import { fakePasswords } from "./auth/fake-passwords.ts";
+import { track } from "./fakes.ts";
+import { configOf, overriding, startAlone } from "./lone-member.ts";
 
 /** A complete member, the only one of its cluster, on a disk in memory. */
 let env: FakeEnv;
@@ -23,16 +21,24 @@ let backend: MemoryBackend;
 let hidden: number;
 let faults: unknown[];
 
-const silent = { debug: () => undefined, info: () => undefined, warn: () => undefined, error: () => undefined };
+const withHidden = overriding((machine) => ({
+  get appliedIndex() {
+    return machine.appliedIndex - hidden;
+  },
+}));
 
-function withHidden(machine: StateMachine): StateMachine {
-  return new Proxy(machine, {
-    get: (target, name) => {
-      if (name === "appliedIndex") return target.appliedIndex - hidden;
-      const value: unknown = Reflect.get(target, name, target);
-      return typeof value === "function" ? value.bind(target) : value;
-    },
-  });
+async function start(limits: Partial<Limits>, store = createMemoryBackend()): Promise<Member> {
+  const config = configOf("--name=alone", "--data-dir=/alone");
+  const host = { env, disk: new MemoryDisk(), openBackend: async () => store };
+  const started = await startAlone({ ...config, limits: { ...config.limits, ...limits } }, host, faults, withHidden);
+  await env.advance(10_000);
+  await started.ready;
+  return started;
+}
+
+async function stop(running: Member): Promise<void> {
+  await Promise.all([running.stop(), env.advance(1_000)]);
+  expect(faults).toEqual([]);
 }
 
 beforeEach(async () => {
@@ -40,54 +46,9 @@ beforeEach(async () => {
   backend = createMemoryBackend();
   hidden = 0;
   faults = [];
-  const parsed = parseConfig(["--name=alone", "--data-dir=/alone"], {}, () => "");
-  if (parsed.kind !== "run") throw new Error(`parsed as ${parsed.kind}`);
-  const { config } = parsed;
-  const transport: PeerTransport = {
-    send: () => undefined,
-    sendSnapshot: () => Promise.reject(new Error("there is nobody else")),
-    setPeers: () => undefined,
-    activeSince: () => undefined,
-    roundTripMs: () => undefined,
-    traffic: () => undefined,
-    request: () => Promise.reject(new Error("there is nobody else")),
-    close: async () => undefined,
-  };
-  const disk = new MemoryDisk();
-  const booted = await bootstrap(config, {
-    env,
-    disk,
-    log: silent,
-    openBackend: async () => backend,
-    askPeer: () => Promise.reject(new Error("there is nobody else")),
-    resolveHost: async (host) => host,
-  });
-  member = await startMember(
-    config,
-    { ...booted, machine: withHidden(booted.machine) },
-    {
-      env,
-      log: silent,
-      disk,
-      passwords: fakePasswords,
-      observer: new Observer(),
-      openBackend: () => Promise.reject(new Error("nobody sends a snapshot")),
-      createTransport: async () => transport,
-      onFatal: (error) => faults.push(error),
-      onRemoved: () => faults.push("removed"),
-      onReplaced: () => faults.push("replaced"),
-    },
-  );
-  await env.advance(10_000);
-  await member.ready;
+  member = await start({}, backend);
 });
-
-afterEach(async () => {
-  const stopping = member.stop();
-  await env.advance(1_000);
-  await stopping;
-  expect(faults).toEqual([]);
-});
+afterEach(() => stop(member));
 
 async function propose(command: Command): Promise<unknown> {
   const outcome = member.server.propose(command, PATIENT).catch((error: unknown) => error);
@@ -149,24 +110,15 @@ test("C-3: when a physical compaction gets its response, its rows are removed fr
   );
   await env.settle();
   await answered;
-  let isFinished = false;
-  void server.compactionFinished(PATIENT).then(() => {
-    isFinished = true;
-  });
+  const finished = track(server.compactionFinished(PATIENT));
   await env.settle();
-  expect([isFinished, server.state.mvcc.pendingCompaction]).toEqual([true, undefined]);
+  expect([finished.state, server.state.mvcc.pendingCompaction]).toEqual([undefined, undefined]);
   const rows = await bucketRows(backend.crash(), "key");
   expect(rows.length).toBe(1);
 });
 
 test("L-7: the list of leases begins with the one that expires first", async () => {
-  for (const [ID, TTL] of [
-    [1n, 500],
-    [2n, 100],
-    [3n, 1_000],
-  ] as const) {
-    await propose({ leaseGrant: pb.LeaseGrantRequest.create({ ID, TTL }) });
-  }
+  for (const [i, TTL] of [500, 100, 1_000].entries()) await propose({ leaseGrant: { ID: BigInt(i + 1), TTL } });
   expect(member.server.leaseIds()).toEqual([2n, 1n, 3n]);
 });
 
@@ -174,4 +126,20 @@ test("L-1, G-15: generated lease ids are positive, unused, and exact in JSON", a
   const ids = Array.from({ length: 1_000 }, () => member.server.nextLeaseId());
   expect(new Set(ids).size).toBe(1_000);
   expect(ids.every((id) => id > 0n && id <= BigInt(Number.MAX_SAFE_INTEGER))).toBe(true);
+});
+
+test("two members in one process have different limits", async () => {
+  const small = await start({ pendingProposals: 1, pendingReads: 2 });
+  const put = ({ server }: Member) => server.propose({ put: pb.PutRequest.create({ key: "k" }) }, PATIENT);
+  const read = ({ server }: Member) => server.readBarrier(PATIENT);
+  const errorsOfThree = async (call: (at: Member) => Promise<unknown>, at: Member): Promise<unknown[]> => {
+    const calls = [1, 2, 3].map(() => track(call(at).then(() => undefined)));
+    await env.advance(1_000);
+    return calls.map(({ state }) => state);
+  };
+  expect(await errorsOfThree(put, small)).toEqual([undefined, errors.tooManyRequests, errors.tooManyRequests]);
+  expect(await errorsOfThree(put, member)).toEqual([undefined, undefined, undefined]);
+  expect(await errorsOfThree(read, small)).toEqual([undefined, undefined, errors.tooManyRequests]);
+  expect(await errorsOfThree(read, member)).toEqual([undefined, undefined, undefined]);
+  await stop(small);
 });

@@ -1,16 +1,15 @@
 import { expect, test } from "vitest";
 import type { Entry } from "../../raft/types.ts";
-import { parseConfig } from "../../src/config/config.ts";
 import { restoreMachine } from "../../src/datadir/restored-machine.ts";
 import { warnOfOtherLimit } from "../../src/member/cluster/learner-limit.ts";
 import { UnknownCommandError } from "../../src/state/unknown-command.ts";
 import { hashStore } from "../../storage/mvcc-walk.ts";
+import { silent } from "../silent-logger.ts";
 import { drawEntry } from "../state/commands.ts";
 import { dump } from "../state/harness.ts";
 import { createMemoryBackend } from "../storage/memory-backend.ts";
 import { createRandom } from "../storage/random.ts";
-
-const silent = { debug: () => undefined, info: () => undefined, warn: () => undefined, error: () => undefined };
+import { configOf } from "./lone-member.ts";
 
 /** Flags that differ from their defaults. */
 const SETTINGS = [
@@ -31,10 +30,8 @@ const SETTINGS = [
 
 /** Returns the state that a member with these flags computes from the log. */
 async function outcomeOf(flags: readonly string[], log: readonly Entry[]) {
-  const parsed = parseConfig(flags, {}, () => "");
-  if (parsed.kind !== "run") throw new Error(`parsed as ${parsed.kind}`);
   const backend = createMemoryBackend();
-  const machine = await restoreMachine(backend, parsed.config, silent);
+  const machine = await restoreMachine(backend, configOf(...flags), silent);
   const results: unknown[] = [];
   for (const entry of log) {
     try {

@@ -1,32 +1,37 @@
-import { describe, expect, test } from "vitest";
+import { beforeEach, describe, expect, test } from "vitest";
 import { encode } from "../../proto/codec.ts";
 import { InternalRaftRequest } from "../../proto/generated/etcdserverpb.ts";
 import { ENTRY_NORMAL, type Entry } from "../../raft/types.ts";
 import { PeerCallError, type PeerResponse, type PeerTransport } from "../../src/peer/transport.ts";
 import { FormerLife, withAnnounced } from "../../src/replica/former-life.ts";
-import { type MemberRecord, memberJson } from "../../storage/stored-json.ts";
+import { sleep } from "../../src/replica/timers.ts";
+import { memberJson } from "../../storage/stored-json.ts";
+import { memberOf } from "../member/fakes.ts";
 import { FakeEnv } from "../platform/fake-env.ts";
+import { silent } from "../silent-logger.ts";
 
 const OTHERS = [2n, 3n];
 const CLUSTER = { "x-etcd-cluster-id": "cdf818194e3a8c32" };
 
-/** Peers that are down until they get a response to give. */
-function setUp(callMs = 0) {
-  const env = new FakeEnv();
-  const answers = new Map<bigint, PeerResponse>();
-  const refused: unknown[] = [];
+let env: FakeEnv;
+/** Peers are down until they get a response to give. */
+let answers: Map<bigint, PeerResponse>;
+let refused: unknown[];
+let formerLife: FormerLife;
+
+function start(callMs: number): void {
+  env = new FakeEnv();
+  answers = new Map();
+  refused = [];
   const request: PeerTransport["request"] = async (id, { timeoutMs }) => {
-    if (callMs > 0) await new Promise<void>((resolve) => env.setTimer(resolve, Math.min(callMs, timeoutMs)));
+    if (callMs > 0) await sleep(env, Math.min(callMs, timeoutMs));
     if (callMs > timeoutMs) throw new PeerCallError("no answer in time", true);
-    const answer = answers.get(id);
-    if (answer === undefined) throw new PeerCallError("connection refused", false);
-    return answer;
+    return answers.get(id) ?? Promise.reject(new PeerCallError("connection refused", false));
   };
-  const nothing = (): void => undefined;
-  const formerLife = new FormerLife({
+  formerLife = new FormerLife({
     env,
-    log: { debug: nothing, info: nothing, warn: nothing, error: nothing },
-    transport: () => ({ request }) as PeerTransport,
+    log: silent,
+    transport: { request },
     electionMs: 1_000,
     isFounding: true,
     peers: OTHERS,
@@ -35,17 +40,18 @@ function setUp(callMs = 0) {
     },
     onRefused: (reason) => refused.push(reason),
   });
-  const knows = (id: bigint, clientURLs: readonly string[]): void => {
-    const row = memberJson({ id: 1n, name: "m1", peerURLs: ["http://m1"], clientURLs, isLearner: false });
-    answers.set(id, { status: 200, headers: CLUSTER, body: Buffer.from(`[${row}]`) });
-  };
-  return { env, answers, refused, formerLife, knows };
+  formerLife.start();
+}
+
+function knows(id: bigint, clientURLs: readonly string[]): void {
+  const row = memberJson(memberOf(1n, { clientURLs }));
+  answers.set(id, { status: 200, headers: CLUSTER, body: Buffer.from(`[${row}]`) });
 }
 
 describe("a member with only the first entries of the cluster in its log", () => {
+  beforeEach(() => start(0));
+
   test("accepts messages of a peer only after that peer has answered that it does not know it from before", async () => {
-    const { env, refused, formerLife, knows } = setUp();
-    formerLife.start();
     await env.advance(1_000);
     expect(OTHERS.map((id) => formerLife.admits(id))).toEqual([false, false]);
     knows(3n, []);
@@ -58,16 +64,13 @@ describe("a member with only the first entries of the cluster in its log", () =>
   });
 
   test("gets the answer of a peer whose connection and response take several election timeouts", async () => {
-    const { env, formerLife, knows } = setUp(4_000);
+    start(4_000);
     knows(2n, []);
-    formerLife.start();
     await env.advance(5_500);
     expect(formerLife.admits(2n)).toBe(true);
   });
 
   test("stops when a peer knows that it has run before, however late that peer starts", async () => {
-    const { env, refused, formerLife, knows } = setUp();
-    formerLife.start();
     knows(2n, []);
     await env.advance(60_000);
     knows(3n, ["http://m1:2379"]);
@@ -79,8 +82,6 @@ describe("a member with only the first entries of the cluster in its log", () =>
   // For example, the third of three new members starts late. It has received the log from the first one, and therefore
   // knows the client URLs of this member when this member asks it.
   test("does not stop if a late peer knows what it has announced in this life", async () => {
-    const { env, refused, formerLife, knows } = setUp();
-    formerLife.start();
     knows(2n, []);
     await env.advance(250);
     expect(formerLife.mayAnnounce([])).toBe(true);
@@ -90,18 +91,13 @@ describe("a member with only the first entries of the cluster in its log", () =>
   });
 
   test("stops if its own log shows a former life when it is about to announce itself", async () => {
-    const { env, refused, formerLife, knows } = setUp();
-    formerLife.start();
     knows(2n, []);
     await env.advance(250);
-    const own = { id: 1n, name: "m1", peerURLs: ["http://m1"], clientURLs: ["http://m1:2379"], isLearner: false };
-    expect(formerLife.mayAnnounce([own])).toBe(false);
+    expect(formerLife.mayAnnounce([memberOf(1n, { clientURLs: ["http://m1:2379"] })])).toBe(false);
     expect(refused).toEqual([new Error("has run")]);
   });
 
   test("ignores invalid responses, and sends no requests after a stop", async () => {
-    const { env, answers, refused, formerLife, knows } = setUp();
-    formerLife.start();
     answers.set(2n, { status: 503, headers: CLUSTER, body: Buffer.from("[]") });
     answers.set(3n, { status: 200, headers: CLUSTER, body: Buffer.from("<html>") });
     await env.advance(5_000);
@@ -117,13 +113,7 @@ describe("a member with only the first entries of the cluster in its log", () =>
   });
 
   test("a member that announced itself in an entry that is not applied yet counts as one that has run", () => {
-    const member = (id: bigint, clientURLs: readonly string[]): MemberRecord => ({
-      id,
-      name: `m${id}`,
-      peerURLs: [`http://m${id}`],
-      clientURLs,
-      isLearner: false,
-    });
+    const member = (id: bigint, clientURLs: readonly string[]) => memberOf(id, { clientURLs });
     const announces = (memberID: bigint): Entry => {
       const clusterMemberAttrSet = { memberID, memberAttributes: { name: "m", clientUrls: [`http://c${memberID}`] } };
       const data = encode(InternalRaftRequest, InternalRaftRequest.create({ ID: 7n, clusterMemberAttrSet }));
@@ -138,7 +128,7 @@ describe("a member with only the first entries of the cluster in its log", () =>
     ]);
   });
 
-  test("a member with more entries in its log accepts all messages", () => {
-    expect(setUp().formerLife.admits(9n)).toBe(true);
+  test("accepts messages of a member that is no founder", () => {
+    expect(formerLife.admits(9n)).toBe(true);
   });
 });

@@ -1,5 +1,4 @@
 import { beforeEach, expect, test } from "vitest";
-import { createRaft } from "../../raft/raft.ts";
 import type { Entry, Message, Restored } from "../../raft/types.ts";
 import { errors } from "../../src/api/errors.ts";
 import { DEFAULT_LIMITS } from "../../src/config/limits.ts";
@@ -8,7 +7,9 @@ import { Node } from "../../src/replica/node.ts";
 import type { Applied, StateMachine } from "../../src/state/machine.ts";
 import type { Backend } from "../../storage/backend.ts";
 import type { Wal, WalBatch } from "../../storage/wal/wal.ts";
+import { appliedWith, gate, snapshotAt, track } from "../member/fakes.ts";
 import { FakeEnv } from "../platform/fake-env.ts";
+import { newRaft } from "../raft/setup.ts";
 import { createMemoryBackend } from "../storage/memory-backend.ts";
 
 /**
@@ -30,19 +31,10 @@ let held: Uint8Array[];
 let beforeDurable: () => Promise<void>;
 let onEntriesGone: () => void;
 
-/** A new member: one voter and an empty log. */
-const NEW: Restored = {
-  hardState: { term: 1, vote: 0n, commit: 0 },
-  confState: { voters: [1n], learners: [] },
-  applied: 0,
-  before: { index: 0, term: 0 },
-  entries: [],
-  storedFrom: 1,
-};
+beforeEach(() => begin({ confState: { voters: [1n], learners: [] } }));
 
-beforeEach(() => begin(NEW));
-
-function begin(restored: Restored): void {
+/** Resolves when the member leads, and has applied its first entry. */
+async function begin(restored: Partial<Restored>): Promise<void> {
   env = new FakeEnv();
   faults = [];
   applied = [];
@@ -62,22 +54,7 @@ function begin(restored: Restored): void {
       return beforeDurable();
     },
   });
-  const raft = createRaft(
-    {
-      id: 1n,
-      electionTicks: 10,
-      heartbeatTicks: 1,
-      preVote: true,
-      checkQuorum: true,
-      maxMessageBytes: 1 << 20,
-      maxInflight: 4,
-      maxInflightBytes: 1 << 20,
-      maxCommittedBytes: 1 << 20,
-      maxUncommittedBytes: DEFAULT_LIMITS.raftUncommittedBytes,
-      random: () => 0,
-    },
-    restored,
-  );
+  const raft = newRaft(restored);
   const wal = {
     append: (batch: WalBatch) =>
       new Promise<void>((resolve, reject) => appends.push({ batch, done: resolve, fail: reject })),
@@ -86,24 +63,11 @@ function begin(restored: Restored): void {
   } as unknown as Wal;
   const machine = {
     get appliedIndex() {
-      return applied.at(-1) ?? restored.applied;
+      return applied.at(-1) ?? restored.applied ?? 0;
     },
     apply: (entry: Entry): Applied => {
       applyEntry(entry);
-      const { index } = entry;
-      const result = { kind: "none" } as const;
-      return {
-        index,
-        requestId: 0n,
-        result,
-        revision: 1,
-        events: [],
-        confChange: undefined,
-        command: undefined,
-        leaderEntry: false,
-        leases: [],
-        auth: undefined,
-      };
+      return appliedWith({ index: entry.index });
     },
   } as unknown as StateMachine;
   node = new Node(
@@ -132,15 +96,14 @@ function begin(restored: Restored): void {
       onFlushed: (index) => flushed.push(index),
       sendSnapshot: (message) => snapshots.push(message),
       onEntriesGone: () => onEntriesGone(),
-      onReplaced: () => {
-        replaced++;
-      },
+      onReplaced: () => replaced++,
       onFatal: (error) => faults.push(error),
     },
     { heartbeatMs: 100, backendFlushMs: 100, windowEntries: 100, limits: DEFAULT_LIMITS },
   );
   node.start([{ applied: ({ index }) => applied.push(index) }]);
   node.enqueue({ kind: "campaign" });
+  await syncAll();
 }
 
 async function syncAll(): Promise<void> {
@@ -153,8 +116,12 @@ async function propose(text: string): Promise<void> {
   await env.settle();
 }
 
-test("an entry is applied only when it is on this member's disk", async () => {
+async function commit(text: string): Promise<void> {
+  await propose(text);
   await syncAll();
+}
+
+test("an entry is applied only when it is on this member's disk", async () => {
   expect(applied).toEqual([1]);
   await propose("a");
   await env.advance(1_000);
@@ -164,7 +131,6 @@ test("an entry is applied only when it is on this member's disk", async () => {
 });
 
 test("a leader collects proposals while it writes the previous ones, and then sends them together", async () => {
-  await syncAll();
   await propose("a");
   await propose("b");
   await propose("c");
@@ -176,7 +142,6 @@ test("a leader collects proposals while it writes the previous ones, and then se
 });
 
 test("a leader whose disk hangs continues after a short delay, because the other members may be enough", async () => {
-  await syncAll();
   await propose("a");
   await propose("b");
   await env.advance(DEFAULT_LIMITS.gatherMs - 1);
@@ -199,35 +164,30 @@ test("a leader whose disk hangs continues after a short delay, because the other
 
 test("a commit index waits for entries that can carry it, for a limited time", async () => {
   await node.stop();
-  begin({ ...NEW, confState: { voters: [1n], learners: [2n] } });
-  await syncAll();
+  await begin({ confState: { voters: [1n], learners: [2n] } });
   const answer = { type: "MsgAppResp", from: 2n, to: 1n, term: 2, reject: false, rejectHint: 0, logTerm: 0 } as const;
   node.enqueue({ kind: "message", message: { ...answer, index: 1 } });
   await env.advance(DEFAULT_LIMITS.commitNewsMs);
   sent = [];
-  const commits = (): [number, number][] =>
-    sent.splice(0).map((message) => (message.type === "MsgApp" ? [message.entries.length, message.commit] : [-1, -1]));
+  const commits = () =>
+    sent
+      .splice(0)
+      .map((message) => (message.type === "MsgApp" ? `${message.entries.length}, commit ${message.commit}` : "?"));
 
-  await propose("a");
-  await syncAll();
+  await commit("a");
   await env.advance(DEFAULT_LIMITS.commitNewsMs - 1);
-  await propose("b");
-  await syncAll();
-  expect(commits()).toEqual([
-    [1, 1],
-    [1, 2],
-  ]);
+  await commit("b");
+  expect(commits()).toEqual(["1, commit 1", "1, commit 2"]);
   // The delay of the first commit has passed, but entries have carried it.
   await env.advance(DEFAULT_LIMITS.commitNewsMs - 1);
   expect(commits()).toEqual([]);
   await env.advance(1);
-  expect(commits()).toEqual([[0, 3]]);
+  expect(commits()).toEqual(["0, commit 3"]);
   await env.advance(DEFAULT_LIMITS.commitNewsMs);
   expect(commits()).toEqual([]);
 });
 
 test("a failed write of the log stops the member; nothing is applied, written or flushed after it", async () => {
-  await syncAll();
   await env.advance(200);
   await syncAll();
   const before = flushes;
@@ -242,15 +202,13 @@ test("a failed write of the log stops the member; nothing is applied, written or
 });
 
 test("after an exception in the middle of an entry, its first changes are never flushed, not even by a stop", async () => {
-  await syncAll();
   await env.advance(200);
   const before = flushes;
   applyEntry = () => {
     backend.put("key", "half", Buffer.from("an entry"));
     throw new Error("a bug");
   };
-  await propose("a");
-  await syncAll();
+  await commit("a");
   await node.stop();
   await env.advance(5_000);
   expect(faults.map(String)).toEqual(["Error: a bug"]);
@@ -259,39 +217,30 @@ test("after an exception in the middle of an entry, its first changes are never 
 });
 
 test("C-3: a requested flush begins after the request, or fails with the disk", async () => {
-  await syncAll();
   await env.advance(200);
   const flushing: (() => void)[] = [];
   beforeDurable = () => new Promise((resolve) => flushing.push(resolve));
-  await propose("a");
-  await syncAll();
+  await commit("a");
   await env.advance(200);
-  await propose("b");
-  await syncAll();
-  let isFlushed = false;
-  void node.flushed().then(() => {
-    isFlushed = true;
-  });
+  await commit("b");
+  const requested = track(node.flushed());
   flushing.shift()?.();
   await env.settle();
-  expect([isFlushed, flushing.length]).toEqual([false, 1]);
+  expect([requested.state, flushing.length]).toEqual(["waiting", 1]);
   flushing.shift()?.();
   await env.settle();
-  expect([isFlushed, backend.stagedBytes]).toEqual([true, 0]);
-  await propose("c");
-  await syncAll();
+  expect([requested.state, backend.stagedBytes]).toEqual([undefined, 0]);
+  await commit("c");
   beforeDurable = () => Promise.reject(new Error("the disk is gone"));
   await expect(node.flushed()).rejects.toBe(errors.stopped);
   expect(faults.map(String)).toEqual(["Error: the disk is gone"]);
 });
 
 test("the flush interval varies, so that members that were started together do not flush at the same time", async () => {
-  await syncAll();
   await env.advance(100);
   const waits: number[] = [];
   for (let i = 0; i < 20; i++) {
-    await propose(`${i}`);
-    await syncAll();
+    await commit(`${i}`);
     const before = flushes;
     let waited = 0;
     for (; flushes === before; waited++) await env.advance(1);
@@ -303,51 +252,42 @@ test("the flush interval varies, so that members that were started together do n
 });
 
 test("a stop waits for the log, and flushes what was applied", async () => {
-  await syncAll();
   await propose("a");
-  let stopped = false;
-  const stopping = node.stop().then(() => {
-    stopped = true;
-  });
+  const stopping = track(node.stop());
   await env.settle();
-  expect(stopped).toBe(false);
+  expect(stopping.state).toBe("waiting");
   await syncAll();
-  await stopping;
-  expect([stopped, faults, backend.stagedBytes]).toEqual([true, [], 0]);
+  expect([stopping.state, faults, backend.stagedBytes]).toEqual([undefined, [], 0]);
 });
 
 test("a stop waits for an earlier write when a later one was refused, and does not block the event loop", async () => {
-  await syncAll();
   await propose("a");
   await env.advance(50);
   await propose("b");
   const [first, second] = appends.splice(0);
-  let stopped = false;
-  const stopping = node.stop().then(() => {
-    stopped = true;
-  });
+  const stopping = track(node.stop());
   second?.fail(new Error("entry 3 does not follow"));
   // A loop that only awaits settled promises would block the event loop forever.
   await new Promise((resolve) => setImmediate(resolve));
-  expect([stopped, faults.map(String)]).toEqual([false, ["Error: entry 3 does not follow"]]);
+  expect([stopping.state, faults.map(String)]).toEqual(["waiting", ["Error: entry 3 does not follow"]]);
   first?.done();
-  await stopping;
+  await env.settle();
+  expect(stopping.state).toBeUndefined();
 });
 
-function snapshotFrom(leader: bigint, term: number, index: number): Message {
-  const metadata = { index, term, confState: { voters: [1n, leader], learners: [] } };
-  return { type: "MsgSnap", from: leader, to: 1n, term, snapshot: { metadata, data: new Uint8Array(0) } };
+/** Resolves with whether the log will start from the snapshot. */
+async function receiveSnapshot(index = 90, term = 5): Promise<boolean> {
+  node.enqueue({ kind: "message", message: snapshotAt(index, term) });
+  const turned = node.turned();
+  await env.settle();
+  return await turned;
 }
 
 test("when the log starts from a snapshot, the member is replaced, and the node does nothing more", async () => {
-  await syncAll();
   await env.advance(200);
   await syncAll();
   expect(flushed).toEqual([1]);
-  node.enqueue({ kind: "message", message: snapshotFrom(2n, 5, 90) });
-  const turned = node.turned();
-  await env.settle();
-  expect(await turned).toBe(true);
+  expect(await receiveSnapshot()).toBe(true);
   expect(appends.map(({ batch }) => batch.snapshot)).toEqual([{ index: 90, term: 5 }]);
   expect(appends[0]?.batch.hardState).toMatchObject({ term: 5, commit: 90 });
   expect(replaced).toBe(0);
@@ -361,18 +301,15 @@ test("when the log starts from a snapshot, the member is replaced, and the node 
 });
 
 test("earlier entries are applied while the record of a snapshot is written, and none after that", async () => {
-  await syncAll();
   let flush: () => void = () => undefined;
   beforeDurable = () => new Promise((resolve) => (flush = resolve));
   // Each entry fills the store, so the next one waits for a flush.
   const full = Buffer.alloc(DEFAULT_LIMITS.stagedBytes);
   applyEntry = () => backend.put("meta", "consistent_index", full);
   held.push(Buffer.from("a"), Buffer.from("b"));
-  await propose("c");
-  await syncAll();
+  await commit("c");
   expect(applied).toEqual([1, 2]);
-  node.enqueue({ kind: "message", message: snapshotFrom(2n, 5, 90) });
-  await env.settle();
+  await receiveSnapshot();
   expect(appends.map(({ batch }) => batch.snapshot?.index)).toEqual([90]);
   flush();
   await env.settle();
@@ -384,51 +321,38 @@ test("earlier entries are applied while the record of a snapshot is written, and
 });
 
 test("a snapshot whose record cannot be written stops the member, like any failed write", async () => {
-  await syncAll();
-  node.enqueue({ kind: "message", message: snapshotFrom(2n, 5, 90) });
-  await env.settle();
+  await receiveSnapshot();
   appends.shift()?.fail(new Error("the disk is gone"));
   await env.settle();
   expect([replaced, faults.map(String)]).toEqual([0, ["Error: the disk is gone"]]);
 });
 
 test("a snapshot that Raft does not need changes nothing, and its receiver is notified", async () => {
-  await syncAll();
-  node.enqueue({ kind: "message", message: snapshotFrom(2n, 1, 1) });
-  const turned = node.turned();
-  await env.settle();
-  expect(await turned).toBe(false);
+  expect(await receiveSnapshot(1, 1)).toBe(false);
   await syncAll();
   expect([replaced, faults]).toEqual([0, []]);
 });
 
 test("during a stop, the receiver of a snapshot is still notified, whatever the stop waits for", async () => {
-  await syncAll();
   await env.advance(200);
-  let flush: () => void = () => undefined;
-  beforeDurable = () => new Promise((resolve) => (flush = resolve));
-  await propose("a");
-  await syncAll();
+  const slowDisk = gate();
+  beforeDurable = () => slowDisk;
+  await commit("a");
   await env.advance(200);
   // The stop waits for the flush. Turns continue.
   const stopping = node.stop();
-  node.enqueue({ kind: "message", message: snapshotFrom(2n, 5, 90) });
-  const turned = node.turned();
-  await env.settle();
-  expect(await turned).toBe(true);
+  expect(await receiveSnapshot()).toBe(true);
   await syncAll();
   expect(replaced).toBe(1);
-  flush();
+  slowDisk.open();
   await stopping;
   expect(await node.turned()).toBe(true);
   expect(faults).toEqual([]);
 });
 
 test("a stop before the turn that processes a snapshot notifies its receiver, too", async () => {
-  await syncAll();
   await env.advance(200);
-  node.enqueue({ kind: "message", message: snapshotFrom(2n, 5, 90) });
-  const turned = node.turned();
+  const turned = receiveSnapshot();
   const stopping = node.stop();
   await env.settle();
   const isWritten = appends.some(({ batch }) => batch.snapshot !== undefined);
@@ -441,18 +365,10 @@ test("a follower that needs an entry which the log no longer has gets a snapshot
   await node.stop();
   const confState = { voters: [1n], learners: [2n] };
   // As after a rebuild right at a cut: Raft expects entry 6 in the log, and knows only of the state before it.
-  begin({
-    ...NEW,
-    confState,
-    applied: 5,
-    before: { index: 5, term: 1 },
-    hardState: { term: 1, vote: 0n, commit: 5 },
-    storedFrom: 6,
-  });
+  const hardState = { term: 1, vote: 0n, commit: 5 };
+  await begin({ confState, hardState, applied: 5, before: { index: 5, term: 1 }, storedFrom: 6 });
   node.enqueue({ kind: "snapshotAvailable", metadata: { index: 5, term: 1, confState }, storedFrom: 6 });
-  await syncAll();
-  await propose("a");
-  await syncAll();
+  await commit("a");
   expect(applied).toEqual([6, 7]);
   let offered = 0;
   onEntriesGone = () => {

@@ -4,7 +4,11 @@ import { errors } from "../../src/api/errors.ts";
 import { DEFAULT_LIMITS } from "../../src/config/limits.ts";
 import { Observer } from "../../src/platform/observer.ts";
 import { Reads } from "../../src/replica/reads.ts";
+import { track } from "../member/fakes.ts";
 import { FakeEnv } from "../platform/fake-env.ts";
+
+/** The state of a tracked read that may go on. */
+const DONE = undefined;
 
 let env: FakeEnv;
 let asked: Uint8Array[];
@@ -25,88 +29,69 @@ beforeEach(() => {
   );
 });
 
-function answer(position: number, index: number): void {
+async function answer(position: number, index: number): Promise<void> {
   const id = asked[position];
   if (id === undefined) throw new Error(`round ${position} was never asked for`);
   reads.points([{ id, index }]);
+  await env.settle();
 }
 
-function track(promise: Promise<void>): { state: string } {
-  const seen = { state: "waiting" };
-  promise.then(
-    () => (seen.state = "done"),
-    (error: Error) => (seen.state = error.message),
-  );
-  return seen;
+async function begin(): Promise<{ state: unknown }> {
+  const read = track(reads.barrier(PATIENT));
+  await env.settle();
+  return read;
 }
 
 test("reads of one turn share a round", async () => {
   const all = [1, 2, 3].map(() => track(reads.barrier(PATIENT)));
   await env.settle();
   expect(asked).toHaveLength(1);
-  answer(0, 10);
-  await env.settle();
-  expect(all.map(({ state }) => state)).toEqual(["done", "done", "done"]);
+  await answer(0, 10);
+  expect(all.map(({ state }) => state)).toEqual([DONE, DONE, DONE]);
 });
 
 test("a read that arrives during a round waits for the next one, because that round may be older than the read", async () => {
-  const early = track(reads.barrier(PATIENT));
-  await env.settle();
-  const late = track(reads.barrier(PATIENT));
-  await env.settle();
+  const early = await begin();
+  const late = await begin();
   expect(asked).toHaveLength(1);
-  answer(0, 10);
-  await env.settle();
-  expect([early.state, late.state]).toEqual(["done", "waiting"]);
+  await answer(0, 10);
+  expect([early.state, late.state]).toEqual([DONE, "waiting"]);
   expect(asked).toHaveLength(2);
-  answer(1, 10);
-  await env.settle();
-  expect(late.state).toBe("done");
+  await answer(1, 10);
+  expect(late.state).toBe(DONE);
 });
 
 test("a confirmed read waits until this member has applied its index", async () => {
-  const read = track(reads.barrier(PATIENT));
-  await env.settle();
-  answer(0, 12);
-  await env.settle();
-  expect(read.state).toBe("waiting");
-  applied = 11;
-  reads.applied(11);
-  await env.settle();
-  expect(read.state).toBe("waiting");
-  applied = 12;
-  reads.applied(12);
-  await env.settle();
-  expect(read.state).toBe("done");
+  const read = await begin();
+  await answer(0, 12);
+  for (applied of [10, 11, 12]) {
+    reads.applied(applied);
+    await env.settle();
+    expect(read.state).toBe(applied < 12 ? "waiting" : DONE);
+  }
 });
 
 test("an unanswered round is repeated, and the answer to any of its requests counts", async () => {
-  const read = track(reads.barrier(PATIENT));
-  await env.settle();
+  const read = await begin();
   await env.advance(600);
   expect(asked).toHaveLength(2);
   // A leader of etcd would take a late response to its heartbeats for the first request as one for the second.
   expect(asked[1]).not.toEqual(asked[0]);
   const next = track(reads.barrier(PATIENT));
-  answer(0, 10);
-  await env.settle();
-  expect([read.state, observer.slowReadRounds]).toEqual(["done", 0]);
+  await answer(0, 10);
+  expect([read.state, observer.slowReadRounds]).toEqual([DONE, 0]);
   // The next round was requested after the leader recorded this index.
-  answer(1, 10);
-  await env.settle();
+  await answer(1, 10);
   expect([next.state, observer.slowReadRounds]).toEqual(["waiting", 1]);
-  answer(2, 10);
-  await env.settle();
-  expect(next.state).toBe("done");
+  await answer(2, 10);
+  expect(next.state).toBe(DONE);
 });
 
 test("an answer to a round whose reads have all timed out does not count for the next round", async () => {
   track(reads.barrier(limitsOf(PATIENT.signal, 300)));
   await env.advance(400);
-  const next = track(reads.barrier(PATIENT));
-  await env.settle();
-  answer(0, 10);
-  await env.settle();
+  const next = await begin();
+  await answer(0, 10);
   expect(next.state).toBe("waiting");
 });
 
@@ -118,13 +103,11 @@ test("requests to a distant leader are repeated later, but within an election ti
     [1_900, 1],
   ] as const) {
     const before = asked.length;
-    const read = track(reads.barrier(PATIENT));
-    await env.settle();
+    const read = await begin();
     await env.advance(answerMs);
     expect(asked.length - before).toBe(requests);
-    answer(before, 10);
-    await env.settle();
-    expect(read.state).toBe("done");
+    await answer(before, 10);
+    expect(read.state).toBe(DONE);
   }
   track(reads.barrier(PATIENT));
   const before = asked.length;
@@ -133,8 +116,7 @@ test("requests to a distant leader are repeated later, but within an election ti
 });
 
 test("a round is repeated at once at a new leader", async () => {
-  track(reads.barrier(PATIENT));
-  await env.settle();
+  await begin();
   reads.leaderChanged();
   expect(asked).toHaveLength(2);
 });
@@ -144,7 +126,7 @@ test("G-14: a read without an answer fails with 'request timed out' after the re
   await env.advance(6_800);
   expect(read.state).toBe("waiting");
   await env.advance(500);
-  expect(read.state).toBe(errors.timeout.message);
+  expect(read.state).toBe(errors.timeout);
   expect(observer.slowReadRounds).toBe(1);
 });
 
@@ -154,17 +136,16 @@ test("G-6: a read ends at the client's deadline, or when the client cancels it",
   const cancelled = track(reads.barrier(limitsOf(controller.signal)));
   controller.abort();
   await env.advance(500);
-  expect(timed.state).toBe(errors.deadlineExceeded.message);
-  expect(cancelled.state).toBe(errors.canceled.message);
+  expect(timed.state).toBe(errors.deadlineExceeded);
+  expect(cancelled.state).toBe(errors.canceled);
 });
 
 test("a stop fails all reads", async () => {
-  const waiting = track(reads.barrier(PATIENT));
-  await env.settle();
+  const waiting = await begin();
   const next = track(reads.barrier(PATIENT));
   reads.stop();
   await env.settle();
-  expect([waiting.state, next.state]).toEqual([errors.stopped.message, errors.stopped.message]);
+  expect([waiting.state, next.state]).toEqual([errors.stopped, errors.stopped]);
   await expect(reads.barrier(PATIENT)).rejects.toBe(errors.stopped);
 });
 

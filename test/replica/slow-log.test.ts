@@ -2,8 +2,10 @@ import { beforeEach, expect, test } from "vitest";
 import { errors } from "../../src/api/errors.ts";
 import { Observer } from "../../src/platform/observer.ts";
 import { SlowLog } from "../../src/replica/slow-log.ts";
-import type { Applied, ApplyResult } from "../../src/state/machine.ts";
+import type { ApplyResult } from "../../src/state/machine.ts";
+import { appliedWith } from "../member/fakes.ts";
 import { FakeEnv } from "../platform/fake-env.ts";
+import { silent } from "../silent-logger.ts";
 
 let observer: Observer;
 let lines: string[];
@@ -12,26 +14,13 @@ let slowLog: SlowLog;
 beforeEach(() => {
   observer = new Observer();
   lines = [];
-  const ignore = (): void => undefined;
-  const log = { debug: ignore, info: ignore, error: ignore, warn: (_: object, line: string) => void lines.push(line) };
+  const log = { ...silent, warn: (_: object, line: string) => void lines.push(line) };
   slowLog = new SlowLog(new FakeEnv(), log, { heartbeatMs: 100, slowApplyMs: 50 }, observer);
 });
 
 function apply(command: string | undefined, result: ApplyResult, ms: number): void {
   const entry = { index: 7, term: 1, type: 0, data: new Uint8Array() } as const;
-  const outcome: Applied = {
-    index: 7,
-    command,
-    requestId: 0n,
-    result,
-    revision: 1,
-    events: [],
-    confChange: undefined,
-    leaderEntry: command === undefined,
-    leases: [],
-    auth: undefined,
-  };
-  slowLog.applied(entry, outcome, ms);
+  slowLog.applied(entry, appliedWith({ command, result }), ms);
 }
 
 test("every command is counted with its time and result, and only slow ones are logged", () => {

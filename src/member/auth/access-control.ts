@@ -20,7 +20,7 @@ export interface AccessControlOptions {
   readonly machine: StateMachine;
   readonly passwords: Passwords;
   /** Undefined for simple tokens. */
-  readonly signer: TokenSigner | undefined;
+  readonly signer?: TokenSigner | undefined;
   readonly tokenTtlMs: number;
   /** Whether the common name of a client certificate is a user name. */
   readonly areCertificatesUsers: boolean;
@@ -119,8 +119,10 @@ export class AccessControl implements Part {
     if (token === undefined || this.#tokens.has(token)) return undefined;
     const index = Number(SIMPLE_TOKEN.exec(token)?.[1] ?? -1) + 1;
     if (index <= machine.appliedIndex) return undefined;
-    const { promise: login, resolve } = promiseWithResolve();
-    const waiting = { index, resolve };
+    const waiting = { index, resolve: (): void => undefined };
+    const login = new Promise<void>((resolve) => {
+      waiting.resolve = resolve;
+    });
     this.#waiting.add(waiting);
     this.#firstAwaited = Math.min(this.#firstAwaited, index);
     const deadline = Math.min(env.now() + requestTimeoutMs, call.deadline ?? Number.POSITIVE_INFINITY);
@@ -171,14 +173,6 @@ export class AccessControl implements Part {
   async hash(password: string, call: CallLimits): Promise<string> {
     return Buffer.from(await this.#options.passwords.hash(password, call), "latin1").toString("base64");
   }
-}
-
-function promiseWithResolve(): { readonly promise: Promise<void>; readonly resolve: () => void } {
-  let resolve = (): void => undefined;
-  const promise = new Promise<void>((settle) => {
-    resolve = settle;
-  });
-  return { promise, resolve };
 }
 
 function signed(signer: TokenSigner, token: string): Caller | undefined {

@@ -62,10 +62,9 @@ interface Waiting {
   readonly refuse: (error: ApiError) => void;
 }
 
-/** Gives the threads their tasks. */
 class PasswordQueue {
   readonly #idle: PasswordThread[];
-  readonly #waiting: Waiting[] = [];
+  #waiting: Waiting[] = [];
 
   constructor(threads: readonly PasswordThread[]) {
     this.#idle = [...threads];
@@ -106,8 +105,8 @@ class PasswordQueue {
   }
 
   #dropAborted(): void {
-    for (const { refuse } of this.#waiting.filter(({ call }) => call.aborted)) refuse(errors.canceled);
-    this.#waiting.splice(0, this.#waiting.length, ...this.#waiting.filter(({ call }) => !call.aborted));
+    for (const { call, refuse } of this.#waiting) if (call.aborted) refuse(errors.canceled);
+    this.#waiting = this.#waiting.filter(({ call }) => !call.aborted);
   }
 }
 

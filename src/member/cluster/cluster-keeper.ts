@@ -1,17 +1,13 @@
-import { unreachable } from "../../../raft/assert.ts";
-import type { ConfChange, Entry, SoftState } from "../../../raft/types.ts";
-import { PATIENT } from "../../api/call-limits.ts";
+import type { ConfChange, SoftState } from "../../../raft/types.ts";
 import { hexId } from "../../api/ids.ts";
 import { promised } from "../../api/waiter.ts";
-import { type Config, requestTimeoutMs } from "../../config/config.ts";
+import { requestTimeoutMs } from "../../config/config.ts";
 import type { MemberData } from "../../datadir/member-data.ts";
-import type { Env } from "../../platform/env.ts";
-import type { Logger } from "../../platform/log.ts";
 import { advanceFirstElection } from "../../replica/first-election.ts";
 import type { FormerLife } from "../../replica/former-life.ts";
 import { Leadership } from "../../replica/leadership.ts";
 import type { Part } from "../../replica/part.ts";
-import { electionTicksOf, type Replica } from "../../replica/replica.ts";
+import type { Replica } from "../../replica/replica.ts";
 import type { Trouble } from "../../replica/strain.ts";
 import type { Applied } from "../../state/machine.ts";
 import { publish } from "../publishing.ts";
@@ -23,15 +19,6 @@ import { Resignation } from "./resignation.ts";
 import { VersionLog } from "./version-log.ts";
 import { versionsOf } from "./versions.ts";
 
-export interface ClusterKeeperDeps {
-  readonly env: Env;
-  readonly log: Logger;
-  readonly replica: Replica;
-  readonly formerLife: FormerLife;
-  /** This member was removed from the cluster, and the other members no longer need it. */
-  readonly onRemoved: () => void;
-}
-
 /** Manages this member's place in the cluster: announcement, membership, leadership, cluster version and removal. */
 export class ClusterKeeper implements Part {
   readonly leadership: Leadership;
@@ -39,9 +26,9 @@ export class ClusterKeeper implements Part {
   readonly membership: Membership;
   readonly version: ClusterVersion;
   readonly departure: Departure;
-  readonly #config: Config;
+  readonly #replica: Replica;
   readonly #data: MemberData;
-  readonly #deps: ClusterKeeperDeps;
+  readonly #formerLife: FormerLife;
   readonly #versionLog: VersionLog;
   #isLeading = false;
   #setReady: (ready: Promise<void>) => void = () => undefined;
@@ -50,15 +37,14 @@ export class ClusterKeeper implements Part {
     this.#setReady = resolve;
   });
 
-  constructor(config: Config, data: MemberData, deps: ClusterKeeperDeps) {
-    const { env, log, replica } = deps;
-    const { machine, memberId, raft, transport } = replica;
+  constructor(replica: Replica, data: MemberData, formerLife: FormerLife, onRemoved: () => void) {
+    const { config, env, log, machine, memberId, raft, transport } = replica;
     const { cluster } = machine;
     const softState = (): SoftState => replica.role;
     const common = { env, log, memberId, cluster, raft, transport, softState };
-    this.#config = config;
+    this.#replica = replica;
     this.#data = data;
-    this.#deps = deps;
+    this.#formerLife = formerLife;
     this.leadership = new Leadership({
       ...common,
       enqueue: replica.enqueue,
@@ -84,62 +70,26 @@ export class ClusterKeeper implements Part {
       electionMs: config.electionMs,
       propose: (command) => replica.propose(command),
     });
-    this.#versionLog = new VersionLog({ log, memberId, clusterId: replica.clusterId, cluster });
-    this.departure = new Departure({
-      env,
-      electionMs: config.electionMs,
-      isStopping: () => replica.isStopping,
-      turnCallersAway: () => replica.turnCallersAway(),
-      onGone: deps.onRemoved,
-    });
+    this.#versionLog = new VersionLog(replica);
+    this.departure = new Departure(replica, onRemoved);
   }
 
   start(): void {
-    const { replica, formerLife, env, log } = this.#deps;
-    const { machine, memberId, transport } = replica;
-    const { cluster } = machine;
-    const { heartbeatMs, electionMs } = this.#config;
-    const isStopping = (): boolean => replica.isStopping;
+    const { config, log, machine, memberId } = this.#replica;
     this.#warnOfLosses(machine.appliedIndex, machine.mvcc.currentRevision);
-    if (cluster.isRemoved(memberId)) this.departure.leave("applied");
-    formerLife.start();
-    if (this.#config.initialElectionTickAdvance) {
-      advanceFirstElection({
-        env,
-        memberId,
-        cluster,
-        transport,
-        softState: () => replica.role,
-        enqueue: replica.enqueue,
-        heartbeatMs,
-        electionMs,
-        electionTicks: electionTicksOf(this.#config),
-        isStopping,
-      });
-    }
-    const published = publish({
-      env,
-      log,
-      memberId,
-      name: this.#config.name,
-      clientUrls: this.#config.advertiseClientUrls,
-      cluster,
-      heartbeatMs,
-      readBarrier: () => replica.reads.barrier(PATIENT),
-      mayAnnounce: () => formerLife.mayAnnounce(cluster.members()),
-      propose: (command) => replica.propose(command),
-      isStopping,
-      isLeaving: () => this.departure.isLeaving,
-    });
+    if (machine.cluster.isRemoved(memberId)) this.departure.leave("applied");
+    this.#formerLife.start();
+    if (config.initialElectionTickAdvance) advanceFirstElection(this.#replica);
+    const published = publish(this.#replica, this.#formerLife, this.departure);
     // The error is for callers that await `ready`.
     this.ready.then(
-      () => warnOfOtherLimit(this.#config.maxLearners, cluster, log),
+      () => warnOfOtherLimit(config.maxLearners, machine.cluster, log),
       () => undefined,
     );
     this.#setReady(published);
   }
 
-  applied({ command, confChange, index, revision }: Applied, _entry: Entry): void {
+  applied({ command, confChange, index, revision }: Applied): void {
     if (command === "clusterVersionSet") this.#versionLog.applied();
     if (confChange !== undefined) this.#membersChanged(confChange);
     if (index === this.#data.forcedBehind?.index) this.#warnOfLosses(index, revision);
@@ -154,8 +104,8 @@ export class ClusterKeeper implements Part {
     if (isLeading === this.#isLeading) return;
     this.#isLeading = isLeading;
     if (isLeading) {
-      const id = hexId(this.#deps.replica.memberId);
-      this.#deps.log.info({ term }, `${id} became leader at term ${term}`);
+      const id = hexId(this.#replica.memberId);
+      this.#replica.log.info({ term }, `${id} became leader at term ${term}`);
       this.version.lead();
     } else {
       this.version.stop();
@@ -163,35 +113,29 @@ export class ClusterKeeper implements Part {
   }
 
   stop(): void {
-    this.#deps.formerLife.stop();
+    this.#formerLife.stop();
     this.version.stop();
   }
 
   #membersChanged(change: ConfChange): void {
     if (change.kind === "none") return;
-    const { log, replica } = this.#deps;
-    const peer = { "local-member-id": hexId(replica.memberId), "peer-id": hexId(change.node) };
-    switch (change.kind) {
-      case "addVoter":
-      case "addLearner":
-        log.info({ ...peer, "is-learner": change.kind === "addLearner" }, "added member");
-        return;
-      case "remove":
-        log.info(peer, "removed member");
-        if (change.node !== replica.memberId) return;
-        log.warn(peer, "the member has been permanently removed from the cluster");
-        this.departure.leave("applied");
-        return;
-      default:
-        unreachable(change);
+    const { log, memberId } = this.#replica;
+    const peer = { "local-member-id": hexId(memberId), "peer-id": hexId(change.node) };
+    if (change.kind !== "remove") {
+      log.info({ ...peer, "is-learner": change.kind === "addLearner" }, "added member");
+      return;
     }
+    log.info(peer, "removed member");
+    if (change.node !== memberId) return;
+    log.warn(peer, "the member has been permanently removed from the cluster");
+    this.departure.leave("applied");
   }
 
   /** After --force-new-cluster, warns that writes which only other members had are lost. */
   #warnOfLosses(appliedIndex: number, revision: number): void {
     const { forcedBehind } = this.#data;
     if (forcedBehind === undefined || forcedBehind.index > appliedIndex) return;
-    this.#deps.log.warn(
+    this.#replica.log.warn(
       { ...forcedBehind, revision },
       `writes acknowledged after entry ${forcedBehind.index} (term ${forcedBehind.term}, revision ${revision}) by members ` +
         "that are gone are not here",

@@ -1,25 +1,18 @@
-import type { Env } from "../../platform/env.ts";
-
-export interface DepartureDeps {
-  readonly env: Env;
-  readonly electionMs: number;
-  readonly isStopping: () => boolean;
-  /** Fails all requests, so that clients ask another member. Proposals of a removed member would only time out. */
-  readonly turnCallersAway: () => void;
-  /** The other members no longer need this member. */
-  readonly onGone: () => void;
-}
+import type { Replica } from "../../replica/replica.ts";
 
 /** A removed member runs for this many election timeouts, because others may need its responses (raft/README.md). */
 const LINGER_ELECTIONS = 3;
 
 /** Stops a member that was removed from the cluster. */
 export class Departure {
-  readonly #deps: DepartureDeps;
+  readonly #replica: Replica;
+  readonly #onGone: () => void;
   #isLeaving = false;
 
-  constructor(deps: DepartureDeps) {
-    this.#deps = deps;
+  /** `onGone` is called when the other members no longer need this member. */
+  constructor(replica: Replica, onGone: () => void) {
+    this.#replica = replica;
+    this.#onGone = onGone;
   }
 
   /** Stays true, because a removed id never becomes a member again. */
@@ -29,16 +22,19 @@ export class Departure {
 
   /** The member has applied its own removal, or another member refused it as removed. The refusal can come first. */
   leave(because: "applied" | "refused"): void {
-    const { env, electionMs, isStopping, turnCallersAway, onGone } = this.#deps;
-    if (isStopping()) return;
+    const replica = this.#replica;
+    const { env, config } = replica;
+    if (replica.isStopping) return;
+    // The proposals of a removed member would only time out.
+    const turnCallersAway = (): void => replica.turnCallersAway();
     // In the next turn, because the client that requested the removal may wait at this member for its response.
     if (because === "applied") env.nextTurn(turnCallersAway);
     if (this.#isLeaving) return;
     this.#isLeaving = true;
     // The removal may still be applied within this time.
-    if (because === "refused") env.setTimer(turnCallersAway, electionMs);
+    if (because === "refused") env.setTimer(turnCallersAway, config.electionMs);
     env.setTimer(() => {
-      if (!isStopping()) onGone();
-    }, LINGER_ELECTIONS * electionMs);
+      if (!replica.isStopping) this.#onGone();
+    }, LINGER_ELECTIONS * config.electionMs);
   }
 }

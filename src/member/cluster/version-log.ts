@@ -1,28 +1,20 @@
 import { hexId } from "../../api/ids.ts";
-import type { Logger } from "../../platform/log.ts";
-import type { Cluster } from "../../state/machine.ts";
-
-export interface VersionLogDeps {
-  readonly log: Logger;
-  readonly memberId: bigint;
-  readonly clusterId: bigint;
-  readonly cluster: Pick<Cluster, "version" | "downgrade">;
-}
+import type { Replica } from "../../replica/replica.ts";
 
 /** Logs each change of the cluster version on every member, with the messages of etcd, which operators wait for. */
 export class VersionLog {
-  readonly #deps: VersionLogDeps;
+  readonly #replica: Replica;
   #version: string | undefined;
 
-  constructor(deps: VersionLogDeps) {
-    this.#deps = deps;
-    this.#version = deps.cluster.version;
+  constructor(replica: Replica) {
+    this.#replica = replica;
+    this.#version = replica.machine.cluster.version;
   }
 
   /** Called after an entry that sets the cluster version. */
   applied(): void {
-    const { log, memberId, clusterId, cluster } = this.#deps;
-    const [from, to] = [this.#version, cluster.version];
+    const { log, memberId, clusterId, machine } = this.#replica;
+    const [from, to] = [this.#version, machine.cluster.version];
     if (from === to) return;
     this.#version = to;
     const ids = { "cluster-id": hexId(clusterId), "local-member-id": hexId(memberId) };
@@ -31,7 +23,7 @@ export class VersionLog {
       return;
     }
     log.info({ ...ids, from, to, "cluster-version": to }, "updated cluster version");
-    const { enabled, targetVersion } = cluster.downgrade;
+    const { enabled, targetVersion } = machine.cluster.downgrade;
     if (!enabled || to !== targetVersion) return;
     const flag = `--etcd-version=${targetVersion.split(".", 2).join(".")}`;
     const advice = `the downgrade ends when each member was restarted with ${flag}, or replaced by an etcd of that version`;

@@ -2,38 +2,31 @@ import { majority } from "../../../raft/quorum.ts";
 import { NONE } from "../../../raft/types.ts";
 import { ApiError } from "../../api/errors.ts";
 import { hexId } from "../../api/ids.ts";
-import type { Config } from "../../config/config.ts";
 import type { Replica } from "../../replica/replica.ts";
 
 /** The route is followed by `CLUSTER-ID/MEMBER-ID`. Members of etcd and of Quorate 0.1 do not have it. */
 export const HEAL_PATH = "/quorate/heal/";
 
-/** A member that runs ignores a snapshot of this term, instead of taking its sender for the leader. */
+/** A member that runs ignores a snapshot of this term, instead of following its sender as the leader. */
 const NO_LEADERS_TERM = 1;
 
 export type Donation = { readonly index: number } | { readonly refusal: string };
-
-export interface DonorDeps {
-  readonly replica: Replica;
-  /** Resolves when this member has announced itself. */
-  readonly ready: Promise<void>;
-  readonly isCorrupt: () => boolean;
-}
 
 /**
  * Gives this member's state to a member that heals (healing.ts). The state goes to the peer URLs that the cluster has for that
  * member, and not to the caller. So a request reveals no data, and needs no user.
  */
 export class Donor {
-  readonly #config: Config;
-  readonly #deps: DonorDeps;
+  readonly #replica: Replica;
+  readonly #isCorrupt: () => boolean;
   readonly #committingFor = new Set<bigint>();
   #isReady = false;
 
-  constructor(config: Config, deps: DonorDeps) {
-    this.#config = config;
-    this.#deps = deps;
-    deps.ready.then(
+  /** `ready` resolves when this member has announced itself. */
+  constructor(replica: Replica, ready: Promise<void>, isCorrupt: () => boolean) {
+    this.#replica = replica;
+    this.#isCorrupt = isCorrupt;
+    ready.then(
       () => {
         this.#isReady = true;
       },
@@ -44,11 +37,11 @@ export class Donor {
 
   /** Commits a new entry, and starts to send a state that contains it. Every state from the returned index on contains it. */
   async donate(to: bigint): Promise<Donation> {
-    const { replica } = this.#deps;
+    const replica = this.#replica;
     const refusal = this.#refusal(to);
     if (refusal !== undefined) return { refusal };
     // The announcement changes nothing, every version of etcd knows it, and no alarm refuses it.
-    const memberAttributes = { name: this.#config.name, clientUrls: [...this.#config.advertiseClientUrls] };
+    const memberAttributes = { name: replica.config.name, clientUrls: [...replica.config.advertiseClientUrls] };
     this.#committingFor.add(to);
     try {
       await replica.propose({ clusterMemberAttrSet: { memberID: replica.memberId, memberAttributes } });
@@ -63,7 +56,7 @@ export class Donor {
   }
 
   #refusal(to: bigint): string | undefined {
-    const { replica, isCorrupt } = this.#deps;
+    const replica = this.#replica;
     const { cluster, confState } = replica.machine;
     const { voters } = confState;
     if (to === replica.memberId || cluster.member(to) === undefined) return `it has no peer ${hexId(to)}`;
@@ -72,7 +65,7 @@ export class Donor {
     }
     const isSending = replica.observer.sentSnapshots.of(hexId(to)).running > 0;
     if (isSending || this.#committingFor.has(to)) return "it is already sending a state to this member";
-    if (isCorrupt()) return "the alarm CORRUPT is active for its own store";
+    if (this.#isCorrupt()) return "the alarm CORRUPT is active for its own store";
     if (replica.role.leader === NONE) return "it has no leader";
     return this.#isReady ? undefined : "it is starting";
   }

@@ -15,9 +15,9 @@
  *
  * If no majority works without this member, B is not committed, and the member waits. Its data may then be the last copy.
  */
+
 import { AlarmType } from "../../../proto/generated/etcdserverpb.ts";
 import type { Backend } from "../../../storage/backend.ts";
-import type { Disk } from "../../../storage/disk/disk.ts";
 import type { LogPoint, WalMetadata } from "../../../storage/wal/wal.ts";
 import { lookAtWal } from "../../../storage/wal/wal-look.ts";
 import { hexId } from "../../api/ids.ts";
@@ -30,11 +30,11 @@ import type { JoinDeps } from "../../datadir/join.ts";
 import { checkRowsBesideKeys, rowsBesideKeys } from "../../datadir/restored-machine.ts";
 import { StartResources } from "../../datadir/start-resources.ts";
 import { memberDirOf, stateFiles } from "../../datadir/state-files.ts";
-import { type PeerCallbacks, PeerCallError, type PeerIdentity, type PeerTransport } from "../../peer/transport.ts";
-import type { Env } from "../../platform/env.ts";
-import type { Observer } from "../../platform/observer.ts";
+import { PeerCallError } from "../../peer/transport.ts";
 import { ETCD_API_VERSION } from "../../platform/version.ts";
+import { Timers } from "../../replica/timers.ts";
 import { storedPoint } from "../../state/open-machine.ts";
+import type { MemberDeps } from "../member.ts";
 import { type Donation, HEAL_PATH } from "./donor.ts";
 import { Intake } from "./intake.ts";
 import { PeerSearch, type Witness } from "./peer-search.ts";
@@ -44,13 +44,7 @@ const REPEAT_MS = 10_000;
 /** A donor reads its whole store before it sends the first byte. After this many election timeouts, the next one is asked. */
 const PATIENCE = { first: 5, most: 60 };
 
-export interface HealingDeps extends JoinDeps {
-  readonly env: Env;
-  readonly disk: Disk;
-  readonly observer: Observer;
-  readonly openBackend: (path: string) => Promise<Backend>;
-  readonly createTransport: (identity: PeerIdentity, callbacks: PeerCallbacks) => Promise<PeerTransport>;
-}
+export type HealingDeps = JoinDeps & Pick<MemberDeps, "env" | "disk" | "observer" | "openBackend" | "createTransport">;
 
 /** The store of this member may have data that the others lack. Nothing was changed. */
 export class OwnDataError extends Error {
@@ -70,14 +64,15 @@ class Healing {
   readonly #search: PeerSearch;
   readonly #locks: StartResources;
   readonly #locked = new Set<string>();
-  #wake: () => void = () => undefined;
-  #told = { reason: "", at: 0 };
+  readonly #timers: Timers;
+  #logged = { reason: "", at: 0 };
   #donors = 0;
 
   constructor(config: Config, deps: HealingDeps, signal: AbortSignal) {
     this.#config = config;
     this.#deps = deps;
     this.#signal = signal;
+    this.#timers = new Timers(deps.env);
     this.#search = new PeerSearch(config, deps);
     this.#locks = new StartResources(deps.disk);
   }
@@ -161,7 +156,7 @@ class Healing {
         await disk.makeDirectory(incoming);
       },
       objectionTo: async (rows, index) => own && objectionTo(own, await contentOf(rows, index, this.#signal), rows),
-      onEnded: () => this.#wake(),
+      onEnded: () => this.#timers.cancel(),
     });
     const { nodeID: memberId, clusterID: clusterId } = ids;
     const identity = { memberId, clusterId, serverVersion: ETCD_API_VERSION, peerUrls: config.advertisePeerUrls };
@@ -227,8 +222,8 @@ class Healing {
 
   async #waitFor(reason: string): Promise<void> {
     const { env, log } = this.#deps;
-    if (reason !== this.#told.reason || env.now() - this.#told.at >= REPEAT_MS) {
-      this.#told = { reason, at: env.now() };
+    if (reason !== this.#logged.reason || env.now() - this.#logged.at >= REPEAT_MS) {
+      this.#logged = { reason, at: env.now() };
       const advice =
         "a majority of the voters must work without this member; its data is unchanged until then. If you have " +
         "repaired that data, start the member without --heal";
@@ -240,17 +235,11 @@ class Healing {
   /** Ends early when a transfer ends. Throws if the healing is aborted. */
   async #sleep(milliseconds: number): Promise<void> {
     const signal = this.#signal;
+    const wake = (): void => this.#timers.cancel();
     signal.throwIfAborted();
-    await new Promise<void>((resolve) => {
-      const wake = (): void => {
-        timer.cancel();
-        signal.removeEventListener("abort", wake);
-        resolve();
-      };
-      const timer = this.#deps.env.setTimer(wake, milliseconds);
-      signal.addEventListener("abort", wake);
-      this.#wake = wake;
-    });
+    signal.addEventListener("abort", wake);
+    await this.#timers.sleep(milliseconds);
+    signal.removeEventListener("abort", wake);
     signal.throwIfAborted();
   }
 }

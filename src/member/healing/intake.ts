@@ -12,7 +12,7 @@ export interface IntakeDeps extends Omit<SnapshotReceiverDeps, "commitIndex" | "
   readonly onEnded: () => void;
 }
 
-/** The peer port of a member that heals. It takes one state that is recent enough, and no part in Raft. */
+/** The peer port of a member that heals. It accepts one state that is recent enough, and ignores Raft. */
 export class Intake implements PeerCallbacks {
   /** The received state. It is complete and on disk. */
   point: LogPoint | undefined;

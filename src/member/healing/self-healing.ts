@@ -7,6 +7,7 @@ import { ConfigError } from "../../config/flag-values.ts";
 import { asideNumbers, isDamage, isMarkedDamaged, LostDataError, markDamaged } from "../../datadir/damaged-data.ts";
 import { type MemberData, release } from "../../datadir/member-data.ts";
 import { memberDirOf } from "../../datadir/state-files.ts";
+import { withTimeout } from "../../replica/timers.ts";
 import type { Member, MemberDeps } from "../member.ts";
 import { type HealingDeps, heal, OwnDataError } from "./healing.ts";
 import { PeerSearch } from "./peer-search.ts";
@@ -133,12 +134,7 @@ export class SelfHealing {
 
   #mark(): Promise<void> {
     const { env, disk } = this.#deps;
-    return new Promise((resolve, reject) => {
-      const timer = env.setTimer(() => reject(new Error("the disk hangs")), MARK_MS);
-      markDamaged(disk, this.#config)
-        .then(resolve, reject)
-        .finally(() => timer.cancel());
-    });
+    return withTimeout(env, markDamaged(disk, this.#config), MARK_MS, new Error("the disk hangs"));
   }
 }
 

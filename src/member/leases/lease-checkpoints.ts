@@ -1,70 +1,62 @@
-import type { LeaseCheckpoint } from "../../../proto/generated/etcdserverpb.ts";
-import type { Limits } from "../../config/limits.ts";
-import type { Env, Timer } from "../../platform/env.ts";
+import { errors } from "../../api/errors.ts";
+import type { Env } from "../../platform/env.ts";
+import type { Replica } from "../../replica/replica.ts";
+import { nextTurn, Timers } from "../../replica/timers.ts";
 import type { LeaseClock } from "./lease-clock.ts";
-
-export interface LeaseCheckpointsDeps {
-  readonly env: Env;
-  readonly clock: Pick<LeaseClock, "withoutCheckpoint" | "takeCheckpoints">;
-  /**
-   * Whether members store checkpoints on disk, as from cluster version 3.6 on. Otherwise a member that restarts forgets
-   * one that others still have, and would not remove it for a renewal.
-   */
-  readonly areStored: () => boolean;
-  /** Proposes the checkpoints, which only this member may append, as the leader of the current term. */
-  readonly propose: (checkpoints: readonly LeaseCheckpoint[]) => Promise<void>;
-  readonly onFailed: (error: unknown) => void;
-  readonly limits: Pick<Limits, "leaseCheckpointSeconds" | "leaseCheckpointScanMs" | "leaseCheckpointsPerEntry">;
-}
 
 /**
  * Stores the remaining time of long leases now and then, so that a new leader does not count it from the start (L-10).
  * Runs on every member; only a leader has something to store.
  */
 export class LeaseCheckpoints {
-  readonly #deps: LeaseCheckpointsDeps;
-  #timer: Timer | undefined;
-  #isStopped = false;
+  readonly #replica: Replica;
+  readonly #clock: LeaseClock;
+  readonly #env: Env;
+  readonly #timers: Timers;
 
-  constructor(deps: LeaseCheckpointsDeps) {
-    this.#deps = deps;
+  constructor(replica: Replica, clock: LeaseClock, env: Env) {
+    this.#replica = replica;
+    this.#clock = clock;
+    this.#env = env;
+    this.#timers = new Timers(env);
   }
 
   start(): void {
-    const { env, limits, onFailed } = this.#deps;
-    this.#timer = env.setTimer(() => {
+    const { config, log } = this.#replica;
+    this.#timers.after(config.limits.leaseCheckpointScanMs, () => {
       this.#store()
-        .catch(onFailed)
-        .finally(() => {
-          if (!this.#isStopped) this.start();
-        });
-    }, limits.leaseCheckpointScanMs);
+        .catch((error: unknown) => {
+          if (error === errors.notLeader || error === errors.stopped) return;
+          log.warn({ error: String(error) }, "failed to store the remaining time of leases");
+        })
+        .finally(() => this.start());
+    });
   }
 
   stop(): void {
-    this.#isStopped = true;
-    this.#timer?.cancel();
+    this.#timers.stop();
   }
 
   async #store(): Promise<void> {
-    const { env, clock, areStored, limits } = this.#deps;
-    if (!areStored()) return;
-    const { leaseCheckpointSeconds: seconds, leaseCheckpointsPerEntry: most } = limits;
-    let ids: bigint[] = [];
-    for (const id of clock.withoutCheckpoint(seconds)) {
-      if (id === undefined) await new Promise<void>((resolve) => env.nextTurn(resolve));
+    const { config, machine } = this.#replica;
+    // Before 3.6, members do not store checkpoints on disk. After a restart, a member would forget a checkpoint that others still
+    // have, and would not remove it for a renewal.
+    if (!machine.cluster.isAtLeast(3, 6)) return;
+    const { leaseCheckpointSeconds, leaseCheckpointsPerEntry } = config.limits;
+    const ids: bigint[] = [];
+    for (const id of this.#clock.withoutCheckpoint(leaseCheckpointSeconds)) {
+      if (id === undefined) await nextTurn(this.#env);
       else ids.push(id);
-      if (this.#isStopped) return;
-      if (ids.length < most) continue;
-      await this.#storeThese(ids);
-      ids = [];
+      if (this.#timers.isStopped) return;
+      if (ids.length >= leaseCheckpointsPerEntry) await this.#propose(ids.splice(0));
     }
-    await this.#storeThese(ids);
+    await this.#propose(ids);
   }
 
-  async #storeThese(ids: readonly bigint[]): Promise<void> {
-    const { clock, propose, limits } = this.#deps;
-    const checkpoints = clock.takeCheckpoints(ids, limits.leaseCheckpointSeconds);
-    if (checkpoints.length > 0) await propose(checkpoints);
+  /** Only this member may append the entry, as the leader of the current term. */
+  async #propose(ids: readonly bigint[]): Promise<void> {
+    const { config, role } = this.#replica;
+    const checkpoints = this.#clock.createCheckpoints(ids, config.limits.leaseCheckpointSeconds);
+    if (checkpoints.length > 0) await this.#replica.propose({ leaseCheckpoint: { checkpoints } }, role.term);
   }
 }

@@ -1,10 +1,10 @@
 import type { LeaseCheckpoint } from "../../../proto/generated/etcdserverpb.ts";
-import { unreachable } from "../../../raft/assert.ts";
 import { errors } from "../../api/errors.ts";
 import type { Waiter } from "../../api/waiter.ts";
 import type { Limits } from "../../config/limits.ts";
 import type { Env, Timer } from "../../platform/env.ts";
 import type { Observer } from "../../platform/observer.ts";
+import { nextTurn } from "../../replica/timers.ts";
 import type { LeaseFact, Leases } from "../../state/machine.ts";
 import { DueQueue, type Queued } from "./due-queue.ts";
 import { ExpirySpread } from "./expiry-spread.ts";
@@ -194,26 +194,14 @@ export class LeaseClock {
   applied(facts: readonly LeaseFact[]): void {
     const deadlines = this.#deadlines;
     if (deadlines === undefined) return;
+    // Checkpoints are only for later leaders. They come from the deadlines of this one, which renewals may have extended (L-10).
     for (const fact of facts) {
-      switch (fact.kind) {
-        case "granted": {
-          this.#set(fact.id, this.#deps.env.now() + this.ttlSeconds(fact) * 1000);
-          break;
-        }
-        case "revoked": {
-          const deadline = deadlines.get(fact.id);
-          deadlines.delete(fact.id);
-          if (deadline !== undefined) this.#queue.remove(deadline);
-          this.#wake(fact.id);
-          break;
-        }
-        case "checkpointed":
-          // Only later leaders use the checkpoint. It was computed from the deadline of this leader, and a renewal may
-          // have extended that since (L-10).
-          break;
-        default:
-          unreachable(fact);
-      }
+      if (fact.kind === "granted") this.#set(fact.id, this.#deps.env.now() + this.ttlSeconds(fact) * 1000);
+      if (fact.kind !== "revoked") continue;
+      const deadline = deadlines.get(fact.id);
+      deadlines.delete(fact.id);
+      if (deadline !== undefined) this.#queue.remove(deadline);
+      this.#wake(fact.id);
     }
   }
 
@@ -291,34 +279,53 @@ export class LeaseClock {
     return group;
   }
 
+  /** Called when a quorum has confirmed this leader for the renewal. */
   #answer(id: bigint, waiter: Waiter<number>): void {
+    const obstacle = this.#tryAnswer(id, waiter);
+    if (obstacle !== undefined) this.#answerLater(id, waiter, obstacle).catch((error: unknown) => waiter.fail(error));
+  }
+
+  /** After each wait, a quorum must confirm this leader again. */
+  async #answerLater(id: bigint, waiter: Waiter<number>, first: Promise<void>): Promise<void> {
+    for (
+      let obstacle: Promise<void> | undefined = first;
+      obstacle !== undefined;
+      obstacle = this.#tryAnswer(id, waiter)
+    ) {
+      await obstacle;
+      await this.keptDuring(id, this.#deps.confirmLeadership());
+    }
+  }
+
+  /** Answers the renewal, or returns what it must wait for: the revoke of the lease, or the removal of its checkpoint. */
+  #tryAnswer(id: bigint, waiter: Waiter<number>): Promise<void> | undefined {
     const { env, leases, observer } = this.#deps;
     const deadline = this.#deadlineOf(id);
     const lease = leases.get(id);
     if (this.#deadlines === undefined) waiter.fail(errors.notLeader);
     else if (lease === undefined || deadline === undefined) waiter.succeed(0);
-    else if (hasExpired(deadline, env.now())) this.#waitForRevoke(id, () => this.renew(id, waiter));
-    else if (lease.remainingSeconds > 0 || deadline.checkpoint > 0) {
-      // The next leader would otherwise use the remaining time from before this renewal.
-      const { checkpoint } = deadline;
-      this.keptDuring(id, this.#deps.dropCheckpoint(id, this.#term)).then(
-        () => {
-          // A newer checkpoint may follow the entry that removed this one.
-          if (deadline.checkpoint === checkpoint) deadline.checkpoint = 0;
-          this.renew(id, waiter);
-        },
-        (error: unknown) => waiter.fail(error),
-      );
-    } else {
+    else if (hasExpired(deadline, env.now())) return this.#revoked(id);
+    else if (lease.remainingSeconds > 0 || deadline.checkpoint > 0) return this.#dropCheckpoint(deadline);
+    else {
       observer.leasesRenewed++;
       waiter.succeed(this.ttlSeconds(lease));
     }
+    return undefined;
   }
 
-  #waitForRevoke(id: bigint, wake: () => void): void {
-    const waiters = this.#waiters.get(id);
-    if (waiters === undefined) this.#waiters.set(id, [wake]);
-    else waiters.push(wake);
+  /** The next leader would otherwise use the remaining time from before the renewal. */
+  async #dropCheckpoint(deadline: Deadline): Promise<void> {
+    const { id, checkpoint } = deadline;
+    await this.keptDuring(id, this.#deps.dropCheckpoint(id, this.#term));
+    // A newer checkpoint may follow the entry that removed this one.
+    if (deadline.checkpoint === checkpoint) deadline.checkpoint = 0;
+  }
+
+  /** Resolves when the lease is revoked, or when this member no longer leads. */
+  #revoked(id: bigint): Promise<void> {
+    const waiters = this.#waiters.get(id) ?? [];
+    this.#waiters.set(id, waiters);
+    return new Promise((resolve) => waiters.push(resolve));
   }
 
   #wake(id: bigint): void {
@@ -357,16 +364,16 @@ export class LeaseClock {
    * The remaining time of these leases, for the next leader. The caller proposes it at once. From now on, a renewal is
    * answered only when a later entry of the log has removed the checkpoint.
    */
-  takeCheckpoints(ids: readonly bigint[], seconds: number): LeaseCheckpoint[] {
+  createCheckpoints(ids: readonly bigint[], seconds: number): LeaseCheckpoint[] {
     const now = this.#deps.env.now();
-    const taken: LeaseCheckpoint[] = [];
+    const checkpoints: LeaseCheckpoint[] = [];
     for (const id of ids) {
       const deadline = this.#deadlines?.get(id);
       if (deadline === undefined || this.#lostSeconds(id) < seconds) continue;
       deadline.checkpoint = ++this.#checkpoints;
-      taken.push({ ID: id, remainingTTL: Math.ceil((deadline.expiresAt - now) / 1000) });
+      checkpoints.push({ ID: id, remainingTTL: Math.ceil((deadline.expiresAt - now) / 1000) });
     }
-    return taken;
+    return checkpoints;
   }
 
   /** What a new leader would add to the remaining time of the lease. 0 if it has expired. */
@@ -381,7 +388,7 @@ export class LeaseClock {
   async expire(): Promise<void> {
     while (this.#revoking > 0 || (this.#queue.first?.at ?? Number.POSITIVE_INFINITY) <= this.#deps.env.now()) {
       await this.#scan();
-      await new Promise<void>((resolve) => this.#deps.env.nextTurn(resolve));
+      await nextTurn(this.#deps.env);
     }
   }
 
@@ -403,7 +410,7 @@ export class LeaseClock {
       const seen = this.#deadlines;
       const due: bigint[] = [];
       const now = this.#deps.env.now();
-      while (!this.#findDue(now, due)) await new Promise<void>((resolve) => this.#deps.env.nextTurn(resolve));
+      while (!this.#findDue(now, due)) await nextTurn(this.#deps.env);
       if (due.length === 0 || seen === undefined) return;
       try {
         await this.#deps.confirmLeadership();

@@ -1,11 +1,9 @@
 import { commitIndex, isConfirmedBy } from "../../../raft/raft.ts";
 import type { Entry, SoftState } from "../../../raft/types.ts";
-import { errors } from "../../api/errors.ts";
 import { hexId } from "../../api/ids.ts";
-import { type Config, requestTimeoutMs } from "../../config/config.ts";
+import { requestTimeoutMs } from "../../config/config.ts";
 import { minLeaseTtlSeconds } from "../../datadir/restored-machine.ts";
 import type { Env } from "../../platform/env.ts";
-import type { Logger } from "../../platform/log.ts";
 import type { Part } from "../../replica/part.ts";
 import type { Replica } from "../../replica/replica.ts";
 import type { Applied } from "../../state/machine.ts";
@@ -14,26 +12,20 @@ import { LeaseClock } from "./lease-clock.ts";
 import { LeaseRequests } from "./lease-requests.ts";
 import { WorkingTime } from "./working-time.ts";
 
-export interface LeaseKeeperDeps {
-  readonly env: Env;
-  readonly clock?: Env | undefined;
-  readonly log: Logger;
-}
-
 /** Connects the leases of the state machine with their clock. On the leader, leases are renewed and expire. */
 export class LeaseKeeper implements Part {
   readonly clock: LeaseClock;
   readonly requests: LeaseRequests;
-  readonly #checkpoints: LeaseCheckpoints | undefined;
+  readonly #checkpoints: LeaseCheckpoints;
   readonly #replica: Replica;
   readonly #workingTime: WorkingTime;
   #promotedTerm = 0;
   /** The commit index at the last tick that moved the clock on. */
   #awaitedIndex = 0;
 
-  /** Leases expire by `clock`. Requests to other members end by `env`. */
-  constructor(config: Config, replica: Replica, { env, clock = env, log }: LeaseKeeperDeps) {
-    const { machine, raft, transport } = replica;
+  /** Leases expire by `clock`. Requests to other members end by `replica.env`. */
+  constructor(replica: Replica, clock: Env) {
+    const { config, env, log, machine, raft, transport } = replica;
     this.#replica = replica;
     this.#workingTime = new WorkingTime(clock, env, config.electionMs / 2 + config.heartbeatMs);
     this.clock = new LeaseClock({
@@ -53,20 +45,8 @@ export class LeaseKeeper implements Part {
       observer: replica.observer,
       limits: config.limits,
     });
-    if (config.leaseCheckpoints) {
-      this.#checkpoints = new LeaseCheckpoints({
-        env: clock,
-        clock: this.clock,
-        areStored: () => machine.cluster.isAtLeast(3, 6),
-        propose: (checkpoints) => replica.propose({ leaseCheckpoint: { checkpoints } }, replica.role.term),
-        onFailed: (error) => {
-          if (error === errors.notLeader || error === errors.stopped) return;
-          log.warn({ error: String(error) }, "failed to store the remaining time of leases");
-        },
-        limits: config.limits,
-      });
-      this.#checkpoints.start();
-    }
+    this.#checkpoints = new LeaseCheckpoints(replica, this.clock, clock);
+    if (config.leaseCheckpoints) this.#checkpoints.start();
     this.requests = new LeaseRequests({
       env,
       clock: this.clock,
@@ -108,7 +88,7 @@ export class LeaseKeeper implements Part {
   }
 
   stop(): void {
-    this.#checkpoints?.stop();
+    this.#checkpoints.stop();
     this.clock.stop();
   }
 }

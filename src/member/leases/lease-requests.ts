@@ -13,6 +13,7 @@ import { promised, type Waiter } from "../../api/waiter.ts";
 import { type HttpHeaders, PeerCallError, type PeerResponse, type PeerTransport } from "../../peer/transport.ts";
 import type { Env } from "../../platform/env.ts";
 import { waitUntilApplied } from "../../replica/applied-wait.ts";
+import { Timers } from "../../replica/timers.ts";
 import type { Leases } from "../../state/machine.ts";
 import type { LeaseClock } from "./lease-clock.ts";
 
@@ -50,11 +51,13 @@ const FOLLOWER_HEADER = "x-quorate-follower";
 /** Renews leases and gets their remaining time. Only the leader can do that, so a follower forwards requests (G-13). */
 export class LeaseRequests {
   readonly #deps: LeaseRequestsDeps;
-  /** Ends each wait for the present leader, and each pause before the next attempt. */
+  /** Fails the requests to the present leader. */
   readonly #waits = new Set<(error: unknown) => void>();
+  readonly #pauses: Timers;
 
   constructor(deps: LeaseRequestsDeps) {
     this.#deps = deps;
+    this.#pauses = new Timers(deps.env);
   }
 
   /** `waiter` receives the time-to-live in seconds, or 0 if the lease is unknown or has expired. */
@@ -104,6 +107,7 @@ export class LeaseRequests {
   leaderChanged(): void {
     for (const fail of this.#waits) fail(errors.notLeader);
     this.#waits.clear();
+    this.#pauses.cancel();
   }
 
   #forward(path: string, body: Buffer, end: number): Promise<PeerResponse> {
@@ -180,23 +184,11 @@ export class LeaseRequests {
       }
       if (limits.aborted) throw errors.canceled;
       if (env.now() + RETRY_MS >= end) {
-        if (limits.deadline !== undefined && end === limits.deadline) throw errors.deadlineExceeded;
+        if (end === limits.deadline) throw errors.deadlineExceeded;
         throw this.#deps.softState().leader === 0n ? errors.noLeader : errors.timeout;
       }
-      await this.#pause(pauseMs);
+      await this.#pauses.sleep(pauseMs);
     }
-  }
-
-  #pause(ms: number): Promise<void> {
-    return new Promise((resolve) => {
-      const end = (): void => {
-        timer.cancel();
-        this.#waits.delete(end);
-        resolve();
-      };
-      const timer = this.#deps.env.setTimer(end, ms);
-      this.#waits.add(end);
-    });
   }
 }
 

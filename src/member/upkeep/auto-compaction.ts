@@ -1,8 +1,9 @@
 import { CompactionRequest } from "../../../proto/generated/etcdserverpb.ts";
 import { errors } from "../../api/errors.ts";
 import type { AutoCompactionConfig } from "../../config/flag-values.ts";
-import type { Env, Timer } from "../../platform/env.ts";
+import type { Env } from "../../platform/env.ts";
 import type { Logger } from "../../platform/log.ts";
+import { Timers } from "../../replica/timers.ts";
 import type { Command } from "../../state/command.ts";
 
 export interface AutoCompactionDeps {
@@ -25,11 +26,11 @@ const REVISION_INTERVAL_MS = 300_000;
  */
 export class AutoCompaction {
   readonly #deps: AutoCompactionDeps;
-  #timer: Timer | undefined;
-  #stopped = false;
+  readonly #timers: Timers;
 
   constructor(deps: AutoCompactionDeps) {
     this.#deps = deps;
+    this.#timers = new Timers(deps.env);
   }
 
   start(): void {
@@ -39,8 +40,7 @@ export class AutoCompaction {
   }
 
   stop(): void {
-    this.#stopped = true;
-    this.#timer?.cancel();
+    this.#timers.stop();
   }
 
   /**
@@ -78,13 +78,7 @@ export class AutoCompaction {
   }
 
   #every(intervalMs: number, work: () => Promise<void>): void {
-    this.#timer = this.#deps.env.setTimer(
-      () =>
-        work().finally(() => {
-          if (!this.#stopped) this.#every(intervalMs, work);
-        }),
-      intervalMs,
-    );
+    this.#timers.after(intervalMs, () => work().finally(() => this.#every(intervalMs, work)));
   }
 
   /** Returns false if nothing was compacted. The next sample then tries again. */

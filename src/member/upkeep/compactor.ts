@@ -1,6 +1,7 @@
 import type { Mvcc } from "../../../storage/mvcc/mvcc.ts";
 import { errors } from "../../api/errors.ts";
 import type { Env } from "../../platform/env.ts";
+import { nextTurn, Timers } from "../../replica/timers.ts";
 import { STORED_HASHES } from "./kv-hashes.ts";
 
 export interface CompactorDeps {
@@ -35,12 +36,11 @@ export class Compactor {
   #job: Promise<void> | undefined;
   /** Whether the removal waits for a range, which a slow client may read. */
   #isBlocked = false;
-  #stopped = false;
-  /** Ends the pause between two slices, if there is one. */
-  #endPause: () => void = () => undefined;
+  readonly #timers: Timers;
 
   constructor(deps: CompactorDeps) {
     this.#deps = deps;
+    this.#timers = new Timers(deps.env);
   }
 
   /** Called at the start. Continues a removal that was interrupted (C-4). Its hash can no longer be computed. */
@@ -70,13 +70,12 @@ export class Compactor {
 
   /** Resolves when the compactor no longer uses the store. */
   async stop(): Promise<void> {
-    this.#stopped = true;
-    this.#endPause();
+    this.#timers.stop();
     await this.#job;
   }
 
   #start(): void {
-    if (this.#job !== undefined || this.#stopped) return;
+    if (this.#job !== undefined || this.#timers.isStopped) return;
     this.#job = this.#work()
       .catch((error: unknown) => {
         if (error !== errors.stopped) this.#deps.onFatal(error);
@@ -90,13 +89,13 @@ export class Compactor {
     const { env, mvcc } = this.#deps;
     const startedAt = env.now();
     await this.#remove();
-    if (!this.#stopped) this.#deps.onFinished(mvcc.compactRevision, env.now() - startedAt);
+    if (!this.#timers.isStopped) this.#deps.onFinished(mvcc.compactRevision, env.now() - startedAt);
   }
 
   async #remove(): Promise<void> {
-    const { env, mvcc, batchKeys } = this.#deps;
+    const { env, mvcc, batchKeys, pauseMs } = this.#deps;
     let keysLeft = batchKeys;
-    while (!this.#stopped && mvcc.pendingCompaction !== undefined) {
+    while (!this.#timers.isStopped && mvcc.pendingCompaction !== undefined) {
       // There is no `await` between this check and the slice. So no compaction without a hash can be accepted in
       // between.
       const unhashed = this.#unhashed.shift();
@@ -113,23 +112,12 @@ export class Compactor {
         if (done && mvcc.pendingCompaction === undefined) return;
         keysLeft -= keys;
         if (keysLeft > 0) {
-          await new Promise<void>((resolve) => env.nextTurn(resolve));
+          await nextTurn(env);
           continue;
         }
       }
       keysLeft = batchKeys;
-      if (!this.#stopped) await this.#pause();
+      await this.#timers.sleep(pauseMs);
     }
-  }
-
-  #pause(): Promise<void> {
-    const { env, pauseMs } = this.#deps;
-    return new Promise((resolve) => {
-      const timer = env.setTimer(resolve, pauseMs);
-      this.#endPause = () => {
-        timer.cancel();
-        resolve();
-      };
-    });
   }
 }

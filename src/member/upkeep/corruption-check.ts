@@ -4,8 +4,9 @@ import { ApiError, errors } from "../../api/errors.ts";
 import { hexId } from "../../api/ids.ts";
 import type { Limits } from "../../config/limits.ts";
 import type { PeerTransport } from "../../peer/transport.ts";
-import type { Env, Timer } from "../../platform/env.ts";
+import type { Env } from "../../platform/env.ts";
 import type { Logger } from "../../platform/log.ts";
+import { sleep, Timers } from "../../replica/timers.ts";
 import type { Command } from "../../state/command.ts";
 import type { Alarms, Cluster } from "../../state/machine.ts";
 import type { KvHash } from "./kv-hashes.ts";
@@ -76,17 +77,15 @@ interface Comparison {
  */
 export class CorruptionCheck {
   readonly #deps: CorruptionCheckDeps;
-  readonly #timers = new Set<Timer>();
-  /** Each ends a pause. */
-  readonly #pauses = new Set<() => void>();
+  readonly #timers: Timers;
   /** All members had equal hashes for compactions up to this revision. */
   #checkedCompaction = 0;
   /** Whole stores are compared only once for a compaction, because that reads all rows. */
   #triedCompaction = 0;
-  #stopped = false;
 
   constructor(deps: CorruptionCheckDeps) {
     this.#deps = deps;
+    this.#timers = new Timers(deps.env);
   }
 
   start(): void {
@@ -96,9 +95,7 @@ export class CorruptionCheck {
   }
 
   stop(): void {
-    this.#stopped = true;
-    for (const timer of this.#timers) timer.cancel();
-    for (const end of this.#pauses) end();
+    this.#timers.stop();
   }
 
   /**
@@ -116,7 +113,7 @@ export class CorruptionCheck {
         // A compaction can remove what is being read. That says nothing about the store.
         if (!(error instanceof ApiError) || error === errors.stopped) throw error;
         log.warn({ revision, error }, "failed to compare the store with other members; trying again");
-        await this.#pause(limits.corruptAskAgainMs);
+        await this.#timers.sleep(limits.corruptAskAgainMs);
         revision = position().revision;
       }
     }
@@ -139,25 +136,17 @@ export class CorruptionCheck {
 
   #schedule(delayMs: number, intervalMs: number, work: () => Promise<void>): void {
     const { env, log, isLeader, limits } = this.#deps;
-    const timer = env.setTimer(
-      () => {
-        this.#timers.delete(timer);
-        const startedAt = env.now();
-        const done = isLeader() ? work() : Promise.resolve();
-        done
-          .catch((error: unknown) => {
-            // For example, the member stops, is overloaded, or has no leader. The next check tries again.
-            log.warn({ error: String(error) }, "failed to compare the members' stores");
-          })
-          .finally(() => {
-            const tookMs = env.now() - startedAt;
-            if (!this.#stopped)
-              this.#schedule(Math.max(intervalMs, tookMs / limits.corruptCheckShare), intervalMs, work);
-          });
-      },
-      Math.min(delayMs, MAX_DELAY_MS),
-    );
-    this.#timers.add(timer);
+    const check = async (): Promise<void> => {
+      const startedAt = env.now();
+      try {
+        if (isLeader()) await work();
+      } catch (error) {
+        // For example, the member stops, is overloaded, or has no leader. The next check tries again.
+        log.warn({ error: String(error) }, "failed to compare the members' stores");
+      }
+      this.#schedule(Math.max(intervalMs, (env.now() - startedAt) / limits.corruptCheckShare), intervalMs, work);
+    };
+    this.#timers.after(Math.min(delayMs, MAX_DELAY_MS), () => void check());
   }
 
   /** Compares the whole stores at the current revision, read from disk. */
@@ -208,7 +197,7 @@ export class CorruptionCheck {
     const suspects = blamed(first.answers, members);
     if (suspects.length === 0) return [first, []];
     // A member that has not finished a compaction may correctly have another hash now. The delay gives it time to finish.
-    await this.#pause(this.#deps.limits.corruptAskAgainMs);
+    await this.#timers.sleep(this.#deps.limits.corruptAskAgainMs);
     const second = await this.#ask(revision, isFresh, timeoutMs);
     const confirmed = blamed(second.answers, members).filter(({ id }) => suspects.some((suspect) => suspect.id === id));
     if (confirmed.length === 0) {
@@ -218,19 +207,6 @@ export class CorruptionCheck {
       );
     }
     return [second, confirmed];
-  }
-
-  /** Ends early if the member stops. */
-  #pause(ms: number): Promise<void> {
-    return new Promise((resolve) => {
-      const end = (): void => {
-        timer.cancel();
-        this.#pauses.delete(end);
-        resolve();
-      };
-      const timer = this.#deps.env.setTimer(end, ms);
-      this.#pauses.add(end);
-    });
   }
 
   async #ask(revision: number, isFresh: boolean, timeoutMs: number): Promise<Comparison> {
@@ -244,13 +220,7 @@ export class CorruptionCheck {
         const { hash } = reply;
         const isComparable = hash?.compactRevision === own.compactRevision && hash.hashRevision === revision;
         const content = contentOf(reply, before, position());
-        return {
-          id,
-          hash: isComparable ? hash.hash : undefined,
-          revision: reply.revision,
-          position: reply.position,
-          content,
-        };
+        return { ...reply, id, hash: isComparable ? hash.hash : undefined, content };
       }),
     );
     const answers: Answer[] = [
@@ -294,8 +264,8 @@ export class CorruptionCheck {
         why = String(error);
         break;
       }
-      await new Promise<void>((resolve) => env.setTimer(resolve, limits.hashRetryMs));
-    } while (env.now() < deadline && !this.#stopped);
+      await sleep(env, limits.hashRetryMs);
+    } while (env.now() < deadline && !this.#timers.isStopped);
     log.debug({ "remote-peer-id": hexId(id), revision, error: why }, "a member's store was not compared");
     return { hash: undefined, position, revision: position?.revision };
   }

@@ -3,7 +3,7 @@ import { hexId } from "../../api/ids.ts";
 import type { NospaceNote } from "../../datadir/nospace-note.ts";
 import type { Logger } from "../../platform/log.ts";
 import type { Command } from "../../state/command.ts";
-import type { Alarms } from "../../state/machine.ts";
+import type { Alarms, Cluster } from "../../state/machine.ts";
 
 export interface NospaceAlarmDeps {
   readonly log: Logger;
@@ -13,8 +13,7 @@ export interface NospaceAlarmDeps {
   readonly propose: (command: Command) => Promise<unknown>;
   /** See Config.autoDisarmNospace. */
   readonly autoDisarm: boolean | undefined;
-  readonly isMember: (id: bigint) => boolean;
-  readonly isRemoved: (id: bigint) => boolean;
+  readonly cluster: Pick<Cluster, "member" | "isRemoved">;
 }
 
 /**
@@ -100,9 +99,11 @@ export class NospaceAlarm {
    * member is from an operator, or from the cluster from which the data was restored.
    */
   get orphans(): readonly bigint[] {
-    const { autoDisarm, isMember, isRemoved } = this.#deps;
+    const { autoDisarm, cluster } = this.#deps;
     if (autoDisarm === false) return [];
-    return this.#alarmed().filter((id) => (autoDisarm === true ? !isMember(id) : isRemoved(id)));
+    return this.#alarmed().filter((id) =>
+      autoDisarm === true ? cluster.member(id) === undefined : cluster.isRemoved(id),
+    );
   }
 
   async clearOrphans(): Promise<void> {

@@ -3,6 +3,7 @@ import { hexId } from "../../api/ids.ts";
 import type { Limits } from "../../config/limits.ts";
 import type { Env, Timer } from "../../platform/env.ts";
 import type { Logger } from "../../platform/log.ts";
+import { sleep, withTimeout } from "../../replica/timers.ts";
 import type { Defragmenter } from "./defragmenter.ts";
 import type { MemoryQuota } from "./memory-quota.ts";
 import type { NospaceAlarm } from "./nospace-alarm.ts";
@@ -77,10 +78,6 @@ export class Quota {
     this.#quotaBytes = deps.quotaBytes ?? Number.POSITIVE_INFINITY;
   }
 
-  start(): void {
-    this.observe();
-  }
-
   async stop(): Promise<void> {
     this.#stopped = true;
     this.#timer?.cancel();
@@ -94,24 +91,20 @@ export class Quota {
   }
 
   /**
-   * Called if `hasRoom` is false. Resolves when it is true. Rejects with noSpace if the member is full, and with timeout if
-   * it is still freeing space after the time that a request may take, counted from `since`.
+   * Called if `hasRoom` is false. Resolves when it has been true. This reserves nothing, and concurrent callers share each
+   * measurement, so the caller must check `hasRoom` again. Rejects with noSpace if the member is full, and with timeout if it is
+   * still freeing space after the time that a request may take, counted from `since`.
    */
-  admit(costBytes: number, since = this.#deps.env.now()): Promise<void> {
-    return this.#admitUntil(since + this.#deps.requestTimeoutMs, () => this.hasRoom(costBytes));
+  waitForRoom(costBytes: number, since = this.#deps.env.now()): Promise<void> {
+    return this.#waitUntil(since + this.#deps.requestTimeoutMs, () => this.hasRoom(costBytes));
   }
 
-  #admitUntil(deadline: number, fits: () => boolean): Promise<void> {
+  #waitUntil(deadline: number, fits: () => boolean): Promise<void> {
     const { env } = this.#deps;
-    return new Promise((resolve, reject) => {
-      const timer = env.setTimer(() => reject(errors.timeout), Math.max(0, deadline - env.now()));
-      this.#admit(fits, deadline)
-        .finally(() => timer.cancel())
-        .then(resolve, reject);
-    });
+    return withTimeout(env, this.#makeRoom(fits, deadline), Math.max(0, deadline - env.now()), errors.timeout);
   }
 
-  async #admit(fits: () => boolean, deadline: number): Promise<void> {
+  async #makeRoom(fits: () => boolean, deadline: number): Promise<void> {
     if (await this.#fitsFlushed(fits)) return;
     // With an alarm, the command would be refused anyway.
     if (!this.#deps.alarm.isActive) {
@@ -134,14 +127,14 @@ export class Quota {
    */
   async applied(): Promise<void> {
     try {
-      await this.#admitUntil(this.#deps.env.now() + RESPONSE_WAIT_MS, () => this.isWithin);
+      await this.#waitUntil(this.#deps.env.now() + RESPONSE_WAIT_MS, () => this.isWithin);
     } catch (error) {
       // The command has succeeded if the check cannot decide. `observe` repeats the check and logs its errors.
       if (error === errors.noSpace) throw error;
     }
   }
 
-  /** Called after every applied entry, also without a local caller, because every member checks its own store. */
+  /** Called at the start and after every applied entry, also without a local caller, because every member checks its own store. */
   observe(): void {
     const { alarm, env, log, limits } = this.#deps;
     alarm.applied();
@@ -260,7 +253,7 @@ export class Quota {
       if (this.#stopped) throw errors.stopped;
       if (env.now() >= callerDeadline) throw errors.timeout;
       if (env.now() >= deadline || knownBytes() > maxBytes || memory.share > maxShare) return false;
-      this.#pause ??= new Promise<void>((resolve) => env.setTimer(resolve, REMOVAL_CHECK_MS)).then(() => {
+      this.#pause ??= sleep(env, REMOVAL_CHECK_MS).then(() => {
         this.#pause = undefined;
       });
       await this.#pause;

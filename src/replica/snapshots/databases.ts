@@ -1,7 +1,10 @@
 import { createHash } from "node:crypto";
 import type { Backend } from "../../../storage/backend.ts";
 import { errors } from "../../api/errors.ts";
+import type { Limits } from "../../config/limits.ts";
 import { OutgoingStore } from "../../datadir/store-file.ts";
+import type { Env } from "../../platform/env.ts";
+import type { Observer } from "../../platform/observer.ts";
 
 /** Size of a piece, as in etcd (N-7). */
 const PIECE_BYTES = 32_768;
@@ -24,36 +27,56 @@ export interface DatabaseFile {
   close(): Promise<void>;
 }
 
-/** Called when a file is opened. The returned function is called when it is closed. */
-export type OnOpen = () => () => void;
+export interface DatabasesDeps {
+  readonly env: Env;
+  readonly observer: Observer;
+  readonly backend: Backend;
+  readonly limits: Limits;
+}
 
 /** Opens database files for clients (N-7), a bounded number at a time. `stop` closes them. */
 export class Databases {
-  readonly #backend: Backend;
-  readonly #maxOpen: number;
-  readonly #onOpen: OnOpen;
+  readonly #deps: DatabasesDeps;
   readonly #stopping = new AbortController();
-  readonly #open = new Set<OpenDatabase>();
+  readonly #open = new Set<DatabaseFile>();
 
-  constructor(backend: Backend, maxOpen: number, onOpen: OnOpen = () => () => undefined) {
-    this.#backend = backend;
-    this.#maxOpen = maxOpen;
-    this.#onOpen = onOpen;
+  constructor(deps: DatabasesDeps) {
+    this.#deps = deps;
   }
 
   /** Rejects with an ApiError (too many requests, stopped), with the signal's reason, or with an error of the store. */
-  async open(signal: AbortSignal): Promise<DatabaseFile> {
+  async open(callerSignal: AbortSignal): Promise<DatabaseFile> {
+    const { env, observer, backend, limits } = this.#deps;
     this.#stopping.signal.throwIfAborted();
-    if (this.#open.size >= this.#maxOpen) throw errors.tooManyRequests;
-    const either = AbortSignal.any([signal, this.#stopping.signal]);
-    const onClosed = this.#onOpen();
-    const file = new OpenDatabase(new OutgoingStore(this.#backend), either, () => {
-      this.#open.delete(file);
-      onClosed();
-    });
+    if (this.#open.size >= limits.openDatabases) throw errors.tooManyRequests;
+    const signal = AbortSignal.any([callerSignal, this.#stopping.signal]);
+    const openedAt = env.now();
+    const store = new OutgoingStore(backend);
+    let pieces: ReturnType<typeof piecesOf> | undefined;
+    let closing: Promise<void> | undefined;
+    const close = async (): Promise<void> => {
+      try {
+        // Waits for a read in progress.
+        await pieces?.return();
+        await store.close();
+      } finally {
+        this.#open.delete(file);
+        observer.storeSnapshots.observe((env.now() - openedAt) / 1_000);
+      }
+    };
+    const file: DatabaseFile = {
+      async next() {
+        signal.throwIfAborted();
+        const piece = await pieces?.next();
+        signal.throwIfAborted();
+        return piece?.value ?? undefined;
+      },
+      close: () => (closing ??= close()),
+    };
     this.#open.add(file);
     try {
-      await file.prepare();
+      const { bytes, chunks } = await store.prepare(signal);
+      pieces = piecesOf(bytes, chunks, signal);
       return file;
     } catch (error) {
       await file.close();
@@ -68,48 +91,7 @@ export class Databases {
   }
 }
 
-class OpenDatabase implements DatabaseFile {
-  readonly #store: OutgoingStore;
-  readonly #signal: AbortSignal;
-  readonly #onClosed: () => void;
-  #pieces: AsyncGenerator<DatabasePiece, void, undefined> | undefined;
-  #closing: Promise<void> | undefined;
-
-  constructor(store: OutgoingStore, signal: AbortSignal, onClosed: () => void) {
-    this.#store = store;
-    this.#signal = signal;
-    this.#onClosed = onClosed;
-  }
-
-  async prepare(): Promise<void> {
-    const { bytes, chunks } = await this.#store.prepare(this.#signal);
-    this.#pieces = pieces(bytes, chunks, this.#signal);
-  }
-
-  async next(): Promise<DatabasePiece | undefined> {
-    this.#signal.throwIfAborted();
-    const piece = await this.#pieces?.next();
-    this.#signal.throwIfAborted();
-    return piece?.value ?? undefined;
-  }
-
-  close(): Promise<void> {
-    this.#closing ??= this.#close();
-    return this.#closing;
-  }
-
-  async #close(): Promise<void> {
-    try {
-      // Waits for a read in progress.
-      await this.#pieces?.return();
-      await this.#store.close();
-    } finally {
-      this.#onClosed();
-    }
-  }
-}
-
-async function* pieces(
+async function* piecesOf(
   fileBytes: number,
   chunks: AsyncIterable<Buffer>,
   signal: AbortSignal,

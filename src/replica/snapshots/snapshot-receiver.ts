@@ -22,7 +22,7 @@ export interface SnapshotReceiverDeps {
   readonly commitIndex: () => number;
   /** Passes the saved snapshot to Raft. Resolves with whether the log will start from it. */
   readonly onReceived: (message: SnapshotMessage) => Promise<boolean>;
-  /** Looks at a valid file before its state can be taken. Throws to refuse it. */
+  /** Inspects a valid file before its state can be installed. Throws to refuse it. */
   readonly inspect?: (rows: BoltReader, index: number) => Promise<void>;
 }
 
@@ -36,7 +36,7 @@ export class SnapshotReceiver {
   readonly #deps: SnapshotReceiverDeps;
   #receiving: Promise<void> | undefined;
   /** The saved state is the one from which this member will restart. It must not be changed any more. */
-  #taken = false;
+  #isAccepted = false;
   #stopped = false;
 
   constructor(deps: SnapshotReceiverDeps) {
@@ -50,7 +50,7 @@ export class SnapshotReceiver {
     const startedAt = env.now();
     counts.running++;
     try {
-      await this.#take(message, file);
+      await this.#receiveOne(message, file);
       counts.succeeded++;
       counts.seconds.observe((env.now() - startedAt) / 1_000);
     } catch (error) {
@@ -61,20 +61,18 @@ export class SnapshotReceiver {
     }
   }
 
-  async #take(message: SnapshotMessage, file: AsyncIterable<Uint8Array>): Promise<void> {
+  async #receiveOne(message: SnapshotMessage, file: AsyncIterable<Uint8Array>): Promise<void> {
     const { log, commitIndex, onReceived } = this.#deps;
-    if (this.#stopped || this.#taken || this.#receiving !== undefined) throw new SnapshotRefusedError(503, "not now");
+    if (this.#stopped || this.#isAccepted || this.#receiving !== undefined)
+      throw new SnapshotRefusedError(503, "not now");
     if (message.snapshot.metadata.index <= commitIndex()) {
       await onReceived(message);
       return;
     }
     const about = { "snapshot-index": message.snapshot.metadata.index, from: hexId(message.from) };
     log.info(about, "receiving database snapshot");
-    const receiving = this.#receive(message, file);
-    this.#receiving = receiving.then(
-      () => undefined,
-      () => undefined,
-    );
+    const receiving = this.#save(message, file);
+    this.#receiving = receiving.catch(() => undefined);
     try {
       await receiving;
     } catch (error) {
@@ -93,24 +91,28 @@ export class SnapshotReceiver {
     await this.#receiving;
   }
 
-  async #receive(message: SnapshotMessage, chunks: AsyncIterable<Uint8Array>): Promise<void> {
+  readonly #throwIfStopped = (): void => {
+    if (this.#stopped) throw new SnapshotRefusedError(503, "the member stops");
+  };
+
+  async #save(message: SnapshotMessage, chunks: AsyncIterable<Uint8Array>): Promise<void> {
     const { disk, log, memberDir, onReceived } = this.#deps;
     await dropUntaken(disk, memberDir);
     try {
       const file = await disk.create(stateFiles(memberDir).part);
-      let taken: SnapshotMessage;
+      let saved: SnapshotMessage;
       try {
         await this.#store(file, chunks);
-        taken = await this.#build(message, file);
+        saved = await this.#build(message, file);
       } finally {
         await file.close();
       }
-      if (this.#stopped) throw new SnapshotRefusedError(503, "the member stops");
-      log.info({ "snapshot-index": taken.snapshot.metadata.index }, "received and saved database snapshot");
-      this.#taken = await onReceived(taken);
+      this.#throwIfStopped();
+      log.info({ "snapshot-index": saved.snapshot.metadata.index }, "received and saved database snapshot");
+      this.#isAccepted = await onReceived(saved);
     } finally {
       // A stopping member keeps the files: its log may already refer to them, and the next start decides.
-      if (!this.#taken && !this.#stopped) await dropUntaken(disk, memberDir);
+      if (!this.#isAccepted && !this.#stopped) await dropUntaken(disk, memberDir);
     }
   }
 
@@ -119,7 +121,7 @@ export class SnapshotReceiver {
     const startedAt = env.now();
     let bytes = 0;
     for await (const chunk of chunks) {
-      if (this.#stopped) throw new SnapshotRefusedError(503, "the member stops");
+      this.#throwIfStopped();
       await file.write(chunk, bytes);
       bytes += chunk.length;
     }
@@ -131,9 +133,6 @@ export class SnapshotReceiver {
 
   async #build(message: SnapshotMessage, file: DiskFile): Promise<SnapshotMessage> {
     const { disk, observer, memberDir, openBackend } = this.#deps;
-    const goOn = (): void => {
-      if (this.#stopped) throw new SnapshotRefusedError(503, "the member stops");
-    };
     // The reader checks each page that has rows. The others do not matter for a copy.
     const bolt = await openBolt(file);
     const metadata = await pointOfFile(bolt);
@@ -148,7 +147,7 @@ export class SnapshotReceiver {
     try {
       const backend = await openBackend(stateFiles(memberDir).building);
       try {
-        await adoptStore(bolt, backend, goOn);
+        await adoptStore(bolt, backend, this.#throwIfStopped);
         const { confState } = named;
         const data = Buffer.from(message.snapshot.data).toString("utf8");
         if (metadata.index === named.index) await correctMembers(backend, { data, confState });

@@ -1,26 +1,22 @@
-import type { ConfState, NodeId } from "../../../raft/types.ts";
+import type { NodeId } from "../../../raft/types.ts";
 import type { Backend } from "../../../storage/backend.ts";
 import { hexId } from "../../api/ids.ts";
 import type { Limits } from "../../config/limits.ts";
 import { v2StoreJson } from "../../datadir/etcd/v2-store.ts";
 import { OutgoingStore } from "../../datadir/store-file.ts";
 import type { PeerTransport, SnapshotMessage } from "../../peer/transport.ts";
-import type { Env, Timer } from "../../platform/env.ts";
+import type { Env } from "../../platform/env.ts";
 import type { Logger } from "../../platform/log.ts";
 import type { Observer } from "../../platform/observer.ts";
-import type { Cluster } from "../../state/machine.ts";
+import type { StateMachine } from "../../state/machine.ts";
+import { Timers } from "../timers.ts";
 
 export interface SnapshotSenderDeps {
   readonly env: Env;
   readonly log: Logger;
   readonly observer: Pick<Observer, "sentSnapshots" | "storeSnapshots">;
   readonly backend: Backend;
-  readonly state: {
-    readonly appliedIndex: number;
-    readonly appliedTerm: number;
-    readonly confState: ConfState;
-    readonly cluster: Cluster;
-  };
+  readonly machine: Pick<StateMachine, "appliedIndex" | "appliedTerm" | "confState" | "cluster">;
   readonly transport: Pick<PeerTransport, "sendSnapshot">;
   /** Whether this member's store is corrupt. Other members must not receive it. */
   readonly isCorrupt: () => boolean;
@@ -51,10 +47,11 @@ export class SnapshotSender {
   /** Snapshots that are being sent or were sent recently. The log after them is kept. */
   readonly #held = new Set<{ readonly to: NodeId; readonly index: number }>();
   readonly #running = new Set<Promise<void>>();
-  readonly #timers = new Set<Timer>();
+  readonly #timers: Timers;
 
   constructor(deps: SnapshotSenderDeps) {
     this.#deps = deps;
+    this.#timers = new Timers(deps.env);
   }
 
   /** Entries above this index must stay in the log. */
@@ -83,11 +80,12 @@ export class SnapshotSender {
 
   /** Never rejects. */
   async #send({ from, to, term }: SnapshotMessage): Promise<void> {
-    const { env, log, observer, backend, state, transport, isCorrupt, report, limits } = this.#deps;
+    const { env, log, observer, backend, machine, transport, isCorrupt, report, limits } = this.#deps;
     const { signal } = this.#stopping;
+    const { appliedIndex, appliedTerm, confState, cluster } = machine;
     // A message cannot name a term after its own, which a donor sets low (donor.ts). The file has the true one.
-    const metadata = { index: state.appliedIndex, term: Math.min(state.appliedTerm, term), confState: state.confState };
-    const data = Buffer.from(v2StoreJson(state.cluster, metadata.index));
+    const metadata = { index: appliedIndex, term: Math.min(appliedTerm, term), confState };
+    const data = Buffer.from(v2StoreJson(cluster, metadata.index));
     const store = new OutgoingStore(backend);
     const held = { to, index: metadata.index };
     this.#held.add(held);
@@ -120,7 +118,7 @@ export class SnapshotSender {
     } catch (error) {
       log.warn({ ...about, error: String(error) }, "could not end reading for a snapshot");
     }
-    if (ok) this.#later(limits.snapshotHoldMs, () => this.#held.delete(held));
+    if (ok) this.#timers.after(limits.snapshotHoldMs, () => this.#held.delete(held));
     else this.#held.delete(held);
     if (signal.aborted) return;
     if (ok) report(to, ok, metadata.index);
@@ -128,23 +126,13 @@ export class SnapshotSender {
   }
 
   #failed(to: NodeId): void {
-    this.#later(this.#deps.limits.snapshotRetryMs, () => this.#deps.report(to, false, 0));
-  }
-
-  /** Runs `work` after the delay, unless the sender is stopped before. */
-  #later(delayMs: number, work: () => void): void {
-    if (this.#stopping.signal.aborted) return;
-    const timer = this.#deps.env.setTimer(() => {
-      this.#timers.delete(timer);
-      work();
-    }, delayMs);
-    this.#timers.add(timer);
+    this.#timers.after(this.#deps.limits.snapshotRetryMs, () => this.#deps.report(to, false, 0));
   }
 
   /** Resolves when no snapshot reads the store any more. */
   async stop(): Promise<void> {
     this.#stopping.abort(new Error("the member stops"));
-    for (const timer of this.#timers) timer.cancel();
+    this.#timers.stop();
     await Promise.all(this.#running);
   }
 }

@@ -9,28 +9,28 @@ import { AS_ROOT } from "../../../src/state/auth/access.ts";
 import type { Command } from "../../../src/state/command.ts";
 import { encodeCommand } from "../../../src/state/entry.ts";
 import { FakeEnv } from "../../platform/fake-env.ts";
+import { silent } from "../../silent-logger.ts";
 import { Session } from "../../state/harness.ts";
+import { track } from "../fakes.ts";
 import { fakePasswords } from "./fake-passwords.ts";
 
 const TTL_MS = 10_000;
 const REQUEST_TIMEOUT_MS = 7_000;
-const silent = { debug: () => undefined, info: () => undefined, warn: () => undefined, error: () => undefined };
 
 let env: FakeEnv;
 let session: Session;
+let member: AccessControl;
 
 beforeEach(async () => {
   env = new FakeEnv();
   session = await Session.open();
-  for (const [name, role] of [
-    ["root", "root"],
-    ["ann", "reader"],
-  ] as const) {
+  for (const [name, role] of Object.entries({ root: "root", ann: "reader" })) {
     apply({ authRoleAdd: { name: role } });
     apply({ authUserAdd: AuthUserAddRequest.create({ name, hashedPassword: hashOf("secret") }) });
     apply({ authUserGrantRole: { user: name, role } });
   }
   apply({ authEnable: {} });
+  member = open();
 });
 
 /** As in the log. */
@@ -58,7 +58,7 @@ function apply(command: Command, ...members: readonly AccessControl[]): unknown 
   const data = encodeCommand(command, 1n, Number.POSITIVE_INFINITY, { user: "root", revision });
   if (data === undefined) throw new Error("the command is too large");
   const applied = session.apply(data);
-  for (const member of members) member.applied(applied);
+  for (const each of members) each.applied(applied);
   if (applied.result.kind === "error") throw applied.result.error;
   return applied.result.kind === "response" ? applied.result.response : undefined;
 }
@@ -73,7 +73,6 @@ const tokenIs = (token: string): Credentials => ({ metadata: (name) => (name ===
 
 describe("A-8: a login", () => {
   test("needs the right password of a user who has one", async () => {
-    const member = open();
     apply({ authUserAdd: AuthUserAddRequest.create({ name: "cem", options: { noPassword: true } }) });
     await expect(login("ann", "wrong", member)).rejects.toBe(errors.authFailed);
     await expect(login("nobody", "secret", member)).rejects.toBe(errors.authFailed);
@@ -86,7 +85,7 @@ describe("A-8: a login", () => {
   test("is checked again if users changed while the password was checked", async () => {
     const results: ((isRight: boolean) => void)[] = [];
     const matches = () => new Promise<boolean>((resolve) => results.push(resolve));
-    const member = open({ passwords: { ...fakePasswords, matches } });
+    member = open({ passwords: { ...fakePasswords, matches } });
     const pending = login("ann", "secret", member);
     await env.settle();
     apply({ authUserChangePassword: { name: "ann", password: "", hashedPassword: hashOf("new") } }, member);
@@ -104,7 +103,7 @@ describe("A-5: simple tokens", () => {
     const token = await login("ann", "secret", ...members);
     expect(token).toMatch(/^[A-Za-z]{16}\.\d+$/);
     expect(token.endsWith(`.${session.machine.appliedIndex - 1}`)).toBe(true);
-    for (const member of members) expect(member.callerOf(tokenIs(token)).user).toBe("ann");
+    for (const each of members) expect(each.callerOf(tokenIs(token)).user).toBe("ann");
     // As after a restart.
     expect(() => open().callerOf(tokenIs(token))).toThrow(errors.invalidAuthToken);
   });
@@ -123,7 +122,6 @@ describe("A-5: simple tokens", () => {
   });
 
   test("get the current revision with each use, so they survive changes of permissions", async () => {
-    const member = open();
     const token = await login("ann", "secret", member);
     apply({ authRoleAdd: { name: "other" } }, member);
     expect(member.callerOf(tokenIs(token))).toEqual({ user: "ann", revision: session.machine.auth.revision });
@@ -133,7 +131,6 @@ describe("A-5: simple tokens", () => {
     ["a new password", { authUserChangePassword: { name: "ann", password: "", hashedPassword: hashOf("new") } }],
     ["the end of the user", { authUserDelete: { name: "ann" } }],
   ])("A-7: %s ends the tokens of this user only", async (_, change) => {
-    const member = open();
     const tokens = [await login("ann", "secret", member), await login("ann", "secret", member)];
     const other = await login("root", "secret", member);
     apply(change, member);
@@ -142,7 +139,6 @@ describe("A-5: simple tokens", () => {
   });
 
   test("end when authentication is disabled", async () => {
-    const member = open();
     const token = await login("ann", "secret", member);
     apply({ authDisable: {} }, member);
     expect(member.callerOf(tokenIs(token)).user).toBe("");
@@ -157,46 +153,34 @@ describe("a call with the token of a login that this member has not applied", ()
     ...tokenIs(token),
   });
 
-  function settledOf(promise: Promise<void> | undefined): { isSettled: boolean } {
-    const state = { isSettled: false };
-    void promise?.then(() => {
-      state.isSettled = true;
-    });
-    return state;
-  }
-
   test("waits for that entry, and no longer", async () => {
-    const member = open();
     const { appliedIndex } = session.machine;
-    const near = settledOf(member.awaitLogin(callOf(`abc.${appliedIndex + 1}`)));
-    const far = settledOf(member.awaitLogin(callOf(`abc.${appliedIndex + 2}`)));
-    apply({ authRoleAdd: { name: "one" } }, member);
-    await env.settle();
-    expect([near.isSettled, far.isSettled]).toEqual([false, false]);
-    apply({ authRoleAdd: { name: "two" } }, member);
-    await env.settle();
-    expect([near.isSettled, far.isSettled]).toEqual([true, false]);
-    apply({ authRoleAdd: { name: "three" } }, member);
-    await env.settle();
-    expect(far.isSettled).toBe(true);
+    const calls = [1, 2].map((ahead) => track(member.awaitLogin(callOf(`abc.${appliedIndex + ahead}`))));
+    for (const stillWaiting of [
+      [true, true],
+      [false, true],
+      [false, false],
+    ]) {
+      apply({ authRoleAdd: { name: `role ${stillWaiting}` } }, member);
+      await env.settle();
+      expect(calls.map(({ state }) => state === "waiting")).toEqual(stillWaiting);
+    }
   });
 
   test("goes on after its deadline, after the request timeout, and when the member stops", async () => {
-    const member = open();
-    const limited = settledOf(member.awaitLogin(callOf("abc.999999", env.now() + 100)));
-    const invented = settledOf(member.awaitLogin(callOf("abc.999999")));
+    const limited = track(member.awaitLogin(callOf("abc.999999", env.now() + 100)));
+    const invented = track(member.awaitLogin(callOf("abc.999999")));
     await env.advance(100);
-    expect([limited.isSettled, invented.isSettled]).toEqual([true, false]);
+    expect([limited.state, invented.state]).toEqual([undefined, "waiting"]);
     await env.advance(REQUEST_TIMEOUT_MS);
-    expect(invented.isSettled).toBe(true);
-    const stopped = settledOf(member.awaitLogin(callOf("abc.999999")));
+    expect(invented.state).toBeUndefined();
+    const stopped = track(member.awaitLogin(callOf("abc.999999")));
     member.stop();
     await env.settle();
-    expect(stopped.isSettled).toBe(true);
+    expect(stopped.state).toBeUndefined();
   });
 
   test("does not wait for other tokens", () => {
-    const member = open();
     const { appliedIndex } = session.machine;
     for (const token of ["", "abc", "abc.", "abc.x", `abc.${appliedIndex - 1}`]) {
       expect(member.awaitLogin(callOf(token))).toBeUndefined();
@@ -208,7 +192,6 @@ describe("a call with the token of a login that this member has not applied", ()
 
 describe("who makes a call", () => {
   test("A-1: the field token, or authorization with and without Bearer", async () => {
-    const member = open();
     const token = await login("ann", "secret", member);
     const userWith = (fields: Readonly<Record<string, string>>) =>
       member.callerOf({ metadata: (name) => fields[name] }).user;
@@ -221,7 +204,7 @@ describe("who makes a call", () => {
   });
 
   test("A-2: the name in a client certificate, unless there is a token or a proxy", async () => {
-    const member = open({ areCertificatesUsers: true });
+    member = open({ areCertificatesUsers: true });
     const token = await login("ann", "secret", member);
     const userWith = (fields: Readonly<Record<string, string>>, certificateName?: string) =>
       member.callerOf({ metadata: (name) => fields[name], certificateName }).user;
@@ -239,7 +222,7 @@ describe("who makes a call", () => {
       privateKey: Buffer.from("a secret"),
       publicKey: undefined,
     });
-    const member = open({ signer });
+    member = open({ signer });
     const token = await login("root", "secret", member);
     const other = open({ signer });
     const { revision } = session.machine.auth;

@@ -23,9 +23,7 @@ class FakeThread implements PasswordThread {
     });
   }
 
-  close(): Promise<void> {
-    return Promise.resolve();
-  }
+  close = async (): Promise<void> => undefined;
 
   async end(result: string | boolean | Error = true): Promise<void> {
     this.task = undefined;

@@ -1,25 +1,21 @@
 import { afterEach, beforeEach, describe, expect, test } from "vitest";
 import { PATIENT } from "../../../src/api/call-limits.ts";
 import { errors } from "../../../src/api/errors.ts";
-import { compareVersions } from "../../../src/api/versions.ts";
 import { ClusterVersion } from "../../../src/member/cluster/cluster-version.ts";
 import { downgrade } from "../../../src/member/cluster/downgrade.ts";
 import { versionsOf } from "../../../src/member/cluster/versions.ts";
 import type { Command } from "../../../src/state/command.ts";
 import { FakeEnv } from "../../platform/fake-env.ts";
+import { silent } from "../../silent-logger.ts";
+import { clusterOf, memberOf } from "../fakes.ts";
 
-const silent = { debug: () => undefined, info: () => undefined, warn: () => undefined, error: () => undefined };
 const [VALIDATE, ENABLE, CANCEL] = [0, 1, 2];
 let version: string | undefined;
 let info: { enabled: boolean; targetVersion: string };
 let asked: string[];
 
 const cluster = {
-  members: () => [1n, 2n].map((id) => ({ id, name: "", peerURLs: [], clientURLs: [], isLearner: false })),
-  member: () => undefined,
-  isRemoved: () => false,
-  removed: () => [],
-  isAtLeast: (major: number, minor: number) => compareVersions(version ?? "0.0", `${major}.${minor}`) >= 0,
+  ...clusterOf(() => [memberOf(1n), memberOf(2n)]),
   get version() {
     return version;
   },
@@ -38,16 +34,16 @@ async function propose({ downgradeInfoSet, clusterVersionSet }: Command): Promis
   info = { enabled: downgradeInfoSet?.enabled ?? false, targetVersion: downgradeInfoSet?.ver ?? "" };
 }
 
-const versions = () => versionsOf(cluster, undefined);
 let lowest: string | undefined;
-const lowestReported = async () => lowest;
-const ask = (action: number, target = ""): Promise<string> =>
-  downgrade(
-    { log: silent, cluster, versions, lowestReported, readBarrier: async () => void asked.push("barrier"), propose },
-    action,
-    target,
-    PATIENT,
-  );
+const deps = {
+  log: silent,
+  cluster,
+  versions: () => versionsOf(cluster, undefined),
+  lowestReported: async () => lowest,
+  readBarrier: async () => void asked.push("barrier"),
+  propose,
+};
+const ask = (action: number, target = ""): Promise<string> => downgrade(deps, action, target, PATIENT);
 
 beforeEach(() => {
   version = "3.6.0";
@@ -120,10 +116,9 @@ describe("the leader", () => {
     env = new FakeEnv();
     decider = new ClusterVersion({
       env,
-      log: silent,
+      ...deps,
       memberId: 1n,
       versions: () => ({ server: own, cluster: version, storage: version }),
-      cluster,
       transport: {
         request: async () => {
           if (other === undefined) throw new Error("unreachable");
@@ -132,7 +127,6 @@ describe("the leader", () => {
       },
       pollMs: 4_000,
       electionMs: 1_000,
-      propose,
     });
   });
   afterEach(() => decider.stop());

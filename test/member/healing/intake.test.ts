@@ -1,37 +1,32 @@
 import { expect, test, vi } from "vitest";
 import { Intake } from "../../../src/member/healing/intake.ts";
-import type { SnapshotMessage } from "../../../src/peer/transport.ts";
 import { Observer } from "../../../src/platform/observer.ts";
 import { MemoryDisk } from "../../../storage/disk/memory-disk.ts";
 import { FakeEnv } from "../../platform/fake-env.ts";
+import { silent } from "../../silent-logger.ts";
 import { createMemoryBackend } from "../../storage/memory-backend.ts";
-
-function snapshotAt(index: number): SnapshotMessage {
-  const metadata = { index, term: 2, confState: { voters: [1n, 2n, 3n], learners: [] } };
-  return { type: "MsgSnap", from: 2n, to: 1n, term: 2, snapshot: { metadata, data: new Uint8Array(0) } };
-}
+import { snapshotAt } from "../fakes.ts";
 
 async function* garbage(): AsyncIterable<Buffer> {
   yield Buffer.alloc(100);
 }
 
 test("a snapshot is read only if it is as recent as a donor has said during this healing", async () => {
-  const ignore = (): void => undefined;
   const prepare = vi.fn(async () => undefined);
   const disk = new MemoryDisk();
   await disk.makeDirectory("/incoming");
   const intake = new Intake({
     env: new FakeEnv(),
     disk,
-    log: { debug: ignore, info: ignore, warn: ignore, error: ignore },
+    log: silent,
     observer: new Observer(),
     memberDir: "/incoming",
     openBackend: async () => createMemoryBackend(),
     prepare,
     objectionTo: async () => undefined,
-    onEnded: ignore,
+    onEnded: () => undefined,
   });
-  const offer = (index: number) => expect(intake.onSnapshot(snapshotAt(index), garbage())).rejects;
+  const offer = (index: number) => expect(intake.onSnapshot(snapshotAt(index, 2), garbage())).rejects;
 
   await offer(100).toThrow("needs another state");
   intake.expect(Promise.resolve(undefined));

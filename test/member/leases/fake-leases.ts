@@ -1,3 +1,6 @@
+import { DEFAULT_LIMITS } from "../../../src/config/limits.ts";
+import { LeaseClock, type LeaseClockDeps } from "../../../src/member/leases/lease-clock.ts";
+import { Observer } from "../../../src/platform/observer.ts";
 import type { Lease, Leases } from "../../../src/state/machine.ts";
 
 /** The lease records of a member, which the test sets. */
@@ -23,4 +26,19 @@ export class FakeLeases implements Leases {
   grant(id: bigint, ttlSeconds: number, remainingSeconds = 0, keys: readonly string[] = []): void {
     this.records.set(id, { id, ttlSeconds, remainingSeconds, keys: new Set(keys) });
   }
+}
+
+export function leaseClock(deps: Pick<LeaseClockDeps, "env" | "leases"> & Partial<LeaseClockDeps>): LeaseClock {
+  const unexpected = (): Promise<void> => Promise.reject(new Error("the test does not expect this call"));
+  return new LeaseClock({
+    electionMs: 1_000,
+    minTtlSeconds: 2,
+    confirmLeadership: unexpected,
+    revoke: unexpected,
+    dropCheckpoint: unexpected,
+    onRevokeFailed: () => undefined,
+    observer: new Observer(),
+    limits: DEFAULT_LIMITS,
+    ...deps,
+  });
 }

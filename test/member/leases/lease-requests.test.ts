@@ -3,14 +3,13 @@ import type { SoftState } from "../../../raft/types.ts";
 import { type CallLimits, PATIENT } from "../../../src/api/call-limits.ts";
 import { errors } from "../../../src/api/errors.ts";
 import { promised } from "../../../src/api/waiter.ts";
-import { DEFAULT_LIMITS } from "../../../src/config/limits.ts";
-import { LeaseClock } from "../../../src/member/leases/lease-clock.ts";
+import type { LeaseClock } from "../../../src/member/leases/lease-clock.ts";
 import { LeaseRequests } from "../../../src/member/leases/lease-requests.ts";
 import { createPeerRoutes, type PeerRouteDeps } from "../../../src/member/peer-routes.ts";
 import { PeerCallError, type PeerRequest, type PeerResponse } from "../../../src/peer/transport.ts";
-import { Observer } from "../../../src/platform/observer.ts";
 import { FakeEnv } from "../../platform/fake-env.ts";
-import { FakeLeases } from "./fake-leases.ts";
+import { track } from "../fakes.ts";
+import { FakeLeases, leaseClock } from "./fake-leases.ts";
 
 /**
  * Member 1 leads and has the lease records. Member 2 follows, and sends its requests to the peer routes of member 1.
@@ -47,34 +46,16 @@ beforeEach(() => {
   confirm = async () => undefined;
   seen = { role: "follower", term: 2, leader: LEADER };
   const leads: SoftState = { role: "leader", term: 2, leader: LEADER };
-  clock = clockOf(async (id) => void revoked.push(id));
+  clock = leaseClock({ env, leases, confirmLeadership: () => confirm(), revoke: async (id) => void revoked.push(id) });
   clock.promote(2);
   leader = requestsOf(clock, () => leads);
-  follower = requestsOf(
-    clockOf(() => Promise.reject(new Error("a follower revokes nothing"))),
-    () => seen,
-  );
+  follower = requestsOf(leaseClock({ env, leases }), () => seen);
   const routes = createPeerRoutes({ leases: leader } as PeerRouteDeps);
   answer = async ({ method, path, body, headers = {} }) => {
     const served = await routes(method, path, Buffer.from(body ?? []), headers);
     return { status: served?.status ?? 404, headers: {}, body: Buffer.from(served?.body ?? "") };
   };
 });
-
-function clockOf(revoke: (id: bigint) => Promise<void>): LeaseClock {
-  return new LeaseClock({
-    env,
-    leases,
-    electionMs: 1_000,
-    minTtlSeconds: 2,
-    confirmLeadership: () => confirm(),
-    revoke,
-    dropCheckpoint: () => Promise.reject(new Error("no lease here has a checkpoint")),
-    onRevokeFailed: () => undefined,
-    observer: new Observer(),
-    limits: DEFAULT_LIMITS,
-  });
-}
 
 function requestsOf(ownClock: LeaseClock, softState: () => SoftState): LeaseRequests {
   return new LeaseRequests({
@@ -103,24 +84,15 @@ function grant(id: bigint, ttlSeconds: number, keys: readonly string[] = []): vo
   clock.applied([{ kind: "granted", id, ttlSeconds }]);
 }
 
-function keepAlive(requests: LeaseRequests, id: bigint, limits: CallLimits): Promise<number> {
+function keepAlive(requests: LeaseRequests, id = 7n, limits: CallLimits = PATIENT): Promise<number> {
   return promised((waiter) => requests.keepAlive(id, limits, waiter));
-}
-
-function track<T>(promise: Promise<T>): { state: unknown } {
-  const outcome: { state: unknown } = { state: "waiting" };
-  promise.then(
-    (value) => (outcome.state = value),
-    (error: unknown) => (outcome.state = error),
-  );
-  return outcome;
 }
 
 describe("G-13: a follower asks the leader", () => {
   test("L-2: a renewal is an HTTP request to the leader, which extends the lease; nothing goes through the log", async () => {
     grant(7n, 5);
     await env.advance(4_000);
-    expect(await keepAlive(follower, 7n, PATIENT)).toBe(5);
+    expect(await keepAlive(follower)).toBe(5);
     expect(asked).toEqual(["POST /leases of 1"]);
     await env.advance(4_900);
     expect(revoked).toEqual([]);
@@ -143,10 +115,10 @@ describe("G-13: a follower asks the leader", () => {
     grant(7n, 5);
     confirm = () => new Promise(() => undefined);
     confirmingTerm = 2;
-    expect(await keepAlive(follower, 7n, PATIENT)).toBe(5);
+    expect(await keepAlive(follower)).toBe(5);
     expect((await follower.timeToLive(7n, false, PATIENT))?.grantedSeconds).toBe(5);
     confirmingTerm = 3;
-    const calls = [track(keepAlive(follower, 7n, PATIENT)), track(follower.timeToLive(7n, false, PATIENT))];
+    const calls = [track(keepAlive(follower)), track(follower.timeToLive(7n, false, PATIENT))];
     await env.advance(100);
     expect(calls.map(({ state }) => state)).toEqual(["waiting", "waiting"]);
   });
@@ -157,14 +129,14 @@ describe("G-13: a follower asks the leader", () => {
       timeouts.push(timeoutMs);
       return { status: 404, headers: {}, body: Buffer.alloc(0) };
     };
-    for (roundTripMs of [1, 800]) await keepAlive(follower, 7n, PATIENT);
+    for (roundTripMs of [1, 800]) await keepAlive(follower);
     expect(timeouts).toEqual([3_000, 5_600]);
   });
 
   test("repeats the request while there is no leader or the member no longer leads, until a leader responds", async () => {
     grant(7n, 60);
     seen = { ...seen, leader: 0n };
-    const renewal = track(keepAlive(follower, 7n, PATIENT));
+    const renewal = track(keepAlive(follower));
     await env.advance(1_000);
     expect([renewal.state, asked]).toEqual(["waiting", []]);
     clock.demote();
@@ -178,11 +150,11 @@ describe("G-13: a follower asks the leader", () => {
 
   test("until the time is over: the error says whether there was a leader", async () => {
     answer = () => Promise.reject(new PeerCallError("connection refused", false));
-    const unreachable = track(keepAlive(follower, 7n, PATIENT));
+    const unreachable = track(keepAlive(follower));
     await env.advance(REQUEST_MS);
     expect(unreachable.state).toBe(errors.timeout);
     seen = { ...seen, leader: 0n };
-    const leaderless = [track(keepAlive(follower, 7n, PATIENT)), track(follower.timeToLive(7n, false, PATIENT))];
+    const leaderless = [track(keepAlive(follower)), track(follower.timeToLive(7n, false, PATIENT))];
     await env.advance(REQUEST_MS);
     expect(leaderless.map(({ state }) => state)).toEqual([errors.noLeader, errors.noLeader]);
     const hasty = track(keepAlive(follower, 7n, { ...PATIENT, deadline: env.now() + 300 }));
@@ -199,14 +171,14 @@ describe("a leader whose renewal is not confirmed", () => {
       confirm = async () => undefined;
       return Promise.reject(errors.timeout);
     };
-    const renewal = track(keepAlive(leader, 7n, PATIENT));
+    const renewal = track(keepAlive(leader));
     await env.advance(100);
     expect(renewal.state).toBe(60);
   });
 
   test("fails at once when the member stops", async () => {
     confirm = () => Promise.reject(errors.stopped);
-    const renewal = track(keepAlive(leader, 7n, PATIENT));
+    const renewal = track(keepAlive(leader));
     await env.settle();
     expect(renewal.state).toBe(errors.stopped);
   });
@@ -228,7 +200,7 @@ describe("L-13: a leader that is behind with applying", () => {
 
   test("waits for the entries that were committed at the time of the request, and no more", async () => {
     appliedIndex = 9;
-    const calls = [track(keepAlive(leader, 7n, PATIENT)), track(leader.timeToLive(8n, false, PATIENT))];
+    const calls = [track(keepAlive(leader)), track(leader.timeToLive(8n, false, PATIENT))];
     await env.advance(500);
     expect(calls.map(({ state }) => state)).toEqual(["waiting", "waiting"]);
     commitIndex = 1_000;
@@ -239,7 +211,7 @@ describe("L-13: a leader that is behind with applying", () => {
 
   test("fails after a second", async () => {
     appliedIndex = 9;
-    const calls = [track(keepAlive(leader, 7n, PATIENT)), track(leader.timeToLive(7n, true, PATIENT))];
+    const calls = [track(keepAlive(leader)), track(leader.timeToLive(7n, true, PATIENT))];
     await env.advance(990);
     expect(calls.map(({ state }) => state)).toEqual(["waiting", "waiting"]);
     await env.advance(20);
@@ -252,10 +224,10 @@ describe("L-13: a leader that is behind with applying", () => {
 
   test("a follower repeats the request, for as long as a request may take", async () => {
     appliedIndex = 9;
-    const lost = track(keepAlive(follower, 7n, PATIENT));
+    const lost = track(keepAlive(follower));
     await env.advance(REQUEST_MS + 1_000);
     expect(lost.state).toBe(errors.timeout);
-    const found = track(keepAlive(follower, 7n, PATIENT));
+    const found = track(keepAlive(follower));
     await env.advance(2_500);
     appliedIndex = 10;
     await env.advance(20);
@@ -264,12 +236,10 @@ describe("L-13: a leader that is behind with applying", () => {
 });
 
 test("a renewal that waits for a silent leader goes to the next one at once", async () => {
-  leases.grant(7n, 60);
-  clock.applied([{ kind: "granted", id: 7n, ttlSeconds: 60 }]);
+  grant(7n, 60);
   const serve = answer;
   answer = () => new Promise(() => undefined);
-  let ttl: number | undefined;
-  void promised<number>((waiter) => follower.keepAlive(7n, PATIENT, waiter)).then((seconds) => (ttl = seconds));
+  const renewal = track(keepAlive(follower));
   await env.advance(1_000);
   seen = { role: "follower", term: 2, leader: 0n };
   follower.leaderChanged();
@@ -278,5 +248,5 @@ test("a renewal that waits for a silent leader goes to the next one at once", as
   seen = { role: "follower", term: 3, leader: LEADER };
   follower.leaderChanged();
   await env.advance(1);
-  expect(ttl).toBe(60);
+  expect(renewal.state).toBe(60);
 });

@@ -3,23 +3,24 @@ import { errors } from "../../../src/api/errors.ts";
 import type { AutoCompactionConfig } from "../../../src/config/flag-values.ts";
 import { AutoCompaction } from "../../../src/member/upkeep/auto-compaction.ts";
 import { FakeEnv } from "../../platform/fake-env.ts";
+import { silent } from "../../silent-logger.ts";
 
 const MINUTE = 60_000;
 const HOUR = 60 * MINUTE;
-const silent = { debug: () => undefined, info: () => undefined, warn: () => undefined, error: () => undefined };
 
 let env: FakeEnv;
 let isLeader: boolean;
 let compactRevision: number;
 let failure: Error | undefined;
-let compactions: [minute: number, revision: number][];
+/** The revisions that were proposed, by minute. */
+let compactions: Record<number, number>;
 
 beforeEach(() => {
   env = new FakeEnv();
   isLeader = true;
   compactRevision = -1;
   failure = undefined;
-  compactions = [];
+  compactions = {};
 });
 
 /** The revision increases by one per minute. */
@@ -32,7 +33,9 @@ function open(config: AutoCompactionConfig, revision = () => 1 + Math.floor(env.
     currentRevision: revision,
     compactRevision: () => compactRevision,
     propose: async ({ compaction }) => {
-      compactions.push([Math.round(env.now() / MINUTE), compaction?.revision ?? 0]);
+      const minute = Math.round(env.now() / MINUTE);
+      // A second proposal in the same minute shows as a wrong revision.
+      compactions[minute] = minute in compactions ? Number.NaN : (compaction?.revision ?? 0);
       if (failure !== undefined) throw failure;
       compactRevision = compaction?.revision ?? 0;
     },
@@ -44,35 +47,30 @@ function open(config: AutoCompactionConfig, revision = () => 1 + Math.floor(env.
 test("C-6: periodic, less than an hour: after the first period and then each period, to the revision of one period ago", async () => {
   const auto = open({ mode: "periodic", periodMs: 10 * MINUTE });
   await env.advance(9 * MINUTE);
-  expect(compactions).toEqual([]);
+  expect(compactions).toEqual({});
   await env.advance(22 * MINUTE);
-  expect(compactions).toEqual([
-    [10, 1],
-    [20, 10],
-    [30, 20],
-  ]);
+  expect(compactions).toEqual({ 10: 1, 20: 10, 30: 20 });
   auto.stop();
   await env.advance(HOUR);
-  expect(compactions).toHaveLength(3);
+  expect(Object.keys(compactions)).toHaveLength(3);
 });
 
 test("C-6: periodic, more than an hour: after the first period, then each hour", async () => {
   open({ mode: "periodic", periodMs: 3 * HOUR });
   await env.advance(3 * HOUR - MINUTE);
-  expect(compactions).toEqual([]);
+  expect(compactions).toEqual({});
   await env.advance(2 * HOUR + 2 * MINUTE);
-  expect(compactions.map(([minute]) => minute)).toEqual([180, 240, 300]);
-  for (const [minute, revision] of compactions) expect(Math.abs(minute - 180 - revision)).toBeLessThanOrEqual(7);
+  expect(compactions).toEqual({ 180: 1, 240: 55, 300: 115 });
 });
 
 test("C-6: only the leader compacts, and a new leader knows the revisions from before its election", async () => {
   isLeader = false;
   open({ mode: "periodic", periodMs: 10 * MINUTE });
   await env.advance(35 * MINUTE);
-  expect(compactions).toEqual([]);
+  expect(compactions).toEqual({});
   isLeader = true;
   await env.advance(MINUTE);
-  expect(compactions).toEqual([[36, 26]]);
+  expect(compactions).toEqual({ 36: 26 });
 });
 
 test("C-6: a failed compaction is repeated after a tenth of the interval; without new revisions nothing happens", async () => {
@@ -81,11 +79,7 @@ test("C-6: a failed compaction is repeated after a tenth of the interval; withou
   await env.advance(11 * MINUTE);
   failure = undefined;
   await env.advance(HOUR);
-  expect(compactions).toEqual([
-    [10, 7],
-    [11, 7],
-    [12, 7],
-  ]);
+  expect(compactions).toEqual({ 10: 7, 11: 7, 12: 7 });
 });
 
 test("C-6: revision: every five minutes, to the configured number of revisions ago, if that revision is new", async () => {
@@ -93,18 +87,14 @@ test("C-6: revision: every five minutes, to the configured number of revisions a
   open({ mode: "revision", revisions: 100 }, () => revision);
   await env.advance(5 * MINUTE);
   revision = 150;
-  await env.advance(5 * MINUTE);
-  await env.advance(5 * MINUTE);
+  await env.advance(10 * MINUTE);
   revision = 170;
   await env.advance(5 * MINUTE);
-  expect(compactions).toEqual([
-    [10, 50],
-    [20, 70],
-  ]);
+  expect(compactions).toEqual({ 10: 50, 20: 70 });
 });
 
 test("C-6: does nothing when disabled", async () => {
   open({ mode: "off" });
   await env.advance(24 * HOUR);
-  expect(compactions).toEqual([]);
+  expect(compactions).toEqual({});
 });

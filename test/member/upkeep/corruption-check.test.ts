@@ -6,8 +6,9 @@ import { CorruptionAlarm } from "../../../src/member/upkeep/corruption-alarm.ts"
 import { CorruptionCheck } from "../../../src/member/upkeep/corruption-check.ts";
 import type { KvHash } from "../../../src/member/upkeep/kv-hashes.ts";
 import { blamed, type Position, positionText } from "../../../src/member/upkeep/store-comparison.ts";
-import type { ClusterMember } from "../../../src/state/machine.ts";
 import { FakeEnv } from "../../platform/fake-env.ts";
+import { silent } from "../../silent-logger.ts";
+import { clusterOf, memberOf, track } from "../fakes.ts";
 
 type Reply = KvHash | string | Error;
 
@@ -33,9 +34,8 @@ const hash = (value: number, compactRevision = -1, hashRevision = revision): KvH
   hashRevision,
 });
 const log = {
-  debug: () => undefined,
+  ...silent,
   info: (_fields: object, message: string) => void messages.push(message),
-  warn: () => undefined,
   error: (fields: object, message: string) => void errorsLogged.push({ ...fields, message }),
 };
 
@@ -44,21 +44,11 @@ const CLUSTER = { "x-etcd-cluster-id": "cdf818194e3a8c32" };
 let behindProxy: bigint;
 
 function start(times: { checkMs?: number; compactionCheckMs?: number }): CorruptionCheck {
-  const members = (): ClusterMember[] =>
-    [...hashes.keys()].map((id) => ({ id, name: `m${id}`, peerURLs: [], clientURLs: [], isLearner: false }));
   const check = new CorruptionCheck({
     env,
     log,
     memberId: 1n,
-    cluster: {
-      members,
-      member: (id) => members().find((member) => member.id === id),
-      isRemoved: () => false,
-      removed: () => [],
-      isAtLeast: () => true,
-      version: "3.6.0",
-      downgrade: { enabled: false, targetVersion: "" },
-    },
+    cluster: clusterOf(() => [...hashes.keys()].map((id) => memberOf(id))),
     alarms: { list: () => alarms, isActive: () => alarms.length > 0 },
     transport: {
       activeSince: (id) => (hashes.get(id)?.(0, false) instanceof Error ? undefined : 0),
@@ -103,6 +93,14 @@ function start(times: { checkMs?: number; compactionCheckMs?: number }): Corrupt
   return check;
 }
 
+const checkStores = (ms: number) => run({ checkMs: 60_000 }, ms);
+const checkCompactions = (ms: number) => run({ compactionCheckMs: 60_000 }, ms);
+
+function run(times: Parameters<typeof start>[0], ms: number): Promise<void> {
+  start(times);
+  return env.advance(ms);
+}
+
 const named = (): bigint[] => alarms.map(({ memberID }) => memberID);
 
 beforeEach(() => {
@@ -123,8 +121,7 @@ beforeEach(() => {
 
 describe("N-13: the leader compares all stores", () => {
   test("requests the same revision from each member, read from disk; equal hashes raise no alarm", async () => {
-    start({ checkMs: 60_000 });
-    await env.advance(59_000);
+    await checkStores(59_000);
     expect(asked).toEqual([]);
     await env.advance(62_000);
     expect(asked).toEqual(["2 10 fresh", "3 10 fresh", "2 10 fresh", "3 10 fresh"]);
@@ -133,32 +130,23 @@ describe("N-13: the leader compares all stores", () => {
 
   test("names the one of three members that differs, logs both hashes, and raises the alarm only once", async () => {
     hashes.set(3n, () => hash(78));
-    start({ checkMs: 60_000 });
-    await env.advance(200_000);
+    await checkStores(200_000);
     expect(alarms).toEqual([{ memberID: 3n, alarm: AlarmType.CORRUPT }]);
-    expect(errorsLogged).toEqual([
-      expect.objectContaining({
-        "corrupt-member-id": "3",
-        "corrupt-hash": 78,
-        "other-members": ["1", "2"],
-        "other-hash": 77,
-        revision: 10,
-      }),
+    expect(errorsLogged).toMatchObject([
+      { "corrupt-member-id": "3", "corrupt-hash": 78, "other-members": ["1", "2"], "other-hash": 77, revision: 10 },
     ]);
   });
 
   test("can name the leader itself", async () => {
     hashes.set(1n, () => hash(78));
-    start({ checkMs: 60_000 });
-    await env.advance(65_000);
+    await checkStores(65_000);
     expect(named()).toEqual([1n]);
   });
 
   test("with one of three members down, two that differ raise the alarm for all members, and the log has both hashes", async () => {
     hashes.delete(3n);
     hashes.set(2n, () => hash(78));
-    start({ checkMs: 60_000 });
-    await env.advance(65_000);
+    await checkStores(65_000);
     expect(named()).toEqual([0n]);
     expect(errorsLogged[0]).toMatchObject({ hashes: { 1: 77, 2: 78 } });
   });
@@ -172,32 +160,28 @@ describe("N-13: the leader compares all stores", () => {
     ["sends an invalid response", "<html>"],
   ])("ignores a member that %s", async (_what, reply) => {
     hashes.set(3n, () => reply);
-    start({ checkMs: 60_000 });
-    await env.advance(200_000);
+    await checkStores(200_000);
     expect([alarms, errorsLogged]).toEqual([[], []]);
   });
 
   test("ignores a response without a cluster id, which is not from a member", async () => {
     hashes.set(3n, () => hash(78));
     behindProxy = 3n;
-    start({ checkMs: 60_000 });
-    await env.advance(200_000);
+    await checkStores(200_000);
     expect([alarms, errorsLogged]).toEqual([[], []]);
   });
 
   test("repeats the request to a member that is behind until it has caught up", async () => {
     const behindUntil = 63_000;
     hashes.set(3n, () => (env.now() < behindUntil ? "mvcc: required revision is a future revision" : hash(78)));
-    start({ checkMs: 60_000 });
-    await env.advance(72_000);
+    await checkStores(72_000);
     expect(named()).toEqual([3n]);
   });
 
   test("raises no alarm if the hashes are equal the second time", async () => {
     let times = 0;
     hashes.set(3n, () => hash(times++ === 0 ? 78 : 77));
-    start({ checkMs: 60_000 });
-    await env.advance(65_000);
+    await checkStores(65_000);
     expect([times, alarms]).toEqual([2, []]);
   });
 
@@ -213,8 +197,7 @@ describe("N-13: the leader compares all stores", () => {
 
   test("a slow check runs less often, so that it takes at most a twentieth of the time", async () => {
     hashes.set(3n, () => (env.now() % 60_000 < 6_000 ? "mvcc: required revision is a future revision" : hash(77)));
-    start({ checkMs: 60_000 });
-    await env.advance(60_000 + 6_000 + 110_000);
+    await checkStores(60_000 + 6_000 + 110_000);
     expect(asked.filter((each) => each.startsWith("2"))).toHaveLength(1);
     await env.advance(20_000);
     expect(asked.filter((each) => each.startsWith("2"))).toHaveLength(2);
@@ -227,10 +210,6 @@ describe("N-13: a majority never outvotes a store with more data", () => {
     positions.set(id, { index, revision: its, keys });
     hashes.set(id, () => reply);
   };
-  const check = async (): Promise<void> => {
-    start({ checkMs: 60_000 });
-    await env.advance(100_000);
-  };
 
   test.each<[string, Reply]>([
     ["has another hash", hash(78, -1, 10)],
@@ -238,66 +217,63 @@ describe("N-13: a majority never outvotes a store with more data", () => {
   ])("of a follower that %s", async (_what, reply) => {
     at(2n, INDEX, 10, hash(77));
     at(3n, INDEX - 1, 500, reply);
-    await check();
+    await checkStores(100_000);
     expect(named()).toEqual([0n]);
     expect(errorsLogged).toMatchObject([{ "fuller-members": ["3"], revisions: { 1: 10, 2: 10, 3: 500 } }]);
     expect(errorsLogged[0]?.["message"]).toContain("m3 (3) has MORE data");
   });
 
-  test("of the leader, whose revision the others never reach", async () => {
-    for (const id of [2n, 3n]) at(id, INDEX, 4, FUTURE);
-    await check();
-    expect(named()).toEqual([0n]);
-    expect(errorsLogged).toMatchObject([{ "fuller-members": ["1"] }]);
-  });
-
   test("of a member that does not report its position", async () => {
     headerRevisions.set(3n, 500);
     hashes.set(3n, () => hash(78));
-    await check();
+    await checkStores(100_000);
     expect(named()).toEqual([0n]);
   });
 
-  test.each<[string, number, Reply]>([
-    ["fewer revisions", 4, FUTURE],
-    ["the same revision", 10, hash(78, -1, 10)],
-  ])("of a member with more keys and %s", async (_what, its, reply) => {
-    at(2n, INDEX, 10, hash(77));
-    at(3n, INDEX, its, reply, 8);
-    await check();
-    expect(named()).toEqual([0n]);
-    expect(errorsLogged).toMatchObject([{ "fuller-members": ["3"], keys: { 1: 5, 2: 5, 3: 8 } }]);
-  });
+  /** The arguments of `at` for members 2 and 3. The leader is at INDEX, with revision 10 and 5 keys. */
+  type Peer = [index: number, revision: number, reply: Reply, keys?: number];
+  const [SAME, OTHER] = [hash(77, -1, 10), hash(78, -1, 10)];
+  const WITH_MORE_KEYS = { "fuller-members": ["3"], keys: { 1: 5, 2: 5, 3: 8 } };
 
-  test("but a majority with more data names the member with less", async () => {
-    at(3n, INDEX + 1, 4, FUTURE);
-    await check();
-    expect(named()).toEqual([3n]);
-  });
-
-  test("also if that is the leader", async () => {
-    for (const id of [2n, 3n]) at(id, INDEX, 500, hash(78));
-    await check();
-    expect(named()).toEqual([1n]);
-  });
-
-  test("and members that are only behind or ahead cause no alarm", async () => {
-    at(2n, 0, 1, FUTURE);
-    at(3n, INDEX + 5, 15, hash(77));
-    await check();
-    expect([alarms, errorsLogged]).toEqual([[], []]);
+  test.each<[string, Peer, Peer, bigint[], object[]]>([
+    [
+      "of a leader that others never reach",
+      [INDEX, 4, FUTURE],
+      [INDEX, 4, FUTURE],
+      [0n],
+      [{ "fuller-members": ["1"] }],
+    ],
+    [
+      "of a member with more keys and fewer revisions",
+      [INDEX, 10, SAME],
+      [INDEX, 4, FUTURE, 8],
+      [0n],
+      [WITH_MORE_KEYS],
+    ],
+    [
+      "of a member with more keys at the same revision",
+      [INDEX, 10, SAME],
+      [INDEX, 10, OTHER, 8],
+      [0n],
+      [WITH_MORE_KEYS],
+    ],
+    ["but a majority with more data names the member with less", [INDEX, 10, SAME], [INDEX + 1, 4, FUTURE], [3n], [{}]],
+    ["also if that is the leader", [INDEX, 500, OTHER], [INDEX, 500, OTHER], [1n], [{}]],
+    ["and members that are only behind or ahead cause no alarm", [0, 1, FUTURE], [INDEX + 5, 15, SAME], [], []],
+  ])("%s", async (_what, second, third, alarmed, logged) => {
+    at(2n, ...second);
+    at(3n, ...third);
+    await checkStores(100_000);
+    expect(named()).toEqual(alarmed);
+    expect(errorsLogged).toMatchObject(logged);
   });
 });
 
 describe("before a member serves clients, it compares its own store", () => {
   async function outcome(): Promise<string> {
-    const checked = start({}).checkOwnStore();
-    const done = checked.then(
-      () => "equal",
-      (error: Error) => error.message,
-    );
+    const checked = track(start({}).checkOwnStore());
     await env.advance(10_000);
-    return await done;
+    return checked.state instanceof Error ? checked.state.message : String(checked.state ?? "equal");
   }
 
   test("and refuses to start if that differs from the others', without an alarm", async () => {
@@ -331,8 +307,7 @@ describe("N-5: the leader compares the hashes that compactions stored", () => {
   test("each compaction once, the newest first; if all are equal, older ones are not compared", async () => {
     stored = [left(3), left(5)];
     hashes = new Map([1n, 2n, 3n].map((id) => [id, answering(-1)]));
-    start({ compactionCheckMs: 60_000 });
-    await env.advance(185_000);
+    await checkCompactions(185_000);
     expect(asked).toEqual(["2 5", "3 5", "2 3", "3 3"]);
     expect(alarms).toEqual([]);
   });
@@ -340,8 +315,7 @@ describe("N-5: the leader compares the hashes that compactions stored", () => {
   test("names a member whose hash differs", async () => {
     stored = [left(3), left(5)];
     hashes = new Map([1n, 2n, 3n].map((id) => [id, answering(id === 2n ? 3 : -1)]));
-    start({ compactionCheckMs: 60_000 });
-    await env.advance(65_000);
+    await checkCompactions(65_000);
     expect(named()).toEqual([2n]);
   });
 
@@ -353,8 +327,7 @@ describe("N-5: the leader compares the hashes that compactions stored", () => {
     stored = restarted === 1n ? [] : [left(5)];
     const replies = (id: bigint) => (at: number) => (at === 5 && id !== restarted ? left(5) : hash(77, 5, at));
     hashes = new Map([1n, 2n, 3n].map((id) => [id, replies(id)]));
-    start({ compactionCheckMs: 60_000 });
-    await env.advance(250_000);
+    await checkCompactions(250_000);
     expect(asked).toEqual([...(restarted === 1n ? [] : ["2 5", "3 5"]), "2 10 fresh", "3 10 fresh"]);
     expect([messages, alarms]).toEqual([["finished compaction hash check"], []]);
   });
@@ -364,8 +337,7 @@ describe("N-5: the leader compares the hashes that compactions stored", () => {
     stored = [left(5)];
     hashes = new Map([1n, 2n].map((id) => [id, (at: number) => (at === 5 ? left(5) : hash(77, 5))]));
     hashes.set(3n, (at) => hash(78, 5, at));
-    start({ compactionCheckMs: 60_000 });
-    await env.advance(65_000);
+    await checkCompactions(65_000);
     expect(named()).toEqual([3n]);
   });
 
@@ -373,8 +345,7 @@ describe("N-5: the leader compares the hashes that compactions stored", () => {
     stored = [left(5)];
     hashes = new Map([1n, 2n, 3n].map((id) => [id, answering(-1)]));
     hashes.set(3n, () => hash(4, 5, 5));
-    start({ compactionCheckMs: 60_000 });
-    await env.advance(65_000);
+    await checkCompactions(65_000);
     hashes.set(3n, answering(-1));
     await env.advance(180_000);
     expect(asked).toEqual(["2 5", "3 5", "2 5", "3 5"]);
@@ -383,17 +354,11 @@ describe("N-5: the leader compares the hashes that compactions stored", () => {
 });
 
 test("N-13: members that differ from the majority of all members are wrong; without a majority it can be any", () => {
-  const ids = (values: number[], members = values.length): bigint[] =>
-    blamed(
-      values.map((each, i) => ({
-        id: BigInt(i + 1),
-        hash: each,
-        revision: 1,
-        position: undefined,
-        content: "same or unknown",
-      })),
-      members,
-    ).map(({ id }) => id);
+  const answer = { revision: 1, position: undefined, content: "same or unknown" } as const;
+  const ids = (values: number[], members = values.length): bigint[] => {
+    const answers = values.map((each, i) => ({ ...answer, id: BigInt(i + 1), hash: each }));
+    return blamed(answers, members).map(({ id }) => id);
+  };
   expect(ids([])).toEqual([]);
   expect(ids([1])).toEqual([]);
   expect(ids([1, 1])).toEqual([]);

@@ -2,9 +2,10 @@ import { beforeEach, expect, test } from "vitest";
 import { errors } from "../../../src/api/errors.ts";
 import { Defragmenter } from "../../../src/member/upkeep/defragmenter.ts";
 import { FakeEnv } from "../../platform/fake-env.ts";
+import { silent } from "../../silent-logger.ts";
+import { track } from "../fakes.ts";
 
 const MIB = 1 << 20;
-const silent = { debug: () => undefined, info: () => undefined, warn: () => undefined, error: () => undefined };
 let env: FakeEnv;
 let inUse: number;
 let dropped: number;
@@ -36,10 +37,8 @@ function open(quotaBytes: number | undefined): Defragmenter {
 
 beforeEach(() => {
   env = new FakeEnv();
-  inUse = 100 * MIB;
-  dropped = 0;
+  set(0);
   warnings = [];
-  isNospace = false;
   steps = [];
   finish = [];
   fail = undefined;
@@ -113,16 +112,13 @@ test("runs once at a time, and checks afterwards for rows that were deleted mean
   care.consider();
   await env.settle();
   expect(steps).toEqual([1 / 4]);
-  let isIdle = false;
-  void care.idle().then(() => {
-    isIdle = true;
-  });
+  const idle = track(care.idle());
   finish.shift()?.();
   await env.settle();
-  expect([steps, isIdle]).toEqual([[1 / 4, 1 / 4], false]);
+  expect([steps, idle.state]).toEqual([[1 / 4, 1 / 4], "waiting"]);
   finish.shift()?.();
   await env.settle();
-  expect(isIdle).toBe(true);
+  expect(idle.state).toBeUndefined();
   care.stop();
   set(50);
   care.consider();

@@ -7,6 +7,7 @@ import type { Mvcc } from "../../../storage/mvcc/mvcc.ts";
 import { createMvccRestore } from "../../../storage/mvcc/restore.ts";
 import { FakeEnv } from "../../platform/fake-env.ts";
 import { createMemoryBackend } from "../../storage/memory-backend.ts";
+import { track } from "../fakes.ts";
 
 let env: FakeEnv;
 let mvcc: Mvcc;
@@ -53,10 +54,11 @@ async function finish(hash: number): Promise<void> {
 }
 
 describe("N-4: HashKV on request", () => {
-  test("the hash at a negative revision is that of an empty store, whatever was compacted", async () => {
+  test("refuses compacted and future revisions at once; a negative one has the hash of an empty store", async () => {
     mvcc.compact(5);
     expect(await hashes.ask(-1)).toEqual({ hash: 1084519789, compactRevision: 5, hashRevision: -1 });
     await expect(hashes.ask(4)).rejects.toBe(errors.compacted);
+    await expect(hashes.ask(12)).rejects.toBe(errors.futureRevision);
     expect(asked).toEqual([]);
   });
 
@@ -67,10 +69,10 @@ describe("N-4: HashKV on request", () => {
     await finish(55);
     expect(asked).toEqual(["5/-1", "7/-1"]);
     await finish(77);
-    expect((await all).map(({ hash, hashRevision }) => [hash, hashRevision])).toEqual([
-      [55, 5],
-      [55, 5],
-      [77, 7],
+    expect((await all).map(({ hash, hashRevision }) => `${hash} at ${hashRevision}`)).toEqual([
+      "55 at 5",
+      "55 at 5",
+      "77 at 7",
     ]);
   });
 
@@ -81,13 +83,6 @@ describe("N-4: HashKV on request", () => {
     const fresh = hashes.ask(5, true);
     await finish(56);
     expect([(await hashes.ask(5)).hash, (await fresh).hash]).toEqual([55, 56]);
-  });
-
-  test("refuses invalid revisions at once", async () => {
-    mvcc.compact(4);
-    await expect(hashes.ask(3)).rejects.toBe(errors.compacted);
-    await expect(hashes.ask(12)).rejects.toBe(errors.futureRevision);
-    expect(asked).toEqual([]);
   });
 
   test("a compaction during the wait: an old revision is refused, the current one is requested again", async () => {
@@ -141,17 +136,15 @@ describe("N-6: Hash of the whole store", () => {
 });
 
 describe("C-3, N-5: removal", () => {
-  function compactor(
-    pauseMs = 10,
-    batchKeys = 10,
-  ): {
-    readonly work: Compactor;
-    readonly faults: unknown[];
-    readonly batchesAt: number[];
-  } {
-    const faults: unknown[] = [];
-    const batchesAt: number[] = [];
-    const work = new Compactor({
+  let work: Compactor;
+  let faults: unknown[];
+  let batchesAt: number[];
+  beforeEach(() => open(10, 10));
+
+  function open(pauseMs: number, batchKeys: number): void {
+    faults = [];
+    batchesAt = [];
+    work = new Compactor({
       env,
       mvcc,
       batchKeys,
@@ -161,46 +154,36 @@ describe("C-3, N-5: removal", () => {
       onFinished: () => undefined,
       onFatal: (error) => faults.push(error),
     });
-    return { work, faults, batchesAt };
   }
 
-  test("N-5: the hash is computed before anything is removed, and HashKV of that revision then returns it", async () => {
-    const { work } = compactor();
-    mvcc.compact(8);
-    work.accepted(8, -1);
+  function compact(target: number): void {
+    const previous = mvcc.compactRevision;
+    mvcc.compact(target);
+    work.accepted(target, previous);
+  }
+
+  test("N-5: the hash is computed before anything is removed, and HashKV returns it, also after later compactions", async () => {
+    compact(8);
     await env.advance(1_000);
     expect(mvcc.pendingCompaction).toBe(8);
     await finish(808);
     await env.advance(1_000);
     expect(mvcc.pendingCompaction).toBeUndefined();
+    compact(10);
+    await finish(1_010);
+    await env.advance(100);
     expect(await hashes.ask(8)).toEqual({ hash: 808, compactRevision: -1, hashRevision: 8 });
-  });
-
-  test("N-5: the stored hash remains available after later compactions", async () => {
-    const { work } = compactor();
-    mvcc.compact(5);
-    work.accepted(5, -1);
-    await finish(505);
-    await env.advance(100);
-    mvcc.compact(8);
-    work.accepted(8, 5);
-    await finish(808);
-    await env.advance(100);
-    expect(await hashes.ask(5)).toEqual({ hash: 505, compactRevision: -1, hashRevision: 5 });
-    expect(await hashes.ask(8)).toEqual({ hash: 808, compactRevision: 5, hashRevision: 8 });
-    await expect(hashes.ask(6)).rejects.toBe(errors.compacted);
+    expect(await hashes.ask(10)).toEqual({ hash: 1_010, compactRevision: 8, hashRevision: 10 });
+    await expect(hashes.ask(9)).rejects.toBe(errors.compacted);
   });
 
   test("N-5: a compaction during the removal of another one also gets its hash, and nothing is removed meanwhile", async () => {
-    const { work, batchesAt } = compactor();
     put(30);
-    mvcc.compact(37);
-    work.accepted(37, -1);
+    compact(37);
     await finish(3_737);
     await env.advance(5);
     expect(batchesAt).toHaveLength(1);
-    mvcc.compact(40);
-    work.accepted(40, 37);
+    compact(40);
     await env.advance(1_000);
     expect([batchesAt.length, mvcc.pendingCompaction]).toEqual([1, 40]);
     await finish(4_040);
@@ -211,9 +194,7 @@ describe("C-3, N-5: removal", () => {
   });
 
   test("C-1: the hash of a first compaction to 0 is not returned for the current revision", async () => {
-    const { work } = compactor();
-    mvcc.compact(0);
-    work.accepted(0, -1);
+    compact(0);
     await finish(1);
     await env.advance(100);
     const current = hashes.ask(0);
@@ -226,11 +207,10 @@ describe("C-3, N-5: removal", () => {
   });
 
   test("C-3: a large batch takes several turns, each with a limited number of keys", async () => {
-    const { work, batchesAt } = compactor(10, 1_000);
+    open(10, 1_000);
     put(3_000);
     const slice = vi.spyOn(mvcc, "compactSlice");
-    mvcc.compact(mvcc.currentRevision);
-    work.accepted(mvcc.currentRevision, -1);
+    compact(mvcc.currentRevision);
     await finish(1);
     await env.advance(5);
     expect(slice.mock.calls).toEqual([[250], [250], [250], [250]]);
@@ -241,30 +221,22 @@ describe("C-3, N-5: removal", () => {
   });
 
   test("C-3: removes in batches, with a pause after each for reads and writes", async () => {
-    const { work, batchesAt } = compactor();
     put(30);
-    mvcc.compact(37);
-    const accepted = env.now();
-    work.accepted(37, -1);
-    let finished = false;
-    void work.finished().then(() => {
-      finished = true;
-    });
+    compact(37);
+    const finished = track(work.finished());
     await finish(1);
     await env.advance(25);
-    expect(batchesAt.map((at) => at - accepted)).toEqual([0, 10, 20]);
-    expect([finished, mvcc.pendingCompaction]).toEqual([false, 37]);
+    expect(batchesAt).toEqual([0, 10, 20]);
+    expect([finished.state, mvcc.pendingCompaction]).toEqual(["waiting", 37]);
     put(1);
     await env.advance(1_000);
-    expect(batchesAt.map((at) => at - accepted)).toEqual([0, 10, 20, 30]);
-    expect([finished, mvcc.pendingCompaction, mvcc.currentRevision]).toEqual([true, undefined, 42]);
+    expect(batchesAt).toEqual([0, 10, 20, 30]);
+    expect([finished.state, mvcc.pendingCompaction, mvcc.currentRevision]).toEqual([undefined, undefined, 42]);
   });
 
   test("a pin of an older revision delays the removal, one of a newer revision does not", async () => {
-    const { work } = compactor();
     const pin = mvcc.pin(7);
-    mvcc.compact(8);
-    work.accepted(8, -1);
+    compact(8);
     await finish(1);
     await env.advance(1_000);
     expect(mvcc.pendingCompaction).toBe(8);
@@ -275,10 +247,9 @@ describe("C-3, N-5: removal", () => {
   });
 
   test("a stop ends the pause between two batches, and finished() rejects", async () => {
-    const { work, batchesAt } = compactor(3_600_000);
+    open(3_600_000, 10);
     put(30);
-    mvcc.compact(37);
-    work.accepted(37, -1);
+    compact(37);
     const finished = work.finished().catch((error: Error) => error);
     await finish(1);
     await env.advance(5);
@@ -289,9 +260,7 @@ describe("C-3, N-5: removal", () => {
   });
 
   test("a stop cancels a running hash without a failure, and finished() rejects", async () => {
-    const { work, faults } = compactor();
-    mvcc.compact(8);
-    work.accepted(8, -1);
+    compact(8);
     await env.settle();
     const waiting = expect(work.finished()).rejects.toBe(errors.stopped);
     await Promise.all([hashes.stop(), work.stop()]);

@@ -10,6 +10,8 @@ import { checkHeap } from "../../../src/platform/heap-limit.ts";
 import type { Command } from "../../../src/state/command.ts";
 import { MemoryDisk } from "../../../storage/disk/memory-disk.ts";
 import { FakeEnv } from "../../platform/fake-env.ts";
+import { silent } from "../../silent-logger.ts";
+import { memberOf, track } from "../fakes.ts";
 
 const ID = 5n;
 const REMOVED = 100n;
@@ -40,7 +42,7 @@ let note: NospaceNote;
 
 function open(quotaBytes: number | undefined, autoDisarm?: boolean): Quota {
   const warn = (fields: object, message: string): void => void warnings.push(`${message} ${JSON.stringify(fields)}`);
-  const log = { debug: () => undefined, info: () => undefined, warn, error: warn };
+  const log = { ...silent, warn, error: warn };
   const alarm = new NospaceAlarm({
     log,
     memberId: ID,
@@ -56,8 +58,7 @@ function open(quotaBytes: number | undefined, autoDisarm?: boolean): Quota {
       quota.observe();
     },
     autoDisarm,
-    isMember: (id) => id < REMOVED,
-    isRemoved: (id) => id === REMOVED,
+    cluster: { member: (id) => (id < REMOVED ? memberOf(id) : undefined), isRemoved: (id) => id === REMOVED },
   });
   const quota = new Quota({
     env,
@@ -87,13 +88,13 @@ function open(quotaBytes: number | undefined, autoDisarm?: boolean): Quota {
     requestTimeoutMs: TIMEOUT_MS,
     limits: DEFAULT_LIMITS,
   });
-  quota.start();
+  quota.observe();
   return quota;
 }
 
-function resize(bytes: number): void {
+function resize(bytes: number, estimate = bytes): void {
   disk = bytes;
-  known = bytes;
+  known = estimate;
 }
 
 const alarmChanges = (): string[] => asked.filter((each) => /^(raise|disarm)/.test(each));
@@ -109,8 +110,7 @@ beforeEach(async () => {
   caughtUp = async () => undefined;
   onReclaim = () => undefined;
   env = new FakeEnv();
-  disk = 0;
-  known = 0;
+  resize(0);
   pending = 0;
   heap = { state: 0, pending: 0 };
   active = [];
@@ -129,67 +129,61 @@ test("N-11: a request that fits is accepted without a measurement, and pending p
 
 test("N-11: an estimate that is too high refuses nothing: the disk is measured", async () => {
   const quota = open(1_000);
-  known = 5_000;
-  disk = 400;
-  await quota.admit(100);
+  resize(400, 5_000);
+  await quota.waitForRoom(100);
   expect(asked).toEqual(["flush"]);
   expect(quota.hasRoom(100)).toBe(true);
 });
 
 test("N-11: a full store refuses, and raises the alarm for this member once for all requests", async () => {
   const quota = open(1_000);
-  known = 990;
-  disk = 990;
-  const outcomes = await Promise.all([1, 2, 3].map(() => quota.admit(10).catch((error: unknown) => error)));
+  resize(990);
+  const outcomes = await Promise.all([1, 2, 3].map(() => quota.waitForRoom(10).catch((error: unknown) => error)));
   expect(outcomes).toEqual([errors.noSpace, errors.noSpace, errors.noSpace]);
   expect(alarmChanges()).toEqual(["raise 5"]);
   asked = [];
   // The alarm is active when they get their error.
-  expect(active).toEqual([{ memberID: ID, alarm: AlarmType.NOSPACE }]);
+  expect(active).toEqual([of(ID)]);
   // Repeated requests do not measure each time.
-  await expect(quota.admit(10)).rejects.toBe(errors.noSpace);
+  await expect(quota.waitForRoom(10)).rejects.toBe(errors.noSpace);
   expect(asked).toEqual([]);
 });
 
 test("N-11: a cleared alarm is raised again while the store is full, and not when there is room", async () => {
   const quota = open(1_000);
-  known = 1_000;
-  disk = 1_000;
-  await expect(quota.admit(1)).rejects.toBe(errors.noSpace);
+  resize(1_000);
+  await expect(quota.waitForRoom(1)).rejects.toBe(errors.noSpace);
   active = [];
-  await expect(quota.admit(1)).rejects.toBe(errors.noSpace);
+  await expect(quota.waitForRoom(1)).rejects.toBe(errors.noSpace);
   expect(asked.filter((each) => each === "raise 5")).toHaveLength(2);
   active = [];
   disk = 100;
   await env.advance(1_000);
-  await quota.admit(1);
+  await quota.waitForRoom(1);
   expect(active).toEqual([]);
 });
 
 test("N-11: the caller gets NoSpace even if the alarm cannot be raised", async () => {
   const quota = open(1_000);
   failure = errors.deadlineExceeded;
-  known = 1_000;
-  disk = 1_000;
-  await expect(quota.admit(1)).rejects.toBe(errors.noSpace);
+  resize(1_000);
+  await expect(quota.waitForRoom(1)).rejects.toBe(errors.noSpace);
   failure = undefined;
-  await expect(quota.admit(1)).rejects.toBe(errors.noSpace);
+  await expect(quota.waitForRoom(1)).rejects.toBe(errors.noSpace);
   expect(active).toHaveLength(1);
 });
 
 test("N-11: a command that was applied above the limit returns NoSpace; commands of other members raise the alarm, too", async () => {
   const quota = open(1_000);
-  known = 1_200;
-  disk = 900;
+  resize(900, 1_200);
   await quota.applied();
-  known = 1_200;
-  disk = 1_100;
+  resize(1_100, 1_200);
   await expect(quota.applied()).rejects.toBe(errors.noSpace);
   active = [];
   await env.advance(1_000);
   quota.observe();
   await env.settle();
-  expect(active).toEqual([{ memberID: ID, alarm: AlarmType.NOSPACE }]);
+  expect(active).toEqual([of(ID)]);
   asked = [];
   quota.observe();
   await env.settle();
@@ -216,11 +210,11 @@ test("a client waits while its member frees space, and gets a timeout instead of
   const quota = open(1_000);
   resize(1_100);
   history.pendingCompaction = 9;
-  const early = quota.admit(10).catch((error: unknown) => error);
+  const early = quota.waitForRoom(10).catch((error: unknown) => error);
   const applied = quota.applied();
   await env.advance(TIMEOUT_MS);
   expect([await early, await applied]).toEqual([errors.timeout, undefined]);
-  const late = quota.admit(10);
+  const late = quota.waitForRoom(10);
   garbage = 500;
   history.pendingCompaction = undefined;
   await env.advance(quotaCheckMs);
@@ -264,7 +258,7 @@ test("a failed measurement is logged, reaches the client, raises no alarm, and i
   resize(1_100);
   flushFailure = new Error("too many open files");
   const quota = open(1_000);
-  await expect(quota.admit(1)).rejects.toBe(flushFailure);
+  await expect(quota.waitForRoom(1)).rejects.toBe(flushFailure);
   await env.settle();
   expect(warnings).toEqual(['could not check the quota; trying again {"error":"Error: too many open files"}']);
   expect(active).toEqual([]);
@@ -339,9 +333,8 @@ test("memory: writes are refused long before the heap is full, whatever the disk
   expect([quota.hasRoom(1), quota.isWithin, quota.memoryShortage]).toEqual([true, true, undefined]);
   heap.pending = HEAP_BYTES / 8;
   expect(quota.hasRoom(1)).toBe(false);
-  await expect(quota.admit(1)).rejects.toBe(errors.noSpace);
-  expect(active).toEqual([{ memberID: ID, alarm: AlarmType.NOSPACE }]);
-  expect(asked).toContain("raise 5");
+  await expect(quota.waitForRoom(1)).rejects.toBe(errors.noSpace);
+  expect(active).toEqual([of(ID)]);
   expect(asked).not.toContain("flush");
 });
 
@@ -360,7 +353,6 @@ test("memory: the alarm is explained until there is room, and cleared only then"
   expect(quota.memoryShortage).toBeUndefined();
   await env.advance(quotaCheckMs);
   expect(active).toEqual([]);
-  quota.stop();
 });
 
 test("memory: a member that cannot hold the state stops, and names the limit that it needs", () => {
@@ -391,14 +383,11 @@ test("a command that waits for a removal is admitted as soon as there is room fo
   resize(800);
   pending = 195;
   history.pendingCompaction = 9;
-  let isAdmitted = false;
-  void quota.admit(10).then(() => {
-    isAdmitted = true;
-  });
+  const waiting = track(quota.waitForRoom(10));
   await env.advance(10);
   pending = 0;
   await env.advance(100);
-  expect([isAdmitted, active]).toEqual([true, []]);
+  expect([waiting.state, active]).toEqual([undefined, []]);
 });
 
 test("an alarm that is committed after its proposal has timed out is cleared, too", async () => {

@@ -2,48 +2,27 @@ import { createHash } from "node:crypto";
 import { beforeEach, describe, expect, test } from "vitest";
 import { errors } from "../../../src/api/errors.ts";
 import { DEFAULT_LIMITS } from "../../../src/config/limits.ts";
+import { Observer } from "../../../src/platform/observer.ts";
 import { type DatabaseFile, Databases } from "../../../src/replica/snapshots/databases.ts";
-import type { Backend, BackendSnapshot } from "../../../storage/backend.ts";
 import { checkBolt } from "../../../storage/bbolt/check.ts";
 import { openBolt } from "../../../storage/bbolt/reader.ts";
 import { revisionKey } from "../../../storage/schema.ts";
+import { gate } from "../../member/fakes.ts";
+import { FakeEnv } from "../../platform/fake-env.ts";
 import { boltFile, rowsOf } from "../../storage/bolt-files.ts";
-import { createMemoryBackend } from "../../storage/memory-backend.ts";
+import { WatchedStore } from "./watched-store.ts";
 
 const ROWS = 300;
 const NEVER = new AbortController().signal;
 
-let backend: Backend;
+let store: WatchedStore;
 let databases: Databases;
-let opened: number;
-let closed: number;
-/** Called before each read of the store. */
-let onRead: () => void | Promise<void>;
 
 beforeEach(() => {
-  const store = createMemoryBackend();
-  opened = 0;
-  closed = 0;
-  onRead = () => undefined;
-  const counted = (snapshot: BackendSnapshot): BackendSnapshot => {
-    opened++;
-    return {
-      range: async (...args) => {
-        await onRead();
-        return snapshot.range(...args);
-      },
-      close: async () => {
-        closed++;
-        await snapshot.close();
-      },
-    };
-  };
-  backend = Object.assign(Object.create(store) as Backend, {
-    put: store.put.bind(store),
-    snapshot: () => counted(store.snapshot()),
-  });
+  store = new WatchedStore();
+  const { backend } = store;
   for (let i = 0; i < ROWS; i++) backend.put("key", revisionKey(i + 2, 0), Buffer.alloc(1_000, i));
-  databases = new Databases(backend, DEFAULT_LIMITS.openDatabases);
+  databases = new Databases({ env: new FakeEnv(), observer: new Observer(), backend, limits: DEFAULT_LIMITS });
 });
 
 async function readAll(file: DatabaseFile) {
@@ -59,7 +38,7 @@ async function readAll(file: DatabaseFile) {
 describe("N-7: the store as a database file", () => {
   test("pieces of 32768 bytes, each with the number of bytes after it, then the SHA-256, of the store at the time of the call", async () => {
     const file = await databases.open(NEVER);
-    backend.put("key", revisionKey(ROWS + 2, 0), Buffer.from("later"));
+    store.backend.put("key", revisionKey(ROWS + 2, 0), Buffer.from("later"));
     const { pieces, remaining } = await readAll(file);
     await file.close();
     const digest = pieces.at(-1);
@@ -71,7 +50,7 @@ describe("N-7: the store as a database file", () => {
     const bolt = boltFile(data);
     await checkBolt(bolt);
     expect(await rowsOf(await openBolt(bolt), "key")).toHaveLength(ROWS);
-    expect([opened, closed]).toEqual([1, 1]);
+    expect([store.opened, store.closed]).toEqual([1, 1]);
   });
 
   test("the number of open files is limited; a file that is closed early makes room", async () => {
@@ -81,47 +60,43 @@ describe("N-7: the store as a database file", () => {
     await Promise.all([files[0]?.close(), files[0]?.close()]);
     const next = await databases.open(NEVER);
     await Promise.all([next, ...files].map((file) => file.close()));
-    expect(closed).toBe(opened);
+    expect(store.closed).toBe(store.opened);
   });
 
   test("a caller that goes during the first read of the store leaves nothing open", async () => {
     const gone = new AbortController();
-    onRead = () => gone.abort(errors.canceled);
+    store.onRead = () => gone.abort(errors.canceled);
     await expect(databases.open(gone.signal)).rejects.toBe(errors.canceled);
-    expect([opened, closed]).toEqual([1, 1]);
+    expect([store.opened, store.closed]).toEqual([1, 1]);
   });
 
   test("a failed read is reported, and leaves nothing open", async () => {
-    onRead = () => Promise.reject(new Error("the disk"));
+    store.onRead = () => Promise.reject(new Error("the disk"));
     await expect(databases.open(NEVER)).rejects.toThrow("the disk");
-    onRead = () => undefined;
+    store.onRead = () => undefined;
     const file = await databases.open(NEVER);
-    onRead = () => Promise.reject(new Error("the disk"));
+    store.onRead = () => Promise.reject(new Error("the disk"));
     await expect(readAll(file)).rejects.toThrow("the disk");
     await file.close();
-    expect([opened, closed]).toEqual([2, 2]);
+    expect([store.opened, store.closed]).toEqual([2, 2]);
   });
 
   test("a stop closes all files, and further reads fail", async () => {
     const file = await databases.open(NEVER);
     await file.next();
-    let isFirst = true;
-    let release = (): void => undefined;
-    onRead = () =>
-      new Promise<void>((resolve) => {
-        if (isFirst) release = resolve;
-        else resolve();
-        isFirst = false;
-      });
+    const [reading, slowDisk] = [gate(), gate()];
+    store.onRead = () => {
+      reading.open();
+      return slowDisk;
+    };
     const opening = databases.open(NEVER).catch((error: Error) => error);
-    // Waits until the read is in progress.
-    while (isFirst) await new Promise((resolve) => setImmediate(resolve));
+    await reading;
     const stopping = databases.stop();
     await new Promise((resolve) => setImmediate(resolve));
-    expect(closed).toBe(1);
-    release();
+    expect(store.closed).toBe(1);
+    slowDisk.open();
     await stopping;
-    expect([opened, closed]).toEqual([2, 2]);
+    expect([store.opened, store.closed]).toEqual([2, 2]);
     expect(await opening).toBe(errors.stopped);
     await expect(file.next()).rejects.toBe(errors.stopped);
     await expect(databases.open(NEVER)).rejects.toBe(errors.stopped);

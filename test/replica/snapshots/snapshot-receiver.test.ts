@@ -18,7 +18,9 @@ import {
 } from "../../../storage/schema.ts";
 import { openMemoryStore } from "../../../storage/store/memory-store.ts";
 import { confStateJson, memberJson } from "../../../storage/stored-json.ts";
+import { memberOf, snapshotAt } from "../../member/fakes.ts";
 import { FakeEnv } from "../../platform/fake-env.ts";
+import { silent } from "../../silent-logger.ts";
 import { type Row, sourceOf, writtenFile } from "../../storage/bolt-files.ts";
 
 const DIR = "/a/member";
@@ -40,7 +42,7 @@ beforeEach(async () => {
     env: new FakeEnv(),
     observer,
     disk,
-    log: { debug: ignore, info: ignore, warn: ignore, error: ignore },
+    log: silent,
     memberDir: DIR,
     openBackend: (path) => openMemoryStore({ disk, directory: path }),
     commitIndex: () => 10,
@@ -50,12 +52,6 @@ beforeEach(async () => {
     },
   });
 });
-
-function ignore(): void {
-  // The log lines do not matter here.
-}
-
-const member = { id: 1n, name: "a", peerURLs: ["http://a"], clientURLs: [], isLearner: false };
 
 function rowsOf(): Record<Bucket, readonly Row[]> & Record<string, readonly Row[]> {
   const pair = KeyValue.create({ key: "k", value: Buffer.from("v"), createRevision: 2, modRevision: 2, version: 1 });
@@ -67,7 +63,7 @@ function rowsOf(): Record<Bucket, readonly Row[]> & Record<string, readonly Row[
     cluster: [],
     key: [[revisionKey(2, 0), encode(KeyValue, pair)]],
     lease: [],
-    members: [[memberKey(1n), Buffer.from(memberJson(member))]],
+    members: [[memberKey(1n), Buffer.from(memberJson(memberOf(1n)))]],
     members_removed: [],
     meta: [
       [CONF_STATE, Buffer.from(confStateJson(confState))],
@@ -77,23 +73,12 @@ function rowsOf(): Record<Bucket, readonly Row[]> & Record<string, readonly Row[
   };
 }
 
-async function receive(
-  rows: Record<string, readonly Row[]>,
-  change: (file: Buffer) => void = ignore,
-): Promise<unknown> {
+/** Returns the error, if there is one. */
+async function receive(rows: Record<string, readonly Row[]>, change?: (file: Buffer) => void): Promise<unknown> {
   const file = await writtenFile(sourceOf(rows));
-  change(file);
-  const message: SnapshotMessage = {
-    type: "MsgSnap",
-    from: 2n,
-    to: 1n,
-    term: 3,
-    snapshot: { metadata: { index: 20, term: 3, confState }, data: new Uint8Array(0) },
-  };
-  return receiver.receive(message, [file.subarray(0, 5_000), file.subarray(5_000)] as never).then(
-    () => undefined,
-    (error: unknown) => error,
-  );
+  change?.(file);
+  const chunks = [file.subarray(0, 5_000), file.subarray(5_000)];
+  return receiver.receive(snapshotAt(20, 3), chunks as never).catch((error: unknown) => error);
 }
 
 const left = (): string[] => disk.paths().filter((path) => path.startsWith(DIR));
@@ -110,11 +95,11 @@ describe("a received snapshot", () => {
     await receive(rowsOf());
     expect(await receive(rowsOf())).toMatchObject({ status: 503 });
     expect([...observer.receivedSnapshots]).toMatchObject([["2", { running: 0, succeeded: 1, failed: 1 }]]);
-    expect([observer.snapshotSaves.count, observer.snapshotSyncs.count, observer.isBuildingStore]).toEqual([
-      1,
-      1,
-      false,
-    ]);
+    expect(observer).toMatchObject({
+      snapshotSaves: { count: 1 },
+      snapshotSyncs: { count: 1 },
+      isBuildingStore: false,
+    });
   });
 
   test("a snapshot that Raft does not need leaves no files", async () => {

@@ -3,67 +3,42 @@ import { DEFAULT_LIMITS } from "../../../src/config/limits.ts";
 import { Observer } from "../../../src/platform/observer.ts";
 import { SnapshotSender } from "../../../src/replica/snapshots/snapshot-sender.ts";
 import type { Cluster } from "../../../src/state/machine.ts";
-import type { Backend, BackendSnapshot } from "../../../storage/backend.ts";
+import { gate, snapshotAt } from "../../member/fakes.ts";
 import { FakeEnv } from "../../platform/fake-env.ts";
-import { createMemoryBackend } from "../../storage/memory-backend.ts";
+import { silent } from "../../silent-logger.ts";
+import { WatchedStore } from "./watched-store.ts";
 
-const confState = { voters: [1n, 2n], learners: [], votersOutgoing: [], learnersNext: [], autoLeave: false };
-const message = {
-  type: "MsgSnap",
-  from: 1n,
-  to: 2n,
-  term: 3,
-  snapshot: { metadata: { index: 5, term: 3, confState }, data: new Uint8Array(0) },
-} as const;
-
-const ignore = (): void => undefined;
+const message = { ...snapshotAt(5, 3), from: 1n, to: 2n };
 
 let env: FakeEnv;
 let observer: Observer;
 let sender: SnapshotSender;
 let isCorrupt: boolean;
 let sent: number;
-let open: number;
+let store: WatchedStore;
 let reports: { readonly to: bigint; readonly ok: boolean; readonly index: number }[];
 /** The last entry that the receiver is known to have, and the start of the entries in memory. */
 let match: number | undefined;
 let windowStart: number;
-/** Called before each read of the store. */
-let onRead: () => Promise<void>;
 
 beforeEach(() => {
   env = new FakeEnv();
   observer = new Observer();
   isCorrupt = false;
   sent = 0;
-  open = 0;
+  store = new WatchedStore();
   reports = [];
   match = undefined;
   windowStart = 5;
-  onRead = async () => undefined;
-  const store = createMemoryBackend();
-  const backend = Object.assign(Object.create(store) as Backend, {
-    snapshot(): BackendSnapshot {
-      const rows = store.snapshot();
-      open++;
-      return {
-        range: (...args) => onRead().then(() => rows.range(...args)),
-        close: async () => {
-          open--;
-          await rows.close();
-        },
-      };
-    },
-  });
   sender = new SnapshotSender({
     env,
     observer,
-    log: { debug: ignore, info: ignore, warn: ignore, error: ignore },
-    backend,
-    state: {
+    log: silent,
+    backend: store.backend,
+    machine: {
       appliedIndex: 7,
       appliedTerm: 3,
-      confState,
+      confState: message.snapshot.metadata.confState,
       cluster: { members: () => [], removed: () => [] } as unknown as Cluster,
     },
     transport: {
@@ -83,20 +58,19 @@ beforeEach(() => {
 test("sends the current state, and reports its position to Raft", async () => {
   sender.send(message);
   await env.settle();
-  expect([sent, open, reports]).toEqual([1, 0, [{ to: 2n, ok: true, index: 7 }]]);
+  expect([sent, store.opened - store.closed, reports]).toEqual([1, 0, [{ to: 2n, ok: true, index: 7 }]]);
   expect([...observer.sentSnapshots]).toMatchObject([["2", { running: 0, succeeded: 1, failed: 0 }]]);
 });
 
 test("does not send a store that is found to be corrupt while its files are read", async () => {
-  let finish = (): void => undefined;
-  const slowDisk = new Promise<void>((resolve) => (finish = resolve));
-  onRead = () => slowDisk;
+  const slowDisk = gate();
+  store.onRead = () => slowDisk;
   sender.send(message);
   await env.settle();
   isCorrupt = true;
-  finish();
+  slowDisk.open();
   await env.settle();
-  expect([sent, open, reports]).toEqual([0, 0, []]);
+  expect([sent, store.opened - store.closed, reports]).toEqual([0, 0, []]);
   expect([...observer.sentSnapshots]).toMatchObject([["2", { running: 0, succeeded: 0, failed: 1 }]]);
   await env.advance(DEFAULT_LIMITS.snapshotRetryMs);
   expect(reports).toEqual([{ to: 2n, ok: false, index: 0 }]);

@@ -39,10 +39,8 @@ export const membershipMutants: readonly Mutant[] = [
   {
     name: "learner-taken-for-a-voter",
     file: "raft/state.ts",
-    from: `export function isVoter(raft: Raft, id: NodeId): boolean {
-  return raft.voters.includes(id);`,
-    to: `export function isVoter(raft: Raft, id: NodeId): boolean {
-  return isMember(raft, id);`,
+    from: `return raft.voters.includes(id);`,
+    to: `return isMember(raft, id);`,
     why: "A learner without a leader campaigns, and the voters elect it.",
     seenBy: ["leader-per-term", "liveness"],
   },
@@ -81,11 +79,8 @@ export const membershipMutants: readonly Mutant[] = [
   {
     name: "removed-member-stays",
     file: "src/member/cluster/departure.ts",
-    from: `    if (this.#isLeaving) return;
-    this.#isLeaving = true;`,
-    to: `    if (this.#isLeaving) return;
-    this.#isLeaving = true;
-    if (because === "applied") return;`,
+    from: `this.#isLeaving = true;`,
+    to: `this.#isLeaving = true;\nif (because === "applied") return;`,
     why: "A member that has applied its own removal ignores later notifications of it, and never ends.",
     seenBy: ["liveness"],
   },

@@ -122,10 +122,8 @@ export const serverMutants: readonly Mutant[] = [
   {
     name: "keep-alive-by-a-deposed-leader",
     file: "src/member/leases/lease-clock.ts",
-    from: `    const confirmed = this.#deps.confirmLeadership();
-    if (this.#group`,
-    to: `    const confirmed = Promise.resolve();
-    if (this.#group`,
+    from: `const confirmed = this.#deps.confirmLeadership();`,
+    to: `const confirmed = Promise.resolve();`,
     why: "A paused leader acknowledges a renewal that its successor does not know.",
     seenBy: ["leases"],
     // A leader that is paused and cut off does not learn of its successor when it resumes.
@@ -134,8 +132,8 @@ export const serverMutants: readonly Mutant[] = [
   {
     name: "renewal-beside-a-checkpoint",
     file: "src/member/leases/lease-clock.ts",
-    from: `else if (lease.remainingSeconds > 0 || deadline.checkpoint > 0) {`,
-    to: `else if (lease.remainingSeconds > 0) {`,
+    from: `else if (lease.remainingSeconds > 0 || deadline.checkpoint > 0)`,
+    to: `else if (lease.remainingSeconds > 0)`,
     why:
       "A renewal is acknowledged while the remaining time from before it is on its way into the log. The next leader " +
       "counts only that.",
@@ -153,27 +151,24 @@ export const serverMutants: readonly Mutant[] = [
   {
     name: "due-lease-renewed",
     file: "src/member/leases/lease-clock.ts",
-    from: `    else if (hasExpired(deadline, env.now())) this`,
-    to: `    else if (hasExpired(deadline, env.now()) && deadline.retryAt === 0) this`,
+    from: `    else if (hasExpired(deadline, env.now())) return`,
+    to: `    else if (hasExpired(deadline, env.now()) && deadline.retryAt === 0) return`,
     why: "A renewal is acknowledged while the revoke of the lease is in the log.",
     seenBy: ["leases"],
   },
   {
     name: "expiry-scan-stuck",
     file: "src/member/leases/lease-clock.ts",
-    from: `    } finally {
-      this.#scanning = false;`,
-    to: `    } finally {
-      this.#scanning = this.#deadlines === undefined;`,
+    from: `this.#scanning = false;`,
+    to: `this.#scanning = this.#deadlines === undefined;`,
     why: "A scan that is interrupted by a lost leadership is the last one of this member.",
     seenBy: ["leases"],
   },
   {
     name: "trouble-answered-as-lease-gone",
     file: "src/member/leases/lease-requests.ts",
-    from: `        if (answer.status === 404) return 0;
-        if (answer.status !== 200) throw errors.notLeader;`,
-    to: `        if (answer.status !== 200) return 0;`,
+    from: `if (answer.status === 404) return 0;`,
+    to: `if (answer.status !== 200) return 0;`,
     why: "A client of a follower gets the response that its lease is gone, although only the leader has changed.",
     seenBy: ["leases"],
   },
@@ -190,10 +185,8 @@ export const serverMutants: readonly Mutant[] = [
   {
     name: "status-takes-committed-for-applied",
     file: "src/member/status.ts",
-    from: `raftAppliedIndex: machine.appliedIndex,
-    dbSize`,
-    to: `raftAppliedIndex: commit,
-    dbSize`,
+    from: `raftAppliedIndex: machine.appliedIndex,`,
+    to: `raftAppliedIndex: commit,`,
     why: "Clients use this index to wait until a member has caught up. They would read outdated data.",
     seenBy: ["status"],
   },
@@ -208,9 +201,8 @@ export const serverMutants: readonly Mutant[] = [
   {
     name: "revoke-wakes-nobody",
     file: "src/member/leases/lease-clock.ts",
-    from: `          this.#wake(fact.id);
-          break;`,
-    to: `          break;`,
+    from: `this.#wake(fact.id);`,
+    to: "",
     why: "A keep-alive that waits for the revoke of an expired lease gets no response (L-4).",
     seenBy: ["progress"],
   },

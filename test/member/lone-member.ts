@@ -1,0 +1,59 @@
+import { type Config, parseConfig } from "../../src/config/config.ts";
+import { bootstrap } from "../../src/datadir/bootstrap.ts";
+import type { MemberData } from "../../src/datadir/member-data.ts";
+import { type Member, type MemberDeps, startMember } from "../../src/member/member.ts";
+import type { PeerTransport } from "../../src/peer/transport.ts";
+import { Observer } from "../../src/platform/observer.ts";
+import type { StateMachine } from "../../src/state/machine.ts";
+import { silent } from "../silent-logger.ts";
+import { fakePasswords } from "./auth/fake-passwords.ts";
+
+const noPeer = (): Promise<never> => Promise.reject(new Error("the cluster has no other member"));
+const transport: PeerTransport = {
+  send: () => undefined,
+  sendSnapshot: noPeer,
+  setPeers: () => undefined,
+  activeSince: () => undefined,
+  roundTripMs: () => undefined,
+  traffic: () => undefined,
+  request: noPeer,
+  close: async () => undefined,
+};
+
+export function configOf(...flags: string[]): Config {
+  const parsed = parseConfig(flags, {}, () => "");
+  if (parsed.kind !== "run") throw new Error(`parsed as ${parsed.kind}`);
+  return parsed.config;
+}
+
+/** Starts the only member of a cluster from its disk. `faults` receives each reason for which it wants to end. */
+export async function startAlone(
+  config: Config,
+  host: Pick<MemberDeps, "env" | "disk" | "openBackend"> & Partial<MemberDeps>,
+  faults: unknown[],
+  change = (data: MemberData) => data,
+): Promise<Member> {
+  const data = await bootstrap(config, { ...host, log: silent, askPeer: noPeer, resolveHost: async (name) => name });
+  return await startMember(config, change(data), {
+    log: silent,
+    passwords: fakePasswords,
+    observer: new Observer(),
+    createTransport: async () => transport,
+    onFatal: (error) => faults.push(error),
+    onRemoved: () => faults.push("removed"),
+    onReplaced: () => faults.push("replaced"),
+    ...host,
+  });
+}
+
+/** A `change` for startAlone that replaces some properties of the state machine. */
+export function overriding(overridesOf: (machine: StateMachine) => Partial<StateMachine>) {
+  return (data: MemberData): MemberData => {
+    const overrides = overridesOf(data.machine);
+    const get = (target: StateMachine, name: string): unknown => {
+      const value: unknown = Reflect.get(name in overrides ? overrides : target, name);
+      return typeof value === "function" ? value.bind(target) : value;
+    };
+    return { ...data, machine: new Proxy(data.machine, { get }) };
+  };
+}
