@@ -2,17 +2,14 @@ import { win32 } from "node:path";
 import { ETCD_RELEASES } from "../api/versions.ts";
 import { isSamePlace, isSecureUrl } from "../platform/address.ts";
 import { defaultRouteAddress } from "../platform/default-route.ts";
-import type { LogSettings } from "../platform/log-outputs.ts";
 import { canSharePorts } from "../platform/shared-ports.ts";
-import type { TlsConfig } from "../platform/tls/tls-config.ts";
 import { requireAdvertisedClientUrls, withAdvertisedHost } from "./advertised.ts";
-import { type AuthTokenConfig, parseAuthToken } from "./auth-token.ts";
+import { parseAuthToken } from "./auth-token.ts";
 import { readConfigFile } from "./config-file.ts";
-import { type Discovery, discoveryConfig } from "./discovery.ts";
+import { discoveryConfig } from "./discovery.ts";
 import { parseFeatureGates } from "./feature-gates.ts";
 import { FlagReader } from "./flag-reader.ts";
 import {
-  type AutoCompactionConfig,
   ConfigError,
   checkListenUrl,
   FlagValueError,
@@ -22,7 +19,7 @@ import {
   parseInitialCluster,
   parseOrigins,
 } from "./flag-values.ts";
-import { DEFAULT_LIMITS, type Limits } from "./limits.ts";
+import { DEFAULT_LIMITS } from "./limits.ts";
 import { logSettings } from "./logging.ts";
 import { checkOtherFlags } from "./other-values.ts";
 import { ownAddressOf } from "./own-address.ts";
@@ -32,117 +29,8 @@ import { clientTlsConfig, peerTlsConfig } from "./tls.ts";
 import { tlsProtocols } from "./tls-protocols.ts";
 import { usage } from "./usage.ts";
 
-/** The settings of a member. Frozen. Durations are in milliseconds and sizes in bytes. */
-export interface Config extends AddressConfig, AuthConfig, ClusterConfig, TimingConfig, QuotaConfig {
-  readonly dataDir: string;
-  readonly walDir: string;
-  readonly initialElectionTickAdvance: boolean;
-  readonly preVote: boolean;
-  readonly strictReconfigCheck: boolean;
-  readonly maxLearners: number;
-  readonly maxTxnOps: number;
-  readonly maxRequestBytes: number;
-  readonly maxConcurrentStreams: number;
-  /** Applied entries that stay in memory for slow followers. */
-  readonly windowEntries: number;
-  /** Files of the log that are kept for members that were away. 0 keeps all. */
-  readonly keepSegments: number;
-  readonly walSegmentBytes: number;
-  readonly compactionBatchKeys: number;
-  readonly compactionPauseMs: number;
-  readonly progressNotifyMs: number;
-  readonly keepaliveMinTimeMs: number;
-  /** If this or `keepaliveTimeoutMs` is 0, clients are not pinged. */
-  readonly keepaliveIntervalMs: number;
-  readonly keepaliveTimeoutMs: number;
-  /** A request whose entry takes longer to apply is logged. */
-  readonly slowApplyMs: number;
-  /** A unary request that takes longer is logged. */
-  readonly slowRequestMs: number;
-  readonly backendFlushMs: number;
-  /** Writes are not synced. A crash of the machine can lose data. */
-  readonly unsafeNoFsync: boolean;
-  /** The member compares its data with the other members before it serves clients. */
-  readonly initialCorruptCheck: boolean;
-  /** Whether a leader stores the remaining time of leases for the next one. */
-  readonly leaseCheckpoints: boolean;
-  /** Connections to other members come from this IP address. */
-  readonly ownAddress: string | undefined;
-  readonly isGatewayEnabled: boolean;
-  /** In both lists, "*" allows all. */
-  readonly allowedHosts: readonly string[];
-  readonly allowedOrigins: readonly string[];
-  readonly hasExtensiveMetrics: boolean;
-  readonly hasProfiles: boolean;
-  /**
-   * Which NOSPACE alarms the member clears. Undefined: one that it has raised itself, and those of removed members. True:
-   * also those that an operator has raised for it or for an unknown id. False: none, as etcd.
-   */
-  readonly autoDisarmNospace: boolean | undefined;
-  readonly autoCompaction: AutoCompactionConfig;
-  /** 0 turns the check off. */
-  readonly corruptCheckMs: number;
-  /** 0 turns the check off. */
-  readonly compactHashCheckMs: number;
-  readonly log: LogSettings;
-  /** The value of each flag, for the log. */
-  readonly settings: Readonly<Record<string, unknown>>;
-  readonly limits: Limits;
-  /** Logged when the member starts. */
-  readonly warnings: readonly string[];
-}
-
-interface AddressConfig {
-  readonly listenPeerUrls: readonly string[];
-  readonly listenClientUrls: readonly string[];
-  /** If not empty, plain HTTP is served here, and the other client URLs serve only gRPC. */
-  readonly listenClientHttpUrls: readonly string[];
-  /** Further addresses for metrics and health checks. */
-  readonly listenMetricsUrls: readonly string[];
-  /** Other processes may listen on the ports of this member. */
-  readonly sharesPorts: boolean;
-  /** Undefined if no client URL uses TLS. */
-  readonly clientTls: TlsConfig | undefined;
-  readonly peerTls: TlsConfig;
-  readonly advertisePeerUrls: readonly string[];
-  readonly advertiseClientUrls: readonly string[];
-}
-
-interface AuthConfig {
-  readonly authToken: AuthTokenConfig;
-  readonly authTokenTtlMs: number;
-  readonly bcryptCost: number;
-  /** Whether the common name of a client certificate is a user name. */
-  readonly areCertificatesUsers: boolean;
-}
-
-interface ClusterConfig {
-  readonly name: string;
-  /** Only this member if `discovery` tells where to find the others. */
-  readonly initialCluster: readonly PeerSpec[];
-  readonly discovery: Discovery | undefined;
-  readonly initialClusterState: "new" | "existing";
-  readonly initialClusterToken: string;
-  readonly forceNewCluster: boolean;
-  /** Whether the member may continue with the data of an etcd. */
-  readonly adoptEtcd: boolean;
-  /** Whether the member replaces damaged or lost data by that of another member. */
-  readonly heal: boolean;
-  /** The lowest version of etcd that this member reports, as X.Y. Undefined: that of the cluster. */
-  readonly etcdVersion: string | undefined;
-}
-
-interface TimingConfig {
-  readonly heartbeatMs: number;
-  readonly electionMs: number;
-}
-
-interface QuotaConfig {
-  /** Undefined if there is no limit. */
-  readonly quotaBytes: number | undefined;
-  /** The quota in responses to Status. Negative if there is no limit, as in etcd. */
-  readonly reportedQuotaBytes: number;
-}
+/** The settings of a member. Frozen. Durations are in milliseconds and sizes in bytes. `build` explains the fields. */
+export type Config = ReturnType<typeof build>;
 
 /** The costs that bcrypt allows. */
 const MIN_BCRYPT_COST = 4;
@@ -197,7 +85,7 @@ function readSettings(
   return readConfigFile(configFile, readFile, warnings);
 }
 
-function build(settings: Settings, warnings: string[]): Config {
+function build(settings: Settings, warnings: string[]) {
   checkOtherFlags(settings, warnings);
   const flags = new FlagReader(settings);
   if (flags.bool("unsafe-no-fsync")) {
@@ -214,6 +102,7 @@ function build(settings: Settings, warnings: string[]): Config {
     ...timingConfig(flags),
     ...quotaConfig(flags, warnings),
     log: logSettings(flags),
+    /** The value of each flag, for the log. */
     settings: flags.effective(),
     dataDir,
     walDir: directoryOf(flags.text("wal-dir")) || `${dataDir}/member/wal`,
@@ -224,34 +113,51 @@ function build(settings: Settings, warnings: string[]): Config {
     maxTxnOps: flags.int("max-txn-ops", 1, 1_000_000),
     maxRequestBytes: flags.int("max-request-bytes", 1, 256 << 20),
     maxConcurrentStreams: flags.int("max-concurrent-streams", 1, 4_294_967_295),
+    /** Applied entries that stay in memory for slow followers. */
     windowEntries: flags.int("snapshot-catchup-entries", 1, 10_000_000),
+    /** Files of the log that are kept for members that were away. 0 keeps all. */
     keepSegments: flags.int("max-wals", 0, 1_000_000),
     walSegmentBytes: flags.int("wal-segment-bytes", 4_096, 1 << 30),
     compactionBatchKeys: flags.int("compaction-batch-limit", 1, 1_000_000),
     compactionPauseMs: flags.ms("compaction-sleep-interval"),
     progressNotifyMs: Math.max(100, flags.ms("watch-progress-notify-interval")),
     keepaliveMinTimeMs: flags.ms("grpc-keepalive-min-time"),
+    /** If this or `keepaliveTimeoutMs` is 0, clients are not pinged. */
     keepaliveIntervalMs: flags.ms("grpc-keepalive-interval"),
     keepaliveTimeoutMs: flags.ms("grpc-keepalive-timeout"),
+    /** A request whose entry takes longer to apply is logged. */
     slowApplyMs: flags.ms("warning-apply-duration"),
+    /** A unary request that takes longer is logged. */
     slowRequestMs: flags.ms("warning-unary-request-duration"),
+    /** Writes are not synced. A crash of the machine can lose data. */
     unsafeNoFsync: flags.bool("unsafe-no-fsync"),
+    /** The member compares its data with the other members before it serves clients. */
     initialCorruptCheck: gates.get("InitialCorruptCheck") === true,
+    /** Whether a leader stores the remaining time of leases for the next one. */
     leaseCheckpoints: gates.get("LeaseCheckpoint") === true,
+    /** Connections to other members come from this IP address. */
     ownAddress: gates.get("SetMemberLocalAddr") ? ownAddressOf(addresses.advertisePeerUrls, warnings) : undefined,
     backendFlushMs: Math.max(1, flags.ms("backend-batch-interval")),
     isGatewayEnabled: flags.bool("enable-grpc-gateway"),
+    /** In both lists, "*" allows all. */
     allowedHosts: flags.list("host-whitelist"),
     allowedOrigins: parseOrigins(flags.text("cors")),
     hasProfiles: flags.bool("enable-pprof"),
     hasExtensiveMetrics: isExtensive(flags.text("metrics"), warnings),
+    /**
+     * Which NOSPACE alarms the member clears. Undefined: one that it has raised itself, and those of removed members. True:
+     * also those that an operator has raised for it or for an unknown id. False: none, as etcd.
+     */
     autoDisarmNospace: flags.isSet("auto-disarm-nospace") ? flags.bool("auto-disarm-nospace") : undefined,
     autoCompaction: parseAutoCompaction(flags.text("auto-compaction-mode"), flags.text("auto-compaction-retention")),
+    /** 0 turns the check off. */
     corruptCheckMs: flags.ms("corrupt-check-time"),
+    /** 0 turns the check off. */
     compactHashCheckMs: gates.get("CompactHashCheck") === false ? 0 : flags.ms("compact-hash-check-time"),
     limits: DEFAULT_LIMITS,
-    warnings,
-  } satisfies Config);
+    /** Logged when the member starts. */
+    warnings: warnings as readonly string[],
+  });
 }
 
 /** As in etcd, every other value means 'basic'. */
@@ -262,7 +168,7 @@ function isExtensive(metrics: string, warnings: string[]): boolean {
   return metrics === "extensive";
 }
 
-function addressConfig(flags: FlagReader, dataDir: string, warnings: string[]): AddressConfig {
+function addressConfig(flags: FlagReader, dataDir: string, warnings: string[]) {
   const listenPeerUrls = flags.urls("listen-peer-urls");
   const listenClientUrls = flags.urls("listen-client-urls");
   const isSplit = flags.text("listen-client-http-urls") !== "";
@@ -281,14 +187,18 @@ function addressConfig(flags: FlagReader, dataDir: string, warnings: string[]): 
   return {
     listenPeerUrls,
     listenClientUrls,
+    /** If not empty, plain HTTP is served here, and the other client URLs serve only gRPC. */
     listenClientHttpUrls,
+    /** Further addresses for metrics and health checks. */
     listenMetricsUrls,
+    /** Other processes may listen on the ports of this member. */
     sharesPorts: sharesPorts(flags),
+    /** Undefined if no client URL uses TLS. */
     clientTls: clientTlsConfig(source, [...listenClientUrls, ...listenClientHttpUrls, ...listenMetricsUrls]),
     peerTls: peerTlsConfig(source, listenPeerUrls),
     advertisePeerUrls: flags.urls("initial-advertise-peer-urls"),
     // Sorted as in etcd, because scripts use the first one of a member.
-    advertiseClientUrls: [...flags.urls("advertise-client-urls")].sort(),
+    advertiseClientUrls: [...flags.urls("advertise-client-urls")].sort() as readonly string[],
   };
 }
 
@@ -305,7 +215,7 @@ function sharesPorts(flags: FlagReader): boolean {
   );
 }
 
-function metricsUrls(flags: FlagReader, others: readonly string[]): string[] {
+function metricsUrls(flags: FlagReader, others: readonly string[]): readonly string[] {
   const urls = flags.text("listen-metrics-urls") === "" ? [] : flags.urls("listen-metrics-urls");
   for (const url of urls) {
     checkListenUrl("listen-metrics-urls", url);
@@ -321,7 +231,7 @@ function metricsUrls(flags: FlagReader, others: readonly string[]): string[] {
   return urls;
 }
 
-function authConfig(flags: FlagReader, warnings: string[]): AuthConfig {
+function authConfig(flags: FlagReader, warnings: string[]) {
   let bcryptCost = flags.int("bcrypt-cost", 0, 1_000);
   if (bcryptCost < MIN_BCRYPT_COST || bcryptCost > MAX_BCRYPT_COST) {
     warnings.push(`--bcrypt-cost ${bcryptCost} is not from ${MIN_BCRYPT_COST} to ${MAX_BCRYPT_COST}: using 10`);
@@ -332,28 +242,34 @@ function authConfig(flags: FlagReader, warnings: string[]): AuthConfig {
     // Like etcd, treat 0 as the default.
     authTokenTtlMs: (flags.int("auth-token-ttl", 0, 1_000_000_000) || 300) * 1_000,
     bcryptCost,
+    /** Whether the common name of a client certificate is a user name. */
     areCertificatesUsers: flags.bool("client-cert-auth"),
   };
 }
 
-function clusterConfig(flags: FlagReader, advertisePeerUrls: readonly string[]): ClusterConfig {
+function clusterConfig(flags: FlagReader, advertisePeerUrls: readonly string[]) {
   const name = flags.text("name");
   const state = flags.text("initial-cluster-state");
   if (state !== "new" && state !== "existing") {
     throw new FlagValueError("initial-cluster-state", state, "neither new nor existing");
   }
   const discovery = discoveryConfig(flags);
+  const initialCluster: readonly PeerSpec[] = flags.isSet("initial-cluster")
+    ? parseInitialCluster(flags.text("initial-cluster"))
+    : [{ name, urls: [...advertisePeerUrls].sort() }];
   return {
     name,
     discovery,
-    initialCluster: flags.isSet("initial-cluster")
-      ? parseInitialCluster(flags.text("initial-cluster"))
-      : [{ name, urls: [...advertisePeerUrls].sort() }],
-    initialClusterState: state,
+    /** Only this member if `discovery` tells where to find the others. */
+    initialCluster,
+    initialClusterState: state as "new" | "existing",
     initialClusterToken: discovery?.kind === "registry" ? discovery.token : flags.text("initial-cluster-token"),
     forceNewCluster: flags.bool("force-new-cluster"),
+    /** Whether the member may continue with the data of an etcd. */
     adoptEtcd: flags.bool("adopt-etcd"),
+    /** Whether the member replaces damaged or lost data by that of another member. */
     heal: flags.bool("heal"),
+    /** The lowest version of etcd that this member reports, as X.Y. Undefined: that of the cluster. */
     etcdVersion: etcdVersion(flags.text("etcd-version")),
   };
 }
@@ -363,7 +279,7 @@ function etcdVersion(value: string): string | undefined {
   throw new FlagValueError("etcd-version", value, `must be one of ${[...ETCD_RELEASES.keys()].join(", ")}`);
 }
 
-function timingConfig(flags: FlagReader): TimingConfig {
+function timingConfig(flags: FlagReader) {
   const heartbeatMs = flags.int("heartbeat-interval", 1, 50_000);
   const electionMs = flags.int("election-timeout", 1, 50_000);
   if (5 * heartbeatMs > electionMs) {
@@ -374,13 +290,18 @@ function timingConfig(flags: FlagReader): TimingConfig {
   return { heartbeatMs, electionMs };
 }
 
-function quotaConfig(flags: FlagReader, warnings: string[]): QuotaConfig {
+function quotaConfig(flags: FlagReader, warnings: string[]) {
   const given = flags.int("quota-backend-bytes", -Number.MAX_SAFE_INTEGER, Number.MAX_SAFE_INTEGER);
   const bytes = given || DEFAULT_QUOTA_BYTES;
   if (bytes > MAX_ADVISED_QUOTA_BYTES) {
     warnings.push(`--quota-backend-bytes ${bytes} is above ${MAX_ADVISED_QUOTA_BYTES}, the largest that is advised`);
   }
-  return { quotaBytes: bytes < 0 ? undefined : bytes, reportedQuotaBytes: bytes };
+  return {
+    /** Undefined if there is no limit. */
+    quotaBytes: bytes < 0 ? undefined : bytes,
+    /** The quota in responses to Status. Negative if there is no limit, as in etcd. */
+    reportedQuotaBytes: bytes,
+  };
 }
 
 /**

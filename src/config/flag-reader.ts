@@ -31,14 +31,14 @@ export class FlagReader {
   }
 
   /** The values between commas. */
-  list(name: string): string[] {
+  list(name: string): readonly string[] {
     return this.text(name)
       .split(",")
       .map((item) => item.trim())
       .filter((item) => item !== "");
   }
 
-  urls(name: string): string[] {
+  urls(name: string): readonly string[] {
     return parseUrls(name, this.text(name));
   }
 

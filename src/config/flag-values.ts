@@ -46,25 +46,21 @@ export class FlagValueError extends ConfigError {
   }
 }
 
-function invalid(flag: Pick<Flag, "name">, value: string, why: string): ConfigError {
-  return new FlagValueError(flag.name, value, why);
-}
-
 export function parseInteger(flag: Pick<Flag, "name">, value: string, min: number, max: number): number {
   const form = min < 0 ? /^-?\d+$/ : /^\d+$/;
   const number = form.test(value) ? Number(value) : Number.NaN;
-  if (Number.isNaN(number)) throw invalid(flag, value, "not a whole number");
+  if (Number.isNaN(number)) throw new FlagValueError(flag.name, value, "not a whole number");
   if (number < min || number > max) throw new ConfigError(`--${flag.name} must be from ${min} to ${max}, not ${value}`);
   return number;
 }
 
 export function parseBool(flag: Pick<Flag, "name">, value: string): boolean {
   const parsed = boolOf(value);
-  if (parsed === undefined) throw invalid(flag, value, "not true or false");
+  if (parsed === undefined) throw new FlagValueError(flag.name, value, "not true or false");
   return parsed;
 }
 
-/** Takes what Go's strconv.ParseBool takes. Undefined: `text` is neither true nor false. */
+/** Accepts the spellings of Go's strconv.ParseBool. Returns undefined for other text. */
 export function boolOf(text: string): boolean | undefined {
   if (["1", "t", "T", "true", "TRUE", "True"].includes(text)) return true;
   if (["0", "f", "F", "false", "FALSE", "False"].includes(text)) return false;
@@ -78,13 +74,12 @@ export function parseDurationMs(flag: Pick<Flag, "name">, value: string): number
   if (value === "0") return 0;
   let total = 0;
   let rest = value;
-  while (rest !== "") {
+  do {
     const match = /^(\d+(?:\.\d+)?)(ns|us|µs|ms|s|m|h)/.exec(rest);
-    if (match === null) throw invalid(flag, value, "not a duration such as 100ms, 5s or 1h30m");
+    if (match === null) throw new FlagValueError(flag.name, value, "not a duration such as 100ms, 5s or 1h30m");
     total += Number(match[1]) * (UNIT_MS[match[2] as string] as number);
     rest = rest.slice(match[0].length);
-  }
-  if (value === "") throw invalid(flag, value, "not a duration such as 100ms, 5s or 1h30m");
+  } while (rest !== "");
   return total;
 }
 
@@ -120,7 +115,7 @@ export function parseUrls(flag: string, value: string): string[] {
 }
 
 /** Parses --cors. A browser leaves out the default port, so an origin may have none. */
-export function parseOrigins(value: string): string[] {
+export function parseOrigins(value: string): readonly string[] {
   if (value === "*") return ["*"];
   const list = value.split(",").map((origin) => origin.trim());
   for (const origin of list) {
@@ -170,7 +165,7 @@ export function parseInitialCluster(value: string): PeerSpec[] {
   return [...urls].map(([name, list]) => ({ name, urls: list.sort() }));
 }
 
-function splitOnce(text: string, separator: string): [string, string | undefined] {
+export function splitOnce(text: string, separator: string): [string, string | undefined] {
   const at = text.indexOf(separator);
   return at < 0 ? [text, undefined] : [text.slice(0, at), text.slice(at + separator.length)];
 }

@@ -1,6 +1,5 @@
 /** All flags that a member accepts, by all their names. */
 import { type FlagKind, flagsByName } from "./flags.ts";
-import type { FlagArity } from "./go-flags.ts";
 import { flagsOfGates, renamedFlags } from "./old-flags.ts";
 import { otherFlagsByName } from "./other-flags.ts";
 
@@ -16,11 +15,4 @@ export function kindOf(name: string): FlagKind | "anything" | undefined {
   if (name === "version" || flagsOfGates.has(name)) return "bool";
   const current = renamedFlags.get(name) ?? name;
   return (flagsByName.get(current) ?? otherFlagsByName.get(current))?.kind;
-}
-
-/** Returns undefined for an unknown flag. */
-export function arityOf(name: string): FlagArity | undefined {
-  const kind = kindOf(name);
-  if (kind === undefined) return undefined;
-  return kind === "bool" || kind === "anything" ? "bool" : "value";
 }

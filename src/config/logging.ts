@@ -48,7 +48,7 @@ function checkOutputs(outputs: readonly string[]): void {
   }
 }
 
-/** Takes the JSON that configures the rotation of etcd's logs. */
+/** Parses the JSON that configures the rotation of etcd's logs. */
 function logRotation(flags: FlagReader, outputs: readonly string[]): LogRotation {
   const files = outputs.filter((output) => !STANDARD_OUTPUTS.includes(output) && output !== JOURNAL);
   if (files.length !== 1) {
@@ -64,7 +64,7 @@ function logRotation(flags: FlagReader, outputs: readonly string[]): LogRotation
   };
 }
 
-/** Returns the settings by their names in lower case, because etcd takes them in any case. */
+/** Returns the settings by their names in lower case, because etcd accepts them in any case. */
 function parseRotation(text: string): ReadonlyMap<string, unknown> {
   let parsed: unknown;
   try {

@@ -17,20 +17,17 @@ export interface OtherFlag {
   readonly reason: string;
 }
 
-const ignored = (name: string, kind: OtherFlag["kind"], fallback: string, reason: string): OtherFlag => ({
-  name,
-  kind,
-  fallback,
-  treatment: "ignored",
-  reason,
-});
-const refused = (name: string, kind: OtherFlag["kind"], fallback: string, reason: string): OtherFlag => ({
-  name,
-  kind,
-  fallback,
-  treatment: "refused",
-  reason,
-});
+const flagWith =
+  (treatment: OtherFlag["treatment"]) =>
+  (name: string, kind: OtherFlag["kind"], fallback: string, reason: string): OtherFlag => ({
+    name,
+    kind,
+    fallback,
+    treatment,
+    reason,
+  });
+const ignored = flagWith("ignored");
+const refused = flagWith("refused");
 
 const NO_BBOLT = "the state store is not bbolt";
 const NO_SNAPSHOT_FILES = "the state is flushed continuously, not in snapshots";

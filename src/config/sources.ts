@@ -1,7 +1,6 @@
 /** Collects the settings of the command line and the environment. */
-import { boolOf, ConfigError } from "./flag-values.ts";
-import { FlagSyntaxError, type FlagWords, parseFlagWords } from "./go-flags.ts";
-import { arityOf, kindOf, knownNames } from "./known-flags.ts";
+import { boolOf, ConfigError, splitOnce } from "./flag-values.ts";
+import { kindOf, knownNames } from "./known-flags.ts";
 import type { Setting, Settings } from "./settings.ts";
 import { usage } from "./usage.ts";
 
@@ -15,26 +14,49 @@ function variableOf(flag: string): string {
   return `ETCD_${flag.toUpperCase().replaceAll("-", "_")}`;
 }
 
-/** Throws ConfigError. */
+/**
+ * Parses by the rules of Go's flag package, which etcd uses. A boolean flag takes a value only after "=". The last value
+ * of a flag counts. `-h` and `--help` end the parsing, and set "help". Throws ConfigError.
+ */
 export function readCommandLine(argv: readonly string[]): Settings {
-  let words: FlagWords;
-  try {
-    words = parseFlagWords(argv, arityOf);
-  } catch (error) {
-    if (!(error instanceof FlagSyntaxError)) throw error;
-    throw new ConfigError(`${error.message}\n\n${usage()}`, 2);
+  const given = new Map<string, Setting>();
+  const words = [...argv];
+  /** The previous word, if it is a boolean flag without a value. */
+  let bareFlag: string | undefined;
+  for (let word = words.shift(); word !== undefined; word = words.shift()) {
+    if (word === "--") {
+      if (words[0] !== undefined) throw strayWord(words[0], undefined);
+      break;
+    }
+    if (word.length < 2 || !word.startsWith("-")) throw strayWord(word, bareFlag);
+    const text = word.replace(/^--?/, "");
+    if (/^[-=]/.test(text)) throw syntaxError(`bad flag syntax: ${word}`);
+    const [name, attached] = splitOnce(text, "=");
+    if (name === "h" || name === "help") return given.set("help", { name: "help", value: "true" });
+    const kind = kindOf(name);
+    if (kind === undefined) throw syntaxError(`flag provided but not defined: -${name}`);
+    const isBool = kind === "bool" || kind === "anything";
+    bareFlag = isBool && attached === undefined ? name : undefined;
+    const value = attached ?? (isBool ? "true" : words.shift());
+    if (value === undefined) throw syntaxError(`flag needs an argument: -${name}`);
+    given.set(name, { value, name });
   }
-  const { given, rest, flagBeforeRest } = words;
-  const [stray] = rest;
-  if (stray === undefined) return new Map([...given].map(([name, value]) => [name, { value, name }]));
-  if (stray === "gateway" || stray === "grpc-proxy") {
-    throw new ConfigError(
-      `Quorate has no \`${stray}\`: give clients the addresses of all members, or use a TCP proxy such as HAProxy`,
+  return given;
+}
+
+function syntaxError(message: string): ConfigError {
+  return new ConfigError(`${message}\n\n${usage()}`, 2);
+}
+
+function strayWord(word: string, bareFlag: string | undefined): ConfigError {
+  if (word === "gateway" || word === "grpc-proxy") {
+    return new ConfigError(
+      `Quorate has no \`${word}\`: give clients the addresses of all members, or use a TCP proxy such as HAProxy`,
     );
   }
-  const isValue = flagBeforeRest !== undefined && (kindOf(flagBeforeRest) !== "bool" || boolOf(stray) !== undefined);
-  const advice = isValue ? `: to set --${flagBeforeRest}, write --${flagBeforeRest}=${stray}` : "";
-  throw new ConfigError(`'${stray}' is not a valid flag${advice}`);
+  const isValue = bareFlag !== undefined && (kindOf(bareFlag) !== "bool" || boolOf(word) !== undefined);
+  const advice = isValue ? `: to set --${bareFlag}, write --${bareFlag}=${word}` : "";
+  return new ConfigError(`'${word}' is not a valid flag${advice}`);
 }
 
 /** As in etcd, it is an error to also set a flag on the command line. */

@@ -1,12 +1,8 @@
 import { expect, test } from "vitest";
-import { type Config, parseConfig } from "../../src/config/config.ts";
+import { config as parse } from "./parse.ts";
 
-function configOf(words: readonly string[], findHost: () => string | undefined, file = ""): Config {
-  const parsed = parseConfig(words, {}, () => file, findHost);
-  if (parsed.kind !== "run") throw new Error(`no configuration: ${parsed.kind}`);
-  return parsed.config;
-}
-
+const configOf = (words: string[], findHost: () => string | undefined, file?: string) =>
+  parse(words, {}, file, findHost);
 const everywhere = "--listen-peer-urls=http://0.0.0.0:7";
 
 test.each([

@@ -1,30 +1,12 @@
 import { describe, expect, test } from "vitest";
 import { type Config, checkInitialCluster, parseConfig, requestTimeoutMs } from "../../src/config/config.ts";
-import { ConfigError } from "../../src/config/flag-values.ts";
 import { flags } from "../../src/config/flags.ts";
 import { minLeaseTtlSeconds } from "../../src/datadir/restored-machine.ts";
 import { configOf } from "../../src/library/member-options.ts";
 import { canSharePorts } from "../../src/platform/shared-ports.ts";
+import { config, refused } from "./parse.ts";
 
-const noFile = (path: string): string => {
-  throw new Error(`no file ${path}`);
-};
-
-function config(argv: readonly string[], env: Record<string, string> = {}, file = noFile): Config {
-  const parsed = parseConfig(argv, env, file);
-  if (parsed.kind !== "run") throw new Error(`not a run: ${parsed.kind}`);
-  return parsed.config;
-}
-
-function refused(argv: readonly string[], env: Record<string, string> = {}): ConfigError {
-  try {
-    parseConfig(argv, env, noFile);
-  } catch (error) {
-    if (error instanceof ConfigError) return error;
-    throw error;
-  }
-  throw new Error(`accepted: ${argv.join(" ")}`);
-}
+const kindOf = (...argv: string[]): string => parseConfig(argv, {}, () => "").kind;
 
 describe("the command line", () => {
   test("without flags, the member has etcd's defaults", () => {
@@ -46,25 +28,27 @@ describe("the command line", () => {
     });
   });
 
-  test("--rpc-transport is accepted with a warning, also from the environment", () => {
-    const warnings = ["--rpc-transport has no effect in Quorate and is ignored"];
-    expect(config(["--rpc-transport=grpc-js"]).warnings).toEqual(warnings);
-    expect(config([], { ETCD_RPC_TRANSPORT: "grpc-js" }).warnings).toEqual(warnings);
+  test.each([
+    ["rpc-transport", "ETCD_RPC_TRANSPORT", "grpc-js"],
+    ["grpc-processes", "ETCD_GRPC_PROCESSES", "2"],
+  ])("--%s is accepted with a warning, also as variable and in a file", (flag, variable, value) => {
+    const warnings = [`--${flag} has no effect in Quorate and is ignored`];
+    expect(config([`--${flag}=${value}`]).warnings).toEqual(warnings);
+    expect(config([], { [variable]: value }).warnings).toEqual(warnings);
+    expect(config(["--config-file=f"], {}, `${flag}: ${value}`).warnings).toEqual(warnings);
   });
 
-  test("--grpc-processes is accepted with a warning, also as variable and in a file", () => {
-    const warnings = ["--grpc-processes has no effect in Quorate and is ignored"];
-    expect(config(["--grpc-processes=2"]).warnings).toEqual(warnings);
-    expect(config([], { ETCD_GRPC_PROCESSES: "2" }).warnings).toEqual(warnings);
-    expect(parseConfig(["--config-file=f"], {}, () => "grpc-processes: 2")).toMatchObject({ config: { warnings } });
-    expect(configOf({ grpcProcesses: 2 }).warnings).toEqual(warnings);
+  test("so is the option grpcProcesses of the library", () => {
+    expect(configOf({ grpcProcesses: 2 }).warnings).toEqual([
+      "--grpc-processes has no effect in Quorate and is ignored",
+    ]);
   });
 
   test("--etcd-version is a minor version that members can report, also as variable and in a file", () => {
     expect(config([]).etcdVersion).toBeUndefined();
     expect(config(["--etcd-version=3.5"]).etcdVersion).toBe("3.5");
     expect(config([], { ETCD_ETCD_VERSION: "3.7" }).etcdVersion).toBe("3.7");
-    expect(config(["--config-file=f"], {}, () => "etcd-version: 3.6").etcdVersion).toBe("3.6");
+    expect(config(["--config-file=f"], {}, "etcd-version: 3.6").etcdVersion).toBe("3.6");
     for (const value of ["3.4", "3.8", "3.5.30", "3", "x"]) {
       expect(refused([`--etcd-version=${value}`]).message).toContain("must be one of 3.5, 3.6, 3.7");
     }
@@ -106,9 +90,9 @@ describe("the command line", () => {
   });
 
   test("--version and --help take precedence over other flags", () => {
-    expect(parseConfig(["--version"], {}, noFile).kind).toBe("version");
-    expect(parseConfig(["-h"], {}, noFile).kind).toBe("help");
-    expect(parseConfig(["--help", "--name=x"], {}, noFile).kind).toBe("help");
+    expect(kindOf("--version")).toBe("version");
+    expect(kindOf("-h")).toBe("help");
+    expect(kindOf("--help", "--name=x")).toBe("help");
   });
 
   test("a flag of etcd that is not supported yet is refused, and one without effect causes a warning", () => {
@@ -223,7 +207,7 @@ describe("Go's rules for flags", () => {
   test("--version=false starts the member; help has no value", () => {
     expect(config(["--version=false", "--name=n"]).name).toBe("n");
     expect(refused(["--version=maybe"])).toMatchObject({ exitCode: 2 });
-    expect(parseConfig(["-h=false"], {}, noFile).kind).toBe("help");
+    expect(kindOf("-h=false")).toBe("help");
   });
 
   test("parsing ends at the first word that is not a flag", () => {
@@ -320,7 +304,7 @@ describe("the environment", () => {
 
 describe("former names of flags", () => {
   test("work as flag, variable and key", () => {
-    const file = (): string => "experimental-watch-progress-notify-interval: 1000000000\n";
+    const file = "experimental-watch-progress-notify-interval: 1000000000\n";
     expect(config(["--experimental-watch-progress-notify-interval=1s"])).toMatchObject({ progressNotifyMs: 1_000 });
     expect(config([], { ETCD_EXPERIMENTAL_CORRUPT_CHECK_TIME: "1s" })).toMatchObject({ corruptCheckMs: 1_000 });
     expect(config(["--config-file=x"], {}, file)).toMatchObject({ progressNotifyMs: 1_000, warnings: [] });
@@ -375,7 +359,7 @@ test("a listen URL that is there twice counts as one", () => {
 });
 
 describe("the configuration file", () => {
-  const file = (): string => "name: f\nheartbeat-interval: 20\ncompaction-sleep-interval: 5000000\nunknown-key: 1\n";
+  const file = "name: f\nheartbeat-interval: 20\ncompaction-sleep-interval: 5000000\nunknown-key: 1\n";
   test("all other flags and variables are ignored, and a number for a duration counts nanoseconds", () => {
     const read = config(["--config-file=x.yml", "--name=other"], { ETCD_NAME: "third" }, file);
     expect(read).toMatchObject({ name: "f", heartbeatMs: 20, compactionPauseMs: 5 });
@@ -386,11 +370,11 @@ describe("the configuration file", () => {
   });
   test.each(["\n", "\r\n", "\r"])("lines may end with %j", (end) => {
     const text = ["# comment", "name: f", "heartbeat-interval: 20", ""].join(end);
-    expect(config(["--config-file=x"], {}, () => text)).toMatchObject({ name: "f", heartbeatMs: 20, warnings: [] });
+    expect(config(["--config-file=x"], {}, text)).toMatchObject({ name: "f", heartbeatMs: 20, warnings: [] });
   });
   test("a missing or invalid file exits with 1", () => {
     expect(refused(["--config-file=x.yml"])).toMatchObject({ exitCode: 1 });
-    expect(() => config(["--config-file=x"], {}, () => "- a\n- b\n")).toThrow(/must hold a map/);
+    expect(() => config(["--config-file=x"], {}, "- a\n- b\n")).toThrow(/must hold a map/);
   });
 });
 

@@ -1,12 +1,6 @@
 import { expect, test } from "vitest";
-import { type Config, parseConfig } from "../../src/config/config.ts";
 import type { RegistryConfig } from "../../src/config/discovery.ts";
-
-function config(flags: readonly string[], file = ""): Config {
-  const parsed = parseConfig(flags, {}, () => file);
-  if (parsed.kind !== "run") throw new Error(`parsed as ${parsed.kind}`);
-  return parsed.config;
-}
+import { config } from "./parse.ts";
 
 function registry(...flags: string[]): RegistryConfig {
   const { discovery } = config(["--discovery-token=t", ...flags]);
@@ -76,7 +70,7 @@ discovery-config:
     auth: { username: ann, password: secret }
     max-request-bytes: 7
 `;
-  const { discovery, warnings } = config(["--config-file=q.yaml"], file);
+  const { discovery, warnings } = config(["--config-file=q.yaml"], {}, file);
   expect(discovery).toMatchObject({
     kind: "registry",
     token: "t",
@@ -87,7 +81,7 @@ discovery-config:
     tls: { files: { trustedCa: { flag: "discovery-cacert", path: "ca.crt" } } },
   });
   expect(warnings).toEqual(["unknown key max-request-bytes of client of discovery-config in q.yaml is ignored"]);
-  expect(() => config(["--config-file=q.yaml"], "discovery-config: { client: x }")).toThrow(
+  expect(() => config(["--config-file=q.yaml"], {}, "discovery-config: { client: x }")).toThrow(
     "invalid client of discovery-config in q.yaml",
   );
 });

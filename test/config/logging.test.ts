@@ -1,28 +1,23 @@
 import { expect, test } from "vitest";
-import { parseConfig } from "../../src/config/config.ts";
-import type { LogSettings } from "../../src/platform/log-outputs.ts";
+import { config } from "./parse.ts";
 
-function log(...flags: string[]): LogSettings {
-  const parsed = parseConfig(flags, {}, () => "");
-  if (parsed.kind !== "run") throw new Error("no configuration");
-  return parsed.config.log;
-}
+const log = (...flags: string[]) => config(flags).log;
 
 test("logs go to stderr as JSON by default", () => {
   expect(log()).toEqual({ level: "info", format: "json", outputs: ["stderr"], rotation: undefined });
 });
 
-test("each level, output and format of etcd is taken", () => {
-  const levels = ["debug", "info", "warn", "error", "panic", "fatal", "WARN"];
-  expect(levels.map((level) => log(`--log-level=${level}`).level)).toEqual([
-    "debug",
-    "info",
-    "warn",
-    "error",
-    "fatal",
-    "fatal",
-    "warn",
-  ]);
+test("each level, output and format of etcd is accepted", () => {
+  const levels = {
+    debug: "debug",
+    info: "info",
+    warn: "warn",
+    error: "error",
+    panic: "fatal",
+    fatal: "fatal",
+    WARN: "warn",
+  };
+  for (const [given, level] of Object.entries(levels)) expect(log(`--log-level=${given}`).level).toBe(level);
   expect(log("--log-outputs=stdout,/var/log/etcd.log,stdout").outputs).toEqual(["stdout", "/var/log/etcd.log"]);
   expect(log("--log-outputs=systemd/journal").outputs).toEqual(["systemd/journal"]);
   expect(log("--log-format=console").format).toBe("console");

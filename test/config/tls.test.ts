@@ -1,22 +1,6 @@
 import { describe, expect, test } from "vitest";
-import { type Config, parseConfig } from "../../src/config/config.ts";
-import { ConfigError } from "../../src/config/flag-values.ts";
-
-function config(argv: readonly string[], env: Record<string, string> = {}, file = ""): Config {
-  const parsed = parseConfig(argv, env, () => file);
-  if (parsed.kind !== "run") throw new Error(`not a run: ${parsed.kind}`);
-  return parsed.config;
-}
-
-function refused(argv: readonly string[]): ConfigError {
-  try {
-    config(argv);
-  } catch (error) {
-    if (error instanceof ConfigError) return error;
-    throw error;
-  }
-  throw new Error(`accepted: ${argv.join(" ")}`);
-}
+import type { Config } from "../../src/config/config.ts";
+import { config, refused } from "./parse.ts";
 
 /** For clients and for members: the URLs with TLS, the flags that have a prefix for members, and the setting. */
 const ports = [
@@ -41,6 +25,11 @@ const ports = [
 describe.each(ports)("TLS for the $endpoint port", ({ endpoint, key, prefix, at, crl, own }) => {
   const pair = [`--${prefix}cert-file=c.pem`, `--${prefix}key-file=k.pem`];
   const auth = `--${prefix}client-cert-auth`;
+  const fromMap = (...more: string[]): Config => {
+    const map = ["cert-file: c.pem", "key-file: k.pem", "trusted-ca-file: ca.pem", ...more].map((line) => `  ${line}`);
+    const urls = at.map((flag) => flag.slice(2).replace("=", ": "));
+    return config(["--config-file=x"], {}, [...urls, `${endpoint}-transport-security:`, ...map].join("\n"));
+  };
 
   test("https:// requires a certificate and its key", () => {
     const read = config([...at, ...pair]);
@@ -143,20 +132,13 @@ describe.each(ports)("TLS for the $endpoint port", ({ endpoint, key, prefix, at,
       return [variable(name), value];
     });
     expect(config(at, Object.fromEntries(env))[key]).toEqual(expected);
-    const urls = at.map((flag) => flag.slice(2).replace("=", ": "));
-    const map = ["cert-file: c.pem", "key-file: k.pem", "trusted-ca-file: ca.pem", "client-cert-auth: true"];
-    const inMap = [...map, "allowed-cn: [a, b]"].map((line) => `  ${line}`);
-    const file = [...urls, `${endpoint}-transport-security:`, ...inMap].join("\n");
-    expect(config(["--config-file=x"], {}, file)[key]).toEqual(expected);
+    expect(fromMap("client-cert-auth: true", "allowed-cn: [a, b]")[key]).toEqual(expected);
   });
 
   test("the map may also have the revocation list, which etcd ignores there", () => {
     const expected = config([...at, ...pair, `--${prefix}trusted-ca-file=ca.pem`, `--${crl}=r.crl`])[key];
-    const urls = at.map((flag) => flag.slice(2).replace("=", ": "));
     for (const name of ["crl-file", crl]) {
-      const map = ["cert-file: c.pem", "key-file: k.pem", "trusted-ca-file: ca.pem", `${name}: r.crl`];
-      const file = [...urls, `${endpoint}-transport-security:`, ...map.map((line) => `  ${line}`)].join("\n");
-      const read = config(["--config-file=x"], {}, file);
+      const read = fromMap(`${name}: r.crl`);
       expect(read[key]).toEqual(expected);
       expect(read.warnings).toEqual([]);
     }
