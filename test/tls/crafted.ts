@@ -1,5 +1,12 @@
-import { constants, createPublicKey, generateKeyPairSync, type KeyObject, randomBytes, sign } from "node:crypto";
-import { bits, DAY_MS, der, named, pem, sequence, utc } from "./certificates.ts";
+import {
+  constants,
+  createPublicKey,
+  generateKeyPairSync,
+  type KeyObject,
+  randomBytes,
+  sign,
+  X509Certificate,
+} from "node:crypto";
 
 /** Creates certificates with any content, also with mistakes. */
 export interface Draft {
@@ -19,8 +26,23 @@ export interface Crafted {
   readonly cert: string;
 }
 
-const hex = (text: string): Buffer => Buffer.from(text, "hex");
-const oid = (id: string): Buffer => der(0x06, hex(id));
+const DAY_MS = 86_400_000;
+
+export function der(tag: number, ...parts: (Uint8Array | readonly number[])[]): Buffer {
+  const body = Buffer.concat(parts.map((part) => Uint8Array.from(part)));
+  const { length } = body;
+  const head = length < 0x80 ? [length] : length < 0x100 ? [0x81, length] : [0x82, length >> 8, length & 0xff];
+  return Buffer.concat([Buffer.from([tag, ...head]), body]);
+}
+
+export const sequence = (...parts: Buffer[]): Buffer => der(0x30, ...parts);
+const oid = (id: string): Buffer => der(0x06, Buffer.from(id, "hex"));
+const bits = (bytes: Buffer): Buffer => der(0x03, [0], bytes);
+const utc = (at: number): Buffer =>
+  der(0x17, Buffer.from(new Date(at).toISOString().replaceAll(/^\d\d|[-:T]|\.\d+/g, "")));
+const named = (name: string): Buffer => sequence(der(0x31, sequence(oid("550403"), der(0x0c, Buffer.from(name)))));
+const pem = (label: string, bytes: Buffer): string =>
+  `-----BEGIN ${label}-----\n${bytes.toString("base64").replaceAll(/.{64}/g, "$&\n").trimEnd()}\n-----END ${label}-----\n`;
 const TRUE = der(0x01, [0xff]);
 const NULL = der(0x05);
 
@@ -37,9 +59,11 @@ export const uses = (...names: (keyof typeof USES)[]): Buffer =>
 export const authority = (pathLength?: number): Buffer =>
   extension("551d13", sequence(TRUE, ...(pathLength === undefined ? [] : [der(0x02, [pathLength])])), true);
 
-/** A host name, an IPv4 address, or such an address with its mask, as in 10.0.0.0/255.0.0.0. */
-const place = (text: string): Buffer =>
-  /^[\d./]+$/.test(text) ? der(0x87, text.split(/[./]/).map(Number)) : der(0x82, Buffer.from(text));
+/** A host name, ::1, an IPv4 address, or such an address with its mask, as in 10.0.0.0/255.0.0.0. */
+function place(text: string): Buffer {
+  if (text === "::1") return der(0x87, Buffer.alloc(15), [1]);
+  return /^[\d./]+$/.test(text) ? der(0x87, text.split(/[./]/).map(Number)) : der(0x82, Buffer.from(text));
+}
 export const places = (...texts: string[]): Buffer => extension("551d11", sequence(...texts.map(place)));
 const subtrees = (tag: number, texts: string[]): Buffer =>
   extension("551d1e", sequence(der(tag, ...texts.map((text) => sequence(place(text))))), true);
@@ -75,4 +99,15 @@ export function craft(draft: Draft, issuer?: Pick<Crafted, "name" | "key">): Cra
   const padding = signature === "pss" && { padding: constants.RSA_PKCS1_PSS_PADDING, saltLength: 32 };
   const signed = sign(hash, body, { key: signer.key, ...padding });
   return { name, key, cert: pem("CERTIFICATE", sequence(body, algorithm, bits(signed))) };
+}
+
+/** Returns a revocation list with these certificates, in PEM. */
+export function revocationList({ name, key }: Crafted, certs: readonly string[]): string {
+  const now = Date.now();
+  const algorithm = algorithmOf(key, undefined);
+  const serials = certs.map((cert) => Buffer.from(new X509Certificate(cert).serialNumber, "hex"));
+  const entries =
+    serials.length > 0 ? [sequence(...serials.map((serial) => sequence(der(0x02, serial), utc(now))))] : [];
+  const body = sequence(der(0x02, [1]), algorithm, named(name), utc(now), utc(now + DAY_MS), ...entries);
+  return pem("X509 CRL", sequence(body, algorithm, bits(sign("sha256", body, key))));
 }

@@ -1,10 +1,11 @@
 import { generateKeyPairSync } from "node:crypto";
-import { type Certificate, der } from "./certificates.ts";
+import type { Certificate } from "./certificates.ts";
 import {
   authority,
   type Crafted,
   craft,
   type Draft,
+  der,
   extension,
   notFor,
   onlyFor,

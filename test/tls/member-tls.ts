@@ -2,6 +2,7 @@ import type { Logger } from "../../src/platform/log.ts";
 import type { TlsConfig } from "../../src/platform/tls/tls-config.ts";
 import { TlsFiles } from "../../src/platform/tls/tls-files.ts";
 import type { CertificateFiles } from "./certificates.ts";
+import { tlsConfigOf } from "./secured.ts";
 
 /** Opens the files of a member for its peers. See `memberTlsConfig`. */
 export function memberTls(
@@ -15,21 +16,9 @@ export function memberTls(
 
 /** The peer settings of a member whose files are NAME.crt, NAME.key and ca.crt. */
 export function memberTlsConfig(files: CertificateFiles, name: string): TlsConfig {
-  const file = (flag: string, path: string) => ({ flag, path: `${files.directory}/${path}` });
-  return {
-    endpoint: "peer",
-    files: {
-      cert: file("peer-cert-file", `${name}.crt`),
-      key: file("peer-key-file", `${name}.key`),
-      clientCert: undefined,
-      clientKey: undefined,
-      trustedCa: file("peer-trusted-ca-file", "ca.crt"),
-      crl: undefined,
-    },
-    protocols: { minVersion: "TLSv1.2", maxVersion: "TLSv1.3", ciphers: undefined },
-    clientCertRequired: true,
-    allowedNames: [],
-    allowedHostnames: [],
-    checksSource: true,
-  };
+  const own = `${files.directory}/${name}`;
+  return tlsConfigOf(
+    { certFile: `${own}.crt`, keyFile: `${own}.key`, trustedCaFile: `${files.directory}/ca.crt` },
+    "peer",
+  );
 }

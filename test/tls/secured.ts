@@ -24,22 +24,26 @@ export function createSecured(): Secured {
   return { authority, files, paths, client, open };
 }
 
-/** The settings of a client port that requires certificates. */
-export function tlsConfigOf({ certFile, keyFile, trustedCaFile }: Secured["paths"]): TlsConfig {
+/** The settings of a port that requires certificates. */
+export function tlsConfigOf(
+  { certFile, keyFile, trustedCaFile }: Secured["paths"],
+  endpoint: TlsConfig["endpoint"] = "client",
+): TlsConfig {
+  const prefix = endpoint === "peer" ? "peer-" : "";
   return {
-    endpoint: "client",
+    endpoint,
     files: {
-      cert: { flag: "cert-file", path: certFile },
-      key: { flag: "key-file", path: keyFile },
+      cert: { flag: `${prefix}cert-file`, path: certFile },
+      key: { flag: `${prefix}key-file`, path: keyFile },
       clientCert: undefined,
       clientKey: undefined,
-      trustedCa: { flag: "trusted-ca-file", path: trustedCaFile },
+      trustedCa: { flag: `${prefix}trusted-ca-file`, path: trustedCaFile },
       crl: undefined,
     },
     protocols: { minVersion: "TLSv1.2", maxVersion: "TLSv1.3", ciphers: undefined },
     clientCertRequired: true,
     allowedNames: [],
     allowedHostnames: [],
-    checksSource: false,
+    checksSource: endpoint === "peer",
   };
 }
