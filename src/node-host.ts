@@ -91,16 +91,9 @@ export async function createNodeHost(config: Config, log: Logger, ofProcess: Rea
     resolveHost,
     discover: (given) => discoverMembers(given, env, log),
     askPeer: async (url, path, timeoutMs) => {
-      const client = new PeerHttpClient(
-        env,
-        DEFAULT_PEER_LIMITS.responseBytes,
-        new PeerDialer(new NameLookup(env), peers, config.ownAddress),
-        {
-          perHost: DEFAULT_PEER_LIMITS.callSockets,
-          total: Number.POSITIVE_INFINITY,
-          kept: false,
-        },
-      );
+      const dialer = new PeerDialer(new NameLookup(env), peers, config.ownAddress);
+      const sockets = { perHost: DEFAULT_PEER_LIMITS.callSockets, total: Number.POSITIVE_INFINITY, kept: false };
+      const client = new PeerHttpClient(env, DEFAULT_PEER_LIMITS.responseBytes, dialer, sockets);
       const request = { method: "GET", path, timeoutMs: forDistance(timeoutMs, config.electionMs) } as const;
       return await client.call(url, request).finally(() => client.close());
     },

@@ -11,7 +11,7 @@ export interface Caller {
 
 export const ANONYMOUS: Caller = { user: "", revision: 0 };
 
-/** How a call says who makes it. Calls of the member itself have none of this. */
+/** Identifies the user of a call. Calls of the member itself have no credentials. */
 export interface Credentials {
   /** Returns the text metadata with this name, which must be in lower case. */
   metadata?(name: string): string | undefined;

@@ -32,7 +32,7 @@ export class ApiError extends Error {
   }
 }
 
-/** An error for a call of which nothing was carried out, where code and message alone leave that open. */
+/** Marks a call that had no effect, for errors whose code and message do not say so. */
 export class Refusal extends ApiError {}
 
 /** The trailer of a Refusal has the value "true". Clients of etcd ignore it. */
@@ -136,16 +136,8 @@ export function unknownMethod(service: string, method: string): ApiError {
   return error(Code.Unimplemented, `unknown method ${method} for service ${service}`);
 }
 
-export function unknownService(service: string): ApiError {
-  return error(Code.Unimplemented, `unknown service ${service}`);
-}
-
 export function messageTooLarge(bytes: number, limit: number): ApiError {
   return error(Code.ResourceExhausted, `grpc: received message larger than max (${bytes} vs. ${limit})`);
-}
-
-export function malformed(reason: string): ApiError {
-  return error(Code.Internal, `grpc: error unmarshalling request: ${reason}`);
 }
 
 /** A stopping member did not start the call, so the client can send it to another member. */

@@ -1,18 +1,18 @@
 import { createHash } from "node:crypto";
 
-/** A member of the initial cluster is its sorted peer URLs and the cluster token. */
+/** The id of a member of the initial cluster is the hash of its sorted peer URLs and the cluster token. */
 export function memberIdOf(peerUrls: readonly string[], token: string): bigint {
   return firstEight(createHash("sha1").update([...peerUrls].sort().join("") + token));
 }
 
-/** A member added to a running cluster is its sorted peer URLs and the second in which it was added. */
+/** The id of an added member is the hash of its sorted peer URLs and the second in which it was added. */
 export function addedMemberIdOf(peerUrls: readonly string[], wallClockMs: number): bigint {
   return memberIdOf(peerUrls, String(Math.floor(wallClockMs / 1000)));
 }
 
 /**
- * a cluster is its first members. One that begins with a content (a restored one) is that, too: members restored from
- * different files, or one that was not restored at all, then refuse each other instead of holding different things.
+ * The id of a cluster is the hash of its first members. A restored cluster also hashes its content, so that members
+ * with different data refuse each other: those restored from different files, and those that were not restored.
  */
 export function clusterIdOf(memberIds: readonly bigint[], content?: number): bigint {
   const hash = createHash("sha1");

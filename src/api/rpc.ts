@@ -56,6 +56,16 @@ export interface RequestReceiver<Request> {
   closed(): void;
 }
 
+const ignore = (): void => undefined;
+
+/** A receiver that does nothing. A service spreads it and replaces the methods that it needs. */
+export const IGNORE_REQUESTS: RequestReceiver<unknown> = {
+  request: ignore,
+  halfClosed: ignore,
+  drained: ignore,
+  closed: ignore,
+};
+
 /**
  * A unary response that is already encoded, because encoding it in a single turn of the event loop would take too long.
  * The concatenated pieces are the encoded message. The pieces must not change, and none is empty.
@@ -85,6 +95,8 @@ export type Handler<Request, Response> =
 
 // biome-ignore lint/suspicious/noExplicitAny: a table holds handlers of many message types; unary() and stream() check the types of each.
 export type AnyHandler = Handler<any, any>;
+export type UnaryHandler = Extract<AnyHandler, { kind: "unary" }>;
+export type StreamHandler = Extract<AnyHandler, { kind: "stream" }>;
 
 export function unary<Request, Response>(
   rpc: Rpc<Request, Response>,

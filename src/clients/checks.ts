@@ -6,18 +6,14 @@ import type { CheckCounts, Observer } from "../platform/observer.ts";
 /** A health check of this member. It throws an error if the check fails. */
 export type Check = (limits: CallLimits) => Promise<void>;
 
-export interface HealthChecks {
-  readonly livez: ReadonlyMap<string, Check>;
-  readonly readyz: ReadonlyMap<string, Check>;
-  /** The check for /health. Returns the first problem as text, or "" if the member is healthy. */
-  health(
-    options: { readonly serializable: boolean; readonly exclude: ReadonlySet<string> },
-    limits: CallLimits,
-  ): Promise<string>;
+interface HealthOptions {
+  readonly serializable: boolean;
+  /** Names of alarms. */
+  readonly exclude: ReadonlySet<string>;
 }
 
 /** The observer counts the results. */
-export function createHealthChecks(server: Server, observer: Observer): HealthChecks {
+export function createHealthChecks(server: Server, observer: Observer) {
   const { mvcc, cluster, alarms } = server.state;
   const serializableRead: Check = async () => {
     mvcc.get("health", mvcc.currentRevision);
@@ -42,7 +38,8 @@ export function createHealthChecks(server: Server, observer: Observer): HealthCh
       linearizable_read: linearizableRead,
       non_learner: nonLearner,
     }),
-    async health(options, limits) {
+    /** The check for /health. Returns the first problem as text, or "" if the member is healthy. */
+    async health(options: HealthOptions, limits: CallLimits): Promise<string> {
       const problem = await problemOf(options, limits);
       if (problem === "") observer.healthyAnswers++;
       else observer.unhealthyAnswers++;
@@ -50,10 +47,7 @@ export function createHealthChecks(server: Server, observer: Observer): HealthCh
     },
   };
 
-  async function problemOf(
-    { serializable, exclude }: Parameters<HealthChecks["health"]>[0],
-    limits: CallLimits,
-  ): Promise<string> {
+  async function problemOf({ serializable, exclude }: HealthOptions, limits: CallLimits): Promise<string> {
     for (const { alarm } of alarms.list(AlarmType.NONE)) {
       const name = alarmName(alarm);
       if (!exclude.has(name)) return `ALARM ${name}`;

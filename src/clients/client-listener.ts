@@ -22,17 +22,6 @@ export interface ClientAddresses {
   readonly http?: HttpServer | undefined;
 }
 
-export interface ClientListener {
-  /** For each item of `listenClient`. */
-  readonly addresses: readonly (readonly Address[])[];
-  readonly connectionCount: number;
-  /**
-   * Stops listening and waits for running requests. Closes the remaining connections after graceMs. With `isReplaced`, new
-   * connections wait for the next listener.
-   */
-  close(graceMs: number, isReplaced?: boolean): Promise<void>;
-}
-
 export const HANDSHAKE_TIMEOUT_MS = 10_000;
 const DRAIN_CHECK_MS = 20;
 
@@ -47,7 +36,7 @@ export async function listenClient(
   all: readonly ClientAddresses[],
   options: ClientListenerOptions,
 ): Promise<ClientListener> {
-  const port = new ClientPort(options);
+  const port = new ClientListener(options);
   try {
     for (const addresses of all) await port.listen(addresses);
   } catch (error) {
@@ -57,7 +46,8 @@ export async function listenClient(
   return port;
 }
 
-class ClientPort implements ClientListener {
+export class ClientListener {
+  /** For each item of `listenClient`. */
   readonly addresses: (readonly Address[])[] = [];
   readonly #options: ClientListenerOptions;
   readonly #listener: Listener;
@@ -93,6 +83,10 @@ class ClientPort implements ClientListener {
     this.#finishers.push((graceMs) => finishHttp(http, connections, graceMs, this.#options.env));
   }
 
+  /**
+   * Stops listening and waits for running requests. Closes the remaining connections after graceMs. With `isReplaced`, new
+   * connections wait for the next listener.
+   */
   async close(graceMs: number, isReplaced = false): Promise<void> {
     if (this.#isClosing) return;
     this.#isClosing = true;

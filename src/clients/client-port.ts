@@ -19,7 +19,7 @@ import { Gateway } from "./json/gateway.ts";
 import { createMetrics } from "./metrics/metrics.ts";
 import type { ReadMetrics } from "./metrics/process-metrics.ts";
 import { createRoutes } from "./routes.ts";
-import { createHttp2Server, http2Defaults } from "./rpc/http2/http2-server.ts";
+import { Http2Server, http2Defaults } from "./rpc/http2/http2-server.ts";
 import { acceptWebSockets } from "./websocket-upgrades.ts";
 
 export interface ClientPortOptions {
@@ -96,7 +96,7 @@ export async function serveClients(
     acceptWebSockets(http, { access: config, logger, maxMessageBytes: maxTextBytes, serveJson });
   }
   const grpcServer = (methods: readonly AnyHandler[], more: Partial<typeof plainHttp>): RpcServer =>
-    createHttp2Server(methods, {
+    new Http2Server(methods, {
       ...http2Defaults,
       maxReceiveBytes,
       maxConcurrentStreams: config.maxConcurrentStreams,

@@ -2,36 +2,28 @@ import { createServer, type IncomingMessage, type Server, type ServerResponse } 
 import type { Env } from "../platform/env.ts";
 import type { Logger } from "../platform/log.ts";
 import { QuietLog } from "../platform/quiet-log.ts";
+import { failureFields } from "./failure-fields.ts";
 import { type HttpAccess, refusalOf, refusedHost } from "./http-access.ts";
 import type { Exchange } from "./json/exchange.ts";
 import { isGatewayPath } from "./json/gateway-routes.ts";
 import { Http1Exchange } from "./json/http1-exchange.ts";
 import { oneAtATime } from "./one-at-a-time.ts";
 import { originFormOf } from "./request-target.ts";
-import { INTERNAL_ERROR, type PlainAnswer, type PlainHandler, takesGzip } from "./rpc/plain-http.ts";
+import { acceptsGzip, answerPlain, type PlainHandler, textAnswer } from "./rpc/plain-http.ts";
 
-export interface HttpLimits {
+export const httpDefaults = {
   /** The time limits for the head of a request and for a complete request. */
-  readonly headTimeoutMs: number;
-  readonly requestTimeoutMs: number;
-  /**
-   * A request that meets the end of its connection fails, so this is longer than clients keep unused connections: Go 90 s,
-   * and others some minutes. etcd never closes them.
-   */
-  readonly idleTimeoutMs: number;
-  readonly maxHeadBytes: number;
-  /** The number of requests of one connection that may wait for the previous one. */
-  readonly maxPipelined: number;
-  /** How often Node checks `headTimeoutMs` and `requestTimeoutMs`. */
-  readonly checkIntervalMs: number;
-}
-
-export const httpDefaults: HttpLimits = {
   headTimeoutMs: 10_000,
   requestTimeoutMs: 60_000,
+  /**
+   * A request fails if the server closes its connection at the same moment. So this is longer than clients keep unused
+   * connections: Go 90 s, and others some minutes. etcd never closes them.
+   */
   idleTimeoutMs: 3_600_000,
   maxHeadBytes: 16 << 10,
+  /** The number of requests of one connection that may wait for the previous one. */
   maxPipelined: 16,
+  /** How often Node checks `headTimeoutMs` and `requestTimeoutMs`. */
   checkIntervalMs: 2_000,
 };
 
@@ -41,7 +33,7 @@ const MAX_IGNORED_BYTES = 256 << 10;
 /** Creates an HTTP/1 server without a listener. Connections are passed to it with `emit("connection", socket)`. */
 export function createHttpServer(
   handle: PlainHandler,
-  limits: HttpLimits,
+  limits: typeof httpDefaults,
   { env, logger }: { readonly env: Env; readonly logger: Logger },
   access: HttpAccess,
   serveJson?: (exchange: Exchange) => Promise<void>,
@@ -60,7 +52,7 @@ export function createHttpServer(
       const host = refusedHost(request, access);
       if (host !== undefined) {
         quietLog.warn({ host }, "rejecting HTTP request to prevent DNS rebinding attacks");
-        void serve(async () => misdirected(host), request, response, logger);
+        void serve(async () => textAnswer(421, refusalOf(host)), request, response, logger);
       } else if (serveJson === undefined || !isForGateway(request)) void serve(handle, request, response, logger);
       else {
         const exchange = new Http1Exchange(request, response);
@@ -85,22 +77,9 @@ async function serve(
   response.on("error", (error) => logger.debug({ url: request.url, error: String(error) }, "HTTP response failed"));
   const gone = new AbortController();
   response.once("close", () => gone.abort());
-  let answer: PlainAnswer;
-  try {
-    answer = await handle(
-      {
-        method: request.method ?? "GET",
-        target: request.url ?? "/",
-        origin: request.headers.origin,
-        takesGzip: takesGzip(String(request.headers["accept-encoding"])),
-      },
-      gone.signal,
-    );
-  } catch (thrown) {
-    const stacktrace = thrown instanceof Error ? thrown.stack : undefined;
-    logger.error({ url: request.url, error: String(thrown), stacktrace }, "failed to serve an HTTP request");
-    answer = INTERNAL_ERROR;
-  }
+  const { method = "GET", url: target = "/", headers } = request;
+  const plain = { method, target, origin: headers.origin, acceptsGzip: acceptsGzip(headers["accept-encoding"]) };
+  const answer = await answerPlain(handle, plain, gone.signal, logger);
   if (response.destroyed) return;
   try {
     response.writeHead(answer.status, {
@@ -111,8 +90,7 @@ async function serve(
     response.end(answer.body);
   } catch (thrown) {
     // The caller does not handle the promise, so the error would end the process.
-    const stacktrace = thrown instanceof Error ? thrown.stack : undefined;
-    logger.error({ url: request.url, error: String(thrown), stacktrace }, "failed to answer an HTTP request");
+    logger.error({ url: request.url, ...failureFields(thrown) }, "failed to answer an HTTP request");
     response.destroy();
   }
 }
@@ -120,11 +98,6 @@ async function serve(
 /** Requests of browsers for permission (OPTIONS) are answered like those to other paths. */
 function isForGateway({ method, url = "/" }: IncomingMessage): boolean {
   return method !== "OPTIONS" && isGatewayPath(url);
-}
-
-function misdirected(host: string): PlainAnswer {
-  const headers = { "content-type": "text/plain; charset=utf-8", "x-content-type-options": "nosniff" };
-  return { status: 421, headers, body: refusalOf(host) };
 }
 
 /** The endpoints ignore the body of a request. Only a short one is received, so that the connection can be used again. */

@@ -7,7 +7,7 @@ import { createHttpServer, httpDefaults } from "./http-server.ts";
 import { createMetrics } from "./metrics/metrics.ts";
 import { movedTo } from "./request-target.ts";
 import { createRoutes } from "./routes.ts";
-import { createHttp2Server, http2Defaults } from "./rpc/http2/http2-server.ts";
+import { Http2Server, http2Defaults } from "./rpc/http2/http2-server.ts";
 import type { PlainHandler } from "./rpc/plain-http.ts";
 
 /** Has no /version, as in etcd. */
@@ -39,7 +39,7 @@ export async function serveMetrics(
   });
   const plain: PlainHandler = (request, gone) =>
     all(SERVED.test(movedTo(request.target) ?? request.target) ? request : { ...request, target: NOWHERE }, gone);
-  const rpc = createHttp2Server([], {
+  const rpc = new Http2Server([], {
     ...http2Defaults,
     maxReceiveBytes: 0,
     maxConcurrentStreams: config.maxConcurrentStreams,

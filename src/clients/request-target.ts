@@ -11,23 +11,24 @@ export function originFormOf(target: string): string {
  * appends "/v3/..." to an address that ends with a slash. Undefined if the path is clean.
  */
 export function movedTo(target: string): string | undefined {
-  const [path = "", query] = splitOnce(target, "?");
+  const [path, query] = splitTarget(target);
   if (!/\/[/.]|%2[ef]/i.test(path)) return undefined;
   const decoded = decodedOf(path);
   if (decoded === undefined) return undefined;
   const clean = posix.normalize(decoded);
   if (clean === decoded) return undefined;
-  // A backslash would make a browser take the next word for a host. It is encoded, too.
+  // A backslash would make a browser read the next word as a host. It is encoded, too.
   const encoded = encodeURI(clean).replace(/[?#]/g, encodeURIComponent);
-  return query === undefined ? encoded : `${encoded}?${query}`;
+  return encoded + query;
 }
 
-function splitOnce(text: string, separator: string): readonly [string, string?] {
-  const at = text.indexOf(separator);
-  return at < 0 ? [text] : [text.slice(0, at), text.slice(at + separator.length)];
+/** Returns the path, and the query with its question mark. */
+export function splitTarget(target: string): readonly [path: string, query: string] {
+  const at = target.indexOf("?");
+  return at < 0 ? [target, ""] : [target.slice(0, at), target.slice(at)];
 }
 
-function decodedOf(path: string): string | undefined {
+export function decodedOf(path: string): string | undefined {
   try {
     return decodeURIComponent(path);
   } catch {

@@ -13,8 +13,15 @@ import { debugRoutes } from "./debug/debug-routes.ts";
 import { corsHeaders } from "./http-access.ts";
 import { METRICS_TYPE } from "./metrics/metrics.ts";
 import type { ReadMetrics } from "./metrics/process-metrics.ts";
-import { movedTo } from "./request-target.ts";
-import type { PlainAnswer, PlainHandler, PlainRequest } from "./rpc/plain-http.ts";
+import { movedTo, splitTarget } from "./request-target.ts";
+import {
+  type PlainAnswer,
+  type PlainHandler,
+  type PlainRequest,
+  type Route,
+  TEXT_HEADERS,
+  textAnswer,
+} from "./rpc/plain-http.ts";
 
 export interface RouteOptions {
   readonly env: Env;
@@ -29,67 +36,42 @@ export interface RouteOptions {
   readonly cors: readonly string[];
 }
 
-interface Answer {
-  readonly status: number;
-  readonly type: string;
-  readonly body: string | Buffer;
-  readonly encoding?: "gzip";
-  readonly allow?: string;
-}
-
-type Route = (query: URLSearchParams, limits: CallLimits, request: PlainRequest) => Promise<Answer>;
-
+const METHOD_NOT_ALLOWED = { status: 405, headers: { ...TEXT_HEADERS, allow: "GET" }, body: "Method Not Allowed\n" };
 const METRICS = "/metrics";
 /** Runs in another thread. The metrics become a tenth as long. */
 const compress = promisify<string, Buffer>(gzip);
-
-const TEXT = "text/plain; charset=utf-8";
 
 /** Creates the handler for the plain HTTP endpoints of the client port: /version, /health, /livez and /readyz. */
 export function createRoutes(server: Server, options: RouteOptions): PlainHandler {
   const { env, logger } = options;
   const routes = buildRoutes(server, new QuietLog(env, logger), options);
+  const answer = async (request: PlainRequest, gone: AbortSignal): Promise<PlainAnswer> => {
+    const { method, target } = request;
+    if (method === "OPTIONS") return { status: 200, headers: {}, body: "" };
+    const location = movedTo(target);
+    if (location !== undefined) return redirection(location, method);
+    const [path, query] = splitTarget(target);
+    const route = routes.get(path);
+    if (route === undefined) return textAnswer(404, "404 page not found\n");
+    // As in etcd, only the metrics accept every method.
+    if (method !== "GET" && path !== METRICS) return METHOD_NOT_ALLOWED;
+    return await route(
+      new URLSearchParams(query.slice(1)),
+      limitsOf(gone, env.now() + options.requestTimeoutMs),
+      request,
+    );
+  };
   return async (request, gone) => {
-    const { path, query } = targetOf(request);
-    const cors = corsHeaders(options.cors, request.origin);
-    if (request.method === "OPTIONS") return { status: 200, headers: cors, body: "" };
-    const place = movedTo(request.target);
-    if (place !== undefined) return redirection(place, request.method, cors);
-    const limits = limitsOf(gone, env.now() + options.requestTimeoutMs);
-    return told(await answer(routes.get(path), request, query, limits), cors);
+    const { status, headers, body } = await answer(request, gone);
+    return { status, headers: { ...corsHeaders(options.cors, request.origin), ...headers }, body };
   };
 }
 
-async function answer(
-  route: Route | undefined,
-  request: PlainRequest,
-  query: URLSearchParams,
-  limits: CallLimits,
-): Promise<Answer> {
-  if (route === undefined) return { status: 404, type: TEXT, body: "404 page not found\n" };
-  // As in etcd, only the metrics take every method.
-  if (request.method !== "GET" && !request.target.startsWith(METRICS))
-    return { status: 405, type: TEXT, body: "Method Not Allowed\n", allow: "GET" };
-  return route(query, limits, request);
-}
-
-function redirection(location: string, method: string, cors: Readonly<Record<string, string>>): PlainAnswer {
-  const headers = { ...cors, location };
-  if (method !== "GET" && method !== "HEAD") return { status: 301, headers, body: "" };
+function redirection(location: string, method: string): PlainAnswer {
+  if (method !== "GET" && method !== "HEAD") return { status: 301, headers: { location }, body: "" };
   const name = location.replace(/[&<>'"]/g, (char) => `&#${char.charCodeAt(0)};`);
   const body = `<a href="${name}">Moved Permanently</a>.\n\n`;
-  return { status: 301, headers: { ...headers, "content-type": "text/html; charset=utf-8" }, body };
-}
-
-function told({ status, type, body, encoding, allow }: Answer, cors: Readonly<Record<string, string>>): PlainAnswer {
-  const headers = {
-    ...cors,
-    "content-type": type,
-    ...(type === TEXT && { "x-content-type-options": "nosniff" }),
-    ...(encoding !== undefined && { "content-encoding": encoding }),
-    ...(allow !== undefined && { allow }),
-  };
-  return { status, headers, body };
+  return { status: 301, headers: { location, "content-type": "text/html; charset=utf-8" }, body };
 }
 
 function buildRoutes(
@@ -100,38 +82,33 @@ function buildRoutes(
   const checks = createHealthChecks(server, observer);
   const routes = new Map<string, Route>(debugRoutes(server, profilesUntil));
 
-  routes.set(METRICS, async (_query, _limits, { takesGzip }) => {
-    const answer = { status: 200, type: METRICS_TYPE, body: await metrics() };
-    return takesGzip ? { ...answer, body: await compress(answer.body), encoding: "gzip" } : answer;
+  routes.set(METRICS, async (_query, _limits, { acceptsGzip }) => {
+    const body = await metrics();
+    const headers = { "content-type": METRICS_TYPE };
+    if (!acceptsGzip) return { status: 200, headers, body };
+    return { status: 200, headers: { ...headers, "content-encoding": "gzip" }, body: await compress(body) };
   });
 
   routes.set("/version", async () => {
     const body = JSON.stringify({ ...versionsJson(server.versions()), quorate: QUORATE_BUILD });
-    return { status: 200, type: "application/json", body };
+    return { status: 200, headers: { "content-type": "application/json" }, body };
   });
 
   routes.set("/health", async (query, limits) => {
     const serializable = query.get("serializable") === "true";
     const reason = await checks.health({ serializable, exclude: new Set(query.getAll("exclude")) }, limits);
     const body = JSON.stringify({ health: reason === "" ? "true" : "false", reason });
-    if (reason === "") return { status: 200, type: TEXT, body };
+    if (reason === "") return textAnswer(200, body);
     quietLog.warn({ reason }, "serving /health false");
-    return { status: 503, type: TEXT, body: `${body}\n` };
+    return textAnswer(503, `${body}\n`);
   });
 
-  for (const [root, all] of [
-    ["/livez", checks.livez],
-    ["/readyz", checks.readyz],
-  ] as const) {
+  for (const type of ["livez", "readyz"] as const) {
+    const root = `/${type}`;
+    const all = checks[type];
     routes.set(root, (query, limits) => {
-      const excluded = new Set(query.getAll("exclude"));
-      return runChecks(
-        root,
-        [...all].filter(([name]) => !excluded.has(name)),
-        query,
-        limits,
-        quietLog,
-      );
+      const included = [...all].filter(([name]) => !query.getAll("exclude").includes(name));
+      return runChecks(root, included, query, limits, quietLog);
     });
     for (const [name, check] of all) {
       const path = `${root}/${name}`;
@@ -147,7 +124,7 @@ async function runChecks(
   query: URLSearchParams,
   limits: CallLimits,
   quietLog: QuietLog,
-): Promise<Answer> {
+): Promise<PlainAnswer> {
   let failed = false;
   const lines = await Promise.all(
     checks.map(async ([name, check]) => {
@@ -164,14 +141,7 @@ async function runChecks(
   if (failed) {
     quietLog.warn({ path, reason: report }, "health check failed");
     // Like etcd, which sends the report as an error page with an additional line break.
-    return { status: 503, type: TEXT, body: `${report}\n` };
+    return textAnswer(503, `${report}\n`);
   }
-  return { status: 200, type: TEXT, body: query.has("verbose") ? `${report}ok\n` : "ok\n" };
-}
-
-function targetOf({ target }: PlainRequest): { readonly path: string; readonly query: URLSearchParams } {
-  const at = target.indexOf("?");
-  return at < 0
-    ? { path: target, query: new URLSearchParams() }
-    : { path: target.slice(0, at), query: new URLSearchParams(target.slice(at + 1)) };
+  return textAnswer(200, query.has("verbose") ? `${report}ok\n` : "ok\n");
 }

@@ -2,7 +2,7 @@ import type { AnyHandler, CallContext, Reply } from "../api/rpc.ts";
 import type { Server } from "../member/server.ts";
 import { HeldRequests } from "./held-requests.ts";
 import { accessTo } from "./method-access.ts";
-import { REFUSED } from "./stream-life.ts";
+import { refuseStream } from "./stream-call.ts";
 
 /**
  * Checks whether the caller may use the method, before its handler gets the call. A call with the token of a recent login
@@ -38,8 +38,7 @@ export function guardAccess({ access }: Pick<Server, "access">, handlers: readon
           try {
             check(undefined, context);
           } catch (error) {
-            responses.end(error as Error);
-            return REFUSED;
+            return refuseStream(responses, error as Error);
           }
           return handler.open(responses, context);
         };

@@ -15,7 +15,7 @@ export function authService(server: Server): AnyHandler[] {
   const replicated = <Request, Response>(rpc: Rpc<Request, Response>, commandOf: (request: Request) => Command) =>
     replying(rpc, (request, context, reply) => server.submit(commandOf(request), context, reply));
 
-  /** The log contains only the hash. Callers without permission must not cause the work. */
+  /** The log contains only the hash. Hashing is slow, so the permission is checked first. */
   const hash = async (password: string, context: CallContext) => {
     server.access.check(context, AS_ROOT);
     return { password: "", hashedPassword: await server.access.hash(password, context) };

@@ -1,70 +1,65 @@
 import { errors } from "../api/errors.ts";
-import type { ResponseStream } from "../api/rpc.ts";
-import type { Env, Timer } from "../platform/env.ts";
+import { IGNORE_REQUESTS, type RequestReceiver } from "../api/rpc.ts";
+import type { Timer } from "../platform/env.ts";
+import type { ServiceOptions } from "./options.ts";
+import type { StreamCall } from "./stream-call.ts";
+
+export interface ClientPace {
+  /** Aborted when the call has ended. Nothing may be sent afterwards. */
+  readonly signal: AbortSignal;
+  /** Resolves when the client can receive more, or when the call has ended. */
+  ready(): Promise<void>;
+  sent(bytes: number): void;
+}
 
 /**
- * The minimum speed of a client that receives a lot. The call fails when the member has waited for the client for
- * `waitMs` in total, and the client received less than `bytes` meanwhile.
+ * Serves a call with one request and many responses, at the speed of the client. The call ends when `serve` settles. It
+ * fails if the client is too slow, because it keeps old revisions from being deleted.
  */
-export interface MinimumPace {
-  readonly bytes: number;
-  readonly waitMs: number;
-}
+export function servePaced<Request>(
+  { responses, end }: StreamCall<never>,
+  { env, slowestClient }: ServiceOptions,
+  serve: (request: Request, pace: ClientPace) => Promise<void>,
+): RequestReceiver<Request> {
+  const closed = new AbortController();
+  let isRequested = false;
+  let wake = (): void => undefined;
+  let timeout: Timer | undefined;
+  /** The time for which the member has waited for the client while it sent the last `sentBytes`. */
+  let waitedMs = 0;
+  let sentBytes = 0;
 
-export interface ClientPaceOptions {
-  readonly env: Env;
-  readonly minimum: MinimumPace;
-  /** Ends the call. */
-  readonly end: (error: Error) => void;
-}
+  const pace: ClientPace = {
+    signal: closed.signal,
+    async ready() {
+      while (!responses.writable && !closed.signal.aborted) {
+        const startedAt = env.now();
+        timeout = env.setTimer(() => end(errors.deadlineExceeded), slowestClient.waitMs - waitedMs);
+        await new Promise<void>((resolve) => (wake = resolve));
+        timeout.cancel();
+        waitedMs += env.now() - startedAt;
+      }
+    },
+    sent(bytes) {
+      sentBytes += bytes;
+      if (sentBytes < slowestClient.bytes) return;
+      sentBytes = 0;
+      waitedMs = 0;
+    },
+  };
 
-/** Waits for a client before the next response, but not forever: the call keeps old revisions from being deleted. */
-export class ClientPace {
-  readonly #responses: Pick<ResponseStream<never>, "writable">;
-  readonly #options: ClientPaceOptions;
-  #wake = (): void => undefined;
-  #stall: Timer | undefined;
-  /** Whether the call has ended. Nothing may be sent any more. */
-  isOver = false;
-  /** The time for which the member has waited for the client while it sent the last `#sentBytes`. */
-  #waitedMs = 0;
-  #sentBytes = 0;
-
-  constructor(responses: Pick<ResponseStream<never>, "writable">, options: ClientPaceOptions) {
-    this.#responses = responses;
-    this.#options = options;
-  }
-
-  /** Resolves when the client can receive more, or when the call has ended. */
-  async ready(): Promise<void> {
-    const { env, minimum, end } = this.#options;
-    while (!this.#responses.writable && !this.isOver) {
-      const startedAt = env.now();
-      this.#stall = env.setTimer(() => end(errors.deadlineExceeded), minimum.waitMs - this.#waitedMs);
-      await new Promise<void>((resolve) => {
-        this.#wake = resolve;
-      });
-      this.#stall.cancel();
-      this.#waitedMs += env.now() - startedAt;
-    }
-  }
-
-  sent(bytes: number): void {
-    this.#sentBytes += bytes;
-    if (this.#sentBytes < this.#options.minimum.bytes) return;
-    this.#sentBytes = 0;
-    this.#waitedMs = 0;
-  }
-
-  /** The client can receive more. */
-  drained(): void {
-    this.#wake();
-  }
-
-  /** The call has ended. */
-  closed(): void {
-    this.isOver = true;
-    this.#stall?.cancel();
-    this.#wake();
-  }
+  return {
+    ...IGNORE_REQUESTS,
+    request(request) {
+      if (isRequested) return;
+      isRequested = true;
+      serve(request, pace).then(() => end(), end);
+    },
+    drained: () => wake(),
+    closed() {
+      closed.abort(errors.canceled);
+      timeout?.cancel();
+      wake();
+    },
+  };
 }

@@ -12,31 +12,21 @@ import { KeyValue } from "../../proto/generated/mvccpb.ts";
 import { rpcs } from "../../proto/generated/services.ts";
 import type { LeaderKey, LeaderResponse } from "../../proto/generated/v3electionpb.ts";
 import { ApiError, Code, errors } from "../api/errors.ts";
-import {
-  type AnyHandler,
-  type CallContext,
-  type RequestReceiver,
-  type ResponseStream,
-  stream,
-  unary,
-} from "../api/rpc.ts";
+import { type AnyHandler, type CallContext, IGNORE_REQUESTS, type RequestReceiver } from "../api/rpc.ts";
 import type { Server } from "../member/server.ts";
 import { microtask } from "../platform/microtask.ts";
-import { KeyQueue, leaseFor } from "./key-queue.ts";
+import { KeyQueue, leaseFor, WATCH_BATCH_BYTES } from "./key-queue.ts";
 import { asUnknown, recipe } from "./recipe.ts";
-import { createStreamCalls } from "./stream-call.ts";
+import { type StreamCall, stoppableStream } from "./stream-call.ts";
 import { watchPermission } from "./watch-permission.ts";
 
 const noLeader = new ApiError(Code.Unknown, "election: no leader");
 const notLeader = new ApiError(Code.Unknown, "election: not leader");
 const noLeaderField = new ApiError(Code.Unknown, '"leader" field must be provided');
-const TAKE_BYTES = 64 << 10;
 
-/** Elections as a service. The leader is the first in the queue of the election's name, and its key has its value. */
+/** Elections as a service. The leader is the first candidate in the queue. Its key holds the proclaimed value. */
 export function electionService(server: Server, stopping: AbortSignal): AnyHandler[] {
-  const calls = createStreamCalls(stopping);
-
-  /** Replicates the operation if the key is still that of this leader. */
+  /** Proposes a transaction that runs the operation only if the leader's key still exists. */
   const asLeader = async ({ key, rev }: LeaderKey, op: RequestOp, context: CallContext): Promise<TxnResponse> => {
     if (key === "") throw errors.emptyKey;
     const compare = Compare.create({
@@ -54,144 +44,101 @@ export function electionService(server: Server, stopping: AbortSignal): AnyHandl
     if (!succeeded) throw notLeader;
     return { header };
   };
-  const leaderOf = (queue: KeyQueue): LeaderResponse | undefined => {
-    const { mvcc } = server.state;
-    const key = queue.first();
-    const version = key === undefined ? undefined : mvcc.get(key, mvcc.currentRevision);
-    return version && { header: server.header(mvcc.currentRevision), kv: decode(KeyValue, mvcc.value(version)) };
-  };
 
   return [
-    unary(
-      rpcs.ElectionCampaign,
-      recipe(async ({ name, lease: wanted, value }, context) => {
-        const queue = new KeyQueue(server, name, context, stopping);
-        const candidate = await queue.enter(wanted, value);
-        const { key, lease, createRevision: rev } = candidate;
-        const leader = { name, key, rev, lease };
-        // The candidate was there already, with another value.
-        if (Buffer.compare(candidate.value, value) !== 0) await proclaim(leader, value, context);
-        await queue.awaitTurn(candidate);
-        // Like etcd, tell the revision of the entry, not that of the election.
-        return { header: candidate.header, leader };
-      }),
-    ),
+    recipe(rpcs.ElectionCampaign, async ({ name, lease: wanted, value }, context) => {
+      const queue = new KeyQueue(server, name, context, stopping);
+      const candidate = await queue.enter(wanted, value);
+      const { key, lease, createRevision: rev } = candidate;
+      const leader = { name, key, rev, lease };
+      // The candidate was there already, with another value.
+      if (Buffer.compare(candidate.value, value) !== 0) await proclaim(leader, value, context);
+      await queue.awaitTurn(candidate);
+      // As in etcd, the header has the revision at which the candidate entered, not that at which it won.
+      return { header: candidate.header, leader };
+    }),
 
-    unary(
-      rpcs.ElectionProclaim,
-      recipe(async ({ leader, value }, context) => {
-        if (leader === undefined) throw noLeaderField;
-        return await proclaim(leader, value, context);
-      }),
-    ),
+    recipe(rpcs.ElectionProclaim, async ({ leader, value }, context) => {
+      if (leader === undefined) throw noLeaderField;
+      return await proclaim(leader, value, context);
+    }),
 
-    unary(
-      rpcs.ElectionResign,
-      recipe(async ({ leader }, context) => {
-        if (leader === undefined) throw noLeaderField;
-        const value = DeleteRangeRequest.create({ key: leader.key });
-        const { header } = await asLeader(leader, { request: { kind: "requestDeleteRange", value } }, context);
-        return { header };
-      }),
-    ),
+    recipe(rpcs.ElectionResign, async ({ leader }, context) => {
+      if (leader === undefined) throw noLeaderField;
+      const value = DeleteRangeRequest.create({ key: leader.key });
+      const { header } = await asLeader(leader, { request: { kind: "requestDeleteRange", value } }, context);
+      return { header };
+    }),
 
-    unary(
-      rpcs.ElectionLeader,
-      recipe(async ({ name }, context) => {
-        const queue = new KeyQueue(server, name, context, stopping);
-        await server.readBarrier(context);
-        const response = leaderOf(queue);
-        if (response === undefined) throw noLeader;
-        return response;
-      }),
-    ),
+    recipe(rpcs.ElectionLeader, async ({ name }, context) => {
+      const queue = new KeyQueue(server, name, context, stopping);
+      await server.readBarrier(context);
+      const response = leaderOf(server, queue);
+      if (response === undefined) throw noLeader;
+      return response;
+    }),
 
-    stream(rpcs.ElectionObserve, (responses, context) =>
-      calls.open(responses, (end) => new Observer(server, context, stopping, responses, end, leaderOf)),
-    ),
+    stoppableStream(rpcs.ElectionObserve, stopping, (call) => observe(server, call, stopping)),
   ];
 }
 
+function leaderOf(server: Server, queue: KeyQueue): LeaderResponse | undefined {
+  const { mvcc } = server.state;
+  const key = queue.first();
+  const version = key === undefined ? undefined : mvcc.get(key, mvcc.currentRevision);
+  return version && { header: server.header(mvcc.currentRevision), kv: decode(KeyValue, mvcc.value(version)) };
+}
+
 /** Sends the leader, and then each new leader and each new value of the leader. */
-class Observer implements RequestReceiver<{ readonly name: string }> {
-  readonly #server: Server;
-  readonly #context: CallContext;
-  readonly #stopping: AbortSignal;
-  readonly #responses: ResponseStream<LeaderResponse>;
-  readonly #end: (error?: Error) => void;
-  readonly #leaderOf: (queue: KeyQueue) => LeaderResponse | undefined;
-  readonly #watch;
-  #queue: KeyQueue | undefined;
-  /** The last revision of the leader's key that was sent. */
-  #sent = 0;
-  #isOver = false;
+function observe(
+  server: Server,
+  { context, responses, end }: StreamCall<LeaderResponse>,
+  stopping: AbortSignal,
+): RequestReceiver<{ readonly name: string }> {
+  const watch = server.watch.openStream(() => microtask(onChange), watchPermission(server, context));
+  let queue: KeyQueue | undefined;
+  let sentRevision = 0;
+  let isOver = false;
 
-  constructor(
-    server: Server,
-    context: CallContext,
-    stopping: AbortSignal,
-    responses: ResponseStream<LeaderResponse>,
-    end: (error?: Error) => void,
-    leaderOf: (queue: KeyQueue) => LeaderResponse | undefined,
-  ) {
-    this.#server = server;
-    this.#context = context;
-    this.#stopping = stopping;
-    this.#responses = responses;
-    this.#end = end;
-    this.#leaderOf = leaderOf;
-    const wake = (): void => microtask(() => this.#changed());
-    this.#watch = server.watch.openStream(wake, watchPermission(server, context));
-  }
-
-  request({ name }: { readonly name: string }): void {
-    void this.#begin(name).catch((error: unknown) => this.#end(asUnknown(error) as Error));
-  }
-
-  async #begin(name: string): Promise<void> {
-    const queue = new KeyQueue(this.#server, name, this.#context, this.#stopping);
-    await this.#server.readBarrier(this.#context);
-    if (this.#isOver) return;
-    this.#queue = queue;
-    this.#watch.create(WatchCreateRequest.create({ key: `${name}/`, rangeEnd: `${name}0` }));
-    this.#tell();
+  async function begin(name: string): Promise<void> {
+    const requested = new KeyQueue(server, name, context, stopping);
+    await server.readBarrier(context);
+    if (isOver) return;
+    queue = requested;
+    watch.create(WatchCreateRequest.create({ key: `${name}/`, rangeEnd: `${name}0` }));
+    sendLeader();
   }
 
   /** Runs outside of any request, where an exception would end the process. A damaged row ends only this call. */
-  #changed(): void {
-    if (this.#isOver) return;
+  function onChange(): void {
+    if (isOver) return;
     try {
-      for (const { canceled, cancelReason } of this.#watch.take(TAKE_BYTES)) {
-        if (canceled) this.#end(new ApiError(Code.Unknown, cancelReason));
+      for (const { canceled, cancelReason } of watch.take(WATCH_BATCH_BYTES)) {
+        if (canceled) end(new ApiError(Code.Unknown, cancelReason));
       }
-      this.#tell();
+      sendLeader();
     } catch (error) {
-      this.#end(error as Error);
+      end(error as Error);
     }
   }
 
-  /**
-   * Sends the present leader, unless the client has it. While the client does not read, values in between are skipped.
-   */
-  #tell(): void {
-    if (this.#isOver || this.#queue === undefined || !this.#responses.writable) return;
-    const response = this.#leaderOf(this.#queue);
+  /** Sends the current leader, unless the client has it. A client that does not read misses the values in between. */
+  function sendLeader(): void {
+    if (isOver || queue === undefined || !responses.writable) return;
+    const response = leaderOf(server, queue);
     const revision = response?.kv?.modRevision ?? 0;
-    if (response === undefined || revision === this.#sent) return;
-    this.#sent = revision;
-    this.#responses.send(response);
+    if (response === undefined || revision === sentRevision) return;
+    sentRevision = revision;
+    responses.send(response);
   }
 
-  halfClosed(): void {
-    // The stream continues until the client cancels it.
-  }
-
-  drained(): void {
-    this.#changed();
-  }
-
-  closed(): void {
-    this.#isOver = true;
-    this.#watch.close();
-  }
+  return {
+    ...IGNORE_REQUESTS,
+    request: ({ name }) => void begin(name).catch((error: unknown) => end(asUnknown(error) as Error)),
+    drained: onChange,
+    closed() {
+      isOver = true;
+      watch.close();
+    },
+  };
 }

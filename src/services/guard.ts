@@ -2,21 +2,23 @@ import type { RangeRequest } from "../../proto/generated/etcdserverpb.ts";
 import { AlarmType } from "../../proto/generated/etcdserverpb.ts";
 import { rpcs } from "../../proto/generated/services.ts";
 import { type ApiError, errors } from "../api/errors.ts";
-import type { AnyHandler, CallContext, Reply, RequestReceiver, ResponseStream } from "../api/rpc.ts";
+import type {
+  AnyHandler,
+  CallContext,
+  Reply,
+  RequestReceiver,
+  ResponseStream,
+  StreamHandler,
+  UnaryHandler,
+} from "../api/rpc.ts";
 import type { Server } from "../member/server.ts";
 import type { ClientVersions } from "../platform/client-versions.ts";
-import type { Observer } from "../platform/observer.ts";
-import { LeaderGuard, type LeaderGuardOptions } from "./leader-guard.ts";
-import { REFUSED, StreamLife } from "./stream-life.ts";
-
-type UnaryHandler = Extract<AnyHandler, { kind: "unary" }>;
-type StreamHandler = Extract<AnyHandler, { kind: "stream" }>;
+import { LeaderGuard } from "./leader-guard.ts";
+import type { ServiceOptions } from "./options.ts";
+import { refuseStream, StreamLife } from "./stream-call.ts";
 
 /** The methods that a learner serves, each with a function that says whether it serves this request. */
-const servedByLearner: ReadonlyMap<string, (request: unknown) => boolean> = new Map<
-  string,
-  (request: unknown) => boolean
->([
+const servedByLearner = new Map<string, (request: unknown) => boolean>([
   [rpcs.MaintenanceStatus.path, () => true],
   [rpcs.MaintenanceSnapshot.path, () => true],
   [rpcs.KVRange.path, (request) => (request as RangeRequest).serializable],
@@ -32,17 +34,12 @@ const refusedWhenCorrupt: ReadonlySet<string> = new Set([
   rpcs.MaintenanceSnapshot.path,
 ]);
 
-export interface GuardOptions extends LeaderGuardOptions {
-  /** Counts the calls by the version of the client. */
-  readonly observer?: Observer;
-}
-
 /**
  * Checks every call before its handler gets it (G-12), in this order: the cluster version is known, a learner serves
  * the method, the client's API version is valid UTF-8, there is a leader if the call requires one (`LeaderGuard`), and
  * the member's store is not corrupt if the method depends on it.
  */
-export function guardHandlers(server: Server, options: GuardOptions, handlers: readonly AnyHandler[]): AnyHandler[] {
+export function guardHandlers(server: Server, options: ServiceOptions, handlers: readonly AnyHandler[]): AnyHandler[] {
   const leaderGuard = new LeaderGuard(server, options);
   const isLearner = (): boolean => server.state.cluster.member(server.memberId)?.isLearner ?? false;
 
@@ -86,15 +83,12 @@ export function guardHandlers(server: Server, options: GuardOptions, handlers: r
     return {
       ...handler,
       open: (responses, context) => {
-        const isChosenSource = path === rpcs.MaintenanceSnapshot.path && isUndecided(server);
-        const dependsOnStore = refusedWhenCorrupt.has(path) && !isChosenSource;
+        const mayBeCorrect = path === rpcs.MaintenanceSnapshot.path && isUndecided(server);
+        const dependsOnStore = refusedWhenCorrupt.has(path) && !mayBeCorrect;
         const error =
           refusal(path, undefined, context, streamRequests) ??
           (dependsOnStore && server.isCorrupt() ? errors.corrupt : undefined);
-        if (error !== undefined) {
-          responses.end(error);
-          return REFUSED;
-        }
+        if (error !== undefined) return refuseStream(responses, error);
         return leaderGuard.stream(responses, context, (guarded) =>
           dependsOnStore
             ? openUntilCorrupt(server, guarded, () => handler.open(guarded, context))
@@ -108,8 +102,8 @@ export function guardHandlers(server: Server, options: GuardOptions, handlers: r
 }
 
 /**
- * Whether the alarm CORRUPT is for all members, and does not name this one. The operator then needs backups of the stores, and
- * copies the right one to the other members.
+ * Whether the alarm CORRUPT is for all members, and does not name this one. Snapshots are still served then: the operator
+ * compares the stores, and copies the correct one to the other members.
  */
 function isUndecided({ state, memberId }: Pick<Server, "state" | "memberId">): boolean {
   const named = state.alarms.list(AlarmType.CORRUPT).map(({ memberID }) => memberID);

@@ -1,7 +1,7 @@
 import { HealthCheckResponse, HealthCheckResponseServingStatus } from "../../proto/generated/health.ts";
 import { rpcs } from "../../proto/generated/services.ts";
 import { ApiError, Code } from "../api/errors.ts";
-import { type AnyHandler, stream, unary } from "../api/rpc.ts";
+import { type AnyHandler, IGNORE_REQUESTS, stream, unary } from "../api/rpc.ts";
 
 /** The name that stands for the whole server. No other service has a status (G-11). */
 const WHOLE_SERVER = "";
@@ -16,17 +16,11 @@ export function healthService(): AnyHandler[] {
 
     // The status never changes, so the stream sends it once and stays open.
     stream(rpcs.HealthWatch, (responses) => ({
+      ...IGNORE_REQUESTS,
       request({ service }) {
         const { SERVING, SERVICE_UNKNOWN } = HealthCheckResponseServingStatus;
         responses.send(HealthCheckResponse.create({ status: service === WHOLE_SERVER ? SERVING : SERVICE_UNKNOWN }));
       },
-      halfClosed: nothing,
-      drained: nothing,
-      closed: nothing,
     })),
   ];
-}
-
-function nothing(): void {
-  // The call holds no resources.
 }

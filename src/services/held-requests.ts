@@ -1,9 +1,9 @@
 import { errors } from "../api/errors.ts";
 import type { RequestReceiver, ResponseStream, Rpc } from "../api/rpc.ts";
 
-/** Of one stream. */
+/** The limit for one stream. */
 const MAX_REQUESTS = 1_000;
-/** Of all streams together. */
+/** The limit for all streams together. */
 const MAX_BYTES = 64 << 20;
 /** The memory for a request besides its content, roughly. */
 const OVERHEAD_BYTES = 256;
@@ -14,7 +14,7 @@ interface Opening {
   readonly open: () => RequestReceiver<unknown>;
 }
 
-/** Keeps the requests of streams that are opened later. Clients that send too many get an error. */
+/** Buffers the requests of streams that wait for a login. A client that sends too many gets an error. */
 export class HeldRequests {
   #bytes = 0;
 

@@ -7,6 +7,7 @@ import {
   PutRequest,
   RangeRequest,
   type ResponseHeader,
+  type TxnRequest,
   type TxnResponse,
   WatchCreateRequest,
 } from "../../proto/generated/etcdserverpb.ts";
@@ -27,15 +28,15 @@ export interface Candidate {
   readonly lease: bigint;
   readonly createRevision: number;
   readonly value: Uint8Array;
-  /** Of the response to the candidate's entry. */
+  /** The header of the transaction that created or found the key. */
   readonly header: ResponseHeader | undefined;
 }
 
 const DEFAULT_LEASE_SECONDS = 60;
-const TAKE_BYTES = 64 << 10;
+export const WATCH_BATCH_BYTES = 64 << 10;
 const sessionExpired = new ApiError(Code.Unknown, "mutex: session is expired");
 
-/** Returns the lease that the client names. If it names none, grants one, which nobody renews. */
+/** Returns the lease that the client names. If it names none, grants one that is never renewed. */
 export async function leaseFor(wanted: bigint, server: Server, context: CallContext): Promise<bigint> {
   if (wanted !== 0n) return wanted;
   server.access.check(context, AS_ANY_USER);
@@ -60,7 +61,7 @@ export class KeyQueue {
     this.#context = context;
     this.#stopping = stopping;
     this.#prefix = `${name}/`;
-    // The character behind "/".
+    // The character after "/".
     this.#end = `${name}0`;
     server.access.check(context, { kind: "read", key: this.#prefix, rangeEnd: this.#end });
   }
@@ -69,21 +70,14 @@ export class KeyQueue {
   async enter(wantedLease: bigint, value: Uint8Array): Promise<Candidate> {
     const lease = await leaseFor(wantedLease, this.#server, this.#context);
     const key = `${this.#prefix}${lease.toString(16)}`;
-    const response = (await this.#server.propose(
-      {
-        txn: {
-          compare: [Compare.create({ key, target: CompareCompareTarget.CREATE })],
-          success: [{ request: { kind: "requestPut", value: PutRequest.create({ key, value, lease }) } }],
-          failure: [{ request: { kind: "requestRange", value: RangeRequest.create({ key }) } }],
-        },
-      },
-      this.#context,
-    )) as TxnResponse;
+    const txn: TxnRequest = {
+      compare: [Compare.create({ key, target: CompareCompareTarget.CREATE })],
+      success: [{ request: { kind: "requestPut", value: PutRequest.create({ key, value, lease }) } }],
+      failure: [{ request: { kind: "requestRange", value: RangeRequest.create({ key }) } }],
+    };
+    const response = (await this.#server.propose({ txn }, this.#context)) as TxnResponse;
     const { header } = response;
-    if (response.succeeded) {
-      const createRevision = header?.revision ?? 0;
-      return { key, lease, createRevision, value, header };
-    }
+    if (response.succeeded) return { key, lease, createRevision: header?.revision ?? 0, value, header };
     const [existing] = response.responses;
     const kv = existing?.response?.kind === "responseRange" ? existing.response.value.kvs[0] : undefined;
     const { createRevision, value: known } = decode(KeyValue, must(kv, "a key that exists was not returned"));
@@ -103,7 +97,7 @@ export class KeyQueue {
   async #awaitTurn({ key, createRevision }: Candidate): Promise<ResponseHeader> {
     const { mvcc } = this.#server.state;
     for (;;) {
-      const before = this.newestBefore(createRevision);
+      const before = this.#pick(createRevision, (other, chosen) => other > chosen);
       if (before !== undefined) {
         await this.#deleted(before);
         continue;
@@ -140,17 +134,17 @@ export class KeyQueue {
       };
       const canceled = (): void => end(() => reject(errors.canceled));
       const stopped = (): void => end(() => reject(errors.stopped));
-      const look = (): void => {
-        const responses = stream.take(TAKE_BYTES);
+      const onEvents = (): void => {
+        const responses = stream.take(WATCH_BATCH_BYTES);
         const refusal = responses.find(({ cancelReason }) => cancelReason !== "");
         if (refusal !== undefined) end(() => reject(new ApiError(Code.Unknown, refusal.cancelReason)));
         // The watch sees only deletes. It also ends when a compaction has removed the revision of the delete.
         else if (responses.some(({ events, canceled: isOver }) => isOver || events.length > 0)) end(resolve);
       };
-      const stream = watch.openStream(() => microtask(look));
+      const stream = watch.openStream(() => microtask(onEvents));
       signal.addEventListener("abort", canceled);
       this.#stopping.addEventListener("abort", stopped);
-      // No await between the look at the keys and this: no delete is missed.
+      // The keys were read in this turn, so the watch misses no delete.
       const startRevision = state.mvcc.currentRevision + 1;
       stream.create(WatchCreateRequest.create({ key, startRevision, filters: [NO_PUT] }));
       if (signal.aborted) canceled();
@@ -163,22 +157,17 @@ export class KeyQueue {
     return this.#pick(Number.POSITIVE_INFINITY, (createRevision, chosen) => createRevision < chosen);
   }
 
-  newestBefore(createRevision: number): string | undefined {
-    return this.#pick(createRevision, (other, chosen) => other > chosen);
-  }
-
+  /** Returns the best of the keys that were created before the revision `below`. */
   #pick(below: number, isBetter: (createRevision: number, chosen: number) => boolean): string | undefined {
     const { mvcc } = this.#server.state;
     let chosen: KeyVersion | undefined;
-    let key: string | undefined;
     mvcc.visit(this.#prefix, this.#end, mvcc.currentRevision, (version) => {
       const { createRevision } = version;
       if (createRevision < below && (chosen === undefined || isBetter(createRevision, chosen.createRevision))) {
         chosen = version;
-        key = version.key;
       }
       return true;
     });
-    return key;
+    return chosen?.key;
   }
 }

@@ -5,46 +5,27 @@ import {
   TxnResponse,
 } from "../../proto/generated/etcdserverpb.ts";
 import { rpcs } from "../../proto/generated/services.ts";
-import { type AnyHandler, type CallContext, type Reply, replying, settle, stream, unary } from "../api/rpc.ts";
+import { type AnyHandler, type CallContext, type Reply, replying, settle, unary } from "../api/rpc.ts";
 import { validateDeleteRange, validatePut, validateRange, validateTxn } from "../api/validate.ts";
 import type { Server } from "../member/server.ts";
-import type { Env } from "../platform/env.ts";
 import { AS_ANYONE, txnAccesses } from "../state/auth/access.ts";
 import { isReadTxn, planReadTxn, readsAtRevision, refusalOfRanges } from "../state/txn.ts";
-import type { MinimumPace } from "./client-pace.ts";
+import type { ServiceOptions } from "./options.ts";
 import { createReadRange, LinearizableRange } from "./range.ts";
 import { sendRange } from "./range-stream.ts";
 import { ReadBudget } from "./read-budget.ts";
-import { DEFAULT_SLICE, type ReadSlice } from "./read-pace.ts";
+import { DEFAULT_SLICE } from "./read-pace.ts";
 import { SlicedReader } from "./sliced-reader.ts";
-import { createStreamCalls } from "./stream-call.ts";
+import { stoppableStream } from "./stream-call.ts";
 
-export interface KvServiceOptions {
-  readonly env: Env;
-  /** Aborted when the member begins to stop. */
-  readonly stopping: AbortSignal;
-  readonly slowestClient: MinimumPace;
-  readonly maxTxnOps: number;
-  readonly slice?: ReadSlice;
-  readonly budget?: ReadBudget;
-  readonly streamBudget?: ReadBudget;
-}
-
-/** The memory limit for all running range streams. It is their own, because they may wait for slow clients. */
+/** The memory limit for all running range streams. It is separate, because they may wait for slow clients. */
 const STREAM_BYTES = 256 << 20;
 
-export function kvService(server: Server, options: KvServiceOptions): AnyHandler[] {
+export function kvService(server: Server, options: ServiceOptions): AnyHandler[] {
   const { mvcc } = server.state;
-  const readerWith = (budget: ReadBudget): SlicedReader =>
-    new SlicedReader(
-      server.state,
-      (versions) => server.values(versions),
-      options.env,
-      options.slice ?? DEFAULT_SLICE,
-      budget,
-    );
-  const reader = readerWith(options.budget ?? new ReadBudget());
-  const streamReader = readerWith(options.streamBudget ?? new ReadBudget(STREAM_BYTES));
+  const { env, slice = DEFAULT_SLICE } = options;
+  const reader = new SlicedReader(server, env, slice, options.budget ?? new ReadBudget());
+  const streamReader = new SlicedReader(server, env, slice, options.streamBudget ?? new ReadBudget(STREAM_BYTES));
 
   const checkAccess = (request: TxnRequest, context: CallContext): void => {
     server.access.check(context, AS_ANYONE);
@@ -77,8 +58,6 @@ export function kvService(server: Server, options: KvServiceOptions): AnyHandler
 
   const readRange = createReadRange(server, reader);
 
-  const streams = createStreamCalls(options.stopping);
-
   // `server.submit` replies with the response message of the method.
   return [
     replying(rpcs.KVRange, (request, context, reply) => {
@@ -87,11 +66,7 @@ export function kvService(server: Server, options: KvServiceOptions): AnyHandler
       else server.awaitReadBarrier(context, new LinearizableRange(readRange, request, context, reply));
     }),
 
-    stream(rpcs.KVRangeStream, (responses, context) =>
-      streams.open(responses, (end) =>
-        sendRange(server, responses, { ...options, reader: streamReader, context, end }),
-      ),
-    ),
+    stoppableStream(rpcs.KVRangeStream, options.stopping, (call) => sendRange(server, streamReader, call, options)),
 
     replying(rpcs.KVPut, (request, context, reply) => {
       validatePut(request);

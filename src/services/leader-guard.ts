@@ -2,17 +2,11 @@ import { errors, stoppedBeforeStart } from "../api/errors.ts";
 import type { CallContext, Reply, RequestReceiver, ResponseStream } from "../api/rpc.ts";
 import type { Server } from "../member/server.ts";
 import type { Env, Timer } from "../platform/env.ts";
-import { StreamLife } from "./stream-life.ts";
+import type { ServiceOptions } from "./options.ts";
+import { StreamLife } from "./stream-call.ts";
 
 /** How long a call that requires a leader tolerates that there is none, in election timeouts (W-15). */
-const PATIENCE_ELECTIONS = 3;
-
-export interface LeaderGuardOptions {
-  readonly env: Env;
-  readonly electionMs: number;
-  /** Aborted when the member begins to stop. */
-  readonly stopping: AbortSignal;
-}
+const TIMEOUT_ELECTIONS = 3;
 
 /** A running stream, or a call of either kind that waits for a leader. */
 interface Call {
@@ -39,7 +33,7 @@ interface Call {
  */
 export class LeaderGuard {
   readonly #env: Env;
-  readonly #patienceMs: number;
+  readonly #timeoutMs: number;
   readonly #stopping: AbortSignal;
   /** In the order in which they were opened, which is also the order in which they fail. */
   readonly #calls = new Set<Call>();
@@ -47,9 +41,9 @@ export class LeaderGuard {
   #leaderlessSince: number | undefined;
   #timer: Timer | undefined;
 
-  constructor(server: Pick<Server, "status" | "onLeaderChange">, { env, electionMs, stopping }: LeaderGuardOptions) {
+  constructor(server: Pick<Server, "status" | "onLeaderChange">, { env, electionMs, stopping }: ServiceOptions) {
     this.#env = env;
-    this.#patienceMs = PATIENCE_ELECTIONS * electionMs;
+    this.#timeoutMs = TIMEOUT_ELECTIONS * electionMs;
     this.#stopping = stopping;
     if (server.status().leader === 0n) this.#leaderlessSince = env.now();
     const unsubscribe = server.onLeaderChange(({ leader }) => {
@@ -67,7 +61,7 @@ export class LeaderGuard {
   mustWait(context: CallContext): boolean {
     if (this.#leaderlessSince === undefined || !requiresLeader(context)) return false;
     if (this.#stopping.aborted) throw stoppedBeforeStart;
-    if (this.#env.now() - this.#leaderlessSince >= this.#patienceMs) throw errors.noLeader;
+    if (this.#env.now() - this.#leaderlessSince >= this.#timeoutMs) throw errors.noLeader;
     return true;
   }
 
@@ -93,16 +87,25 @@ export class LeaderGuard {
     open: (responses: ResponseStream<unknown>) => RequestReceiver<unknown>,
   ): RequestReceiver<unknown> {
     if (this.#stopping.aborted || !requiresLeader(context)) return open(responses);
-    const held = this.#leaderlessSince === undefined ? undefined : new HeldResponses(responses);
+    const isWaiting = this.#leaderlessSince !== undefined;
+    let isHeld = isWaiting;
+    // While the stream waits for a leader, the service sees a client that does not read yet.
+    const held: ResponseStream<unknown> = {
+      get writable() {
+        return !isHeld && responses.writable;
+      },
+      send: (response) => responses.send(response),
+      end: (error) => responses.end(error),
+    };
     const life = new StreamLife(() => this.#calls.delete(call));
-    const receiver = life.wrap(open(held ?? responses));
+    const receiver = life.wrap(open(isWaiting ? held : responses));
     const start = (): void => {
-      held?.release();
+      isHeld = false;
       receiver.drained();
     };
     const call = this.#add({
       openedAt: this.#env.now(),
-      start: held && start,
+      start: isWaiting ? start : undefined,
       fail: (error) => {
         responses.end(error);
         life.end();
@@ -151,7 +154,7 @@ export class LeaderGuard {
   /** When the call fails if no leader is found. */
   #failsAt(call: Call): number {
     const leaderlessSince = this.#leaderlessSince ?? Number.POSITIVE_INFINITY;
-    return Math.max(call.openedAt, leaderlessSince) + this.#patienceMs;
+    return Math.max(call.openedAt, leaderlessSince) + this.#timeoutMs;
   }
 
   /** Sets the timer for the call that fails first. If that call ends before, the timer is set again when it fires. */
@@ -176,32 +179,6 @@ export class LeaderGuard {
       this.#fail(call, errors.noLeader);
     }
     this.#startTimer();
-  }
-}
-
-/** The responses of a stream that waits for a leader: the service sees a client that does not read yet. */
-class HeldResponses implements ResponseStream<unknown> {
-  readonly #responses: ResponseStream<unknown>;
-  #isHeld = true;
-
-  constructor(responses: ResponseStream<unknown>) {
-    this.#responses = responses;
-  }
-
-  get writable(): boolean {
-    return !this.#isHeld && this.#responses.writable;
-  }
-
-  release(): void {
-    this.#isHeld = false;
-  }
-
-  send(response: unknown): void {
-    this.#responses.send(response);
-  }
-
-  end(error?: Error): void {
-    this.#responses.end(error);
   }
 }
 

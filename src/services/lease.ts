@@ -5,40 +5,21 @@ import type {
 } from "../../proto/generated/etcdserverpb.ts";
 import { rpcs } from "../../proto/generated/services.ts";
 import { errors } from "../api/errors.ts";
-import {
-  type AnyHandler,
-  type CallContext,
-  type RequestReceiver,
-  type ResponseStream,
-  replying,
-  stream,
-  unary,
-} from "../api/rpc.ts";
+import { type AnyHandler, type CallContext, type RequestReceiver, replying, unary } from "../api/rpc.ts";
 import type { Waiter } from "../api/waiter.ts";
 import type { Server } from "../member/server.ts";
 import { AS_ANY_USER } from "../state/auth/access.ts";
-import { createStreamCalls } from "./stream-call.ts";
-
-export interface LeaseServiceOptions {
-  /** A shorter time-to-live is raised to this value before the grant goes into the log (L-1). */
-  readonly minTtlSeconds: number;
-  /** Aborted when the member begins to stop. */
-  readonly stopping: AbortSignal;
-  /** Requests of a keep-alive stream that may be unanswered. The next request ends the stream with an error. */
-  readonly maxUnanswered?: number;
-}
+import type { ServiceOptions } from "./options.ts";
+import { type StreamCall, stoppableStream } from "./stream-call.ts";
 
 /** The longest time-to-live that a client may request (L-1), about 285 years. */
 const MAX_TTL_SECONDS = 9_000_000_000;
-/** Allows a client with ten thousand leases to renew all of them at once. */
-const DEFAULT_MAX_UNANSWERED = 16_384;
+/** Unanswered requests of one keep-alive stream. A client with ten thousand leases can renew all of them at once. */
+const MAX_UNANSWERED = 16_384;
 /** Concurrent renewals of one stream. On a follower, each is a round trip to the leader. */
 const RENEWALS_IN_FLIGHT = 16;
 
-export function leaseService(server: Server, options: LeaseServiceOptions): AnyHandler[] {
-  const calls = createStreamCalls(options.stopping);
-  const maxUnanswered = options.maxUnanswered ?? DEFAULT_MAX_UNANSWERED;
-
+export function leaseService(server: Server, options: ServiceOptions): AnyHandler[] {
   return [
     // `server.submit` replies with the response message of the method.
     replying(rpcs.LeaseLeaseGrant, (request, context, reply) => {
@@ -49,9 +30,7 @@ export function leaseService(server: Server, options: LeaseServiceOptions): AnyH
 
     replying(rpcs.LeaseLeaseRevoke, ({ ID }, context, reply) => server.submit({ leaseRevoke: { ID } }, context, reply)),
 
-    stream(rpcs.LeaseLeaseKeepAlive, (responses, context) =>
-      calls.open(responses, (end) => new KeepAlive(server, responses, context, maxUnanswered, end)),
-    ),
+    stoppableStream(rpcs.LeaseLeaseKeepAlive, options.stopping, (call) => new KeepAlive(server, call)),
 
     unary(rpcs.LeaseLeaseTimeToLive, async ({ ID, keys: withKeys }, context) => {
       if (withKeys) checkLease(server, context, "readAttached", ID);
@@ -77,32 +56,20 @@ export function leaseService(server: Server, options: LeaseServiceOptions): AnyH
  */
 class KeepAlive implements RequestReceiver<LeaseKeepAliveRequest> {
   readonly #server: Server;
-  readonly #responses: ResponseStream<LeaseKeepAliveResponse>;
-  readonly #context: CallContext;
-  readonly #maxUnanswered: number;
-  readonly #end: (error?: Error) => void;
+  readonly #call: StreamCall<LeaseKeepAliveResponse>;
   readonly #waiting: bigint[] = [];
   readonly #renewals: Renewal[] = [];
   #isHalfClosed = false;
   #isOver = false;
 
-  constructor(
-    server: Server,
-    responses: ResponseStream<LeaseKeepAliveResponse>,
-    context: CallContext,
-    maxUnanswered: number,
-    end: (error?: Error) => void,
-  ) {
+  constructor(server: Server, call: StreamCall<LeaseKeepAliveResponse>) {
     this.#server = server;
-    this.#responses = responses;
-    this.#context = context;
-    this.#maxUnanswered = maxUnanswered;
-    this.#end = end;
+    this.#call = call;
   }
 
   request({ ID }: LeaseKeepAliveRequest): void {
-    if (this.#waiting.length + this.#renewals.length >= this.#maxUnanswered) {
-      this.#end(errors.tooManyRequests);
+    if (this.#waiting.length + this.#renewals.length >= MAX_UNANSWERED) {
+      this.#call.end(errors.tooManyRequests);
       return;
     }
     this.#waiting.push(ID);
@@ -131,23 +98,23 @@ class KeepAlive implements RequestReceiver<LeaseKeepAliveRequest> {
       if (this.#isOver || first?.outcome === undefined) break;
       this.#renewals.shift();
       if (typeof first.outcome === "number") {
-        this.#responses.send({ header: first.header, ID: first.id, TTL: first.outcome });
-      } else this.#end(first.outcome);
+        this.#call.responses.send({ header: first.header, ID: first.id, TTL: first.outcome });
+      } else this.#call.end(first.outcome);
     }
     this.#start();
     this.#endIfDone();
   }
 
   #start(): void {
-    while (!this.#isOver && this.#responses.writable && this.#renewals.length < RENEWALS_IN_FLIGHT) {
+    while (!this.#isOver && this.#call.responses.writable && this.#renewals.length < RENEWALS_IN_FLIGHT) {
       const id = this.#waiting.shift();
       if (id === undefined) return;
       // The header is created before the renewal. So the lease still exists at the revision in the header (H-5).
       const renewal = new Renewal(this, id, currentHeader(this.#server));
       this.#renewals.push(renewal);
       try {
-        checkLease(this.#server, this.#context, "writeAttached", id);
-        this.#server.leaseKeepAlive(id, this.#context, renewal);
+        checkLease(this.#server, this.#call.context, "writeAttached", id);
+        this.#server.leaseKeepAlive(id, this.#call.context, renewal);
       } catch (error) {
         renewal.fail(error);
       }
@@ -155,7 +122,7 @@ class KeepAlive implements RequestReceiver<LeaseKeepAliveRequest> {
   }
 
   #endIfDone(): void {
-    if (this.#isHalfClosed && this.#waiting.length === 0 && this.#renewals.length === 0) this.#end();
+    if (this.#isHalfClosed && this.#waiting.length === 0 && this.#renewals.length === 0) this.#call.end();
   }
 }
 

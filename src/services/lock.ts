@@ -1,7 +1,7 @@
 import { DeleteRangeRequest, type DeleteRangeResponse } from "../../proto/generated/etcdserverpb.ts";
 import { rpcs } from "../../proto/generated/services.ts";
 import { errors } from "../api/errors.ts";
-import { type AnyHandler, unary } from "../api/rpc.ts";
+import type { AnyHandler } from "../api/rpc.ts";
 import type { Server } from "../member/server.ts";
 import { KeyQueue } from "./key-queue.ts";
 import { recipe } from "./recipe.ts";
@@ -11,23 +11,17 @@ const NO_VALUE = new Uint8Array();
 /** Locks as a service, for clients that only use HTTP. The holder is the first in the queue of the lock's name. */
 export function lockService(server: Server, stopping: AbortSignal): AnyHandler[] {
   return [
-    unary(
-      rpcs.LockLock,
-      recipe(async ({ name, lease }, context) => {
-        const queue = new KeyQueue(server, name, context, stopping);
-        const candidate = await queue.enter(lease, NO_VALUE);
-        return { header: await queue.awaitTurn(candidate), key: candidate.key };
-      }),
-    ),
+    recipe(rpcs.LockLock, async ({ name, lease }, context) => {
+      const queue = new KeyQueue(server, name, context, stopping);
+      const candidate = await queue.enter(lease, NO_VALUE);
+      return { header: await queue.awaitTurn(candidate), key: candidate.key };
+    }),
 
-    unary(
-      rpcs.LockUnlock,
-      recipe(async ({ key }, context) => {
-        if (key === "") throw errors.emptyKey;
-        const deleteRange = DeleteRangeRequest.create({ key });
-        const { header } = (await server.propose({ deleteRange }, context)) as DeleteRangeResponse;
-        return { header };
-      }),
-    ),
+    recipe(rpcs.LockUnlock, async ({ key }, context) => {
+      if (key === "") throw errors.emptyKey;
+      const deleteRange = DeleteRangeRequest.create({ key });
+      const { header } = (await server.propose({ deleteRange }, context)) as DeleteRangeResponse;
+      return { header };
+    }),
   ];
 }

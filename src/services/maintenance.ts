@@ -1,27 +1,15 @@
 import { type AlarmMember, type AlarmResponse, AlarmType } from "../../proto/generated/etcdserverpb.ts";
 import { rpcs } from "../../proto/generated/services.ts";
-import { type AnyHandler, stream, unary } from "../api/rpc.ts";
+import { type AnyHandler, unary } from "../api/rpc.ts";
 import { validateAlarm } from "../api/validate.ts";
 import { compareVersions } from "../api/versions.ts";
 import type { Server } from "../member/server.ts";
-import type { Env } from "../platform/env.ts";
-import type { Observer } from "../platform/observer.ts";
-import type { MinimumPace } from "./client-pace.ts";
+import type { ServiceOptions } from "./options.ts";
 import { sendDatabase } from "./snapshot.ts";
-import { createStreamCalls } from "./stream-call.ts";
+import { stoppableStream } from "./stream-call.ts";
 
-export interface MaintenanceServiceOptions {
-  readonly env: Env;
-  readonly observer?: Observer;
-  /** Aborted when the member begins to stop. */
-  readonly stopping: AbortSignal;
-  readonly slowestClient: MinimumPace;
-}
-
-export function maintenanceService(server: Server, options: MaintenanceServiceOptions): AnyHandler[] {
+export function maintenanceService(server: Server, options: ServiceOptions): AnyHandler[] {
   const { mvcc, cluster, alarms } = server.state;
-  const calls = createStreamCalls(options.stopping);
-  const storageVersion = (): string => server.versions().storage ?? "";
   /** Members that report 3.5 leave out the fields that etcd 3.5 does not have. */
   const hasFieldsOf36 = (): boolean => compareVersions(server.versions().server, "3.6") >= 0;
   return [
@@ -31,7 +19,7 @@ export function maintenanceService(server: Server, options: MaintenanceServiceOp
       return {
         header: server.header(mvcc.currentRevision),
         version: server.versions().server,
-        storageVersion: storageVersion(),
+        storageVersion: server.versions().storage ?? "",
         dbSizeQuota: isOf36 ? dbSizeQuota : 0,
         downgradeInfo: isOf36 ? cluster.downgrade : undefined,
         errors: [...errors, ...alarms.list(AlarmType.NONE).map(alarmText)],
@@ -54,9 +42,7 @@ export function maintenanceService(server: Server, options: MaintenanceServiceOp
       return { header: server.header(mvcc.currentRevision), hash };
     }),
 
-    stream(rpcs.MaintenanceSnapshot, (responses) =>
-      calls.open(responses, (end) => sendDatabase(server, responses, { version: storageVersion, end, ...options })),
-    ),
+    stoppableStream(rpcs.MaintenanceSnapshot, options.stopping, (call) => sendDatabase(server, call, options)),
 
     // The response has no header (H-4).
     unary(rpcs.MaintenanceMoveLeader, async ({ targetID }, context) => {

@@ -13,7 +13,7 @@ const CHECKED_LATER = undefined;
 const alarmAccess = (request: unknown): Access =>
   (request as AlarmRequest).action === AlarmRequestAlarmAction.GET ? AS_ANY_USER : AS_ROOT;
 
-/** What a caller needs to use a method at all. A new method does not compile without a decision here. */
+/** The permission that each method requires. A new method does not compile without a decision here. */
 const accessByMethod: Readonly<Record<keyof typeof rpcs, MethodAccess>> = {
   KVRange: CHECKED_LATER,
   KVPut: CHECKED_LATER,

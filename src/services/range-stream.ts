@@ -5,25 +5,18 @@ import {
   type RangeStreamResponse,
 } from "../../proto/generated/etcdserverpb.ts";
 import { errors } from "../api/errors.ts";
-import type { CallContext, RequestReceiver, ResponseStream } from "../api/rpc.ts";
+import type { RequestReceiver } from "../api/rpc.ts";
 import { validateRange } from "../api/validate.ts";
 import type { Server } from "../member/server.ts";
-import type { Env } from "../platform/env.ts";
 import { rangeAccess } from "../state/auth/access.ts";
 import { hasFilter, selectRange } from "../state/range.ts";
-import { ClientPace, type MinimumPace } from "./client-pace.ts";
+import { servePaced } from "./client-pace.ts";
+import type { ServiceOptions } from "./options.ts";
+import { bytesOf } from "./row-fetcher.ts";
 import type { SlicedReader } from "./sliced-reader.ts";
+import type { StreamCall } from "./stream-call.ts";
 
-export interface RangeStreamOptions {
-  readonly env: Env;
-  readonly reader: SlicedReader;
-  readonly slowestClient: MinimumPace;
-  readonly context: CallContext;
-  /** Ends the call. */
-  readonly end: (error?: Error) => void;
-}
-
-/** A compaction does not delete what a call reads, but waits no longer than this for it. */
+/** A compaction waits for the calls that read its revisions. A call that is older than this fails instead. */
 const COMPACTION_WAITS_MS = 60_000;
 
 /**
@@ -32,13 +25,13 @@ const COMPACTION_WAITS_MS = 60_000;
  */
 export function sendRange(
   server: Server,
-  responses: ResponseStream<RangeStreamResponse>,
-  { env, reader, slowestClient, context, end }: RangeStreamOptions,
+  reader: SlicedReader,
+  call: StreamCall<RangeStreamResponse>,
+  options: ServiceOptions,
 ): RequestReceiver<RangeRequest> {
-  const pace = new ClientPace(responses, { env, minimum: slowestClient, end });
-  let isRequested = false;
-
-  const serve = async (asked: RangeRequest): Promise<void> => {
+  const { context, responses } = call;
+  const { env } = options;
+  return servePaced(call, options, async (asked, pace) => {
     validateRange(asked);
     const { sortOrder, sortTarget } = asked;
     const isByKey = sortOrder === RangeRequestSortOrder.ASCEND && sortTarget === RangeRequestSortTarget.KEY;
@@ -57,26 +50,12 @@ export function sendRange(
     const header = server.header(mvcc.currentRevision);
     await reader.streamRange(request, revision, header, context, async (rangeResponse) => {
       await pace.ready();
-      if (pace.isOver) throw errors.canceled;
+      pace.signal.throwIfAborted();
       if (revision < mvcc.compactRevision && env.now() > startedAt + COMPACTION_WAITS_MS) throw errors.compacted;
       // Permissions may have changed while the values were read.
       server.access.check(context, access);
       responses.send({ rangeResponse });
-      pace.sent(rangeResponse.kvs.reduce((sum, { length }) => sum + length, 0));
+      pace.sent(bytesOf(rangeResponse.kvs));
     });
-  };
-
-  return {
-    request(request) {
-      if (isRequested) return;
-      isRequested = true;
-      serve(request).then(
-        () => end(),
-        (error: Error) => end(error),
-      );
-    },
-    halfClosed: () => undefined,
-    drained: () => pace.drained(),
-    closed: () => pace.closed(),
-  };
+  });
 }

@@ -23,14 +23,13 @@ const tooManyReads = (limit: number): ApiError =>
 /** The memory of one read. */
 export interface ReadShare {
   /** Counts more bytes. Throws an ApiError, and counts nothing, if a limit would be exceeded. */
-  take(bytes: number): void;
+  charge(bytes: number): void;
   /**
-   * Like `take`, but a patient read first waits while a quarter of the limit is held. The oldest patient read never waits,
-   * so each of them gets its turn. If the signal is aborted meanwhile, rejects with its reason.
+   * Like `charge`, but a queued read first waits while a quarter of the limit is held. The oldest queued read never
+   * waits, so no read starves. If the signal is aborted meanwhile, rejects with its reason.
    */
   reserve(bytes: number, signal: () => AbortSignal): Promise<void>;
-  /** Releases some of the counted bytes. */
-  give(bytes: number): void;
+  release(bytes: number): void;
   /** Releases all bytes that are still counted. */
   close(): void;
 }
@@ -39,15 +38,15 @@ interface Waiting {
   readonly share: ReadShare;
   readonly bytes: number;
   /** Counts the bytes at once, before another read can get the same room. */
-  readonly goOn: () => void;
+  readonly admit: () => void;
 }
 
 /** Limits the memory of concurrent reads. A read that would exceed the limit fails. One read may use half of it. */
 export class ReadBudget {
   readonly #limit: number;
   #held = 0;
-  /** The patient reads, the oldest first. */
-  readonly #open = new Set<ReadShare>();
+  /** The queued reads, the oldest first. */
+  readonly #queued = new Set<ReadShare>();
   #waiting: Waiting[] = [];
 
   constructor(limitBytes: number = READ_BYTES) {
@@ -58,19 +57,19 @@ export class ReadBudget {
     return this.#held;
   }
 
-  /** A read is patient if it does not depend on its client until it has ended. Others would make patient ones wait for it. */
-  open(isPatient: boolean): ReadShare {
+  /** A read that waits for its client must not be queued: all newer reads would wait for that client, too. */
+  open(isQueued: boolean): ReadShare {
     let own = 0;
     const share: ReadShare = {
       reserve: (bytes, signal) =>
-        isPatient && !this.#mayGoOn(share, bytes) ? this.#wait(share, bytes, signal()) : taken(share, bytes),
-      take: (bytes) => {
+        isQueued && !this.#mayAdmit(share, bytes) ? this.#wait(share, bytes, signal()) : chargeOrReject(share, bytes),
+      charge: (bytes) => {
         if (own + bytes > this.#limit / 2) throw readTooLarge(this.#limit / 2);
         if (this.#held + bytes > this.#limit) throw tooManyReads(this.#limit);
         own += bytes;
         this.#held += bytes;
       },
-      give: (bytes) => {
+      release: (bytes) => {
         assert(bytes <= own, "a read released more memory than it had counted");
         own -= bytes;
         this.#held -= bytes;
@@ -79,11 +78,11 @@ export class ReadBudget {
       close: () => {
         this.#held -= own;
         own = 0;
-        this.#open.delete(share);
+        this.#queued.delete(share);
         this.#wake();
       },
     };
-    if (isPatient) this.#open.add(share);
+    if (isQueued) this.#queued.add(share);
     return share;
   }
 
@@ -93,33 +92,32 @@ export class ReadBudget {
         this.#waiting = this.#waiting.filter((other) => other !== waiting);
         reject(signal.reason);
       };
-      const goOn = (): void => {
+      const admit = (): void => {
         signal.removeEventListener("abort", leave);
-        resolve(taken(share, bytes));
+        resolve(chargeOrReject(share, bytes));
       };
-      const waiting = { share, bytes, goOn };
+      const waiting = { share, bytes, admit };
       this.#waiting.push(waiting);
       if (signal.aborted) leave();
       else signal.addEventListener("abort", leave, { once: true });
     });
   }
 
-  #mayGoOn(share: ReadShare, bytes: number): boolean {
-    const [oldest] = this.#open;
+  #mayAdmit(share: ReadShare, bytes: number): boolean {
+    const [oldest] = this.#queued;
     return share === oldest || this.#held + bytes <= this.#limit / 4;
   }
 
   #wake(): void {
     if (this.#waiting.length === 0) return;
-    this.#waiting = this.#waiting.filter(({ share, bytes, goOn }) => {
-      if (!this.#mayGoOn(share, bytes)) return true;
-      goOn();
+    this.#waiting = this.#waiting.filter(({ share, bytes, admit }) => {
+      if (!this.#mayAdmit(share, bytes)) return true;
+      admit();
       return false;
     });
   }
 }
 
-/** Calls `take`, and returns its error as a rejection. */
-async function taken(share: ReadShare, bytes: number): Promise<void> {
-  share.take(bytes);
+async function chargeOrReject(share: ReadShare, bytes: number): Promise<void> {
+  share.charge(bytes);
 }

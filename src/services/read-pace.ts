@@ -13,7 +13,7 @@ export const DEFAULT_SLICE: ReadSlice = { keys: 512, bytes: 512 << 10 };
 /** Gives each waiting read a separate turn of the event loop, so that many reads do not block a single turn. */
 export class Turns {
   readonly #env: Env;
-  #waiting: (() => void)[] = [];
+  readonly #waiting: (() => void)[] = [];
   #isScheduled = false;
 
   constructor(env: Env) {

@@ -1,20 +1,21 @@
 import { ApiError, Code, errors } from "../api/errors.ts";
-import type { CallContext } from "../api/rpc.ts";
+import { type AnyHandler, type CallContext, type Rpc, unary } from "../api/rpc.ts";
 
 /**
- * Wraps a method of the lock and election services. Like etcd, which implements them with its own client, they answer with
- * the code Unknown whatever failed. Only a member that stops says so, because clients then ask another one.
+ * A unary method of the lock and election services. All its errors have the code Unknown, as in etcd, which implements
+ * these services with its own client. Only "server stopped" keeps its code, so that clients retry with another member.
  */
 export function recipe<Request, Response>(
+  rpc: Rpc<Request, Response>,
   handle: (request: Request, context: CallContext) => Promise<Response>,
-): (request: Request, context: CallContext) => Promise<Response> {
-  return async (request, context) => {
+): AnyHandler {
+  return unary(rpc, async (request, context) => {
     try {
       return await handle(request, context);
     } catch (error) {
       throw asUnknown(error);
     }
-  };
+  });
 }
 
 export function asUnknown(error: unknown): unknown {

@@ -3,9 +3,10 @@ import { type RangeRequest, RangeResponse, ResponseHeader } from "../../proto/ge
 import { KeyValue } from "../../proto/generated/mvccpb.ts";
 import type { KeyVersion, Mvcc } from "../../storage/mvcc/mvcc.ts";
 import type { CallContext, EncodedResponse } from "../api/rpc.ts";
+import type { Server } from "../member/server.ts";
 import type { Env } from "../platform/env.ts";
 import { PAIR_CHARGE_BYTES } from "../state/answer.ts";
-import type { Leases, StateMachine } from "../state/machine.ts";
+import type { Leases } from "../state/machine.ts";
 import {
   type RangeResult,
   type RangeSelection,
@@ -17,17 +18,10 @@ import {
 import { PairSlices } from "./pair-slices.ts";
 import type { ReadBudget, ReadShare } from "./read-budget.ts";
 import { Pace, type ReadSlice, sortInSlices, Turns } from "./read-pace.ts";
+import { bytesOf, RowFetcher } from "./row-fetcher.ts";
 
-/** Rows whose size is looked up before the first fetch. Fetches assume that all rows are as large as the largest so far. */
-const SAMPLE_KEYS = 4;
-const MAX_FETCH_KEYS = 256;
-/** So many are read directly, which is faster than a fetch. */
+/** Up to this many rows are read synchronously, which is faster than a fetch. */
 const FEW_KEYS = 16;
-/** Concurrent fetches of all reads. On a slow disk, they use threads of the pool that the log also needs for its writes. */
-const FETCHES = 2;
-/** Fetches of one read that run, wait, or are done before their rows are needed. */
-const FETCHES_AHEAD = 3;
-
 /** Keys that can be selected in the index in the time of reading one pair. */
 const SELECTED_PER_KEY = 4;
 
@@ -38,15 +32,8 @@ export interface SelectedRange {
 
 const NO_PAIRS: readonly Uint8Array[] = [];
 
-export type FetchValues = (versions: readonly KeyVersion[]) => Promise<readonly Uint8Array[]>;
-
-/** The read continues when the promise, if there is one, is resolved. */
-type TakeRows = (rows: readonly Uint8Array[], at: number) => void | Promise<void>;
-
-/** The size of the largest row that a read has fetched. */
-interface LargestRow {
-  bytes: number;
-}
+/** Receives the rows of one slice, which begin at the index `at`. The read waits for a returned promise. */
+type OnSlice = (rows: readonly Uint8Array[], at: number) => void | Promise<void>;
 
 interface Valued {
   readonly version: KeyVersion;
@@ -63,22 +50,15 @@ interface Valued {
 export class SlicedReader {
   readonly #mvcc: Mvcc;
   readonly #leases: Pick<Leases, "ofKey" | "knowsEveryKey">;
-  readonly #fetchValues: FetchValues;
   readonly #slice: ReadSlice;
   readonly #budget: ReadBudget;
   readonly #turns: Turns;
-  readonly #fetches = new Slots(FETCHES);
+  readonly #fetcher: RowFetcher;
 
-  constructor(
-    { mvcc, leases }: Pick<StateMachine, "mvcc" | "leases">,
-    fetchValues: FetchValues,
-    env: Env,
-    slice: ReadSlice,
-    budget: ReadBudget,
-  ) {
-    this.#mvcc = mvcc;
-    this.#leases = leases;
-    this.#fetchValues = fetchValues;
+  constructor(server: Server, env: Env, slice: ReadSlice, budget: ReadBudget) {
+    this.#mvcc = server.state.mvcc;
+    this.#leases = server.state.leases;
+    this.#fetcher = new RowFetcher(server, slice);
     this.#slice = slice;
     this.#budget = budget;
     this.#turns = new Turns(env);
@@ -114,11 +94,9 @@ export class SlicedReader {
   ): Promise<RangeResponse | EncodedResponse> {
     return this.#pinned(selection.revision, context, async (pace, share) => {
       const result = first ?? (await this.#select(selection, pace, share));
-      if (first !== undefined) share.take(first.versions.length * PAIR_CHARGE_BYTES);
+      if (first !== undefined) share.charge(first.versions.length * PAIR_CHARGE_BYTES);
       const pairs = new PairSlices();
-      const { more } = await this.#readOne({ request: selection.request, result }, pace, share, (kvs) =>
-        pairs.add(kvs),
-      );
+      const more = await this.#readOne({ request: selection.request, result }, pace, share, (kvs) => pairs.add(kvs));
       return pairs.response({ header, more, count: result.count });
     });
   }
@@ -136,13 +114,14 @@ export class SlicedReader {
     send: (response: RangeResponse) => Promise<void>,
   ): Promise<void> {
     const read = async (pace: Pace, share: ReadShare): Promise<void> => {
+      // Each slice is sent when the next one is ready, because the last response is different.
       let last = NO_PAIRS;
-      const take = async (kvs: readonly Uint8Array[]): Promise<void> => {
+      const onSlice = async (kvs: readonly Uint8Array[]): Promise<void> => {
         const before = last;
         last = kvs;
         if (before.length === 0) return;
         await send(RangeResponse.create({ kvs: before }));
-        share.give(before.reduce((sum, { length }) => sum + length, 0));
+        share.release(bytesOf(before));
       };
       let room = request.countOnly ? 0 : request.limit > 0 ? request.limit : Number.POSITIVE_INFINITY;
       let count = 0;
@@ -154,10 +133,10 @@ export class SlicedReader {
         const select = (version: KeyVersion): boolean => versions.push(version) < most;
         const next = this.#mvcc.visit(from, request.rangeEnd, revision, select, this.#selectedKeys);
         const charge = versions.length * PAIR_CHARGE_BYTES;
-        share.take(charge);
+        share.charge(charge);
         const result = { kind: "range", versions, byValue: false, count: 0, more: false, revision } as const;
-        await this.#readOne({ request, result }, pace, share, take);
-        share.give(charge);
+        await this.#readOne({ request, result }, pace, share, onSlice);
+        share.release(charge);
         count += versions.length;
         room -= versions.length;
         from = versions.length < most ? next : keyAfter(versions.at(-1)?.key, request);
@@ -176,13 +155,12 @@ export class SlicedReader {
 
   /** Reads the ranges of a transaction. The headers of their responses contain only the revision (G-5). */
   read(ranges: readonly SelectedRange[], context: CallContext): Promise<RangeResponse[]> {
-    const revisions = ranges.map(({ request, result }) => (request.revision > 0 ? request.revision : result.revision));
-    return this.#pinned(Math.min(...revisions), context, async (pace, share) => {
-      for (const { result } of ranges) share.take(result.versions.length * PAIR_CHARGE_BYTES);
+    return this.#pinned(Math.min(...ranges.map(revisionOf)), context, async (pace, share) => {
+      for (const { result } of ranges) share.charge(result.versions.length * PAIR_CHARGE_BYTES);
       const responses: RangeResponse[] = [];
       for (const range of ranges) {
         const kvs: Uint8Array[] = [];
-        const { more } = await this.#readOne(range, pace, share, (slice) => {
+        const more = await this.#readOne(range, pace, share, (slice) => {
           for (const kv of slice) kvs.push(kv);
         });
         const { revision, count } = range.result;
@@ -200,10 +178,10 @@ export class SlicedReader {
     revision: number,
     context: CallContext,
     read: (pace: Pace, share: ReadShare) => Promise<T>,
-    isPatient = true,
+    isQueued = true,
   ): Promise<T> {
     const pin = this.#mvcc.pin(revision);
-    const share = this.#budget.open(isPatient);
+    const share = this.#budget.open(isQueued);
     try {
       return await read(new Pace(this.#turns, this.#slice, context), share);
     } finally {
@@ -215,23 +193,20 @@ export class SlicedReader {
   async #select(selection: RangeSelection, pace: Pace, share: ReadShare): Promise<RangeResult> {
     let counted = 0;
     for (;;) {
-      share.take((selection.selected - counted) * PAIR_CHARGE_BYTES);
+      share.charge((selection.selected - counted) * PAIR_CHARGE_BYTES);
       counted = selection.selected;
       await pace.nextTurn();
       const result = selection.advance(this.#selectedKeys);
       if (result === undefined) continue;
-      share.take((selection.selected - counted) * PAIR_CHARGE_BYTES);
+      share.charge((selection.selected - counted) * PAIR_CHARGE_BYTES);
       pace.spent(this.#slice.keys, 0);
       return result;
     }
   }
 
-  async #readOne(
-    { request, result }: SelectedRange,
-    pace: Pace,
-    share: ReadShare,
-    take: (kvs: readonly Uint8Array[]) => void | Promise<void>,
-  ): Promise<{ readonly more: boolean }> {
+  /** Resolves with `more` of the response. */
+  async #readOne(range: SelectedRange, pace: Pace, share: ReadShare, onSlice: OnSlice): Promise<boolean> {
+    const { request, result } = range;
     let { versions, more } = result;
     if (result.byValue) {
       const values: Valued[] = [];
@@ -245,21 +220,21 @@ export class SlicedReader {
       const { kept, more: isCut } = upToLimit(request, sorted);
       versions = kept.map(({ version }) => version);
       more = isCut;
-      for (const { rowBytes } of values) share.give(rowBytes);
+      for (const { rowBytes } of values) share.release(rowBytes);
     }
     await (request.keysOnly
-      ? this.#eachSliceOfKeys(versions, request.revision > 0 ? request.revision : result.revision, pace, share, take)
-      : this.#eachSlice(versions, pace, share, take));
-    return { more };
+      ? this.#eachSliceOfKeys(versions, revisionOf(range), pace, share, onSlice)
+      : this.#eachSlice(versions, pace, share, onSlice));
+    return more;
   }
 
-  /** Passes the pairs as of `revision` without their values to `take`. */
+  /** Passes the pairs as of `revision` without their values to `onSlice`. */
   async #eachSliceOfKeys(
     versions: readonly KeyVersion[],
     revision: number,
     pace: Pace,
     share: ReadShare,
-    take: TakeRows,
+    onSlice: OnSlice,
   ): Promise<void> {
     for (let at = 0; at < versions.length; ) {
       if (pace.isOver) await pace.nextTurn();
@@ -269,11 +244,11 @@ export class SlicedReader {
         const known = this.#knownWithoutValue(version, revision);
         const row = known ?? this.#mvcc.value(version);
         const kv = known ?? withoutValue(row);
-        share.take(kv.length);
+        share.charge(kv.length);
         pace.spent(1, row.length);
         kvs.push(kv);
       }
-      await take(kvs, at);
+      await onSlice(kvs, at);
       at += kvs.length;
     }
   }
@@ -290,117 +265,52 @@ export class SlicedReader {
     return encode(KeyValue, { key, createRevision, modRevision: mod.main, version, value: EMPTY, lease });
   }
 
-  /** Passes the rows of the versions to `take`, in order. Their bytes stay counted until `take` releases them. */
-  async #eachSlice(versions: readonly KeyVersion[], pace: Pace, share: ReadShare, take: TakeRows): Promise<void> {
-    if (versions.length > Math.min(FEW_KEYS, this.#slice.keys)) return this.#fetchSlices(versions, pace, share, take);
+  /** Passes the rows of the versions to `onSlice`, in order. Their bytes stay counted until `onSlice` releases them. */
+  async #eachSlice(versions: readonly KeyVersion[], pace: Pace, share: ReadShare, onSlice: OnSlice): Promise<void> {
+    if (versions.length > Math.min(FEW_KEYS, this.#slice.keys))
+      return this.#fetchSlices(versions, pace, share, onSlice);
     let rows: Uint8Array[] = [];
     let at = 0;
     for (const version of versions) {
       if (pace.isOver) {
-        if (rows.length > 0) await take(rows, at);
+        if (rows.length > 0) await onSlice(rows, at);
         at += rows.length;
         rows = [];
         await pace.nextTurn();
       }
       const row = this.#mvcc.value(version);
-      share.take(row.length);
+      share.charge(row.length);
       pace.spent(1, row.length);
       rows.push(row);
     }
-    if (rows.length > 0) await take(rows, at);
+    if (rows.length > 0) await onSlice(rows, at);
   }
 
-  /** Fetches the next rows while `take` processes the current ones. */
-  async #fetchSlices(versions: readonly KeyVersion[], pace: Pace, share: ReadShare, take: TakeRows): Promise<void> {
+  /** Each fetched batch is one slice. The next batches are fetched while `onSlice` processes the current one. */
+  async #fetchSlices(versions: readonly KeyVersion[], pace: Pace, share: ReadShare, onSlice: OnSlice): Promise<void> {
     if (pace.isOver) await pace.nextTurn();
-    // The state store keeps these rows in memory for the first fetch.
-    const sizes = versions.slice(0, SAMPLE_KEYS).map((version) => this.#mvcc.value(version).length);
-    const largest: LargestRow = { bytes: Math.max(...sizes) };
-    const ahead: Promise<readonly Uint8Array[]>[] = [];
-    let requested = 0;
-    const fetchAhead = (): void => {
-      while (requested < versions.length && ahead.length < FETCHES_AHEAD) {
-        const fitting = Math.ceil(this.#slice.bytes / 2 / largest.bytes);
-        const end = requested + Math.min(MAX_FETCH_KEYS, this.#slice.keys, fitting);
-        const fetch = this.#fetch(versions.slice(requested, end), pace, share, largest);
-        fetch.catch(ignore);
-        ahead.push(fetch);
-        requested = end;
-      }
-    };
-    fetchAhead();
+    const batches = this.#fetcher.start(versions, pace, share);
     try {
       for (let at = 0; at < versions.length; ) {
-        const rows = (await ahead[0]) as readonly Uint8Array[];
-        ahead.shift();
+        const rows = await batches.next();
         if (pace.isOver) await pace.nextTurn();
-        fetchAhead();
-        await take(rows, at);
+        batches.refill();
+        await onSlice(rows, at);
         pace.spent(rows.length, bytesOf(rows));
         at += rows.length;
       }
     } finally {
       // The fetches must end before the share is closed.
-      await Promise.allSettled(ahead);
-    }
-  }
-
-  async #fetch(
-    wanted: readonly KeyVersion[],
-    pace: Pace,
-    share: ReadShare,
-    largest: LargestRow,
-  ): Promise<readonly Uint8Array[]> {
-    // An estimate is counted before the fetch, and corrected afterwards.
-    const expected = wanted.length * largest.bytes;
-    await share.reserve(expected, () => pace.signal);
-    await this.#fetches.acquire();
-    try {
-      pace.throwIfAborted();
-      const rows = await this.#fetchValues(wanted);
-      const held = bytesOf(rows);
-      for (const row of rows) largest.bytes = Math.max(largest.bytes, row.length);
-      if (held > expected) share.take(held - expected);
-      else share.give(expected - held);
-      return rows;
-    } finally {
-      this.#fetches.release();
+      await batches.settled();
     }
   }
 }
 
-/** Where a range goes on behind this key. Undefined if it has only one key. */
+function revisionOf({ request, result }: SelectedRange): number {
+  return request.revision > 0 ? request.revision : result.revision;
+}
+
+/** Returns where the range continues after this key, or undefined if the range is a single key. */
 function keyAfter(key: string | undefined, { rangeEnd }: RangeRequest): string | undefined {
   return key === undefined || rangeEnd === "" ? undefined : `${key}\0`;
-}
-
-function bytesOf(rows: readonly Uint8Array[]): number {
-  let bytes = 0;
-  for (const { length } of rows) bytes += length;
-  return bytes;
-}
-
-function ignore(): void {
-  // The error is handled where the fetch is awaited.
-}
-
-/** Limits the number of concurrent tasks. Further tasks wait in order. */
-class Slots {
-  #free: number;
-  readonly #waiting: (() => void)[] = [];
-
-  constructor(count: number) {
-    this.#free = count;
-  }
-
-  async acquire(): Promise<void> {
-    if (this.#free > 0) this.#free--;
-    else await new Promise<void>((resolve) => this.#waiting.push(resolve));
-  }
-
-  release(): void {
-    const next = this.#waiting.shift();
-    if (next === undefined) this.#free++;
-    else next();
-  }
 }

@@ -23,16 +23,16 @@ export interface SlowRequestOptions {
   readonly logsAll: boolean;
 }
 
-/** Logs slow unary calls in the words of etcd. */
+/** Logs slow unary calls with the messages and fields of etcd. */
 export function logSlowRequests(handlers: readonly AnyHandler[], options: SlowRequestOptions): AnyHandler[] {
-  const watch = new RequestWatch(options);
+  const timer = new RequestTimer(options);
   return handlers.map((handler) => {
     if (handler.kind !== "unary") return handler;
     const { rpc, handle } = handler;
     return {
       ...handler,
       handle: (request, context, reply) =>
-        handle(request, context, new TimedReply(watch, rpc, request, context, reply)),
+        handle(request, context, new TimedReply(timer, rpc, request, context, reply)),
     };
   });
 }
@@ -42,42 +42,42 @@ class TimedReply implements Reply<unknown> {
   readonly rpc: Rpc<unknown, unknown>;
   readonly request: unknown;
   readonly context: CallContext;
-  readonly #watch: RequestWatch;
+  readonly #timer: RequestTimer;
   readonly #reply: Reply<unknown>;
   /** Undefined if the call has failed. */
   response: unknown;
   error: unknown;
 
   constructor(
-    watch: RequestWatch,
+    timer: RequestTimer,
     rpc: Rpc<unknown, unknown>,
     request: unknown,
     context: CallContext,
     reply: Reply<unknown>,
   ) {
-    this.startedAt = watch.turnTime();
+    this.startedAt = timer.turnTime();
     this.rpc = rpc;
     this.request = request;
     this.context = context;
-    this.#watch = watch;
+    this.#timer = timer;
     this.#reply = reply;
   }
 
   succeed(response: unknown): void {
     this.#reply.succeed(response);
     this.response = response;
-    this.#watch.ended(this);
+    this.#timer.ended(this);
   }
 
   fail(thrown: unknown): void {
     this.#reply.fail(thrown);
     this.error = thrown;
-    this.#watch.ended(this);
+    this.#timer.ended(this);
   }
 }
 
 /** Reads the clock twice per turn of the event loop, not for each call: when the first call begins, and at the end. */
-class RequestWatch {
+class RequestTimer {
   readonly #options: SlowRequestOptions;
   /** Undefined between two turns with calls. */
   #turnTime: number | undefined;

@@ -1,44 +1,93 @@
 import { errors } from "../api/errors.ts";
-import type { RequestReceiver, ResponseStream } from "../api/rpc.ts";
-import { REFUSED, StreamLife } from "./stream-life.ts";
+import {
+  type AnyHandler,
+  type CallContext,
+  IGNORE_REQUESTS,
+  type RequestReceiver,
+  type ResponseStream,
+  type Rpc,
+  stream,
+} from "../api/rpc.ts";
 
-/** The open calls of one streaming method. They end when the member stops. */
-export interface StreamCalls {
-  /**
-   * Opens a call. `begin` returns the receiver of its requests. The service must end the call with `end` instead of
-   * `responses.end`, and only after `begin` has returned. The receiver's `closed` is called once, whatever ended the
-   * call, and no method is called after it.
-   */
-  open<Request, Response>(
-    responses: ResponseStream<Response>,
-    begin: (end: (error?: Error) => void) => RequestReceiver<Request>,
-  ): RequestReceiver<Request>;
+export interface StreamCall<Response> {
+  readonly context: CallContext;
+  readonly responses: Omit<ResponseStream<Response>, "end">;
+  /** Ends the call. Must not be called before the service has returned its receiver. */
+  readonly end: (error?: Error) => void;
 }
 
 /**
- * When the member stops, the calls end with "server stopped", whose code is Unavailable. Etcd's clients then continue
- * with another member, or with this one after its restart. Any other code would end their watches.
+ * A streaming method whose calls end with "server stopped" when the member stops. Its code is Unavailable, so etcd's
+ * clients continue with another member, or with this one after its restart. Any other code would end their watches.
  */
-export function createStreamCalls(stopping: AbortSignal): StreamCalls {
+export function stoppableStream<Request, Response>(
+  rpc: Rpc<Request, Response>,
+  stopping: AbortSignal,
+  open: (call: StreamCall<Response>) => RequestReceiver<Request>,
+): AnyHandler {
   const ends = new Set<(error?: Error) => void>();
   stopping.addEventListener("abort", () => {
     for (const end of [...ends]) end(errors.stopped);
   });
-  return {
-    open(responses, begin) {
-      if (stopping.aborted) {
-        responses.end(errors.stopped);
-        return REFUSED;
-      }
-      const life = new StreamLife(() => ends.delete(end));
-      const end = (error?: Error): void => {
-        if (life.isOver) return;
-        responses.end(error);
-        life.end();
-      };
-      const receiver = life.wrap(begin(end));
-      ends.add(end);
-      return receiver;
-    },
-  };
+  return stream(rpc, (responses, context) => {
+    if (stopping.aborted) return refuseStream(responses, errors.stopped);
+    const life = new StreamLife(() => ends.delete(end));
+    const end = (error?: Error): void => {
+      if (life.isOver) return;
+      responses.end(error);
+      life.end();
+    };
+    const receiver = life.wrap(open({ context, responses, end }));
+    ends.add(end);
+    return receiver;
+  });
+}
+
+export function refuseStream(responses: ResponseStream<never>, error: Error): RequestReceiver<unknown> {
+  responses.end(error);
+  return IGNORE_REQUESTS;
+}
+
+/**
+ * A streaming call that can be ended by the client, by the service, or by `end`, for example when the member stops.
+ * Whatever ends it first, the service's receiver gets `closed` exactly once, and no call after that.
+ */
+export class StreamLife {
+  readonly #onEnd: () => void;
+  #receiver: RequestReceiver<never> | undefined;
+  #isOver = false;
+
+  /** `onEnd` is called once when the call ends, before `closed`. */
+  constructor(onEnd: () => void) {
+    this.#onEnd = onEnd;
+  }
+
+  get isOver(): boolean {
+    return this.#isOver;
+  }
+
+  /** Returns the receiver for the transport, which replaces the service's `receiver`. Called once. */
+  wrap<Request>(receiver: RequestReceiver<Request>): RequestReceiver<Request> {
+    this.#receiver = receiver;
+    if (this.#isOver) receiver.closed();
+    return {
+      request: (message) => {
+        if (!this.#isOver) receiver.request(message);
+      },
+      halfClosed: () => {
+        if (!this.#isOver) receiver.halfClosed();
+      },
+      drained: () => {
+        if (!this.#isOver) receiver.drained();
+      },
+      closed: () => this.end(),
+    };
+  }
+
+  end(): void {
+    if (this.#isOver) return;
+    this.#isOver = true;
+    this.#onEnd();
+    this.#receiver?.closed();
+  }
 }

@@ -8,7 +8,7 @@ import type { WatchRefusal } from "../watch/stream.ts";
  * token has expired, but ends when its user loses the permission.
  */
 export function watchPermission({ access, state }: Server, context: CallContext): WatchRefusal {
-  /** Unknown while authentication has been disabled since the stream was opened. */
+  /** Undefined until a watch of this stream is checked with authentication enabled. */
   let user: string | undefined;
   return (key, rangeEnd, isRunning) => {
     const { isEnabled, revision } = state.auth;

@@ -2,47 +2,27 @@ import type { ResponseHeader, WatchRequest, WatchResponse } from "../../proto/ge
 import { rpcs } from "../../proto/generated/services.ts";
 import { unreachable } from "../../raft/assert.ts";
 import { errors } from "../api/errors.ts";
-import { type AnyHandler, type CallContext, type RequestReceiver, type ResponseStream, stream } from "../api/rpc.ts";
+import type { AnyHandler, RequestReceiver } from "../api/rpc.ts";
 import type { Server } from "../member/server.ts";
-import type { Env, Timer } from "../platform/env.ts";
+import type { Timer } from "../platform/env.ts";
 import { microtask } from "../platform/microtask.ts";
-import { createStreamCalls } from "./stream-call.ts";
+import type { ServiceOptions } from "./options.ts";
+import { type StreamCall, stoppableStream } from "./stream-call.ts";
 import { watchPermission } from "./watch-permission.ts";
 
-export interface WatchServiceOptions {
-  readonly env: Env;
-  /**
-   * Interval of progress notifications (W-12). Up to a tenth is added at random, so that members do not act in step.
-   */
-  readonly progressNotifyMs: number;
-  /** Aborted when the member begins to stop. */
-  readonly stopping: AbortSignal;
-  /** Unread replies to create and cancel requests that a stream may have. More replies end the stream with an error. */
-  readonly maxQueuedReplies?: number;
-}
-
 /** The bytes of responses that are sent before `writable` is checked again. */
-const TAKE_BYTES = 256 << 10;
-const DEFAULT_MAX_QUEUED_REPLIES = 16_384;
+const BATCH_BYTES = 256 << 10;
+/** Unread replies to create and cancel requests of one stream. More replies end the stream with an error. */
+const MAX_QUEUED_REPLIES = 16_384;
 const MIN_PROGRESS_NOTIFY_MS = 100;
 
-export function watchService(server: Server, options: WatchServiceOptions): AnyHandler[] {
-  const calls = createStreamCalls(options.stopping);
+export function watchService(server: Server, options: ServiceOptions): AnyHandler[] {
   const notifier = createNotifier(server, options);
   return [
-    stream(rpcs.WatchWatch, (responses, context) =>
-      calls.open(responses, (end) => {
-        notifier.add();
-        return openWatch(
-          server,
-          context,
-          responses,
-          options.maxQueuedReplies ?? DEFAULT_MAX_QUEUED_REPLIES,
-          end,
-          notifier.remove,
-        );
-      }),
-    ),
+    stoppableStream(rpcs.WatchWatch, options.stopping, (call) => {
+      notifier.add();
+      return openWatch(server, call, notifier.remove);
+    }),
   ];
 }
 
@@ -51,10 +31,7 @@ export function watchService(server: Server, options: WatchServiceOptions): AnyH
  */
 function openWatch(
   server: Server,
-  context: CallContext,
-  responses: ResponseStream<WatchResponse>,
-  maxQueuedReplies: number,
-  end: (error: Error) => void,
+  { context, responses, end }: StreamCall<WatchResponse>,
   onClosed: () => void,
 ): RequestReceiver<WatchRequest> {
   let isScheduled = false;
@@ -72,9 +49,9 @@ function openWatch(
   const pump = (): void => {
     let header: ResponseHeader | undefined;
     while (!isOver && responses.writable) {
-      const taken = watch.take(TAKE_BYTES);
-      if (taken.length === 0) return;
-      for (const response of taken) {
+      const batch = watch.take(BATCH_BYTES);
+      if (batch.length === 0) return;
+      for (const response of batch) {
         const revision = response.header?.revision ?? 0;
         if (header?.revision !== revision) header = server.header(revision);
         setHeader(response, header);
@@ -99,10 +76,10 @@ function openWatch(
         default:
           unreachable(requestUnion);
       }
-      if (watch.queuedReplies <= maxQueuedReplies) return;
+      if (watch.queuedReplies <= MAX_QUEUED_REPLIES) return;
       // Many requests can arrive in one turn. The replies are sent first, so that a client that reads does not fail.
       pump();
-      if (watch.queuedReplies > maxQueuedReplies) end(errors.tooManyRequests);
+      if (watch.queuedReplies > MAX_QUEUED_REPLIES) end(errors.tooManyRequests);
     },
     // The watches continue (W-14).
     halfClosed: () => undefined,
@@ -124,7 +101,7 @@ function setHeader(
 }
 
 /** Requests progress notifications periodically while there are open streams (W-12). */
-function createNotifier(server: Server, options: WatchServiceOptions): { add: () => void; remove: () => void } {
+function createNotifier(server: Server, options: ServiceOptions): { add: () => void; remove: () => void } {
   const { env } = options;
   const intervalMs = Math.max(MIN_PROGRESS_NOTIFY_MS, options.progressNotifyMs);
   let streams = 0;

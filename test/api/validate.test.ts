@@ -37,9 +37,13 @@ describe("single requests", () => {
   const range = (request: Partial<RangeRequest>) =>
     errorOf(() => validateRange(RangeRequest.create({ key: "k", ...request })));
 
+  const put = (...request: Parameters<typeof putRequest>) => errorOf(() => validatePut(putRequest(...request)));
+  const alarmError = (action: number, alarm = 0) =>
+    errorOf(() => validateAlarm(AlarmRequest.create({ action, alarm })));
+
   test("G-1: an empty key is refused", () => {
     expect(range({ key: "" })).toBe(errors.emptyKey);
-    expect(errorOf(() => validatePut(putRequest("")))).toBe(errors.emptyKey);
+    expect(put("")).toBe(errors.emptyKey);
     expect(errorOf(() => validateDeleteRange({ key: "", rangeEnd: "\0", prevKv: false }))).toBe(errors.emptyKey);
     expect(range({})).toBeUndefined();
     expect(range({ key: "\0", rangeEnd: "\0" })).toBeUndefined();
@@ -55,31 +59,22 @@ describe("single requests", () => {
   });
 
   test("P-2: what is ignored must not be given; the value is looked at before the lease", () => {
-    expect(errorOf(() => validatePut(putRequest("k", "v", { ignoreValue: true })))).toBe(errors.valueProvided);
-    expect(errorOf(() => validatePut(putRequest("k", "v", { ignoreLease: true, lease: 1n })))).toBe(
-      errors.leaseProvided,
-    );
-    expect(errorOf(() => validatePut(putRequest("k", "v", { ignoreValue: true, ignoreLease: true, lease: 1n })))).toBe(
-      errors.valueProvided,
-    );
-    expect(errorOf(() => validatePut(putRequest("k", "", { ignoreValue: true, ignoreLease: true })))).toBeUndefined();
-    expect(errorOf(() => validatePut(putRequest("k", "", { ignoreValue: true, lease: -1n })))).toBeUndefined();
+    expect(put("k", "v", { ignoreValue: true })).toBe(errors.valueProvided);
+    expect(put("k", "v", { ignoreLease: true, lease: 1n })).toBe(errors.leaseProvided);
+    expect(put("k", "v", { ignoreValue: true, ignoreLease: true, lease: 1n })).toBe(errors.valueProvided);
+    expect(put("k", "", { ignoreValue: true, ignoreLease: true })).toBeUndefined();
+    expect(put("k", "", { ignoreValue: true, lease: -1n })).toBeUndefined();
   });
 
   test("N-10: an alarm action must be known", () => {
-    for (const action of [0, 1, 2])
-      expect(errorOf(() => validateAlarm(AlarmRequest.create({ action })))).toBeUndefined();
-    for (const action of [-1, 3]) {
-      expect(errorOf(() => validateAlarm(AlarmRequest.create({ action })))).toBe(errors.unknownAlarmAction);
-    }
+    for (const action of [0, 1, 2]) expect(alarmError(action)).toBeUndefined();
+    for (const action of [-1, 3]) expect(alarmError(action)).toBe(errors.unknownAlarmAction);
   });
 
   test("N-10: an alarm to be raised must be known, for members of etcd crash otherwise", () => {
-    const errorFor = (action: number, alarm: number) =>
-      errorOf(() => validateAlarm(AlarmRequest.create({ action, alarm })));
-    for (const alarm of [0, 1, 2]) expect(errorFor(1, alarm)).toBeUndefined();
+    for (const alarm of [0, 1, 2]) expect(alarmError(1, alarm)).toBeUndefined();
     for (const alarm of [-1, 3, 77]) {
-      expect([0, 1, 2].map((action) => errorFor(action, alarm))).toEqual([
+      expect([0, 1, 2].map((action) => alarmError(action, alarm))).toEqual([
         undefined,
         errors.unknownAlarmType,
         undefined,

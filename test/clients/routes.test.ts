@@ -1,5 +1,7 @@
-import { request as httpRequest } from "node:http";
-import { afterEach, beforeEach, describe, expect, it } from "vitest";
+import { once } from "node:events";
+import { request as httpRequest, type IncomingMessage } from "node:http";
+import { text } from "node:stream/consumers";
+import { beforeEach, describe, expect, it } from "vitest";
 import { AlarmRequestAlarmAction, AlarmType } from "../../proto/generated/etcdserverpb.ts";
 import { errors } from "../../src/api/errors.ts";
 import { createRoutes } from "../../src/clients/routes.ts";
@@ -25,26 +27,11 @@ beforeEach(async () => {
   fake = await FakeServer.open();
   await open();
 });
-afterEach(() => port.close());
 
-interface Reply {
-  readonly status: number;
-  readonly body: string;
-  readonly headers: Readonly<Record<string, string | string[] | undefined>>;
-}
-
-function get(path: string, method = "GET", headers: Record<string, string> = {}, body = ""): Promise<Reply> {
-  return new Promise((resolve, reject) => {
-    const request = httpRequest({ host: "127.0.0.1", port: port.port, path, method, headers }, (response) => {
-      let text = "";
-      response.setEncoding("utf8").on("data", (chunk: string) => {
-        text += chunk;
-      });
-      response.on("end", () => resolve({ status: response.statusCode ?? 0, body: text, headers: response.headers }));
-    });
-    request.on("error", reject);
-    request.end(body);
-  });
+async function get(path: string, method = "GET", headers: Record<string, string> = {}, body = "") {
+  const request = httpRequest({ host: "127.0.0.1", port: port.port, path, method, headers }).end(body);
+  const [response] = (await once(request, "response")) as [IncomingMessage];
+  return { status: response.statusCode, body: await text(response), headers: response.headers };
 }
 
 const activate = (type: number): void => {
@@ -180,7 +167,6 @@ describe("other requests", () => {
   });
 
   it("only allowed origins get CORS headers", async () => {
-    await port.close();
     await open(["https://ok.example"]);
     const allowed = await get("/version", "GET", { origin: "https://ok.example" });
     expect(allowed.headers["access-control-allow-origin"]).toBe("https://ok.example");
@@ -202,7 +188,7 @@ describe("other requests", () => {
   });
 
   it("serves a whole URL, and the next request after a body that is not needed", async () => {
-    const client = new RawClient(port.port);
+    const client = new RawClient(port);
     const head = `GET http://127.0.0.1:${port.port}/version HTTP/1.1\r\nHost: x\r\n`;
     client.socket.write(`${head}Content-Length: 2\r\n\r\n{}${head}Connection: close\r\n\r\n`);
     await client.closed;
@@ -210,7 +196,7 @@ describe("other requests", () => {
   });
 
   it("does not wait for a request body that is not needed, and does not store it", async () => {
-    const client = new RawClient(port.port);
+    const client = new RawClient(port);
     client.socket.write("GET /version HTTP/1.1\r\nHost: x\r\nContent-Length: 1000000000\r\n\r\nabc");
     await client.closed;
     expect(String(client.received)).toMatch(/^HTTP\/1.1 200 OK\r\n/);
@@ -219,7 +205,6 @@ describe("other requests", () => {
   });
 
   it("returns 500 when a handler throws, and logs the reason, which the client does not get", async () => {
-    await port.close();
     port = await openPort([], {
       http: () => {
         throw new Error("secret");

@@ -1,35 +1,43 @@
+import { once } from "node:events";
 import { rmSync } from "node:fs";
 import { connect as connectHttp2 } from "node:http2";
 import { request as httpsRequest } from "node:https";
+import { text } from "node:stream/consumers";
 import { type ConnectionOptions, connect as connectTls, type TLSSocket } from "node:tls";
-import { afterAll, afterEach, describe, expect, it } from "vitest";
+import { afterAll, describe, expect, it, onTestFinished } from "vitest";
 import { rpcs } from "../../proto/generated/services.ts";
 import { TlsFiles } from "../../src/platform/tls/tls-files.ts";
-import { type CertificateFiles, createAuthority } from "../tls/certificates.ts";
+import { createAuthority } from "../tls/certificates.ts";
 import { createSecured, type Secured, tlsConfigOf } from "../tls/secured.ts";
-import { clientPorts, echo, stillServes } from "./client-port.ts";
-import { type Port, type PortOptions, recordingLogger, until } from "./rpc/harness.ts";
+import {
+  headersFor,
+  openPort,
+  type Port,
+  type PortOptions,
+  post,
+  RawClient,
+  recordingLogger,
+  stillServes,
+  until,
+} from "./rpc/harness.ts";
 
 const REJECTED = "rejected connection on client endpoint";
 const { KVRange } = rpcs;
-const { open: openAny, raw } = clientPorts();
-const sockets: TLSSocket[] = [];
-const directories: CertificateFiles[] = [];
-afterEach(() => {
-  for (const socket of sockets.splice(0)) socket.destroy();
-});
-afterAll(() => {
-  for (const files of directories) files.remove();
-});
+const shared = createSecured();
+afterAll(() => shared.files.remove());
 
+/** Certificates for one test. */
 function secure(): Secured {
-  const secured = createSecured();
-  directories.push(secured.files);
-  return secured;
+  const own = createSecured();
+  onTestFinished(() => own.files.remove());
+  return own;
 }
-const shared = secure();
 
-const open = (options: PortOptions = {}): Promise<Port> => openAny([echo], { secured: shared, ...options });
+const open = (options: PortOptions = {}): Promise<Port> => openPort([], { secured: shared, ...options });
+const openWithList = (own: Secured, revoked: string): Promise<Port> => {
+  const crl = { flag: "client-crl-file", path: own.files.text("list.crl", revoked) };
+  return open({ secured: own, tls: { files: { ...tlsConfigOf(own.paths).files, crl } } });
+};
 const shown = ({ authority, client }: Secured = shared): ConnectionOptions => ({
   ca: authority.cert,
   cert: client.cert,
@@ -45,7 +53,7 @@ const rejections = (port: Port): object[] =>
 function closedBy(port: Port, options: ConnectionOptions): Promise<string> {
   return new Promise((resolve) => {
     const socket = connectTls({ host: "127.0.0.1", port: port.port, ...options });
-    sockets.push(socket);
+    onTestFinished(() => void socket.destroy());
     let outcome = "closed";
     socket.on("error", (error: NodeJS.ErrnoException) => {
       outcome = error.code ?? error.message;
@@ -58,22 +66,8 @@ function closedBy(port: Port, options: ConnectionOptions): Promise<string> {
 function secured(port: Port, options: ConnectionOptions): Promise<TLSSocket> {
   return new Promise((resolve, reject) => {
     const socket = connectTls({ host: "127.0.0.1", port: port.port, ...options }, () => resolve(socket));
-    sockets.push(socket);
+    onTestFinished(() => void socket.destroy());
     socket.on("error", reject);
-  });
-}
-
-function get(port: Port, path: string): Promise<[status: number | undefined, version: string, body: string]> {
-  return new Promise((resolve, reject) => {
-    const request = httpsRequest({ host: "127.0.0.1", port: port.port, path, agent: false, ...shown() }, (response) => {
-      let body = "";
-      response.setEncoding("utf8").on("data", (text: string) => {
-        body += text;
-      });
-      response.on("end", () => resolve([response.statusCode, response.httpVersion, body]));
-    });
-    request.on("error", reject);
-    request.end();
   });
 }
 
@@ -94,13 +88,14 @@ describe("protocols over TLS", () => {
 
   it("HTTP/1.1 and gRPC without ALPN", async () => {
     const port = await open();
-    expect(await get(port, "/")).toEqual([200, "1.1", "plain http\n"]);
+    const [response] = await once(
+      httpsRequest({ host: "127.0.0.1", port: port.port, agent: false, ...shown() }).end(),
+      "response",
+    );
+    expect([response.statusCode, response.httpVersion, await text(response)]).toEqual([200, "1.1", "plain http\n"]);
     const socket = await secured(port, shown());
     const session = connectHttp2("https://127.0.0.1", { createConnection: () => socket });
-    const request = session.request({ ":method": "POST", ":path": KVRange.path, "content-type": "application/grpc" });
-    request.end(Buffer.alloc(5));
-    const headers = await new Promise<Record<string, unknown>>((resolve) => request.on("response", resolve));
-    expect(headers["content-type"]).toBe("application/grpc");
+    expect((await headersFor(post(session, KVRange.path)))["content-type"]).toBe("application/grpc");
     session.destroy();
   });
 
@@ -114,26 +109,22 @@ describe("protocols over TLS", () => {
       },
     });
     const session = port.connect();
-    const ask = (head: Record<string, string>, body?: Buffer): Promise<[Record<string, unknown>, number]> =>
-      new Promise((resolve, reject) => {
-        const request = session.request(head, { endStream: body === undefined });
-        let headers: Record<string, unknown> = {};
-        let bytes = 0;
-        request.on("response", (got) => {
-          headers = got;
-        });
-        request.on("data", (chunk: Buffer) => {
-          bytes += chunk.length;
-        });
-        request.on("end", () => resolve([headers, bytes]));
-        request.on("error", reject);
-        if (body !== undefined) request.end(body);
-      });
+    const ask = async (head: Record<string, string>, body?: Buffer): Promise<[Record<string, unknown>, number]> => {
+      const request = session.request(head, { endStream: body === undefined });
+      const [headers] = await once(body === undefined ? request : request.end(body), "response");
+      let bytes = 0;
+      await once(
+        request.on("data", (chunk: Buffer) => (bytes += chunk.length)),
+        "end",
+      );
+      return [headers, bytes];
+    };
     const [headers, bytes] = await ask({ ":path": "/a?b=c", origin: "http://a" });
     expect([headers[":status"], headers["content-length"], bytes]).toEqual([404, "200000", 200_000]);
     const [posted] = await ask({ ":method": "POST", ":path": "/p" }, Buffer.alloc(100_000));
     expect(posted[":status"]).toBe(404);
     expect(await ask({ ":method": "HEAD", ":path": "/h" })).toMatchObject([{ "content-length": "200000" }, 0]);
+    expect(port.logger.lines).toEqual([]);
     const [fault] = await ask({ ":path": "/fault" });
     expect(fault[":status"]).toBe(500);
     expect(port.logger.lines.find(({ level }) => level === "error")?.fields).toMatchObject({ url: "/fault" });
@@ -143,7 +134,6 @@ describe("protocols over TLS", () => {
       ["HEAD", "/h", undefined],
       ["GET", "/fault", undefined],
     ]);
-    session.destroy();
     await stillServes(port);
   });
 });
@@ -184,14 +174,13 @@ describe("refused clients", () => {
       "\xff".repeat(999),
     ]) {
       const before = rejections(port).length;
-      const client = raw(port);
-      client.socket.write(bytes, "latin1");
+      const client = new RawClient(port, Buffer.from(bytes, "latin1"));
       await client.closed;
       await until(() => rejections(port).length === before + 1);
       expect(String(client.received)).not.toContain("HTTP");
     }
-    raw(port).socket.end();
-    raw(port).socket.resetAndDestroy();
+    new RawClient(port).socket.end();
+    new RawClient(port).socket.resetAndDestroy();
     await until(() => port.listener.connectionCount === 0);
     expect(rejections(port).length).toBe(3);
     const old = { minVersion: "TLSv1.1", maxVersion: "TLSv1.1", ciphers: "ALL@SECLEVEL=0" } as const;
@@ -202,8 +191,8 @@ describe("refused clients", () => {
 
   it("an incomplete handshake, silent or with single bytes, and silence after a handshake", async () => {
     const port = await open({ handshakeTimeoutMs: 300 });
-    const silent = raw(port);
-    const dripping = raw(port);
+    const silent = new RawClient(port);
+    const dripping = new RawClient(port);
     dripping.socket.setNoDelay(true);
     // The header of a long record, then single bytes. The record never ends.
     dripping.socket.write(Buffer.from([0x16, 3, 1, 0x20, 0]));
@@ -222,14 +211,10 @@ describe("refused clients", () => {
 
   it("connections above the limit: new ones replace those that are still in their handshakes", async () => {
     const port = await open({ maxConnections: 20 });
-    const halves = Array.from({ length: 20 }, () => {
-      const client = raw(port);
-      client.socket.write(Buffer.from([0x16, 3, 1, 2, 0, 1]));
-      return client;
-    });
+    const halves = Array.from({ length: 20 }, () => new RawClient(port, Buffer.from([0x16, 3, 1, 2, 0, 1])));
     await until(() => port.listener.connectionCount === 20);
     await stillServes(port);
-    const more = Array.from({ length: 200 }, () => raw(port));
+    const more = Array.from({ length: 200 }, () => new RawClient(port));
     await Promise.all([...halves, ...more.slice(0, 100)].map(({ closed }) => closed));
     await stillServes(port);
     expect(port.listener.connectionCount).toBe(20);
@@ -272,9 +257,7 @@ describe("settings of a port", () => {
   it("refuse revoked clients of all lists in the file", async () => {
     const own = secure();
     const revoked = ["one", "two"].map((name) => own.authority.issue(name, "clientAuth"));
-    const lists = revoked.map((certificate) => own.authority.revoke(certificate)).join("");
-    const crl = { flag: "client-crl-file", path: own.files.text("list.crl", lists) };
-    const port = await open({ secured: own, tls: { files: { ...tlsConfigOf(own.paths).files, crl } } });
+    const port = await openWithList(own, revoked.map((certificate) => own.authority.revoke(certificate)).join(""));
     await stillServes(port);
     for (const { cert, key } of revoked) await closedBy(port, { ca: own.authority.cert, cert, key });
     const isRevoked = { error: expect.stringContaining("is revoked") };
@@ -347,8 +330,7 @@ describe("certificate files that change while a member runs", () => {
 
   it("a new revocation list applies at once, although a certificate has no key yet", async () => {
     const own = secure();
-    const crl = { flag: "client-crl-file", path: own.files.text("list.crl", own.authority.revoke()) };
-    const port = await open({ secured: own, tls: { files: { ...tlsConfigOf(own.paths).files, crl } } });
+    const port = await openWithList(own, own.authority.revoke());
     own.files.text("server.crt", own.authority.issue("renewed", "serverAuth").cert);
     expect(await subjectSeen(port, own.authority.cert, own)).toBe("server");
     own.files.text("list.crl", own.authority.revoke(own.client));
@@ -399,10 +381,10 @@ describe("invalid certificate files at the start", () => {
         "name a PEM file that this member may read",
     );
     expect(refusal({ keyFile: files.directory })).toContain(`cannot read --key-file ${files.directory}: EISDIR`);
-    const text = files.text("text.pem", "not PEM\n");
-    expect(refusal({ certFile: text })).toContain(`--cert-file ${text} holds no certificate`);
-    expect(refusal({ keyFile: text })).toContain(`--key-file ${text} must hold a private key in PEM`);
-    expect(refusal({ trustedCaFile: text })).toContain(`--trusted-ca-file ${text} holds no certificate`);
+    const junk = files.text("text.pem", "not PEM\n");
+    expect(refusal({ certFile: junk })).toContain(`--cert-file ${junk} holds no certificate`);
+    expect(refusal({ keyFile: junk })).toContain(`--key-file ${junk} must hold a private key in PEM`);
+    expect(refusal({ trustedCaFile: junk })).toContain(`--trusted-ca-file ${junk} holds no certificate`);
     const torn = files.text("torn.pem", authority.cert.replace(/\n.{20}/, "\n"));
     expect(refusal({ trustedCaFile: torn })).toContain(`${torn}: its certificate number 1 is damaged`);
     const two = authority.cert + createAuthority("second").cert;

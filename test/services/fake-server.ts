@@ -1,7 +1,7 @@
 import { decode } from "../../proto/codec.ts";
 import { ResponseHeader } from "../../proto/generated/etcdserverpb.ts";
 import type { SoftState } from "../../raft/types.ts";
-import { type CallLimits, limitsOf } from "../../src/api/call-limits.ts";
+import type { CallLimits } from "../../src/api/call-limits.ts";
 import type { ApiError } from "../../src/api/errors.ts";
 import { type AnyHandler, type CallContext, EncodedResponse, type Rpc, settle } from "../../src/api/rpc.ts";
 import { versionsOf } from "../../src/member/cluster/versions.ts";
@@ -14,6 +14,7 @@ import { mvccValues } from "../../storage/mvcc-values.ts";
 import { answerOf } from "../answer-of.ts";
 import { Session } from "../state/harness.ts";
 import { noUsers } from "./no-users.ts";
+import { context } from "./stream-harness.ts";
 
 export const MEMBER_ID = 0xfedcba9876543210n;
 export const CLUSTER_ID = 0x8000000000000001n;
@@ -28,8 +29,6 @@ export class FakeServer {
     { id: MEMBER_ID, name: "one", peerURLs: ["http://p1"], clientURLs: ["http://c1"], isLearner: false },
   ];
   version: string | undefined = "3.6.0";
-  /** The methods that the tests of the Cluster service replace. */
-  readonly membership: Partial<Server["membership"]>;
   barrierError: ApiError | undefined;
   proposeError: ApiError | undefined;
   isCorrupt = false;
@@ -49,7 +48,6 @@ export class FakeServer {
 
   private constructor(session: Session, membership: Partial<Server["membership"]>) {
     this.session = session;
-    this.membership = membership;
     const fake = this;
     const { machine } = session;
     const cluster = {
@@ -67,6 +65,10 @@ export class FakeServer {
     const notAsked = (): never => {
       throw new Error("no service under test asks this");
     };
+    const answer = async <T>(call: string, result: T): Promise<T> => {
+      this.asked.push(call);
+      return result;
+    };
     this.server = {
       memberId: MEMBER_ID,
       clusterId: CLUSTER_ID,
@@ -74,8 +76,7 @@ export class FakeServer {
       watch: {} as WatchHub,
       access: noUsers,
       versions: () => versionsOf(cluster, undefined),
-      header: (revision) =>
-        ResponseHeader.create({ clusterId: CLUSTER_ID, memberId: MEMBER_ID, revision, raftTerm: 5 }),
+      header: fullHeader,
       submit: (command, limits, waiter) => settle(this.server.propose(command, limits), waiter),
       propose: async (command: Command, _limits: CallLimits) => {
         this.asked.push(`propose ${Object.keys(command).join()}`);
@@ -93,33 +94,18 @@ export class FakeServer {
         if (limits.signal.aborted) throw limits.signal.reason;
         if (this.barrierError !== undefined) throw this.barrierError;
       },
-      membership: { add: notAsked, remove: notAsked, update: notAsked, promote: notAsked, ...this.membership },
-      moveLeader: async (target) => {
-        this.asked.push(`moveLeader ${target}`);
-      },
+      membership: { add: notAsked, remove: notAsked, update: notAsked, promote: notAsked, ...membership },
+      moveLeader: (target) => answer(`moveLeader ${target}`, undefined),
       nextLeaseId: notAsked,
       leaseIds: notAsked,
       leaseKeepAlive: notAsked,
       leaseTimeToLive: notAsked,
-      hashKv: async (revision) => {
-        this.asked.push(`hashKv ${revision}`);
-        return { hash: 1_084_519_789, compactRevision: -1, hashRevision: 1 };
-      },
-      hashStore: async () => {
-        this.asked.push("hashStore");
-        return 42;
-      },
+      hashKv: (revision) => answer(`hashKv ${revision}`, { hash: 1_084_519_789, compactRevision: -1, hashRevision: 1 }),
+      hashStore: () => answer("hashStore", 42),
       openDatabase: notAsked,
-      compactionFinished: async () => {
-        this.asked.push("compactionFinished");
-      },
-      defragment: async () => {
-        this.asked.push("defragment");
-      },
-      downgrade: async (action, version) => {
-        this.asked.push(`downgrade ${action} ${version}`);
-        return "3.6";
-      },
+      compactionFinished: () => answer("compactionFinished", undefined),
+      defragment: () => answer("defragment", undefined),
+      downgrade: (action, version) => answer(`downgrade ${action} ${version}`, "3.6"),
       isCorrupt: () => this.isCorrupt,
       onCorrupt: (callback) => {
         this.corruptCallbacks.add(callback);
@@ -147,13 +133,6 @@ export class FakeServer {
 
 export function fullHeader(revision: number): ResponseHeader {
   return ResponseHeader.create({ clusterId: CLUSTER_ID, memberId: MEMBER_ID, revision, raftTerm: 5 });
-}
-
-export function context(
-  metadata: Readonly<Record<string, string>> = {},
-  signal = new AbortController().signal,
-): CallContext {
-  return Object.assign(limitsOf(signal), { metadata: (name: string) => metadata[name], peer: "127.0.0.1:1" });
 }
 
 /** Calls a unary method like a transport. */

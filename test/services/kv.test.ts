@@ -13,12 +13,13 @@ import { Code, errors } from "../../src/api/errors.ts";
 import { type AnyHandler, EncodedResponse } from "../../src/api/rpc.ts";
 import type { Server } from "../../src/member/server.ts";
 import { createNodeEnv } from "../../src/platform/node-env.ts";
-import { type KvServiceOptions, kvService } from "../../src/services/kv.ts";
+import { kvService } from "../../src/services/kv.ts";
+import type { ServiceOptions } from "../../src/services/options.ts";
 import { ReadBudget } from "../../src/services/read-budget.ts";
-import type { KeyVersion } from "../../storage/mvcc/mvcc.ts";
 import { answerOf } from "../answer-of.ts";
 import { compare, keys, op, pairs } from "../state/harness.ts";
-import { context, FakeServer, fullHeader, invoke } from "./fake-server.ts";
+import { FakeServer, fullHeader, invoke } from "./fake-server.ts";
+import { context, serviceOptions } from "./stream-harness.ts";
 
 const { KVRange, KVPut, KVDeleteRange, KVTxn, KVCompact } = rpcs;
 const nodeEnv = createNodeEnv();
@@ -31,27 +32,15 @@ const env = {
   },
 };
 
-const options = {
-  env,
-  maxTxnOps: 128,
-  slowestClient: { bytes: 1 << 20, waitMs: 60_000 },
-};
-
-/** Each service listens for the end of a member of its own. */
-function openKv(server: Server, more: Pick<KvServiceOptions, "slice" | "budget">): AnyHandler[] {
-  return kvService(server, { ...options, stopping: new AbortController().signal, ...more });
-}
+const openKv = (server: Server, changes: Partial<ServiceOptions>) =>
+  kvService(server, serviceOptions({ env, ...changes }));
 
 let fake: FakeServer;
 let kv: AnyHandler[];
 beforeEach(async () => {
   fake = await FakeServer.open();
   turns = 0;
-  kv = kvService(fake.server, {
-    ...options,
-    stopping: new AbortController().signal,
-    slice: { keys: 10, bytes: 1_000 },
-  });
+  kv = openKv(fake.server, { slice: { keys: 10, bytes: 1_000 } });
 });
 
 describe("Range", () => {
@@ -85,7 +74,7 @@ describe("Range", () => {
     expect(pairs((await invoke(kv, KVRange, { key: "a", revision: 3 })).kvs)).toEqual(["a=2"]);
   });
 
-  it("returns keys only, also as of an earlier revision, with leases and in several slices", async () => {
+  it("R-8: returns keys only, also as of an earlier revision, with leases and in several slices", async () => {
     fake.session.grant(7n);
     const name = (i: number): string => `k${String(i).padStart(2, "0")}`;
     for (let i = 0; i < 25; i++) fake.session.put(name(i), "first", { lease: i % 3 === 0 ? 7n : 0n });
@@ -155,13 +144,11 @@ describe("Range", () => {
   it("fetches full slices from the start, two at a time", async () => {
     for (let i = 0; i < 95; i++) fake.session.put(`k${String(i).padStart(2, "0")}`);
     const fetches: { readonly keys: number; readonly finish: () => void }[] = [];
-    const server: typeof fake.server = Object.assign(Object.create(fake.server), {
-      values: (versions: readonly KeyVersion[]) =>
-        new Promise((resolve) => {
-          fetches.push({ keys: versions.length, finish: () => resolve(fake.server.values(versions)) });
-        }),
-    });
-    kv = openKv(server, { slice: { keys: 10, bytes: 10_000 } });
+    const values: Server["values"] = (versions) =>
+      new Promise((resolve) =>
+        fetches.push({ keys: versions.length, finish: () => resolve(fake.server.values(versions)) }),
+      );
+    kv = openKv({ ...fake.server, values }, { slice: { keys: 10, bytes: 10_000 } });
     const reading = invoke(kv, KVRange, { key: "k", rangeEnd: "l", serializable: true });
     const widths: number[] = [];
     for (let done = 0; done < 95; ) {
@@ -184,11 +171,6 @@ describe("Range", () => {
     await failed;
     expect(turns).toBe(1);
     expect(fake.session.machine.mvcc.oldestPin).toBeUndefined();
-  });
-
-  it("R-8: keys only", async () => {
-    fake.session.put("a", "value");
-    expect(pairs((await invoke(kv, KVRange, { key: "a", keysOnly: true })).kvs)).toEqual(["a="]);
   });
 });
 
@@ -227,12 +209,13 @@ describe("the memory of running reads", () => {
     expect(reads.map(({ kvs }) => kvs.length)).toEqual(reads.map(() => 9));
   });
 
-  it("who waits does not keep others waiting when its client has gone", async () => {
+  it("a waiting read whose client has gone does not block others", async () => {
     fill(9);
     const gone = new AbortController();
     const first = start();
     const waiting = [1, 2, 3].map(() => invoke(kv, KVRange, all, context({}, gone.signal)));
     const last = start();
+    expect(budget.heldBytes).toBeGreaterThan(0);
     gone.abort(errors.canceled);
     for (const read of waiting) await expect(read).rejects.toBe(errors.canceled);
     expect((await Promise.all([first, last])).map(({ kvs }) => kvs.length)).toEqual([9, 9]);
@@ -241,19 +224,10 @@ describe("the memory of running reads", () => {
   it("a read fails if others keep the memory, which can be used again afterwards", async () => {
     fill(9);
     const others = [budget.open(false), budget.open(false)];
-    for (const other of others) other.take(10_000);
+    for (const other of others) other.charge(10_000);
     await expect(start()).rejects.toMatchObject(tooMuch);
     for (const other of others) other.close();
     expect((await start()).kvs.length).toBe(9);
-  });
-
-  it("the memory of a read is released when its client has gone", async () => {
-    fill(9);
-    const gone = new AbortController();
-    const reading = invoke(kv, KVRange, all, context({}, gone.signal));
-    expect(budget.heldBytes).toBeGreaterThan(0);
-    gone.abort(errors.canceled);
-    await expect(reading).rejects.toBe(errors.canceled);
   });
 
   it("selected keys count before any value is read", async () => {

@@ -1,12 +1,10 @@
 import { beforeEach, describe, expect, test } from "vitest";
-import {
-  type LeaseKeepAliveRequest,
-  type LeaseKeepAliveResponse,
-  WatchCreateRequest,
-  type WatchRequest,
-  type WatchResponse,
+import type {
+  LeaseKeepAliveRequest,
+  LeaseKeepAliveResponse,
+  WatchRequest,
+  WatchResponse,
 } from "../../proto/generated/etcdserverpb.ts";
-import type { SoftState } from "../../raft/types.ts";
 import { errors, stoppedBeforeStart } from "../../src/api/errors.ts";
 import type { AnyHandler } from "../../src/api/rpc.ts";
 import type { Timer } from "../../src/platform/env.ts";
@@ -14,11 +12,11 @@ import { LeaderGuard } from "../../src/services/leader-guard.ts";
 import { leaseService } from "../../src/services/lease.ts";
 import { watchService } from "../../src/services/watch.ts";
 import { FakeEnv } from "../platform/fake-env.ts";
-import { context as unaryContext } from "./fake-server.ts";
-import { context, createFakeMember, FakeCall, type FakeMember } from "./stream-harness.ts";
+import { FakeServer } from "./fake-server.ts";
+import { context, createFakeMember, createWatch, FakeCall, type FakeMember } from "./stream-harness.ts";
 
 const ELECTION_MS = 1_000;
-const PATIENCE_MS = 3 * ELECTION_MS;
+const TIMEOUT_MS = 3 * ELECTION_MS;
 const REQUIRED = { hasleader: "true" };
 
 /** Counts the timers that are set. */
@@ -42,24 +40,17 @@ class CountingEnv extends FakeEnv {
 }
 
 let member: FakeMember;
+let fake: FakeServer;
 let env: CountingEnv;
-let stopping: AbortController;
-let leader: bigint;
-let callbacks: Set<(state: SoftState) => void>;
 let guard: LeaderGuard;
 let handlers: readonly AnyHandler[];
 
-beforeEach(() => {
+beforeEach(async () => {
   member = createFakeMember();
-  stopping = new AbortController();
-  leader = 1n;
-  callbacks = new Set();
+  fake = await FakeServer.open();
   restart();
-  const options = { env: member.env, progressNotifyMs: 600_000, stopping: stopping.signal };
-  handlers = [
-    ...watchService(member.server, { ...options, maxQueuedReplies: 5 }),
-    ...leaseService(member.server, { ...options, minTtlSeconds: 2, maxUnanswered: 5 }),
-  ].map((handler) =>
+  const { server, options } = member;
+  handlers = [...watchService(server, options), ...leaseService(server, options)].map((handler) =>
     handler.kind === "unary"
       ? handler
       : { ...handler, open: (to, call) => guard.stream(to, call, (held) => handler.open(held, call)) },
@@ -68,19 +59,7 @@ beforeEach(() => {
 
 function restart(): void {
   env = new CountingEnv();
-  const server = {
-    status: () => ({ leader }) as ReturnType<FakeMember["server"]["status"]>,
-    onLeaderChange: (callback: (state: SoftState) => void) => {
-      callbacks.add(callback);
-      return () => callbacks.delete(callback);
-    },
-  };
-  guard = new LeaderGuard(server, { env, electionMs: ELECTION_MS, stopping: stopping.signal });
-}
-
-function leaderIs(id: bigint): void {
-  leader = id;
-  for (const callback of callbacks) callback({ role: "follower", term: 3, leader });
+  guard = new LeaderGuard(fake.server, { ...member.options, env, electionMs: ELECTION_MS });
 }
 
 function openWatch(metadata: Record<string, string> = REQUIRED): FakeCall<WatchRequest, WatchResponse> {
@@ -91,17 +70,13 @@ function openKeepAlive(): FakeCall<LeaseKeepAliveRequest, LeaseKeepAliveResponse
   return new FakeCall(handlers, "/etcdserverpb.Lease/LeaseKeepAlive", context(REQUIRED));
 }
 
-function create(key: string): WatchRequest {
-  return { requestUnion: { kind: "createRequest", value: WatchCreateRequest.create({ key }) } };
-}
-
 describe("W-15 hasleader: running streams", () => {
   test("end after three election timeouts without a leader, and not earlier", async () => {
     const [watch, keepAlive, other] = [openWatch(), openKeepAlive(), openWatch({})];
-    watch.send(create("a"));
+    watch.send(createWatch("a"));
     await env.advance(20 * ELECTION_MS);
-    leaderIs(0n);
-    await env.advance(PATIENCE_MS - 1);
+    fake.leaderIs(0n);
+    await env.advance(TIMEOUT_MS - 1);
     expect([watch.ended, keepAlive.ended]).toEqual([undefined, undefined]);
     await env.advance(1);
     expect([watch.ended, keepAlive.ended, other.ended]).toEqual([errors.noLeader, errors.noLeader, undefined]);
@@ -111,30 +86,30 @@ describe("W-15 hasleader: running streams", () => {
   test("continue if a leader appears in time, however briefly and often", async () => {
     const watch = openWatch();
     for (let i = 0; i < 10; i++) {
-      leaderIs(0n);
-      await env.advance(PATIENCE_MS - 1);
+      fake.leaderIs(0n);
+      await env.advance(TIMEOUT_MS - 1);
       // A new term without a leader does not restart the count.
-      leaderIs(0n);
-      leaderIs(2n);
+      fake.leaderIs(0n);
+      fake.leaderIs(2n);
     }
     expect(watch.ended).toBeUndefined();
-    leaderIs(0n);
-    await env.advance(PATIENCE_MS);
+    fake.leaderIs(0n);
+    await env.advance(TIMEOUT_MS);
     expect(watch.ended).toBe(errors.noLeader);
   });
 });
 
 describe("W-15 hasleader: streams opened without a leader", () => {
-  beforeEach(() => leaderIs(0n));
+  beforeEach(() => fake.leaderIs(0n));
 
   test("a watch responds when there is a leader, and misses no event", async () => {
     const [watch, other] = [openWatch(), openWatch({})];
-    for (const call of [watch, other]) call.send(create("a"));
+    for (const call of [watch, other]) call.send(createWatch("a"));
     member.bench.put("a");
     await env.settle();
     expect([watch.take().length, other.take().length]).toEqual([0, 2]);
-    await env.advance(PATIENCE_MS - 1);
-    leaderIs(2n);
+    await env.advance(TIMEOUT_MS - 1);
+    fake.leaderIs(2n);
     await env.settle();
     member.bench.settle();
     await env.settle();
@@ -157,7 +132,7 @@ describe("W-15 hasleader: streams opened without a leader", () => {
     keepAlive.send({ ID: 7n });
     await env.advance(ELECTION_MS);
     expect(renewed).toEqual([]);
-    leaderIs(2n);
+    fake.leaderIs(2n);
     await env.settle();
     expect([renewed, keepAlive.take().map(({ TTL }) => TTL)]).toEqual([[7n], [60]]);
   });
@@ -167,7 +142,7 @@ describe("W-15 hasleader: streams opened without a leader", () => {
     const first = openWatch();
     await env.advance(ELECTION_MS);
     const second = openWatch();
-    await env.advance(PATIENCE_MS - ELECTION_MS - 1);
+    await env.advance(TIMEOUT_MS - ELECTION_MS - 1);
     expect([first.ended, second.ended]).toEqual([undefined, undefined]);
     await env.advance(1);
     expect([first.ended, second.ended]).toEqual([errors.noLeader, undefined]);
@@ -177,11 +152,11 @@ describe("W-15 hasleader: streams opened without a leader", () => {
 
   test("a leader that disappears at once starts none of them, but restarts the count", async () => {
     const watch = openWatch();
-    watch.send(create("a"));
-    await env.advance(PATIENCE_MS - 1);
-    leaderIs(2n);
-    leaderIs(0n);
-    await env.advance(PATIENCE_MS - 1);
+    watch.send(createWatch("a"));
+    await env.advance(TIMEOUT_MS - 1);
+    fake.leaderIs(2n);
+    fake.leaderIs(0n);
+    await env.advance(TIMEOUT_MS - 1);
     expect([watch.ended, watch.take()]).toEqual([undefined, []]);
     await env.advance(1);
     expect(watch.ended).toBe(errors.noLeader);
@@ -189,32 +164,32 @@ describe("W-15 hasleader: streams opened without a leader", () => {
 
   test("waiting requests are limited like those of a client that does not read", () => {
     const [watch, keepAlive] = [openWatch(), openKeepAlive()];
-    for (let i = 0; i < 5; i++) {
-      watch.send(create("a"));
+    for (let i = 0; i < 16_384; i++) {
+      watch.send(createWatch("a"));
       keepAlive.send({ ID: 1n });
     }
     expect([watch.ended, keepAlive.ended]).toEqual([undefined, undefined]);
-    watch.send(create("a"));
+    watch.send(createWatch("a"));
     keepAlive.send({ ID: 1n });
     expect([watch.ended, keepAlive.ended]).toEqual([errors.tooManyRequests, errors.tooManyRequests]);
   });
 
   test("hundreds share one timer; a canceled call and a stop of the member leave nothing behind", async () => {
     const calls = Array.from({ length: 300 }, () => openWatch());
-    for (const call of calls) call.send(create("a"));
+    for (const call of calls) call.send(createWatch("a"));
     expect(env.timers.size).toBe(1);
     for (const call of calls.slice(100)) call.cancel();
     expect(member.bench.hub.watcherCount).toBe(100);
-    stopping.abort();
+    member.stopping.abort();
     expect(new Set(calls.slice(0, 100).map(({ ended }) => ended))).toEqual(new Set([errors.stopped]));
-    expect([env.timers.size, callbacks.size, member.bench.hub.watcherCount]).toEqual([0, 0, 0]);
+    expect([env.timers.size, fake.leaderCallbacks.size, member.bench.hub.watcherCount]).toEqual([0, 0, 0]);
     expect(openWatch().ended).toBe(errors.stopped);
   });
 
   test("a member that has had no leader since its start counts from there", async () => {
     restart();
     const watch = openWatch();
-    await env.advance(PATIENCE_MS);
+    await env.advance(TIMEOUT_MS);
     expect(watch.ended).toBe(errors.noLeader);
   });
 });
@@ -225,20 +200,20 @@ describe("W-15 hasleader: unary calls", () => {
   beforeEach(() => void outcomes.splice(0));
 
   function call(metadata = REQUIRED, signal?: AbortSignal, handle = (): unknown => outcomes.push("handled")): void {
-    const callContext = unaryContext(metadata, signal);
+    const callContext = context(metadata, signal);
     if (guard.mustWait(callContext)) guard.wait(callContext, reply, handle);
     else handle();
   }
 
   test("do not wait with a leader, or if they do not require one", () => {
     call();
-    leaderIs(0n);
+    fake.leaderIs(0n);
     call({ hasleader: "false" });
     expect(outcomes).toEqual(["handled", "handled"]);
   });
 
   test("wait for a leader, unless their client gives up; errors of their handler reach the client", async () => {
-    leaderIs(0n);
+    fake.leaderIs(0n);
     const client = new AbortController();
     call();
     call(REQUIRED, client.signal);
@@ -247,16 +222,16 @@ describe("W-15 hasleader: unary calls", () => {
     });
     client.abort();
     expect(outcomes).toEqual([]);
-    leaderIs(2n);
+    fake.leaderIs(2n);
     await env.settle();
     expect(outcomes).toEqual(["handled", errors.tooManyRequests]);
     expect(env.timers.size).toBe(0);
   });
 
   test("fail after three election timeouts, and at once if there has been no leader for that long", async () => {
-    leaderIs(0n);
+    fake.leaderIs(0n);
     call();
-    await env.advance(PATIENCE_MS - 1);
+    await env.advance(TIMEOUT_MS - 1);
     expect(outcomes).toEqual([]);
     await env.advance(1);
     expect(outcomes).toEqual([errors.noLeader]);
@@ -264,9 +239,9 @@ describe("W-15 hasleader: unary calls", () => {
   });
 
   test("fail when the member stops", () => {
-    leaderIs(0n);
+    fake.leaderIs(0n);
     call();
-    stopping.abort();
+    member.stopping.abort();
     expect(outcomes).toEqual([stoppedBeforeStart]);
     expect(() => call()).toThrow(stoppedBeforeStart);
   });

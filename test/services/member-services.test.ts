@@ -4,24 +4,22 @@ import { AlarmRequestAlarmAction, AlarmType } from "../../proto/generated/etcdse
 import { HealthCheckResponseServingStatus } from "../../proto/generated/health.ts";
 import { rpcs } from "../../proto/generated/services.ts";
 import { errors } from "../../src/api/errors.ts";
-import { type AnyHandler, type ResponseStream, stream, unary } from "../../src/api/rpc.ts";
+import { type AnyHandler, IGNORE_REQUESTS, type Rpc, stream, unary } from "../../src/api/rpc.ts";
 import { QUORATE_VERSION } from "../../src/platform/version.ts";
 import { clusterService } from "../../src/services/cluster.ts";
 import { guardHandlers } from "../../src/services/guard.ts";
 import { healthService } from "../../src/services/health.ts";
 import { maintenanceService } from "../../src/services/maintenance.ts";
 import { FakeEnv } from "../platform/fake-env.ts";
-import { context, FakeServer, fullHeader, invoke, MEMBER_ID } from "./fake-server.ts";
+import { FakeServer, fullHeader, invoke, MEMBER_ID } from "./fake-server.ts";
+import { context, FakeCall, openWatch, serviceOptions } from "./stream-harness.ts";
 
-const options = {
-  env: new FakeEnv(),
-  electionMs: 1_000,
-  stopping: new AbortController().signal,
-  slowestClient: { bytes: 1 << 20, waitMs: 60_000 },
-};
+const env = new FakeEnv();
 let fake: FakeServer;
+let maintenance: AnyHandler[];
 beforeEach(async () => {
   fake = await FakeServer.open();
+  maintenance = maintenanceService(fake.server, serviceOptions());
 });
 
 const alarm = (action: number, type: number, memberID = MEMBER_ID) => ({ action, alarm: type, memberID });
@@ -48,48 +46,26 @@ describe("Cluster: changes", () => {
 
   it("H-3: the response has all members, after an addition also the new one, and no revision", async () => {
     const asked: unknown[] = [];
-    const handlers = clusterService(
-      (
-        await FakeServer.open({
-          add: async (...words) => {
-            asked.push(["add", ...words.slice(0, 2)]);
-            return { header: undefined, member: two, members: [one, two] };
-          },
-          remove: async (id) => {
-            asked.push(["remove", id]);
-            return [one];
-          },
-          update: async (id, urls) => {
-            asked.push(["update", id, urls]);
-            return [one, two];
-          },
-          promote: async (id) => {
-            asked.push(["promote", id]);
-            return [two];
-          },
-        })
-      ).server,
-    );
+    const record = <T>(result: T, ...call: unknown[]): T => {
+      asked.push(call);
+      return result;
+    };
+    const { server } = await FakeServer.open({
+      add: async (urls, isLearner) =>
+        record({ header: undefined, member: two, members: [one, two] }, "add", urls, isLearner),
+      remove: async (id) => record([one], "remove", id),
+      update: async (id, urls) => record([one, two], "update", id, urls),
+      promote: async (id) => record([two], "promote", id),
+    });
+    const handlers = clusterService(server);
+    const header = fullHeader(0);
     const add = { peerURLs: [" http://b:2", "http://a:1"], isLearner: true };
-    expect(await invoke(handlers, rpcs.ClusterMemberAdd, add)).toEqual({
-      header: fullHeader(0),
-      member: two,
-      members: [one, two],
-    });
-    expect(await invoke(handlers, rpcs.ClusterMemberRemove, { ID: 5n })).toEqual({
-      header: fullHeader(0),
-      members: [one],
-    });
+    expect(await invoke(handlers, rpcs.ClusterMemberAdd, add)).toEqual({ header, member: two, members: [one, two] });
+    expect(await invoke(handlers, rpcs.ClusterMemberRemove, { ID: 5n })).toEqual({ header, members: [one] });
     // The URLs of an update are not validated.
     const update = { ID: 5n, peerURLs: [" x"] };
-    expect(await invoke(handlers, rpcs.ClusterMemberUpdate, update)).toEqual({
-      header: fullHeader(0),
-      members: [one, two],
-    });
-    expect(await invoke(handlers, rpcs.ClusterMemberPromote, { ID: 5n })).toEqual({
-      header: fullHeader(0),
-      members: [two],
-    });
+    expect(await invoke(handlers, rpcs.ClusterMemberUpdate, update)).toEqual({ header, members: [one, two] });
+    expect(await invoke(handlers, rpcs.ClusterMemberPromote, { ID: 5n })).toEqual({ header, members: [two] });
     expect(asked).toEqual([
       ["add", ["http://a:1", "http://b:2"], true],
       ["remove", 5n],
@@ -106,14 +82,27 @@ describe("Cluster: changes", () => {
 });
 
 describe("Maintenance", () => {
-  it("N-14, H-4: MoveLeader calls the server, and its response is empty", async () => {
-    const answer = await invoke(maintenanceService(fake.server, options), rpcs.MaintenanceMoveLeader, { targetID: 7n });
-    expect([fake.asked, answer]).toEqual([["moveLeader 7"], { header: undefined }]);
+  const header = fullHeader(2);
+  it.each([
+    ["moveLeader 7", rpcs.MaintenanceMoveLeader, { targetID: 7n }, { header: undefined }],
+    ["defragment", rpcs.MaintenanceDefragment, {}, { header: undefined }],
+    ["downgrade 1 3.5", rpcs.MaintenanceDowngrade, { action: 1, version: "3.5" }, { header, version: "3.6" }],
+    [
+      "hashKv 1",
+      rpcs.MaintenanceHashKV,
+      { revision: 1 },
+      { header, hash: 1_084_519_789, compactRevision: -1, hashRevision: 1 },
+    ],
+    ["hashStore", rpcs.MaintenanceHash, {}, { header, hash: 42 }],
+  ])("N-3, N-4, N-6, N-14, N-15, H-2, H-4: %s is passed to the server", async (asked, rpc, request, response) => {
+    fake.session.put("a");
+    expect(await invoke(maintenance, rpc as Rpc<object, unknown>, request)).toEqual(response);
+    expect(fake.asked).toEqual([asked]);
   });
 
   it("N-1, H-2: Status has every field of 3.6", async () => {
     fake.session.put("a");
-    const status = await invoke(maintenanceService(fake.server, options), rpcs.MaintenanceStatus);
+    const status = await invoke(maintenance, rpcs.MaintenanceStatus);
     expect(status).toEqual({
       header: fullHeader(2),
       version: "3.6.14",
@@ -137,7 +126,7 @@ describe("Maintenance", () => {
     fake.version = undefined;
     fake.session.answer({ alarm: alarm(AlarmRequestAlarmAction.ACTIVATE, AlarmType.NOSPACE) });
     fake.session.answer({ alarm: alarm(AlarmRequestAlarmAction.ACTIVATE, AlarmType.CORRUPT, 12n) });
-    const status = await invoke(maintenanceService(fake.server, options), rpcs.MaintenanceStatus);
+    const status = await invoke(maintenance, rpcs.MaintenanceStatus);
     expect(status.errors).toEqual([
       "etcdserver: no leader",
       "memberID:18364758544493064720 alarm:NOSPACE ",
@@ -146,35 +135,7 @@ describe("Maintenance", () => {
     expect([status.leader, status.storageVersion]).toEqual([0n, ""]);
   });
 
-  it("N-3, H-4: Defragment calls the server, and its response is empty", async () => {
-    const answer = await invoke(maintenanceService(fake.server, options), rpcs.MaintenanceDefragment, {});
-    expect([fake.asked, answer]).toEqual([["defragment"], { header: undefined }]);
-  });
-
-  it("N-15, H-2: Downgrade returns the cluster version and the current revision", async () => {
-    const answer = await invoke(maintenanceService(fake.server, options), rpcs.MaintenanceDowngrade, {
-      action: 1,
-      version: "3.5",
-    });
-    expect([fake.asked, answer]).toEqual([["downgrade 1 3.5"], { header: fullHeader(1), version: "3.6" }]);
-  });
-
-  it("N-4, H-2: HashKV returns the hash of the server and the current revision", async () => {
-    fake.session.put("a");
-    const response = await invoke(maintenanceService(fake.server, options), rpcs.MaintenanceHashKV, { revision: 1 });
-    expect(response).toEqual({ header: fullHeader(2), hash: 1_084_519_789, compactRevision: -1, hashRevision: 1 });
-    expect(fake.asked).toEqual(["hashKv 1"]);
-  });
-
-  it("N-6, H-2: Hash returns the hash of the server and the current revision", async () => {
-    fake.session.put("a");
-    const response = await invoke(maintenanceService(fake.server, options), rpcs.MaintenanceHash);
-    expect(response).toEqual({ header: fullHeader(2), hash: 42 });
-    expect(fake.asked).toEqual(["hashStore"]);
-  });
-
   it("N-10: Alarm goes through the log, whether it lists, raises or clears alarms", async () => {
-    const maintenance = maintenanceService(fake.server, options);
     const none = await invoke(maintenance, rpcs.MaintenanceAlarm, {});
     expect(none).toEqual({ header: fullHeader(1), alarms: [] });
     expect(fake.asked).toEqual(["propose alarm"]);
@@ -209,18 +170,10 @@ describe("grpc.health.v1 (G-11)", () => {
   });
 
   it("Watch: sends the status once and stays open", () => {
-    const handler = healthService().find((candidate) => candidate.rpc.path === rpcs.HealthWatch.path);
-    if (handler?.kind !== "stream") throw new Error("no stream");
-    const sent: unknown[] = [];
-    const responses: ResponseStream<unknown> = {
-      send: (response) => sent.push(response),
-      writable: true,
-      end: () => sent.push("end"),
-    };
-    const receiver = handler.open(responses, context());
-    receiver.request(rpcs.HealthWatch.request.create({ service: "" }));
-    receiver.halfClosed();
-    expect(sent).toEqual([{ status: HealthCheckResponseServingStatus.SERVING }]);
+    const call = new FakeCall(healthService(), rpcs.HealthWatch.path);
+    call.send({ service: "" });
+    call.halfClose();
+    expect([call.received, call.ended]).toEqual([[{ status: HealthCheckResponseServingStatus.SERVING }], undefined]);
   });
 });
 
@@ -236,40 +189,25 @@ describe("the checks before every handler (G-12)", () => {
     ),
     stream(rpcs.WatchWatch, () => {
       reached.push("Watch");
-      return {
-        request: () => undefined,
-        halfClosed: () => undefined,
-        drained: () => undefined,
-        closed: () => undefined,
-      };
+      return IGNORE_REQUESTS;
     }),
   ];
   let guarded: AnyHandler[];
   beforeEach(() => {
     reached.length = 0;
-    guarded = guardHandlers(fake.server, { ...options, stopping: new AbortController().signal }, handlers);
+    guarded = guardHandlers(fake.server, serviceOptions({ env }), handlers);
   });
-  const openWatch = (metadata: Record<string, string> = {}): unknown[] => {
-    const handler = guarded.find((candidate) => candidate.kind === "stream");
-    if (handler?.kind !== "stream") throw new Error("no stream");
-    const ended: unknown[] = [];
-    const responses = { send: () => undefined, writable: true, end: (error?: Error) => void ended.push(error) };
-    const receiver = handler.open(responses, context(metadata));
-    receiver.request(rpcs.WatchWatch.request.create({}));
-    receiver.closed();
-    return ended;
-  };
 
   it("accept ordinary calls", async () => {
     await invoke(guarded, rpcs.KVRange, {}, context({ hasleader: "true", "client-api-version": "3.6" }));
-    expect(openWatch({ hasleader: "true" })).toEqual([]);
+    expect(openWatch(guarded, { hasleader: "true" }).ended).toBeUndefined();
     expect(reached).toEqual(["Range", "Watch"]);
   });
 
   it("refuse all calls while the cluster version is unknown", async () => {
     fake.version = undefined;
     await expect(invoke(guarded, rpcs.MaintenanceStatus)).rejects.toBe(errors.notCapable);
-    expect(openWatch()).toEqual([errors.notCapable]);
+    expect(openWatch(guarded).ended).toBe(errors.notCapable);
     expect(reached).toEqual([]);
   });
 
@@ -282,7 +220,7 @@ describe("the checks before every handler (G-12)", () => {
     await expect(invoke(guarded, rpcs.ClusterMemberList)).rejects.toBe(refused);
     await expect(invoke(guarded, rpcs.MaintenanceHashKV)).rejects.toBe(refused);
     await expect(invoke(guarded, rpcs.HealthCheck)).rejects.toBe(refused);
-    expect(openWatch()).toEqual([refused]);
+    expect(openWatch(guarded).ended).toBe(refused);
     expect(reached).toEqual(["Status", "Range"]);
   });
 
@@ -291,21 +229,16 @@ describe("the checks before every handler (G-12)", () => {
     await call("3.6");
     await call(Buffer.from("drei komma sechs, größer").toString("latin1"));
     await expect(call("3.\xff")).rejects.toBe(errors.invalidClientApiVersion);
-    expect(openWatch({ "client-api-version": "\xc3" })).toEqual([errors.invalidClientApiVersion]);
+    expect(openWatch(guarded, { "client-api-version": "\xc3" }).ended).toBe(errors.invalidClientApiVersion);
   });
 
   it("N-13: refuse everything that depends on a corrupt store, and end its watches", async () => {
-    const handler = guarded.find((candidate) => candidate.kind === "stream");
-    if (handler?.kind !== "stream") throw new Error("no stream");
-    const ended: unknown[] = [];
-    const responses = { send: () => undefined, writable: true, end: (error?: Error) => void ended.push(error) };
-    const receiver = handler.open(responses, context());
+    const watch = openWatch(guarded);
     expect(fake.corruptCallbacks.size).toBe(1);
     fake.isCorrupt = true;
     for (const callback of fake.corruptCallbacks) callback();
-    expect([ended, fake.corruptCallbacks.size]).toEqual([[errors.corrupt], 0]);
-    receiver.closed();
-    expect(openWatch()).toEqual([errors.corrupt]);
+    expect([watch.ended, fake.corruptCallbacks.size]).toEqual([errors.corrupt, 0]);
+    expect(openWatch(guarded).ended).toBe(errors.corrupt);
     await expect(invoke(guarded, rpcs.KVRange, {})).rejects.toBe(errors.corrupt);
     await expect(invoke(guarded, rpcs.KVRange, { serializable: true })).rejects.toBe(errors.corrupt);
     await invoke(guarded, rpcs.MaintenanceStatus);
@@ -320,16 +253,16 @@ describe("the checks before every handler (G-12)", () => {
     const metadata = { "client-api-version": "\xff" };
     const call = () => invoke(guarded, rpcs.KVRange, { key: "" }, context(metadata));
     await expect(call()).rejects.toBe(errors.notCapable);
-    expect(openWatch(metadata)).toEqual([errors.notCapable]);
+    expect(openWatch(guarded, metadata).ended).toBe(errors.notCapable);
     fake.version = "3.6.0";
     await expect(call()).rejects.toBe(errors.notSupportedForLearner);
-    expect(openWatch(metadata)).toEqual([errors.notSupportedForLearner]);
+    expect(openWatch(guarded, metadata).ended).toBe(errors.notSupportedForLearner);
     fake.members = fake.members.map((member) => ({ ...member, isLearner: false }));
     await expect(call()).rejects.toBe(errors.invalidClientApiVersion);
-    expect(openWatch(metadata)).toEqual([errors.invalidClientApiVersion]);
+    expect(openWatch(guarded, metadata).ended).toBe(errors.invalidClientApiVersion);
     metadata["client-api-version"] = "3.6";
     await expect(call()).rejects.toBe(errors.corrupt);
-    expect(openWatch(metadata)).toEqual([errors.corrupt]);
+    expect(openWatch(guarded, metadata).ended).toBe(errors.corrupt);
     fake.isCorrupt = false;
     await call();
     expect(reached).toEqual(["Range"]);
@@ -339,10 +272,10 @@ describe("the checks before every handler (G-12)", () => {
     fake.leaderIs(0n);
     const waiting = invoke(guarded, rpcs.KVRange, {}, context({ hasleader: "true" }));
     await invoke(guarded, rpcs.ClusterMemberList, {}, context({ hasleader: "false" }));
-    await options.env.settle();
+    await env.settle();
     expect(reached).toEqual(["MemberList"]);
     fake.leaderIs(MEMBER_ID);
-    await options.env.settle();
+    await env.settle();
     await waiting;
     expect(reached).toEqual(["MemberList", "Range"]);
     fake.leaderIs(0n);
@@ -351,7 +284,7 @@ describe("the checks before every handler (G-12)", () => {
     );
     fake.isCorrupt = true;
     fake.leaderIs(MEMBER_ID);
-    await options.env.settle();
+    await env.settle();
     await refused;
     expect(reached).toEqual(["MemberList", "Range"]);
   });

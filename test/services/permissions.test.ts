@@ -1,11 +1,5 @@
 import { expect, test } from "vitest";
-import {
-  AlarmRequest,
-  AlarmRequestAlarmAction,
-  WatchCreateRequest,
-  type WatchRequest,
-  type WatchResponse,
-} from "../../proto/generated/etcdserverpb.ts";
+import { AlarmRequest, AlarmRequestAlarmAction } from "../../proto/generated/etcdserverpb.ts";
 import { rpcs } from "../../proto/generated/services.ts";
 import { errors } from "../../src/api/errors.ts";
 import type { Server } from "../../src/member/server.ts";
@@ -14,7 +8,7 @@ import { accessTo } from "../../src/services/method-access.ts";
 import { watchService } from "../../src/services/watch.ts";
 import { type Access, AS_ANY_USER, AS_ROOT } from "../../src/state/auth/access.ts";
 import { noUsers } from "./no-users.ts";
-import { context, createFakeMember, FakeCall } from "./stream-harness.ts";
+import { createFakeMember, createWatch, openWatch } from "./stream-harness.ts";
 
 test("C-5 N-2 N-16 maintenance and compactions need root; Status and the list of alarms need any user", () => {
   const { KVCompact, MaintenanceSnapshot, MaintenanceHashKV, MaintenanceStatus, MaintenanceAlarm } = rpcs;
@@ -42,16 +36,8 @@ test("W-4 W-16 a watch needs the permission for its whole range; a refusal leave
       },
     },
   } as unknown as Server;
-  const options = { env: member.env, progressNotifyMs: 10_000, stopping: member.stopping.signal };
-  const call = new FakeCall<WatchRequest, WatchResponse>(
-    watchService(server, options),
-    "/etcdserverpb.Watch/Watch",
-    context(),
-  );
-  for (const rangeEnd of ["\0", "b"]) {
-    const value = WatchCreateRequest.create({ key: "a", rangeEnd });
-    call.send({ requestUnion: { kind: "createRequest", value } });
-  }
+  const call = openWatch(watchService(server, member.options));
+  for (const rangeEnd of ["\0", "b"]) call.send(createWatch("a", { rangeEnd }));
   await member.env.settle();
   expect(call.take().map(({ created, canceled, cancelReason }) => [created, canceled, cancelReason])).toEqual([
     [true, true, expect.stringContaining("permission denied")],
@@ -65,22 +51,17 @@ test("requests that wait for a login are kept up to a limit, and sent afterwards
   let loggedIn = (): void => undefined;
   const awaitLogin = (): Promise<void> => new Promise((resolve) => (loggedIn = resolve));
   const server = { ...member.server, access: { ...noUsers, awaitLogin } };
-  const options = { env: member.env, progressNotifyMs: 10_000, stopping: member.stopping.signal };
-  const handlers = guardAccess(server, watchService(server, options));
-  const open = () => new FakeCall<WatchRequest, WatchResponse>(handlers, "/etcdserverpb.Watch/Watch", context());
-  const create = (key: string): WatchRequest => ({
-    requestUnion: { kind: "createRequest", value: WatchCreateRequest.create({ key }) },
-  });
+  const handlers = guardAccess(server, watchService(server, member.options));
   // The second one shows that the memory of the first one is free again.
-  for (const call of [open(), open()]) {
-    const large = create("k".repeat(1 << 20));
+  for (const call of [openWatch(handlers), openWatch(handlers)]) {
+    const large = createWatch("k".repeat(1 << 20));
     let sent = 0;
     for (; call.ended === undefined && sent < 200; sent++) call.send(large);
     expect([call.ended, sent]).toEqual([errors.tooManyRequests, 64]);
     await member.env.settle();
   }
-  const call = open();
-  call.send(create("k"));
+  const call = openWatch(handlers);
+  call.send(createWatch("k"));
   expect(call.take()).toEqual([]);
   loggedIn();
   await member.env.settle();

@@ -12,7 +12,7 @@ import { PAIR_CHARGE_BYTES } from "../../src/state/answer.ts";
 import { type Access, rangeAccess } from "../../src/state/auth/access.ts";
 import { until } from "../peer/harness.ts";
 import { FakeServer, invoke } from "./fake-server.ts";
-import { FakeCall } from "./stream-harness.ts";
+import { FakeCall, serviceOptions } from "./stream-harness.ts";
 
 const KEYS = 60;
 const all = { key: "\0", rangeEnd: "\0" } as const;
@@ -35,14 +35,14 @@ beforeEach(async () => {
     if (!isAllowed()) throw errors.permissionDenied;
   };
   const server = { ...fake.server, access: { ...fake.server.access, check } } as Server;
-  kv = kvService(server, {
+  const options = serviceOptions({
     env: createNodeEnv(),
-    maxTxnOps: 128,
     stopping: stopping.signal,
     slowestClient: { bytes: 1_000, waitMs: 50 },
     slice: { keys: 7, bytes: 1_000 },
     streamBudget: budget,
   });
+  kv = kvService(server, options);
   for (let i = 0; i < KEYS; i++) fake.session.put(`k${String(i).padStart(2, "0")}`, "v".repeat(i));
 });
 

@@ -4,7 +4,7 @@ import { ReadBudget } from "../../src/services/read-budget.ts";
 test("reads that wait go on only as far as there is room, also when memory is released in many small parts", async () => {
   const budget = new ReadBudget(1_000);
   const oldest = budget.open(true);
-  oldest.take(400);
+  oldest.charge(400);
   let most = 0;
   const reads = Array.from({ length: 10 }, async () => {
     const share = budget.open(true);
@@ -14,7 +14,7 @@ test("reads that wait go on only as far as there is room, also when memory is re
     share.close();
   });
   const ended = Promise.allSettled(reads);
-  for (let i = 0; i < 400; i++) oldest.give(1);
+  for (let i = 0; i < 400; i++) oldest.release(1);
   oldest.close();
   expect((await ended).map(({ status }) => status)).toEqual(reads.map(() => "fulfilled"));
   expect(most).toBeLessThanOrEqual(400);
@@ -24,7 +24,7 @@ test("reads that wait go on only as far as there is room, also when memory is re
 test("a read whose client has gone waits no longer, and holds nothing", async () => {
   const budget = new ReadBudget(1_000);
   const oldest = budget.open(true);
-  oldest.take(400);
+  oldest.charge(400);
   const share = budget.open(true);
   const gone = new AbortController();
   const waiting = share.reserve(200, () => gone.signal);

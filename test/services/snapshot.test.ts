@@ -2,11 +2,9 @@ import { beforeEach, describe, expect, test } from "vitest";
 import type { SnapshotRequest, SnapshotResponse } from "../../proto/generated/etcdserverpb.ts";
 import { rpcs } from "../../proto/generated/services.ts";
 import { errors } from "../../src/api/errors.ts";
-import { stream } from "../../src/api/rpc.ts";
-import { sendDatabase } from "../../src/services/snapshot.ts";
-import { createStreamCalls } from "../../src/services/stream-call.ts";
+import { maintenanceService } from "../../src/services/maintenance.ts";
 import { FakeEnv } from "../platform/fake-env.ts";
-import { FakeCall } from "./stream-harness.ts";
+import { FakeCall, serviceOptions } from "./stream-harness.ts";
 
 const PACE = { bytes: 5, waitMs: 1_000 };
 
@@ -27,8 +25,9 @@ beforeEach(() => {
 });
 
 function call(): FakeCall<SnapshotRequest, SnapshotResponse> {
-  const calls = createStreamCalls(stopping.signal);
   const server = {
+    state: {},
+    versions: () => ({ storage: "3.6.0" }),
     openDatabase: async () => {
       if (openError !== undefined) throw openError;
       open++;
@@ -44,12 +43,8 @@ function call(): FakeCall<SnapshotRequest, SnapshotResponse> {
       };
     },
   };
-  const handler = stream(rpcs.MaintenanceSnapshot, (responses) =>
-    calls.open(responses, (end) =>
-      sendDatabase(server, responses, { env, version: () => "3.6.0", slowestClient: PACE, end }),
-    ),
-  );
-  return new FakeCall([handler], rpcs.MaintenanceSnapshot.path);
+  const options = serviceOptions({ env, stopping: stopping.signal, slowestClient: PACE });
+  return new FakeCall(maintenanceService(server as never, options), rpcs.MaintenanceSnapshot.path);
 }
 
 describe("N-7: Snapshot", () => {
@@ -66,11 +61,11 @@ describe("N-7: Snapshot", () => {
     expect([one.ended, open]).toEqual(["ok", 0]);
   });
 
-  /** Takes one piece after each pause, and returns how the call ended. */
-  const takeSlowly = async (pauseMs: number): Promise<unknown> => {
+  /** Reads one piece after each pause, and returns how the call ended. */
+  const readSlowly = async (pauseMs: number): Promise<unknown> => {
     const one = call();
     one.room = 0;
-    const takeOne = async (): Promise<void> => {
+    const readOne = async (): Promise<void> => {
       one.writable = false;
       one.room = 1;
       one.writable = true;
@@ -80,16 +75,16 @@ describe("N-7: Snapshot", () => {
     for (let turn = 0; turn < pieces && one.ended === undefined; turn++) {
       await env.advance(pauseMs);
       expect(given).toBeLessThanOrEqual(turn + 1);
-      await takeOne();
+      await readOne();
     }
-    await takeOne();
+    await readOne();
     expect(open).toBe(0);
     return one.ended;
   };
 
   test("sends only as fast as the client reads, and waits for it while it reads fast enough", async () => {
     pieces = 20;
-    expect(await takeSlowly(PACE.waitMs / PACE.bytes - 1)).toBe("ok");
+    expect(await readSlowly(PACE.waitMs / PACE.bytes - 1)).toBe("ok");
     expect(given).toBe(20);
   });
 
@@ -100,7 +95,7 @@ describe("N-7: Snapshot", () => {
     await env.advance(PACE.waitMs + 1);
     expect([one.ended, given, open]).toEqual([errors.deadlineExceeded, 0, 0]);
     pieces = 20;
-    expect(await takeSlowly(PACE.waitMs / PACE.bytes + 2)).toBe(errors.deadlineExceeded);
+    expect(await readSlowly(PACE.waitMs / PACE.bytes + 2)).toBe(errors.deadlineExceeded);
     expect(given).toBeLessThan(PACE.bytes + 1);
   });
 

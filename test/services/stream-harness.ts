@@ -1,15 +1,23 @@
 import { decode, encode } from "../../proto/codec.ts";
-import type { ResponseHeader } from "../../proto/generated/etcdserverpb.ts";
+import {
+  type ResponseHeader,
+  WatchCreateRequest,
+  type WatchRequest,
+  type WatchResponse,
+} from "../../proto/generated/etcdserverpb.ts";
+import { rpcs } from "../../proto/generated/services.ts";
 import { type CallLimits, limitsOf } from "../../src/api/call-limits.ts";
 import {
   type AnyHandler,
   type CallContext,
   type RequestReceiver,
   type ResponseStream,
+  type StreamHandler,
   settle,
 } from "../../src/api/rpc.ts";
 import type { Waiter } from "../../src/api/waiter.ts";
 import type { Server } from "../../src/member/server.ts";
+import type { ServiceOptions } from "../../src/services/options.ts";
 import type { Command } from "../../src/state/command.ts";
 import { FakeEnv } from "../platform/fake-env.ts";
 import { type Bench, createBench } from "../watch/harness.ts";
@@ -23,7 +31,7 @@ export interface FakeMember {
   readonly env: FakeEnv;
   readonly bench: Bench;
   readonly stopping: AbortController;
-  leader: bigint;
+  readonly options: ServiceOptions;
   raftTerm: number;
   leaseIds: readonly bigint[];
   propose(command: Command, limits: CallLimits): Promise<unknown>;
@@ -33,11 +41,13 @@ export interface FakeMember {
 
 export function createFakeMember(bench: Bench = createBench()): FakeMember {
   const notExpected = (): Promise<never> => Promise.reject(new Error("not expected"));
+  const env = new FakeEnv();
+  const stopping = new AbortController();
   const member: FakeMember = {
-    env: new FakeEnv(),
+    env,
     bench,
-    stopping: new AbortController(),
-    leader: 1n,
+    stopping,
+    options: serviceOptions({ env, stopping: stopping.signal }),
     raftTerm: 2,
     leaseIds: [],
     propose: notExpected,
@@ -54,7 +64,6 @@ export function createFakeMember(bench: Bench = createBench()): FakeMember {
         revision,
         raftTerm: member.raftTerm,
       }),
-      status: () => ({ leader: member.leader }),
       nextLeaseId: () => 4_711n,
       submit: (command: Command, limits: CallLimits, waiter: Waiter<unknown>) =>
         settle(member.propose(command, limits), waiter),
@@ -65,18 +74,39 @@ export function createFakeMember(bench: Bench = createBench()): FakeMember {
   return member;
 }
 
-export function context(metadata: Record<string, string> = {}): CallContext {
-  return Object.assign(limitsOf(new AbortController().signal), {
-    metadata: (name: string) => metadata[name],
-    peer: "127.0.0.1:1",
-  });
+export function context(
+  metadata: Readonly<Record<string, string>> = {},
+  signal = new AbortController().signal,
+): CallContext {
+  return Object.assign(limitsOf(signal), { metadata: (name: string) => metadata[name], peer: "127.0.0.1:1" });
+}
+
+export function serviceOptions(changes: Partial<ServiceOptions> = {}): ServiceOptions {
+  return {
+    env: new FakeEnv(),
+    stopping: new AbortController().signal,
+    electionMs: 1_000,
+    maxTxnOps: 128,
+    progressNotifyMs: 10_000,
+    minTtlSeconds: 2,
+    slowestClient: { bytes: 1 << 20, waitMs: 60_000 },
+    ...changes,
+  };
+}
+
+export function createWatch(key: string, fields: Partial<WatchCreateRequest> = {}): WatchRequest {
+  return { requestUnion: { kind: "createRequest", value: WatchCreateRequest.create({ key, ...fields }) } };
+}
+
+export function openWatch(handlers: readonly AnyHandler[], metadata = {}): FakeCall<WatchRequest, WatchResponse> {
+  return new FakeCall(handlers, rpcs.WatchWatch.path, context(metadata));
 }
 
 /**
  * One streaming call like that of a transport. Messages pass the codecs, and `closed` is called once, a moment later.
  */
 export class FakeCall<Request, Response> {
-  readonly #handler: Extract<AnyHandler, { kind: "stream" }>;
+  readonly #handler: StreamHandler;
   readonly #receiver: RequestReceiver<unknown>;
   readonly received: Response[] = [];
   ended: Error | "ok" | undefined;

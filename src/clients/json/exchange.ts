@@ -6,7 +6,7 @@ export interface Exchange {
   /** Returns the header with this name, which must be in lower case. */
   header(name: string): string | undefined;
   /** Throws an ApiError if the client goes before the end. */
-  readonly body: AsyncIterable<Buffer>;
+  body(): AsyncIterable<Buffer>;
   /** Whether the body ends only with the connection. */
   readonly isEndless: boolean;
   /** "127.0.0.1:53122", for logs. */

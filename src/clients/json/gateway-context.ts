@@ -1,8 +1,7 @@
 import { ApiError, Code, errors } from "../../api/errors.ts";
 import type { CallContext } from "../../api/rpc.ts";
 import type { Env, Timer } from "../../platform/env.ts";
-import { MAX_TIMER_MS } from "../rpc/call-rules.ts";
-import { parseGrpcTimeout } from "../rpc/grpc-timeout.ts";
+import { MAX_TIMER_MS, parseGrpcTimeout } from "../rpc/call-rules.ts";
 import type { Exchange } from "./exchange.ts";
 
 /** A request to the gateway as services see it. */

@@ -1,6 +1,6 @@
 import { rpcs } from "../../../proto/generated/services.ts";
 import type { Rpc } from "../../api/rpc.ts";
-import { movedTo } from "../request-target.ts";
+import { decodedOf, movedTo } from "../request-target.ts";
 
 /** The HTTP paths of etcd's JSON gateway. All take POST, and the whole body is the request. */
 const paths: readonly (readonly [rpc: { readonly path: string }, ...paths: string[]])[] = [
@@ -66,9 +66,5 @@ export function isGatewayPath(path: string): boolean {
 
 /** Returns the path of the gRPC method behind a path of the gateway. */
 export function rpcOf(path: string): Rpc["path"] | undefined {
-  try {
-    return gatewayRoutes.get(decodeURIComponent(path).replace(/^\/v3beta\//, "/v3/"));
-  } catch {
-    return undefined;
-  }
+  return gatewayRoutes.get(decodedOf(path)?.replace(/^\/v3beta\//, "/v3/") ?? "");
 }

@@ -2,10 +2,12 @@ import { type Codec, decode } from "../../../proto/codec.ts";
 import { jsonMethods } from "../../../proto/generated/json-fields.ts";
 import { must } from "../../../raft/assert.ts";
 import { ApiError, Code, messageTooLarge } from "../../api/errors.ts";
-import { type AnyHandler, EncodedResponse } from "../../api/rpc.ts";
+import { type AnyHandler, EncodedResponse, type StreamHandler, type UnaryHandler } from "../../api/rpc.ts";
 import type { Server } from "../../member/server.ts";
 import type { Env } from "../../platform/env.ts";
 import type { Logger } from "../../platform/log.ts";
+import { failureFields } from "../failure-fields.ts";
+import { TEXT_HEADERS } from "../rpc/plain-http.ts";
 import type { Exchange } from "./exchange.ts";
 import { GatewayContext } from "./gateway-context.ts";
 import { rpcOf } from "./gateway-routes.ts";
@@ -28,16 +30,12 @@ export interface GatewayOptions extends RequestLimits {
   readonly maxReceiveBytes: number;
 }
 
-type UnaryHandler = Extract<AnyHandler, { kind: "unary" }>;
-
 const notFound = new ApiError(Code.NotFound, "Not Found");
 const methodNotAllowed = new ApiError(Code.Unimplemented, "Method Not Allowed");
 const namedCertificate = new ApiError(
   Code.InvalidArgument,
   "CommonName of client sending a request against gateway will be ignored and not used as expected",
 );
-
-const TEXT_HEADERS: Headers = { "content-type": "text/plain; charset=utf-8", "x-content-type-options": "nosniff" };
 
 /** The gRPC API over HTTP and JSON, for clients and scripts without gRPC. */
 export class Gateway {
@@ -61,7 +59,7 @@ export class Gateway {
       else await this.#stream(handler, exchange, context, cors);
     } catch (thrown) {
       const error = this.#errorOf(thrown, exchange);
-      // As in etcd, this one is no JSON.
+      // As in etcd, this error is plain text.
       const [headers, text] =
         error === namedCertificate ? [TEXT_HEADERS, `${error.message}\n`] : [errorHeaders(error), errorText(error)];
       await respond(exchange, statusOf(error), { ...cors, ...headers }, [text]);
@@ -90,12 +88,7 @@ export class Gateway {
     await respond(exchange, 200, { ...cors, ...OK_HEADERS }, text);
   }
 
-  async #stream(
-    handler: Extract<AnyHandler, { kind: "stream" }>,
-    exchange: Exchange,
-    context: GatewayContext,
-    headers: Headers,
-  ): Promise<void> {
+  async #stream(handler: StreamHandler, exchange: Exchange, context: GatewayContext, headers: Headers): Promise<void> {
     const errorOf = (thrown: unknown): ApiError => this.#errorOf(thrown, exchange);
     const call = new JsonStreamCall(handler, { exchange, context, headers, errorOf });
     const [requestName] = must(jsonMethods[handler.rpc.path], handler.rpc.path);
@@ -122,8 +115,7 @@ export class Gateway {
   #errorOf(thrown: unknown, { path, peer }: Exchange): ApiError {
     if (thrown instanceof ApiError) return thrown;
     if (thrown instanceof JsonTextError) return new ApiError(Code.InvalidArgument, thrown.message);
-    const stacktrace = thrown instanceof Error ? thrown.stack : undefined;
-    this.#options.logger.error({ path, peer, error: String(thrown), stacktrace }, "failed to serve a JSON request");
+    this.#options.logger.error({ path, peer, ...failureFields(thrown) }, "failed to serve a JSON request");
     return new ApiError(Code.Internal, "internal error");
   }
 }

@@ -49,10 +49,6 @@ export class Http1Exchange extends Http1Head implements Exchange {
     response.on("error", () => undefined);
   }
 
-  get body(): AsyncIterable<Buffer> {
-    return this.#readBody();
-  }
-
   get signal(): AbortSignal {
     return this.#gone.signal;
   }
@@ -74,7 +70,7 @@ export class Http1Exchange extends Http1Head implements Exchange {
     this.#request.resume();
   }
 
-  async *#readBody(): AsyncGenerator<Buffer> {
+  async *body(): AsyncGenerator<Buffer> {
     try {
       // The connection survives if the gateway stops reading: the response follows.
       yield* this.#request.iterator({ destroyOnReturn: false });

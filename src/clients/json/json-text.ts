@@ -85,7 +85,7 @@ export class JsonSplitter {
         at = stop.index;
       }
       if (++this.#outsideStrings > this.#maxOutsideStrings) throw tooMuchOutside(this.#maxOutsideStrings);
-      const isPartOfValue = this.#take(chunk[at] as string);
+      const isPartOfValue = this.#accept(chunk[at] as string);
       if (this.#place !== "afterValue" || this.#open.length > 0) continue;
       const end = isPartOfValue ? at + 1 : at;
       yield this.#finish(chunk.slice(start, end));
@@ -120,12 +120,12 @@ export class JsonSplitter {
   }
 
   /** Returns false if the character shows that a number before it is complete, and was not used. */
-  #take(char: string): boolean {
+  #accept(char: string): boolean {
     const place = this.#place;
-    if (place in NUMBERS) return this.#takeNumber(NUMBERS[place as keyof typeof NUMBERS], char);
+    if (place in NUMBERS) return this.#acceptNumber(NUMBERS[place as keyof typeof NUMBERS], char);
     switch (place) {
       case "string":
-        return this.#takeString(char);
+        return this.#acceptString(char);
       case "escape":
         if (!/["\\/bfnrtu]/.test(char)) throw unexpected(char, "in string escape code");
         this.#hexDigits = 4;
@@ -136,28 +136,28 @@ export class JsonSplitter {
         if (--this.#hexDigits === 0) this.#place = "string";
         return true;
       case "literal":
-        return this.#takeLiteral(char);
+        return this.#acceptLiteral(char);
       default:
-        if (!SPACE.test(char)) this.#takeStructure(char);
+        if (!SPACE.test(char)) this.#acceptStructure(char);
         return true;
     }
   }
 
-  #takeString(char: string): boolean {
+  #acceptString(char: string): boolean {
     if (char === "\\") this.#place = "escape";
     else if (char === '"') this.#place = this.#isKey ? "colon" : "afterValue";
     else throw unexpected(char, "in string literal");
     return true;
   }
 
-  #takeLiteral(char: string): boolean {
+  #acceptLiteral(char: string): boolean {
     const expected = this.#word[this.#wordChars] as string;
     if (char !== expected) throw unexpected(char, `in literal ${this.#word} (expecting ${quoted(expected)})`);
     if (++this.#wordChars === this.#word.length) this.#place = "afterValue";
     return true;
   }
 
-  #takeNumber({ next, ...end }: (typeof NUMBERS)[keyof typeof NUMBERS], char: string): boolean {
+  #acceptNumber({ next, ...end }: (typeof NUMBERS)[keyof typeof NUMBERS], char: string): boolean {
     const continued = (next as Readonly<Record<string, Place>>)[kindInNumber(char)];
     if (continued !== undefined) {
       this.#place = continued;
@@ -166,10 +166,10 @@ export class JsonSplitter {
     if ("error" in end) throw unexpected(char, end.error);
     this.#place = "afterValue";
     if (this.#open.length === 0) return false;
-    return this.#take(char);
+    return this.#accept(char);
   }
 
-  #takeStructure(char: string): void {
+  #acceptStructure(char: string): void {
     const closing = this.#open.at(-1);
     switch (this.#place) {
       case "firstItem":

@@ -25,14 +25,14 @@ export class RequestReader {
 
   /**
    * Returns the first value, or undefined if there is none. Like etcd, ignores everything after it, and reads the whole body
-   * also if it is wrong: some clients take a response before that for a broken connection.
+   * also if it is wrong: some clients treat an earlier response as a broken connection.
    */
-  async first({ body, isEndless }: Exchange): Promise<string | undefined> {
+  async first(exchange: Exchange): Promise<string | undefined> {
     const text = new HeldText(this.#limits, this.#held);
     let first: string | undefined;
     let failure: unknown;
     try {
-      for await (const chunk of body) {
+      for await (const chunk of exchange.body()) {
         if (first === undefined && failure === undefined) {
           try {
             first = text.push(chunk).next().value ?? undefined;
@@ -41,7 +41,7 @@ export class RequestReader {
             text.drop();
           }
         }
-        if (isEndless && (first !== undefined || failure !== undefined)) break;
+        if (exchange.isEndless && (first !== undefined || failure !== undefined)) break;
       }
       if (failure !== undefined) throw failure;
       return first ?? text.end();
@@ -51,10 +51,10 @@ export class RequestReader {
   }
 
   /** Yields each value as soon as it is complete. */
-  async *all({ body }: Exchange): AsyncGenerator<string> {
+  async *all(exchange: Exchange): AsyncGenerator<string> {
     const text = new HeldText(this.#limits, this.#held);
     try {
-      for await (const chunk of body) yield* text.push(chunk);
+      for await (const chunk of exchange.body()) yield* text.push(chunk);
       const last = text.end();
       if (last !== undefined) yield last;
     } finally {

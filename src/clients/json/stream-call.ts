@@ -1,7 +1,7 @@
 import { jsonMethods } from "../../../proto/generated/json-fields.ts";
 import { must } from "../../../raft/assert.ts";
 import type { ApiError } from "../../api/errors.ts";
-import type { AnyHandler, RequestReceiver, ResponseStream } from "../../api/rpc.ts";
+import type { RequestReceiver, ResponseStream, StreamHandler } from "../../api/rpc.ts";
 import type { Exchange } from "./exchange.ts";
 import type { GatewayContext } from "./gateway-context.ts";
 import type { Message } from "./json-fields.ts";
@@ -24,7 +24,7 @@ export interface StreamCallOptions {
 
 /** A streaming call. Each response is a line: {"result":...}, or {"error":...} at the end. */
 export class JsonStreamCall implements ResponseStream<unknown> {
-  readonly #handler: Extract<AnyHandler, { kind: "stream" }>;
+  readonly #handler: StreamHandler;
   readonly #responseName: string;
   readonly #options: StreamCallOptions;
   /** The lines that wait for the client. Each is converted to text when it is sent. */
@@ -37,7 +37,7 @@ export class JsonStreamCall implements ResponseStream<unknown> {
   #finished: () => void = () => undefined;
   #failed: (error: unknown) => void = () => undefined;
 
-  constructor(handler: Extract<AnyHandler, { kind: "stream" }>, options: StreamCallOptions) {
+  constructor(handler: StreamHandler, options: StreamCallOptions) {
     this.#handler = handler;
     this.#responseName = must(jsonMethods[handler.rpc.path], handler.rpc.path)[1];
     this.#options = options;

@@ -52,11 +52,7 @@ export class WebSocketExchange extends Http1Head implements Exchange {
     return this.#gone.signal;
   }
 
-  get body(): AsyncIterable<Buffer> {
-    return this.#readBody();
-  }
-
-  async *#readBody(): AsyncGenerator<Buffer> {
+  async *body(): AsyncGenerator<Buffer> {
     while (!this.signal.aborted) {
       const chunk = this.#unread.shift();
       if (chunk === undefined) await new Promise<void>((resolve) => (this.#wakeReader = resolve));

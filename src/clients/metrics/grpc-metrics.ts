@@ -1,7 +1,7 @@
 import { rpcs } from "../../../proto/generated/services.ts";
 import { Code } from "../../api/errors.ts";
 import type { CallCounts, Observer } from "../../platform/observer.ts";
-import type { Labels, MetricPage, Sample } from "./metric-page.ts";
+import type { Labels, MetricPage } from "./metric-page.ts";
 
 const TYPES = { unary: "unary", serverStream: "server_stream", bidi: "bidi_stream" } as const;
 const CODES = Object.entries(Code);
@@ -28,25 +28,12 @@ export function addGrpcMetrics(page: MetricPage, observer: Observer): void {
       if (method !== undefined) yield { ...method, counts };
     }
   };
-  const each = (read: (counts: CallCounts) => number) =>
-    function* (): Generator<Sample> {
-      for (const { labels, counts } of served()) yield { labels, value: read(counts) };
-    };
-  page.counter(
-    "grpc_server_started_total",
-    "Calls that were started.",
-    each(({ started }) => started),
-  );
-  page.counter(
-    "grpc_server_msg_received_total",
-    "Messages received from clients.",
-    each(({ received }) => received),
-  );
-  page.counter(
-    "grpc_server_msg_sent_total",
-    "Messages sent to clients.",
-    each(({ sent }) => sent),
-  );
+  const byMethod = () => Array.from(served(), ({ labels, counts }) => ({ labels, value: counts }));
+  page.fields("counter", byMethod, {
+    started: ["grpc_server_started_total", "Calls that were started."],
+    received: ["grpc_server_msg_received_total", "Messages received from clients."],
+    sent: ["grpc_server_msg_sent_total", "Messages sent to clients."],
+  });
   page.counter("grpc_server_handled_total", "Calls that have ended, by status code.", function* () {
     for (const { coded, counts } of served()) {
       for (const [code, labels] of coded) yield { labels, value: counts.handled[code] as number };

@@ -16,6 +16,9 @@ export interface DistributionSample {
 
 type Read<T> = () => T | Iterable<{ readonly labels?: Labels; readonly value: T }>;
 
+/** The name and the help text of the metric for each field of `T` that is listed. */
+type Fields<T, Value> = { readonly [Key in keyof T as T[Key] extends Value ? Key : never]?: readonly [string, string] };
+
 /** A value as prom-client formats it. */
 interface Line {
   readonly metricName?: string;
@@ -45,6 +48,21 @@ export class MetricPage {
       const found = read();
       return [...("bounds" in found ? [{ value: found }] : found)].flatMap((sample) => bucketsOf(name, sample));
     });
+  }
+
+  /** Adds a metric for each listed field of an object, or of the objects that a function returns. */
+  fields<Type extends "gauge" | "counter" | "histogram", T extends object>(
+    type: Type,
+    source: T | Read<T>,
+    fields: NoInfer<Fields<T, Type extends "histogram" ? Distribution : number>>,
+  ): void {
+    for (const [key, [name, help]] of Object.entries<readonly [string, string]>(fields as never)) {
+      this[type](name, help, () => {
+        const found = typeof source === "function" ? (source as Read<T>)() : source;
+        const samples = Symbol.iterator in found ? [...found] : [{ value: found }];
+        return samples.map((sample) => ({ ...sample, value: sample.value[key as keyof T] as never }));
+      });
+    }
   }
 
   #add(type: string, name: string, help: string, read: () => readonly Line[]): void {

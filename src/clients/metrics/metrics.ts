@@ -2,13 +2,12 @@ import type { Server } from "../../member/server.ts";
 import type { Observer } from "../../platform/observer.ts";
 import { addGrpcMetrics } from "./grpc-metrics.ts";
 import { MetricPage } from "./metric-page.ts";
-import { addClientTrafficMetrics, addPeerMetrics } from "./network-metrics.ts";
+import { addPeerMetrics } from "./network-metrics.ts";
 import type { ReadMetrics } from "./process-metrics.ts";
-import { addReplicaMetrics } from "./replica-metrics.ts";
 import { addRequestMetrics } from "./request-metrics.ts";
 import { addServerMetrics } from "./server-metrics.ts";
 import { addSnapshotMetrics } from "./snapshot-metrics.ts";
-import { addDiskMetrics, addKeyMetrics, addUpkeepMetrics, addWatchAndLeaseMetrics } from "./store-metrics.ts";
+import { addDiskMetrics, addKeyMetrics, addWatchAndLeaseMetrics } from "./store-metrics.ts";
 
 export const METRICS_TYPE = "text/plain; version=0.0.4; charset=utf-8";
 
@@ -18,13 +17,10 @@ export function createMetrics(server: Server, observer: Observer, ofProcess: Rea
   addServerMetrics(page, server, observer);
   addRequestMetrics(page, observer);
   addDiskMetrics(page, server, observer);
-  addUpkeepMetrics(page, observer);
   addKeyMetrics(page, server);
   addWatchAndLeaseMetrics(page, server, observer);
   addPeerMetrics(page, server);
   addSnapshotMetrics(page, observer);
-  addClientTrafficMetrics(page, observer);
   addGrpcMetrics(page, observer);
-  addReplicaMetrics(page, server);
   return async () => `${await page.registry.metrics()}${await ofProcess()}`;
 }

@@ -1,40 +1,26 @@
 import { hexId } from "../../api/ids.ts";
 import type { PeerMeasurements } from "../../member/measurements.ts";
 import type { Server } from "../../member/server.ts";
-import type { Observer } from "../../platform/observer.ts";
 import type { MetricPage, Sample } from "./metric-page.ts";
 
 /** Connections to other members. */
 export function addPeerMetrics(page: MetricPage, server: Server): void {
-  const each =
-    <T>(label: "To" | "From", read: (peer: PeerMeasurements) => T) =>
-    (): { labels: Record<string, string>; value: T }[] =>
-      server.measure().peers.map((peer) => ({ labels: { [label]: hexId(peer.id) }, value: read(peer) }));
-  page.counter(
-    "etcd_network_peer_sent_bytes_total",
-    "Bytes sent to another member.",
-    each("To", ({ traffic }) => traffic.sentBytes),
-  );
-  page.counter(
-    "etcd_network_peer_received_bytes_total",
-    "Bytes received from another member.",
-    each("From", ({ traffic }) => traffic.receivedBytes),
-  );
-  page.counter(
-    "etcd_network_peer_sent_failures_total",
-    "Failures to send to another member.",
-    each("To", ({ traffic }) => traffic.sentFailures),
-  );
-  page.counter(
-    "etcd_network_peer_received_failures_total",
-    "Connections from which another member's messages could not be read on.",
-    each("From", ({ traffic }) => traffic.receivedFailures),
-  );
-  page.histogram(
-    "etcd_network_peer_round_trip_time_seconds",
-    "Times until another member has answered a probe.",
-    each("To", ({ traffic }) => traffic.roundTrips),
-  );
+  const traffic = (label: "To" | "From") => () =>
+    server.measure().peers.map((peer) => ({ labels: { [label]: hexId(peer.id) }, value: peer.traffic }));
+  page.fields("counter", traffic("To"), {
+    sentBytes: ["etcd_network_peer_sent_bytes_total", "Bytes sent to another member."],
+    sentFailures: ["etcd_network_peer_sent_failures_total", "Failures to send to another member."],
+  });
+  page.fields("counter", traffic("From"), {
+    receivedBytes: ["etcd_network_peer_received_bytes_total", "Bytes received from another member."],
+    receivedFailures: [
+      "etcd_network_peer_received_failures_total",
+      "Connections from which another member's messages could not be read on.",
+    ],
+  });
+  page.fields("histogram", traffic("To"), {
+    roundTrips: ["etcd_network_peer_round_trip_time_seconds", "Times until another member has answered a probe."],
+  });
   addReachability(page, server);
 }
 
@@ -66,13 +52,4 @@ function addReachability(page: MetricPage, server: Server): void {
     "How often the other member became unreachable.",
     each(({ traffic }) => traffic.disconnections),
   );
-}
-
-export function addClientTrafficMetrics(page: MetricPage, observer: Observer): void {
-  page.counter("etcd_network_client_grpc_received_bytes_total", "Bytes of the requests of gRPC clients.", () => {
-    return observer.receivedBytes;
-  });
-  page.counter("etcd_network_client_grpc_sent_bytes_total", "Bytes of the responses to gRPC clients.", () => {
-    return observer.sentBytes;
-  });
 }

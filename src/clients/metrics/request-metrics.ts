@@ -1,7 +1,7 @@
 import type { Observer } from "../../platform/observer.ts";
 import type { DistributionSample, MetricPage, Sample } from "./metric-page.ts";
 
-/** Who asks, and how long commands take to be applied. */
+/** The requests of clients, and how long commands take to be applied. */
 export function addRequestMetrics(page: MetricPage, observer: Observer): void {
   page.counter("etcd_server_client_requests_total", "Requests by the API version of the client.", function* () {
     yield* requestsOf(observer, "unary");
@@ -14,13 +14,11 @@ export function addRequestMetrics(page: MetricPage, observer: Observer): void {
       yield* timesOf(op, "false", failed);
     }
   });
-  page.counter(
-    "etcd_server_slow_apply_total",
-    "Writes and reads that took longer than --warning-apply-duration.",
-    () => {
-      return observer.slowApplies;
-    },
-  );
+  page.fields("counter", observer, {
+    slowApplies: ["etcd_server_slow_apply_total", "Writes and reads that took longer than --warning-apply-duration."],
+    receivedBytes: ["etcd_network_client_grpc_received_bytes_total", "Bytes of the requests of gRPC clients."],
+    sentBytes: ["etcd_network_client_grpc_sent_bytes_total", "Bytes of the responses to gRPC clients."],
+  });
 }
 
 function* requestsOf(observer: Observer, type: "unary" | "stream"): Generator<Sample> {

@@ -24,19 +24,26 @@ export function addServerMetrics(page: MetricPage, server: Server, observer: Obs
     "0 if this member has recently waited an election timeout for its disk or its event loop, otherwise 1.",
     () => (server.measure().isFitToLead ? 1 : 0),
   );
-  page.counter(
-    "quorate_resignations_total",
-    "Times that this member gave up the leadership because it was too slow.",
-    () => observer.resignations,
-  );
+  page.fields("counter", observer, {
+    resignations: [
+      "quorate_resignations_total",
+      "Times that this member gave up the leadership because it was too slow.",
+    ],
+    leaderChanges: ["etcd_server_leader_changes_seen_total", "New leaders that this member has seen."],
+    failedProposals: ["etcd_server_proposals_failed_total", "Proposals of this member that failed or timed out."],
+    failedReads: ["etcd_server_read_indexes_failed_total", "Linearizable reads that timed out."],
+    slowReadRounds: ["etcd_server_slow_read_indexes_total", "Confirmations of linearizable reads that were late."],
+    lateHeartbeats: ["etcd_server_heartbeat_send_failures_total", "Heartbeats that this member sent late as leader."],
+    promotions: ["etcd_server_learner_promote_successes", "Learners that were promoted while this member led."],
+    healthyAnswers: ["etcd_server_health_success", "Requests to /health that found this member healthy."],
+    unhealthyAnswers: ["etcd_server_health_failures", "Requests to /health that found this member unhealthy."],
+  });
   page.gauge("etcd_server_is_learner", "1 if this member is a learner, otherwise 0.", () =>
     server.status().isLearner ? 1 : 0,
   );
-  page.counter("etcd_server_leader_changes_seen_total", "New leaders that this member has seen.", () => {
-    return observer.leaderChanges;
-  });
-  page.gauge("etcd_server_proposals_committed_total", "Index of the last committed entry of the log.", () => {
-    return server.status().raftIndex;
+  page.fields("gauge", () => server.status(), {
+    raftIndex: ["etcd_server_proposals_committed_total", "Index of the last committed entry of the log."],
+    dbSizeQuota: ["etcd_server_quota_backend_bytes", "Quota of the state store in bytes; negative if there is none."],
   });
   page.gauge("etcd_server_proposals_applied_total", "Index of the last applied entry of the log.", () => {
     return state.appliedIndex;
@@ -44,22 +51,9 @@ export function addServerMetrics(page: MetricPage, server: Server, observer: Obs
   page.gauge("etcd_server_proposals_pending", "Proposals of this member that are not applied yet.", () => {
     return server.measure().pendingProposals;
   });
-  page.counter("etcd_server_proposals_failed_total", "Proposals of this member that failed or timed out.", () => {
-    return observer.failedProposals;
-  });
-  page.counter("etcd_server_read_indexes_failed_total", "Linearizable reads that timed out.", () => {
-    return observer.failedReads;
-  });
-  page.gauge("etcd_server_quota_backend_bytes", "Quota of the state store in bytes; negative if there is none.", () => {
-    return server.status().dbSizeQuota;
-  });
-  page.counter("etcd_server_slow_read_indexes_total", "Confirmations of linearizable reads that were late.", () => {
-    return observer.slowReadRounds;
-  });
-  page.counter("etcd_server_heartbeat_send_failures_total", "Heartbeats that this member sent late as leader.", () => {
-    return observer.lateHeartbeats;
-  });
-  addPromotions(page, observer);
+  page.counter("etcd_server_learner_promote_failures", "Promotions that failed while this member led.", () =>
+    Array.from(observer.failedPromotions, ([Reason, { count }]) => ({ labels: { Reason }, value: count })),
+  );
   addAlarms(page, server);
   page.gauge("etcd_debugging_auth_revision", "Revision of the users, roles and permissions.", () => {
     return state.auth.revision;
@@ -70,15 +64,6 @@ export function addServerMetrics(page: MetricPage, server: Server, observer: Obs
   page.gauge("etcd_server_id", "The id of this member as a label.", () => [{ labels: id, value: 1 }]);
   page.gauge("quorate_member_info", "The id and the name of each member of the cluster as labels.", () =>
     state.cluster.members().map(({ id, name }) => ({ labels: { server_id: hexId(id), name }, value: 1 })),
-  );
-}
-
-function addPromotions(page: MetricPage, observer: Observer): void {
-  page.counter("etcd_server_learner_promote_successes", "Learners that were promoted while this member led.", () => {
-    return observer.promotions;
-  });
-  page.counter("etcd_server_learner_promote_failures", "Promotions that failed while this member led.", () =>
-    Array.from(observer.failedPromotions, ([Reason, { count }]) => ({ labels: { Reason }, value: count })),
   );
 }
 
@@ -111,12 +96,6 @@ function addVersions(page: MetricPage, server: Server): void {
 }
 
 function addHealth(page: MetricPage, observer: Observer): void {
-  page.counter("etcd_server_health_success", "Requests to /health that found this member healthy.", () => {
-    return observer.healthyAnswers;
-  });
-  page.counter("etcd_server_health_failures", "Requests to /health that found this member unhealthy.", () => {
-    return observer.unhealthyAnswers;
-  });
   page.gauge("etcd_server_healthcheck", "1 if the check of /livez or /readyz passed when it was last made.", () =>
     observer.healthChecks.map(({ type, name, isPassing }) => ({ labels: { type, name }, value: isPassing ? 1 : 0 })),
   );

@@ -6,11 +6,9 @@ import type { MetricPage } from "./metric-page.ts";
 export function addSnapshotMetrics(page: MetricPage, observer: Observer): void {
   addTransfers(page, "send", "To", observer.sentSnapshots);
   addTransfers(page, "receive", "From", observer.receivedSnapshots);
-  page.histogram("etcd_snap_db_save_total_duration_seconds", "Durations of saving a received snapshot.", () => {
-    return observer.snapshotSaves;
-  });
-  page.histogram("etcd_snap_db_fsync_duration_seconds", "Durations of the sync at the end of this.", () => {
-    return observer.snapshotSyncs;
+  page.fields("histogram", observer, {
+    snapshotSaves: ["etcd_snap_db_save_total_duration_seconds", "Durations of saving a received snapshot."],
+    snapshotSyncs: ["etcd_snap_db_fsync_duration_seconds", "Durations of the sync at the end of this."],
   });
   page.gauge("etcd_server_snapshot_apply_in_progress_total", "1 while a received snapshot becomes the state.", () =>
     observer.isBuildingStore ? 1 : 0,
@@ -28,29 +26,16 @@ function addTransfers(
   label: "To" | "From",
   transfers: Labelled<TransferCounts>,
 ): void {
-  const each =
-    <T>(read: (counts: TransferCounts) => T) =>
-    (): { labels: Record<string, string>; value: T }[] =>
-      Array.from(transfers, ([id, counts]) => ({ labels: { [label]: id }, value: read(counts) }));
+  const byMember = () => Array.from(transfers, ([id, value]) => ({ labels: { [label]: id }, value }));
   const name = `etcd_network_snapshot_${action}`;
-  page.counter(
-    `${name}_success`,
-    `Snapshots: ${action} successes.`,
-    each(({ succeeded }) => succeeded),
-  );
-  page.counter(
-    `${name}_failures`,
-    `Snapshots: ${action} failures.`,
-    each(({ failed }) => failed),
-  );
-  page.gauge(
-    `${name}_inflights_total`,
-    `Snapshots: ${action} operations in progress.`,
-    each(({ running }) => running),
-  );
-  page.histogram(
-    `${name}_total_duration_seconds`,
-    `Snapshots: durations of successful ${action} operations.`,
-    each(({ seconds }) => seconds),
-  );
+  page.fields("counter", byMember, {
+    succeeded: [`${name}_success`, `Snapshots: ${action} successes.`],
+    failed: [`${name}_failures`, `Snapshots: ${action} failures.`],
+  });
+  page.fields("gauge", byMember, {
+    running: [`${name}_inflights_total`, `Snapshots: ${action} operations in progress.`],
+  });
+  page.fields("histogram", byMember, {
+    seconds: [`${name}_total_duration_seconds`, `Snapshots: durations of successful ${action} operations.`],
+  });
 }

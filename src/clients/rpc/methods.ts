@@ -1,5 +1,5 @@
 import { rpcs } from "../../../proto/generated/services.ts";
-import { ApiError, Code, unknownMethod, unknownService } from "../../api/errors.ts";
+import { ApiError, Code, unknownMethod } from "../../api/errors.ts";
 import type { AnyHandler } from "../../api/rpc.ts";
 import type { CallCounts, Observer } from "../../platform/observer.ts";
 
@@ -21,15 +21,11 @@ export function tableOf(
   return table;
 }
 
-/** Returns the error for a path without a handler. */
+/** Returns the error for a path without a handler, with the message of grpc-go. */
 export function unserved(path: string): ApiError {
   const slash = path.lastIndexOf("/");
   if (slash < 1) return new ApiError(Code.Unimplemented, `malformed method name: ${JSON.stringify(path)}`);
   const service = path.slice(path.startsWith("/") ? 1 : 0, slash);
-  return services.has(service) ? unknownMethod(service, path.slice(slash + 1)) : unknownService(service);
-}
-
-/** Whether a request is a gRPC call. */
-export function isGrpc(contentType: string | undefined): boolean {
-  return contentType?.startsWith("application/grpc") ?? false;
+  if (!services.has(service)) return new ApiError(Code.Unimplemented, `unknown service ${service}`);
+  return unknownMethod(service, path.slice(slash + 1));
 }

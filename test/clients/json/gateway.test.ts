@@ -6,15 +6,13 @@ import type { Exchange } from "../../../src/clients/json/exchange.ts";
 import { Gateway } from "../../../src/clients/json/gateway.ts";
 import { FakeEnv } from "../../platform/fake-env.ts";
 import { FakeServer } from "../../services/fake-server.ts";
-
-const nothing = (): void => undefined;
-const logger = { debug: nothing, info: nothing, warn: nothing, error: nothing };
+import { silent } from "../../silent-logger.ts";
 
 test("a certificate of a user is refused while authentication is enabled, with a text as in etcd", async () => {
   const { server } = await FakeServer.open();
   const gateway = new Gateway({
     env: new FakeEnv(),
-    logger,
+    logger: silent,
     handlers: [replying(rpcs.KVRange, () => expect.fail("the request was served"))],
     server: { ...server, state: { ...server.state, auth: { isEnabled: true } } } as never,
     areCertificatesUsers: true,
@@ -28,14 +26,14 @@ test("a certificate of a user is refused while authentication is enabled, with a
     method: "POST",
     path: "/v3/kv/range",
     header: () => undefined,
-    body: Readable.from([]),
+    body: () => Readable.from([]),
     isEndless: false,
     peer: "127.0.0.1:1",
     certificateName: "ann",
     signal: new AbortController().signal,
     begin: (status, headers) => void sent.push(status, headers["content-type"]),
     write: async (text) => void sent.push(text),
-    end: nothing,
+    end: () => undefined,
   };
   await gateway.serve(exchange, {});
   expect(sent).toEqual([

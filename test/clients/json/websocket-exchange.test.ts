@@ -63,7 +63,7 @@ test("the server stops reading while the gateway does not", async () => {
   for (let n = 0; n < 100; n++) client.send(message);
   while (!accepted.isPaused) await once(accepted, "message");
   let bytes = 0;
-  for await (const chunk of exchange.body) {
+  for await (const chunk of exchange.body()) {
     bytes += chunk.length;
     if (bytes === 100 * (message.length + 1)) break;
   }

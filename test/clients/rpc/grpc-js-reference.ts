@@ -8,19 +8,11 @@ import {
 } from "@grpc/grpc-js";
 import { decode, encode } from "../../../proto/codec.ts";
 import { ApiError, Code } from "../../../src/api/errors.ts";
-import type { AnyHandler, CallContext, RequestReceiver } from "../../../src/api/rpc.ts";
+import type { AnyHandler, CallContext, RequestReceiver, StreamHandler, UnaryHandler } from "../../../src/api/rpc.ts";
 import { answerOf } from "../../answer-of.ts";
 
-export interface ReferenceServer {
-  readonly port: number;
-  close(): void;
-}
-
 /** Serves the handlers with the server of @grpc/grpc-js, as the reference for Quorate's own server. */
-export async function openGrpcJsReference(
-  handlers: readonly AnyHandler[],
-  maxReceiveBytes: number,
-): Promise<ReferenceServer> {
+export async function openGrpcJsReference(handlers: readonly AnyHandler[], maxReceiveBytes: number) {
   const server = new Server({ "grpc.max_receive_message_length": maxReceiveBytes });
   for (const handler of handlers) {
     const { path, request, response } = handler.rpc;
@@ -41,7 +33,7 @@ export async function openGrpcJsReference(
   return { port, close: () => server.forceShutdown() };
 }
 
-function serveUnary(handler: Extract<AnyHandler, { kind: "unary" }>): handleUnaryCall<unknown, unknown> {
+function serveUnary(handler: UnaryHandler): handleUnaryCall<unknown, unknown> {
   return (call, respond) => {
     answerOf(handler, call.request, contextOf(call)).then(
       (response) => respond(null, response),
@@ -50,7 +42,7 @@ function serveUnary(handler: Extract<AnyHandler, { kind: "unary" }>): handleUnar
   };
 }
 
-function serveStream(handler: Extract<AnyHandler, { kind: "stream" }>): handleBidiStreamingCall<unknown, unknown> {
+function serveStream(handler: StreamHandler): handleBidiStreamingCall<unknown, unknown> {
   return (call) => {
     const responses = {
       send: (response: unknown) => void call.write(response),

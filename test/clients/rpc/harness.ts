@@ -1,11 +1,20 @@
-import { type ClientHttp2Session, connect as connectHttp2 } from "node:http2";
+import { once } from "node:events";
+import {
+  type ClientHttp2Session,
+  type ClientHttp2Stream,
+  connect as connectHttp2,
+  type IncomingHttpHeaders,
+} from "node:http2";
 import { connect, type Socket } from "node:net";
-import { type Channel, type ChannelCredentials, Client, credentials, type ServiceError } from "@grpc/grpc-js";
-import { type Codec, decode, encode } from "../../../proto/codec.ts";
-import type { AnyHandler, Rpc, RpcServer } from "../../../src/api/rpc.ts";
-import { type ClientListener, listenClient } from "../../../src/clients/client-listener.ts";
+import { Client, credentials, Metadata, type ServiceError } from "@grpc/grpc-js";
+import { expect, onTestFinished } from "vitest";
+import { decode, encode } from "../../../proto/codec.ts";
+import { RangeResponse, type WatchResponse } from "../../../proto/generated/etcdserverpb.ts";
+import { rpcs } from "../../../proto/generated/services.ts";
+import { type AnyHandler, type CallContext, type ResponseStream, stream, unary } from "../../../src/api/rpc.ts";
+import { listenClient } from "../../../src/clients/client-listener.ts";
 import { createHttpServer, httpDefaults } from "../../../src/clients/http-server.ts";
-import { createHttp2Server, type Http2Options, http2Defaults } from "../../../src/clients/rpc/http2/http2-server.ts";
+import { type Http2Options, Http2Server, http2Defaults } from "../../../src/clients/rpc/http2/http2-server.ts";
 import type { Http2Limits } from "../../../src/clients/rpc/http2/limits.ts";
 import type { PlainHandler } from "../../../src/clients/rpc/plain-http.ts";
 import type { Logger } from "../../../src/platform/log.ts";
@@ -34,16 +43,16 @@ export const env = createNodeEnv();
 /** The largest request that the server of `openPort` accepts by default. */
 export const MAX_RECEIVE_BYTES = 2_097_152;
 
-export interface Port {
-  readonly port: number;
-  readonly listener: ClientListener;
-  readonly logger: ReturnType<typeof recordingLogger>;
-  readonly client: Client;
-  channel(): Channel;
-  /** A connection of Node's own HTTP/2 client. */
-  connect(): ClientHttp2Session;
-  close(): Promise<void>;
+/** Returns the length of the key. */
+export const echo = unary(rpcs.KVRange, async (request) => RangeResponse.create({ count: request.key.length }));
+
+export interface Watched {
+  readonly responses: ResponseStream<WatchResponse>;
+  readonly context: CallContext;
+  readonly events: string[];
 }
+
+export type Port = Awaited<ReturnType<typeof openPort>>;
 
 export interface PortOptions {
   /** Uses TLS, with clients that have a certificate. */
@@ -58,12 +67,45 @@ export interface PortOptions {
   readonly maxConnections?: number;
 }
 
-/** Opens a client port on a free TCP port, and a grpc-js client for it. */
-export async function openPort(handlers: readonly AnyHandler[], options: PortOptions = {}): Promise<Port> {
+/**
+ * Opens a client port on a free TCP port until the end of the test, and a grpc-js client for it. Unless `handlers` replace
+ * them, Range is `echo`, Put waits until it is aborted, and Watch records its events.
+ */
+export async function openPort(handlers: readonly AnyHandler[] = [], options: PortOptions = {}) {
+  const waiting: CallContext[] = [];
+  const watched: Watched[] = [];
+  const defaults = [
+    echo,
+    unary(rpcs.KVPut, (_request, context) => {
+      waiting.push(context);
+      return once(context.signal, "abort").then(() => Promise.reject(context.signal.reason));
+    }),
+    stream(rpcs.WatchWatch, (responses, context) => {
+      const events: string[] = [];
+      watched.push({ responses, context, events });
+      const record = (event: string) => () => void events.push(event);
+      return {
+        request: record("request"),
+        halfClosed: record("halfClosed"),
+        drained: record("drained"),
+        closed: record("closed"),
+      };
+    }),
+  ].filter(({ rpc }) => !handlers.some((handler) => handler.rpc === rpc));
   const logger = recordingLogger();
   const { secured } = options;
   const plain = options.http ?? (async () => ({ status: 200, headers: {}, body: "plain http\n" }));
-  const rpc = createRpc(handlers, options, plain, logger);
+  const rpc = new Http2Server([...handlers, ...defaults], {
+    ...http2Defaults,
+    maxReceiveBytes: MAX_RECEIVE_BYTES,
+    maxConcurrentStreams: 4_294_967_295,
+    plain,
+    env,
+    logger,
+    observer: new Observer(),
+    ...options.grpc,
+    limits: { ...http2Defaults.limits, ...options.limits },
+  });
   const http = createHttpServer(
     plain,
     { ...httpDefaults, headTimeoutMs: options.headTimeoutMs ?? 10_000, checkIntervalMs: 50 },
@@ -82,67 +124,63 @@ export async function openPort(handlers: readonly AnyHandler[], options: PortOpt
   const [address] = listener.addresses[0] ?? [];
   const port = address?.kind === "tcp" ? address.port : 0;
   const shown = secured && { ca: secured.authority.cert, cert: secured.client.cert, key: secured.client.key };
-  const client = new Client(`127.0.0.1:${port}`, credentialsOf(shown), {
+  const channelCredentials = shown
+    ? credentials.createSsl(Buffer.from(shown.ca), Buffer.from(shown.key), Buffer.from(shown.cert))
+    : credentials.createInsecure();
+  const client = new Client(`127.0.0.1:${port}`, channelCredentials, {
     "grpc.max_receive_message_length": -1,
     "grpc.max_send_message_length": -1,
     "grpc.use_local_subchannel_pool": 1,
+  });
+  onTestFinished(async () => {
+    client.close();
+    await listener.close(1_000);
   });
   return {
     port,
     listener,
     logger,
     client,
-    channel: () => client.getChannel() as Channel,
-    connect: () => {
+    waiting,
+    watched,
+    errors: () => logger.lines.filter(({ level }) => level === "error"),
+    /** A connection of Node's own HTTP/2 client. */
+    connect(): ClientHttp2Session {
       const session = connectHttp2(`${scheme}://127.0.0.1:${port}`, shown);
+      onTestFinished(() => session.destroy());
       // A session that ends without reading everything reports a reset. The tests check only the server.
-      session.on("error", () => undefined);
-      return session;
-    },
-    async close() {
-      client.close();
-      await listener.close(1_000);
+      return session.on("error", () => undefined);
     },
   };
 }
 
-function credentialsOf(shown: { ca: string; cert: string; key: string } | undefined): ChannelCredentials {
-  if (shown === undefined) return credentials.createInsecure();
-  return credentials.createSsl(Buffer.from(shown.ca), Buffer.from(shown.key), Buffer.from(shown.cert));
+/** Checks that a port with `echo` still serves requests. */
+export async function stillServes({ client }: Port): Promise<void> {
+  expect((await range(client, "alive")).count).toBe(5);
 }
 
-function createRpc(
-  handlers: readonly AnyHandler[],
-  options: PortOptions,
-  plain: PlainHandler,
-  logger: Logger,
-): RpcServer {
-  return createHttp2Server(handlers, {
-    ...http2Defaults,
-    maxReceiveBytes: MAX_RECEIVE_BYTES,
-    maxConcurrentStreams: 4_294_967_295,
-    plain,
-    env,
-    logger,
-    observer: new Observer(),
-    ...options.grpc,
-    limits: { ...http2Defaults.limits, ...options.limits },
-  });
+/** Starts a gRPC call with Node's client, which sends any bytes and has no timers. */
+export function post(session: ClientHttp2Session, path: string, headers: IncomingHttpHeaders = {}): ClientHttp2Stream {
+  const request = session.request({ ":method": "POST", ":path": path, "content-type": "application/grpc", ...headers });
+  return request.on("error", () => undefined);
+}
+
+/** Sends the body, by default an empty message, and returns the response headers. */
+export async function headersFor(
+  request: ClientHttp2Stream,
+  body: Buffer = Buffer.alloc(5),
+): Promise<IncomingHttpHeaders> {
+  return (await once(request.end(body), "response"))[0];
 }
 
 type CallOptions = { readonly deadlineMs?: number; readonly metadata?: Readonly<Record<string, string>> };
 
-export async function call<Request, Response>(
-  client: Client,
-  rpc: Rpc<Request, Response>,
-  request: Request,
-  options: CallOptions = {},
-): Promise<Response> {
-  return decode(rpc.response, await callRaw(client, rpc.path, encode(rpc.request, request), options));
+export async function range(client: Client, key = "k", options: CallOptions = {}): Promise<RangeResponse> {
+  const { path, request, response } = rpcs.KVRange;
+  return decode(response, await callRaw(client, path, encode(request, request.create({ key })), options));
 }
 
-export async function callRaw(client: Client, path: string, bytes: Buffer, options: CallOptions = {}): Promise<Buffer> {
-  const { Metadata } = await import("@grpc/grpc-js");
+export function callRaw(client: Client, path: string, bytes: Buffer, options: CallOptions = {}): Promise<Buffer> {
   const metadata = new Metadata();
   for (const [name, value] of Object.entries(options.metadata ?? {})) metadata.set(name, value);
   const deadline = options.deadlineMs === undefined ? {} : { deadline: Date.now() + options.deadlineMs };
@@ -167,10 +205,12 @@ export async function failureOf(
   throw new Error("the call succeeded");
 }
 
-export function openStream<Request, Response>(client: Client, rpc: Rpc<Request, Response>) {
-  const bytes = (codec: Codec<Request>) => (message: Request) => encode(codec, message);
-  const message = (codec: Codec<Response>) => (input: Buffer) => decode(codec, input);
-  return client.makeBidiStreamRequest(rpc.path, bytes(rpc.request), message(rpc.response));
+/** Opens a streaming call that sends and receives encoded messages. `status` resolves when it has ended. */
+export function openStream(client: Client, path: string = rpcs.WatchWatch.path) {
+  const call = client.makeBidiStreamRequest(path, asIs, asIs);
+  const received: Buffer[] = [];
+  call.on("data", (message: Buffer) => received.push(message)).on("error", () => undefined);
+  return { call, received, status: new Promise((resolve) => call.on("status", resolve)) };
 }
 
 export function asIs(bytes: Buffer): Buffer {
@@ -180,26 +220,29 @@ export function asIs(bytes: Buffer): Buffer {
 /** A raw connection that collects the received bytes. */
 export class RawClient {
   readonly socket: Socket;
-  received: Buffer = Buffer.alloc(0);
   readonly closed: Promise<void>;
+  readonly #chunks: Buffer[] = [];
 
-  constructor(port: number) {
+  constructor({ port }: { readonly port: number }, firstBytes?: string | Buffer) {
     this.socket = connect({ host: "127.0.0.1", port, allowHalfOpen: true });
-    this.socket.on("data", (chunk) => {
-      this.received = Buffer.concat([this.received, chunk]);
-    });
+    this.socket.on("data", (chunk) => this.#chunks.push(chunk));
     this.socket.on("error", () => this.socket.destroy());
     this.socket.on("end", () => this.socket.end());
     this.closed = new Promise((resolve) => this.socket.on("close", () => resolve()));
+    onTestFinished(() => void this.socket.destroy());
+    if (firstBytes !== undefined) this.socket.write(firstBytes);
   }
 
-  async until(found: (received: Buffer) => boolean, withinMs = 5_000): Promise<Buffer> {
-    const endAt = Date.now() + withinMs;
-    while (!found(this.received)) {
-      if (Date.now() > endAt) throw new Error(`not received in time; have ${JSON.stringify(String(this.received))}`);
-      await sleep(5);
-    }
-    return this.received;
+  get received(): Buffer {
+    return Buffer.concat(this.#chunks);
+  }
+
+  until(found: (received: Buffer) => boolean): Promise<void> {
+    return until(
+      () => found(this.received),
+      5_000,
+      () => JSON.stringify(String(this.received)),
+    );
   }
 }
 
@@ -207,10 +250,10 @@ export function sleep(ms: number): Promise<void> {
   return new Promise((resolve) => setTimeout(resolve, ms));
 }
 
-export async function until(condition: () => boolean, withinMs = 5_000): Promise<void> {
+export async function until(condition: () => boolean, withinMs = 5_000, state = (): string => ""): Promise<void> {
   const endAt = Date.now() + withinMs;
   while (!condition()) {
-    if (Date.now() > endAt) throw new Error("the condition did not come true in time");
-    await sleep(5);
+    if (Date.now() > endAt) throw new Error(`the condition did not come true in time ${state()}`);
+    await sleep(2);
   }
 }

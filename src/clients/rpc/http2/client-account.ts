@@ -3,13 +3,12 @@ import { TLSSocket } from "node:tls";
 import { remoteOf } from "../../../platform/address.ts";
 import { Budget } from "../../../platform/budget.ts";
 import { commonNameOf } from "../../certificate-name.ts";
-import type { InflationMeter } from "./compression.ts";
+import { failureFields } from "../../failure-fields.ts";
 import { ConnectionError, ErrorCode } from "./protocol.ts";
-import type { ServerContext } from "./server-context.ts";
-import type { Totals } from "./totals.ts";
+import type { ServerContext, Totals } from "./server-context.ts";
 
 /** The client of one connection: its address, the memory that the server holds for it, and its budgets. */
-export class ClientAccount implements InflationMeter {
+export class ClientAccount {
   readonly peer: string;
   readonly isEncrypted: boolean;
   readonly held: Totals = { unsentBytes: 0, receivingBytes: 0, streams: 0 };
@@ -96,11 +95,7 @@ export class ClientAccount implements InflationMeter {
 
   /** Closes the connection after a bug of the server: it is unknown what the connection has sent. */
   broken(thrown: unknown): void {
-    const stacktrace = thrown instanceof Error ? thrown.stack : undefined;
-    this.#server.logger.error(
-      { peer: this.peer, error: String(thrown), stacktrace },
-      "failed to serve a client connection",
-    );
+    this.#server.logger.error({ peer: this.peer, ...failureFields(thrown) }, "failed to serve a client connection");
     this.#socket.destroy();
   }
 }

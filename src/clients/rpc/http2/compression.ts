@@ -1,13 +1,7 @@
-import { constants, gunzipSync, gzipSync, inflateSync } from "node:zlib";
+import { gunzipSync, inflateSync } from "node:zlib";
 import { isError } from "../../../../storage/is-error.ts";
 import { ApiError, Code } from "../../../api/errors.ts";
-import { inflatesTooFar, unknownEncoding } from "../call-rules.ts";
-
-/** Limits how much a client can have the server decompress. */
-export interface InflationMeter {
-  readonly mayInflate: boolean;
-  inflated(bytes: number): void;
-}
+import type { ClientAccount } from "./client-account.ts";
 
 /** The highest compression ratio of deflate. */
 const MAX_RATIO = 1_032;
@@ -22,19 +16,19 @@ export function uncompressed(
   bytes: Buffer,
   encoding: string,
   maxBytes: number,
-  meter: InflationMeter,
+  client: ClientAccount,
 ): Buffer | ApiError {
   if (flag === 0) return bytes;
   if (flag !== 1) return new ApiError(Code.Internal, `grpc: received unexpected payload format ${flag}`);
   switch (encoding) {
     case "gzip":
-      return inflated(gunzipSync, bytes, maxBytes, meter);
+      return inflated(gunzipSync, bytes, maxBytes, client);
     case "deflate":
-      return inflated(inflateSync, bytes, maxBytes, meter);
+      return inflated(inflateSync, bytes, maxBytes, client);
     case "identity":
       return new ApiError(Code.Internal, "grpc: compressed flag set with identity or empty encoding");
     default:
-      return unknownEncoding(encoding);
+      return new ApiError(Code.Unimplemented, `grpc: Decompressor is not installed for grpc-encoding "${encoding}"`);
   }
 }
 
@@ -46,9 +40,9 @@ function inflated(
   inflate: typeof gunzipSync,
   bytes: Buffer,
   maxBytes: number,
-  meter: InflationMeter,
+  client: ClientAccount,
 ): Buffer | ApiError {
-  if (!meter.mayInflate) return tooMuchInflated;
+  if (!client.mayInflate) return tooMuchInflated;
   // Charged if decompression fails, because zlib does not report how much it had decompressed.
   let work = Math.min(maxBytes, bytes.length * MAX_RATIO);
   try {
@@ -59,16 +53,13 @@ function inflated(
   } catch (thrown) {
     const isTooLarge = isError(thrown) && "code" in thrown && thrown.code === "ERR_BUFFER_TOO_LARGE";
     if (isTooLarge) return inflatesTooFar(maxBytes);
-    return new ApiError(Code.Internal, `grpc: failed to decompress the received message: ${messageOf(thrown)}`);
+    const reason = isError(thrown) ? thrown.message : String(thrown);
+    return new ApiError(Code.Internal, `grpc: failed to decompress the received message: ${reason}`);
   } finally {
-    meter.inflated(work);
+    client.inflated(work);
   }
 }
 
-export function gzipped(bytes: Buffer): Buffer {
-  return gzipSync(bytes, { level: constants.Z_BEST_SPEED });
-}
-
-function messageOf(thrown: unknown): string {
-  return isError(thrown) ? thrown.message : String(thrown);
+function inflatesTooFar(maxBytes: number): ApiError {
+  return new ApiError(Code.ResourceExhausted, `grpc: received message after decompression larger than max ${maxBytes}`);
 }

@@ -1,9 +1,8 @@
 import type { Socket } from "node:net";
 import type { ClientAccount } from "./client-account.ts";
-import { SendWindow } from "./flow-control.ts";
 import { FrameWriter } from "./frame-writer.ts";
 import type { Http2Limits } from "./limits.ts";
-import { ConnectionError, ErrorCode, Flag, FrameType, INITIAL } from "./protocol.ts";
+import { ConnectionError, ErrorCode, Flag, FrameType, INITIAL, MAX_WINDOW } from "./protocol.ts";
 import { ResponseHeaders } from "./response-headers.ts";
 import type { ServerContext } from "./server-context.ts";
 import type { Http2Stream, StreamHost } from "./stream.ts";
@@ -16,7 +15,7 @@ import type { StreamTable } from "./stream-table.ts";
 export class ConnectionOutput implements StreamHost {
   readonly writer: FrameWriter;
   readonly headers = new ResponseHeaders();
-  readonly sendWindow = new SendWindow(INITIAL.windowBytes);
+  sendWindowBytes: number = INITIAL.windowBytes;
   readonly streamWindowBytes: number;
   /** Whether a response was sent since the client's last PING. */
   sentSincePing = false;
@@ -83,7 +82,8 @@ export class ConnectionOutput implements StreamHost {
 
   /** Called for a WINDOW_UPDATE of the connection (§6.9). */
   connectionWindowUpdate(bytes: number): void {
-    if (!this.sendWindow.change(bytes)) {
+    this.sendWindowBytes += bytes;
+    if (this.sendWindowBytes > MAX_WINDOW) {
       throw new ConnectionError(ErrorCode.flowControlError, "the connection's window is too large");
     }
     if (this.#streams.waiting.size > 0) this.flushSoon();
@@ -97,7 +97,7 @@ export class ConnectionOutput implements StreamHost {
   }
 
   writeReset(streamId: number, code: ErrorCode): void {
-    this.#streams.recentResets.add(streamId);
+    this.#streams.rememberReset(streamId);
     this.writer.numberFrame(FrameType.rstStream, streamId, code);
     this.flushSoon();
   }
@@ -145,7 +145,7 @@ export class ConnectionOutput implements StreamHost {
     this.#countSocket();
     this.pauseWhileUnread();
     const { waiting } = this.#streams;
-    if (waiting.size > 0 && this.sendWindow.bytes > 0 && !this.#socket.writableNeedDrain) this.flushSoon();
+    if (waiting.size > 0 && this.sendWindowBytes > 0 && !this.#socket.writableNeedDrain) this.flushSoon();
   }
 
   /** Sends one frame of each waiting stream in turn, while the connection's window and the socket have room. */
@@ -153,7 +153,7 @@ export class ConnectionOutput implements StreamHost {
     const { outputBytes } = this.#limits;
     const { waiting } = this.#streams;
     for (const stream of waiting) {
-      if (this.sendWindow.bytes <= 0 || this.writer.unsentBytes >= outputBytes) return;
+      if (this.sendWindowBytes <= 0 || this.writer.unsentBytes >= outputBytes) return;
       waiting.delete(stream);
       // An element that is added again during the iteration is visited again.
       if (stream.emit()) waiting.add(stream);

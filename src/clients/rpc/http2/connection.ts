@@ -3,10 +3,11 @@ import type { Timer } from "../../../platform/env.ts";
 import { ClientAccount } from "./client-account.ts";
 import { ClientPings } from "./client-pings.ts";
 import { ConnectionOutput } from "./connection-output.ts";
+import type { ConnectionParts } from "./connection-parts.ts";
 import { FrameReader } from "./frame-reader.ts";
 import { Keepalive } from "./keepalive.ts";
 import { ConnectionError, ErrorCode, Flag, FrameType, MAX_STREAM_ID, PING_BYTES, protocolError } from "./protocol.ts";
-import type { ServerContext, StartTimer } from "./server-context.ts";
+import type { ServerContext } from "./server-context.ts";
 import { SettingsExchange } from "./settings-exchange.ts";
 import type { StreamReceiver } from "./stream.ts";
 import { type RequestRouter, StreamFrames } from "./stream-frames.ts";
@@ -37,7 +38,7 @@ export class Connection {
   readonly #pings: ClientPings;
   readonly #keepalive: Keepalive;
   readonly #maxStreams: number;
-  readonly #startTimer: StartTimer;
+  readonly #startTimer: ConnectionParts["startTimer"];
   #headersTimer: Timer | undefined;
   #lingerTimer: Timer | undefined;
   #isDraining = false;
@@ -47,7 +48,8 @@ export class Connection {
 
   constructor(socket: Socket, host: ConnectionHost, used: () => void) {
     const { env, limits, options } = host;
-    const startTimer: StartTimer = (callback, afterMs) => env.setTimer(() => this.#guarded(callback), afterMs);
+    const startTimer: ConnectionParts["startTimer"] = (callback, afterMs) =>
+      env.setTimer(() => this.#guarded(callback), afterMs);
     this.#host = host;
     this.#socket = socket;
     this.#startTimer = startTimer;
@@ -55,13 +57,12 @@ export class Connection {
     this.client = new ClientAccount(socket, host, used);
     this.#streams = new StreamTable(this.client, this.#maxStreams, limits);
     this.#output = new ConnectionOutput(socket, this.client, this.#streams, host, () => host.flushSoon(this));
-    this.#settings = new SettingsExchange(host, this.client, this.#streams, this.#output, startTimer);
-    this.#streamFrames = new StreamFrames(host, host, this.client, this.#streams, this.#output, this.#settings);
-    this.#pings = new ClientPings(host, this.client, this.#streams, this.#output, startTimer);
-    this.#keepalive = new Keepalive(host, this.client, socket, this.#output, startTimer);
-    this.#reader = new FrameReader(limits.frameBytes, (type, flags, streamId, buffer, start, end) =>
-      this.#onFrame(type, flags, streamId, buffer, start, end),
-    );
+    const parts = { server: host, client: this.client, streams: this.#streams, output: this.#output, startTimer };
+    this.#settings = new SettingsExchange(parts);
+    this.#streamFrames = new StreamFrames(parts, host, this.#settings);
+    this.#pings = new ClientPings(parts);
+    this.#keepalive = new Keepalive(parts, socket);
+    this.#reader = new FrameReader(limits.frameBytes, this.#onFrame.bind(this));
   }
 
   /** Starts to read from the socket. */

@@ -1,78 +1,65 @@
 import { ApiError, Code, errors, messageTooLarge, Refusal } from "../../../api/errors.ts";
 import {
-  type AnyHandler,
   type CallContext,
   EncodedResponse,
   type Reply,
   type RequestReceiver,
   type ResponseStream,
+  type StreamHandler,
+  type UnaryHandler,
 } from "../../../api/rpc.ts";
-import type { Env, Timer } from "../../../platform/env.ts";
-import type { Logger } from "../../../platform/log.ts";
+import type { Timer } from "../../../platform/env.ts";
 import { microtask } from "../../../platform/microtask.ts";
-import type { Observer } from "../../../platform/observer.ts";
+import { failureFields } from "../../failure-fields.ts";
 import {
   decodeRequest,
   internalError,
   isLateBug,
   isTooMuchUnread,
   MAX_TIMER_MS,
-  type MessageLimits,
-  malformedTimeout,
   moreThanOneRequest,
   noRequest,
   streamRoomBytes,
   tooMuchUnread,
-  wellFormed,
 } from "../call-rules.ts";
 import type { ClientAccount } from "./client-account.ts";
 import { uncompressed } from "./compression.ts";
-import type { Http2Limits } from "./limits.ts";
 import { isOneMessage, MessageReader, type MessageTaker, PREFIX_BYTES } from "./message-reader.ts";
 import { sendEncoded, sendMessage } from "./message-writer.ts";
 import type { RequestHead } from "./request-head.ts";
+import type { ServerContext } from "./server-context.ts";
 import type { Http2Stream, StreamReceiver } from "./stream.ts";
-import type { Totals } from "./totals.ts";
 
-/** What the calls of one server share. */
-export interface CallHost {
-  readonly env: Env;
-  readonly logger: Logger;
-  readonly limits: Http2Limits;
-  readonly options: MessageLimits;
-  readonly observer: Observer;
-  /** The sums over all connections. */
-  readonly everywhere: Totals;
+export interface CallHost extends ServerContext {
   /** Called exactly once for each call, when it has ended. */
   over(call: GrpcCall): void;
 }
 
 type CallHead = Extract<RequestHead, { kind: "call" }>;
-type Ended = ApiError | "ok";
 
 /**
- * One gRPC call, from its headers to its end.
- *
- * A call has ended when its status is known or its stream is gone. After that, only responses that are already queued
- * are sent.
+ * A call moves from "new" to "requested" with its first request message. It closes from either state, when its status is
+ * known or its stream is gone: with "succeeded", or with its error.
  */
+type CallState = "new" | "requested" | "succeeded" | ApiError;
+
+/** One gRPC call, from its headers to its status. After it has closed, only responses that are already queued are sent. */
 export class GrpcCall implements CallContext, StreamReceiver, MessageTaker, Reply<unknown>, ResponseStream<unknown> {
   readonly deadline: number | undefined;
   readonly #stream: Http2Stream;
   readonly #head: CallHead;
   readonly #client: ClientAccount;
   readonly #host: CallHost;
+  #state: CallState = "new";
   /** Undefined while each piece of the body was exactly one message. */
   #reader: MessageReader | undefined;
   /** The service's side of a streaming call. */
   #receiver: RequestReceiver<unknown> | undefined;
-  #requestSeen = false;
   /** The size of the headers and the request, which stay in memory until the call has ended. */
   #heldBytes = 0;
   /** The service may be waiting for `drained`. */
-  #isFull = false;
+  #needsDrain = false;
   #abort: AbortController | undefined;
-  #ended: Ended | undefined;
   #timer: Timer | undefined;
 
   constructor(stream: Http2Stream, head: CallHead, client: ClientAccount, host: CallHost) {
@@ -88,6 +75,10 @@ export class GrpcCall implements CallContext, StreamReceiver, MessageTaker, Repl
     return this.#head.handler.kind === "unary";
   }
 
+  get #isOpen(): boolean {
+    return this.#state === "requested" || this.#state === "new";
+  }
+
   // CallContext
 
   metadata(name: string): string | undefined {
@@ -95,13 +86,13 @@ export class GrpcCall implements CallContext, StreamReceiver, MessageTaker, Repl
   }
 
   get aborted(): boolean {
-    return this.#ended !== undefined && this.#ended !== "ok";
+    return typeof this.#state !== "string";
   }
 
   get signal(): AbortSignal {
     if (this.#abort === undefined) {
       this.#abort = new AbortController();
-      if (this.aborted) this.#abort.abort(this.#ended);
+      if (this.aborted) this.#abort.abort(this.#state);
     }
     return this.#abort.signal;
   }
@@ -117,50 +108,62 @@ export class GrpcCall implements CallContext, StreamReceiver, MessageTaker, Repl
   // Reply
 
   succeed(response: unknown): void {
-    try {
-      if (this.#ended === undefined && this.#sendUnary(response)) this.#end("ok");
-    } catch (thrown) {
-      this.fail(thrown);
-    }
-  }
-
-  /** Ends the call with an error. */
-  fail(thrown: unknown): void {
-    if (this.#ended !== undefined) {
-      if (isLateBug(thrown, this.#abort?.signal)) this.#bug(thrown);
+    if (!this.#isOpen) return;
+    const unsentBytes = this.#client.held.unsentBytes;
+    const everywhere = this.#host.everywhere.unsentBytes;
+    if (isTooMuchUnread(this.#host.options, unsentBytes, everywhere)) {
+      this.fail(tooMuchUnread(Math.max(unsentBytes, everywhere)));
       return;
     }
-    this.#end(thrown instanceof ApiError ? thrown : this.#bug(thrown));
+    this.send(response);
+    this.end();
+  }
+
+  fail(thrown: unknown): void {
+    if (this.#isOpen) this.#close(thrown instanceof ApiError ? thrown : this.#bug(thrown));
+    else if (isLateBug(thrown, this.#abort?.signal)) this.#bug(thrown);
   }
 
   // ResponseStream
 
   send(response: unknown): void {
-    this.#send(response);
+    if (!this.#isOpen) return;
+    const { handler, encoding } = this.#head;
+    const { options, limits, observer } = this.#host;
+    const isGzip = encoding === "gzip";
+    try {
+      observer.sentBytes +=
+        response instanceof EncodedResponse
+          ? sendEncoded(this.#stream, response, isGzip, options.maxSendBytes)
+          : sendMessage(this.#stream, handler.rpc.response, response, isGzip, options.maxSendBytes, limits);
+      handler.counts.sent++;
+    } catch (thrown) {
+      this.fail(thrown);
+    }
   }
 
   get writable(): boolean {
-    if (this.#ended !== undefined) return false;
+    if (!this.#isOpen) return false;
     if (this.#hasRoom) return true;
-    this.#isFull = true;
+    this.#needsDrain = true;
     return false;
   }
 
   end(error?: Error): void {
-    if (error === undefined) this.#end("ok");
-    else this.fail(error);
+    if (error !== undefined) this.fail(error);
+    else if (this.#isOpen) this.#close("succeeded");
   }
 
   // StreamReceiver
 
   opened(): void {
     const { handler, fieldBytes } = this.#head;
-    if (!this.#holdUntilEnd(fieldBytes) || !this.#startDeadline()) return;
-    if (handler.kind === "stream") this.#guarded(() => this.#open(handler));
+    if (this.#holdUntilEnd(fieldBytes)) this.#startDeadline();
+    if (this.#isOpen && handler.kind === "stream") this.#guarded(() => this.#open(handler));
   }
 
   data(buffer: Buffer, start: number, end: number): void {
-    if (this.#ended !== undefined) return;
+    if (!this.#isOpen) return;
     const { maxReceiveBytes } = this.#host.options;
     if (this.#reader === undefined && isOneMessage(buffer, start, end, maxReceiveBytes)) {
       this.message(buffer[start] as number, buffer, start + PREFIX_BYTES, end);
@@ -170,36 +173,37 @@ export class GrpcCall implements CallContext, StreamReceiver, MessageTaker, Repl
     this.#reader.push(buffer, start, end, this);
   }
 
-  ended(): void {
-    if (this.#ended !== undefined) return;
+  requestEnded(): void {
+    if (!this.#isOpen) return;
     if (this.#reader?.isWithinMessage === true) this.fail(new ApiError(Code.Internal, "unexpected EOF"));
-    else if (!this.#requestSeen && this.#head.handler.rpc.stream !== "bidi") this.fail(noRequest);
+    else if (this.#state === "new" && this.#head.handler.rpc.stream !== "bidi") this.fail(noRequest);
     else this.#toReceiver((receiver) => receiver.halfClosed());
   }
 
   sent(before: number): void {
-    if (before >= this.#host.options.streamQueueBytes) this.#isFull = true;
-    if (!this.#isFull || !this.#hasRoom || this.#receiver === undefined) return;
-    this.#isFull = false;
+    if (before >= this.#host.options.streamQueueBytes) this.#needsDrain = true;
+    if (!this.#needsDrain || !this.#hasRoom || this.#receiver === undefined) return;
+    this.#needsDrain = false;
     // Not called synchronously, because the service may be within its own `send`.
     microtask(() => {
-      if (this.#ended === undefined) this.#toReceiver((receiver) => receiver.drained());
+      if (this.#isOpen) this.#toReceiver((receiver) => receiver.drained());
     });
   }
 
   gone(): void {
-    this.#finish(errors.canceled);
+    this.fail(errors.canceled);
   }
 
   // MessageTaker
 
   message(flag: number, buffer: Buffer, start: number, end: number): boolean {
+    if (!this.#isOpen) return false;
     const { handler, encoding } = this.#head;
-    if (handler.rpc.stream !== "bidi" && this.#requestSeen) {
+    if (handler.rpc.stream !== "bidi" && this.#state === "requested") {
       this.fail(moreThanOneRequest);
       return false;
     }
-    this.#requestSeen = true;
+    this.#state = "requested";
     const { maxReceiveBytes } = this.#host.options;
     const bytes = uncompressed(flag, buffer.subarray(start, end), encoding, maxReceiveBytes, this.#client);
     if (bytes instanceof ApiError) {
@@ -220,7 +224,7 @@ export class GrpcCall implements CallContext, StreamReceiver, MessageTaker, Repl
         this.fail(thrown);
       }
     }
-    return this.#ended === undefined;
+    return this.#isOpen;
   }
 
   tooLarge(bytes: number): void {
@@ -247,25 +251,17 @@ export class GrpcCall implements CallContext, StreamReceiver, MessageTaker, Repl
     return true;
   }
 
-  /** Returns false if the call has failed because its timeout is malformed or has passed. */
-  #startDeadline(): boolean {
+  #startDeadline(): void {
     const { timeout, timeoutMs } = this.#head;
-    if (timeout === undefined) return true;
-    if (timeoutMs === undefined) {
-      this.fail(malformedTimeout(timeout));
-      return false;
-    }
-    if (timeoutMs <= 0) {
-      this.fail(errors.deadlineExceeded);
-      return false;
-    }
-    if (timeoutMs <= MAX_TIMER_MS) {
+    if (timeout === undefined) return;
+    if (timeoutMs === undefined) this.fail(new ApiError(Code.Internal, `malformed grpc-timeout: ${timeout}`));
+    else if (timeoutMs <= 0) this.fail(errors.deadlineExceeded);
+    else if (timeoutMs <= MAX_TIMER_MS) {
       this.#timer = this.#host.env.setTimer(() => this.fail(errors.deadlineExceeded), Math.ceil(timeoutMs));
     }
-    return true;
   }
 
-  #run(handler: Extract<AnyHandler, { kind: "unary" }>, request: unknown): void {
+  #run(handler: UnaryHandler, request: unknown): void {
     try {
       handler.handle(request, this, this);
     } catch (thrown) {
@@ -274,11 +270,11 @@ export class GrpcCall implements CallContext, StreamReceiver, MessageTaker, Repl
     }
   }
 
-  #open(handler: Extract<AnyHandler, { kind: "stream" }>): void {
+  #open(handler: StreamHandler): void {
     const receiver = handler.open(this, this);
     this.#receiver = receiver;
     // The service may have ended the call within `open`.
-    if (this.#ended !== undefined) this.#closeReceiver(receiver);
+    if (!this.#isOpen) this.#closeReceiver(receiver);
   }
 
   #closeReceiver(receiver: RequestReceiver<unknown>): void {
@@ -306,84 +302,37 @@ export class GrpcCall implements CallContext, StreamReceiver, MessageTaker, Repl
     }
   }
 
-  // Sending
-
   get #hasRoom(): boolean {
     const { options, everywhere } = this.#host;
     const roomBytes = streamRoomBytes(options, this.#client.held.unsentBytes, everywhere.unsentBytes);
     return this.#stream.queuedBytes < roomBytes;
   }
 
-  #sendUnary(response: unknown): boolean {
-    const unsentBytes = this.#client.held.unsentBytes;
-    const everywhere = this.#host.everywhere.unsentBytes;
-    if (isTooMuchUnread(this.#host.options, unsentBytes, everywhere)) {
-      this.fail(tooMuchUnread(Math.max(unsentBytes, everywhere)));
-      return false;
-    }
-    return this.#send(response);
-  }
-
-  /** Sends or queues one response. Returns false if the call has ended, also because of this response. */
-  #send(response: unknown): boolean {
-    if (this.#ended !== undefined) return false;
-    const { handler, encoding } = this.#head;
-    const { maxSendBytes } = this.#host.options;
-    const isGzip = encoding === "gzip";
+  /** Releases what the call holds, and sends its status unless the stream is gone. The call must be open. */
+  #close(outcome: "succeeded" | ApiError): void {
+    this.#state = outcome;
+    const error = outcome === "succeeded" ? undefined : outcome;
+    const { counts } = this.#head.handler;
+    counts.ended(error?.code ?? Code.OK);
+    counts.seconds?.observe((this.#host.env.now() - this.#stream.openedAtMs) / 1_000);
+    this.#timer?.cancel();
+    this.#reader?.drop(this);
+    this.release(this.#heldBytes);
+    if (error !== undefined) this.#abort?.abort(error);
+    if (this.#receiver !== undefined) this.#closeReceiver(this.#receiver);
+    this.#host.over(this);
     try {
-      if (response instanceof EncodedResponse) {
-        sendEncoded(this.#stream, response, isGzip, maxSendBytes);
-        this.#countSent(response.bytes);
-      } else {
-        const { limits } = this.#host;
-        this.#countSent(sendMessage(this.#stream, handler.rpc.response, response, isGzip, maxSendBytes, limits));
-      }
-      return true;
-    } catch (thrown) {
-      this.fail(thrown);
-      return false;
-    }
-  }
-
-  #countSent(bytes: number): void {
-    this.#head.handler.counts.sent++;
-    this.#host.observer.sentBytes += bytes;
-  }
-
-  // The end
-
-  #end(how: Ended): void {
-    if (!this.#finish(how)) return;
-    try {
-      if (how === "ok") this.#stream.succeed();
-      else this.#stream.fail(how.code, wellFormed(how.message), how instanceof Refusal);
+      if (error === undefined) this.#stream.succeed();
+      else this.#stream.fail(error.code, error.message, error instanceof Refusal);
     } catch (thrown) {
       // The caller can be a timer or a promise, where the error would end the process.
       this.#client.broken(thrown);
     }
   }
 
-  /** Returns true for the first end of the call. Later calls have no effect. */
-  #finish(how: Ended): boolean {
-    if (this.#ended !== undefined) return false;
-    this.#ended = how;
-    const { counts } = this.#head.handler;
-    counts.ended(how === "ok" ? Code.OK : how.code);
-    counts.seconds?.observe((this.#host.env.now() - this.#stream.openedAtMs) / 1_000);
-    this.#timer?.cancel();
-    this.#reader?.drop(this);
-    if (this.#heldBytes > 0) this.release(this.#heldBytes);
-    this.#heldBytes = 0;
-    if (how !== "ok") this.#abort?.abort(how);
-    if (this.#receiver !== undefined) this.#closeReceiver(this.#receiver);
-    this.#host.over(this);
-    return true;
-  }
-
   #bug(thrown: unknown): ApiError {
     const { path } = this.#head.handler.rpc;
-    const stacktrace = thrown instanceof Error ? thrown.stack : undefined;
-    this.#host.logger.error({ path, error: String(thrown), stacktrace }, "failed to serve a request");
+    this.#host.logger.error({ path, ...failureFields(thrown) }, "failed to serve a request");
     return internalError;
   }
 }

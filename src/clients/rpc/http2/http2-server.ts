@@ -7,7 +7,7 @@ import type { Logger } from "../../../platform/log.ts";
 import type { Observer } from "../../../platform/observer.ts";
 import { QuietLog } from "../../../platform/quiet-log.ts";
 import type { Exchange } from "../../json/exchange.ts";
-import { FAREWELL_MS, type KeepaliveOptions, type MessageLimits, rpcDefaults } from "../call-rules.ts";
+import { FAREWELL_MS, type RpcLimits, rpcDefaults } from "../call-rules.ts";
 import { type CountedHandler, tableOf } from "../methods.ts";
 import { type PlainHandler, STOPPED } from "../plain-http.ts";
 import type { ClientAccount } from "./client-account.ts";
@@ -17,13 +17,12 @@ import { type CallHost, GrpcCall } from "./grpc-call.ts";
 import type { HeaderList } from "./hpack-decoder.ts";
 import { JsonStream } from "./json-stream.ts";
 import { DEFAULT_HTTP2_LIMITS, type Http2Limits } from "./limits.ts";
-import { PlainStream, sendPlain } from "./plain-stream.ts";
+import { sendPlain, servePlain } from "./plain-stream.ts";
 import { type RequestHead, readHead, type ValidHead } from "./request-head.ts";
-import type { Http2Stream, StreamReceiver } from "./stream.ts";
-import type { Totals } from "./totals.ts";
+import type { Totals } from "./server-context.ts";
+import { type Http2Stream, IGNORE_STREAM, type StreamReceiver } from "./stream.ts";
 
-export interface Http2Options extends MessageLimits, KeepaliveOptions {
-  readonly maxConcurrentStreams: number;
+export interface Http2Options extends RpcLimits {
   readonly limits: Http2Limits;
   /**
    * Serves requests that are not gRPC calls, on encrypted connections only. On others they are answered with 415, as in
@@ -40,12 +39,8 @@ export interface Http2Options extends MessageLimits, KeepaliveOptions {
 
 export const http2Defaults = { ...rpcDefaults, limits: DEFAULT_HTTP2_LIMITS } as const;
 
-/** Creates a gRPC server for sockets with or without TLS. */
-export function createHttp2Server(handlers: readonly AnyHandler[], options: Http2Options): RpcServer {
-  return new Http2Server(handlers, options);
-}
-
-class Http2Server implements RpcServer, ConnectionHost, CallHost {
+/** A gRPC server for sockets with or without TLS. */
+export class Http2Server implements RpcServer, ConnectionHost, CallHost {
   readonly env: Env;
   readonly logger: Logger;
   readonly quietLog: QuietLog;
@@ -135,12 +130,12 @@ class Http2Server implements RpcServer, ConnectionHost, CallHost {
       case "notGrpc": {
         const { plain } = this.options;
         if (plain === undefined || !client.isEncrypted) return answer(() => stream.refuseContent());
-        if (this.#isClosing) return answer(() => sendPlain(stream, STOPPED, head.method));
+        if (this.#isClosing) return answer(() => sendPlain(stream, STOPPED, head.request.method));
         const { serveJson } = this.options;
-        if (head.fields === undefined || serveJson === undefined || head.method === "OPTIONS") {
-          return new PlainStream(stream, head, client, plain, this.logger);
-        }
-        return new JsonStream(stream, head, head.fields, client, serveJson);
+        const isJson = serveJson !== undefined && head.headers !== undefined && head.request.method !== "OPTIONS";
+        return isJson
+          ? new JsonStream(stream, head, client, serveJson)
+          : servePlain(stream, head, client, plain, this.logger);
       }
       default:
         return unreachable(head);
@@ -175,9 +170,5 @@ function refusal(stream: Http2Stream, error: ApiError): StreamReceiver {
 
 /** Returns a receiver that answers at once and ignores the request. */
 function answer(opened: () => void): StreamReceiver {
-  return { opened, data: nothing, ended: nothing, sent: nothing, gone: nothing };
-}
-
-function nothing(): void {
-  // The answer does not depend on the request.
+  return { ...IGNORE_STREAM, opened };
 }

@@ -2,10 +2,8 @@ import { errors } from "../../../api/errors.ts";
 import type { Exchange } from "../../json/exchange.ts";
 import { TOO_MUCH_HELD } from "../plain-http.ts";
 import type { ClientAccount } from "./client-account.ts";
-import type { HeaderList } from "./hpack-decoder.ts";
-import type { Field } from "./hpack-encoder.ts";
 import { sendPlain } from "./plain-stream.ts";
-import { listOf, type RequestHead } from "./request-head.ts";
+import type { PlainHead } from "./request-head.ts";
 import type { Http2Stream, StreamReceiver } from "./stream.ts";
 
 /** Unsent bytes of a response above which `write` waits. */
@@ -15,8 +13,7 @@ const WAIT_ABOVE_BYTES = 256 << 10;
 export class JsonStream implements StreamReceiver, Exchange {
   readonly isEndless = false;
   readonly #stream: Http2Stream;
-  readonly #head: Extract<RequestHead, { kind: "notGrpc" }>;
-  readonly #fields: HeaderList;
+  readonly #head: PlainHead;
   readonly #client: ClientAccount;
   readonly #serve: (exchange: Exchange) => Promise<void>;
   readonly #gone = new AbortController();
@@ -31,14 +28,12 @@ export class JsonStream implements StreamReceiver, Exchange {
 
   constructor(
     stream: Http2Stream,
-    head: Extract<RequestHead, { kind: "notGrpc" }>,
-    fields: HeaderList,
+    head: PlainHead,
     client: ClientAccount,
     serve: (exchange: Exchange) => Promise<void>,
   ) {
     this.#stream = stream;
     this.#head = head;
-    this.#fields = fields;
     this.#client = client;
     this.#serve = serve;
   }
@@ -46,9 +41,9 @@ export class JsonStream implements StreamReceiver, Exchange {
   // StreamReceiver
 
   opened(): void {
-    const { fieldBytes, method } = this.#head;
+    const { fieldBytes } = this.#head;
     if (!this.#client.hold(fieldBytes)) {
-      sendPlain(this.#stream, TOO_MUCH_HELD, method);
+      sendPlain(this.#stream, TOO_MUCH_HELD, this.method);
       return;
     }
     this.#serve(this)
@@ -63,7 +58,7 @@ export class JsonStream implements StreamReceiver, Exchange {
     this.#wakeReader();
   }
 
-  ended(): void {
+  requestEnded(): void {
     this.#hasEnded = true;
     this.#wakeReader();
   }
@@ -81,22 +76,18 @@ export class JsonStream implements StreamReceiver, Exchange {
   // Exchange
 
   get method(): string {
-    return this.#head.method;
+    return this.#head.request.method;
   }
 
   get path(): string {
-    return this.#head.path.split("?", 1)[0] as string;
+    return this.#head.request.target.split("?", 1)[0] as string;
   }
 
   header(name: string): string | undefined {
-    return listOf(this.#fields, name);
+    return this.#head.headers?.get(name);
   }
 
-  get body(): AsyncIterable<Buffer> {
-    return this.#readBody();
-  }
-
-  async *#readBody(): AsyncGenerator<Buffer> {
+  async *body(): AsyncGenerator<Buffer> {
     try {
       while (!this.signal.aborted) {
         const chunk = this.#received.shift();
@@ -128,8 +119,7 @@ export class JsonStream implements StreamReceiver, Exchange {
   begin(status: number, headers: Readonly<Record<string, string>>): void {
     if (this.#hasBegun || this.signal.aborted) return;
     this.#hasBegun = true;
-    const all = { ":status": String(status), ...headers };
-    this.#stream.beginPlain(Object.entries(all).map(([name, value]): Field => ({ name, value, indexed: false })));
+    this.#stream.beginPlain(status, headers);
   }
 
   async write(text: string): Promise<void> {

@@ -1,18 +1,13 @@
 import type { Socket } from "node:net";
 import type { Timer } from "../../../platform/env.ts";
 import { MAX_TIMER_MS } from "../call-rules.ts";
-import type { ClientAccount } from "./client-account.ts";
-import type { ConnectionOutput } from "./connection-output.ts";
+import type { ConnectionParts } from "./connection-parts.ts";
 import { Flag, FrameType, PING_BYTES } from "./protocol.ts";
-import type { ServerContext, StartTimer } from "./server-context.ts";
 
 /** Sends a PING to a client that was silent for some time, and closes the connection if nothing arrives (G-10). */
 export class Keepalive {
-  readonly #server: ServerContext;
-  readonly #client: ClientAccount;
+  readonly #parts: ConnectionParts;
   readonly #socket: Socket;
-  readonly #output: ConnectionOutput;
-  readonly #startTimer: StartTimer;
   #timer: Timer | undefined;
   #hasReceived = false;
   /** A PING was sent, and nothing has arrived since. */
@@ -20,23 +15,14 @@ export class Keepalive {
   /** PINGs that the client has not acknowledged yet. */
   #unacknowledged = 0;
 
-  constructor(
-    server: ServerContext,
-    client: ClientAccount,
-    socket: Socket,
-    output: ConnectionOutput,
-    startTimer: StartTimer,
-  ) {
-    this.#server = server;
-    this.#client = client;
+  constructor(parts: ConnectionParts, socket: Socket) {
+    this.#parts = parts;
     this.#socket = socket;
-    this.#output = output;
-    this.#startTimer = startTimer;
   }
 
   /** Does nothing if one of the two times is 0. */
   start(): void {
-    const { keepaliveIntervalMs, keepaliveTimeoutMs } = this.#server.options;
+    const { keepaliveIntervalMs, keepaliveTimeoutMs } = this.#parts.server.options;
     if (keepaliveIntervalMs > 0 && keepaliveTimeoutMs > 0) this.#checkAfter(keepaliveIntervalMs);
   }
 
@@ -61,21 +47,21 @@ export class Keepalive {
     this.#isWaiting = false;
     this.#hasReceived = false;
     this.#timer?.cancel();
-    this.#timer = this.#startTimer(() => this.#check(), Math.min(delayMs, MAX_TIMER_MS));
+    this.#timer = this.#parts.startTimer(() => this.#check(), Math.min(delayMs, MAX_TIMER_MS));
   }
 
   #check(): void {
-    const { options, logger } = this.#server;
+    const { server, client, output } = this.#parts;
     if (this.#hasReceived) this.start();
     else if (this.#isWaiting) {
-      logger.debug({ peer: this.#client.peer }, "closed a client connection: it did not answer a ping");
+      server.logger.debug({ peer: client.peer }, "closed a client connection: it did not answer a ping");
       this.#socket.destroy();
     } else {
-      this.#checkAfter(options.keepaliveTimeoutMs);
+      this.#checkAfter(server.options.keepaliveTimeoutMs);
       this.#isWaiting = true;
       this.#unacknowledged++;
-      this.#output.writer.frame(FrameType.ping, Flag.none, 0, Buffer.alloc(PING_BYTES));
-      this.#output.flushSoon();
+      output.writer.frame(FrameType.ping, Flag.none, 0, Buffer.alloc(PING_BYTES));
+      output.flushSoon();
     }
   }
 }

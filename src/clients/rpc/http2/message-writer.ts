@@ -1,7 +1,7 @@
+import { constants, gzipSync } from "node:zlib";
 import type { Codec } from "../../../../proto/codec.ts";
 import type { EncodedResponse } from "../../../api/rpc.ts";
-import { boundedSize, checkSendSize } from "../call-rules.ts";
-import { gzipped } from "./compression.ts";
+import { checkSendSize } from "../call-rules.ts";
 import type { Http2Limits } from "./limits.ts";
 import { PREFIX_BYTES } from "./message-reader.ts";
 import type { Http2Stream } from "./stream.ts";
@@ -20,9 +20,11 @@ export function sendMessage<T>(
   maxBytes: number,
   { gzipMinBytes, gzipMaxBytes }: Http2Limits,
 ): number {
-  const size = boundedSize(codec, message, maxBytes);
+  const size = codec.size(message);
+  checkSendSize(size, maxBytes);
   if (isGzip && size >= gzipMinBytes && size <= gzipMaxBytes) {
-    const compressed = gzipped(encodeFramed(codec, message, size).subarray(PREFIX_BYTES));
+    const plain = encodeFramed(codec, message, size).subarray(PREFIX_BYTES);
+    const compressed = gzipSync(plain, { level: constants.Z_BEST_SPEED });
     stream.sendHead(isGzip);
     stream.queue(framed(1, compressed));
     return size;
@@ -44,19 +46,20 @@ export function sendMessage<T>(
   return size;
 }
 
-/** Queues a response that is already encoded. Like any large message, it is sent one frame at a time. */
+/** Queues a response that is already encoded. Like any large message, it is sent one frame at a time. Returns its size. */
 export function sendEncoded(
   stream: Http2Stream,
   { pieces, bytes }: EncodedResponse,
   isGzip: boolean,
   maxBytes: number,
-): void {
+): number {
   checkSendSize(bytes, maxBytes);
   stream.sendHead(isGzip);
   const prefix = Buffer.allocUnsafeSlow(PREFIX_BYTES);
   writePrefix(prefix, 0, 0, bytes);
   stream.queue(prefix);
   for (const piece of pieces) stream.queue(piece);
+  return bytes;
 }
 
 function writePrefix(out: Buffer, at: number, flag: number, size: number): void {

@@ -77,3 +77,8 @@ export class ConnectionError extends Error {
 export function protocolError(message: string): ConnectionError {
   return new ConnectionError(ErrorCode.protocolError, message);
 }
+
+/** Returns the bytes for a WINDOW_UPDATE: `used` once it is at least half of the window, otherwise 0. This saves frames. */
+export function refundOf(used: number, size: number): number {
+  return used * 2 < size ? 0 : used;
+}

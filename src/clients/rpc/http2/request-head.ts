@@ -1,8 +1,8 @@
 import { ApiError, Code } from "../../../api/errors.ts";
 import { isGatewayPath } from "../../json/gateway-routes.ts";
-import { parseGrpcTimeout } from "../grpc-timeout.ts";
-import { type CountedHandler, isGrpc, unserved } from "../methods.ts";
-import { takesGzip } from "../plain-http.ts";
+import { parseGrpcTimeout } from "../call-rules.ts";
+import { type CountedHandler, unserved } from "../methods.ts";
+import { acceptsGzip, type PlainRequest } from "../plain-http.ts";
 import type { HeaderList } from "./hpack-decoder.ts";
 
 /** The meaning of a request's headers. It must not be modified, because requests with equal header blocks share it. */
@@ -23,12 +23,9 @@ export type RequestHead =
   | { readonly kind: "refused"; readonly error: ApiError; readonly contentLength: number | undefined }
   | {
       readonly kind: "notGrpc";
-      readonly method: string;
-      readonly path: string;
-      readonly origin: string | undefined;
-      readonly takesGzip: boolean;
-      /** All fields of a request to the JSON gateway. Of other requests only the three above are kept. */
-      readonly fields: HeaderList | undefined;
+      readonly request: PlainRequest;
+      /** All fields of a request to the JSON gateway. Undefined for other requests. */
+      readonly headers: ReadonlyMap<string, string> | undefined;
       /** The size of the fields that are kept, counted as in §6.5.2. */
       readonly fieldBytes: number;
       readonly contentLength: number | undefined;
@@ -36,6 +33,7 @@ export type RequestHead =
   /** A stream error (RFC 9113 §8.1.1). */
   | { readonly kind: "malformed"; readonly reason: string };
 
+export type PlainHead = Extract<RequestHead, { kind: "notGrpc" }>;
 export type ValidHead = Exclude<RequestHead, { kind: "malformed" }>;
 
 export const HEADERS_TOO_LARGE: RequestHead = {
@@ -74,12 +72,13 @@ export function readHead(fields: HeaderList, handlers: ReadonlyMap<string, Count
     return { kind: "malformed", reason: "content-length is not a number" };
   }
   const contentLength = length === undefined ? undefined : Number(length);
-  if (!isGrpc(firstOf(fields, "content-type"))) {
-    const origin = listOf(fields, "origin");
-    const kept = isGatewayPath(path) ? fields : undefined;
-    const fieldBytes = bytesOf(kept ?? [":method", method, ":path", path, "origin", origin ?? ""]);
-    const gzip = takesGzip(listOf(fields, "accept-encoding"));
-    return { kind: "notGrpc", method, path, origin, takesGzip: gzip, fields: kept, fieldBytes, contentLength };
+  if (!firstOf(fields, "content-type")?.startsWith("application/grpc")) {
+    const lists = listsOf(fields);
+    const origin = lists.get("origin");
+    const request = { method, target: path, origin, acceptsGzip: acceptsGzip(lists.get("accept-encoding")) };
+    const headers = isGatewayPath(path) ? lists : undefined;
+    const fieldBytes = bytesOf(headers ? fields : [":method", method, ":path", path, "origin", origin ?? ""]);
+    return { kind: "notGrpc", request, headers, fieldBytes, contentLength };
   }
   const handler = handlers.get(path);
   if (handler === undefined) return { kind: "refused", error: unserved(path), contentLength };
@@ -104,23 +103,14 @@ export function faultOfTrailers(fields: HeaderList): string | undefined {
 }
 
 /** Returns the first value of the field. */
-export function firstOf(fields: HeaderList, name: string): string | undefined {
+function firstOf(fields: HeaderList, name: string): string | undefined {
   for (let at = 0; at < fields.length; at += 2) {
     if (fields[at] === name) return fields[at + 1];
   }
   return undefined;
 }
 
-/** Returns all values of the field as one list (RFC 9110 §5.3). */
-export function listOf(fields: HeaderList, name: string): string | undefined {
-  let list: string | undefined;
-  for (let at = 0; at < fields.length; at += 2) {
-    if (fields[at] === name) list = list === undefined ? fields[at + 1] : `${list}, ${fields[at + 1]}`;
-  }
-  return list;
-}
-
-/** Returns what `listOf` returns for each name. */
+/** Joins the values of each field to one list (RFC 9110 §5.3). */
 function listsOf(fields: HeaderList): ReadonlyMap<string, string> {
   const lists = new Map<string, string>();
   for (let at = 0; at < fields.length; at += 2) {

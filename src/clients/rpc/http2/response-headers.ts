@@ -9,7 +9,6 @@ const HEAD: readonly Field[] = [STATUS_200, CONTENT_TYPE];
 const GZIP_HEAD: readonly Field[] = [STATUS_200, CONTENT_TYPE, field("grpc-encoding", "gzip")];
 const OK_TRAILERS: readonly Field[] = [field("grpc-status", String(Code.OK), true)];
 const REFUSAL: readonly Field[] = [field(REFUSAL_TRAILER, "true")];
-const NOT_GRPC: readonly Field[] = [field(":status", "415")];
 
 /**
  * Encodes the response headers and trailers of one connection. From the second call on, the usual headers take two
@@ -54,12 +53,9 @@ export class ResponseHeaders {
   }
 
   /** The headers of a plain HTTP response. */
-  plain(fields: readonly Field[]): Buffer {
+  plain(status: number, headers: Readonly<Record<string, string>>): Buffer {
+    const fields = Object.entries({ ":status": String(status), ...headers }).map(([name, value]) => field(name, value));
     return this.#encode(fields).bytes;
-  }
-
-  notGrpc(): Buffer {
-    return this.#encode(NOT_GRPC).bytes;
   }
 
   /**
@@ -81,7 +77,7 @@ function statusFields(code: Code, message: string): Field[] {
   return code === Code.OK ? [status] : [status, field("grpc-message", percentEncode(message))];
 }
 
-/** Encodes a status message for gRPC. Escapes the percent sign and all bytes that are not printable ASCII. */
+/** Escapes the percent sign and all bytes that are not printable ASCII. Unpaired surrogates become U+FFFD. */
 export function percentEncode(message: string): string {
   if (/^[ -$&-~]*$/.test(message)) return message;
   let text = "";

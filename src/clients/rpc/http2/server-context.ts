@@ -1,10 +1,10 @@
-import type { Env, Timer } from "../../../platform/env.ts";
+import type { Env } from "../../../platform/env.ts";
 import type { Logger } from "../../../platform/log.ts";
+import type { Observer } from "../../../platform/observer.ts";
 import type { QuietLog } from "../../../platform/quiet-log.ts";
-import type { KeepaliveOptions } from "../call-rules.ts";
+import type { RpcLimits } from "../call-rules.ts";
 import type { BufferPool } from "./frame-writer.ts";
 import type { Http2Limits } from "./limits.ts";
-import type { Totals } from "./totals.ts";
 
 /** What all connections of one server share. */
 export interface ServerContext {
@@ -13,11 +13,18 @@ export interface ServerContext {
   /** For warnings that clients can cause at will. */
   readonly quietLog: QuietLog;
   readonly limits: Http2Limits;
-  readonly options: KeepaliveOptions & { readonly maxConcurrentStreams: number };
+  readonly options: RpcLimits;
+  readonly observer: Observer;
   readonly pool: BufferPool;
   /** The sums over all connections. */
   readonly everywhere: Totals;
 }
 
-/** Starts a timer of one connection. An error that the callback throws ends the connection, not the process. */
-export type StartTimer = (callback: () => void, afterMs: number) => Timer;
+/** The memory and streams that the server holds for one connection, or for all connections together. */
+export interface Totals {
+  /** Response bytes that are not written to the network yet. */
+  unsentBytes: number;
+  /** Memory for incomplete messages, and for the headers and requests of running calls. */
+  receivingBytes: number;
+  streams: number;
+}

@@ -1,6 +1,5 @@
 import type { Timer } from "../../../platform/env.ts";
-import type { ClientAccount } from "./client-account.ts";
-import type { ConnectionOutput } from "./connection-output.ts";
+import type { ConnectionParts } from "./connection-parts.ts";
 import {
   ConnectionError,
   ErrorCode,
@@ -12,51 +11,27 @@ import {
   protocolError,
   Setting,
 } from "./protocol.ts";
-import type { ServerContext, StartTimer } from "./server-context.ts";
-import type { StreamTable } from "./stream-table.ts";
 
 const NO_BYTES: Buffer = Buffer.alloc(0);
 const SETTING_BYTES = 6;
 
 /** Sends the server's settings and applies the client's (RFC 9113 §6.5). */
 export class SettingsExchange {
-  readonly #server: ServerContext;
-  readonly #client: ClientAccount;
-  readonly #streams: StreamTable;
-  readonly #output: ConnectionOutput;
-  readonly #startTimer: StartTimer;
   /** The client's SETTINGS_INITIAL_WINDOW_SIZE: how much may be sent on a new stream. */
-  #streamWindowBytes: number = INITIAL.windowBytes;
-  #isReceived = false;
+  streamWindowBytes: number = INITIAL.windowBytes;
+  /** Whether the client's settings have arrived. They must be its first frame. */
+  isReceived = false;
+  readonly #parts: ConnectionParts;
   #isAcknowledged = false;
   #timer: Timer | undefined;
 
-  constructor(
-    server: ServerContext,
-    client: ClientAccount,
-    streams: StreamTable,
-    output: ConnectionOutput,
-    startTimer: StartTimer,
-  ) {
-    this.#server = server;
-    this.#client = client;
-    this.#streams = streams;
-    this.#output = output;
-    this.#startTimer = startTimer;
-  }
-
-  get streamWindowBytes(): number {
-    return this.#streamWindowBytes;
-  }
-
-  /** Whether the client's settings have arrived. They must be its first frame. */
-  get isReceived(): boolean {
-    return this.#isReceived;
+  constructor(parts: ConnectionParts) {
+    this.#parts = parts;
   }
 
   /** Sends the server's settings. The client must send its own, and acknowledge these, within a time limit. */
   start(maxStreams: number): void {
-    const { limits } = this.#server;
+    const { limits } = this.#parts.server;
     const settings: readonly (readonly [number, number])[] = [
       [Setting.maxConcurrentStreams, maxStreams],
       [Setting.initialWindowSize, limits.streamWindowBytes],
@@ -69,12 +44,12 @@ export class SettingsExchange {
       payload.writeUInt16BE(id, i * SETTING_BYTES);
       payload.writeUInt32BE(value, i * SETTING_BYTES + 2);
     }
-    const { writer } = this.#output;
+    const { writer } = this.#parts.output;
     writer.frame(FrameType.settings, Flag.none, 0, payload);
     const more = limits.connectionWindowBytes - INITIAL.windowBytes;
     if (more > 0) writer.numberFrame(FrameType.windowUpdate, 0, more);
-    this.#timer = this.#startTimer(() => {
-      this.#client.late(ErrorCode.settingsTimeout, "the client did not complete the settings exchange in time");
+    this.#timer = this.#parts.startTimer(() => {
+      this.#parts.client.late(ErrorCode.settingsTimeout, "the client did not complete the settings exchange in time");
     }, limits.handshakeMs);
   }
 
@@ -90,9 +65,9 @@ export class SettingsExchange {
       return;
     }
     if (bytes % SETTING_BYTES !== 0) throw new ConnectionError(ErrorCode.frameSizeError, "SETTINGS of a wrong length");
-    this.#client.spend(this.#client.settings, "SETTINGS frames");
-    this.#isReceived = true;
-    let windowBytes = this.#streamWindowBytes;
+    this.#parts.client.spend(this.#parts.client.settings, "SETTINGS frames");
+    this.isReceived = true;
+    let windowBytes = this.streamWindowBytes;
     for (let at = start; at < end; at += SETTING_BYTES) {
       const id = buffer.readUInt16BE(at);
       const value = buffer.readUInt32BE(at + 2);
@@ -100,40 +75,28 @@ export class SettingsExchange {
       if (id === Setting.initialWindowSize) windowBytes = value;
     }
     this.#setStreamWindow(windowBytes);
-    this.#output.writer.frame(FrameType.settings, Flag.ack, 0, NO_BYTES);
-    this.#output.flushSoon();
+    this.#parts.output.writer.frame(FrameType.settings, Flag.ack, 0, NO_BYTES);
+    this.#parts.output.flushSoon();
     if (this.#isAcknowledged) this.stop();
   }
 
   #acknowledged(bytes: number): void {
     if (bytes !== 0) throw new ConnectionError(ErrorCode.frameSizeError, "SETTINGS acknowledged with a payload");
-    if (this.#isAcknowledged) this.#client.spend(this.#client.idleFrames, "unexpected acknowledgements");
+    if (this.#isAcknowledged) this.#parts.client.spend(this.#parts.client.idleFrames, "unexpected acknowledgements");
     this.#isAcknowledged = true;
-    if (this.#isReceived) this.stop();
+    if (this.isReceived) this.stop();
   }
 
   /** §6.5.2. Settings that are not listed here do not affect the server. */
   #apply(id: number, value: number): void {
-    switch (id) {
-      case Setting.headerTableSize:
-        this.#output.headers.setTableSize(value);
-        return;
-      case Setting.enablePush:
-        if (value > 1) throw protocolError("SETTINGS_ENABLE_PUSH is neither 0 nor 1");
-        return;
-      case Setting.maxFrameSize:
-        // Only checked: the server's frames never exceed the smallest value that is allowed.
-        if (value < INITIAL.frameBytes || value > MAX_FRAME_BYTES) {
-          throw protocolError("SETTINGS_MAX_FRAME_SIZE is out of range");
-        }
-        return;
-      case Setting.initialWindowSize:
-        if (value > MAX_WINDOW) {
-          throw new ConnectionError(ErrorCode.flowControlError, "SETTINGS_INITIAL_WINDOW_SIZE is out of range");
-        }
-        return;
-      default:
-        return;
+    if (id === Setting.headerTableSize) this.#parts.output.headers.setTableSize(value);
+    if (id === Setting.enablePush && value > 1) throw protocolError("SETTINGS_ENABLE_PUSH is neither 0 nor 1");
+    // Only checked: the server's frames never exceed the smallest value that is allowed.
+    if (id === Setting.maxFrameSize && (value < INITIAL.frameBytes || value > MAX_FRAME_BYTES)) {
+      throw protocolError("SETTINGS_MAX_FRAME_SIZE is out of range");
+    }
+    if (id === Setting.initialWindowSize && value > MAX_WINDOW) {
+      throw new ConnectionError(ErrorCode.flowControlError, "SETTINGS_INITIAL_WINDOW_SIZE is out of range");
     }
   }
 
@@ -142,14 +105,14 @@ export class SettingsExchange {
    * have tens of thousands of streams.
    */
   #setStreamWindow(bytes: number): void {
-    const difference = bytes - this.#streamWindowBytes;
+    const difference = bytes - this.streamWindowBytes;
     if (difference === 0) return;
-    this.#streamWindowBytes = bytes;
-    for (const stream of this.#streams.all()) {
+    this.streamWindowBytes = bytes;
+    for (const stream of this.#parts.streams.all()) {
       if (!stream.changeSendWindow(difference)) {
         throw new ConnectionError(ErrorCode.flowControlError, "a stream's window is too large by SETTINGS");
       }
-      this.#output.windowChanged(stream);
+      this.#parts.output.windowChanged(stream);
     }
   }
 }

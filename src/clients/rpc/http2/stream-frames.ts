@@ -1,9 +1,9 @@
 import type { ClientAccount } from "./client-account.ts";
 import type { ConnectionOutput } from "./connection-output.ts";
-import { ReceiveWindow } from "./flow-control.ts";
+import type { ConnectionParts } from "./connection-parts.ts";
 import { HeaderBlocks } from "./header-blocks.ts";
 import type { HeaderList } from "./hpack-decoder.ts";
-import { ConnectionError, ErrorCode, Flag, protocolError } from "./protocol.ts";
+import { ConnectionError, ErrorCode, Flag, protocolError, refundOf } from "./protocol.ts";
 import { faultOfTrailers, type RequestHead, type ValidHead } from "./request-head.ts";
 import type { ServerContext } from "./server-context.ts";
 import type { SettingsExchange } from "./settings-exchange.ts";
@@ -29,36 +29,31 @@ export class StreamFrames {
   readonly #streams: StreamTable;
   readonly #output: ConnectionOutput;
   readonly #settings: SettingsExchange;
-  readonly #receiveWindow: ReceiveWindow;
+  /** The bytes that the client has sent since the last WINDOW_UPDATE of the connection. */
+  #usedBytes = 0;
 
-  constructor(
-    server: ServerContext,
-    router: RequestRouter,
-    client: ClientAccount,
-    streams: StreamTable,
-    output: ConnectionOutput,
-    settings: SettingsExchange,
-  ) {
-    const { limits } = server;
+  constructor({ server, client, streams, output }: ConnectionParts, router: RequestRouter, settings: SettingsExchange) {
     this.#server = server;
     this.#router = router;
     this.#client = client;
     this.#streams = streams;
     this.#output = output;
     this.#settings = settings;
-    this.#receiveWindow = new ReceiveWindow(limits.connectionWindowBytes);
-    this.headerBlocks = new HeaderBlocks(limits, (fields) => router.resolve(fields));
+    this.headerBlocks = new HeaderBlocks(server.limits, (fields) => router.resolve(fields));
   }
 
   /** §6.1 */
   data(flags: number, streamId: number, buffer: Buffer, start: number, end: number): void {
     this.#checkNotIdle(streamId, "DATA");
     const bytes = end - start;
-    if (!this.#receiveWindow.use(bytes)) {
+    const { connectionWindowBytes } = this.#server.limits;
+    this.#usedBytes += bytes;
+    if (this.#usedBytes > connectionWindowBytes) {
       throw new ConnectionError(ErrorCode.flowControlError, "DATA beyond the connection's window");
     }
     const padding = paddingOf(flags, buffer, start, end);
-    const refund = this.#receiveWindow.refund();
+    const refund = refundOf(this.#usedBytes, connectionWindowBytes);
+    this.#usedBytes -= refund;
     if (refund > 0) this.#output.writeWindowUpdate(0, refund);
 
     const stream = this.#streams.get(streamId);
@@ -120,7 +115,7 @@ export class StreamFrames {
       if (this.#streams.recentResets.has(streamId)) return;
       throw new ConnectionError(ErrorCode.streamClosed, "HEADERS on a closed stream");
     }
-    this.#streams.use(streamId);
+    this.#streams.lastId = streamId;
     if (head.kind === "malformed") this.#refuse(streamId, ErrorCode.protocolError);
     else if (this.#streams.isFull || this.#server.everywhere.streams >= this.#server.limits.memberStreams) {
       this.#refuse(streamId, ErrorCode.refusedStream);
@@ -154,7 +149,7 @@ export class StreamFrames {
       return;
     }
     if (stream.isOver) this.#streams.removeAnswered(stream);
-    else stream.receiver?.ended();
+    else stream.receiver?.requestEnded();
   }
 
   /** §6.3. Priorities are deprecated (§5.3.2) and ignored. */
@@ -175,7 +170,8 @@ export class StreamFrames {
     this.#checkNotIdle(streamId, "RST_STREAM");
     const stream = this.#streams.get(streamId);
     if (stream === undefined) {
-      if (!this.#streams.takeLateReset()) this.#client.spend(this.#client.idleFrames, "RST_STREAM of closed streams");
+      if (!this.#streams.consumeLateReset())
+        this.#client.spend(this.#client.idleFrames, "RST_STREAM of closed streams");
       return;
     }
     const { isOver } = stream;

@@ -2,10 +2,9 @@ import { randomInt } from "node:crypto";
 import { IntegerTable } from "../../../platform/integer-table.ts";
 import type { ClientAccount } from "./client-account.ts";
 import type { Http2Limits } from "./limits.ts";
-import { RecentIds } from "./recent-ids.ts";
 import type { Http2Stream } from "./stream.ts";
 
-/** Clients choose the ids of their streams. */
+/** Random, because clients choose the ids of their streams and could otherwise cause collisions. */
 const MULTIPLIER = 2 * randomInt(2 ** 31) + 1;
 
 /** The streams of one connection. */
@@ -13,12 +12,13 @@ export class StreamTable {
   /** Open streams that could send if the connection's window and socket had room. They take turns. */
   readonly waiting = new Set<Http2Stream>();
   /** Streams that the server has reset. Frames that the client sent before it received the reset are no error. */
-  readonly recentResets: RecentIds;
+  readonly recentResets = new Set<number>();
+  /** The highest id that the client has used. Lower ids cannot be opened any more (§5.1.1). */
+  lastId = 0;
+  readonly #maxResets: number;
   readonly #client: ClientAccount;
   readonly #maxStreams: number;
   readonly #open = new IntegerTable<Http2Stream>(MULTIPLIER);
-  /** The highest id that a client has used. */
-  #lastId = 0;
   #longCalls = 0;
   /** Streams that were answered before the client had sent the whole request. */
   #answeredEarly: Http2Stream[] = [];
@@ -29,7 +29,7 @@ export class StreamTable {
   constructor(client: ClientAccount, maxStreams: number, limits: Http2Limits) {
     this.#client = client;
     this.#maxStreams = maxStreams;
-    this.recentResets = new RecentIds(limits.rememberedResets);
+    this.#maxResets = limits.rememberedResets;
   }
 
   get size(): number {
@@ -38,10 +38,6 @@ export class StreamTable {
 
   get isFull(): boolean {
     return this.#open.size >= this.#maxStreams;
-  }
-
-  get lastId(): number {
-    return this.#lastId;
   }
 
   /** Whether a call is open that can last long without sending anything. */
@@ -57,9 +53,9 @@ export class StreamTable {
     return this.#open.values();
   }
 
-  /** Marks an id, and all lower ones, as used: §5.1.1. */
-  use(id: number): void {
-    this.#lastId = id;
+  rememberReset(id: number): void {
+    const ids = this.recentResets.add(id);
+    if (ids.size > this.#maxResets) ids.delete(ids.values().next().value as number);
   }
 
   add(stream: Http2Stream): void {
@@ -100,7 +96,7 @@ export class StreamTable {
   }
 
   /** Returns whether a reset of a removed stream can be the reset of a stream that was answered. */
-  takeLateReset(): boolean {
+  consumeLateReset(): boolean {
     if (this.#lateResets === 0) return false;
     this.#lateResets--;
     return true;

@@ -1,8 +1,6 @@
 import { Code } from "../../../api/errors.ts";
-import { refundOf, type SendWindow } from "./flow-control.ts";
 import type { FrameWriter } from "./frame-writer.ts";
-import type { Field } from "./hpack-encoder.ts";
-import { Flag, FrameType, INITIAL, MAX_WINDOW } from "./protocol.ts";
+import { Flag, FrameType, INITIAL, MAX_WINDOW, refundOf } from "./protocol.ts";
 import type { ResponseHeaders } from "./response-headers.ts";
 import { UnsentQueue } from "./unsent-queue.ts";
 
@@ -13,18 +11,30 @@ export interface StreamReceiver {
   /** Receives the next part of the body: buffer[start, end). The buffer does not change afterwards. */
   data(buffer: Buffer, start: number, end: number): void;
   /** The client has sent the whole request. */
-  ended(): void;
+  requestEnded(): void;
   /** Queued bytes were sent. `before` is the size of the queue before that. */
   sent(before: number): void;
   /** The client has reset the stream or disconnected, or has made an error. Nothing can be sent any more. */
   gone(): void;
 }
 
+const ignore = (): void => undefined;
+
+/** A receiver that does nothing. */
+export const IGNORE_STREAM: StreamReceiver = {
+  opened: ignore,
+  data: ignore,
+  requestEnded: ignore,
+  sent: ignore,
+  gone: ignore,
+};
+
 /** The output of the connection, as its streams see it. */
 export interface StreamHost {
   readonly writer: FrameWriter;
   readonly headers: ResponseHeaders;
-  readonly sendWindow: SendWindow;
+  /** The number of bytes that the server may still send on the connection (§6.9.1). */
+  sendWindowBytes: number;
   /** The size of the receive window of each stream. */
   readonly streamWindowBytes: number;
   /** Whether no stream is waiting for the connection's window or the socket. */
@@ -126,9 +136,9 @@ export class Http2Stream {
    * else is sent. Returns -1 if the message must be queued.
    */
   room(bytes: number): number {
-    const { writer, sendWindow, isClear } = this.#host;
+    const { writer, sendWindowBytes, isClear } = this.#host;
     if (!isClear || bytes > INITIAL.frameBytes || this.hasQueued) return -1;
-    if (bytes > this.#sendBytes || bytes > sendWindow.bytes) return -1;
+    if (bytes > this.#sendBytes || bytes > sendWindowBytes) return -1;
     return writer.roomForData(bytes);
   }
 
@@ -138,7 +148,7 @@ export class Http2Stream {
 
   commit(bytes: number): void {
     this.#sendBytes -= bytes;
-    this.#host.sendWindow.use(bytes);
+    this.#host.sendWindowBytes -= bytes;
     this.#host.writer.commitData(bytes, 0, this.id);
     this.#host.wrote();
   }
@@ -159,34 +169,26 @@ export class Http2Stream {
   }
 
   succeed(): void {
-    this.#end(OK);
+    this.#endAfterQueue(OK);
   }
 
   fail(code: Code, message: string, isRefusal = false): void {
-    this.#end({ kind: "status", code, message, isRefusal });
+    this.#endAfterQueue({ kind: "status", code, message, isRefusal });
   }
 
   refuseContent(): void {
-    this.#end({ kind: "notGrpc" });
-  }
-
-  /** Sends a complete plain HTTP response. */
-  answer(fields: readonly Field[], body: Buffer): void {
-    if (this.#localEnded) return;
-    this.beginPlain(fields);
-    if (body.length > 0) this.queue(body);
-    this.finishPlain();
+    this.#endAfterQueue({ kind: "notGrpc" });
   }
 
   /** Begins a plain HTTP response. Its body follows with `queue`, and then `finishPlain`. */
-  beginPlain(fields: readonly Field[]): void {
+  beginPlain(status: number, fields: Readonly<Record<string, string>>): void {
     const { headers, writer } = this.#host;
-    writer.headers(headers.plain(fields), this.id, false);
+    writer.headers(headers.plain(status, fields), this.id, false);
     this.#host.wrote();
   }
 
   finishPlain(): void {
-    this.#end({ kind: "body" });
+    this.#endAfterQueue({ kind: "body" });
   }
 
   /** Sends one frame of queued data if the windows allow it. Returns true if more can be sent. */
@@ -195,16 +197,16 @@ export class Http2Stream {
     const queue = this.#queue;
     if (queue === undefined || !queue.hasSome) return false;
     const { firstOffset: start } = queue;
-    const bytes = Math.min(queue.firstEnd - start, INITIAL.frameBytes, this.#sendBytes, host.sendWindow.bytes);
+    const bytes = Math.min(queue.firstEnd - start, INITIAL.frameBytes, this.#sendBytes, host.sendWindowBytes);
     if (bytes <= 0) return false;
     host.writer.data(queue.firstBuffer, start, start + bytes, this.id);
     host.wrote();
     this.#sendBytes -= bytes;
-    host.sendWindow.use(bytes);
+    host.sendWindowBytes -= bytes;
     const before = queue.bytes;
     queue.sent(bytes);
     const isEmpty = !queue.hasSome;
-    if (isEmpty && this.#ending !== undefined) this.#finish(this.#ending);
+    if (isEmpty && this.#ending !== undefined) this.#writeEnd(this.#ending);
     else this.receiver?.sent(before);
     return !isEmpty && this.maySend;
   }
@@ -219,27 +221,22 @@ export class Http2Stream {
     this.#queue?.clear();
   }
 
-  #end(ending: Ending): void {
+  #endAfterQueue(ending: Ending): void {
     if (this.#localEnded || this.#ending !== undefined) return;
     if (this.hasQueued) this.#ending = ending;
-    else this.#finish(ending);
+    else this.#writeEnd(ending);
   }
 
-  #finish(ending: Ending): void {
+  #writeEnd(ending: Ending): void {
     const { headers, writer } = this.#host;
     this.#localEnded = true;
-    if (ending.kind !== "status") this.#writePlainEnd(ending.kind);
+    if (ending.kind === "notGrpc") writer.headers(headers.plain(415, {}), this.id, true);
+    else if (ending.kind === "body") writer.frame(FrameType.data, Flag.endStream, this.id, NO_BYTES);
     else if (!this.#headSent)
       writer.headers(headers.trailersOnly(ending.code, ending.message, ending.isRefusal), this.id, true);
     else if (ending.code === Code.OK) writer.headers(headers.okTrailers(), this.id, true);
     else writer.headers(headers.errorTrailers(ending.code, ending.message), this.id, true);
     this.#host.wrote();
     this.#host.answered(this);
-  }
-
-  #writePlainEnd(kind: "notGrpc" | "body"): void {
-    const { headers, writer } = this.#host;
-    if (kind === "notGrpc") writer.headers(headers.notGrpc(), this.id, true);
-    else writer.frame(FrameType.data, Flag.endStream, this.id, NO_BYTES);
   }
 }

@@ -1,8 +1,14 @@
 import { connect, type Socket } from "node:net";
 import { type ConnectionOptions, connect as connectTls } from "node:tls";
+import { onTestFinished } from "vitest";
+import { rpcs } from "../../../../proto/generated/services.ts";
+import type { AnyHandler } from "../../../../src/api/rpc.ts";
 import { type HeaderList, HpackDecoder } from "../../../../src/clients/rpc/http2/hpack-decoder.ts";
-import { Flag, FrameType, PREFACE } from "../../../../src/clients/rpc/http2/protocol.ts";
-import { sleep } from "../harness.ts";
+import { ErrorCode, Flag, FrameType, PREFACE } from "../../../../src/clients/rpc/http2/protocol.ts";
+import { openPort, type PortOptions, until } from "../harness.ts";
+
+export type Fields = readonly (readonly [name: string, value: string])[];
+export type Settings = readonly (readonly [id: number, value: number])[];
 
 export interface Frame {
   readonly type: number;
@@ -28,7 +34,7 @@ export function uint32(value: number): Buffer {
   return bytes;
 }
 
-export function settings(...pairs: readonly (readonly [id: number, value: number])[]): Buffer {
+export function settings(...pairs: Settings): Buffer {
   const payload = Buffer.concat(pairs.map(([id, value]) => Buffer.concat([uint32(id).subarray(2), uint32(value)])));
   return frame(FrameType.settings, 0, 0, payload);
 }
@@ -36,7 +42,7 @@ export function settings(...pairs: readonly (readonly [id: number, value: number
 export const settingsAck = frame(FrameType.settings, Flag.ack, 0);
 
 /** Encodes the fields as literals without indexing. */
-export function block(fields: readonly (readonly [name: string, value: string])[]): Buffer {
+export function block(fields: Fields): Buffer {
   const text = (value: string): Buffer => {
     const { length } = value;
     if (length < 127) return Buffer.concat([Buffer.from([length]), Buffer.from(value, "latin1")]);
@@ -49,7 +55,7 @@ export function block(fields: readonly (readonly [name: string, value: string])[
   return Buffer.concat(fields.map(([name, value]) => Buffer.concat([Buffer.from([0]), text(name), text(value)])));
 }
 
-export function requestBlock(path: string, extra: readonly (readonly [string, string])[] = []): Buffer {
+export function requestBlock(path: string, extra: Fields = []): Buffer {
   return block([
     [":method", "POST"],
     [":scheme", "http"],
@@ -74,6 +80,24 @@ export function message(bytes: Uint8Array, flag = 0): Buffer {
   return Buffer.concat([Buffer.from([flag]), uint32(bytes.length), bytes]);
 }
 
+/** All frames of a call with one request. */
+export function request(streamId: number, path: string, body = message(Buffer.alloc(0)), extra: Fields = []): Buffer {
+  return Buffer.concat([headers(streamId, requestBlock(path, extra)), data(streamId, body, Flag.endStream)]);
+}
+
+export const watch = (streamId: number): Buffer => headers(streamId, requestBlock(rpcs.WatchWatch.path));
+export const cancel = (streamId: number): Buffer => frame(FrameType.rstStream, 0, streamId, uint32(ErrorCode.cancel));
+export const windowUpdate = (streamId: number, bytes: number): Buffer =>
+  frame(FrameType.windowUpdate, 0, streamId, uint32(bytes));
+export const ping = frame(FrameType.ping, 0, 0, Buffer.alloc(8));
+
+/** Opens a port, and a client that has exchanged SETTINGS with it. */
+export async function connectFrames(handlers: readonly AnyHandler[], options: PortOptions = {}, ...pairs: Settings) {
+  const port = await openPort(handlers, options);
+  const client = await new FrameClient(port.port).shakeHands(...pairs);
+  return { port, client, watched: port.watched, waiting: port.waiting };
+}
+
 /** A client that sends the frames of a test and records those that it receives. */
 export class FrameClient {
   readonly socket: Socket;
@@ -92,6 +116,7 @@ export class FrameClient {
     this.socket.on("close", () => {
       this.isClosed = true;
     });
+    onTestFinished(() => this.close());
   }
 
   send(...frames: readonly Uint8Array[]): void {
@@ -99,18 +124,21 @@ export class FrameClient {
   }
 
   /** Sends the preface and SETTINGS, and waits until both sides have acknowledged their SETTINGS. */
-  async shakeHands(...pairs: readonly (readonly [id: number, value: number])[]): Promise<void> {
+  async shakeHands(...pairs: Settings): Promise<this> {
     this.send(PREFACE, settings(...pairs));
     await this.until(() => this.frames.some(({ type, flags }) => type === FrameType.settings && flags === Flag.ack));
     this.send(settingsAck);
+    return this;
   }
 
-  async until(condition: () => boolean, withinMs = 5_000): Promise<void> {
-    const endAt = Date.now() + withinMs;
-    while (!condition()) {
-      if (Date.now() > endAt) throw new Error(`not received in time; have ${JSON.stringify(this.frames.map(brief))}`);
-      await sleep(2);
-    }
+  until(condition: () => boolean, withinMs = 5_000): Promise<void> {
+    return until(condition, withinMs, () => JSON.stringify(this.frames.map(brief)));
+  }
+
+  /** Waits for the end of a call, and returns its grpc-status. */
+  async statusOf(streamId: number): Promise<string | undefined> {
+    await this.until(() => this.isEnded(streamId));
+    return this.fieldsOf(streamId)["grpc-status"];
   }
 
   of(type: number, streamId?: number): Frame[] {

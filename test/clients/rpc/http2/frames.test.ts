@@ -1,91 +1,41 @@
-import { afterEach, describe, expect, it } from "vitest";
+import { describe, expect, it } from "vitest";
 import { decode, encode } from "../../../../proto/codec.ts";
-import { RangeRequest, RangeResponse, WatchRequest, WatchResponse } from "../../../../proto/generated/etcdserverpb.ts";
+import { RangeRequest, RangeResponse, WatchResponse } from "../../../../proto/generated/etcdserverpb.ts";
 import { rpcs } from "../../../../proto/generated/services.ts";
 import { errors } from "../../../../src/api/errors.ts";
-import { type CallContext, type ResponseStream, stream, unary } from "../../../../src/api/rpc.ts";
 import { ErrorCode, Flag, FrameType, PREFACE, Setting } from "../../../../src/clients/rpc/http2/protocol.ts";
-import { openPort, type Port, type PortOptions, sleep, until } from "../harness.ts";
+import { openPort, type PortOptions, sleep, until } from "../harness.ts";
 import {
   block,
+  cancel,
+  connectFrames,
   data,
+  type Fields,
   FrameClient,
   frame,
   headers,
   message,
+  ping,
+  request,
   requestBlock,
   settings,
   settingsAck,
   uint32,
+  watch,
+  windowUpdate,
 } from "./frame-client.ts";
 
 const { KVRange, WatchWatch } = rpcs;
-const ports: Port[] = [];
-const clients: FrameClient[] = [];
-afterEach(async () => {
-  for (const client of clients.splice(0)) client.close();
-  for (const port of ports.splice(0)) await port.close();
-});
-
-interface Watched {
-  readonly responses: ResponseStream<WatchResponse>;
-  readonly context: CallContext;
-  readonly events: string[];
-}
-
-/** Range returns the length of the key. Watch records its events. */
-async function open(options: PortOptions = {}) {
-  const watched: Watched[] = [];
-  const port = await openPort(
-    [
-      unary(KVRange, async (request) => RangeResponse.create({ count: request.key.length })),
-      stream(WatchWatch, (responses, context) => {
-        const events: string[] = [];
-        watched.push({ responses, context, events });
-        return {
-          request: (request) => void events.push(`request ${encode(WatchRequest, request).length}`),
-          halfClosed: () => void events.push("halfClosed"),
-          drained: () => void events.push("drained"),
-          closed: () => void events.push("closed"),
-        };
-      }),
-    ],
-    options,
-  );
-  ports.push(port);
-  return { port, watched };
-}
-
-function raw({ port }: Port): FrameClient {
-  const client = new FrameClient(port);
-  clients.push(client);
-  return client;
-}
-
-async function connected(options: PortOptions = {}, ...pairs: readonly (readonly [number, number])[]) {
-  const { port, watched } = await open(options);
-  const client = raw(port);
-  await client.shakeHands(...pairs);
-  return { port, client, watched };
-}
-
+const connected = (options: PortOptions = {}) => connectFrames([], options);
 const range = (key: string): Buffer => message(encode(RangeRequest, RangeRequest.create({ key })));
 const END = Flag.endStream | Flag.endHeaders;
-const call = (streamId: number, key = "key"): Buffer =>
-  Buffer.concat([headers(streamId, requestBlock(KVRange.path)), data(streamId, range(key), Flag.endStream)]);
-const watch = (streamId: number): Buffer => headers(streamId, requestBlock(WatchWatch.path));
+const call = (streamId: number, key = "key"): Buffer => request(streamId, KVRange.path, range(key));
 
 /** Returns the status of a unary call, and the count in its response, if there is one. */
-async function answer(
-  client: FrameClient,
-  streamId: number,
-): Promise<{ readonly status: string; readonly count: number }> {
-  await client.until(() => client.isEnded(streamId) || client.isClosed);
+async function answer(client: FrameClient, streamId: number) {
+  const status = await client.statusOf(streamId);
   const body = client.bodyOf(streamId);
-  return {
-    status: String(client.fieldsOf(streamId)["grpc-status"]),
-    count: body.length < 5 ? -1 : decode(RangeResponse, body.subarray(5)).count,
-  };
+  return { status, count: body.length < 5 ? -1 : decode(RangeResponse, body.subarray(5)).count };
 }
 
 describe("frames that RFC 9113 allows", () => {
@@ -121,8 +71,8 @@ describe("frames that RFC 9113 allows", () => {
   });
 
   it("accepts data that arrives one byte at a time", async () => {
-    const { port } = await open();
-    const client = raw(port);
+    const { port } = await openPort();
+    const client = new FrameClient(port);
     const all = Buffer.concat([
       PREFACE,
       settings([Setting.enablePush, 0]),
@@ -140,12 +90,10 @@ describe("frames that RFC 9113 allows", () => {
 
   it("from the second call on, response headers take two bytes and trailers one", async () => {
     const { client } = await connected();
-    client.send(call(1));
-    await answer(client, 1);
-    client.send(call(3));
-    await answer(client, 3);
-    client.send(call(5));
-    await answer(client, 5);
+    for (const id of [1, 3, 5]) {
+      client.send(call(id));
+      await answer(client, id);
+    }
     expect(client.of(FrameType.headers, 5).map(({ payload }) => payload.length)).toEqual([2, 1]);
     expect(client.fieldsOf(5)).toEqual({ ":status": "200", "content-type": "application/grpc", "grpc-status": "0" });
   });
@@ -156,9 +104,9 @@ describe("frames that RFC 9113 allows", () => {
     const indexing = (path: string): Buffer =>
       Buffer.concat([Buffer.from([0x83, 0x86, 0x44, path.length]), Buffer.from(path), rest]);
     const newestPath = Buffer.concat([Buffer.from([0x83, 0x86, 0xbe]), rest]);
-    const statusOf = async (id: number, fields: Buffer): Promise<string> => {
+    const statusOf = async (id: number, fields: Buffer) => {
       client.send(headers(id, fields), data(id, range("k"), Flag.endStream));
-      return (await answer(client, id)).status;
+      return await client.statusOf(id);
     };
     expect(await statusOf(1, indexing(KVRange.path))).toBe("0");
     expect(await statusOf(3, newestPath)).toBe("0");
@@ -185,8 +133,8 @@ describe("frames that RFC 9113 allows", () => {
     const { client } = await connected({ limits: { pingAckDelayMs: 400 } });
     client.send(call(1));
     await answer(client, 1);
-    const ping = (text: string): Buffer => frame(FrameType.ping, 0, 0, Buffer.from(text));
-    client.send(ping("pingpong"));
+    const pingWith = (text: string): Buffer => frame(FrameType.ping, 0, 0, Buffer.from(text));
+    client.send(pingWith("pingpong"));
     await sleep(20);
     expect(client.of(FrameType.ping)).toEqual([]);
     const before = client.reads;
@@ -194,7 +142,7 @@ describe("frames that RFC 9113 allows", () => {
     await answer(client, 3);
     expect(client.reads - before).toBe(1);
     expect(client.of(FrameType.ping)).toMatchObject([{ flags: Flag.ack, payload: Buffer.from("pingpong") }]);
-    client.send(ping("and then"));
+    client.send(pingWith("and then"));
     await client.until(() => client.of(FrameType.ping).length === 2);
   });
 
@@ -260,89 +208,60 @@ describe("frames that RFC 9113 allows", () => {
   });
 });
 
+const { protocolError, frameSizeError, flowControlError, streamClosed, compressionError } = ErrorCode;
+
 describe("errors that end a connection", () => {
   const oversized = Buffer.alloc(16_385);
   const cases: Readonly<Record<string, readonly [code: number, ...frames: readonly Buffer[]]>> = {
-    "§4.2: a frame above SETTINGS_MAX_FRAME_SIZE": [ErrorCode.frameSizeError, data(1, oversized)],
-    "§4.3: a header block that is malformed": [ErrorCode.compressionError, headers(1, Buffer.from([0x80]))],
-    "§5.1: DATA on an idle stream": [ErrorCode.protocolError, data(1, Buffer.alloc(1))],
-    "§5.1: RST_STREAM on an idle stream": [ErrorCode.protocolError, frame(FrameType.rstStream, 0, 1, uint32(8))],
-    "§5.1: WINDOW_UPDATE on an idle stream": [ErrorCode.protocolError, frame(FrameType.windowUpdate, 0, 1, uint32(8))],
-    "§5.1.1: a stream of an even number": [ErrorCode.protocolError, headers(2, requestBlock(KVRange.path))],
-    "§5.1.1: numbers that do not rise": [ErrorCode.streamClosed, call(5), call(3)],
-    "§6.1: DATA on stream 0": [ErrorCode.protocolError, data(0, Buffer.alloc(1))],
-    "§6.1: padding as long as its frame": [
-      ErrorCode.protocolError,
-      watch(1),
-      data(1, Buffer.from([3, 0, 0]), Flag.padded),
-    ],
-    "§6.1: padded and empty": [ErrorCode.frameSizeError, watch(1), data(1, Buffer.alloc(0), Flag.padded)],
-    "§6.2: HEADERS on stream 0": [ErrorCode.protocolError, headers(0, requestBlock(KVRange.path))],
-    "§6.2: HEADERS shorter than its flags say": [
-      ErrorCode.protocolError,
-      headers(1, Buffer.alloc(3), END | Flag.priority),
-    ],
-    "§6.2: padding longer than HEADERS": [ErrorCode.protocolError, headers(1, Buffer.from([9, 0]), END | Flag.padded)],
-    "§6.3: PRIORITY on stream 0": [ErrorCode.protocolError, frame(FrameType.priority, 0, 0, Buffer.alloc(5))],
-    "§6.3: PRIORITY of a wrong length": [ErrorCode.frameSizeError, frame(FrameType.priority, 0, 1, Buffer.alloc(4))],
-    "§6.4: RST_STREAM on stream 0": [ErrorCode.protocolError, frame(FrameType.rstStream, 0, 0, uint32(8))],
-    "§6.4: RST_STREAM of a wrong length": [
-      ErrorCode.frameSizeError,
-      watch(1),
-      frame(FrameType.rstStream, 0, 1, Buffer.alloc(3)),
-    ],
-    "§6.5: SETTINGS on a stream": [ErrorCode.protocolError, frame(FrameType.settings, 0, 1)],
-    "§6.5: SETTINGS of a wrong length": [ErrorCode.frameSizeError, frame(FrameType.settings, 0, 0, Buffer.alloc(5))],
+    "§4.2: a frame above SETTINGS_MAX_FRAME_SIZE": [frameSizeError, data(1, oversized)],
+    "§4.3: a header block that is malformed": [compressionError, headers(1, Buffer.from([0x80]))],
+    "§5.1: DATA on an idle stream": [protocolError, data(1, Buffer.alloc(1))],
+    "§5.1: RST_STREAM on an idle stream": [protocolError, cancel(1)],
+    "§5.1: WINDOW_UPDATE on an idle stream": [protocolError, windowUpdate(1, 8)],
+    "§5.1.1: a stream of an even number": [protocolError, headers(2, requestBlock(KVRange.path))],
+    "§5.1.1: numbers that do not rise": [streamClosed, call(5), call(3)],
+    "§6.1: DATA on stream 0": [protocolError, data(0, Buffer.alloc(1))],
+    "§6.1: padding as long as its frame": [protocolError, watch(1), data(1, Buffer.from([3, 0, 0]), Flag.padded)],
+    "§6.1: padded and empty": [frameSizeError, watch(1), data(1, Buffer.alloc(0), Flag.padded)],
+    "§6.2: HEADERS on stream 0": [protocolError, headers(0, requestBlock(KVRange.path))],
+    "§6.2: HEADERS shorter than its flags say": [protocolError, headers(1, Buffer.alloc(3), END | Flag.priority)],
+    "§6.2: padding longer than HEADERS": [protocolError, headers(1, Buffer.from([9, 0]), END | Flag.padded)],
+    "§6.3: PRIORITY on stream 0": [protocolError, frame(FrameType.priority, 0, 0, Buffer.alloc(5))],
+    "§6.3: PRIORITY of a wrong length": [frameSizeError, frame(FrameType.priority, 0, 1, Buffer.alloc(4))],
+    "§6.4: RST_STREAM on stream 0": [protocolError, cancel(0)],
+    "§6.4: RST_STREAM of a wrong length": [frameSizeError, watch(1), frame(FrameType.rstStream, 0, 1, Buffer.alloc(3))],
+    "§6.5: SETTINGS on a stream": [protocolError, frame(FrameType.settings, 0, 1)],
+    "§6.5: SETTINGS of a wrong length": [frameSizeError, frame(FrameType.settings, 0, 0, Buffer.alloc(5))],
     "§6.5: SETTINGS acknowledged with a payload": [
-      ErrorCode.frameSizeError,
+      frameSizeError,
       frame(FrameType.settings, Flag.ack, 0, Buffer.alloc(6)),
     ],
-    "§6.5.2: SETTINGS_ENABLE_PUSH of 2": [ErrorCode.protocolError, settings([Setting.enablePush, 2])],
-    "§6.5.2: SETTINGS_INITIAL_WINDOW_SIZE of 2^31": [
-      ErrorCode.flowControlError,
-      settings([Setting.initialWindowSize, 2 ** 31]),
-    ],
-    "§6.5.2: SETTINGS_MAX_FRAME_SIZE too small": [ErrorCode.protocolError, settings([Setting.maxFrameSize, 16_383])],
-    "§6.5.2: SETTINGS_MAX_FRAME_SIZE too large": [ErrorCode.protocolError, settings([Setting.maxFrameSize, 2 ** 24])],
-    "§6.6: PUSH_PROMISE": [ErrorCode.protocolError, frame(FrameType.pushPromise, Flag.endHeaders, 1, uint32(2))],
-    "§6.7: PING on a stream": [ErrorCode.protocolError, frame(FrameType.ping, 0, 1, Buffer.alloc(8))],
-    "§6.7: PING of a wrong length": [ErrorCode.frameSizeError, frame(FrameType.ping, 0, 0, Buffer.alloc(7))],
-    "§6.8: GOAWAY on a stream": [ErrorCode.protocolError, frame(FrameType.goaway, 0, 1, Buffer.alloc(8))],
-    "§6.8: GOAWAY of a wrong length": [ErrorCode.frameSizeError, frame(FrameType.goaway, 0, 0, Buffer.alloc(7))],
-    "§6.9: WINDOW_UPDATE of a wrong length": [
-      ErrorCode.frameSizeError,
-      frame(FrameType.windowUpdate, 0, 0, Buffer.alloc(3)),
-    ],
-    "§6.9: WINDOW_UPDATE of the connection by 0": [
-      ErrorCode.protocolError,
-      frame(FrameType.windowUpdate, 0, 0, uint32(0)),
-    ],
-    "§6.9.1: the connection's window above 2^31-1": [
-      ErrorCode.flowControlError,
-      frame(FrameType.windowUpdate, 0, 0, uint32(2 ** 31 - 1)),
-    ],
+    "§6.5.2: SETTINGS_ENABLE_PUSH of 2": [protocolError, settings([Setting.enablePush, 2])],
+    "§6.5.2: SETTINGS_INITIAL_WINDOW_SIZE of 2^31": [flowControlError, settings([Setting.initialWindowSize, 2 ** 31])],
+    "§6.5.2: SETTINGS_MAX_FRAME_SIZE too small": [protocolError, settings([Setting.maxFrameSize, 16_383])],
+    "§6.5.2: SETTINGS_MAX_FRAME_SIZE too large": [protocolError, settings([Setting.maxFrameSize, 2 ** 24])],
+    "§6.6: PUSH_PROMISE": [protocolError, frame(FrameType.pushPromise, Flag.endHeaders, 1, uint32(2))],
+    "§6.7: PING on a stream": [protocolError, frame(FrameType.ping, 0, 1, Buffer.alloc(8))],
+    "§6.7: PING of a wrong length": [frameSizeError, frame(FrameType.ping, 0, 0, Buffer.alloc(7))],
+    "§6.8: GOAWAY on a stream": [protocolError, frame(FrameType.goaway, 0, 1, Buffer.alloc(8))],
+    "§6.8: GOAWAY of a wrong length": [frameSizeError, frame(FrameType.goaway, 0, 0, Buffer.alloc(7))],
+    "§6.9: WINDOW_UPDATE of a wrong length": [frameSizeError, frame(FrameType.windowUpdate, 0, 0, Buffer.alloc(3))],
+    "§6.9: WINDOW_UPDATE of the connection by 0": [protocolError, windowUpdate(0, 0)],
+    "§6.9.1: the connection's window above 2^31-1": [flowControlError, windowUpdate(0, 2 ** 31 - 1)],
     "§6.9.2: a stream's window above 2^31-1 by SETTINGS": [
-      ErrorCode.flowControlError,
+      flowControlError,
       watch(1),
-      frame(FrameType.windowUpdate, 0, 1, uint32(2 ** 31 - 1 - 65_535)),
+      windowUpdate(1, 2 ** 31 - 1 - 65_535),
       settings([Setting.initialWindowSize, 65_536]),
     ],
-    "§6.10: CONTINUATION without HEADERS": [ErrorCode.protocolError, frame(FrameType.continuation, Flag.endHeaders, 1)],
+    "§6.10: CONTINUATION without HEADERS": [protocolError, frame(FrameType.continuation, Flag.endHeaders, 1)],
     "§6.10: CONTINUATION of another stream": [
-      ErrorCode.protocolError,
+      protocolError,
       headers(1, Buffer.alloc(0), 0),
       frame(FrameType.continuation, Flag.endHeaders, 3),
     ],
-    "§6.10: another frame within a header block": [
-      ErrorCode.protocolError,
-      headers(1, Buffer.alloc(0), 0),
-      frame(FrameType.ping, 0, 0, Buffer.alloc(8)),
-    ],
-    "§4.1: an unknown frame within a header block": [
-      ErrorCode.protocolError,
-      headers(1, Buffer.alloc(0), 0),
-      frame(0x50, 0, 1),
-    ],
+    "§6.10: another frame within a header block": [protocolError, headers(1, Buffer.alloc(0), 0), ping],
+    "§4.1: an unknown frame within a header block": [protocolError, headers(1, Buffer.alloc(0), 0), frame(0x50, 0, 1)],
   };
   for (const [name, [code, ...frames]] of Object.entries(cases)) {
     it(name, async () => {
@@ -355,7 +274,7 @@ describe("errors that end a connection", () => {
         expect(events).toContain("closed");
         expect(context.signal.reason).toBe(errors.canceled);
       }
-      expect(port.logger.lines.filter(({ level }) => level === "error")).toEqual([]);
+      expect(port.errors()).toEqual([]);
     });
   }
 
@@ -365,23 +284,23 @@ describe("errors that end a connection", () => {
     await answer(client, 1);
     client.send(call(1));
     await client.until(() => client.isClosed);
-    expect(client.goaway).toMatchObject({ code: ErrorCode.streamClosed, lastStreamId: 1 });
+    expect(client.goaway).toMatchObject({ code: streamClosed, lastStreamId: 1 });
   });
 
   it("§3.4: a first frame other than SETTINGS", async () => {
-    const { port } = await open();
-    const first: readonly Buffer[] = [call(1), settingsAck, frame(FrameType.ping, 0, 0, Buffer.alloc(8))];
+    const { port } = await openPort();
+    const first: readonly Buffer[] = [call(1), settingsAck, ping];
     for (const frames of first) {
-      const client = raw(port);
+      const client = new FrameClient(port);
       client.send(PREFACE, frames);
       await client.until(() => client.isClosed);
-      expect(client.goaway?.code).toBe(ErrorCode.protocolError);
+      expect(client.goaway?.code).toBe(protocolError);
     }
   });
 });
 
 describe("errors that end only a stream", () => {
-  const withFields = (...fields: readonly (readonly [string, string])[]): Buffer => headers(1, block(fields));
+  const withFields = (...fields: Fields): Buffer => headers(1, block(fields));
   const base = [
     [":method", "POST"],
     [":scheme", "http"],
@@ -390,68 +309,48 @@ describe("errors that end only a stream", () => {
   ] as const;
   const cases: Readonly<Record<string, readonly [code: number, ...frames: readonly Buffer[]]>> = {
     "§5.1: DATA behind END_STREAM": [
-      ErrorCode.streamClosed,
+      streamClosed,
       watch(1),
       data(1, Buffer.alloc(0), Flag.endStream),
       data(1, Buffer.alloc(9)),
     ],
     "§5.1: HEADERS behind END_STREAM": [
-      ErrorCode.streamClosed,
+      streamClosed,
       watch(1),
       data(1, Buffer.alloc(0), Flag.endStream),
       headers(1, block([["a", "b"]]), END),
     ],
-    "§6.9: WINDOW_UPDATE by 0": [ErrorCode.protocolError, watch(1), frame(FrameType.windowUpdate, 0, 1, uint32(0))],
-    "§6.9.1: a window above 2^31-1": [
-      ErrorCode.flowControlError,
-      watch(1),
-      frame(FrameType.windowUpdate, 0, 1, uint32(2 ** 31 - 1)),
-    ],
-    "§6.3: PRIORITY of a wrong length": [
-      ErrorCode.frameSizeError,
-      watch(1),
-      frame(FrameType.priority, 0, 1, Buffer.alloc(4)),
-    ],
-    "§8.1: trailers without END_STREAM": [ErrorCode.protocolError, watch(1), headers(1, block([["a", "b"]]))],
-    "§8.1: a pseudo-header in trailers": [ErrorCode.protocolError, watch(1), headers(1, block([[":path", "/"]]), END)],
+    "§6.9: WINDOW_UPDATE by 0": [protocolError, watch(1), windowUpdate(1, 0)],
+    "§6.9.1: a window above 2^31-1": [flowControlError, watch(1), windowUpdate(1, 2 ** 31 - 1)],
+    "§6.3: PRIORITY of a wrong length": [frameSizeError, watch(1), frame(FrameType.priority, 0, 1, Buffer.alloc(4))],
+    "§8.1: trailers without END_STREAM": [protocolError, watch(1), headers(1, block([["a", "b"]]))],
+    "§8.1: a pseudo-header in trailers": [protocolError, watch(1), headers(1, block([[":path", "/"]]), END)],
     "§8.1.1: less body than content-length says": [
-      ErrorCode.protocolError,
+      protocolError,
       withFields(...base, ["content-length", "12"]),
       data(1, range("k"), Flag.endStream),
     ],
     "§8.1.1: more body than content-length says": [
-      ErrorCode.protocolError,
-      withFields(
-        [":method", "POST"],
-        [":scheme", "http"],
-        [":path", WatchWatch.path],
-        ["content-type", "application/grpc"],
-        ["content-length", "3"],
-      ),
+      protocolError,
+      headers(1, requestBlock(WatchWatch.path, [["content-length", "3"]])),
       data(1, Buffer.alloc(4)),
     ],
-    "§8.1.1: content-length that is no number": [
-      ErrorCode.protocolError,
-      withFields(...base, ["content-length", "-1"]),
-    ],
-    "§8.2.1: upper case in a name": [ErrorCode.protocolError, withFields(...base, ["Token", "x"])],
-    "§8.2.1: an empty name": [ErrorCode.protocolError, withFields(...base, ["", "x"])],
-    "§8.2.1: a line break in a value": [ErrorCode.protocolError, withFields(...base, ["token", "a\nb"])],
-    "§8.2.1: white space around a value": [ErrorCode.protocolError, withFields(...base, ["token", " a"])],
-    "§8.2.2: connection": [ErrorCode.protocolError, withFields(...base, ["connection", "close"])],
-    "§8.2.2: te other than trailers": [ErrorCode.protocolError, withFields(...base, ["te", "gzip"])],
-    "§8.3: an unknown pseudo-header": [ErrorCode.protocolError, withFields(...base.slice(0, 3), [":protocol", "x"])],
-    "§8.3: a response's pseudo-header": [ErrorCode.protocolError, withFields(...base.slice(0, 3), [":status", "200"])],
-    "§8.3: a pseudo-header behind a field": [ErrorCode.protocolError, withFields(["a", "b"], ...base)],
-    "§8.3.1: a pseudo-header twice": [ErrorCode.protocolError, withFields([":path", "/"], ...base)],
-    "§8.3.1: no :path": [ErrorCode.protocolError, withFields([":method", "POST"], [":scheme", "http"])],
-    "§8.3.1: no :scheme": [ErrorCode.protocolError, withFields([":method", "POST"], [":path", "/"])],
-    "§8.3.1: no :method": [ErrorCode.protocolError, withFields([":scheme", "http"], [":path", "/"])],
-    "§8.3.1: an empty :path": [
-      ErrorCode.protocolError,
-      withFields([":method", "POST"], [":scheme", "http"], [":path", ""]),
-    ],
-    "§8.5: CONNECT": [ErrorCode.protocolError, withFields([":method", "CONNECT"], [":authority", "here:1"])],
+    "§8.1.1: content-length that is no number": [protocolError, withFields(...base, ["content-length", "-1"])],
+    "§8.2.1: upper case in a name": [protocolError, withFields(...base, ["Token", "x"])],
+    "§8.2.1: an empty name": [protocolError, withFields(...base, ["", "x"])],
+    "§8.2.1: a line break in a value": [protocolError, withFields(...base, ["token", "a\nb"])],
+    "§8.2.1: white space around a value": [protocolError, withFields(...base, ["token", " a"])],
+    "§8.2.2: connection": [protocolError, withFields(...base, ["connection", "close"])],
+    "§8.2.2: te other than trailers": [protocolError, withFields(...base, ["te", "gzip"])],
+    "§8.3: an unknown pseudo-header": [protocolError, withFields(...base.slice(0, 3), [":protocol", "x"])],
+    "§8.3: a response's pseudo-header": [protocolError, withFields(...base.slice(0, 3), [":status", "200"])],
+    "§8.3: a pseudo-header behind a field": [protocolError, withFields(["a", "b"], ...base)],
+    "§8.3.1: a pseudo-header twice": [protocolError, withFields([":path", "/"], ...base)],
+    "§8.3.1: no :path": [protocolError, withFields([":method", "POST"], [":scheme", "http"])],
+    "§8.3.1: no :scheme": [protocolError, withFields([":method", "POST"], [":path", "/"])],
+    "§8.3.1: no :method": [protocolError, withFields([":scheme", "http"], [":path", "/"])],
+    "§8.3.1: an empty :path": [protocolError, withFields([":method", "POST"], [":scheme", "http"], [":path", ""])],
+    "§8.5: CONNECT": [protocolError, withFields([":method", "CONNECT"], [":authority", "here:1"])],
   };
   for (const [name, [code, ...frames]] of Object.entries(cases)) {
     it(name, async () => {
@@ -472,14 +371,14 @@ describe("errors that end only a stream", () => {
     await answer(client, 1);
     client.send(data(1, Buffer.alloc(3)));
     await client.until(() => client.resetOf(1) !== undefined);
-    expect(client.resetOf(1)).toBe(ErrorCode.streamClosed);
+    expect(client.resetOf(1)).toBe(streamClosed);
   });
 
   it("RST_STREAM of the client ends its call, and nothing more is sent on the stream", async () => {
     const { client, watched } = await connected();
     client.send(watch(1));
     await until(() => watched.length === 1);
-    client.send(frame(FrameType.rstStream, 0, 1, uint32(ErrorCode.cancel)));
+    client.send(cancel(1));
     await until(() => watched[0]?.events.includes("closed") === true);
     expect(watched[0]?.context.signal.reason).toBe(errors.canceled);
     watched[0]?.responses.send(WatchResponse.create({}));

@@ -1,35 +1,38 @@
+import { once } from "node:events";
 import { type ClientHttp2Session, connect, type IncomingHttpHeaders } from "node:http2";
 import { gzipSync } from "node:zlib";
-import { afterAll, beforeAll, describe, expect, it } from "vitest";
+import { describe, expect, it } from "vitest";
 import { encode } from "../../../../proto/codec.ts";
 import { RangeRequest, RangeResponse, WatchResponse } from "../../../../proto/generated/etcdserverpb.ts";
 import { rpcs } from "../../../../proto/generated/services.ts";
 import { ApiError, Code } from "../../../../src/api/errors.ts";
-import { type AnyHandler, stream, unary } from "../../../../src/api/rpc.ts";
+import { type AnyHandler, IGNORE_REQUESTS, stream, unary } from "../../../../src/api/rpc.ts";
 import { type HeaderList, HpackDecoder } from "../../../../src/clients/rpc/http2/hpack-decoder.ts";
 import { ConnectionError, Flag, FrameType, PREFACE, Setting } from "../../../../src/clients/rpc/http2/protocol.ts";
+import { createRandom } from "../../../storage/random.ts";
 import { openGrpcJsReference } from "../grpc-js-reference.ts";
-import { MAX_RECEIVE_BYTES, openPort, type Port, sleep, until } from "../harness.ts";
+import { MAX_RECEIVE_BYTES, openPort, post, sleep, stillServes, until } from "../harness.ts";
 import {
   block,
   data,
+  type Fields,
   FrameClient,
   frame,
   headers,
   message,
+  request,
   requestBlock,
   settings,
   settingsAck,
   uint32,
 } from "./frame-client.ts";
-import { createRandom } from "./random.ts";
 
 /** FUZZ_SEED=n sets another seed, and FUZZ_ROUNDS=n the number of rounds. */
 const SEED = Number(process.env["FUZZ_SEED"] ?? 1);
 const ROUNDS = Number(process.env["FUZZ_ROUNDS"] ?? 150);
 const { KVRange, WatchWatch } = rpcs;
 
-type Random = ReturnType<typeof createRandom>;
+type Random = (n: number) => number;
 
 /** Range returns as many KiB as its limit, and for some keys an error or a late response. Watch echoes. */
 const handlers = (): readonly AnyHandler[] => [
@@ -42,10 +45,9 @@ const handlers = (): readonly AnyHandler[] => [
     });
   }),
   stream(WatchWatch, (responses) => ({
+    ...IGNORE_REQUESTS,
     request: () => responses.send(WatchResponse.create({ events: [Buffer.alloc(100)] })),
     halfClosed: () => responses.end(),
-    drained: () => undefined,
-    closed: () => undefined,
   })),
 ];
 
@@ -53,16 +55,6 @@ const pick = <T>(random: Random, list: readonly T[]): T => list[random(list.leng
 const bytesOf = (random: Random, length: number): Buffer => Buffer.from(Array.from({ length }, () => random(256)));
 
 describe("random frames", () => {
-  let port: Port;
-  beforeAll(async () => {
-    port = await openPort(handlers(), {
-      limits: { handshakeMs: 1_000, lingerMs: 1_000, headerListBytes: 2_000 },
-    });
-  });
-  afterAll(async () => {
-    await port.close();
-  });
-
   const requestBody = (random: Random): Buffer => {
     const key = pick(random, ["k", "later", "error", "k".repeat(3_000)]);
     return message(encode(RangeRequest, RangeRequest.create({ key, limit: random(3) === 0 ? random(300) : 0 })));
@@ -78,7 +70,7 @@ describe("random frames", () => {
         const id = streams.next;
         streams.next += 2;
         const path = pick(random, [KVRange.path, KVRange.path, WatchWatch.path, "/a/b", "x", ""]);
-        const extra = pick<readonly (readonly [string, string])[]>(random, [
+        const extra = pick<Fields>(random, [
           [],
           [["grpc-timeout", pick(random, ["1m", "1S", "0n", "zzz"])]],
           [["grpc-encoding", pick(random, ["gzip", "deflate", "nonsense"])]],
@@ -143,10 +135,13 @@ describe("random frames", () => {
   };
 
   it("every connection ends or continues; nothing fails, hangs or leaks", async () => {
+    const port = await openPort(handlers(), {
+      limits: { handshakeMs: 1_000, lingerMs: 1_000, headerListBytes: 2_000 },
+    });
     const ends = { closed: 0, answered: 0, waiting: 0 };
     for (let round = 0; round < ROUNDS; round++) {
       const name = `FUZZ_SEED=${SEED}, round ${round}`;
-      const random = createRandom(SEED * 1_000_003 + round);
+      const random = createRandom(SEED * 1_000_003 + round).below;
       const streams = { next: 1 };
       const isTame = random(2) === 0;
       const isMutated = !isTame && random(2) === 0;
@@ -164,7 +159,7 @@ describe("random frames", () => {
       }
       // A connection that continues must answer another call.
       const last = streams.next + 1_000;
-      client.send(headers(last, requestBlock(KVRange.path)), data(last, message(Buffer.alloc(0)), Flag.endStream));
+      client.send(request(last, KVRange.path));
       const isAnswered = (): boolean =>
         client.of(FrameType.headers, last).length > 0 || client.resetOf(last) !== undefined;
       try {
@@ -180,25 +175,16 @@ describe("random frames", () => {
       } else if (isAnswered()) ends.answered++;
       else ends.waiting++;
       client.close();
-      expect(
-        port.logger.lines.filter(({ level }) => level === "error"),
-        name,
-      ).toEqual([]);
+      expect(port.errors(), name).toEqual([]);
     }
     for (const count of [ends.closed, ends.answered]) expect(count, JSON.stringify(ends)).toBeGreaterThan(ROUNDS / 10);
     expect(ends.waiting, JSON.stringify(ends)).toBeLessThan(ROUNDS / 5);
     await until(() => port.listener.connectionCount === 0);
-    // The server still serves others.
-    const client = new FrameClient(port.port);
-    await client.shakeHands();
-    client.send(headers(1, requestBlock(KVRange.path)), data(1, message(Buffer.alloc(0)), Flag.endStream));
-    await client.until(() => client.isEnded(1));
-    expect(client.fieldsOf(1)["grpc-status"]).toBe("0");
-    client.close();
+    await stillServes(port);
   });
 
   it("header blocks of random bytes are decoded or refused, and never read beyond their end", () => {
-    const random = createRandom(SEED);
+    const random = createRandom(SEED).below;
     let decoded = 0;
     for (let round = 0; round < ROUNDS * 20; round++) {
       const tableBytes = pick(random, [0, 64, 4_096]);
@@ -252,43 +238,31 @@ describe("the same calls to the server of grpc-js", () => {
     body: isGzip ? "" : outcome.body,
   });
 
-  const ask = (session: ClientHttp2Session, sent: IncomingHttpHeaders, pieces: readonly Buffer[], ends: boolean) =>
-    new Promise<Outcome>((resolve, reject) => {
-      const request = session.request({
-        ":method": "POST",
-        "content-type": "application/grpc",
-        te: "trailers",
-        ...sent,
-      });
-      const chunks: Buffer[] = [];
-      let head: IncomingHttpHeaders = {};
-      let tail: IncomingHttpHeaders = {};
-      request.on("response", (received) => {
-        head = received;
-      });
-      request.on("trailers", (received) => {
-        tail = received;
-      });
-      request.on("data", (chunk: Buffer) => chunks.push(chunk));
-      request.on("error", reject);
-      request.on("close", () => {
-        const all = { ...head, ...tail };
-        resolve({
-          httpStatus: String(all[":status"]),
-          status: String(all["grpc-status"]),
-          message: decodeURIComponent(String(all["grpc-message"] ?? "")),
-          body: Buffer.concat(chunks).toString("base64"),
-        });
-      });
-      for (const piece of pieces) request.write(piece);
-      if (ends) request.end();
-    });
+  async function ask(
+    session: ClientHttp2Session,
+    sent: IncomingHttpHeaders,
+    pieces: readonly Buffer[],
+  ): Promise<Outcome> {
+    const call = post(session, "", { te: "trailers", ...sent });
+    const chunks: Buffer[] = [];
+    const all: IncomingHttpHeaders = {};
+    for (const event of ["response", "trailers"]) call.on(event, (received) => Object.assign(all, received));
+    call.on("data", (chunk: Buffer) => chunks.push(chunk));
+    for (const piece of pieces) call.write(piece);
+    await once(call.end(), "close");
+    return {
+      httpStatus: String(all[":status"]),
+      status: String(all["grpc-status"]),
+      message: decodeURIComponent(String(all["grpc-message"] ?? "")),
+      body: Buffer.concat(chunks).toString("base64"),
+    };
+  }
 
   it("have the same outcome", async () => {
     const reference = await openGrpcJsReference(handlers(), MAX_RECEIVE_BYTES);
     const port = await openPort(handlers());
     const sessions = [reference, port].map((server) => connect(`http://127.0.0.1:${server.port}`));
-    const random = createRandom(SEED);
+    const random = createRandom(SEED).below;
     for (let round = 0; round < ROUNDS * 2; round++) {
       const key = pick(random, ["k", "later", "error ä", "error later", "k".repeat(random(5_000)), "x".repeat(60_000)]);
       const limit = pick(random, [0, 0, 1, 20, 300]);
@@ -305,7 +279,7 @@ describe("the same calls to the server of grpc-js", () => {
         KVRange.path,
         KVRange.path,
         WatchWatch.path,
-        rpcs.KVPut.path,
+        rpcs.KVTxn.path,
         "/a.b.C/D",
         "/nonsense",
       ]);
@@ -318,7 +292,7 @@ describe("the same calls to the server of grpc-js", () => {
       const cuts = Array.from({ length: random(4) }, () => random(body.length + 1)).sort((a, b) => a - b);
       const pieces = [0, ...cuts].map((from, i) => body.subarray(from, cuts[i] ?? body.length));
       const isEmptyCall = path === KVRange.path && body.length === 0;
-      const outcomes = await Promise.all(sessions.map((session) => ask(session, sent, pieces, true)));
+      const outcomes = await Promise.all(sessions.map((session) => ask(session, sent, pieces)));
       const [expected, got] = outcomes.map((outcome) => comparable(outcome, isGzip, isEmptyCall));
       expect(got, `FUZZ_SEED=${SEED}, round ${round}: ${JSON.stringify({ ...sent, key, bytes: body.length })}`).toEqual(
         expected,
@@ -326,6 +300,5 @@ describe("the same calls to the server of grpc-js", () => {
     }
     for (const session of sessions) session.destroy();
     reference.close();
-    await port.close();
   });
 });

@@ -1,5 +1,5 @@
-import { connect } from "node:http2";
-import { afterEach, describe, expect, it } from "vitest";
+import { once } from "node:events";
+import { describe, expect, it } from "vitest";
 import { RangeResponse } from "../../../../proto/generated/etcdserverpb.ts";
 import { rpcs } from "../../../../proto/generated/services.ts";
 import { type CallContext, unary } from "../../../../src/api/rpc.ts";
@@ -8,13 +8,8 @@ import { type Field, HpackEncoder } from "../../../../src/clients/rpc/http2/hpac
 import { HUFFMAN_CODE_BITS, STATIC_TABLE } from "../../../../src/clients/rpc/http2/hpack-tables.ts";
 import { ConnectionError, ErrorCode } from "../../../../src/clients/rpc/http2/protocol.ts";
 import { percentEncode } from "../../../../src/clients/rpc/http2/response-headers.ts";
-import { openPort, type Port, until } from "../harness.ts";
-import { createRandom } from "./random.ts";
-
-const ports: Port[] = [];
-afterEach(async () => {
-  for (const port of ports.splice(0)) await port.close();
-});
+import { createRandom } from "../../../storage/random.ts";
+import { openPort, post } from "../harness.ts";
 
 const hex = (text: string): Buffer => Buffer.from(text.replaceAll(/\s/g, ""), "hex");
 const decode = (decoder: HpackDecoder, block: Buffer, maxListBytes = 1 << 20) =>
@@ -259,7 +254,7 @@ describe("the encoder", () => {
 
   it("round trips of random fields and sizes", () => {
     const seed = 7_541;
-    const random = createRandom(seed);
+    const random = createRandom(seed).below;
     const encoder = new HpackEncoder();
     const decoder = new HpackDecoder(4_096);
     const names = ["a", "content-type", "grpc-status", "x-long-name-of-a-field", ":status"];
@@ -280,7 +275,7 @@ describe("the encoder", () => {
 describe("against node:http2", () => {
   it("decodes random headers from its encoder, on one connection", async () => {
     const seed = 9_113;
-    const random = createRandom(seed);
+    const random = createRandom(seed).below;
     const seen: CallContext[] = [];
     const port = await openPort([
       unary(rpcs.KVRange, async (_request, context) => {
@@ -288,8 +283,7 @@ describe("against node:http2", () => {
         return RangeResponse.create({});
       }),
     ]);
-    ports.push(port);
-    const session = connect(`http://127.0.0.1:${port.port}`);
+    const session = port.connect();
     const names = Array.from({ length: 30 }, (_, i) => `x-${"abcdefghijklmnopqrstuvwxyz0123456789_-".slice(i)}`);
     // Every byte that is allowed in a value, so that every possible code of Appendix B occurs.
     const chars = Array.from({ length: 256 }, (_, code) => String.fromCharCode(code)).filter((char) =>
@@ -306,29 +300,22 @@ describe("against node:http2", () => {
         headers[names[random(names.length)] as string] =
           random(2) === 0 ? value() : (usual[random(usual.length)] as string);
       }
-      const request = session.request({
-        ":method": "POST",
-        ":path": rpcs.KVRange.path,
-        "content-type": "application/grpc",
-        ...headers,
-      });
-      request.end(Buffer.alloc(5));
-      const status = new Promise((resolve) => request.on("trailers", resolve));
-      request.resume();
-      expect(await status, `seed ${seed}, round ${round}`).toMatchObject({ "grpc-status": "0" });
+      const [trailers] = await once(
+        post(session, rpcs.KVRange.path, headers).end(Buffer.alloc(5)).resume(),
+        "trailers",
+      );
+      expect(trailers, `seed ${seed}, round ${round}`).toMatchObject({ "grpc-status": "0" });
       const got = Object.fromEntries(names.map((name) => [name, seen.at(-1)?.metadata(name)]));
       const expected = Object.fromEntries(names.map((name) => [name, headers[name]]));
       expect(got, `seed ${seed}, round ${round}`).toEqual(expected);
     }
-    session.destroy();
   });
 
   it("its decoder follows the encoder through changes of the table size", async () => {
     const seed = 4_096;
-    const random = createRandom(seed);
-    const port = await openPort([unary(rpcs.KVRange, async () => RangeResponse.create({}))]);
-    ports.push(port);
-    const session = connect(`http://127.0.0.1:${port.port}`);
+    const random = createRandom(seed).below;
+    const port = await openPort();
+    const session = port.connect();
     const failed: unknown[] = [];
     session.on("error", (error) => failed.push(error));
     for (let round = 0; round < 100; round++) {
@@ -337,8 +324,7 @@ describe("against node:http2", () => {
         await new Promise<void>((resolve) => session.settings({ headerTableSize }, () => resolve()));
       }
       const path = random(3) === 0 ? "/a.b.C/D" : rpcs.KVRange.path;
-      const request = session.request({ ":method": "POST", ":path": path, "content-type": "application/grpc" });
-      request.end(Buffer.alloc(5));
+      const request = post(session, path).end(Buffer.alloc(5));
       const status = new Promise((resolve) => {
         request.on("trailers", (trailers) => resolve(trailers["grpc-status"]));
         request.on("response", (headers) => headers["grpc-status"] !== undefined && resolve(headers["grpc-status"]));
@@ -347,8 +333,6 @@ describe("against node:http2", () => {
       expect(await status, `seed ${seed}, round ${round}`).toBe(path === rpcs.KVRange.path ? "0" : "12");
     }
     expect(failed).toEqual([]);
-    session.destroy();
-    await until(() => port.listener.connectionCount === 0);
   });
 });
 

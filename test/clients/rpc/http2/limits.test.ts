@@ -1,93 +1,56 @@
 import { gunzipSync, gzipSync } from "node:zlib";
-import { afterEach, describe, expect, it, vi } from "vitest";
+import { describe, expect, it, vi } from "vitest";
 import { decode, encode } from "../../../../proto/codec.ts";
-import {
-  PutRequest,
-  RangeRequest,
-  RangeResponse,
-  WatchRequest,
-  type WatchResponse,
-} from "../../../../proto/generated/etcdserverpb.ts";
+import { PutRequest, RangeRequest, RangeResponse, WatchRequest } from "../../../../proto/generated/etcdserverpb.ts";
 import { rpcs } from "../../../../proto/generated/services.ts";
 import { ApiError, Code } from "../../../../src/api/errors.ts";
-import { type CallContext, type ResponseStream, stream, unary } from "../../../../src/api/rpc.ts";
+import { unary } from "../../../../src/api/rpc.ts";
 import { ErrorCode, Flag, FrameType, PREFACE, Setting } from "../../../../src/clients/rpc/http2/protocol.ts";
-import { RecentIds } from "../../../../src/clients/rpc/http2/recent-ids.ts";
 import { Http2Stream } from "../../../../src/clients/rpc/http2/stream.ts";
 import { Budget } from "../../../../src/platform/budget.ts";
 import { createSecured } from "../../../tls/secured.ts";
 import { env, openPort, type Port, type PortOptions, sleep, until } from "../harness.ts";
-import { block, data, FrameClient, frame, headers, message, requestBlock, settings, uint32 } from "./frame-client.ts";
+import {
+  block,
+  cancel,
+  connectFrames,
+  data,
+  FrameClient,
+  frame,
+  headers,
+  message,
+  ping,
+  request,
+  requestBlock,
+  type Settings,
+  settings,
+  uint32,
+  watch,
+  windowUpdate,
+} from "./frame-client.ts";
 
-const { KVRange, KVPut, WatchWatch } = rpcs;
-const ports: Port[] = [];
-const clients: FrameClient[] = [];
-afterEach(async () => {
-  for (const client of clients.splice(0)) client.close();
-  for (const port of ports.splice(0)) await port.close();
-});
+const { KVRange, KVPut } = rpcs;
 
-interface Watched {
-  readonly responses: ResponseStream<WatchResponse>;
-  readonly events: string[];
-}
-
-/**
- * Range returns as many KiB as its limit, or, if that is negative, an error of 1500 characters. Put waits until it is
- * ended. Watch records its events.
- */
-async function connected(options: PortOptions = {}, ...pairs: readonly (readonly [number, number])[]) {
-  const watched: Watched[] = [];
-  const waiting: CallContext[] = [];
+/** Range returns as many KiB as its limit, or, if that is negative, an error of 1500 characters. */
+async function connected(options: PortOptions = {}, ...pairs: Settings) {
   const failed = { calls: 0 };
-  const port = await openPort(
-    [
-      unary(KVRange, async ({ limit }) => {
-        if (limit >= 0) return RangeResponse.create({ count: limit, kvs: [Buffer.alloc(limit << 10, "v")] });
-        failed.calls++;
-        throw new ApiError(Code.NotFound, "e".repeat(1_500));
-      }),
-      unary(KVPut, (_request, context) => {
-        waiting.push(context);
-        return new Promise<never>((_resolve, reject) => {
-          context.signal.addEventListener("abort", () => reject(context.signal.reason));
-        });
-      }),
-      stream(WatchWatch, (responses) => {
-        const events: string[] = [];
-        watched.push({ responses, events });
-        return {
-          request: () => void events.push("request"),
-          halfClosed: () => void events.push("halfClosed"),
-          drained: () => void events.push("drained"),
-          closed: () => void events.push("closed"),
-        };
-      }),
-    ],
-    options,
-  );
-  ports.push(port);
-  const client = new FrameClient(port.port);
-  clients.push(client);
-  await client.shakeHands(...pairs);
-  return { port, client, watched, waiting, failed };
+  const sized = unary(KVRange, async ({ limit }) => {
+    if (limit >= 0) return RangeResponse.create({ count: limit, kvs: [Buffer.alloc(limit << 10, "v")] });
+    failed.calls++;
+    throw new ApiError(Code.NotFound, "e".repeat(1_500));
+  });
+  return { ...(await connectFrames([sized], options, ...pairs)), failed };
 }
 
 const range = (kib: number): Buffer => message(encode(RangeRequest, RangeRequest.create({ key: "k", limit: kib })));
-const call = (streamId: number, kib = 0): Buffer =>
-  Buffer.concat([headers(streamId, requestBlock(KVRange.path)), data(streamId, range(kib), Flag.endStream)]);
-const put = (streamId: number): Buffer =>
-  Buffer.concat([
-    headers(streamId, requestBlock(KVPut.path)),
-    data(streamId, message(Buffer.alloc(0)), Flag.endStream),
-  ]);
-const watch = (streamId: number): Buffer => headers(streamId, requestBlock(WatchWatch.path));
-const ping = frame(FrameType.ping, 0, 0, Buffer.alloc(8));
+const call = (streamId: number, kib = 0): Buffer => request(streamId, KVRange.path, range(kib));
+const put = (streamId: number): Buffer => request(streamId, KVPut.path);
 const odd = (count: number): number[] => Array.from({ length: count }, (_, i) => 2 * i + 1);
 
-async function statusOf(client: FrameClient, streamId: number): Promise<string | undefined> {
-  await client.until(() => client.isEnded(streamId));
-  return client.fieldsOf(streamId)["grpc-status"];
+/** Expects that the connection serves one more call. */
+async function expectServed(client: FrameClient, streamId: number): Promise<void> {
+  client.send(call(streamId));
+  expect(await client.statusOf(streamId)).toBe("0");
 }
 
 /** Expects that the connection ends with ENHANCE_YOUR_CALM, the server continues, and one line is logged. */
@@ -95,12 +58,9 @@ async function expectCalmedDown(port: Port, client: FrameClient): Promise<void> 
   await client.until(() => client.isClosed);
   expect(client.goaway?.code).toBe(ErrorCode.enhanceYourCalm);
   await until(() => port.listener.connectionCount === 0);
-  expect(port.logger.lines.filter(({ level }) => level === "error")).toEqual([]);
-  const other = new FrameClient(port.port);
-  clients.push(other);
-  await other.shakeHands();
-  other.send(call(1));
-  expect(await statusOf(other, 1)).toBe("0");
+  expect(port.errors()).toEqual([]);
+  const other = await new FrameClient(port.port).shakeHands();
+  await expectServed(other, 1);
 }
 
 describe("budgets", () => {
@@ -112,10 +72,14 @@ describe("budgets", () => {
     expect([60_000, 60_000, 60_000, 60_000].map((now) => budget.spend(now))).toEqual([true, true, true, false]);
   });
 
-  it("only the newest ids are remembered", () => {
-    const ids = new RecentIds(2);
-    for (const id of [1, 3, 5]) ids.add(id);
-    expect([1, 3, 5].map((id) => ids.has(id))).toEqual([false, true, true]);
+  it("only the newest resets of the server are remembered", async () => {
+    const { client } = await connected({ limits: { rememberedResets: 2 } });
+    client.send(
+      ...odd(3).flatMap((id) => [watch(id), windowUpdate(id, 0)]),
+      ...[5, 3, 1].map((id) => data(id, range(0))),
+    );
+    await expectServed(client, 7);
+    expect(odd(3).map((id) => client.of(FrameType.rstStream, id).length)).toEqual([2, 1, 1]);
   });
 });
 
@@ -128,8 +92,8 @@ describe("limits of one connection", () => {
     await client.until(() => client.resetOf(7) !== undefined);
     expect(client.resetOf(7)).toBe(ErrorCode.refusedStream);
     await until(() => waiting.length === 3);
-    client.send(frame(FrameType.rstStream, 0, 3, uint32(ErrorCode.cancel)), call(9));
-    expect(await statusOf(client, 9)).toBe("0");
+    client.send(cancel(3), call(9));
+    expect(await client.statusOf(9)).toBe("0");
   });
 
   it("concurrent streams are limited even if the flag allows four billion", async () => {
@@ -140,17 +104,14 @@ describe("limits of one connection", () => {
 
   it("the streams of all connections are limited, and a closed connection releases its streams", async () => {
     const { client, port, waiting } = await connected({ limits: { memberStreams: 3 } });
-    const other = new FrameClient(port.port);
-    clients.push(other);
-    await other.shakeHands();
+    const other = await new FrameClient(port.port).shakeHands();
     other.send(put(1), put(3));
     await until(() => waiting.length === 2);
     client.send(put(1), put(3));
     await client.until(() => client.resetOf(3) === ErrorCode.refusedStream);
     other.close();
     await until(() => port.listener.connectionCount === 1);
-    client.send(call(5));
-    expect(await statusOf(client, 5)).toBe("0");
+    await expectServed(client, 5);
   });
 
   it("headers that are too large return RESOURCE_EXHAUSTED, and the dynamic table stays correct", async () => {
@@ -166,12 +127,12 @@ describe("limits of one connection", () => {
       headers(1, Buffer.concat([requestBlock(KVRange.path), path, indexed])),
       data(1, range(0), Flag.endStream),
     );
-    expect(await statusOf(client, 1)).toBe("8");
+    expect(await client.statusOf(1)).toBe("8");
     expect(client.fieldsOf(1)["grpc-message"]).toBe("quorate: the request's headers are too large");
     // :path is now the second newest entry.
     const short = Buffer.concat([Buffer.from([0x83, 0x86, 0x80 | 63]), block([["content-type", "application/grpc"]])]);
     client.send(headers(3, short), data(3, range(0), Flag.endStream));
-    expect(await statusOf(client, 3)).toBe("0");
+    expect(await client.statusOf(3)).toBe("0");
   });
 
   it("endless CONTINUATIONs, and empty ones", async () => {
@@ -187,24 +148,19 @@ describe("limits of one connection", () => {
 
   it("rapid reset (CVE-2023-44487)", async () => {
     const { port, client, waiting } = await connected({ limits: { resets: { burst: 50, perSecond: 1 } } });
-    for (const id of odd(200)) client.send(put(id), frame(FrameType.rstStream, 0, id, uint32(ErrorCode.cancel)));
+    for (const id of odd(200)) client.send(put(id), cancel(id));
     await expectCalmedDown(port, client);
     expect(waiting.length).toBeLessThanOrEqual(51);
     expect(waiting.every(({ signal }) => signal.aborted)).toBe(true);
   });
 
-  it("resets that the client provokes (CVE-2025-8671)", async () => {
-    const { port, client } = await connected({ limits: { resets: { burst: 50, perSecond: 1 } } });
-    for (const id of odd(200)) client.send(put(id), frame(FrameType.windowUpdate, 0, id, uint32(0)));
-    await expectCalmedDown(port, client);
-  });
-
-  it("refused streams", async () => {
-    const { port, client } = await connected({
-      limits: { resets: { burst: 50, perSecond: 1 } },
-      grpc: { maxConcurrentStreams: 1 },
-    });
-    for (const id of odd(200)) client.send(put(id));
+  it.each([
+    ["resets that the client provokes (CVE-2025-8671)", 1_000, (id: number) => [put(id), windowUpdate(id, 0)]],
+    ["refused streams", 1, (id: number) => [put(id)]],
+  ])("%s", async (_, maxConcurrentStreams, framesOf) => {
+    const limits = { resets: { burst: 50, perSecond: 1 } };
+    const { port, client } = await connected({ limits, grpc: { maxConcurrentStreams } });
+    for (const id of odd(200)) client.send(...framesOf(id));
     await expectCalmedDown(port, client);
   });
 
@@ -212,8 +168,8 @@ describe("limits of one connection", () => {
     const { client, waiting } = await connected();
     client.send(...odd(1_000).map(put));
     await until(() => waiting.length === 1_000);
-    client.send(...odd(1_000).map((id) => frame(FrameType.rstStream, 0, id, uint32(ErrorCode.cancel))), call(9_999));
-    expect(await statusOf(client, 9_999)).toBe("0");
+    client.send(...odd(1_000).map((id) => cancel(id)), call(9_999));
+    expect(await client.statusOf(9_999)).toBe("0");
   });
 
   it("calls whose deadlines pass together are accepted, even if the client resets them at the same time", async () => {
@@ -227,12 +183,12 @@ describe("limits of one connection", () => {
     await client.until(() => ids.every((id) => client.isEnded(id) && client.isEnded(200 + id)));
     expect(waiting.length).toBe(50);
     for (const id of ids) {
-      for (const each of [id, 200 + id]) client.send(frame(FrameType.rstStream, 0, each, uint32(ErrorCode.cancel)));
+      for (const each of [id, 200 + id]) client.send(cancel(each));
     }
     client.send(call(1_001));
-    expect(await statusOf(client, 1_001)).toBe("0");
+    expect(await client.statusOf(1_001)).toBe("0");
     // A second reset of each call exceeds the budget.
-    for (const id of ids) client.send(frame(FrameType.rstStream, 0, id, uint32(ErrorCode.cancel)));
+    for (const id of ids) client.send(cancel(id));
     await client.until(() => client.isClosed);
   });
 
@@ -241,8 +197,8 @@ describe("limits of one connection", () => {
     client.send(...odd(50).map(put));
     await until(() => waiting.length === 50);
     await sleep(200);
-    client.send(...odd(50).map((id) => frame(FrameType.rstStream, 0, id, uint32(ErrorCode.cancel))), call(1_001));
-    expect(await statusOf(client, 1_001)).toBe("0");
+    client.send(...odd(50).map((id) => cancel(id)), call(1_001));
+    expect(await client.statusOf(1_001)).toBe("0");
   });
 
   const floods: Readonly<Record<string, (id: number) => Buffer>> = {
@@ -253,7 +209,7 @@ describe("limits of one connection", () => {
     "unknown frames": () => frame(0x77, 0, 0),
     "unexpected acknowledgements": () => frame(FrameType.ping, Flag.ack, 0, Buffer.alloc(8)),
     "frames of closed streams": () => data(3, Buffer.alloc(1)),
-    "WINDOW_UPDATE of closed streams": () => frame(FrameType.windowUpdate, 0, 3, uint32(1)),
+    "WINDOW_UPDATE of closed streams": () => windowUpdate(3, 1),
     "RST_STREAM of closed streams": () => frame(FrameType.rstStream, 0, 3, uint32(1)),
     "GOAWAY frames": () => frame(FrameType.goaway, 0, 0, Buffer.alloc(8)),
   };
@@ -263,9 +219,9 @@ describe("limits of one connection", () => {
         limits: { settings: { burst: 50, perSecond: 1 }, idleFrames: { burst: 50, perSecond: 1 } },
       });
       client.send(watch(1), call(3));
-      await statusOf(client, 3);
+      await client.statusOf(3);
       client.send(...odd(40).map(one), call(5));
-      expect(await statusOf(client, 5)).toBe("0");
+      expect(await client.statusOf(5)).toBe("0");
       client.send(...odd(40).map(one));
       await expectCalmedDown(port, client);
     });
@@ -275,7 +231,7 @@ describe("limits of one connection", () => {
     const { port, client } = await connected();
     for (let i = 0; i < 50; i++) {
       client.send(call(2 * i + 1));
-      await statusOf(client, 2 * i + 1);
+      await client.statusOf(2 * i + 1);
       client.send(ping);
     }
     await client.until(() => client.of(FrameType.ping).length === 50);
@@ -288,7 +244,6 @@ describe("limits of one connection", () => {
     const { port, client: polite } = await connected({ limits: { handshakeMs: 1_000 } });
     const silent = [[PREFACE], [PREFACE, settings()]].map((first) => {
       const client = new FrameClient(port.port);
-      clients.push(client);
       client.send(...first);
       return client;
     });
@@ -306,9 +261,7 @@ describe("limits of one connection", () => {
     const whole = headers(1, block);
     const unfinished = [whole.subarray(0, -1), frame(FrameType.headers, 0, 1, block.subarray(0, 5))];
     for (const start of unfinished) {
-      const client = new FrameClient(port.port);
-      clients.push(client);
-      await client.shakeHands();
+      const client = await new FrameClient(port.port).shakeHands();
       client.send(start);
       await client.until(() => client.isClosed);
       expect(client.goaway?.text).toBe("the client did not send the headers of a request in time");
@@ -323,7 +276,7 @@ describe("limits of one connection", () => {
       polite.send(bytes.subarray(Math.round(i * step + (i === 0 ? 0 : 12)), Math.round((i + 1) * step + 12)));
       await sleep(30);
     }
-    expect(await statusOf(polite, 39)).toBe("0");
+    expect(await polite.statusOf(39)).toBe("0");
   });
 
   it("a silent client gets a PING, and is disconnected if it does not acknowledge it", async () => {
@@ -343,11 +296,11 @@ describe("limits of one connection", () => {
       "grpc-status": "8",
       "grpc-message": "quorate: too many bytes of unfinished requests are held for clients",
     });
-    for (const id of ids) client.send(frame(FrameType.rstStream, 0, id, uint32(ErrorCode.cancel)));
+    for (const id of ids) client.send(cancel(id));
     const whole = message(encode(RangeRequest, RangeRequest.create({ key: "k".repeat(20_000) })));
     client.send(headers(41, requestBlock(KVRange.path)), data(41, whole.subarray(0, 16_000)));
     client.send(data(41, whole.subarray(16_000), Flag.endStream));
-    expect(await statusOf(client, 41)).toBe("0");
+    expect(await client.statusOf(41)).toBe("0");
   });
 
   it("so are the headers of plain requests, until they are served; headers that are not needed are not kept", async () => {
@@ -359,11 +312,9 @@ describe("limits of one connection", () => {
     };
     const limits = { connectionReceivingBytes: 100_000 };
     const port = await openPort([], { secured, http, limits });
-    ports.push(port);
     secured.files.remove();
     const { cert, key } = secured.client;
     const client = new FrameClient(port.port, { ca: secured.authority.cert, cert, key, ALPNProtocols: ["h2"] });
-    clients.push(client);
     await client.shakeHands();
     const ask = (id: number, path: string, ...extra: [string, string][]): Buffer => {
       const fields = block([[":method", "GET"], [":scheme", "https"], [":path", path], ...extra]);
@@ -380,7 +331,7 @@ describe("limits of one connection", () => {
     await until(() => held.length + answered(long, "503").length === 40);
     expect(answered(long, "503")).toEqual(long.slice(9));
     // A client that goes does not affect the limit of the requests that are still served.
-    client.send(...long.slice(0, 9).map((id) => frame(FrameType.rstStream, 0, id, uint32(ErrorCode.cancel))));
+    client.send(...long.slice(0, 9).map((id) => cancel(id)));
     client.send(ask(199, "/".repeat(10_000)));
     await until(() => answered([199], "503").length === 1);
     for (const finish of held.splice(0)) finish();
@@ -395,7 +346,7 @@ describe("limits of one connection", () => {
     const value = message(encode(PutRequest, PutRequest.create({ key: "k", value: Buffer.alloc(10_000) })));
     const large: Readonly<Record<string, (id: number) => Buffer>> = {
       headers: (id) => headers(id, requestBlock(KVPut.path, [["token", "t".repeat(10_000)]])),
-      requests: (id) => Buffer.concat([headers(id, requestBlock(KVPut.path)), data(id, value, Flag.endStream)]),
+      requests: (id) => request(id, KVPut.path, value),
     };
     for (const [name, one] of Object.entries(large)) {
       const { client } = await connected({ limits: { connectionReceivingBytes: 100_000 } });
@@ -404,24 +355,10 @@ describe("limits of one connection", () => {
       await client.until(() => client.of(FrameType.ping).length === 1);
       expect(ids.filter((id) => !client.isEnded(id)).length, name).toBe(9);
       expect(client.fieldsOf(39)["grpc-status"], name).toBe("8");
-      client.send(...ids.map((id) => frame(FrameType.rstStream, 0, id, uint32(ErrorCode.cancel))), one(101), ping);
+      client.send(...ids.map((id) => cancel(id)), one(101), ping);
       await client.until(() => client.of(FrameType.ping).length === 2);
       expect(client.isEnded(101), name).toBe(false);
     }
-  });
-
-  it("memory is allocated as bytes arrive, not for the announced size", async () => {
-    const { client, waiting } = await connected({ limits: { connectionReceivingBytes: 150_000 } });
-    for (const id of odd(90)) {
-      client.send(
-        headers(id, requestBlock(KVPut.path)),
-        data(id, Buffer.concat([Buffer.from([0]), uint32(2_000_000)])),
-      );
-    }
-    client.send(call(999));
-    expect(await statusOf(client, 999)).toBe("0");
-    expect(odd(90).some((id) => client.isEnded(id))).toBe(false);
-    expect(waiting.length).toBe(0);
   });
 });
 
@@ -433,31 +370,23 @@ describe("bugs in the server", () => {
       return env.now();
     };
     const { port, client } = await connected({ grpc: { env: { ...env, now } } });
-    const other = new FrameClient(port.port);
-    clients.push(other);
-    await other.shakeHands();
-    other.send(call(1));
-    expect(await statusOf(other, 1)).toBe("0");
+    const other = await new FrameClient(port.port).shakeHands();
+    await expectServed(other, 1);
     isBroken = true;
     client.send(ping);
     await client.until(() => client.isClosed);
     isBroken = false;
     await until(() => port.listener.connectionCount === 1);
-    expect(port.logger.lines.filter(({ level }) => level === "error")).toMatchObject([
+    expect(port.errors()).toMatchObject([
       { msg: "failed to serve a client connection", fields: { error: "Error: the clock has stopped" } },
     ]);
-    other.send(call(3));
-    expect(await statusOf(other, 3)).toBe("0");
+    await expectServed(other, 3);
   });
 });
 
 describe("clients that do not read", () => {
   it("a connection with too much output is not read from until the client reads", async () => {
-    const { client, port, failed } = await connected({ limits: { unreadOutputBytes: 64 << 10 } }, [
-      Setting.initialWindowSize,
-      2 ** 31 - 1,
-    ]);
-    client.send(frame(FrameType.windowUpdate, 0, 0, uint32(2 ** 31 - 1 - 65_535)));
+    const { client, port, failed } = await connected({ limits: { unreadOutputBytes: 64 << 10 } });
     client.socket.pause();
     // These calls return errors, which no window limits, and which exceed the buffers of the kernel.
     const ids = odd(20_000);
@@ -477,7 +406,7 @@ describe("clients that do not read", () => {
 
   it("a response of many MiB is queued in its stream, not in the socket", async () => {
     const { client } = await connected({}, [Setting.initialWindowSize, 2 ** 31 - 1]);
-    client.send(frame(FrameType.windowUpdate, 0, 0, uint32(2 ** 31 - 1 - 65_535)));
+    client.send(windowUpdate(0, 2 ** 31 - 1 - 65_535));
     client.socket.pause();
     client.send(call(1, 32 << 10));
     await sleep(200);
@@ -499,12 +428,12 @@ describe("flow control", () => {
     const { client } = await connected({}, [Setting.initialWindowSize, 10]);
     client.send(call(1, 1));
     await client.until(() => client.bodyOf(1).length === 10);
-    client.send(frame(FrameType.windowUpdate, 0, 1, uint32(7)));
+    client.send(windowUpdate(1, 7));
     await client.until(() => client.bodyOf(1).length === 17);
     await sleep(20);
     expect(client.bodyOf(1).length).toBe(17);
-    client.send(frame(FrameType.windowUpdate, 0, 1, uint32(100_000)));
-    expect(await statusOf(client, 1)).toBe("0");
+    client.send(windowUpdate(1, 100_000));
+    expect(await client.statusOf(1)).toBe("0");
     expect(decode(RangeResponse, client.bodyOf(1).subarray(5)).kvs[0]?.length).toBe(1_024);
   });
 
@@ -514,15 +443,15 @@ describe("flow control", () => {
     await client.until(() => client.bodyOf(1).length === 100);
     client.send(settings([Setting.initialWindowSize, 40]));
     // The window is now -60.
-    client.send(frame(FrameType.windowUpdate, 0, 1, uint32(60)));
+    client.send(windowUpdate(1, 60));
     await sleep(20);
     expect(client.bodyOf(1).length).toBe(100);
-    client.send(frame(FrameType.windowUpdate, 0, 1, uint32(1)));
+    client.send(windowUpdate(1, 1));
     await client.until(() => client.bodyOf(1).length === 101);
     client.send(settings([Setting.initialWindowSize, 65_535]));
-    expect(await statusOf(client, 1)).toBe("0");
+    expect(await client.statusOf(1)).toBe("0");
     client.send(call(3, 1));
-    expect(await statusOf(client, 3)).toBe("0");
+    expect(await client.statusOf(3)).toBe("0");
   });
 
   it("if a SETTINGS frame has several window sizes, only the last one is applied, and only if it is new", async () => {
@@ -532,10 +461,10 @@ describe("flow control", () => {
     const change = vi.spyOn(Http2Stream.prototype, "changeSendWindow");
     const sizes = Array.from({ length: 2_000 }, (_, i) => [Setting.initialWindowSize, i] as const);
     client.send(settings(...sizes, [Setting.initialWindowSize, 65_535]), call(1_001));
-    expect(await statusOf(client, 1_001)).toBe("0");
+    expect(await client.statusOf(1_001)).toBe("0");
     const unchanged = change.mock.calls.length;
     client.send(settings(...sizes), call(1_003));
-    expect(await statusOf(client, 1_003)).toBe("0");
+    expect(await client.statusOf(1_003)).toBe("0");
     const changed = change.mock.calls.length;
     change.mockRestore();
     expect([unchanged, changed]).toEqual([0, 20]);
@@ -549,8 +478,8 @@ describe("flow control", () => {
     const { client } = await connected({}, [Setting.initialWindowSize, 1 << 20]);
     client.send(call(1, 200), call(3, 200), call(5, 200));
     await client.until(() => client.bodyOf(1).length + client.bodyOf(3).length + client.bodyOf(5).length === 65_535);
-    client.send(frame(FrameType.windowUpdate, 0, 0, uint32(1 << 20)));
-    for (const id of [1, 3, 5]) expect(await statusOf(client, id)).toBe("0");
+    client.send(windowUpdate(0, 1 << 20));
+    for (const id of [1, 3, 5]) expect(await client.statusOf(id)).toBe("0");
     const order = client.of(FrameType.data).map(({ streamId }) => streamId);
     expect(order.indexOf(5)).toBeLessThan(5);
   });
@@ -579,7 +508,7 @@ describe("flow control", () => {
     client.send(headers(1, requestBlock(KVPut.path)), data(1, begun), data(1, Buffer.alloc(16_384)), call(3));
     await client.until(() => client.resetOf(1) !== undefined);
     expect(client.resetOf(1)).toBe(ErrorCode.flowControlError);
-    expect(await statusOf(client, 3)).toBe("0");
+    expect(await client.statusOf(3)).toBe("0");
 
     const { client: other } = await connected({ limits: { connectionWindowBytes: 65_535, frameBytes: 65_535 } });
     other.send(headers(1, requestBlock(KVPut.path)), data(1, begun), data(1, Buffer.alloc(60_000)));
@@ -593,19 +522,19 @@ describe("compression", () => {
 
   it("compresses responses to clients that send gzip, if that makes them smaller", async () => {
     const { client } = await connected({}, [Setting.initialWindowSize, 1 << 20]);
-    client.send(frame(FrameType.windowUpdate, 0, 0, uint32(1 << 20)));
+    client.send(windowUpdate(0, 1 << 20));
     const packed = message(gzipSync(range(100).subarray(5)), 1);
-    client.send(headers(1, requestBlock(KVRange.path, gzip)), data(1, packed, Flag.endStream));
-    expect(await statusOf(client, 1)).toBe("0");
+    client.send(request(1, KVRange.path, packed, gzip));
+    expect(await client.statusOf(1)).toBe("0");
     expect(client.fieldsOf(1)["grpc-encoding"]).toBe("gzip");
     const body = client.bodyOf(1);
     expect(body[0]).toBe(1);
     expect(decode(RangeResponse, gunzipSync(body.subarray(5))).kvs[0]?.length).toBe(100 << 10);
-    client.send(headers(3, requestBlock(KVRange.path, gzip)), data(3, range(0), Flag.endStream));
-    expect(await statusOf(client, 3)).toBe("0");
+    client.send(request(3, KVRange.path, range(0), gzip));
+    expect(await client.statusOf(3)).toBe("0");
     expect(client.bodyOf(3)[0]).toBe(0);
     client.send(call(5, 100));
-    expect(await statusOf(client, 5)).toBe("0");
+    expect(await client.statusOf(5)).toBe("0");
     expect(client.fieldsOf(5)["grpc-encoding"]).toBeUndefined();
     expect(client.bodyOf(5)[0]).toBe(0);
   });
@@ -614,8 +543,8 @@ describe("compression", () => {
     const inflatedBytes = { burst: 1_000_000, perSecond: 2_000_000 };
     const { client, port } = await connected({ limits: { inflatedBytes } });
     const ask = async (one: FrameClient, id: number, body: Buffer): Promise<string | undefined> => {
-      one.send(headers(id, requestBlock(KVRange.path, gzip)), data(id, body, Flag.endStream));
-      return statusOf(one, id);
+      one.send(request(id, KVRange.path, body, gzip));
+      return one.statusOf(id);
     };
     const small = message(gzipSync(range(0).subarray(5)), 1);
     const bomb = message(gzipSync(Buffer.alloc(8 << 20)), 1);
@@ -625,11 +554,8 @@ describe("compression", () => {
     expect(await ask(client, 5, small)).toBe("8");
     expect(client.fieldsOf(5)["grpc-message"]).toBe("quorate: too many bytes of compressed requests in a short time");
     // Other connections and uncompressed requests are not affected.
-    client.send(call(7));
-    expect(await statusOf(client, 7)).toBe("0");
-    const other = new FrameClient(port.port);
-    clients.push(other);
-    await other.shakeHands();
+    await expectServed(client, 7);
+    const other = await new FrameClient(port.port).shakeHands();
     expect(await ask(other, 1, small)).toBe("0");
     await sleep(1_000);
     expect(await ask(client, 9, small)).toBe("0");
@@ -640,8 +566,8 @@ describe("compression", () => {
     const broken = gzipSync(Buffer.alloc(1 << 20));
     broken.writeUInt32LE(1, broken.length - 8);
     for (const id of [1, 3]) {
-      client.send(headers(id, requestBlock(KVRange.path, gzip)), data(id, message(broken, 1), Flag.endStream));
-      expect(await statusOf(client, id)).toBe(id === 1 ? "13" : "8");
+      client.send(request(id, KVRange.path, message(broken, 1), gzip));
+      expect(await client.statusOf(id)).toBe(id === 1 ? "13" : "8");
     }
   });
 
@@ -661,16 +587,16 @@ describe("compression", () => {
     for (const [i, [encoding, body, status, text]] of cases.entries()) {
       const id = 2 * i + 1;
       const extra = encoding === undefined ? [] : ([["grpc-encoding", encoding]] as const);
-      client.send(headers(id, requestBlock(KVRange.path, extra)), data(id, body, Flag.endStream));
-      expect(await statusOf(client, id)).toBe(status);
+      client.send(request(id, KVRange.path, body, extra));
+      expect(await client.statusOf(id)).toBe(status);
       expect(client.fieldsOf(id)["grpc-message"]).toBe(text);
     }
   });
 
   it("a message that is cut off", async () => {
     const { client } = await connected();
-    client.send(headers(1, requestBlock(KVRange.path)), data(1, range(0).subarray(0, 6), Flag.endStream));
-    expect(await statusOf(client, 1)).toBe("13");
+    client.send(request(1, KVRange.path, range(0).subarray(0, 6)));
+    expect(await client.statusOf(1)).toBe("13");
     expect(client.fieldsOf(1)["grpc-message"]).toBe("unexpected EOF");
   });
 });

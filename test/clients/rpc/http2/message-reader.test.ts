@@ -1,7 +1,7 @@
 import { describe, expect, it } from "vitest";
 import { isOneMessage, MessageReader } from "../../../../src/clients/rpc/http2/message-reader.ts";
+import { createRandom } from "../../../storage/random.ts";
 import { message } from "./frame-client.ts";
-import { createRandom } from "./random.ts";
 
 const MAX_BYTES = 5_000;
 
@@ -35,7 +35,7 @@ function recorder(mayHoldBytes = Number.POSITIVE_INFINITY) {
 describe("MessageReader", () => {
   it("finds the same messages however the body is cut, and holds no memory at the end", () => {
     const seed = 11;
-    const random = createRandom(seed);
+    const random = createRandom(seed).below;
     for (let round = 0; round < 500; round++) {
       const messages = Array.from({ length: random(8) }, () => {
         const length = random(3) === 0 ? random(MAX_BYTES + 1) : random(20);

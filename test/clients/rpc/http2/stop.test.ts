@@ -1,24 +1,18 @@
-import { afterEach, describe, expect, it } from "vitest";
+import { describe, expect, it } from "vitest";
 import { RangeResponse } from "../../../../proto/generated/etcdserverpb.ts";
 import { rpcs } from "../../../../proto/generated/services.ts";
 import { unary } from "../../../../src/api/rpc.ts";
-import { ErrorCode, Flag, FrameType, Setting } from "../../../../src/clients/rpc/http2/protocol.ts";
+import { ErrorCode, FrameType, Setting } from "../../../../src/clients/rpc/http2/protocol.ts";
 import type { Timer } from "../../../../src/platform/env.ts";
-import { env, openPort, type Port, sleep, until } from "../harness.ts";
-import { data, FrameClient, frame, headers, message, requestBlock, uint32 } from "./frame-client.ts";
+import { env, sleep, until } from "../harness.ts";
+import { connectFrames, data, frame, headers, request, requestBlock, uint32, windowUpdate } from "./frame-client.ts";
 
 const { KVRange, KVPut } = rpcs;
 const LINGER_MS = 333;
-const ports: Port[] = [];
-const clients: FrameClient[] = [];
-afterEach(async () => {
-  for (const client of clients.splice(0)) client.close();
-  for (const port of ports.splice(0)) await port.close();
-});
 
-/** Range returns 32 MiB. Put never returns. */
+/** Range returns 32 MiB. */
 async function connected() {
-  const calls = { answered: 0, waiting: 0 };
+  const calls = { answered: 0 };
   /** The timers for connections that are closing. */
   const timers = { set: 0, cancelled: 0 };
   const setTimer = (callback: () => void, delayMs: number): Timer => {
@@ -32,33 +26,27 @@ async function connected() {
       },
     };
   };
-  const port = await openPort(
-    [
-      unary(KVRange, async () => {
-        calls.answered++;
-        return RangeResponse.create({ kvs: [Buffer.alloc(32 << 20)] });
-      }),
-      unary(KVPut, () => {
-        calls.waiting++;
-        return new Promise<never>(() => undefined);
-      }),
-    ],
-    { limits: { lingerMs: LINGER_MS }, grpc: { env: { ...env, setTimer } } },
-  );
-  ports.push(port);
-  const client = new FrameClient(port.port);
-  clients.push(client);
-  await client.shakeHands([Setting.initialWindowSize, 2 ** 31 - 1]);
-  client.send(frame(FrameType.windowUpdate, 0, 0, uint32(2 ** 31 - 1 - 65_535)));
+  const large = unary(KVRange, async () => {
+    calls.answered++;
+    return RangeResponse.create({ kvs: [Buffer.alloc(32 << 20)] });
+  });
+  const options = { limits: { lingerMs: LINGER_MS }, grpc: { env: { ...env, setTimer } } };
+  const { port, client } = await connectFrames([large], options, [Setting.initialWindowSize, 2 ** 31 - 1]);
+  client.send(windowUpdate(0, 2 ** 31 - 1 - 65_535));
   return { port, client, calls, timers };
+}
+
+async function withUnreadResponse() {
+  const { port, client, calls } = await connected();
+  client.socket.pause();
+  client.send(request(1, KVRange.path));
+  await until(() => calls.answered === 1);
+  return { port, client };
 }
 
 describe("a stop", () => {
   it("lets finished responses be sent, within the grace period", async () => {
-    const { port, client, calls } = await connected();
-    client.socket.pause();
-    client.send(headers(1, requestBlock(KVRange.path)), data(1, message(Buffer.alloc(0)), Flag.endStream));
-    await until(() => calls.answered === 1);
+    const { port, client } = await withUnreadResponse();
     const startedAt = env.now();
     const closed = port.listener.close(20_000);
     await sleep(1_500);
@@ -72,10 +60,7 @@ describe("a stop", () => {
   });
 
   it("does not wait longer than the grace period", async () => {
-    const { port, client, calls } = await connected();
-    client.socket.pause();
-    client.send(headers(1, requestBlock(KVRange.path)), data(1, message(Buffer.alloc(0)), Flag.endStream));
-    await until(() => calls.answered === 1);
+    const { port } = await withUnreadResponse();
     const startedAt = env.now();
     await port.listener.close(1_000);
     expect(env.now() - startedAt).toBeGreaterThan(900);
@@ -83,7 +68,7 @@ describe("a stop", () => {
   });
 
   it("a connection that breaks while it drains ends once, and leaves no timer", async () => {
-    const { port, client, calls, timers } = await connected();
+    const { port, client, timers } = await connected();
     client.send(headers(1, requestBlock(KVPut.path)));
     await sleep(50);
     const closed = port.listener.close(5_000);
@@ -93,7 +78,7 @@ describe("a stop", () => {
     client.send(data(1, tooLarge), frame(FrameType.ping, 0, 1, Buffer.alloc(8)));
     await client.until(() => client.isClosed);
     await closed;
-    expect(calls.waiting).toBe(0);
+    expect(port.waiting).toEqual([]);
     expect(client.goaway?.code).toBe(ErrorCode.protocolError);
     expect(client.of(FrameType.goaway).length).toBe(2);
     expect(timers).toEqual({ set: 1, cancelled: 1 });

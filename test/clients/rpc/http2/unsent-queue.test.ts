@@ -1,7 +1,8 @@
 import { expect, test } from "vitest";
 import { MESSAGE_OVERHEAD_BYTES } from "../../../../src/clients/rpc/call-rules.ts";
 import { UnsentQueue } from "../../../../src/clients/rpc/http2/unsent-queue.ts";
-import { createRandom } from "./random.ts";
+import { collectGarbage } from "../../../garbage.ts";
+import { createRandom } from "../../../storage/random.ts";
 
 /** Takes the first bytes, as a stream sends them, at most `most` bytes at a time. */
 function sendSome(queue: UnsentQueue, most: number): Buffer {
@@ -14,7 +15,7 @@ function sendSome(queue: UnsentQueue, most: number): Buffer {
 
 test("returns the bytes in order, however they are cut, and counts its memory", () => {
   for (let seed = 1; seed <= 30; seed++) {
-    const next = createRandom(seed);
+    const next = createRandom(seed).below;
     let counted = 0;
     const queue = new UnsentQueue((bytes) => {
       counted += bytes;
@@ -78,4 +79,17 @@ test("short messages share buffers, with at most as much unused as used memory",
   queue.push(Buffer.alloc(10));
   queue.clear();
   expect([queue.hasSome, queue.bytes, queue.room(10)]).toEqual([false, 0, -1]);
+});
+
+test("a message is released when it was sent, even if others wait behind it", async () => {
+  const queue = new UnsentQueue(() => undefined);
+  const queued = Array.from({ length: 10 }, () => {
+    const bytes = Buffer.alloc(1_000);
+    queue.push(bytes);
+    return new WeakRef(bytes);
+  });
+  for (let i = 0; i < 9; i++) queue.sent(1_000);
+  await collectGarbage();
+  expect(queued.filter((one) => one.deref() !== undefined).length).toBe(1);
+  expect(queue.hasSome).toBe(true);
 });

@@ -1,0 +1,26 @@
+import type { Env } from "../platform/env.ts";
+import type { Observer } from "../platform/observer.ts";
+import type { ReadBudget } from "./read-budget.ts";
+import type { ReadSlice } from "./read-pace.ts";
+
+export interface ServiceOptions {
+  readonly env: Env;
+  readonly observer?: Observer;
+  /** Aborted when the member begins to stop. */
+  readonly stopping: AbortSignal;
+  readonly electionMs: number;
+  readonly maxTxnOps: number;
+  /** Interval of progress notifications (W-12). Up to a tenth is added at random, so that members do not act in step. */
+  readonly progressNotifyMs: number;
+  /** A shorter time-to-live is raised to this value before the grant goes into the log (L-1). */
+  readonly minTtlSeconds: number;
+  /**
+   * The minimum speed of a client that receives a snapshot or a range stream. The call fails when the member has waited
+   * for the client for `waitMs` in total, and the client received less than `bytes` meanwhile.
+   */
+  readonly slowestClient: { readonly bytes: number; readonly waitMs: number };
+  /** Tests set smaller values. */
+  readonly slice?: ReadSlice;
+  readonly budget?: ReadBudget;
+  readonly streamBudget?: ReadBudget;
+}

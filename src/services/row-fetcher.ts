@@ -1,0 +1,85 @@
+import type { KeyVersion } from "../../storage/mvcc/mvcc.ts";
+import type { Server } from "../member/server.ts";
+import type { ReadShare } from "./read-budget.ts";
+import type { Pace, ReadSlice } from "./read-pace.ts";
+
+/** Rows whose size is looked up before the first fetch. Fetches assume that all rows are as large as the largest so far. */
+const SAMPLE_KEYS = 4;
+const MAX_FETCH_KEYS = 256;
+/** Concurrent fetches of all reads. On a slow disk, they use threads of the pool that the log also needs for its writes. */
+const FETCHES = 2;
+/** Fetches of one read that run, wait, or are done before their rows are needed. */
+const FETCHES_AHEAD = 3;
+
+type Rows = readonly Uint8Array[];
+
+/** Fetches the rows of large reads from the state store, in batches and ahead of their use. */
+export class RowFetcher {
+  readonly #server: Server;
+  readonly #slice: ReadSlice;
+  #freeSlots = FETCHES;
+  readonly #waitingForSlot: (() => void)[] = [];
+
+  constructor(server: Server, slice: ReadSlice) {
+    this.#server = server;
+    this.#slice = slice;
+  }
+
+  /** Starts the first fetches. `next` returns the batches in order, and `refill` replaces the returned ones. */
+  start(versions: readonly KeyVersion[], pace: Pace, share: ReadShare) {
+    // The state store keeps these rows in memory for the first fetch.
+    const sample = versions.slice(0, SAMPLE_KEYS).map((version) => this.#server.state.mvcc.value(version).length);
+    let largestRowBytes = Math.max(...sample);
+    const pending: Promise<Rows>[] = [];
+    let requested = 0;
+
+    const fetch = async (batch: readonly KeyVersion[]): Promise<Rows> => {
+      // An estimate is counted before the fetch, and corrected afterwards.
+      const estimate = batch.length * largestRowBytes;
+      await share.reserve(estimate, () => pace.signal);
+      await this.#acquireSlot();
+      try {
+        pace.throwIfAborted();
+        const rows = await this.#server.values(batch);
+        for (const row of rows) largestRowBytes = Math.max(largestRowBytes, row.length);
+        const excess = bytesOf(rows) - estimate;
+        if (excess > 0) share.charge(excess);
+        else share.release(-excess);
+        return rows;
+      } finally {
+        this.#releaseSlot();
+      }
+    };
+
+    const refill = (): void => {
+      while (requested < versions.length && pending.length < FETCHES_AHEAD) {
+        const keys = Math.min(MAX_FETCH_KEYS, this.#slice.keys, Math.ceil(this.#slice.bytes / 2 / largestRowBytes));
+        const rows = fetch(versions.slice(requested, requested + keys));
+        // The caller of `next` handles the error.
+        rows.catch(() => undefined);
+        pending.push(rows);
+        requested += keys;
+      }
+    };
+
+    refill();
+    return { next: () => pending.shift() as Promise<Rows>, refill, settled: () => Promise.allSettled(pending) };
+  }
+
+  async #acquireSlot(): Promise<void> {
+    if (this.#freeSlots > 0) this.#freeSlots--;
+    else await new Promise<void>((resolve) => this.#waitingForSlot.push(resolve));
+  }
+
+  #releaseSlot(): void {
+    const next = this.#waitingForSlot.shift();
+    if (next === undefined) this.#freeSlots++;
+    else next();
+  }
+}
+
+export function bytesOf(rows: Rows): number {
+  let bytes = 0;
+  for (const { length } of rows) bytes += length;
+  return bytes;
+}
