@@ -29,8 +29,7 @@ export interface Backend {
   get(bucket: Bucket, key: string): Uint8Array | undefined;
   /**
    * Returns the values of many keys, in their order. Blocks the event loop for a few milliseconds at most, even if
-   * the disk is slow. All values are those at the time of the call, even if they are changed, deleted or flushed before the result
-   * arrives. The caller limits the number of keys.
+   * the disk is slow. The values are those at the time of the call. The caller limits the number of keys.
    */
   getMany(bucket: Bucket, keys: readonly string[]): Promise<readonly (Uint8Array | undefined)[]>;
   put(bucket: Bucket, key: string, value: Uint8Array): void;
@@ -44,8 +43,8 @@ export interface Backend {
   flush(): Promise<void>;
 
   /**
-   * Copies all rows of `source` into this store, which must never have had any. Resolves when they are durable. Calls `onSlice` with
-   * all rows. If it throws, rejects with that error. After any error, only `close` may be called.
+   * Copies all rows of `source` into this store, which must be new. Resolves when they are durable. Calls `onSlice`
+   * for each slice of rows, and rejects if that throws. After any error, only `close` may be called.
    */
   load(source: RowSource, onSlice: OnSlice): Promise<void>;
 
@@ -94,12 +93,7 @@ export interface BackendSnapshot {
    * returned in small numbers. Only an empty result means that there are no more. For reading the whole store: restore,
    * hashes and backups.
    */
-  range(
-    bucket: Bucket,
-    from: string,
-    to: string | undefined,
-    limit: number,
-  ): Promise<readonly (readonly [key: string, value: Uint8Array])[]>;
+  range(bucket: Bucket, from: string, to: string | undefined, limit: number): Promise<Rows>;
   /** The same rows, but the values of the bucket `key` only have the right length. So it need not read from the disk. */
   readonly sizes?: RowSource;
   close(): Promise<void>;
@@ -108,4 +102,6 @@ export interface BackendSnapshot {
 /** The part of a snapshot that is needed to read all rows. A database file also implements it (bbolt/reader.ts). */
 export type RowSource = Pick<BackendSnapshot, "range">;
 
-export type OnSlice = (rows: readonly (readonly [key: string, value: Uint8Array])[], bucket: Bucket) => void;
+export type OnSlice = (rows: Rows, bucket: Bucket) => void;
+
+export type Rows<Value = Uint8Array> = readonly (readonly [key: string, value: Value])[];

@@ -8,25 +8,17 @@ import { nativeModule } from "./native-module.ts";
  * limits the computation to the first bytes.
  */
 const native = loadNative();
-/** For fewer bytes, a call of the native module takes more time than it saves. */
-const NATIVE_FROM_BYTES = 512;
+/** For fewer bytes, the tables are faster than a call of the native module. */
+const NATIVE_FROM_BYTES = 128;
 const TABLES = makeTables();
 /** The index of the table entry with this top byte. Each top byte occurs exactly once, so a step can be reversed. */
 const BY_TOP_BYTE = makeInverse();
-const LITTLE_ENDIAN = new Uint8Array(Uint32Array.of(1).buffer)[0] === 1;
-/** For fewer bytes, creating a view of words takes more time than it saves. */
-const WORDS_FROM_BYTES = 128;
 
 export function crc32c(bytes: Uint8Array, seed = 0, length = bytes.length): number {
   if (length >= NATIVE_FROM_BYTES && native !== undefined) {
     return native(length === bytes.length ? bytes : bytes.subarray(0, length), seed);
   }
   return crc32cByTables(bytes, seed, length);
-}
-
-/** For tests. The result is the same on every machine. */
-export function crc32cByTables(bytes: Uint8Array, seed = 0, length = bytes.length): number {
-  return length >= WORDS_FROM_BYTES && LITTLE_ENDIAN ? byWords(bytes, seed, length) : byBytes(bytes, 0, ~seed, length);
 }
 
 /** Returns undefined on a system for which the package has no module. */
@@ -38,57 +30,11 @@ function loadNative(): ((bytes: Uint8Array, seed: number) => number) | undefined
   }
 }
 
-const KEPT_BYTES = 1 << 20;
-/** The view of the last memory block. Consecutive calls often use the same block, and creating a view takes 100 ns. */
-let lastWords: Int32Array = new Int32Array(0);
-
-function wordsOf(memory: ArrayBufferLike): Int32Array {
-  if (lastWords.buffer === memory) return lastWords;
-  const words = new Int32Array(memory, 0, memory.byteLength >>> 2);
-  // The view keeps the block in memory.
-  if (memory.byteLength <= KEPT_BYTES) lastWords = words;
-  return words;
-}
-
-function byWords(bytes: Uint8Array, seed: number, length: number): number {
-  const t = TABLES;
-  let crc = ~seed;
-  let at = 0;
-  while (((bytes.byteOffset + at) & 3) !== 0) crc = (t[(crc ^ (bytes[at++] as number)) & 0xff] as number) ^ (crc >>> 8);
-  const words = wordsOf(bytes.buffer);
-  const first = (bytes.byteOffset + at) >>> 2;
-  const blockWords = ((length - at) >>> 2) & ~3;
-  for (let i = first; i < first + blockWords; i += 4) {
-    const a = crc ^ (words[i] as number);
-    const b = words[i + 1] as number;
-    const c = words[i + 2] as number;
-    const d = words[i + 3] as number;
-    crc =
-      (t[3840 | (a & 0xff)] as number) ^
-      (t[3584 | ((a >>> 8) & 0xff)] as number) ^
-      (t[3328 | ((a >>> 16) & 0xff)] as number) ^
-      (t[3072 | (a >>> 24)] as number) ^
-      (t[2816 | (b & 0xff)] as number) ^
-      (t[2560 | ((b >>> 8) & 0xff)] as number) ^
-      (t[2304 | ((b >>> 16) & 0xff)] as number) ^
-      (t[2048 | (b >>> 24)] as number) ^
-      (t[1792 | (c & 0xff)] as number) ^
-      (t[1536 | ((c >>> 8) & 0xff)] as number) ^
-      (t[1280 | ((c >>> 16) & 0xff)] as number) ^
-      (t[1024 | (c >>> 24)] as number) ^
-      (t[768 | (d & 0xff)] as number) ^
-      (t[512 | ((d >>> 8) & 0xff)] as number) ^
-      (t[256 | ((d >>> 16) & 0xff)] as number) ^
-      (t[d >>> 24] as number);
-  }
-  return byBytes(bytes, at + blockWords * 4, crc, length);
-}
-
-function byBytes(bytes: Uint8Array, start: number, inverted: number, length: number): number {
+export function crc32cByTables(bytes: Uint8Array, seed = 0, length = bytes.length): number {
   const t = TABLES;
   const blocksEnd = length - 15;
-  let crc = inverted;
-  let at = start;
+  let crc = ~seed;
+  let at = 0;
   while (at < blocksEnd) {
     const a =
       crc ^

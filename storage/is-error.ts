@@ -1,6 +1,21 @@
 import { types } from "node:util";
 
-/** Jest runs a program with its own class `Error`, of which the errors of Node and of native modules are no instances. */
+/** `instanceof` is not enough: Jest replaces the class `Error`, but Node and native modules use the original one. */
 export function isError(value: unknown): value is Error {
   return value instanceof Error || types.isNativeError(value);
+}
+
+/** Returns the code of an error of Node or LevelDB, such as ENOENT. */
+export function codeOf(error: unknown): string | undefined {
+  return isError(error) && "code" in error && typeof error.code === "string" ? error.code : undefined;
+}
+
+/** Resolves with undefined if `result` rejects with one of these codes. */
+export async function ignoring<T>(codes: readonly string[], result: Promise<T>): Promise<T | undefined> {
+  try {
+    return await result;
+  } catch (error) {
+    if (codes.includes(codeOf(error) ?? "")) return undefined;
+    throw error;
+  }
 }

@@ -1,8 +1,9 @@
 import { EMPTY } from "../proto/codec.ts";
-import type { Backend, Bucket, RowSource } from "./backend.ts";
-import { createCompactionHash, createHashKv, type KeyHash, RowChecksum } from "./mvcc/hash.ts";
-import type { Mvcc, MvccRestore } from "./mvcc/mvcc.ts";
-import { createMvccRestore, type OnGrown } from "./mvcc/restore.ts";
+import type { Backend, RowSource, Rows } from "./backend.ts";
+import { closing } from "./disk/files.ts";
+import { createHashKv, KvHash, RowChecksum } from "./mvcc/hash.ts";
+import type { Mvcc } from "./mvcc/mvcc.ts";
+import { createMvccRestore, type MvccRestore, type OnGrown } from "./mvcc/restore.ts";
 import { slices } from "./row-slices.ts";
 import { BUCKETS, CONSISTENT_INDEX, revisionKey, STORAGE_VERSION, TERM, VERSION_LOWERED } from "./schema.ts";
 import { scratchStore } from "./store/memory-store.ts";
@@ -13,7 +14,7 @@ import { scratchStore } from "./store/memory-store.ts";
  * whatever is applied meanwhile.
  */
 const SLICE_ROWS = 1_000;
-/** Other requests wait for a slice several times, once for each of their steps. It takes about 0.3 ms. */
+/** Hashing a slice takes about 0.3 ms. It is kept short, because each step of another request may wait for one. */
 const HASHED_SLICE_ROWS = 250;
 
 /** Reads all rows. Calls `onProgress` after each slice with the number of rows so far. */
@@ -23,35 +24,42 @@ export async function restoreMvcc(
   onGrown?: OnGrown,
 ): Promise<{ readonly mvcc: Mvcc; readonly leased: ReadonlyMap<string, bigint> }> {
   const restore = createMvccRestore(backend, onGrown);
-  const snapshot = backend.snapshot();
-  try {
-    let rows = 0;
-    await walk(
-      snapshot,
-      "key",
-      undefined,
-      (key, value) => restore.row(key, value),
-      (count) => {
-        rows += count;
-        onProgress?.(rows);
-      },
-    );
-  } finally {
-    await snapshot.close();
-  }
+  await closing(backend.snapshot(), async (snapshot) => {
+    let count = 0;
+    for await (const rows of slices(snapshot, "key", undefined, SLICE_ROWS)) {
+      for (const [key, value] of rows) restore.row(key, value);
+      count += rows.length;
+      onProgress?.(count);
+    }
+  });
   return restore.finish();
 }
 
 /** Returns a restore to which the rows of the bucket `key` can be added. `source` must not change meanwhile. */
 export async function startRestore(source: RowSource, onGrown?: OnGrown): Promise<MvccRestore> {
   const meta = scratchStore();
-  await walk(source, "meta", undefined, (key, value) => meta.put("meta", key, value));
+  for await (const rows of slices(source, "meta", undefined, SLICE_ROWS)) {
+    for (const [key, value] of rows) meta.put("meta", key, value);
+  }
   return createMvccRestore(meta, onGrown);
 }
 
-/**
- * Computes the hash of HashKV for a revision from compactRevision to currentRevision. Rejects with the signal's reason.
- */
+/** Builds the index of `source`, and counts its existing keys. Rejects if `onSlice` throws. */
+export async function countKeys(
+  source: RowSource,
+  onSlice: (rows: Rows) => void,
+): Promise<{ readonly revision: number; readonly compactRevision: number; readonly keys: number }> {
+  const restore = await startRestore(source);
+  for await (const rows of slices(source, "key", undefined, SLICE_ROWS)) {
+    onSlice(rows);
+    for (const [key, value] of rows) restore.row(key, value);
+  }
+  const { mvcc } = restore.finish();
+  const { currentRevision: revision, compactRevision } = mvcc;
+  return { revision, compactRevision, keys: mvcc.count("\0", "\0", revision) };
+}
+
+/** Computes HashKV for a revision from compactRevision to currentRevision. Rejects with the signal's reason. */
 export function hashKv(
   backend: Backend,
   mvcc: Mvcc,
@@ -74,7 +82,7 @@ export function hashCompaction(
   previous: number,
   signal?: AbortSignal,
 ): Promise<number> {
-  return hashKeys(backend, mvcc, target, previous, createCompactionHash(mvcc, target, previous), signal);
+  return hashKeys(backend, mvcc, target, previous, new KvHash(mvcc, target, previous, true), signal);
 }
 
 /**
@@ -85,16 +93,10 @@ export async function hashStore(source: RowSource, signal?: AbortSignal): Promis
   const checksum = new RowChecksum(0);
   for (const bucket of BUCKETS) {
     checksum.add(bucket, EMPTY);
-    await walk(
-      source,
-      bucket,
-      undefined,
-      (key, value) => {
-        if (bucket !== "meta" || !NOT_HASHED.has(key)) checksum.add(key, value);
-      },
-      () => signal?.throwIfAborted(),
-      HASHED_SLICE_ROWS,
-    );
+    for await (const rows of slices(source, bucket, undefined, HASHED_SLICE_ROWS)) {
+      for (const [key, value] of rows) if (bucket !== "meta" || !NOT_HASHED.has(key)) checksum.add(key, value);
+      signal?.throwIfAborted();
+    }
   }
   return checksum.sum();
 }
@@ -107,37 +109,19 @@ async function hashKeys(
   mvcc: Mvcc,
   revision: number,
   compactRevision: number,
-  hash: KeyHash,
+  hash: KvHash,
   signal: AbortSignal | undefined,
 ): Promise<number> {
   const snapshot = backend.snapshot();
   const pin = mvcc.pin(Math.min(revision, compactRevision));
   try {
-    await walk(
-      snapshot,
-      "key",
-      revisionKey(revision + 1, 0),
-      (key, value) => hash.row(key, value),
-      () => signal?.throwIfAborted(),
-      HASHED_SLICE_ROWS,
-    );
+    for await (const rows of slices(snapshot, "key", revisionKey(revision + 1, 0), HASHED_SLICE_ROWS)) {
+      for (const [key, value] of rows) hash.row(key, value);
+      signal?.throwIfAborted();
+    }
   } finally {
     pin.release();
     await snapshot.close();
   }
   return hash.sum();
-}
-
-async function walk(
-  source: RowSource,
-  bucket: Bucket,
-  to: string | undefined,
-  onRow: (key: string, value: Uint8Array) => void,
-  onSlice?: (rows: number) => void,
-  sliceRows = SLICE_ROWS,
-): Promise<void> {
-  for await (const rows of slices(source, bucket, to, sliceRows)) {
-    for (const [key, value] of rows) onRow(key, value);
-    onSlice?.(rows.length);
-  }
 }

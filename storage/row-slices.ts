@@ -1,4 +1,4 @@
-import type { Bucket, RowSource } from "./backend.ts";
+import type { Bucket, RowSource, Rows } from "./backend.ts";
 import { successor } from "./schema.ts";
 
 /**
@@ -10,7 +10,7 @@ export async function* slices(
   bucket: Bucket,
   to: string | undefined,
   sliceRows: number,
-): AsyncGenerator<readonly (readonly [key: string, value: Uint8Array])[], void, undefined> {
+): AsyncGenerator<Rows, void, undefined> {
   let next = source.range(bucket, "", to, sliceRows);
   try {
     for (;;) {

@@ -50,11 +50,12 @@ export const AUTH_REVISION = "authRevision";
 
 // key: main (8 bytes, big endian) `_` sub (8 bytes), followed by `t` for a tombstone
 
-export const REVISION_KEY_BYTES = 17;
+const REVISION_KEY_BYTES = 17;
 const TOMBSTONE_MARK = "t";
 const TWO_32 = 0x1_0000_0000;
 
-function revisionText(main: number, sub: number): string {
+/** The key of the pair that was put at this revision. Also the lower bound of all rows from this revision on. */
+export function revisionKey(main: number, sub: number): string {
   const high = Math.floor(main / TWO_32);
   const subHigh = Math.floor(sub / TWO_32);
   return String.fromCharCode(
@@ -78,13 +79,8 @@ function revisionText(main: number, sub: number): string {
   );
 }
 
-/** The key of the pair that was put at this revision. Also the lower bound of all rows from this revision on. */
-export function revisionKey(main: number, sub: number): string {
-  return revisionText(main, sub);
-}
-
 export function tombstoneKey(main: number, sub: number): string {
-  return revisionText(main, sub) + TOMBSTONE_MARK;
+  return revisionKey(main, sub) + TOMBSTONE_MARK;
 }
 
 export function isTombstoneKey(key: string): boolean {
@@ -127,7 +123,7 @@ function uint32At(key: string, at: number): number {
 
 /** The format of scheduledCompactRev and finishedCompactRev. */
 export function encodeRevision(main: number): Buffer {
-  return Buffer.from(revisionText(main, 0), "latin1");
+  return Buffer.from(revisionKey(main, 0), "latin1");
 }
 
 export function decodeRevision(value: Uint8Array): number {
@@ -188,17 +184,12 @@ export function alarmKey(memberID: bigint, alarm: number): string {
 // authUsers and authRoles
 
 export function userKey(name: string): string {
-  return utf8AsLatin1(name);
+  return latin1(Buffer.from(name, "utf8"));
 }
 
-export function roleKey(name: string): string {
-  return utf8AsLatin1(name);
-}
+export const roleKey = userKey;
 
-function utf8AsLatin1(text: string): string {
-  return latin1(Buffer.from(text, "utf8"));
-}
-
-function latin1(bytes: Uint8Array): string {
+/** Returns a string with one character per byte. */
+export function latin1(bytes: Uint8Array): string {
   return Buffer.from(bytes.buffer, bytes.byteOffset, bytes.byteLength).toString("latin1");
 }

@@ -79,10 +79,11 @@ export function confStateJson(confState: ConfState): string {
 
 export function parseConfStateJson(json: string): ConfState {
   const fields = parseObject(json);
-  if (idsOf(fields["voters_outgoing"], "voters_outgoing").length > 0) {
+  const ids = (field: string): bigint[] => listOf(fields[field], field).map((id) => idOf(id, field));
+  if (ids("voters_outgoing").length > 0) {
     throw new StoredJsonError("the stored configuration is a joint one, which no etcd 3.x server makes");
   }
-  return { voters: idsOf(fields["voters"], "voters"), learners: idsOf(fields["learners"], "learners") };
+  return { voters: ids("voters"), learners: ids("learners") };
 }
 
 export function downgradeJson(downgrade: DowngradeRecord): string {
@@ -113,7 +114,7 @@ export function parseObject(json: string): Fields {
 }
 
 /** Like JSON.parse, but keeps all digits of numbers. */
-export function parseJson(json: string): unknown {
+function parseJson(json: string): unknown {
   const exact = json.replace(STRING_OR_NUMBER, (token) => (token.startsWith('"') ? token : `{"number":"${token}"}`));
   try {
     return JSON.parse(exact);
@@ -130,7 +131,7 @@ function isNumberText(value: unknown): value is NumberText {
   return isFields(value) && typeof value["number"] === "string";
 }
 
-export function idOf(value: unknown, field: string): bigint {
+function idOf(value: unknown, field: string): bigint {
   if (isNumberText(value) && /^\d+$/.test(value.number)) {
     const id = BigInt(value.number);
     if (id < 1n << 64n) return id;
@@ -138,10 +139,10 @@ export function idOf(value: unknown, field: string): bigint {
   throw new StoredJsonError(`${field} is not an unsigned 64-bit number`);
 }
 
-function idsOf(value: unknown, field: string): bigint[] {
+function listOf(value: unknown, field: string): unknown[] {
   if (value === undefined || value === null) return [];
   if (!Array.isArray(value)) throw new StoredJsonError(`${field} is not a list`);
-  return value.map((id) => idOf(id, field));
+  return value;
 }
 
 export function stringOf(value: unknown, field: string): string {
@@ -151,9 +152,7 @@ export function stringOf(value: unknown, field: string): string {
 }
 
 export function stringsOf(value: unknown, field: string): string[] {
-  if (value === undefined || value === null) return [];
-  if (!Array.isArray(value)) throw new StoredJsonError(`${field} is not a list`);
-  return value.map((item) => {
+  return listOf(value, field).map((item) => {
     if (typeof item !== "string") throw new StoredJsonError(`${field} contains an item that is not a string`);
     return item;
   });

@@ -2,16 +2,15 @@ import { must } from "../../raft/assert.ts";
 import type { ConfState, Entry, HardState, Restored } from "../../raft/types.ts";
 import type { Backend } from "../../storage/backend.ts";
 import type { Disk } from "../../storage/disk/disk.ts";
-import type { MvccRestore } from "../../storage/mvcc/mvcc.ts";
-import { type MemberRecord, StoredJsonError } from "../../storage/stored-json.ts";
+import type { MvccRestore } from "../../storage/mvcc/restore.ts";
+import type { MemberRecord } from "../../storage/stored-json.ts";
 import type { WalOptions } from "../../storage/wal/wal.ts";
 import { createWal, openWal } from "../../storage/wal/wal-log.ts";
 import { readWalStart } from "../../storage/wal/wal-look.ts";
-import { segmentsAmong } from "../../storage/wal/wal-segment.ts";
+import { segmentsIn } from "../../storage/wal/wal-segment.ts";
 import { clusterIdOf } from "../api/ids.ts";
 import { type Config, checkInitialCluster } from "../config/config.ts";
 import { ConfigError } from "../config/flag-values.ts";
-import { PeerCallError } from "../peer/transport.ts";
 import type { Env } from "../platform/env.ts";
 import type { StateMachine } from "../state/machine.ts";
 import { HEAL_ADVICE, LostDataError, refuseHalfHealed } from "./damaged-data.ts";
@@ -21,10 +20,10 @@ import { refuseLowerVersion, refuseNewerCluster } from "./etcd/etcd-version.ts";
 import { forceNewCluster, refuseTornForce } from "./force-new-cluster.ts";
 import { foundingOf } from "./founding.ts";
 import {
-  type Found,
+  askMembers,
   type JoinDeps,
   joinCluster,
-  parseMembersResponse,
+  otherPeerUrls,
   refuseFoundedCluster,
   refuseSecondLife,
 } from "./join.ts";
@@ -36,7 +35,7 @@ import { restoreMachine } from "./restored-machine.ts";
 import { StartResources } from "./start-resources.ts";
 import { isRebuilt, isUndecided, memberDirOf, settleState, stateFiles } from "./state-files.ts";
 
-/** Takes about two seconds to read. */
+/** Progress is logged after this many bytes, which take about two seconds to read. */
 const PROGRESS_LOG_BYTES = 256 << 20;
 
 const FORMER_LIFE_MS = 2_000;
@@ -129,10 +128,24 @@ async function openData(
     await disk.makeDirectory(config.walDir);
     await resources.lock(`${config.walDir}/lock`);
   }
-  const opened = await openOrCreateLog(config, deps, backend, machine, planned);
+  const opened =
+    (await openLog(config, deps, machine)) ??
+    (await createLog(config, deps, planned ?? (await firstStart(config, deps))));
   resources.wal = opened.wal;
-  const nospaceNote = await openNospaceNote(disk, memberDir);
-  return { ...opened, nospaceNote };
+  const { nodeID: memberId, clusterID: clusterId } = opened.wal.metadata;
+  const { hardState, entries } = opened.restored;
+  const committed = entries.filter(({ index }) => index <= hardState.commit);
+  return {
+    ...opened,
+    memberId,
+    clusterId,
+    backend,
+    machine,
+    isFounding: isFounding(opened.restored),
+    ahead: { index: hardState.commit, cluster: membersAfter(machine.cluster, committed, config.maxLearners) },
+    forcedBehind: undefined,
+    nospaceNote: await openNospaceNote(disk, memberDir),
+  };
 }
 
 function walOptionsOf(config: Config, deps: BootDeps): WalOptions {
@@ -147,7 +160,7 @@ function walOptionsOf(config: Config, deps: BootDeps): WalOptions {
 }
 
 async function hasLog(disk: Disk, config: Config): Promise<boolean> {
-  return segmentsAmong(config.walDir, await disk.list(config.walDir)).length > 0;
+  return (await segmentsIn(disk, config.walDir)).length > 0;
 }
 
 /** A new member creates its log before its state. So a state without a log is left from an interrupted restore. */
@@ -167,17 +180,13 @@ function refuseLostLog(config: Config, machine: StateMachine): void {
   );
 }
 
-async function openOrCreateLog(
-  config: Config,
-  deps: BootDeps,
-  backend: Backend,
-  machine: StateMachine,
-  planned: Start | undefined,
-): Promise<Omit<MemberData, "unlock" | "nospaceNote">> {
+type OpenedLog = Pick<MemberData, "wal" | "restored" | "joined">;
+
+/** Returns undefined if there is no log. */
+async function openLog(config: Config, deps: BootDeps, machine: StateMachine): Promise<OpenedLog | undefined> {
   const applied = { index: machine.appliedIndex, term: machine.appliedTerm };
   const replay = await openWal(deps.disk, config.walDir, applied, walOptionsOf(config, deps));
-  if (replay === undefined)
-    return createLog(config, deps, backend, machine, planned ?? (await firstStart(config, deps)));
+  if (replay === undefined) return undefined;
   refuseLowerVersion(config, machine.cluster, replay.entries);
   if (replay.tornBytes > 0) {
     deps.log.warn(
@@ -196,53 +205,17 @@ async function openOrCreateLog(
     // If the log was cut, it may not have the term of the entry before its first one.
     storedFrom: Math.min(replay.wal.firstIndex, replay.before.index + 1),
   };
-  const { nodeID: memberId, clusterID: clusterId } = replay.wal.metadata;
-  return {
-    memberId,
-    clusterId,
-    wal: replay.wal,
-    backend,
-    machine,
-    restored,
-    joined: [],
-    ...asFound(config, machine, restored),
-  };
+  return { wal: replay.wal, restored, joined: [] };
 }
 
-async function createLog(
-  config: Config,
-  deps: BootDeps,
-  backend: Backend,
-  machine: StateMachine,
-  { log: first, ...start }: Start,
-): Promise<Omit<MemberData, "unlock" | "nospaceNote">> {
+async function createLog(config: Config, deps: BootDeps, start: Start): Promise<OpenedLog> {
   const metadata = { nodeID: start.memberId, clusterID: start.clusterId };
-  const { hardState = NO_HARD_STATE, entries } = first;
-  const batch = { ...first, mustSync: true };
+  const batch = { ...start.log, mustSync: true };
   const wal = await createWal(deps.disk, config.walDir, metadata, batch, walOptionsOf(config, deps));
-  const restored = {
-    hardState,
-    confState: NO_MEMBERS,
-    applied: 0,
-    before: { index: 0, term: 0 },
-    entries,
-    storedFrom: 1,
-  };
-  return { ...start, wal, backend, machine, restored, ...asFound(config, machine, restored) };
-}
-
-function asFound(
-  config: Config,
-  machine: StateMachine,
-  restored: Restored,
-): Pick<MemberData, "isFounding" | "ahead" | "forcedBehind"> {
-  const { commit } = restored.hardState;
-  const committed = restored.entries.filter(({ index }) => index <= commit);
-  return {
-    isFounding: isFounding(restored),
-    ahead: { index: commit, cluster: membersAfter(machine.cluster, committed, config.maxLearners) },
-    forcedBehind: undefined,
-  };
+  const { hardState = NO_HARD_STATE, entries } = start.log;
+  const before = { index: 0, term: 0 };
+  const restored = { hardState, confState: NO_MEMBERS, applied: 0, before, entries, storedFrom: 1 };
+  return { wal, restored, joined: start.joined };
 }
 
 /** Only the founding entries have term 1, because no leader is elected in this term. */
@@ -289,18 +262,12 @@ async function askForFormerLife(
   deps: BootDeps,
   own: { readonly clusterId: bigint; readonly memberId: bigint },
 ): Promise<void> {
-  const urls = config.initialCluster.filter((peer) => peer.name !== config.name).flatMap((peer) => peer.urls);
   await Promise.all(
-    urls.map(async (url) => {
-      let found: Found;
-      try {
-        found = parseMembersResponse(await deps.askPeer(url, "/members", FORMER_LIFE_MS));
-      } catch (error) {
-        // That member is not running yet, as at the first start of a cluster, or its response is invalid.
-        if (!(error instanceof PeerCallError) && !(error instanceof StoredJsonError)) throw error;
-        deps.log.debug({ url, error: String(error) }, "could not ask a peer for its members");
-        return;
-      }
+    otherPeerUrls(config).map(async (url) => {
+      const found = await askMembers(url, FORMER_LIFE_MS, deps);
+      // An error is normal at the first start of a cluster: that member is not running yet.
+      if (found instanceof Error)
+        return deps.log.debug({ url, error: String(found) }, "could not ask a peer for its members");
       refuseSecondLife(config, found.members, own.memberId);
       refuseFoundedCluster(config, found, own);
     }),

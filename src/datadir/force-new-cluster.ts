@@ -26,14 +26,12 @@
 import { encode } from "../../proto/codec.ts";
 import { ConfChange, ConfChangeType } from "../../proto/generated/raftpb.ts";
 import { ENTRY_CONF_CHANGE, type Entry, type HardState } from "../../raft/types.ts";
-import { StoredJsonError } from "../../storage/stored-json.ts";
 import type { LogPoint } from "../../storage/wal/wal.ts";
 import { hexId } from "../api/ids.ts";
 import type { Config } from "../config/config.ts";
 import { ConfigError } from "../config/flag-values.ts";
-import { PeerCallError } from "../peer/transport.ts";
 import type { Cluster, ClusterMember } from "../state/machine.ts";
-import { type JoinDeps, parseMembersResponse } from "./join.ts";
+import { askMembers, type JoinDeps } from "./join.ts";
 import type { MemberData } from "./member-data.ts";
 import { membersAfter, membershipsOf, notOutdated } from "./members-ahead.ts";
 
@@ -59,12 +57,8 @@ export async function forceNewCluster(config: Config, deps: JoinDeps, opened: Op
     return opened;
   }
   const memberships = membershipsOf(machine.cluster, restored.entries, config.maxLearners);
-  await refuseWithQuorum(
-    deps,
-    clusterId,
-    memberId,
-    notOutdated(memberships, restored.hardState.commit).map((membership) => membership.cluster),
-  );
+  const possible = notOutdated(memberships, restored.hardState.commit).map((membership) => membership.cluster);
+  await refuseWithQuorum(deps, clusterId, memberId, possible);
 
   const term = restored.hardState.term + TERM_LEAP;
   const changes = [...(own.isLearner ? [promotionOf(own.id)] : []), ...others.map(({ id }) => removalOf(id))];
@@ -190,14 +184,7 @@ async function refuseWithQuorum(
 }
 
 async function answersFor(deps: JoinDeps, clusterId: bigint, { peerURLs }: ClusterMember): Promise<boolean> {
-  const asked = peerURLs.map(async (url) => {
-    try {
-      return parseMembersResponse(await deps.askPeer(url, "/members", ASK_MS)).clusterId === clusterId;
-    } catch (error) {
-      // The member is down, which is the expected case, or something else responds there.
-      if (!(error instanceof PeerCallError) && !(error instanceof StoredJsonError)) throw error;
-      return false;
-    }
-  });
-  return (await Promise.all(asked)).includes(true);
+  // An error is the expected case: the member is down.
+  const responses = await Promise.all(peerURLs.map((url) => askMembers(url, ASK_MS, deps)));
+  return responses.some((found) => !(found instanceof Error) && found.clusterId === clusterId);
 }

@@ -1,11 +1,8 @@
 /** Finds out whether a rebuild would replace a store that has data which the new one lacks. */
-import type { RowSource } from "../../storage/backend.ts";
+import type { RowSource, Rows } from "../../storage/backend.ts";
 import { decodeRow } from "../../storage/mvcc/stored-pair.ts";
-import { startRestore } from "../../storage/mvcc-walk.ts";
-import { slices } from "../../storage/row-slices.ts";
+import { countKeys } from "../../storage/mvcc-walk.ts";
 import { mainOf, successor } from "../../storage/schema.ts";
-
-const SLICE_ROWS = 1_000;
 
 export interface StoreContent {
   /** The last applied entry. */
@@ -19,17 +16,13 @@ export interface StoreContent {
 
 /** Reads all keys of a store that has applied the entry `index`. */
 export async function contentOf(rows: RowSource, index: number, signal: AbortSignal): Promise<StoreContent> {
-  const restore = await startRestore(rows);
   let last: StoreContent["last"];
-  for await (const slice of slices(rows, "key", undefined, SLICE_ROWS)) {
+  const counts = await countKeys(rows, (slice) => {
     signal.throwIfAborted();
-    for (const [key, value] of slice) restore.row(key, value);
     const row = slice.at(-1);
     if (row !== undefined) last = [row[0], Buffer.from(row[1])];
-  }
-  const { mvcc } = restore.finish();
-  const { currentRevision: revision, compactRevision } = mvcc;
-  return { index, revision, compactRevision, keys: mvcc.count("\0", "\0", revision), last };
+  });
+  return { index, ...counts, last };
 }
 
 /** Returns why `own` must not be replaced by `other` without the consent of the operator. Undefined if it may be. */
@@ -40,7 +33,7 @@ export async function objectionTo(
 ): Promise<string | undefined> {
   if (own.last === undefined) return undefined;
   const sizes = `this member has ${describe(own)}, and the other one ${describe(other)}`;
-  const history = await compareHistory(own, other, otherRows);
+  const history = await compareHistory(own.last, other, otherRows);
   const hasMoreKeys = own.keys > other.keys;
   // More revisions do not mean more data: a transaction can succeed on a member that lacks a key, and fail on one that has it.
   if (history === "different" || hasMoreRevisions(own, other) || (history !== "same" && hasMoreRevisions(other, own))) {
@@ -57,16 +50,14 @@ function hasMoreRevisions(a: StoreContent, b: StoreContent): boolean {
 }
 
 /**
- * Looks for the last change of `own` in the history of `other`. This finds a smaller store whose revision has overtaken that of
- * `own` while `own` was stopped.
+ * Looks for this member's last change in the history of `other`. This detects a smaller store whose revision has overtaken
+ * this member's while it was stopped.
  */
 async function compareHistory(
-  own: StoreContent,
+  [place, row]: Rows[number],
   other: StoreContent,
   otherRows: RowSource,
 ): Promise<"same" | "different" | "unknown"> {
-  if (own.last === undefined) return "unknown";
-  const [place, row] = own.last;
   const revision = mainOf(place);
   if (revision > other.revision || revision <= other.compactRevision) return "unknown";
   const [found] = await otherRows.range("key", place, successor(place), 1);

@@ -1,30 +1,26 @@
 /** Reads the data directories of stopped members, and determines which has the most recent data. Changes nothing. */
+
+import { must } from "../../raft/assert.ts";
 import { NONE } from "../../raft/types.ts";
 import type { Backend, Bucket } from "../../storage/backend.ts";
 import type { Disk } from "../../storage/disk/disk.ts";
 import { restoreMvcc } from "../../storage/mvcc-walk.ts";
 import { isCopyFailure } from "../../storage/store/errors.ts";
-import { scratchStore } from "../../storage/store/memory-store.ts";
 import { lookAtWal, mismatchOf, type WalLook } from "../../storage/wal/wal-look.ts";
 import { ClusterState } from "../state/cluster.ts";
 import type { ClusterMember } from "../state/machine.ts";
 import { storedPoint } from "../state/open-machine.ts";
 import { type EtcdData, findEtcdData } from "./etcd/etcd-data.ts";
 import { importAdvice } from "./etcd/etcd-refusal.ts";
-import { membershipsOf, notOutdated } from "./members-ahead.ts";
-import { stateToOpen } from "./state-files.ts";
-
-export interface InspectedPlace {
-  readonly dataDir: string;
-  readonly walDir: string;
-}
+import { membershipsOf, notOutdated, scratchCluster } from "./members-ahead.ts";
+import { type DataDirs, stateToOpen } from "./state-files.ts";
 
 export interface InspectionDeps {
   readonly disk: Disk;
   /** Returns undefined if there is no store. Rejects if it is damaged. */
   readonly openStore: (path: string) => Promise<Backend | undefined>;
   /** Returns the process that runs a member on this data. Its id is unknown if it runs in a container. */
-  readonly userOf: (place: InspectedPlace) => Promise<{ readonly pid: number | undefined } | undefined>;
+  readonly userOf: (place: DataDirs) => Promise<{ readonly pid: number | undefined } | undefined>;
 }
 
 export interface InspectedLog {
@@ -50,7 +46,7 @@ export interface VotersFrom {
   readonly ids: readonly bigint[];
 }
 
-export interface Inspected extends InspectedPlace {
+export interface Inspected extends DataDirs {
   /** Whether a member runs on this data. Then nothing else is inspected. */
   readonly isRunning: boolean;
   /** The id of its process, if that is known. */
@@ -71,7 +67,7 @@ export interface Inspected extends InspectedPlace {
 
 const NO_LIMIT = Number.MAX_SAFE_INTEGER;
 
-export async function inspectMember(place: InspectedPlace, deps: InspectionDeps): Promise<Inspected> {
+export async function inspectMember(place: DataDirs, deps: InspectionDeps): Promise<Inspected> {
   const nothing = {
     ...place,
     isRunning: false,
@@ -99,10 +95,7 @@ export async function inspectMember(place: InspectedPlace, deps: InspectionDeps)
   return (await running()) ?? { ...nothing, ...found };
 }
 
-async function inspectData(
-  place: InspectedPlace,
-  { disk, openStore }: InspectionDeps,
-): Promise<Partial<Inspected> & Pick<Inspected, "damage">> {
+async function inspectData(place: DataDirs, { disk, openStore }: InspectionDeps): Promise<Partial<Inspected>> {
   const path = await stateToOpen(disk, `${place.dataDir}/member`, async () => {
     const content = (await lookAtWal(disk, place.walDir, NO_LIMIT))?.content;
     return content?.start ?? { index: 0, term: 0 };
@@ -143,11 +136,7 @@ function damageOf(store: Store, look: WalLook | undefined, walDir: string): stri
   return damage;
 }
 
-async function lookAtEtcd(
-  etcd: EtcdData,
-  walDir: string,
-  disk: Disk,
-): Promise<Pick<Inspected, "etcd" | "memberId" | "clusterId" | "log" | "damage">> {
+async function lookAtEtcd(etcd: EtcdData, walDir: string, disk: Disk): Promise<Partial<Inspected>> {
   const look = etcd.log === "etcd" ? await lookAtWal(disk, walDir, NO_LIMIT) : undefined;
   const { nodeID: memberId, clusterID: clusterId } = look?.content?.metadata ?? {};
   const damage = look?.damage === undefined ? [] : [look.damage.message];
@@ -173,9 +162,7 @@ async function readStore(path: string, openStore: InspectionDeps["openStore"]): 
   let backend: Backend | undefined;
   try {
     backend = await openStore(path);
-    if (backend === undefined) {
-      return { kind: "missing", cluster: new ClusterState(scratchStore(), NO_LIMIT, [], []) };
-    }
+    if (backend === undefined) return { kind: "missing", cluster: scratchCluster([], [], NO_LIMIT) };
     const { mvcc } = await restoreMvcc(backend);
     const rows = backend.snapshot();
     const all = (bucket: Bucket) => rows.range(bucket, "", undefined, 100_000);
@@ -202,7 +189,7 @@ export interface Judgement {
 }
 
 /** Compares like Raft: first by the last term, then by the length. */
-export function compareLogs(a: InspectedLog, b: InspectedLog): number {
+function compareLogs(a: InspectedLog, b: InspectedLog): number {
   return a.lastTerm - b.lastTerm || a.lastIndex - b.lastIndex;
 }
 
@@ -258,6 +245,5 @@ function isMember({ memberId, members, log }: Inspected): boolean {
 }
 
 function logIn({ log }: Inspected): InspectedLog {
-  if (log === undefined) throw new Error("a member without a log was compared");
-  return log;
+  return must(log, "a member without a log was compared");
 }

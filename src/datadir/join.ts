@@ -35,19 +35,19 @@ const OLDEST_CLUSTER = "3.0";
  * those of --initial-cluster, compared by their URLs.
  */
 export async function joinCluster(config: Config, deps: JoinDeps): Promise<JoinedCluster> {
-  const urls = config.initialCluster.filter((peer) => peer.name !== config.name).flatMap((peer) => peer.urls);
   const specs = await resolved(config.initialCluster, deps);
   let failure = "cannot fetch cluster info from peer urls: could not retrieve cluster information from the given URLs";
   // A member may not have applied the addition of this member yet. Then the next one is asked.
-  for (const url of urls) {
-    const found = await askMembers(url, deps);
-    if (found === undefined) continue;
+  for (const url of otherPeerUrls(config)) {
+    const found = await askMembers(url, ASK_MS, deps);
+    if (found instanceof Error) deps.log.warn({ url, error: found.message }, "failed to get cluster response");
+    if (found instanceof Error || found.members.length === 0) continue;
     const ids = await assignIds(specs, found.members, deps);
-    if (ids.kind === "mismatch") {
-      failure = `error validating peerURLs ${show(found)}: ${ids.why}`;
+    if (typeof ids === "string") {
+      failure = `error validating peerURLs ${show(found)}: ${ids}`;
       continue;
     }
-    const memberId = ids.byName.get(config.name) as bigint;
+    const memberId = ids.get(config.name) as bigint;
     refuseSecondLife(config, found.members, memberId);
     const others = found.members.filter(({ id }) => id !== memberId);
     await refuseOtherVersions(others, config, deps);
@@ -65,16 +65,19 @@ export interface Found {
   readonly members: readonly MemberRecord[];
 }
 
-async function askMembers(url: string, { askPeer, log }: JoinDeps): Promise<Found | undefined> {
+/** Returns an error if the URL is not reachable, or does not belong to a member. */
+export async function askMembers(url: string, timeoutMs: number, { askPeer }: JoinDeps): Promise<Found | Error> {
   try {
-    const found = parseMembersResponse(await askPeer(url, "/members", ASK_MS));
-    return found.members.length === 0 ? undefined : found;
+    return parseMembersResponse(await askPeer(url, "/members", timeoutMs));
   } catch (error) {
-    // The URL is not reachable or does not belong to a member. Another one may respond.
-    if (!(error instanceof PeerCallError) && !(error instanceof StoredJsonError)) throw error;
-    log.warn({ url, error: error.message }, "failed to get cluster response");
-    return undefined;
+    if (error instanceof PeerCallError || error instanceof StoredJsonError) return error;
+    throw error;
   }
+}
+
+/** The peer URLs of all other members of --initial-cluster. */
+export function otherPeerUrls({ initialCluster, name }: Config): string[] {
+  return initialCluster.filter((peer) => peer.name !== name).flatMap((peer) => peer.urls);
 }
 
 /**
@@ -89,27 +92,25 @@ export function parseMembersResponse({ status, headers, body }: PeerResponse): F
   return { clusterId: BigInt(`0x${clusterId}`), members: parseMembersJson(body.toString("utf8")) };
 }
 
-type Ids =
-  | { readonly kind: "ids"; readonly byName: ReadonlyMap<string, bigint> }
-  | { readonly kind: "mismatch"; readonly why: string };
-
 /**
- * Finds the id of each member in --initial-cluster. The URLs identify the members, because a new member has no name
- * yet.
+ * Returns the id for each name in --initial-cluster, or why the members do not match. The URLs identify the members,
+ * because a new member has no name yet.
  */
-async function assignIds(specs: readonly PeerSpec[], members: readonly MemberRecord[], deps: JoinDeps): Promise<Ids> {
-  if (members.length !== specs.length) return { kind: "mismatch", why: "member count is unequal" };
+async function assignIds(
+  specs: readonly PeerSpec[],
+  members: readonly MemberRecord[],
+  deps: JoinDeps,
+): Promise<Map<string, bigint> | string> {
+  if (members.length !== specs.length) return "member count is unequal";
   const byName = new Map<string, bigint>();
   for (const { id, peerURLs } of members) {
     const urls = (await resolvedUrls(peerURLs, deps)).join();
     const spec = specs.find((candidate) => candidate.urls.join() === urls);
-    if (spec === undefined) {
-      const why = `PeerURLs: no match found for existing member (${hexId(id)}, [${peerURLs.join(" ")}])`;
-      return { kind: "mismatch", why };
-    }
+    if (spec === undefined)
+      return `PeerURLs: no match found for existing member (${hexId(id)}, [${peerURLs.join(" ")}])`;
     byName.set(spec.name, id);
   }
-  return { kind: "ids", byName };
+  return byName;
 }
 
 /** Resolves host names, so that URLs match even if they name the same host differently. */
@@ -154,7 +155,7 @@ export function refuseSecondLife(config: Config, members: readonly MemberRecord[
 
 /**
  * Throws if a running cluster has removed this member, or waits for a new member at its address. With --initial-cluster-state
- * new, this member would found a cluster that nobody joins. Members publish their client URLs only after the founding entries
+ * new, this member would found a cluster that no other member joins. Members publish their client URLs only after the founding entries
  * are applied, so one with client URLs shows that the list is complete.
  */
 export function refuseFoundedCluster(

@@ -4,25 +4,38 @@ import { scratchStore } from "../../storage/store/memory-store.ts";
 import { memberJson } from "../../storage/stored-json.ts";
 import { ClusterState } from "../state/cluster.ts";
 import { decodeConfChange } from "../state/entry.ts";
-import type { Cluster } from "../state/machine.ts";
+import type { Cluster, ClusterMember } from "../state/machine.ts";
 
 /**
  * Returns the membership after `entries`, which follow the applied ones. Uses the same rules as the state machine, but
  * does not apply the entries.
  */
 export function membersAfter(cluster: Cluster, entries: readonly Entry[], maxLearners: number): Cluster {
-  const ahead = new ClusterState(
-    scratchStore(),
-    maxLearners,
-    cluster.members().map((member) => [memberKey(member.id), Buffer.from(memberJson(member))] as const),
-    cluster.removed().map((id) => [memberKey(id), REMOVED_MEMBER] as const),
-  );
-  for (const { type, data } of entries) {
-    const change = type === ENTRY_CONF_CHANGE ? decodeConfChange(data) : undefined;
-    const plan = change && ahead.plan(change);
-    if (plan?.kind === "valid") ahead.perform(plan.change);
-  }
+  const ahead = scratchCluster(cluster.members(), cluster.removed(), maxLearners);
+  for (const { type, data } of entries) if (type === ENTRY_CONF_CHANGE) applyConfChange(ahead, data);
   return ahead;
+}
+
+/** Returns a cluster whose changes are not stored. */
+export function scratchCluster(
+  members: readonly ClusterMember[],
+  removed: readonly bigint[],
+  maxLearners: number,
+  backend = scratchStore(),
+): ClusterState {
+  return new ClusterState(
+    backend,
+    maxLearners,
+    members.map((member) => [memberKey(member.id), Buffer.from(memberJson(member))] as const),
+    removed.map((id) => [memberKey(id), REMOVED_MEMBER] as const),
+  );
+}
+
+/** Ignores an invalid change, like the state machine. */
+export function applyConfChange(cluster: ClusterState, data: Uint8Array): void {
+  const change = decodeConfChange(data);
+  const plan = change && cluster.plan(change);
+  if (plan?.kind === "valid") cluster.perform(plan.change);
 }
 
 /** The membership from an entry of the log on. */
@@ -44,10 +57,7 @@ export function membershipsOf(cluster: Cluster, entries: readonly Entry[], maxLe
   ];
 }
 
-/**
- * Returns the memberships that may still be in force if all entries up to `commit` are committed. There is at least
- * one.
- */
+/** Returns the memberships that may still be in force if the log is committed up to `commit`: at least one. */
 export function notOutdated<M extends { readonly index: number }>(memberships: readonly M[], commit: number): M[] {
   return memberships.filter((_, place) => (memberships[place + 1]?.index ?? Number.POSITIVE_INFINITY) > commit);
 }

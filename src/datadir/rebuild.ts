@@ -3,7 +3,7 @@
  * log must be intact.
  *
  * This is safe because all guarantees of a member are in its log: its term, its vote, and the entries that it acknowledged.
- * The state only results from the committed entries. At an entry C, it is the same on every member. So the member takes
+ * The state only results from the committed entries. At an entry C, it is the same on every member. So the member adopts
  * the state of another member at C, and there are three cases:
  *
  * - The log contains C. The member continues from C with its own log.
@@ -22,7 +22,8 @@ import type { Backend } from "../../storage/backend.ts";
 import { checkBolt } from "../../storage/bbolt/check.ts";
 import { type BoltReader, openBolt } from "../../storage/bbolt/reader.ts";
 import type { Disk, DiskFile } from "../../storage/disk/disk.ts";
-import { memberKey, successor } from "../../storage/schema.ts";
+import { closing, withLocks } from "../../storage/disk/files.ts";
+import { memberKey } from "../../storage/schema.ts";
 import { isCopyFailure } from "../../storage/store/errors.ts";
 import type { LogPoint, WalOptions } from "../../storage/wal/wal.ts";
 import { openWal } from "../../storage/wal/wal-log.ts";
@@ -40,12 +41,12 @@ import {
   replaceState,
   settleState,
   stateFiles,
-  takeBack,
+  undoPutAside,
 } from "./state-files.ts";
 import { adoptStore, FILE_HASH_BYTES, isOfFile, pointOfFile } from "./store-file.ts";
 
 /** The state cannot be rebuilt. The member is unchanged, except that the remains of an interrupted attempt are removed. */
-export class RebuildError extends Error {
+class RebuildError extends Error {
   override readonly name = "RebuildError";
 }
 
@@ -102,22 +103,18 @@ export async function rebuildState(
   );
   if ((await lookAtWal(disk, walDir, Number.POSITIVE_INFINITY)) === undefined) throw nothingHere;
   await disk.makeDirectory(memberDir);
-  const locks = [await disk.lock(`${memberDir}/lock`)];
-  try {
-    locks.push(await disk.lock(`${walDir}/lock`));
+  return await withLocks(disk, [`${memberDir}/lock`, `${walDir}/lock`], async () => {
     await settleState(disk, memberDir, () => readWalStart(disk, walDir, walOptions));
     const look = await lookAtWal(disk, walDir, Number.POSITIVE_INFINITY);
     if (look?.damage !== undefined) throw look.damage;
     if (look?.content === undefined) throw nothingHere;
-    const rebuilt = await fromAny(places, sources, look.content, deps);
+    const rebuilt = await rebuildFromAny(places, sources, look.content, deps);
     await unmarkDamaged(disk, memberDir);
     return rebuilt;
-  } finally {
-    for (const lock of locks) await lock.release();
-  }
+  });
 }
 
-async function fromAny(
+async function rebuildFromAny(
   places: RebuildPlaces,
   sources: readonly StateSource[],
   log: LogContent,
@@ -127,7 +124,7 @@ async function fromAny(
   const own = deps.discardsOwnData ? undefined : await ownContent(places, deps);
   for (const source of sources) {
     try {
-      return await from(source, places, log, own, deps);
+      return await rebuildFrom(source, places, log, own, deps);
     } catch (error) {
       if (!(error instanceof RebuildError)) throw error;
       failures.push(`${source.endpoint}: ${error.message}`);
@@ -175,7 +172,7 @@ async function refuseLoss(
   );
 }
 
-async function from(
+async function rebuildFrom(
   source: StateSource,
   places: RebuildPlaces,
   log: LogContent,
@@ -185,7 +182,7 @@ async function from(
   const { disk, say, signal } = deps;
   const { memberDir } = places;
   const { metadata } = log;
-  const { clusterId, memberId } = await source.identify().catch(unanswered);
+  const { clusterId, memberId } = await source.identify().catch(sourceFailed);
   if (clusterId !== metadata.clusterID) {
     throw new RebuildError(
       `it belongs to cluster ${hexId(clusterId)}, and this member to ${hexId(metadata.clusterID)}; use an endpoint of that cluster`,
@@ -195,37 +192,34 @@ async function from(
   say(`fetching the state of member ${hexId(memberId)} at ${source.endpoint}`);
   await dropUntaken(disk, memberDir);
   try {
-    const file = await disk.create(stateFiles(memberDir).part);
-    try {
-      await store(source.fetch(), file, signal);
+    return await closing(await disk.create(stateFiles(memberDir).part), async (file) => {
+      await saveFile(source.fetch(), file, signal);
       const { bolt, point } = await lookInto(file, metadata.nodeID, signal);
-      const startsAnew = decide(point, log);
+      const startsAnew = mustRestartLog(point, log);
       await build(bolt, stateFiles(memberDir).building, deps);
       if (own !== undefined) await refuseLoss(own, bolt, point, signal);
-      const aside = await takeOver(point, startsAnew, places, log, deps);
+      const aside = await install(point, startsAnew, places, log, deps);
       return { memberId: metadata.nodeID, from: source.endpoint, point, startsAnew, aside };
-    } catch (error) {
-      throw isOfFile(error) ? new RebuildError(`its database file is invalid: ${error.message}`) : error;
-    } finally {
-      await file.close();
-    }
+    });
+  } catch (error) {
+    throw isOfFile(error) ? new RebuildError(`its database file is invalid: ${error.message}`) : error;
   } finally {
     // Puts the new state in place if the log starts from it, and removes it otherwise.
     await settleState(disk, memberDir, () => readWalStart(disk, places.walDir, places.walOptions));
-    await takeBack(disk, memberDir, asideName(deps));
+    await undoPutAside(disk, memberDir, asideName(deps));
   }
 }
 
-function unanswered(error: unknown): never {
+function sourceFailed(error: unknown): never {
   throw new RebuildError(error instanceof Error ? error.message : String(error));
 }
 
 /** Turns errors of the other member into a RebuildError, so that the next member is asked. */
-async function* answered(chunks: AsyncIterable<Uint8Array>): AsyncIterable<Uint8Array> {
+async function* withSourceErrors(chunks: AsyncIterable<Uint8Array>): AsyncIterable<Uint8Array> {
   const iterator = chunks[Symbol.asyncIterator]();
   try {
     for (;;) {
-      const { done, value } = await iterator.next().catch(unanswered);
+      const { done, value } = await iterator.next().catch(sourceFailed);
       if (done === true) return;
       yield value;
     }
@@ -235,11 +229,11 @@ async function* answered(chunks: AsyncIterable<Uint8Array>): AsyncIterable<Uint8
 }
 
 /** Saves the file without the checksum at its end, and verifies that. */
-async function store(chunks: AsyncIterable<Uint8Array>, file: DiskFile, signal: AbortSignal): Promise<void> {
+async function saveFile(chunks: AsyncIterable<Uint8Array>, file: DiskFile, signal: AbortSignal): Promise<void> {
   const hash = createHash("sha256");
   let bytes = 0;
   let tail: Buffer = Buffer.alloc(0);
-  for await (const chunk of answered(chunks)) {
+  for await (const chunk of withSourceErrors(chunks)) {
     signal.throwIfAborted();
     const all = Buffer.concat([tail, chunk]);
     const content = all.subarray(0, Math.max(0, all.length - FILE_HASH_BYTES));
@@ -264,10 +258,7 @@ async function lookInto(
   await checkBolt(file, () => signal.throwIfAborted());
   const bolt = await openBolt(file);
   const { index, term } = await pointOfFile(bolt);
-  const has = async (bucket: string): Promise<boolean> => {
-    const key = memberKey(memberId);
-    return (await bolt.range(bucket, key, successor(key), 1)).length > 0;
-  };
+  const has = async (bucket: string): Promise<boolean> => (await bolt.get(bucket, memberKey(memberId))) !== undefined;
   if (await has("members_removed")) {
     throw new RebuildError(
       `member ${hexId(memberId)} was removed from the cluster: its data can no longer be used, so add a new member instead`,
@@ -280,7 +271,7 @@ async function lookInto(
 }
 
 /** Returns whether the log must restart after the point. Throws RebuildError if the state cannot be used. */
-function decide(point: LogPoint, { index, hardState }: LogContent): boolean {
+function mustRestartLog(point: LogPoint, { index, hardState }: LogContent): boolean {
   if (point.index + 1 < index.first) {
     throw new RebuildError(
       `its state is at entry ${point.index}, and the log of this member was cut before entry ${index.first}: use a ` +
@@ -300,12 +291,7 @@ function decide(point: LogPoint, { index, hardState }: LogContent): boolean {
 
 async function build(bolt: BoltReader, path: string, { openBackend, say, signal }: RebuildDeps): Promise<void> {
   say("creating the state store");
-  const backend = await openBackend(path);
-  try {
-    await adoptStore(bolt, backend, () => signal.throwIfAborted());
-  } finally {
-    await backend.close();
-  }
+  await closing(await openBackend(path), (backend) => adoptStore(bolt, backend, () => signal.throwIfAborted()));
 }
 
 function asideName({ time }: RebuildDeps): string {
@@ -316,7 +302,7 @@ function asideName({ time }: RebuildDeps): string {
  * Puts the new state in place, in the order that state-files.ts describes. A crash at any time leaves the old state, the
  * new state, or no state and a log that says so.
  */
-async function takeOver(
+async function install(
   point: LogPoint,
   startsAnew: boolean,
   { memberDir, walDir, walOptions }: RebuildPlaces,
@@ -339,15 +325,7 @@ async function takeOver(
   if (replay === undefined) throw new RebuildError(`the log in ${walDir} has vanished`);
   const term = Math.max(hardState.term, point.term);
   const vote = term === hardState.term ? hardState.vote : 0n;
-  try {
-    await replay.wal.append({
-      snapshot: point,
-      hardState: { term, vote, commit: point.index },
-      entries: [],
-      mustSync: true,
-    });
-  } finally {
-    await replay.wal.close();
-  }
+  const batch = { snapshot: point, hardState: { term, vote, commit: point.index }, entries: [], mustSync: true };
+  await closing(replay.wal, (wal) => wal.append(batch));
   return aside;
 }

@@ -1,6 +1,6 @@
 import type { Backend, Bucket } from "../../storage/backend.ts";
-import type { MvccRestore } from "../../storage/mvcc/mvcc.ts";
-import { createMvccRestore } from "../../storage/mvcc/restore.ts";
+import { closing } from "../../storage/disk/files.ts";
+import { createMvccRestore, type MvccRestore } from "../../storage/mvcc/restore.ts";
 import { restoreMvcc } from "../../storage/mvcc-walk.ts";
 import { slices } from "../../storage/row-slices.ts";
 import { BUCKETS } from "../../storage/schema.ts";
@@ -12,7 +12,7 @@ import type { Alarms, StateMachine } from "../state/machine.ts";
 import { type BucketRows, openStateMachine } from "../state/open-machine.ts";
 import { reportEvery } from "./report-every.ts";
 
-/** Take about two seconds to read. */
+/** Progress is logged after this many rows, which take about two seconds to read. */
 const PROGRESS_ROWS = 1_000_000;
 const SLICE_ROWS = 1_000;
 
@@ -39,8 +39,7 @@ export function checkRowsBesideKeys(rows: BucketRows): Alarms {
 
 /** Reads all buckets except the keys. The state machine keeps them in memory. */
 export async function rowsBesideKeys(backend: Backend): Promise<BucketRows> {
-  const snapshot = backend.snapshot();
-  try {
+  return await closing(backend.snapshot(), async (snapshot) => {
     const rows: Record<string, (readonly [string, Uint8Array])[]> = {};
     for (const bucket of BUCKETS.filter((name) => name !== ("key" satisfies Bucket))) {
       const all: (readonly [string, Uint8Array])[] = [];
@@ -48,9 +47,7 @@ export async function rowsBesideKeys(backend: Backend): Promise<BucketRows> {
       for await (const slice of slices(snapshot, bucket, undefined, SLICE_ROWS)) all.push(...slice);
     }
     return rows;
-  } finally {
-    await snapshot.close();
-  }
+  });
 }
 
 /** The minimum time-to-live of a lease: one and a half election timeouts in whole ticks, rounded up to a second. */

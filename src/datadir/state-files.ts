@@ -11,10 +11,11 @@
  * 4. `state` is renamed to `state.old`, `state-TERM-INDEX` is renamed to `state`, and `state.old` is removed. This
  *    happens at the next start: after a crash, or when the member restarts itself for this purpose.
  *
- * A restore from a file takes the same steps, but there is no log before step 3. A crash before that leaves a directory
+ * A restore from a file has the same steps, but there is no log before step 3. A crash before that leaves a directory
  * with a state and without a log, and no member starts with it (bootstrap.ts).
  */
 import type { Disk } from "../../storage/disk/disk.ts";
+import { hex16 } from "../../storage/disk/files.ts";
 import type { LogPoint } from "../../storage/wal/wal.ts";
 import type { Config } from "../config/config.ts";
 
@@ -22,6 +23,8 @@ const STATE = "state";
 const OLD = "state.old";
 const NEW = "state.new";
 const PART = "snapshot.part";
+/** See `nameOf`. */
+const RECEIVED = /^state-[0-9a-f]{16}-[0-9a-f]{16}$/;
 
 export interface StateFiles {
   /** The state store in use. */
@@ -43,7 +46,7 @@ export async function nameState(disk: Disk, memberDir: string, point: LogPoint):
 
 /** Whether there is a state that is incomplete, or that the log may not refer to. */
 export function isUndecided(names: readonly string[]): boolean {
-  return names.some((name) => name === NEW || pointNamed(name) !== undefined);
+  return names.some((name) => name === NEW || RECEIVED.test(name));
 }
 
 /** Removes the remains of snapshots that were not accepted. No snapshot must be in progress. */
@@ -51,12 +54,12 @@ export async function dropUntaken(disk: Disk, memberDir: string): Promise<void> 
   const names = await disk.list(memberDir);
   if (names.includes(PART)) await disk.remove(`${memberDir}/${PART}`);
   for (const name of names) {
-    if (name === NEW || pointNamed(name) !== undefined) await disk.removeTree(`${memberDir}/${name}`);
+    if (name === NEW || RECEIVED.test(name)) await disk.removeTree(`${memberDir}/${name}`);
   }
 }
 
 /**
- * Called at a start, before the state store is opened. Takes step 4 if the log restarts after a received state, and
+ * Called at a start, before the state store is opened. Does step 4 if the log restarts after a received state, and
  * removes the remains of a crash. Returns the point of the new state if there is one.
  *
  * `startOfLog` is only called if there is a received state, because it reads the whole log.
@@ -89,7 +92,7 @@ async function decidedAmong(
   names: readonly string[],
   startOfLog: () => Promise<LogPoint>,
 ): Promise<{ readonly decided: string | undefined; readonly start: LogPoint | undefined }> {
-  const received = names.filter((name) => pointNamed(name) !== undefined);
+  const received = names.filter((name) => RECEIVED.test(name));
   const start = received.length === 0 ? undefined : await startOfLog();
   const decided = start && received.find((name) => name === nameOf(start));
   return { decided, start };
@@ -120,7 +123,7 @@ export async function putAside(disk: Disk, memberDir: string, aside: string): Pr
 }
 
 /** Undoes `putAside` if no other state was put in place. */
-export async function takeBack(disk: Disk, memberDir: string, aside: string): Promise<void> {
+export async function undoPutAside(disk: Disk, memberDir: string, aside: string): Promise<void> {
   const names = await disk.list(memberDir);
   if (names.includes(STATE) || !names.includes(aside)) return;
   await disk.rename(`${memberDir}/${aside}`, `${memberDir}/${STATE}`);
@@ -129,16 +132,6 @@ export async function takeBack(disk: Disk, memberDir: string, aside: string): Pr
 
 export function nameOf({ term, index }: LogPoint): string {
   return `${STATE}-${hex16(term)}-${hex16(index)}`;
-}
-
-function pointNamed(name: string): LogPoint | undefined {
-  const parts = /^state-([0-9a-f]{16})-([0-9a-f]{16})$/.exec(name);
-  if (parts === null) return undefined;
-  return { term: Number.parseInt(parts[1] as string, 16), index: Number.parseInt(parts[2] as string, 16) };
-}
-
-function hex16(value: number): string {
-  return value.toString(16).padStart(16, "0");
 }
 
 /** The directory with all data of the member, except for a log in a separate --wal-dir. */
@@ -157,4 +150,9 @@ export async function markRebuilt(disk: Disk, memberDir: string): Promise<void> 
 
 export async function isRebuilt(disk: Disk, memberDir: string): Promise<boolean> {
   return (await disk.list(memberDir)).includes(REBUILT_MARK);
+}
+
+export interface DataDirs {
+  readonly dataDir: string;
+  readonly walDir: string;
 }

@@ -1,7 +1,7 @@
 /** Writes a member's state to a bbolt file, for other members and for backups, and reads it back. */
 import { assert, must } from "../../raft/assert.ts";
 import type { SnapshotMetadata } from "../../raft/types.ts";
-import type { Backend, BackendSnapshot } from "../../storage/backend.ts";
+import type { Backend, BackendSnapshot, Rows } from "../../storage/backend.ts";
 import { BoltError } from "../../storage/bbolt/format.ts";
 import type { BoltReader } from "../../storage/bbolt/reader.ts";
 import { planBolt, writeBolt } from "../../storage/bbolt/writer.ts";
@@ -24,22 +24,19 @@ export class OutgoingStore {
   }
 
   /**
-   * Lays the file out, then calls `mayLeave`, which throws if the store must not be sent. Called once.
-   * Resolves with the file and its size. Rejects with the errors of the store and of `mayLeave`, and with the signal's reason.
+   * Lays the file out, then calls `checkSendable`, which throws if the store must not be sent. Called once.
+   * Resolves with the file and its size. Rejects with the errors of the store and of `checkSendable`, and with the signal's reason.
    * If a block of the store is damaged, the chunks end with an error before its rows.
    */
   async prepare(
     signal: AbortSignal,
-    mayLeave: () => void = () => undefined,
+    checkSendable: () => void = () => undefined,
   ): Promise<{ readonly bytes: number; readonly chunks: AsyncIterable<Buffer> }> {
-    const prepare = async () => {
-      const plan = await planBolt(this.#rows.sizes ?? this.#rows, signal);
-      mayLeave();
-      const chunks = writeBolt(plan, this.#rows);
-      this.#chunks = chunks;
-      return { bytes: plan.bytes, chunks };
-    };
-    const prepared = prepare();
+    const prepared = planBolt(this.#rows.sizes ?? this.#rows, signal).then((plan) => {
+      checkSendable();
+      this.#chunks = writeBolt(plan, this.#rows);
+      return { bytes: plan.bytes, chunks: this.#chunks };
+    });
     // `close` waits for the result, and ignores an error.
     this.#planning = prepared.catch(() => undefined);
     return await prepared;
@@ -57,8 +54,6 @@ export class OutgoingStore {
 export class StoreFileError extends Error {
   override readonly name = "StoreFileError";
 }
-
-type Rows = readonly (readonly [key: string, value: Uint8Array])[];
 
 /**
  * Copies the state of a running member into an empty store, from which another member will continue. Rejects with

@@ -17,7 +17,7 @@ const USED = 1;
 const FREE = 2;
 
 const ID_BYTES = 8;
-const IDS_A_READ = 8192;
+const IDS_PER_READ = 8192;
 
 /**
  * Checks the structure of a whole file. It reads all pages, but not the content of large values. Keys must ascend
@@ -36,15 +36,9 @@ export async function checkBolt(file: BoltFile, onPage: () => void = () => undef
   for (const [name, root] of await trees.buckets()) rows.set(name, await checkTree(trees, root, "rows", pages, onPage));
   if (meta.freelist !== undefined) {
     await checkFreelist(trees, meta.freelist, pages);
-    const lost = pages.first(UNSEEN);
-    if (lost !== undefined) throw damaged(lost, "is neither used nor free");
+    pages.checkAllSeen();
   }
-  return {
-    pageBytes: meta.pageBytes,
-    pages: meta.highWater,
-    freePages: meta.highWater - pages.used,
-    rows,
-  };
+  return { pageBytes: meta.pageBytes, pages: meta.highWater, freePages: meta.highWater - pages.used, rows };
 }
 
 /** Returns the number of rows in the tree. */
@@ -55,30 +49,20 @@ async function checkTree(
   pages: PageUse,
   onPage: () => void,
 ): Promise<number> {
-  const top = await trees.root(root, content);
-  pages.use(top.id, top.pages, top.id);
-  let rows = 0;
-  // The nodes on the current path, each with the position of the next child. Each page may be used only once, so the
-  // loop ends.
-  const path: { readonly node: Node; readonly bounds: Bounds; next: number }[] = [];
-  path.push({ node: top, bounds: UNBOUNDED, next: 0 });
-  for (let at = path.at(-1); at !== undefined; at = path.at(-1)) {
-    const { node, bounds } = at;
+  // Each page may be used only once, so the recursion ends.
+  const check = async (node: Node, parent: number, bounds: Bounds): Promise<number> => {
+    pages.use(node.id, node.pages, parent);
     onPage();
-    if (node.kind === "leaf") {
-      rows += node.keys.length;
-      path.pop();
-    } else if (at.next === node.children.length) {
-      path.pop();
-    } else {
-      const inside = childBounds(node, at.next, bounds);
-      const child = await trees.child(node, at.next, inside, content);
-      pages.use(child.id, child.pages, node.id);
-      at.next++;
-      path.push({ node: child, bounds: inside, next: 0 });
+    if (node.kind === "leaf") return node.keys.length;
+    let rows = 0;
+    for (let position = 0; position < node.children.length; position++) {
+      const inside = childBounds(node, position, bounds);
+      rows += await check(await trees.child(node, position, inside, content), node.id, inside);
     }
-  }
-  return rows;
+    return rows;
+  };
+  const top = await trees.root(root, content);
+  return await check(top, top.id, UNBOUNDED);
 }
 
 async function checkFreelist(trees: TreeReader, id: number, pages: PageUse): Promise<void> {
@@ -95,7 +79,7 @@ async function checkFreelist(trees: TreeReader, id: number, pages: PageUse): Pro
   if (at + left * ID_BYTES > pageBytes)
     throw damaged(id, `says that it lists ${left} free pages in ${pageBytes} bytes`);
   while (left > 0) {
-    const ids = Math.min(left, IDS_A_READ);
+    const ids = Math.min(left, IDS_PER_READ);
     const bytes = await trees.bytes(id, at, ids * ID_BYTES);
     for (let i = 0; i < ids; i++) pages.free(readUint64(bytes, i * ID_BYTES), id);
     at += ids * ID_BYTES;
@@ -135,8 +119,8 @@ class PageUse {
     }
   }
 
-  first(use: number): number | undefined {
-    const found = this.#use.indexOf(use);
-    return found < 0 ? undefined : found;
+  checkAllSeen(): void {
+    const lost = this.#use.indexOf(UNSEEN);
+    if (lost >= 0) throw damaged(lost, "is neither used nor free");
   }
 }

@@ -12,7 +12,7 @@ import { assert } from "../../raft/assert.ts";
  *
  * `pos` is relative to the element.
  */
-export const META_PAGE = 0x04;
+const META_PAGE = 0x04;
 export const BRANCH_PAGE = 0x01;
 export const LEAF_PAGE = 0x02;
 export const FREELIST_PAGE = 0x10;

@@ -14,19 +14,20 @@ import {
  */
 export type Node = Branch | Leaf;
 
-export interface Branch {
-  readonly kind: "branch";
+/** A page with its overflow pages: `id` to `id + pages - 1`. A branch has the first key of each child. */
+export interface KeyedPage {
   readonly id: number;
   readonly pages: number;
   readonly keys: readonly string[];
+}
+
+export interface Branch extends KeyedPage {
+  readonly kind: "branch";
   readonly children: readonly number[];
 }
 
-export interface Leaf {
+export interface Leaf extends KeyedPage {
   readonly kind: "leaf";
-  readonly id: number;
-  readonly pages: number;
-  readonly keys: readonly string[];
   readonly spans: readonly Span[];
   /** The whole page. Undefined if it is large. The values are then read one at a time. */
   readonly bytes: Buffer | undefined;
@@ -62,17 +63,19 @@ export function leafSpans(
     const keyBytes = table.readUInt32LE(at + 8);
     const valueBytes = table.readUInt32LE(at + 12);
     if (valueBytes > MAX_VALUE_BYTES) throw damaged(page, `has an element ${i} with a value of ${valueBytes} bytes`);
-    end = elementEnd({ i, keyAt, keyBytes, valueBytes, from: end, pageBytes, page });
-    spans.push({ keyAt, keyBytes, valueAt: keyAt + keyBytes, valueBytes });
+    const span = { keyAt, keyBytes, valueAt: keyAt + keyBytes, valueBytes };
+    end = elementEnd(i, span, end, pageBytes, page);
+    spans.push(span);
   }
   return spans;
 }
 
 /** `bytes` is the whole page. */
-export function leafKeys(spans: readonly Span[], bytes: Buffer, page: number): readonly string[] {
+export function leafOf(bytes: Buffer, count: number, pages: number, content: LeafContent, page: number): Leaf {
+  const spans = leafSpans(bytes, count, bytes.length, content, page);
   const keys = spans.map(({ keyAt, keyBytes }) => bytes.toString("latin1", keyAt, keyAt + keyBytes));
   checkAscending(keys, page);
-  return keys;
+  return { kind: "leaf", id: page, pages, keys, spans, bytes };
 }
 
 export function branchOf(bytes: Buffer, count: number, pages: number, page: number): Branch {
@@ -84,7 +87,7 @@ export function branchOf(bytes: Buffer, count: number, pages: number, page: numb
     const at = HEADER_BYTES + i * ELEMENT_BYTES;
     const keyAt = at + bytes.readUInt32LE(at);
     const keyBytes = bytes.readUInt32LE(at + 4);
-    end = elementEnd({ i, keyAt, keyBytes, valueBytes: 0, from: end, pageBytes: bytes.length, page });
+    end = elementEnd(i, { keyAt, keyBytes, valueAt: keyAt + keyBytes, valueBytes: 0 }, end, bytes.length, page);
     keys.push(bytes.toString("latin1", keyAt, keyAt + keyBytes));
     children.push(readUint64(bytes, at + 8));
   }
@@ -98,21 +101,13 @@ function tableBytes(count: number, pageBytes: number, page: number): number {
   return bytes;
 }
 
-function elementEnd(element: {
-  readonly i: number;
-  readonly keyAt: number;
-  readonly keyBytes: number;
-  readonly valueBytes: number;
-  /** The end of the previous element. */
-  readonly from: number;
-  readonly pageBytes: number;
-  readonly page: number;
-}): number {
-  const { i, keyAt, keyBytes, valueBytes, from, pageBytes, page } = element;
+/** Checks element `i`, and returns its end. `from` is the end of the previous element. */
+function elementEnd(i: number, span: Span, from: number, pageBytes: number, page: number): number {
+  const { keyAt, keyBytes, valueAt, valueBytes } = span;
   if (keyBytes === 0 || keyBytes > MAX_KEY_BYTES)
     throw damaged(page, `has an element ${i} with a key of ${keyBytes} bytes`);
   if (keyAt < from) throw damaged(page, `has an element ${i} that overlaps what is before it`);
-  const end = keyAt + keyBytes + valueBytes;
+  const end = valueAt + valueBytes;
   if (end > pageBytes) throw damaged(page, `has an element ${i} that reaches beyond the page's ${pageBytes} bytes`);
   return end;
 }

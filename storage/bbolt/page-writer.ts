@@ -10,7 +10,8 @@ import {
   writeHeader,
   writeUint64,
 } from "./format.ts";
-import { type BranchPage, type LeafPage, PAGE_BYTES, type TreePage } from "./tree-layout.ts";
+import type { Branch } from "./node.ts";
+import { type LeafPage, PAGE_BYTES, type TreePage } from "./tree-layout.ts";
 
 const CHUNK_BYTES = 256 * 1024;
 /** Larger values are passed on without copying them. Smaller ones are copied once. */
@@ -43,12 +44,12 @@ export class PageWriter {
 
   /** Writes complete pages. */
   bytes(bytes: Buffer): void {
-    const at = this.#room(bytes.length);
+    const at = this.#reserve(bytes.length);
     bytes.copy(this.#chunk, at);
   }
 
-  /** Returns all full chunks, and with `isEnd` also the last one. */
-  take(isEnd: boolean): readonly Buffer[] {
+  /** Removes and returns all full chunks, and with `isEnd` also the last one. */
+  takeChunks(isEnd: boolean): readonly Buffer[] {
     if (isEnd) this.#seal();
     const ready = this.#ready;
     this.#ready = [];
@@ -58,7 +59,7 @@ export class PageWriter {
   #leaf({ id, pages, keys, values }: LeafPage, flags = 0): void {
     const count = keys.length;
     const tableBytes = HEADER_BYTES + count * ELEMENT_BYTES;
-    let at = this.#room(tableBytes);
+    let at = this.#reserve(tableBytes);
     const table = this.#chunk;
     writeHeader(table, at, { id, flags: LEAF_PAGE, count, overflow: pages - 1 });
     at += HEADER_BYTES;
@@ -78,19 +79,19 @@ export class PageWriter {
       const value = values[i] as Uint8Array;
       if (value.length >= UNCOPIED_BYTES) {
         this.#key(key);
-        this.#pass(value);
+        this.#addUncopied(value);
       } else {
-        at = this.#room(key.length + value.length);
+        at = this.#reserve(key.length + value.length);
         this.#chunk.set(value, putLatin1(key, this.#chunk, at));
       }
     }
     this.#fill(pages * PAGE_BYTES - written);
   }
 
-  #branch({ id, pages, keys, children }: BranchPage): void {
+  #branch({ id, pages, keys, children }: Branch): void {
     const count = keys.length;
     const tableBytes = HEADER_BYTES + count * ELEMENT_BYTES;
-    let at = this.#room(tableBytes);
+    let at = this.#reserve(tableBytes);
     const table = this.#chunk;
     writeHeader(table, at, { id, flags: BRANCH_PAGE, count, overflow: pages - 1 });
     at += HEADER_BYTES;
@@ -108,18 +109,18 @@ export class PageWriter {
   }
 
   #key(key: string): void {
-    const at = this.#room(key.length);
+    const at = this.#reserve(key.length);
     this.#chunk.write(key, at, "latin1");
   }
 
   #fill(zeros: number): void {
     assert(zeros >= 0 && zeros < PAGE_BYTES, "a page has another size than it was laid out for");
-    const at = this.#room(zeros);
+    const at = this.#reserve(zeros);
     this.#chunk.fill(0, at, at + zeros);
   }
 
   /** Reserves space in #chunk and returns its position. The caller must write all of it. */
-  #room(bytes: number): number {
+  #reserve(bytes: number): number {
     assert(bytes <= CHUNK_BYTES, "a piece does not fit a chunk");
     if (this.#end + bytes > this.#chunk.length) {
       this.#seal();
@@ -132,7 +133,7 @@ export class PageWriter {
     return at;
   }
 
-  #pass(value: Uint8Array): void {
+  #addUncopied(value: Uint8Array): void {
     this.#seal();
     for (let at = 0; at < value.length; at += MAX_PIECE_BYTES) {
       const length = Math.min(MAX_PIECE_BYTES, value.length - at);

@@ -1,6 +1,7 @@
 import { assert } from "../../raft/assert.ts";
-import type { RowSource } from "../backend.ts";
+import type { RowSource, Rows } from "../backend.ts";
 import { lowerBound } from "../mvcc/lower-bound.ts";
+import { successor } from "../schema.ts";
 import { type BoltFile, PageFile } from "./page-file.ts";
 import { newestMeta, openTrees } from "./tree-reader.ts";
 
@@ -18,12 +19,8 @@ export interface BoltReader extends RowSource {
    * Like BackendSnapshot.range. A bucket that is not in the file has no rows. The values of adjacent rows may share
    * memory. Rejects with BoltError if the data is damaged, and with errors of the file.
    */
-  range(
-    bucket: string,
-    from: string,
-    to: string | undefined,
-    limit: number,
-  ): Promise<readonly (readonly [key: string, value: Buffer])[]>;
+  range(bucket: string, from: string, to: string | undefined, limit: number): Promise<Rows<Buffer>>;
+  get(bucket: string, key: string): Promise<Buffer | undefined>;
 }
 
 /** Returns the size of the database, which may be larger than an incomplete file. Rejects with BoltError. */
@@ -39,8 +36,9 @@ export async function boltBytes(file: BoltFile): Promise<number> {
 export async function openBolt(file: BoltFile): Promise<BoltReader> {
   const trees = await openTrees(file);
   const roots = await trees.buckets();
-  return {
+  const reader: BoltReader = {
     buckets: [...roots.keys()],
+    get: async (bucket, key) => (await reader.range(bucket, key, successor(key), 1))[0]?.[1],
 
     async range(bucket, from, to, limit) {
       assert(limit > 0, "a range of no rows was asked for");
@@ -67,4 +65,5 @@ export async function openBolt(file: BoltFile): Promise<BoltReader> {
       return rows;
     },
   };
+  return reader;
 }

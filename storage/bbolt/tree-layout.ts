@@ -1,29 +1,28 @@
 import { assert } from "../../raft/assert.ts";
 import { BoltError, ELEMENT_BYTES, HEADER_BYTES, MAX_KEY_BYTES, MAX_VALUE_BYTES } from "./format.ts";
+import type { Branch, KeyedPage } from "./node.ts";
 
 /** The page size of the files that Quorate writes on all machines. etcd's files have it on most machines. */
 export const PAGE_BYTES = 4096;
 
-/** A page with its overflow pages: `id` to `id + pages - 1`. */
-export type TreePage = LeafPage | BranchPage;
+export type TreePage = LeafPage | Branch;
 
-export interface LeafPage {
+export interface LeafPage extends KeyedPage {
   readonly kind: "leaf";
-  readonly id: number;
-  readonly pages: number;
-  readonly keys: readonly string[];
   readonly values: readonly Uint8Array[];
 }
 
-export interface BranchPage {
-  readonly kind: "branch";
-  readonly id: number;
-  readonly pages: number;
-  /** The first key of each child. */
-  readonly keys: readonly string[];
-  readonly children: readonly number[];
+export interface TreePlan {
+  /** 0 if the bucket has no rows. It has no page then. */
+  readonly root: number;
+  /** The first page after the tree. */
+  readonly end: number;
+  readonly rows: number;
+  /** A hash of the sizes of all keys and values. */
+  readonly sizesHash: number;
 }
 
+const FNV_PRIME = 0x0100_0193;
 /** A leaf is complete if at most this fraction of its pages is unused. */
 const SPARE = 1 / 8;
 
@@ -42,19 +41,20 @@ const MIN_CHILDREN = 2;
  */
 export class TreeLayout {
   readonly #bucket: string;
-  readonly #allocate: (pages: number) => number;
   readonly #emit: (page: TreePage) => void;
   #leaf: OpenLeaf = openLeaf();
   /** The first element contains the parents of leaves. */
   readonly #branches: OpenBranch[] = [];
   #lastKey = "";
+  /** The first page that is not assigned yet. */
+  #end: number;
+  #rows = 0;
+  #sizesHash = 0;
 
-  /**
-   * `allocate` returns the first of several consecutive pages. `emit` receives each page directly after its allocation.
-   */
-  constructor(bucket: string, allocate: (pages: number) => number, emit: (page: TreePage) => void) {
+  /** The tree gets the pages from `start` on. */
+  constructor(bucket: string, start: number, emit: (page: TreePage) => void = () => undefined) {
     this.#bucket = bucket;
-    this.#allocate = allocate;
+    this.#end = start;
     this.#emit = emit;
   }
 
@@ -69,10 +69,17 @@ export class TreeLayout {
     leaf.keys.push(key);
     leaf.values.push(value);
     leaf.bytes += bytes;
+    this.#rows++;
+    this.#sizesHash = Math.imul(Math.imul(this.#sizesHash ^ key.length, FNV_PRIME) ^ value.length, FNV_PRIME);
+  }
+
+  finish(): TreePlan {
+    const root = this.#closeAll();
+    return { root, end: this.#end, rows: this.#rows, sizesHash: this.#sizesHash };
   }
 
   /** Returns the root page, or 0 if there were no rows. */
-  finish(): number {
+  #closeAll(): number {
     if (this.#leaf.keys.length > 0) this.#closeLeaf();
     for (let level = 0; level < this.#branches.length; level++) {
       const branch = this.#branches[level] as OpenBranch;
@@ -88,13 +95,14 @@ export class TreeLayout {
     const { keys, values, bytes } = this.#leaf;
     this.#leaf = openLeaf();
     const pages = pagesOf(bytes);
-    const id = this.#allocate(pages);
+    const id = this.#end;
+    this.#end += pages;
     this.#emit({ kind: "leaf", id, pages, keys, values });
     this.#addChild(0, keys[0] as string, id);
   }
 
   #addChild(level: number, key: string, child: number): void {
-    const branch = this.#branches[level] ?? openBranch();
+    const branch = this.#branches[level] ?? { keys: [], children: [], bytes: HEADER_BYTES };
     const bytes = ELEMENT_BYTES + key.length;
     if (branch.children.length > MIN_CHILDREN && branch.bytes + bytes > PAGE_BYTES) {
       // Move the last child to the new branch. The new child may be the last one, and a branch needs two children.
@@ -118,7 +126,8 @@ export class TreeLayout {
   #closeBranch({ keys, children, bytes }: OpenBranch): number {
     assert(children.length >= MIN_CHILDREN, "a branch with a single child was laid out");
     const pages = pagesOf(bytes);
-    const id = this.#allocate(pages);
+    const id = this.#end;
+    this.#end += pages;
     this.#emit({ kind: "branch", id, pages, keys, children });
     return id;
   }
@@ -138,10 +147,6 @@ interface OpenBranch {
 
 function openLeaf(): OpenLeaf {
   return { keys: [], values: [], bytes: HEADER_BYTES };
-}
-
-function openBranch(): OpenBranch {
-  return { keys: [], children: [], bytes: HEADER_BYTES };
 }
 
 function isFull(leaf: OpenLeaf, moreBytes: number): boolean {

@@ -23,12 +23,12 @@ import {
   checkAscending,
   type Leaf,
   type LeafContent,
-  leafKeys,
+  leafOf,
   leafSpans,
   type Node,
   type Span,
 } from "./node.ts";
-import { type BoltFile, PageFile } from "./page-file.ts";
+import { type BoltFile, LruCache, PageFile } from "./page-file.ts";
 
 /**
  * Larger pages are read in parts. bbolt splits pages with more than four elements down to the page size, so only pages
@@ -63,8 +63,7 @@ export const UNBOUNDED: Bounds = { low: undefined, high: undefined };
 export class TreeReader {
   readonly meta: Meta;
   readonly #file: PageFile;
-  /** The least recently used branch is first. */
-  readonly #branches = new Map<number, Branch>();
+  readonly #branches = new LruCache<Branch>(MAX_CACHED_BRANCHES);
   /** Most leaves are small, and allocating memory for each takes more time than copying it. */
   readonly #slabs = new Slabs();
 
@@ -74,11 +73,7 @@ export class TreeReader {
   }
 
   /** Returns the leaf that contains `key` or would contain it, and the limits of its keys. */
-  async leafFor(
-    root: Root,
-    key: string,
-    content: LeafContent,
-  ): Promise<{ readonly leaf: Leaf; readonly bounds: Bounds }> {
+  async leafFor(root: Root, key: string, content: LeafContent): Promise<{ leaf: Leaf; bounds: Bounds }> {
     let bounds = UNBOUNDED;
     let node = await this.root(root, content);
     for (let depth = 1; node.kind === "branch"; depth++) {
@@ -190,11 +185,7 @@ export class TreeReader {
 
   async #node(id: number, content: LeafContent): Promise<Node> {
     const cached = this.#branches.get(id);
-    if (cached !== undefined) {
-      this.#branches.delete(id);
-      this.#branches.set(id, cached);
-      return cached;
-    }
+    if (cached !== undefined) return cached;
     const { flags, count, overflow } = await this.header(id, id);
     if (flags !== LEAF_PAGE && flags !== BRANCH_PAGE) throw damaged(id, `is neither branch nor leaf (flags ${flags})`);
     const pages = overflow + 1;
@@ -206,16 +197,8 @@ export class TreeReader {
     const bytes = await this.bytes(id, 0, pageBytes);
     if (flags === LEAF_PAGE) return leafOf(bytes, count, pages, content, id);
     const branch = branchOf(bytes, count, pages, id);
-    this.#keep(branch);
+    this.#branches.set(id, branch);
     return branch;
-  }
-
-  #keep(branch: Branch): void {
-    this.#branches.set(branch.id, branch);
-    for (const oldest of this.#branches.keys()) {
-      if (this.#branches.size <= MAX_CACHED_BRANCHES) break;
-      this.#branches.delete(oldest);
-    }
   }
 
   async #largeLeaf(id: number, count: number, pages: number, content: LeafContent): Promise<Leaf> {
@@ -282,14 +265,7 @@ async function metaAt(file: PageFile, position: number): Promise<Meta | string> 
   return readMeta(await file.view(position, META_PAGE_BYTES));
 }
 
-function leafOf(bytes: Buffer, count: number, pages: number, content: LeafContent, page: number): Leaf {
-  const spans = leafSpans(bytes, count, bytes.length, content, page);
-  return { kind: "leaf", id: page, pages, keys: leafKeys(spans, bytes, page), spans, bytes };
-}
-
-/**
- * Returns the last child whose first key is not above `key`. The first child is also used for keys below all others.
- */
+/** Returns the last child whose first key is not above `key`, or the first child if there is none. */
 function childFor({ keys }: Branch, key: string): number {
   const position = lowerBound(keys, key);
   return keys[position] === key ? position : Math.max(0, position - 1);

@@ -1,10 +1,11 @@
+import { isDeepStrictEqual } from "node:util";
 import { assert } from "../../raft/assert.ts";
 import type { Bucket, RowSource } from "../backend.ts";
 import { slices } from "../row-slices.ts";
 import { BUCKETS } from "../schema.ts";
 import { FREELIST_PAGE, metaPage, writeHeader } from "./format.ts";
 import { PageWriter } from "./page-writer.ts";
-import { PAGE_BYTES, TreeLayout, type TreePage } from "./tree-layout.ts";
+import { PAGE_BYTES, TreeLayout, type TreePlan } from "./tree-layout.ts";
 
 /**
  * Writes the rows of a source as a bbolt file. The file is generated as a stream in bounded memory, without a temporary
@@ -25,18 +26,7 @@ const SLICE_ROWS = 500;
 export interface BoltPlan {
   /** The size of the file. It is a multiple of 4096. */
   readonly bytes: number;
-  readonly buckets: readonly BucketPlan[];
-}
-
-interface BucketPlan {
-  readonly name: Bucket;
-  /** 0 if the bucket has no rows. It has no page then. */
-  readonly root: number;
-  /** The first page after the tree. */
-  readonly end: number;
-  readonly rows: number;
-  /** A hash of the sizes of all keys and values. */
-  readonly sizesHash: number;
+  readonly buckets: readonly (TreePlan & { readonly name: Bucket })[];
 }
 
 /**
@@ -44,16 +34,16 @@ interface BucketPlan {
  * BoltError if bbolt does not support the size of a key or value.
  */
 export async function planBolt(source: RowSource, signal?: AbortSignal): Promise<BoltPlan> {
-  const buckets: BucketPlan[] = [];
+  const buckets: BoltPlan["buckets"][number][] = [];
   let end = FIRST_TREE_ID;
   for (const name of BUCKETS) {
-    const tree = new BucketWalk(name, end, () => undefined);
+    const tree = new TreeLayout(name, end);
     for await (const rows of slices(source, name, undefined, SLICE_ROWS)) {
       signal?.throwIfAborted();
-      tree.add(rows);
+      for (const [key, value] of rows) tree.add(key, value);
     }
     const plan = tree.finish();
-    buckets.push(plan);
+    buckets.push({ name, ...plan });
     end = plan.end;
   }
   return { bytes: end * PAGE_BYTES, buckets };
@@ -68,23 +58,20 @@ export async function* writeBolt(plan: BoltPlan, source: RowSource): AsyncGenera
   const writer = new PageWriter();
   writeFront(writer, plan);
   let start = FIRST_TREE_ID;
-  for (const planned of plan.buckets) {
-    const { name, end } = planned;
-    const tree = new BucketWalk(name, start, (page) => {
-      assert(page.id + page.pages <= end, changed(name));
+  for (const { name, ...planned } of plan.buckets) {
+    const changed = `the rows of bucket ${name} changed between planning and writing`;
+    const tree = new TreeLayout(name, start, (page) => {
+      assert(page.id + page.pages <= planned.end, changed);
       writer.page(page);
     });
     for await (const rows of slices(source, name, undefined, SLICE_ROWS)) {
-      tree.add(rows);
-      yield* writer.take(false);
+      for (const [key, value] of rows) tree.add(key, value);
+      yield* writer.takeChunks(false);
     }
-    const { root, end: writtenEnd, rows, sizesHash } = tree.finish();
-    const isSame =
-      root === planned.root && writtenEnd === end && rows === planned.rows && sizesHash === planned.sizesHash;
-    assert(isSame, changed(name));
-    start = end;
+    assert(isDeepStrictEqual(tree.finish(), planned), changed);
+    start = planned.end;
   }
-  yield* writer.take(true);
+  yield* writer.takeChunks(true);
 }
 
 function writeFront(writer: PageWriter, { bytes, buckets }: BoltPlan): void {
@@ -97,42 +84,4 @@ function writeFront(writer: PageWriter, { bytes, buckets }: BoltPlan): void {
   writeHeader(freelist, 0, { id: FREELIST_ID, flags: FREELIST_PAGE, count: 0, overflow: 0 });
   writer.bytes(freelist);
   writer.buckets(BUCKETS_ID, buckets);
-}
-
-function changed(name: Bucket): string {
-  return `the rows of bucket ${name} changed between planning and writing`;
-}
-
-/** Computes the layout of a bucket and counts its rows. */
-class BucketWalk {
-  readonly #name: Bucket;
-  readonly #layout: TreeLayout;
-  #end: number;
-  #rows = 0;
-  #sizesHash = 0;
-
-  constructor(name: Bucket, start: number, onPage: (page: TreePage) => void) {
-    this.#name = name;
-    this.#end = start;
-    const allocate = (pages: number): number => {
-      const id = this.#end;
-      this.#end += pages;
-      return id;
-    };
-    this.#layout = new TreeLayout(name, allocate, onPage);
-  }
-
-  add(rows: readonly (readonly [key: string, value: Uint8Array])[]): void {
-    this.#rows += rows.length;
-    for (const [key, value] of rows) {
-      this.#layout.add(key, value);
-      this.#sizesHash = Math.imul(this.#sizesHash ^ key.length, 0x0100_0193);
-      this.#sizesHash = Math.imul(this.#sizesHash ^ value.length, 0x0100_0193);
-    }
-  }
-
-  finish(): BucketPlan {
-    const root = this.#layout.finish();
-    return { name: this.#name, root, end: this.#end, rows: this.#rows, sizesHash: this.#sizesHash };
-  }
 }

@@ -41,7 +41,7 @@ export function takeArea(): Buffer | undefined {
 }
 
 /** The caller must not use the area afterwards. */
-export function giveAreaBack(area: Buffer): void {
-  assert(!idle.includes(area), "memory was given back twice");
+export function releaseArea(area: Buffer): void {
+  assert(!idle.includes(area), "memory was released twice");
   idle.push(area);
 }

@@ -13,12 +13,12 @@ import { constants } from "node:fs";
 import type { FileHandle } from "node:fs/promises";
 import { open } from "node:fs/promises";
 import { assert, must } from "../../raft/assert.ts";
-import { giveAreaBack, takeArea } from "./aligned-memory.ts";
+import { releaseArea, takeArea } from "./aligned-memory.ts";
 import { writeAll } from "./file-writes.ts";
 
 /** Sufficient for almost all disks and file systems. Others return EINVAL. */
 export const BLOCK_BYTES = 4096;
-/** Means that the area does not contain the start of any block. */
+/** The value of `#end` if the area does not contain the start of any block. */
 const NOWHERE = -1;
 
 export class DirectFile {
@@ -51,7 +51,7 @@ export class DirectFile {
       return new DirectFile(handle, file, area);
     } catch {
       // There is no /proc, or the file system does not support O_DIRECT. The caller uses another method.
-      giveAreaBack(area);
+      releaseArea(area);
       return undefined;
     }
   }
@@ -120,7 +120,7 @@ export class DirectFile {
     this.#area = undefined;
     await this.#handle.close();
     // A write in flight still reads the area.
-    if (area !== undefined && !this.#isWriting) giveAreaBack(area);
+    if (area !== undefined && !this.#isWriting) releaseArea(area);
   }
 
   /** Reads the start of the block up to `position`. */

@@ -1,4 +1,4 @@
-/** What the system knows about the files of other programs, and about the space on a disk. */
+/** Asks the system for the file locks of other programs, and for the free space on a disk. */
 import { statfs } from "node:fs/promises";
 import { firstLocked, type LockedFile } from "./kernel-locks.ts";
 

@@ -6,6 +6,7 @@
  * /proc/locks, such as a file and its copy in a snapshot. The open files of the processes then show which one is locked.
  */
 import { readdir, readFile, realpath, stat } from "node:fs/promises";
+import { ignoring } from "../is-error.ts";
 
 export interface LockedFile {
   readonly path: string;
@@ -55,9 +56,9 @@ function locksIn(text: string): Lock[] {
 async function holdersOf(name: string, proc: string): Promise<ReadonlyMap<string, number>> {
   const holders = new Map<string, number>();
   for (const pid of (await readdir(proc)).filter((entry) => /^\d+$/.test(entry))) {
-    for (const fd of (await ifVisible(readdir(`${proc}/${pid}/fdinfo`))) ?? []) {
+    for (const fd of (await ignoring(NOT_VISIBLE, readdir(`${proc}/${pid}/fdinfo`))) ?? []) {
       if (!locksIn(await textOf(`${proc}/${pid}/fdinfo/${fd}`)).some(({ file }) => file === name)) continue;
-      const found = await ifVisible(stat(`${proc}/${pid}/fd/${fd}`, { bigint: true }));
+      const found = await ignoring(NOT_VISIBLE, stat(`${proc}/${pid}/fd/${fd}`, { bigint: true }));
       if (found !== undefined) holders.set(`${found.dev}:${found.ino}`, Number(pid));
     }
   }
@@ -89,17 +90,8 @@ function device(major: bigint, minor: bigint): string {
 }
 
 async function textOf(path: string): Promise<string> {
-  return (await ifVisible(readFile(path, "utf8"))) ?? "";
+  return (await ignoring(NOT_VISIBLE, readFile(path, "utf8"))) ?? "";
 }
 
 /** The system is not Linux, the process has ended, or it belongs to another user. */
-const NOT_VISIBLE: ReadonlySet<string | undefined> = new Set(["ENOENT", "ESRCH", "EACCES", "EPERM"]);
-
-async function ifVisible<T>(result: Promise<T>): Promise<T | undefined> {
-  try {
-    return await result;
-  } catch (error) {
-    if (NOT_VISIBLE.has((error as NodeJS.ErrnoException).code)) return undefined;
-    throw error;
-  }
-}
+const NOT_VISIBLE = ["ENOENT", "ESRCH", "EACCES", "EPERM"];

@@ -98,7 +98,7 @@ export class MemoryDisk implements Disk {
     let at = this.#root;
     for (const name of parts(path)) {
       const found = at.names.get(name);
-      if (found?.kind === "file") throw refusal("EEXIST", path);
+      if (found?.kind === "file") throw systemError("EEXIST", path);
       const next = found ?? directory();
       at.names.set(name, next);
       at.durable.set(name, next);
@@ -110,7 +110,7 @@ export class MemoryDisk implements Disk {
     await this.#enter("list", path);
     const node = this.#find(path);
     if (node === undefined) return [];
-    if (node.kind === "file") throw refusal("ENOTDIR", path);
+    if (node.kind === "file") throw systemError("ENOTDIR", path);
     return [...node.names.keys()].sort();
   }
 
@@ -118,7 +118,7 @@ export class MemoryDisk implements Disk {
     await this.#enter("open", path);
     const node = this.#find(path);
     if (node === undefined) return undefined;
-    if (node.kind === "directory") throw refusal("EISDIR", path);
+    if (node.kind === "directory") throw systemError("EISDIR", path);
     return new MemoryFile(this, path, node);
   }
 
@@ -126,7 +126,7 @@ export class MemoryDisk implements Disk {
     await this.#enter("create", path);
     const parent = this.#parent(path);
     const name = posix.basename(path);
-    if (parent.names.has(name)) throw refusal("EEXIST", path);
+    if (parent.names.has(name)) throw systemError("EEXIST", path);
     const node: FileNode = { kind: "file", content: Buffer.alloc(0), durable: Buffer.alloc(0), unsynced: [] };
     parent.names.set(name, node);
     parent.unsynced.push({ removed: undefined, set: [name, node] });
@@ -138,9 +138,9 @@ export class MemoryDisk implements Disk {
     const parent = this.#parent(from);
     const target = this.#parent(to);
     const node = parent.names.get(posix.basename(from));
-    if (node === undefined) throw refusal("ENOENT", from);
+    if (node === undefined) throw systemError("ENOENT", from);
     const replaced = target.names.get(posix.basename(to));
-    if (replaced?.kind === "directory" && replaced.names.size > 0) throw refusal("ENOTEMPTY", to);
+    if (replaced?.kind === "directory" && replaced.names.size > 0) throw systemError("ENOTEMPTY", to);
     parent.names.delete(posix.basename(from));
     const set = [posix.basename(to), node] as const;
     target.names.set(...set);
@@ -154,7 +154,7 @@ export class MemoryDisk implements Disk {
   async remove(path: string): Promise<void> {
     await this.#enter("remove", path);
     const parent = this.#parent(path);
-    if (!parent.names.delete(posix.basename(path))) throw refusal("ENOENT", path);
+    if (!parent.names.delete(posix.basename(path))) throw systemError("ENOENT", path);
     parent.unsynced.push({ removed: posix.basename(path), set: undefined });
   }
 
@@ -168,20 +168,16 @@ export class MemoryDisk implements Disk {
   async syncDirectory(path: string): Promise<void> {
     await this.#enter("syncDirectory", path);
     const node = this.#find(path);
-    if (node?.kind !== "directory") throw refusal("ENOENT", path);
+    if (node?.kind !== "directory") throw systemError("ENOENT", path);
     node.durable = new Map(node.names);
     node.unsynced = [];
   }
 
   async lock(path: string): Promise<{ release(): Promise<void> }> {
     await this.#enter("lock", path);
-    if (this.#locks.has(path)) throw refusal("EBUSY", path);
+    if (this.#locks.has(path)) throw systemError("EBUSY", path);
     this.#locks.add(path);
-    return {
-      release: async () => {
-        this.#locks.delete(path);
-      },
-    };
+    return { release: async () => void this.#locks.delete(path) };
   }
 
   async #enter(kind: keyof Disk, path: string): Promise<void> {
@@ -196,13 +192,13 @@ export class MemoryDisk implements Disk {
 
   #parent(path: string): DirectoryNode {
     const node = this.#find(posix.dirname(path));
-    if (node?.kind !== "directory") throw refusal("ENOENT", path);
+    if (node?.kind !== "directory") throw systemError("ENOENT", path);
     return node;
   }
 
   #file(path: string): FileNode {
     const node = this.#find(path);
-    if (node?.kind !== "file") throw refusal("ENOENT", path);
+    if (node?.kind !== "file") throw systemError("ENOENT", path);
     return node;
   }
 }
@@ -231,7 +227,7 @@ class MemoryFile implements DiskFile {
 
   /** Does not count as an operation, because it cannot wait. */
   readNow(into: Uint8Array, position: number): number {
-    if (this.#isClosed) throw refusal("EBADF", this.#path);
+    if (this.#isClosed) throw systemError("EBADF", this.#path);
     return this.#copy(into, position);
   }
 
@@ -242,8 +238,7 @@ class MemoryFile implements DiskFile {
   }
 
   async write(from: Uint8Array, position: number): Promise<void> {
-    // Read the buffer when the operation is executed, because the caller must not change it before the promise
-    // resolves.
+    // Copies late, to detect a caller that changes the buffer before the promise resolves.
     await this.#enter("write");
     const bytes = Buffer.from(from);
     this.#node.content = written(this.#node.content, position, bytes);
@@ -260,9 +255,8 @@ class MemoryFile implements DiskFile {
     const node = this.#node;
     const written = node.unsynced.at(-1);
     await this.#sync(() => {
-      const own = node.unsynced.filter((write) => write === written);
       const others = node.unsynced.filter((write) => write !== written);
-      node.unsynced = own;
+      node.unsynced = node.unsynced.filter((write) => write === written);
       settle(node);
       node.unsynced = others;
     });
@@ -297,7 +291,7 @@ class MemoryFile implements DiskFile {
   }
 
   async #enter(kind: Exclude<keyof DiskFile, "readNow">): Promise<void> {
-    if (this.#isClosed && kind !== "close") throw refusal("EBADF", this.#path);
+    if (this.#isClosed && kind !== "close") throw systemError("EBADF", this.#path);
     await this.#disk.before({ kind, path: this.#path, count: ++this.#disk.operations });
   }
 }
@@ -372,6 +366,6 @@ function parts(path: string): string[] {
   return path.split("/").filter((part) => part !== "");
 }
 
-function refusal(code: string, path: string): Error {
+function systemError(code: string, path: string): Error {
   return Object.assign(new Error(`${code}: ${path}`), { code });
 }

@@ -1,7 +1,7 @@
 import { readSync } from "node:fs";
 import * as fs from "node:fs/promises";
 import { dirname } from "node:path";
-import { isError } from "../is-error.ts";
+import { codeOf, ignoring, isError } from "../is-error.ts";
 import { syncDirectory } from "./directory-sync.ts";
 import type { Disk, DiskFile } from "./disk.ts";
 import { writeAll } from "./file-writes.ts";
@@ -37,40 +37,14 @@ export const nodeDisk: Disk = {
     });
   },
 
-  async list(path) {
-    return named("list", path, async () => ((await unlessMissing(fs.readdir(path))) ?? []).sort(byCodeUnits));
-  },
-
-  async open(path) {
-    return named("open", path, async () => {
-      const handle = await unlessMissing(fs.open(path, "r+"));
-      return handle && new NodeFile(path, handle);
-    });
-  },
-
-  async create(path) {
-    return named("create", path, async () => new NodeFile(path, await fs.open(path, "wx+", 0o600)));
-  },
-
-  async rename(from, to) {
-    await named(`rename ${from} to`, to, () => fs.rename(from, to));
-  },
-
-  async remove(path) {
-    await named("remove", path, () => fs.unlink(path));
-  },
-
-  async removeTree(path) {
-    await named("remove", path, () => fs.rm(path, { recursive: true, force: true }));
-  },
-
-  async syncDirectory(path) {
-    await named("fsync", path, () => syncDirectory(path));
-  },
-
-  async lock(path) {
-    return named("lock", path, () => lockPath(path));
-  },
+  list: (path) => named("list", path, async () => ((await ignoring(["ENOENT"], fs.readdir(path))) ?? []).sort()),
+  open: (path) => openFile(path, "r+"),
+  create: (path) => named("create", path, async () => new NodeFile(path, await fs.open(path, "wx+", 0o600))),
+  rename: (from, to) => named(`rename ${from} to`, to, () => fs.rename(from, to)),
+  remove: (path) => named("remove", path, () => fs.unlink(path)),
+  removeTree: (path) => named("remove", path, () => fs.rm(path, { recursive: true, force: true })),
+  syncDirectory: (path) => named("fsync", path, () => syncDirectory(path)),
+  lock: (path) => named("lock", path, () => lockPath(path)),
 };
 
 const refused = (): never => {
@@ -80,12 +54,7 @@ const refused = (): never => {
 /** Only reads. Works without write permission. For data that belongs to another program. */
 export const readOnlyNodeDisk: Disk = {
   ...nodeDisk,
-  async open(path) {
-    return named("open", path, async () => {
-      const handle = await unlessMissing(fs.open(path, "r"));
-      return handle && new NodeFile(path, handle);
-    });
-  },
+  open: (path) => openFile(path, "r"),
   makeDirectory: refused,
   create: refused,
   rename: refused,
@@ -94,6 +63,13 @@ export const readOnlyNodeDisk: Disk = {
   syncDirectory: refused,
   lock: refused,
 };
+
+function openFile(path: string, flags: "r" | "r+"): Promise<DiskFile | undefined> {
+  return named("open", path, async () => {
+    const handle = await ignoring(["ENOENT"], fs.open(path, flags));
+    return handle && new NodeFile(path, handle);
+  });
+}
 
 class NodeFile implements DiskFile {
   readonly path: string;
@@ -162,39 +138,17 @@ class NodeFile implements DiskFile {
   }
 
   async close(): Promise<void> {
-    await named("close", this.path, async () => {
-      try {
-        await this.#synced.close();
-      } finally {
-        await this.#handle.close();
-      }
-    });
+    await named("close", this.path, () => this.#synced.close().finally(() => this.#handle.close()));
   }
 }
 
+/** Adds the operation and the path to an error of `run`. */
 async function named<T>(operation: string, path: string, run: () => Promise<T>): Promise<T> {
   try {
     return await run();
   } catch (error) {
     throw new DiskError(operation, path, error);
   }
-}
-
-async function unlessMissing<T>(result: Promise<T>): Promise<T | undefined> {
-  try {
-    return await result;
-  } catch (error) {
-    if (codeOf(error) === "ENOENT") return undefined;
-    throw error;
-  }
-}
-
-function codeOf(error: unknown): string | undefined {
-  return isError(error) && "code" in error && typeof error.code === "string" ? error.code : undefined;
-}
-
-function byCodeUnits(a: string, b: string): number {
-  return a < b ? -1 : a > b ? 1 : 0;
 }
 
 /**

@@ -18,8 +18,8 @@
  */
 
 import * as fs from "node:fs/promises";
-import { basename, dirname, join } from "node:path";
-import { isError } from "../is-error.ts";
+import { basename, dirname } from "node:path";
+import { codeOf, ignoring } from "../is-error.ts";
 
 interface Claim {
   readonly bootId: string;
@@ -36,17 +36,19 @@ const MAX_ATTEMPTS = 8;
 const MAX_PAUSE_MS = 40;
 
 export async function lockPath(path: string): Promise<{ release(): Promise<void> }> {
-  const self = await whoAmI();
+  const self = await ownClaim();
   const own = `${path}.${nameOf(self)}`;
   for (let attempt = 1; ; attempt++) {
-    if (!(await unless("EEXIST", make(own)))) {
+    const file = await ignoring(["EEXIST"], fs.open(own, "wx", 0o600));
+    if (file === undefined) {
       // Without a start time, the claim of a killed process that had the same id has the same name.
       const advice = self.startTime === UNKNOWN ? ` (if it runs no other member on this directory, remove ${own})` : "";
       throw new Error(`this process (${self.pid}) already holds the lock${advice}`);
     }
+    await file.close();
     const rival = await findRival(path, self);
     // A process in another pid namespace may have removed the claim.
-    if (rival === undefined) return { release: async () => void (await unless("ENOENT", fs.unlink(own))) };
+    if (rival === undefined) return { release: async () => void (await ignoring(["ENOENT"], fs.unlink(own))) };
     await fs.unlink(own);
     if (attempt === MAX_ATTEMPTS) {
       throw new Error(
@@ -60,12 +62,9 @@ export async function lockPath(path: string): Promise<{ release(): Promise<void>
 
 /** Returns the id of the process that holds the lock, if there is one. Changes nothing. */
 export async function lockHolder(path: string): Promise<number | undefined> {
-  const self = await whoAmI();
-  const names = (await unless("ENOENT", fs.readdir(dirname(path)))) ?? [];
-  for (const name of names) {
-    const claim = name.startsWith(`${basename(path)}.`) ? parseName(name.slice(basename(path).length + 1)) : undefined;
-    if (claim !== undefined && (await isAlive(claim, self))) return claim.pid;
-  }
+  const self = await ownClaim();
+  const claims = (await ignoring(["ENOENT"], claimsOn(path))) ?? [];
+  for (const claim of claims) if (await isAlive(claim, self)) return claim.pid;
   return undefined;
 }
 
@@ -81,26 +80,25 @@ export async function hasOpenFilesIn(pid: number, directory: string): Promise<bo
   }
 }
 
-async function make(path: string): Promise<true> {
-  await (await fs.open(path, "wx", 0o600)).close();
-  return true;
-}
-
 /** Returns the claim of another running process, and removes stale claims. */
 async function findRival(path: string, self: Claim): Promise<Claim | undefined> {
-  for (const name of await fs.readdir(dirname(path))) {
-    if (!name.startsWith(`${basename(path)}.`)) continue;
-    const claim = parseName(name.slice(basename(path).length + 1));
-    if (claim === undefined || nameOf(claim) === nameOf(self)) continue;
+  for (const claim of await claimsOn(path)) {
+    if (nameOf(claim) === nameOf(self)) continue;
     if (await isAlive(claim, self)) return claim;
-    await unless("ENOENT", fs.unlink(join(dirname(path), name)));
+    await ignoring(["ENOENT"], fs.unlink(`${path}.${nameOf(claim)}`));
   }
   return undefined;
 }
 
-async function whoAmI(): Promise<Claim> {
-  const bootId = await unless("ENOENT", fs.readFile("/proc/sys/kernel/random/boot_id", "utf8"));
-  const pidNamespace = await unless("ENOENT", fs.readlink("/proc/self/ns/pid"));
+async function claimsOn(path: string): Promise<Claim[]> {
+  const prefix = `${basename(path)}.`;
+  const names = (await fs.readdir(dirname(path))).filter((name) => name.startsWith(prefix));
+  return names.flatMap((name) => parseName(name.slice(prefix.length)) ?? []);
+}
+
+async function ownClaim(): Promise<Claim> {
+  const bootId = await ignoring(["ENOENT"], fs.readFile("/proc/sys/kernel/random/boot_id", "utf8"));
+  const pidNamespace = await ignoring(["ENOENT"], fs.readlink("/proc/self/ns/pid"));
   return {
     bootId: bootId?.replaceAll(/[^0-9a-f]/g, "") ?? UNKNOWN,
     pidNamespace: pidNamespace?.replaceAll(/[^0-9]/g, "") ?? UNKNOWN,
@@ -116,7 +114,7 @@ async function isAlive(claim: Claim, self: Claim): Promise<boolean> {
     process.kill(claim.pid, 0);
     return true;
   } catch (error) {
-    return hasCode(error, "EPERM");
+    return codeOf(error) === "EPERM";
   }
 }
 
@@ -125,7 +123,7 @@ async function isAlive(claim: Claim, self: Claim): Promise<boolean> {
  * Returns undefined if there is no such process, or if it has ended and only waits for its parent (state Z).
  */
 async function startTimeOf(pid: string): Promise<string | undefined> {
-  const stat = await unless("ESRCH", unless("ENOENT", fs.readFile(`/proc/${pid}/stat`, "latin1")));
+  const stat = await ignoring(["ESRCH", "ENOENT"], fs.readFile(`/proc/${pid}/stat`, "latin1"));
   const fields = stat?.slice(stat.lastIndexOf(")") + 2).split(" ");
   return fields?.[0] === "Z" ? undefined : fields?.[19];
 }
@@ -139,18 +137,4 @@ function parseName(name: string): Claim | undefined {
   if (fields === null) return undefined;
   const [bootId, pidNamespace, pid, startTime] = fields.slice(1) as [string, string, string, string];
   return { bootId, pidNamespace, pid: Number(pid), startTime };
-}
-
-/** Returns undefined if `result` rejects with this code. */
-async function unless<T>(code: string, result: Promise<T>): Promise<T | undefined> {
-  try {
-    return await result;
-  } catch (error) {
-    if (hasCode(error, code)) return undefined;
-    throw error;
-  }
-}
-
-function hasCode(error: unknown, code: string): boolean {
-  return isError(error) && "code" in error && error.code === code;
 }

@@ -3,7 +3,7 @@
 import { constants } from "node:fs";
 import { type FileHandle, open } from "node:fs/promises";
 import { assert } from "../../raft/assert.ts";
-import { isError } from "../is-error.ts";
+import { codeOf } from "../is-error.ts";
 import { BLOCK_BYTES, DirectFile } from "./direct-file.ts";
 import { writeAll } from "./file-writes.ts";
 
@@ -11,7 +11,8 @@ const ZEROS = Buffer.alloc(1 << 20);
 
 export class SyncedWrites {
   readonly #handle: FileHandle;
-  #way: DirectFile | DsyncFile | "write, then sync" | undefined;
+  /** Undefined before the first write. A FileHandle is the file opened with O_DSYNC. */
+  #method: DirectFile | FileHandle | "write, then sync" | undefined;
   #isWriting = false;
 
   constructor(handle: FileHandle) {
@@ -21,9 +22,9 @@ export class SyncedWrites {
   /** See DiskFile.writeSynced. */
   write(from: Uint8Array, position: number): Promise<void> {
     assert(!this.#isWriting, "two synced writes to one file at the same time");
-    if (!(this.#way instanceof DirectFile)) return this.#writeOtherwise(from, position);
-    return this.#way.write(from, position).catch((error: unknown) => {
-      if (!isRefusal(error)) throw error;
+    if (!(this.#method instanceof DirectFile)) return this.#writeOtherwise(from, position);
+    return this.#method.write(from, position).catch((error: unknown) => {
+      if (codeOf(error) !== "EINVAL") throw error;
       return this.#writeOtherwise(from, position);
     });
   }
@@ -32,15 +33,15 @@ export class SyncedWrites {
   async #writeOtherwise(from: Uint8Array, position: number): Promise<void> {
     this.#isWriting = true;
     try {
-      if (this.#way === undefined) {
-        this.#way = await DirectFile.open(this.#handle, constants.O_DSYNC);
-        if (this.#way !== undefined && (await writtenDirectly(this.#way, from, position))) return;
+      if (this.#method === undefined) {
+        this.#method = await DirectFile.open(this.#handle, constants.O_DSYNC);
+        if (this.#method !== undefined && (await writtenDirectly(this.#method, from, position))) return;
       }
-      if (this.#way === undefined || this.#way instanceof DirectFile) {
-        await this.#way?.close();
-        this.#way = await openCached(this.#handle);
+      if (this.#method === undefined || this.#method instanceof DirectFile) {
+        await this.#method?.close();
+        this.#method = await openWithDsync(this.#handle);
       }
-      if (this.#way instanceof DsyncFile) return await this.#way.write(from, position);
+      if (this.#method !== "write, then sync") return await writeAll(this.#method.fd, from, position);
       await writeAll(this.#handle.fd, from, position);
       await this.#handle.datasync();
     } finally {
@@ -50,11 +51,11 @@ export class SyncedWrites {
 
   /** Must be called after other writes to the file. */
   forget(): void {
-    if (this.#way instanceof DirectFile) this.#way.forget();
+    if (this.#method instanceof DirectFile) this.#method.forget();
   }
 
   async close(): Promise<void> {
-    if (this.#way !== "write, then sync") await this.#way?.close();
+    if (this.#method !== "write, then sync") await this.#method?.close();
   }
 }
 
@@ -93,41 +94,20 @@ async function writtenDirectly(file: DirectFile, from: Uint8Array, position: num
     await file.write(from, position);
     return true;
   } catch (error) {
-    if (isRefusal(error)) return false;
+    if (codeOf(error) === "EINVAL") return false;
     throw error;
   }
 }
 
-function isRefusal(error: unknown): boolean {
-  return isError(error) && "code" in error && error.code === "EINVAL";
-}
-
 /**
- * The file, opened again with O_DSYNC. Compared with fdatasync, this saves a task of the thread pool, which takes 50 us
- * of CPU time and delays each client by as much.
+ * Opens the file again with O_DSYNC, even if it was renamed. Compared with fdatasync, this saves a task of the thread
+ * pool, which takes 50 us of CPU time and delays each client by as much.
  */
-class DsyncFile {
-  readonly #handle: FileHandle;
-
-  constructor(handle: FileHandle) {
-    this.#handle = handle;
-  }
-
-  write(from: Uint8Array, position: number): Promise<void> {
-    return writeAll(this.#handle.fd, from, position);
-  }
-
-  close(): Promise<void> {
-    return this.#handle.close();
-  }
-}
-
-/** Works even if the file was renamed. */
-async function openCached(handle: FileHandle): Promise<DsyncFile | "write, then sync"> {
+async function openWithDsync(handle: FileHandle): Promise<FileHandle | "write, then sync"> {
   // On other systems, O_DSYNC may leave the data in the cache of the disk.
   if (process.platform !== "linux") return "write, then sync";
   try {
-    return new DsyncFile(await open(`/proc/self/fd/${handle.fd}`, constants.O_RDWR | constants.O_DSYNC));
+    return await open(`/proc/self/fd/${handle.fd}`, constants.O_RDWR | constants.O_DSYNC);
   } catch {
     // There is no /proc.
     return "write, then sync";

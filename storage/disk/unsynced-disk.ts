@@ -6,51 +6,24 @@ export function withoutSync(disk: Disk): Disk {
     ...disk,
     open: async (path) => {
       const file = await disk.open(path);
-      return file && new UnsyncedFile(file);
+      return file && unsynced(file);
     },
-    create: async (path) => new UnsyncedFile(await disk.create(path)),
+    create: async (path) => unsynced(await disk.create(path)),
     syncDirectory: nothing,
   };
 }
 
-class UnsyncedFile implements DiskFile {
-  readonly #file: DiskFile;
-
-  constructor(file: DiskFile) {
-    this.#file = file;
-  }
-
-  size(): Promise<number> {
-    return this.#file.size();
-  }
-
-  read(into: Uint8Array, position: number): Promise<number> {
-    return this.#file.read(into, position);
-  }
-
-  readNow(into: Uint8Array, position: number): number {
-    return this.#file.readNow(into, position);
-  }
-
-  write(from: Uint8Array, position: number): Promise<void> {
-    return this.#file.write(from, position);
-  }
-
-  writeSynced(from: Uint8Array, position: number): Promise<void> {
-    return this.#file.write(from, position);
-  }
-
-  allocate(size: number): Promise<void> {
-    return this.#file.allocate(size);
-  }
-
-  sync(): Promise<void> {
-    return nothing();
-  }
-
-  close(): Promise<void> {
-    return this.#file.close();
-  }
+function unsynced(file: DiskFile): DiskFile {
+  return {
+    size: () => file.size(),
+    read: (into, position) => file.read(into, position),
+    readNow: (into, position) => file.readNow(into, position),
+    write: (from, position) => file.write(from, position),
+    writeSynced: (from, position) => file.write(from, position),
+    allocate: (size) => file.allocate(size),
+    sync: nothing,
+    close: () => file.close(),
+  };
 }
 
 async function nothing(): Promise<void> {

@@ -46,10 +46,7 @@ export function readLog(bytes: Buffer, isNewest = true): Log {
   return { records, end, damage: isNewest ? undefined : invalid };
 }
 
-/**
- * Returns the end of the record at this position if it is valid. `left` is the number of bytes up to the end of the
- * block.
- */
+/** Returns the end of the record at `at` if it is valid. `left` is the number of bytes up to the end of the block. */
 function recordEnd(bytes: Buffer, at: number, left: number): number | undefined {
   if (at + LOG_HEADER_BYTES > bytes.length) return undefined;
   const length = bytes.readUInt16LE(at + 4);

@@ -8,7 +8,7 @@ import { readdir, readFile } from "node:fs/promises";
 import { join } from "node:path";
 import { DecodeError, Reader } from "../../proto/codec.ts";
 import { must } from "../../raft/assert.ts";
-import { isError } from "../is-error.ts";
+import { ignoring } from "../is-error.ts";
 import { DamageError } from "../store/errors.ts";
 import { readLog } from "./log.ts";
 import { damageOfTable, type RowVersion, versionOf } from "./tables.ts";
@@ -61,22 +61,13 @@ export async function checkedFiles(directory: string): Promise<LevelFiles | unde
   return files;
 }
 
-async function namesIn(directory: string): Promise<string[]> {
-  try {
-    return await readdir(directory);
-  } catch (error) {
-    if (isError(error) && "code" in error && error.code === "ENOENT") return [];
-    throw error;
-  }
-}
-
 /** Returns the number at the start of a file's name. */
 function numberOf(name: string): number {
   return Number.parseInt(name, 10);
 }
 
 async function levelFiles(directory: string): Promise<LevelFiles | undefined> {
-  const names = await namesIn(directory);
+  const names = (await ignoring(["ENOENT"], readdir(directory))) ?? [];
   const contents = names.filter((name) => /^\d+\.(ldb|sst|log)$/.test(name)).sort();
   if (!names.includes("CURRENT")) {
     // LevelDB would create a new store here, and delete the remaining files.
@@ -88,20 +79,18 @@ async function levelFiles(directory: string): Promise<LevelFiles | undefined> {
   if (!names.includes(manifest)) throw damaged(manifest, undefined, "the file is missing, or CURRENT is wrong");
   const version = readManifest(manifest, await read(directory, manifest));
   const tables = contents.filter((name) => !name.endsWith(".log") && version.tables.has(numberOf(name)));
-  const missing = (name: string): DamageError =>
-    version.tornAt === undefined
-      ? damaged(name, undefined, "the file is missing")
-      : damaged(manifest, version.tornAt, `a change that cannot be read, and without it ${name} is missing`);
+  const missing = (number: number, ending: string): DamageError => {
+    const name = `${String(number).padStart(6, "0")}.${ending}`;
+    if (version.tornAt === undefined) return damaged(name, undefined, "the file is missing");
+    return damaged(manifest, version.tornAt, `a change that cannot be read, and without it ${name} is missing`);
+  };
   for (const number of version.tables.keys()) {
-    if (tables.some((name) => numberOf(name) === number)) continue;
-    throw missing(`${String(number).padStart(6, "0")}.ldb`);
+    if (!tables.some((name) => numberOf(name) === number)) throw missing(number, "ldb");
   }
   // The last change of a MANIFEST may be torn. All files that the previous changes list exist then. If the last change
   // is damaged instead, it looks the same, but the files that it had replaced are missing.
   const hasLog = contents.some((name) => name.endsWith(".log") && numberOf(name) === version.log);
-  if (version.log !== 0 && !hasLog) {
-    throw missing(`${String(version.log).padStart(6, "0")}.log`);
-  }
+  if (version.log !== 0 && !hasLog) throw missing(version.log, "log");
   if (version.log === 0 && (await hasContent(directory, contents))) {
     throw damaged(manifest, version.tornAt, "it lists none of the files that are here");
   }

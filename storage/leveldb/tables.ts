@@ -50,7 +50,7 @@ export function* rowsOfTable(bytes: Buffer): Generator<RowVersion, undefined, un
   return undefined;
 }
 
-/** The entries of a whole block. Each key shares a prefix with the previous one. Their restart points and the number of these follow. */
+/** Decodes a block. Each key shares a prefix with the previous one. The block ends with restart points and their count. */
 function entriesIn<T>(
   bytes: Buffer,
   { offset, size }: Handle,
@@ -94,7 +94,7 @@ function footerHandles(bytes: Buffer): Handle[] {
   }
 }
 
-/** The values of an index are the places of other blocks. */
+/** The values of an index are the handles of other blocks. */
 function handlesIn(bytes: Buffer, index: Handle): Handle[] {
   return entriesIn(bytes, index, (_key, _length, value) => handleOf(new Reader(value)));
 }

@@ -1,11 +1,11 @@
 import { readFile } from "node:fs/promises";
 import { join } from "node:path";
 import { Reader } from "../../proto/codec.ts";
+import type { Rows } from "../backend.ts";
 import { readLog } from "./log.ts";
 import type { LevelFiles } from "./manifest.ts";
 import { type RowVersion, rowsOfTable } from "./tables.ts";
 
-/** Rows per slice. */
 const SLICE_ROWS = 1_000;
 /** The header of a batch: sequence number and number of changes. */
 const BATCH_HEADER_BYTES = 12;
@@ -15,10 +15,7 @@ const BATCH_HEADER_BYTES = 12;
  * LevelDB would start a compaction as soon as it opens the store. Memory is limited by the size of the log and of the
  * tables that overlap at a key.
  */
-export async function* newestRows(
-  directory: string,
-  files: LevelFiles,
-): AsyncGenerator<readonly (readonly [key: string, value: Buffer])[], void, undefined> {
+export async function* newestRows(directory: string, files: LevelFiles): AsyncGenerator<Rows<Buffer>> {
   const sources: Source[] = [];
   for (const name of files.logs) addSource(sources, versionsInLog(await readFile(join(directory, name))).values());
   const unread = files.tables.toSorted((a, b) => compareVersions(b.smallest, a.smallest));

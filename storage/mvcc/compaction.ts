@@ -27,8 +27,10 @@ export class Compaction {
   readonly #tombstones: LoneTombstones[];
   /** All keys below this one are done. Undefined when all keys are done. */
   #from: string | undefined = "";
-  #highestSubAtTarget = -1;
-  #freedHeapBytes = 0;
+  /** The highest sub-revision that was dropped in revision `target`, or -1. */
+  highestSubAtTarget = -1;
+  /** The heap that all slices so far have freed in the index. */
+  freedHeapBytes = 0;
   /** The number of rows that all slices so far have dropped. */
   droppedRows = 0;
 
@@ -37,16 +39,6 @@ export class Compaction {
     this.#tree = tree;
     this.#backend = backend;
     this.#tombstones = tombstones;
-  }
-
-  /** The highest sub-revision that was dropped in revision `target`, or -1. */
-  get highestSubAtTarget(): number {
-    return this.#highestSubAtTarget;
-  }
-
-  /** The heap that all slices so far have freed in the index. */
-  get freedHeapBytes(): number {
-    return this.#freedHeapBytes;
   }
 
   /** Visits up to `maxKeys` keys and drops up to `maxKeys` rows. Returns true when the walk is complete. */
@@ -111,14 +103,14 @@ export class Compaction {
     const bytesBefore = heapBytes(key, before);
     const left = compactKey(before, this.target, limit, (main, sub, isTombstone) => {
       this.#backend.delete("key", isTombstone ? tombstoneKey(main, sub) : revisionKey(main, sub));
-      if (main === this.target) this.#highestSubAtTarget = Math.max(this.#highestSubAtTarget, sub);
+      if (main === this.target) this.highestSubAtTarget = Math.max(this.highestSubAtTarget, sub);
       this.droppedRows++;
       rows++;
     });
     const tombstone = left && loneTombstone(left, this.target);
     if (tombstone !== undefined) this.#noteTombstone(tombstone);
     const after = tombstone === undefined ? left : undefined;
-    this.#freedHeapBytes += bytesBefore - heapBytes(key, after);
+    this.freedHeapBytes += bytesBefore - heapBytes(key, after);
     if (after === undefined) this.#tree.delete(key);
     else if (after !== before) this.#tree.update(key, () => after);
     return rows;

@@ -4,16 +4,6 @@ import { isTombstoneKey, mainOf, subOf } from "../schema.ts";
 import type { KeyVersion, Mvcc } from "./mvcc.ts";
 import { storedKey } from "./stored-pair.ts";
 
-/**
- * A checksum of the store. The caller passes the rows in stored order. Members with the same content get the same
- * checksum, regardless of the progress of their compactions.
- */
-export interface KeyHash {
-  /** Adds a row of the `key` bucket. Rows must be in ascending order. Rows above the revision are ignored. */
-  row(key: string, value: Uint8Array): void;
-  sum(): number;
-}
-
 const STAGED_BYTES = 16 << 10;
 
 /** The CRC-32C of keys and values. It collects them, because the native checksum is only fast for many bytes at once. */
@@ -51,20 +41,15 @@ export const HASH_OF_NOTHING = crc32c(Buffer.from("key"));
  * The HashKV of `revision`, when reads below `compactRevision` are refused. The hash reads the index at both revisions,
  * so the caller must hold a pin until the last row was added.
  */
-export function createHashKv(mvcc: Mvcc, revision: number, compactRevision: number): KeyHash {
+export function createHashKv(mvcc: Mvcc, revision: number, compactRevision: number): KvHash {
   return new KvHash(mvcc, revision, compactRevision, false);
 }
 
 /**
- * The hash that a compaction to `target` stores. `previous` is the compact revision before it, or -1. Must be created
- * before the first compactSlice. It counts the same rows as HashKV, with one exception: see KvHash.
- */
-export function createCompactionHash(mvcc: Mvcc, target: number, previous: number): KeyHash {
-  return new KvHash(mvcc, target, previous, true);
-}
-
-/**
- * Chooses the rows that count. The keep-set contains the newest revision <= `revision` of every key that exists at
+ * A checksum of the bucket `key`. Members with the same content get the same checksum, regardless of the progress of
+ * their compactions.
+ *
+ * Not all rows count. The keep-set contains the newest revision <= `revision` of every key that exists at
  * `revision`.
  *
  * - main > compactRevision: all rows count.
@@ -72,13 +57,13 @@ export function createCompactionHash(mvcc: Mvcc, target: number, previous: numbe
  *   leaves.
  * - A tombstone at exactly compactRevision never counts.
  *
- * For the hash of a compaction, tombstones at exactly its target are also in the keep-set, because the compaction keeps
+ * For the hash of a compaction (`keepsTombstones`), tombstones at exactly its target are also in the keep-set, because the compaction keeps
  * them. This only matters for whether the set is empty.
  *
  * If none of the first keys exists at `revision`, it is not known in advance whether the keep-set is empty. Then two
  * checksums are computed until the first row of the keep-set, which takes more than twice the time.
  */
-class KvHash implements KeyHash {
+export class KvHash {
   readonly #mvcc: Mvcc;
   readonly #revision: number;
   readonly #compactRevision: number;
@@ -95,6 +80,7 @@ class KvHash implements KeyHash {
     if (existsAmongFirst(mvcc, revision)) this.#sumIfNothingKept = undefined;
   }
 
+  /** Rows must be added in ascending order. Rows above the revision are ignored. */
   row(rowKey: string, value: Uint8Array): void {
     const main = mainOf(rowKey);
     if (main > this.#revision) return;

@@ -28,7 +28,9 @@ import type { KeyVersion } from "./mvcc.ts";
  */
 export type KeyIndex = OnlyVersion | EndedVersion | Generation;
 
-interface OnlyVersion {
+type OnRevision<Result> = (main: number, sub: number, isTombstone: boolean) => Result;
+
+export interface OnlyVersion {
   readonly revisions?: undefined;
   readonly endMain?: undefined;
   readonly main: number;
@@ -56,8 +58,8 @@ interface Generation {
    * main, sub, main, sub, ... in ascending order, never empty. In a closed generation the last revision is the
    * tombstone.
    *
-   * All arrays are created by one() or extended(), which set the length first and then fill the array. slice() and
-   * push() keep this kind of array. V8 treats an array from a literal as a different kind, and would discard optimised
+   * All arrays are created by newGeneration() or extended(), which set the length first and then fill the array. slice()
+   * and push() keep this kind of array. V8 treats an array from a literal as a different kind, and would discard optimised
    * code that meets both.
    */
   revisions: number[];
@@ -66,16 +68,16 @@ interface Generation {
 }
 
 /**
- * The heap for which a key counts. In this order: a key with its only version, without the characters of the key; the
- * tombstone of an EndedVersion; an array of revisions; a revision in it. The first two take less, outside the heap
- * (packed-leaf.ts). But a request that deletes all keys needs a place for each of them on the heap.
+ * The estimated heap sizes, in this order: a key with its only version, without the characters of the key; the tombstone
+ * of an EndedVersion; an array of revisions; a revision in it. A key with its only version is really stored outside the
+ * heap (packed-leaf.ts). It still counts, because one request can delete all keys, which moves them to the heap.
  */
 const KEY_BYTES = 104;
 const END_BYTES = 16;
 const PART_BYTES = 56;
 const REVISION_BYTES = 24;
 
-/** The heap for which this key counts. */
+/** Estimates the heap that this key needs. */
 export function heapBytes(key: string, index: KeyIndex | undefined): number {
   if (index === undefined) return 0;
   let bytes = KEY_BYTES + key.length;
@@ -106,13 +108,7 @@ export function latest(index: KeyIndex): { readonly createRevision: number; read
 export function put(index: KeyIndex | undefined, main: number, sub: number): KeyIndex {
   if (index === undefined) return { main, sub, createRevision: main, version: 1 };
   if (isLive(index)) return appended(asGeneration(index), main, sub);
-  return {
-    createRevision: main,
-    firstVersion: 1,
-    revisions: one(main, sub),
-    closed: false,
-    older: asGeneration(index),
-  };
+  return newGeneration(main, sub, main, 1, asGeneration(index));
 }
 
 export function tombstone(index: KeyIndex | undefined, main: number, sub: number): KeyIndex {
@@ -141,25 +137,15 @@ export function restorePut(
       return appended(asGeneration(index), main, sub);
     }
   }
-  return {
-    createRevision,
-    firstVersion: version,
-    revisions: one(main, sub),
-    closed: false,
-    older: asGeneration(index),
-  };
+  return newGeneration(main, sub, createRevision, version, asGeneration(index));
 }
 
 /** Adds a stored tombstone. Earlier revisions may have been compacted. */
 export function restoreTombstone(index: KeyIndex | undefined, main: number, sub: number): KeyIndex {
   if (index !== undefined && isLive(index)) return tombstone(index, main, sub);
-  return {
-    createRevision: 0,
-    firstVersion: 1,
-    revisions: one(main, sub),
-    closed: true,
-    older: index === undefined ? undefined : asGeneration(index),
-  };
+  const generation = newGeneration(main, sub, 0, 1, index && asGeneration(index));
+  generation.closed = true;
+  return generation;
 }
 
 /** Returns the version that a read as of `revision` finds. */
@@ -199,11 +185,7 @@ function visibleGeneration(newest: Generation, revision: number): Generation | u
  * Visits the revisions of a key from revision `from` on, in ascending order, until the visitor returns false. Only looks
  * at the parts of the history that have such revisions.
  */
-export function visitRevisions(
-  index: KeyIndex,
-  from: number,
-  visitor: (main: number, sub: number, isTombstone: boolean) => boolean,
-): void {
+export function visitRevisions(index: KeyIndex, from: number, visitor: OnRevision<boolean>): void {
   const reached: Generation[] = [];
   let generation: Generation | undefined = asGeneration(index);
   while (generation !== undefined && lastMain(generation) >= from) {
@@ -247,7 +229,7 @@ export function compactKey(
   index: KeyIndex,
   target: number,
   limit: number,
-  removed: (main: number, sub: number, isTombstone: boolean) => void,
+  removed: OnRevision<void>,
 ): KeyIndex | undefined {
   if (!isCompactable(index, target)) return index;
   const head = asGeneration(index);
@@ -262,9 +244,9 @@ export function compactKey(
   let left = limit;
   for (let at = reached.length - 1; at >= 0; at--) {
     const oldest = reached[at] as Generation;
-    const take = Math.min(left, keptFrom(oldest, target, at > 0));
-    left -= take;
-    if (!takeOldest(oldest, take, removed)) break;
+    const dropped = Math.min(left, keptFrom(oldest, target, at > 0));
+    left -= dropped;
+    if (!dropOldest(oldest, dropped, removed)) break;
     const next = reached[at - 1] ?? newer;
     if (next === undefined) return undefined;
     next.older = undefined;
@@ -284,20 +266,16 @@ function keptFrom(generation: Generation, target: number, superseded: boolean): 
 }
 
 /** Returns true when no revision is left. */
-function takeOldest(
-  generation: Generation,
-  take: number,
-  removed: (main: number, sub: number, isTombstone: boolean) => void,
-): boolean {
+function dropOldest(generation: Generation, dropped: number, removed: OnRevision<void>): boolean {
   const { revisions, closed } = generation;
   const count = revisions.length / 2;
-  for (let i = 0; i < take; i++) {
+  for (let i = 0; i < dropped; i++) {
     removed(revisions[i * 2] as number, revisions[i * 2 + 1] as number, closed && i === count - 1);
   }
-  if (take === count) return true;
-  if (take > 0) {
-    generation.revisions = revisions.slice(take * 2);
-    generation.firstVersion += take;
+  if (dropped === count) return true;
+  if (dropped > 0) {
+    generation.revisions = revisions.slice(dropped * 2);
+    generation.firstVersion += dropped;
   }
   return false;
 }
@@ -316,21 +294,31 @@ function smallest(generation: Generation): KeyIndex {
 
 function asGeneration(index: KeyIndex): Generation {
   if (index.revisions !== undefined) return index;
-  const { main, sub, createRevision, version: firstVersion, endMain } = index;
-  const revisions = one(main, sub);
-  if (endMain === undefined) return { createRevision, firstVersion, revisions, closed: false, older: undefined };
-  return {
-    createRevision,
-    firstVersion,
-    revisions: extended(revisions, endMain, index.endSub),
-    closed: true,
-    older: undefined,
-  };
+  const generation = newGeneration(index.main, index.sub, index.createRevision, index.version, undefined);
+  if (index.endMain !== undefined) {
+    generation.revisions = extended(generation.revisions, index.endMain, index.endSub);
+    generation.closed = true;
+  }
+  return generation;
+}
+
+/** Returns an open generation with one revision. */
+function newGeneration(
+  main: number,
+  sub: number,
+  createRevision: number,
+  firstVersion: number,
+  older: Generation | undefined,
+): Generation {
+  const revisions = new Array<number>(2);
+  revisions[0] = main;
+  revisions[1] = sub;
+  return { createRevision, firstVersion, revisions, closed: false, older };
 }
 
 const PART_REVISIONS = 1_024;
 /** push() allocates arrays much larger than their content, so short arrays are created with the exact length. */
-const MADE_TO_MEASURE = 64;
+const EXACT_LENGTH_BELOW = 64;
 
 /** Adds a revision to the newest part of a generation. Returns `generation`, or a new part that refers to it. */
 function appended(generation: Generation, main: number, sub: number): Generation {
@@ -339,20 +327,10 @@ function appended(generation: Generation, main: number, sub: number): Generation
   const newestSub = lastSub(generation);
   assert(main > newest || (main === newest && sub > newestSub), "revisions of a key do not ascend");
   const count = revisions.length / 2;
-  if (count === PART_REVISIONS) {
-    const older = generation;
-    return { createRevision, firstVersion: firstVersion + count, revisions: one(main, sub), closed: false, older };
-  }
-  if (revisions.length < MADE_TO_MEASURE) generation.revisions = extended(revisions, main, sub);
+  if (count === PART_REVISIONS) return newGeneration(main, sub, createRevision, firstVersion + count, generation);
+  if (revisions.length < EXACT_LENGTH_BELOW) generation.revisions = extended(revisions, main, sub);
   else revisions.push(main, sub);
   return generation;
-}
-
-function one(main: number, sub: number): number[] {
-  const revisions = new Array<number>(2);
-  revisions[0] = main;
-  revisions[1] = sub;
-  return revisions;
 }
 
 /** Does the same as concat() in a fifth of the time. */
@@ -389,6 +367,3 @@ function newestUpTo(revisions: readonly number[], revision: number): number {
   }
   return low;
 }
-
-/** An index without a history. */
-export type SmallIndex = OnlyVersion | EndedVersion;

@@ -1,19 +1,19 @@
 import { assert } from "../../raft/assert.ts";
 import type { KeyIndex } from "./key-index.ts";
 import { commonBytes, MAX_KEYS } from "./leaf-block.ts";
-import type { KeyVersion } from "./mvcc.ts";
+import type { CountSlice, KeyVersion } from "./mvcc.ts";
 import { PackedLeaf } from "./packed-leaf.ts";
 
 /** A node with fewer entries is merged with a neighbour or gets some of its entries. */
 const MIN = MAX_KEYS / 4;
 
 interface Inner {
-  /** Each has the index NOTHING. */
+  /** The routing keys. Their indexes are unused. */
   readonly keys: PackedLeaf;
   readonly children: Node[];
 }
 
-const NOTHING: KeyIndex = { main: 0, sub: 0, createRevision: 0, version: 0 };
+const UNUSED: KeyIndex = { main: 0, sub: 0, createRevision: 0, version: 0 };
 
 type Node = PackedLeaf | Inner;
 
@@ -21,14 +21,6 @@ type Node = PackedLeaf | Inner;
 interface Split {
   readonly key: string;
   readonly right: Node;
-}
-
-/** A key of the tree during a visit. The properties are read from the tree when they are used. */
-export interface TreeEntry {
-  readonly key: string;
-  readonly index: KeyIndex;
-  /** Returns the version that a read as of `revision` finds. It stays valid. */
-  versionAt(revision: number): KeyVersion | undefined;
 }
 
 /**
@@ -40,13 +32,8 @@ export interface TreeEntry {
  */
 export class KeyTree {
   #root: Node = new PackedLeaf();
-  /** Set by #leafOf: the first bytes that the key has in common with all keys that can be in its leaf. */
+  /** Set by #leafOf: the length of a prefix that the key shares with all keys that can be in its leaf. */
   #known = 0;
-  #size = 0;
-
-  get size(): number {
-    return this.#size;
-  }
 
   get(key: string): KeyIndex | undefined {
     const leaf = this.#leafOf(key);
@@ -70,7 +57,6 @@ export class KeyTree {
       const split = insert(this.#root, key, index);
       if (split !== undefined) this.#root = parentOf(this.#root, split);
     }
-    this.#size++;
     return index;
   }
 
@@ -78,7 +64,6 @@ export class KeyTree {
     if (!remove(this.#root, key)) return false;
     const root = this.#root;
     if (!(root instanceof PackedLeaf) && root.children.length === 1) this.#root = root.children[0] as Node;
-    this.#size--;
     return true;
   }
 
@@ -87,7 +72,7 @@ export class KeyTree {
    * upper bound. The entry is only valid during the call.
    */
   visit(from: string, to: string | undefined, visitor: (entry: TreeEntry) => boolean): void {
-    const entry = new Entry();
+    const entry = new TreeEntry();
     this.#visitLeaves(from, to, (leaf, first, end) => {
       entry.leaf = leaf;
       for (entry.at = first; entry.at < end; entry.at++) if (!visitor(entry)) return false;
@@ -99,12 +84,7 @@ export class KeyTree {
    * Counts the keys with from <= key < to that exist at the revision, among the first `maxKeys` ones. Also returns the key
    * with which to continue.
    */
-  countVisible(
-    from: string,
-    to: string | undefined,
-    revision: number,
-    maxKeys: number,
-  ): { readonly count: number; readonly next: string | undefined } {
+  countVisible(from: string, to: string | undefined, revision: number, maxKeys: number): CountSlice {
     let count = 0;
     let seen = 0;
     let next: string | undefined;
@@ -148,7 +128,8 @@ export class KeyTree {
   }
 }
 
-class Entry implements TreeEntry {
+/** A key of the tree during a visit. The properties are read from the tree when they are used. */
+class TreeEntry {
   leaf = new PackedLeaf();
   at = 0;
 
@@ -160,6 +141,7 @@ class Entry implements TreeEntry {
     return this.leaf.indexAt(this.at);
   }
 
+  /** The result stays valid after the visit. */
   versionAt(revision: number): KeyVersion | undefined {
     return this.leaf.versionAt(this.at, revision);
   }
@@ -167,7 +149,7 @@ class Entry implements TreeEntry {
 
 function parentOf(left: Node, { key, right }: Split): Inner {
   const keys = new PackedLeaf();
-  keys.insert(0, key, NOTHING);
+  keys.insert(0, key, UNUSED);
   return { keys, children: [left, right] };
 }
 
@@ -188,7 +170,7 @@ function insert(node: Node, key: string, index: KeyIndex): Split | undefined {
   const at = childFor(node.keys, key);
   const split = insert(node.children[at] as Node, key, index);
   if (split === undefined) return undefined;
-  node.keys.insert(at, split.key, NOTHING);
+  node.keys.insert(at, split.key, UNUSED);
   node.children.splice(at + 1, 0, split.right);
   return node.children.length > MAX_KEYS ? splitInner(node) : undefined;
 }
@@ -230,7 +212,7 @@ function remove(node: Node, key: string): boolean {
   const at = childFor(node.keys, key);
   const child = node.children[at] as Node;
   if (!remove(child, key)) return false;
-  if (entries(child) < MIN && node.children.length > 1) mend(node, at === 0 ? 0 : at - 1);
+  if (entries(child) < MIN && node.children.length > 1) rebalance(node, at === 0 ? 0 : at - 1);
   return true;
 }
 
@@ -239,7 +221,7 @@ function entries(node: Node): number {
 }
 
 /** Merges the children `at` and `at + 1`, or distributes their entries evenly if they do not fit into one node. */
-function mend(parent: Inner, at: number): void {
+function rebalance(parent: Inner, at: number): void {
   const left = parent.children[at] as Node;
   const right = parent.children[at + 1] as Node;
   let split: Split | undefined;
@@ -252,25 +234,25 @@ function mend(parent: Inner, at: number): void {
     } else if (left.count === 0 || right.count === 0) {
       left.join(right);
     } else {
-      // Few but long keys.
+      // The keys are few, but too long for one leaf.
       return;
     }
   } else if (!(left instanceof PackedLeaf) && !(right instanceof PackedLeaf)) {
-    split = mendInner(left, right, parent.keys.keyAt(at));
+    split = rebalanceInner(left, right, parent.keys.keyAt(at));
   }
   parent.keys.remove(at);
   if (split === undefined) {
     parent.children.splice(at + 1, 1);
   } else {
-    parent.keys.insert(at, split.key, NOTHING);
+    parent.keys.insert(at, split.key, UNUSED);
     parent.children[at + 1] = split.right;
   }
 }
 
 /** `key` is the routing key between both. */
-function mendInner(left: Inner, right: Inner, key: string): Split | undefined {
+function rebalanceInner(left: Inner, right: Inner, key: string): Split | undefined {
   if (left.children.length + right.children.length <= MAX_KEYS) {
-    left.keys.insert(left.keys.count, key, NOTHING);
+    left.keys.insert(left.keys.count, key, UNUSED);
     left.keys.join(right.keys);
     left.children.push(...right.children);
     return undefined;
@@ -278,13 +260,13 @@ function mendInner(left: Inner, right: Inner, key: string): Split | undefined {
   // Move children one by one: there is no room for all keys in one node.
   let between = key;
   while (left.children.length < right.children.length) {
-    left.keys.insert(left.keys.count, between, NOTHING);
+    left.keys.insert(left.keys.count, between, UNUSED);
     left.children.push(right.children.shift() as Node);
     between = right.keys.keyAt(0);
     right.keys.remove(0);
   }
   while (left.children.length > right.children.length + 1) {
-    right.keys.insert(0, between, NOTHING);
+    right.keys.insert(0, between, UNUSED);
     right.children.unshift(left.children.pop() as Node);
     between = left.keys.keyAt(left.keys.count - 1);
     left.keys.remove(left.keys.count - 1);

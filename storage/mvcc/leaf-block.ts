@@ -1,12 +1,14 @@
 /** How keys are stored in the block of a PackedLeaf. */
+
+import { sizeUint } from "../../proto/codec.ts";
 import type { KeyVersion, Revision } from "./mvcc.ts";
 
-/** A leaf can have one more for a moment, before it is split. */
+/** A leaf has one more key between an insert and its split. */
 export const MAX_KEYS = 64;
 
 /**
- * Each key has its position in the table, and the next four bytes of the key after the common prefix (its head). Most keys
- * can be compared by their heads, which takes a single access to memory that is not in the processor's cache.
+ * The table of a block has a slot for each key: the position of its entry, and its head. The head is the four bytes after
+ * the common prefix. Most comparisons only need the heads, so they cause a single miss of the processor's cache.
  */
 export const SLOT_BYTES = 8;
 export const HEAD_BYTES = 4;
@@ -15,14 +17,12 @@ export const TABLE_BYTES = SLOT_BYTES * (MAX_KEYS + 1);
 /** For more bytes, a native function is faster than a loop. */
 export const LOOPED_BYTES = 128;
 
-/** The last key that was read. */
-let named: Buffer = Buffer.allocUnsafeSlow(1 << 10);
-/** The position after the last number that was read. */
-export let after = 0;
+/** `keyIn` assembles keys here. */
+let keyBuffer: Buffer = Buffer.allocUnsafeSlow(1 << 10);
 
 /**
- * Its key is read when it is used, because most ranges only need the rows. The leaf may have changed by then: a key in a block
- * never changes, because a leaf that is written again gets a new block.
+ * A version that decodes its key lazily, because most ranges only need the rows. This is safe even if the leaf changes: the
+ * keys in a block are never overwritten, and a leaf that is rebuilt gets a new block.
  */
 export class StoredVersion implements KeyVersion {
   readonly #main: number;
@@ -64,9 +64,15 @@ export class StoredVersion implements KeyVersion {
 export function keyIn(bytes: Buffer, position: number, prefixBytes: number): string {
   const restBytes = readUint(bytes, position);
   const keyBytes = prefixBytes + restBytes;
-  if (keyBytes > named.length) named = Buffer.allocUnsafeSlow(2 * keyBytes);
-  copy(bytes, after, restBytes, named, copy(bytes, TABLE_BYTES, prefixBytes, named, 0));
-  return named.toString("latin1", 0, keyBytes);
+  if (keyBytes > keyBuffer.length) keyBuffer = Buffer.allocUnsafeSlow(2 * keyBytes);
+  copy(
+    bytes,
+    position + sizeUint(restBytes),
+    restBytes,
+    keyBuffer,
+    copy(bytes, TABLE_BYTES, prefixBytes, keyBuffer, 0),
+  );
+  return keyBuffer.toString("latin1", 0, keyBytes);
 }
 
 /**
@@ -96,7 +102,7 @@ export function readInt32(bytes: Buffer, at: number): number {
   );
 }
 
-/** Sets `after` to the position after the number. */
+/** Reads a varint. `sizeUint` of the result is its size. */
 export function readUint(bytes: Buffer, at: number): number {
   let position = at;
   let result = 0;
@@ -104,18 +110,13 @@ export function readUint(bytes: Buffer, at: number): number {
   for (let shift = 0; shift < 28; shift += 7) {
     const byte = bytes[position++] as number;
     result |= (byte & 0x7f) << shift;
-    if (byte < 0x80) {
-      after = position;
-      return result;
-    }
+    if (byte < 0x80) return result;
   }
   for (let factor = 2 ** 28; ; factor *= 0x80) {
     const byte = bytes[position++] as number;
     result += (byte & 0x7f) * factor;
-    if (byte < 0x80) break;
+    if (byte < 0x80) return result;
   }
-  after = position;
-  return result;
 }
 
 /** Returns the position after the copy. Most keys are short, so a loop is faster than Buffer.copy. */

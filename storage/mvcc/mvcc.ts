@@ -5,7 +5,6 @@
  * in the API: end "" selects the single key, end "\0" selects all keys >= key, any other end selects key <= k < end.
  * All methods are synchronous. Values are the stored bytes of mvccpb.KeyValue and must not be modified.
  */
-import type { Backend } from "../backend.ts";
 
 export interface Revision {
   readonly main: number;
@@ -28,6 +27,18 @@ export interface KeyEvent {
   readonly revision: Revision;
   /** The encoded mvccpb.KeyValue. It contains the whole pair for a put, and only key and mod_revision for a delete. */
   readonly kv: Uint8Array;
+}
+
+export interface CountSlice {
+  readonly count: number;
+  /** The key with which to continue. Undefined at the end of the range. */
+  readonly next: string | undefined;
+}
+
+export interface HistorySlice {
+  readonly events: readonly KeyEvent[];
+  /** The revision with which to continue, or `through` + 1 at the end. */
+  readonly next: number;
 }
 
 /** Counts of operations since the store was opened, for measurements. The state does not depend on them. */
@@ -67,13 +78,8 @@ export interface Mvcc {
     maxEntries?: number,
   ): string | undefined;
   count(key: string, end: string, revision: number): number;
-  /** Counts keys in slices, like `visit`. Returns the count of this slice, and the key with which to continue. */
-  countSlice(
-    key: string,
-    end: string,
-    revision: number,
-    maxEntries: number,
-  ): { readonly count: number; readonly next: string | undefined };
+  /** Counts keys in slices, like `visit`. */
+  countSlice(key: string, end: string, revision: number, maxEntries: number): CountSlice;
   get(key: string, revision: number): KeyVersion | undefined;
   /** Returns the encoded KeyValue of a version that `visit` or `get` returned. */
   value(version: KeyVersion): Uint8Array;
@@ -89,27 +95,15 @@ export interface Mvcc {
 
   /**
    * Returns the events of the revisions `from` to `through`, where compactRevision <= from and through <=
-   * currentRevision. Returns whole revisions: at least one, at most maxRevisions, and about maxBytes. `next` is the
-   * revision with which to continue, or through + 1 if this was all.
+   * currentRevision. Returns whole revisions: at least one, at most maxRevisions, and about maxBytes.
    */
-  history(
-    from: number,
-    through: number,
-    maxRevisions: number,
-    maxBytes: number,
-  ): { readonly events: readonly KeyEvent[]; readonly next: number };
+  history(from: number, through: number, maxRevisions: number, maxBytes: number): HistorySlice;
   /**
    * The same for the events of one key, which are found in the index. So the cost does not depend on the number of
    * revisions in between. Only the revisions that changed the key count. `from` must be above the compact revision,
    * because a compaction removes a key from the index that was deleted at exactly that revision.
    */
-  historyOf(
-    key: string,
-    from: number,
-    through: number,
-    maxRevisions: number,
-    maxBytes: number,
-  ): { readonly events: readonly KeyEvent[]; readonly next: number };
+  historyOf(key: string, from: number, through: number, maxRevisions: number, maxBytes: number): HistorySlice;
   /**
    * Returns the pair before the event, as of revision.main - 1. Returns undefined if there was none, if it was
    * compacted, or if the same change deleted the key first and the event creates it again.
@@ -140,18 +134,6 @@ export interface Mvcc {
 
   readonly operations: Operations;
   readonly keyCount: number;
-  /** The V8 heap for which keys and their revisions count, without values (key-index.ts). */
+  /** The estimated heap size of keys and their revisions, without values (key-index.ts). */
   readonly heapBytes: number;
-}
-
-/** Restores a store. The caller passes the rows of the `key` bucket in ascending order. */
-export interface MvccRestore {
-  row(key: string, value: Uint8Array): void;
-  /** Adds the rows so far to the index. Otherwise that is done for many rows at once, and by `finish`. */
-  index(): void;
-  /**
-   * Also returns every existing key that is attached to a lease. The store uses the given backend, which must have the same
-   * rows, or by default the one with which the restore was created.
-   */
-  finish(backend?: Backend): { readonly mvcc: Mvcc; readonly leased: ReadonlyMap<string, bigint> };
 }

@@ -1,7 +1,6 @@
 import { EMPTY, putLatin1, putUint32LE, sizeUint, writeUint } from "../../proto/codec.ts";
-import { isVisible, type KeyIndex, type SmallIndex, versionAt } from "./key-index.ts";
+import { isVisible, type KeyIndex, type OnlyVersion, versionAt } from "./key-index.ts";
 import {
-  after,
   commonBytes,
   copy,
   HEAD_BYTES,
@@ -21,32 +20,25 @@ import type { KeyVersion } from "./mvcc.ts";
 /** A larger leaf is split even if it has few keys, because a change may copy the whole leaf. */
 const MAX_BYTES = 64 << 10;
 
-/** How the index of a key is stored. */
-const ONLY_VERSION = 0;
-const ENDED_VERSION = 1;
-/** An object on the V8 heap, because the key has a history. */
-const ON_HEAP = 2;
-
-/** The varints after the kind. */
-const NUMBERS = [4, 6] as const;
+/** The first byte of a stored index. Four varints follow: main, the age (main - createRevision), version and sub. */
+const PACKED = 0;
+/** The key has a history or a tombstone. One byte follows: the position of its index in `#onHeap`. */
+const ON_HEAP = 1;
 const HEAP_INDEX_BYTES = 2;
-/** The kind, and six numbers of up to eight bytes each. */
-const MAX_INDEX_BYTES = 1 + 6 * 8;
 
-type HeapIndex = KeyIndex | undefined;
-const NONE: HeapIndex[] = [];
-
-/** A leaf is built here before it gets memory of the right size. */
+/** Shared by all leaves without an index on the heap. */
+const NONE: (KeyIndex | undefined)[] = [];
+/** A block is built here before it gets memory of the right size. */
 const scratch: Buffer = Buffer.allocUnsafeSlow(2 * MAX_BYTES);
-/** The last encoded index. */
-const encoded = Buffer.allocUnsafeSlow(MAX_INDEX_BYTES);
+
 /**
  * Up to MAX_KEYS keys in ascending order, each with its index. They are stored in one block of memory outside the V8 heap,
  * in which a key takes a third of the space and costs the garbage collector nothing.
  *
- * The block begins with the position of each entry and the common prefix of all keys. An entry consists of the length of the
- * key without this prefix, the key without the prefix, and its index. New entries are added at the end. What they replace is
- * unused until the block is written again.
+ *   block: a table of slots (leaf-block.ts), the common prefix of all keys, entries
+ *   entry: the length of the key without the prefix, the key without the prefix, the index
+ *
+ * New entries are appended. The space of removed entries is unused until the block is rebuilt.
  */
 export class PackedLeaf {
   next: PackedLeaf | undefined;
@@ -55,11 +47,10 @@ export class PackedLeaf {
   #prefixBytes = 0;
   #bytes: Buffer = EMPTY;
   #end = TABLE_BYTES;
-  /** Undefined is a free place. */
-  #onHeap: HeapIndex[] = NONE;
-  /** The number of keys whose index is not an ONLY_VERSION. */
-  #others = 0;
-  /** No ONLY_VERSION has a higher revision. */
+  /** Unused positions are undefined. */
+  #onHeap = NONE;
+  #heapCount = 0;
+  /** No packed index has a higher revision. */
   #newest = 0;
 
   /**
@@ -76,16 +67,10 @@ export class PackedLeaf {
     while (low < high) {
       const middle = (low + high) >>> 1;
       const found = readInt32(bytes, SLOT_BYTES * middle + HEAD_BYTES);
-      if (found === head) {
-        const difference = this.#compare(middle, key);
-        if (difference === 0) return middle;
-        if (difference < 0) low = middle + 1;
-        else high = middle;
-      } else if (found < head) {
-        low = middle + 1;
-      } else {
-        high = middle;
-      }
+      const difference = found === head ? this.#compare(middle, key) : found < head ? -1 : 1;
+      if (difference === 0) return middle;
+      if (difference < 0) low = middle + 1;
+      else high = middle;
     }
     return -1 - low;
   }
@@ -106,7 +91,7 @@ export class PackedLeaf {
     return at < 0 ? -1 - at : at;
   }
 
-  /** All keys begin with the same bytes, at least so many. */
+  /** The length of a prefix that all keys share. They may share a longer one. */
   get prefixBytes(): number {
     return this.#prefixBytes;
   }
@@ -119,38 +104,31 @@ export class PackedLeaf {
   versionAt(at: number, revision: number): KeyVersion | undefined {
     const bytes = this.#bytes;
     const position = this.#position(at);
-    const kindAt = readUint(bytes, position) + after;
-    if (bytes[kindAt] !== ONLY_VERSION) {
-      const found = versionAt(this.indexAt(at), "", revision);
+    const kindAt = indexStart(bytes, position);
+    if (bytes[kindAt] === ON_HEAP) {
+      const found = versionAt(this.#heapIndex(kindAt), "", revision);
       if (found === undefined) return undefined;
       const { mod, createRevision, version } = found;
       return new StoredVersion(mod.main, mod.sub, createRevision, version, bytes, position, this.#prefixBytes);
     }
+    // Like `unpack`, but without its object, because this runs for each key of a range.
     const main = readUint(bytes, kindAt + 1);
     if (main > revision) return undefined;
-    const createRevision = main - readUint(bytes, after);
-    const version = readUint(bytes, after);
-    const sub = readUint(bytes, after);
-    return new StoredVersion(main, sub, createRevision, version, bytes, position, this.#prefixBytes);
+    const ageAt = kindAt + 1 + sizeUint(main);
+    const age = readUint(bytes, ageAt);
+    const version = readUint(bytes, ageAt + sizeUint(age));
+    const sub = readUint(bytes, ageAt + sizeUint(age) + sizeUint(version));
+    return new StoredVersion(main, sub, main - age, version, bytes, position, this.#prefixBytes);
   }
 
   indexAt(at: number): KeyIndex {
-    const bytes = this.#bytes;
-    const kindAt = this.#kindAt(at);
-    const kind = bytes[kindAt] as number;
-    if (kind === ON_HEAP) return this.#onHeap[bytes[kindAt + 1] as number] as KeyIndex;
-    const main = readUint(bytes, kindAt + 1);
-    const createRevision = main - readUint(bytes, after);
-    const version = readUint(bytes, after);
-    const sub = readUint(bytes, after);
-    if (kind === ONLY_VERSION) return { main, sub, createRevision, version };
-    const endMain = main + readUint(bytes, after);
-    return { main, sub, createRevision, version, endMain, endSub: readUint(bytes, after) };
+    const kindAt = this.#indexStart(at);
+    return this.#bytes[kindAt] === ON_HEAP ? this.#heapIndex(kindAt) : unpack(this.#bytes, kindAt + 1);
   }
 
   /** Counts the keys from `from` to `to` - 1 that exist at the revision. */
   countVisible(from: number, to: number, revision: number): number {
-    if (this.#others === 0 && this.#newest <= revision) return to - from;
+    if (this.#heapCount === 0 && this.#newest <= revision) return to - from;
     let count = 0;
     for (let at = from; at < to; at++) if (isVisible(this.indexAt(at), revision)) count++;
     return count;
@@ -159,12 +137,11 @@ export class PackedLeaf {
   /** `at` is the position that the key gets. It must not exist. */
   insert(at: number, key: string, index: KeyIndex, known = 0): void {
     const isOutside = this.#comparePrefix(key, known) !== 0;
-    const indexBytes = encode(index);
-    const neededBytes = sizeUint(key.length) + key.length + indexBytes;
+    const neededBytes = sizeUint(key.length) + key.length + sizeOfIndex(index);
     if (isOutside || this.#end + neededBytes > this.#bytes.length) {
       const first = at === 0 ? key : this.keyAt(0);
       const last = at === this.count ? key : this.keyAt(this.count - 1);
-      this.#build([{ leaf: this, from: 0, to: this.count }], first, commonBytes(first, last), neededBytes);
+      this.#rebuild([{ leaf: this, from: 0, to: this.count }], first.slice(0, commonBytes(first, last)), neededBytes);
     }
     const bytes = this.#bytes;
     const start = this.#end;
@@ -175,56 +152,47 @@ export class PackedLeaf {
     this.count++;
     putUint32LE(start, bytes, SLOT_BYTES * at);
     putUint32LE(headOf(key, prefixBytes), bytes, SLOT_BYTES * at + HEAD_BYTES);
-    this.#end = this.#putIndex(kindAt, index, indexBytes);
+    this.#end = this.#writeIndex(kindAt, index);
   }
 
   replace(at: number, index: KeyIndex): void {
-    const bytes = this.#bytes;
-    const kindAt = this.#kindAt(at);
-    const kind = bytes[kindAt] as number;
-    if (kind === ON_HEAP && !isSmall(index)) {
-      this.#onHeap[bytes[kindAt + 1] as number] = index;
-      return;
+    const kindAt = this.#indexStart(at);
+    if (this.#bytes[kindAt] === ON_HEAP && !isPackable(index)) {
+      // The usual put of an existing key. The block does not change.
+      this.#onHeap[this.#bytes[kindAt + 1] as number] = index;
+    } else if (kindAt + sizeOfIndex(index) <= indexEnd(this.#bytes, kindAt)) {
+      this.#releaseIndex(kindAt);
+      this.#writeIndex(kindAt, index);
+    } else {
+      this.#replaceEntry(at, kindAt - this.#position(at), index);
     }
-    if (index.revisions === undefined && index.endMain !== undefined) {
-      // Its numbers need more room. A request may delete a million keys, and their next compaction removes them.
-      this.#forget(kindAt);
-      bytes[kindAt] = ON_HEAP;
-      bytes[kindAt + 1] = this.#keep(index);
-      this.#others++;
-      return;
-    }
-    const roomBytes = indexEnd(bytes, kindAt) - kindAt;
-    const indexBytes = encode(index);
-    this.#forget(kindAt);
-    if (indexBytes <= roomBytes) {
-      this.#putIndex(kindAt, index, indexBytes);
-      return;
+  }
+
+  /** Appends a new entry for a key whose index has grown. `keyBytes` is the size of the entry without its index. */
+  #replaceEntry(at: number, keyBytes: number, index: KeyIndex): void {
+    const neededBytes = keyBytes + sizeOfIndex(index);
+    if (this.#end + neededBytes > this.#bytes.length) {
+      const prefix = this.keyAt(at).slice(0, this.#prefixBytes);
+      this.#rebuild([{ leaf: this, from: 0, to: this.count }], prefix, neededBytes);
     }
     const start = this.#position(at);
-    const keyBytes = kindAt - start;
-    if (this.#end + keyBytes + indexBytes <= bytes.length) {
-      bytes.copyWithin(this.#end, start, kindAt);
-      putUint32LE(this.#end, bytes, SLOT_BYTES * at);
-      this.#end = this.#putIndex(this.#end + keyBytes, index, indexBytes);
-      return;
-    }
-    const key = this.keyAt(at);
-    this.#drop(at);
-    this.insert(at, key, index);
+    this.#releaseIndex(start + keyBytes);
+    putUint32LE(this.#end, this.#bytes, SLOT_BYTES * at);
+    this.#end = this.#writeIndex(copy(this.#bytes, start, keyBytes, this.#bytes, this.#end), index);
   }
 
   remove(at: number): void {
-    this.#forget(this.#kindAt(at));
-    this.#drop(at);
+    this.#releaseIndex(this.#indexStart(at));
+    this.#bytes.copyWithin(SLOT_BYTES * at, SLOT_BYTES * (at + 1), SLOT_BYTES * this.count);
+    if (--this.count === 0) this.#assign(new PackedLeaf());
   }
 
   /** Moves all keys from `at` on to a new leaf, and returns it. `isFinal` means that this one will probably not grow. */
   split(at: number, isFinal: boolean): PackedLeaf {
     const right = new PackedLeaf();
-    right.#take([{ leaf: this, from: at, to: this.count }]);
+    right.#fillWith([{ leaf: this, from: at, to: this.count }]);
     right.next = this.next;
-    this.#take([{ leaf: this, from: 0, to: at }], isFinal);
+    this.#fillWith([{ leaf: this, from: 0, to: at }], isFinal);
     this.next = right;
     return right;
   }
@@ -232,15 +200,9 @@ export class PackedLeaf {
   /** Adds all keys of the next leaf, which must fit unless one of both is empty. */
   join(right: PackedLeaf): void {
     if (this.count === 0) {
-      this.count = right.count;
-      this.#prefixBytes = right.#prefixBytes;
-      this.#bytes = right.#bytes;
-      this.#end = right.#end;
-      this.#onHeap = right.#onHeap;
-      this.#others = right.#others;
-      this.#newest = right.#newest;
+      this.#assign(right);
     } else if (right.count > 0) {
-      this.#take([
+      this.#fillWith([
         { leaf: this, from: 0, to: this.count },
         { leaf: right, from: 0, to: right.count },
       ]);
@@ -253,11 +215,11 @@ export class PackedLeaf {
     const half = (this.count + right.count) >>> 1;
     const moved = Math.max(0, half - this.count);
     const replacement = new PackedLeaf();
-    replacement.#take([
+    replacement.#fillWith([
       { leaf: this, from: Math.min(half, this.count), to: this.count },
       { leaf: right, from: moved, to: right.count },
     ]);
-    this.#take([
+    this.#fillWith([
       { leaf: this, from: 0, to: Math.min(half, this.count) },
       { leaf: right, from: 0, to: moved },
     ]);
@@ -266,106 +228,110 @@ export class PackedLeaf {
     return replacement;
   }
 
-  #take(parts: readonly Part[], isFinal = false): void {
+  /** Replaces the content by these entries. `isFinal` leaves no room for more. */
+  #fillWith(parts: readonly Part[], isFinal = false): void {
     const filled = parts.filter(({ from, to }) => from < to);
     const [first, last] = [filled[0], filled.at(-1)];
     const firstKey = first?.leaf.keyAt(first.from) ?? "";
     const lastKey = last?.leaf.keyAt(last.to - 1) ?? "";
-    this.#build(filled, firstKey, commonBytes(firstKey, lastKey), isFinal ? undefined : 0);
+    this.#rebuild(filled, firstKey.slice(0, commonBytes(firstKey, lastKey)), isFinal ? undefined : 0);
   }
 
   /**
-   * Writes the block again, with room for an entry of `neededBytes` and for more entries until there are MAX_KEYS. Undefined
-   * means no room. All keys must begin with the first `prefixBytes` of `first`.
+   * Replaces the block by one with these entries, whose keys must begin with `prefix`. It has room for an entry of
+   * `neededBytes`, and for more entries up to MAX_KEYS. Undefined means no room.
    */
-  #build(parts: readonly Part[], first: string, prefixBytes: number, neededBytes: number | undefined): void {
-    let maxBytes = TABLE_BYTES + prefixBytes;
+  #rebuild(parts: readonly Part[], prefix: string, neededBytes: number | undefined): void {
+    let maxBytes = TABLE_BYTES + prefix.length;
     for (const { leaf, from, to } of parts) maxBytes += leaf.#end + (to - from) * (leaf.#prefixBytes + 4);
+    const built = new PackedLeaf();
     // Memory for very long keys is not kept.
-    const built = maxBytes <= scratch.length ? scratch : Buffer.allocUnsafeSlow(maxBytes);
-    for (let i = 0; i < prefixBytes; i++) built[TABLE_BYTES + i] = first.charCodeAt(i);
-    const onHeap: HeapIndex[] = [];
-    let end = TABLE_BYTES + prefixBytes;
-    let count = 0;
-    let others = 0;
-    let newest = 0;
+    built.#bytes = maxBytes <= scratch.length ? scratch : Buffer.allocUnsafeSlow(maxBytes);
+    built.#prefixBytes = prefix.length;
+    built.#end = putLatin1(prefix, built.#bytes, TABLE_BYTES);
     for (const { leaf, from, to } of parts) {
-      newest = Math.max(newest, leaf.#newest);
-      const bytes = leaf.#bytes;
-      /** By how much the old prefix is longer than the new one, or shorter. */
-      const added = Math.max(0, leaf.#prefixBytes - prefixBytes);
-      const dropped = Math.max(0, prefixBytes - leaf.#prefixBytes);
-      for (let at = from; at < to; at++) {
-        const slot = SLOT_BYTES * count++;
-        putUint32LE(end, built, slot);
-        const restBytes = readUint(bytes, leaf.#position(at));
-        const restAt = after;
-        end = writeUint(added + restBytes - dropped, built, end);
-        const keyAt = end;
-        end = copy(bytes, TABLE_BYTES + prefixBytes, added, built, end);
-        const kindAt = restAt + restBytes;
-        const indexAt = end + restBytes - dropped;
-        end = copy(bytes, restAt + dropped, indexEnd(bytes, kindAt) - restAt - dropped, built, end);
-        putUint32LE(headIn(built, keyAt, indexAt), built, slot + HEAD_BYTES);
-        const kind = bytes[kindAt] as number;
-        if (kind !== ONLY_VERSION) others++;
-        if (kind === ON_HEAP) {
-          built[indexAt + 1] = onHeap.length;
-          onHeap.push(leaf.#onHeap[bytes[kindAt + 1] as number]);
-        }
-      }
+      built.#newest = Math.max(built.#newest, leaf.#newest);
+      for (let at = from; at < to; at++) built.#appendEntryOf(leaf, at);
     }
-    const entryBytes = Math.ceil((end - TABLE_BYTES - prefixBytes) / Math.max(1, count));
-    const later = Math.min((MAX_KEYS - count) * entryBytes, Math.max(0, MAX_BYTES - end));
-    const room = neededBytes === undefined ? 0 : neededBytes + later;
-    const memory = Buffer.allocUnsafeSlow(end + room);
-    built.copy(memory, 0, 0, end);
-    this.#bytes = memory;
-    this.#end = end;
-    this.#prefixBytes = prefixBytes;
-    this.#onHeap = onHeap.length === 0 ? NONE : onHeap;
-    this.#others = others;
-    this.#newest = newest;
-    this.count = count;
+    built.#moveToNewBlock(neededBytes === undefined ? 0 : neededBytes + built.#expectedGrowth());
+    this.#assign(built);
   }
 
-  /** Writes the index, which was encoded last, and returns the position after it. */
-  #putIndex(kindAt: number, index: KeyIndex, indexBytes: number): number {
+  /** Copies an entry of another leaf, whose prefix may be longer or shorter. */
+  #appendEntryOf(source: PackedLeaf, at: number): void {
+    const from = source.#bytes;
+    const to = this.#bytes;
+    const position = source.#position(at);
+    const restBytes = readUint(from, position);
+    const restAt = position + sizeUint(restBytes);
+    const sourceKindAt = restAt + restBytes;
+    // Bytes of the key move from the prefix into the entry, or the other way.
+    const added = Math.max(0, source.#prefixBytes - this.#prefixBytes);
+    const dropped = Math.max(0, this.#prefixBytes - source.#prefixBytes);
+    const keyAt = writeUint(added + restBytes - dropped, to, this.#end);
+    const kindAt = keyAt + added + restBytes - dropped;
+    const slot = SLOT_BYTES * this.count++;
+    putUint32LE(this.#end, to, slot);
+    copy(from, TABLE_BYTES + this.#prefixBytes, added, to, keyAt);
+    this.#end = copy(from, restAt + dropped, indexEnd(from, sourceKindAt) - restAt - dropped, to, keyAt + added);
+    putUint32LE(headIn(to, keyAt, kindAt), to, slot + HEAD_BYTES);
+    if (to[kindAt] === ON_HEAP) to[kindAt + 1] = this.#addToHeap(source.#heapIndex(sourceKindAt), this.#heapCount);
+  }
+
+  /** The space for entries of the average size until the leaf is full. */
+  #expectedGrowth(): number {
+    const entryBytes = Math.ceil((this.#end - TABLE_BYTES - this.#prefixBytes) / Math.max(1, this.count));
+    return Math.min((MAX_KEYS - this.count) * entryBytes, Math.max(0, MAX_BYTES - this.#end));
+  }
+
+  #moveToNewBlock(freeBytes: number): void {
+    const block = Buffer.allocUnsafeSlow(this.#end + freeBytes);
+    this.#bytes.copy(block, 0, 0, this.#end);
+    this.#bytes = block;
+  }
+
+  /** Adopts the content of a leaf that is not used any more. */
+  #assign(other: PackedLeaf): void {
+    this.count = other.count;
+    this.#prefixBytes = other.#prefixBytes;
+    this.#bytes = other.#bytes;
+    this.#end = other.#end;
+    this.#onHeap = other.#onHeap;
+    this.#heapCount = other.#heapCount;
+    this.#newest = other.#newest;
+  }
+
+  /** Returns the position after the index. */
+  #writeIndex(kindAt: number, index: KeyIndex): number {
     const bytes = this.#bytes;
-    if (!isSmall(index)) {
+    if (!isPackable(index)) {
+      const unused = this.#onHeap.indexOf(undefined);
       bytes[kindAt] = ON_HEAP;
-      bytes[kindAt + 1] = this.#keep(index);
-      this.#others++;
+      bytes[kindAt + 1] = this.#addToHeap(index, unused < 0 ? this.#heapCount : unused);
       return kindAt + HEAP_INDEX_BYTES;
     }
-    for (let i = 0; i < indexBytes; i++) bytes[kindAt + i] = encoded[i] as number;
-    if (index.endMain === undefined) this.#newest = Math.max(this.#newest, index.main);
-    else this.#others++;
-    return kindAt + indexBytes;
+    const { main, sub, createRevision, version } = index;
+    this.#newest = Math.max(this.#newest, main);
+    bytes[kindAt] = PACKED;
+    const versionAt = writeUint(main - createRevision, bytes, writeUint(main, bytes, kindAt + 1));
+    return writeUint(sub, bytes, writeUint(version, bytes, versionAt));
   }
 
-  #keep(index: KeyIndex): number {
+  #addToHeap(index: KeyIndex, position: number): number {
     if (this.#onHeap === NONE) this.#onHeap = [];
-    const free = this.#onHeap.indexOf(undefined);
-    const place = free < 0 ? this.#onHeap.length : free;
-    this.#onHeap[place] = index;
-    return place;
+    this.#onHeap[position] = index;
+    this.#heapCount++;
+    return position;
   }
 
-  /** The index at this place is replaced or removed. */
-  #forget(kindAt: number): void {
-    const kind = this.#bytes[kindAt] as number;
-    if (kind !== ONLY_VERSION) this.#others--;
-    if (kind === ON_HEAP) this.#onHeap[this.#bytes[kindAt + 1] as number] = undefined;
+  #heapIndex(kindAt: number): KeyIndex {
+    return this.#onHeap[this.#bytes[kindAt + 1] as number] as KeyIndex;
   }
 
-  #drop(at: number): void {
-    this.#bytes.copyWithin(SLOT_BYTES * at, SLOT_BYTES * (at + 1), SLOT_BYTES * this.count);
-    this.count--;
-    if (this.count > 0) return;
-    this.#bytes = EMPTY;
-    this.#end = TABLE_BYTES;
-    this.#prefixBytes = 0;
+  #releaseIndex(kindAt: number): void {
+    if (this.#bytes[kindAt] !== ON_HEAP) return;
+    this.#onHeap[this.#bytes[kindAt + 1] as number] = undefined;
+    this.#heapCount--;
   }
 
   /** Returns 0 if the key begins with the common prefix. Otherwise it is below all keys (-1) or above all (1). */
@@ -383,8 +349,9 @@ export class PackedLeaf {
   /** Like `a - b`. The key must begin with the common prefix. */
   #compare(at: number, key: string): number {
     const bytes = this.#bytes;
-    const restBytes = readUint(bytes, this.#position(at));
-    const start = after;
+    const position = this.#position(at);
+    const restBytes = readUint(bytes, position);
+    const start = position + sizeUint(restBytes);
     const from = this.#prefixBytes;
     const soughtBytes = key.length - from;
     const end = restBytes < soughtBytes ? restBytes : soughtBytes;
@@ -404,9 +371,8 @@ export class PackedLeaf {
     return readInt32(this.#bytes, SLOT_BYTES * at);
   }
 
-  #kindAt(at: number): number {
-    const restBytes = readUint(this.#bytes, this.#position(at));
-    return after + restBytes;
+  #indexStart(at: number): number {
+    return indexStart(this.#bytes, this.#position(at));
   }
 }
 
@@ -417,29 +383,38 @@ interface Part {
   readonly to: number;
 }
 
-function isSmall(index: KeyIndex): index is SmallIndex {
-  if (index.revisions !== undefined) return false;
-  // Damaged rows of an etcd can contain any numbers.
-  return index.createRevision <= index.main && index.createRevision >= 0 && index.version >= 0;
+/** Returns the position of the index in the entry at `position`. */
+function indexStart(bytes: Buffer, position: number): number {
+  const restBytes = readUint(bytes, position);
+  return position + sizeUint(restBytes) + restBytes;
 }
 
-/** Returns the size of the index, and writes it into `encoded` unless it stays on the heap. */
-function encode(index: KeyIndex): number {
-  if (!isSmall(index)) return HEAP_INDEX_BYTES;
-  const { main, sub, createRevision, version, endMain } = index;
-  encoded[0] = endMain === undefined ? ONLY_VERSION : ENDED_VERSION;
-  let at = writeUint(main, encoded, 1);
-  at = writeUint(main - createRevision, encoded, at);
-  at = writeUint(version, encoded, at);
-  at = writeUint(sub, encoded, at);
-  return endMain === undefined ? at : writeUint(index.endSub, encoded, writeUint(endMain - main, encoded, at));
+function isPackable(index: KeyIndex): index is OnlyVersion {
+  if (index.revisions !== undefined || index.endMain !== undefined) return false;
+  // Damaged rows of an etcd can contain any numbers.
+  const { main, createRevision, version } = index;
+  return createRevision >= 0 && createRevision <= main && version >= 0 && version <= Number.MAX_SAFE_INTEGER;
+}
+
+function sizeOfIndex(index: KeyIndex): number {
+  if (!isPackable(index)) return HEAP_INDEX_BYTES;
+  const { main, sub, createRevision, version } = index;
+  return 1 + sizeUint(main) + sizeUint(main - createRevision) + sizeUint(version) + sizeUint(sub);
+}
+
+function unpack(bytes: Buffer, mainAt: number): OnlyVersion {
+  const main = readUint(bytes, mainAt);
+  const ageAt = mainAt + sizeUint(main);
+  const age = readUint(bytes, ageAt);
+  const versionAt = ageAt + sizeUint(age);
+  const version = readUint(bytes, versionAt);
+  return { main, sub: readUint(bytes, versionAt + sizeUint(version)), createRevision: main - age, version };
 }
 
 /** Returns the position after the index that begins at `kindAt`. */
 function indexEnd(bytes: Buffer, kindAt: number): number {
-  const kind = bytes[kindAt] as number;
-  if (kind === ON_HEAP) return kindAt + HEAP_INDEX_BYTES;
+  if (bytes[kindAt] === ON_HEAP) return kindAt + HEAP_INDEX_BYTES;
   let at = kindAt + 1;
-  for (let left = NUMBERS[kind as 0 | 1]; left > 0; at++) if ((bytes[at] as number) < 0x80) left--;
+  for (let varints = 4; varints > 0; at++) if ((bytes[at] as number) < 0x80) varints--;
   return at;
 }

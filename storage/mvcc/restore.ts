@@ -14,11 +14,11 @@ import type { LoneTombstones } from "./compaction.ts";
 import type { Gap } from "./history.ts";
 import { addedHeapBytes, isLive, restorePut, restoreTombstone } from "./key-index.ts";
 import { KeyTree } from "./key-tree.ts";
-import type { Mvcc, MvccRestore } from "./mvcc.ts";
+import type { Mvcc } from "./mvcc.ts";
 import { type BatchedRow, RowBatch } from "./row-batch.ts";
 import { Store } from "./store.ts";
 
-/** Gets the heap that the index takes so far, often and when it is complete. The restore ends if it throws. */
+/** Called regularly, and at the end, with the heap size of the index. If it throws, the restore fails. */
 export type OnGrown = (heapBytes: number) => void;
 
 /** Rows between two calls of OnGrown. */
@@ -26,7 +26,7 @@ const GROWN_ROWS = 500;
 
 /** Reads the compact revisions from the bucket `meta`. Restoring without rows creates an empty store. */
 export function createMvccRestore(backend: Backend, onGrown?: OnGrown): MvccRestore {
-  return new Restore(backend, onGrown);
+  return new MvccRestore(backend, onGrown);
 }
 
 /** Returns -1 if no revision is stored. */
@@ -35,7 +35,8 @@ function storedRevision(backend: Backend, metaKey: string): number {
   return value === undefined ? -1 : decodeRevision(value);
 }
 
-class Restore implements MvccRestore {
+/** The caller passes the rows of the bucket `key` in ascending order. */
+export class MvccRestore {
   readonly #backend: Backend;
   readonly #compactRevision: number;
   readonly #finished: number;
@@ -74,6 +75,7 @@ class Restore implements MvccRestore {
     if (this.#batch.isFull) this.index();
   }
 
+  /** Adds the rows so far to the index. Otherwise that is done for many rows at once, and by `finish`. */
   index(): void {
     let rows = 0;
     this.#batch.drain((row) => {
@@ -108,6 +110,7 @@ class Restore implements MvccRestore {
     this.#lastMain = main;
   }
 
+  /** Also returns every existing key that is attached to a lease. Another `backend` must have the same rows. */
   finish(backend = this.#backend): { readonly mvcc: Mvcc; readonly leased: ReadonlyMap<string, bigint> } {
     assert(!this.#isFinished, "a restore was finished twice");
     this.#isFinished = true;

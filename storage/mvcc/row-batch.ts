@@ -1,8 +1,7 @@
-import { Reader, writeBits, writeInt, writeUint } from "../../proto/codec.ts";
-import { after, HEAD_BYTES, headIn, readUint } from "./leaf-block.ts";
+import { Reader, sizeUint, writeBits, writeInt, writeUint } from "../../proto/codec.ts";
+import { HEAD_BYTES, headIn, readUint } from "./leaf-block.ts";
 import { indexedFields } from "./stored-pair.ts";
 
-/** What the index needs of a row. */
 export interface BatchedRow {
   readonly key: string;
   readonly main: number;
@@ -24,9 +23,9 @@ const UNSIGNED = 0x80000000;
 
 /**
  * Collects rows outside the V8 heap, and returns them in the order of their keys. In the order of their revisions, each row would
- * go to another leaf of the index, and wait for the memory. That takes three times as long.
+ * go to another leaf of the index and miss the processor's cache. That takes three times as long.
  *
- * Only the speed depends on the sorting. It must just keep the order of the rows of one key.
+ * The sorting only affects speed, so it need not be exact. It must keep the order of the rows of one key.
  */
 export class RowBatch {
   /** Each row is its key with the length before it, and its numbers as varints. */
@@ -54,7 +53,7 @@ export class RowBatch {
 
   #reserve(neededBytes: number): void {
     if (this.#end + neededBytes <= this.#bytes.length) return;
-    // Memory that is not written to costs nothing, and a copy does.
+    // Grows in large steps: untouched pages cost nothing, but each copy takes time.
     const larger = Buffer.allocUnsafeSlow(Math.min(16 * this.#bytes.length, FULL_BYTES + (1 << 20)) + neededBytes);
     this.#bytes.copy(larger, 0, 0, this.#end);
     this.#bytes = larger;
@@ -92,7 +91,8 @@ export class RowBatch {
     let hasLonger = false;
     for (let i = from; i < to; i++) {
       const keyBytes = readUint(bytes, words[2 * i] as number);
-      words[2 * i + 1] = headIn(bytes, after + depth, after + keyBytes) ^ UNSIGNED;
+      const keyAt = (words[2 * i] as number) + sizeUint(keyBytes);
+      words[2 * i + 1] = headIn(bytes, keyAt + depth, keyAt + keyBytes) ^ UNSIGNED;
       if (i > from && (words[2 * i + 1] as number) < (words[2 * i - 1] as number)) isSorted = false;
       if (keyBytes > depth + HEAD_BYTES) hasLonger = true;
     }

@@ -21,11 +21,11 @@ import {
   versionAt,
   visitRevisions,
 } from "./key-index.ts";
-import type { KeyTree, TreeEntry } from "./key-tree.ts";
-import type { KeyEvent, KeyVersion, Mvcc, Operations } from "./mvcc.ts";
+import type { KeyTree } from "./key-tree.ts";
+import type { CountSlice, HistorySlice, KeyEvent, KeyVersion, Mvcc, Operations } from "./mvcc.ts";
 import { DeleteEvent, decodeRow, missingRow } from "./stored-pair.ts";
 
-/** The index of a store and what belongs to it. */
+/** The state that a restore has read. */
 export interface StoreContent {
   readonly tree: KeyTree;
   readonly gaps: readonly Gap[];
@@ -50,10 +50,7 @@ interface Change {
   events: KeyEvent[];
 }
 
-/**
- * Shared by all changes without events. Most changes have one event, and an array that grows would allocate room for
- * many.
- */
+/** Shared by all changes without events. Most changes have one, and `push` would allocate room for many. */
 const NO_EVENTS = Object.freeze<KeyEvent[]>([]) as KeyEvent[];
 
 function addEvent(change: Change, event: KeyEvent): void {
@@ -72,7 +69,7 @@ class PutStep {
   key = "";
   addedHeapBytes = 0;
 
-  readonly take = (before: KeyIndex | undefined): KeyIndex => {
+  readonly update = (before: KeyIndex | undefined): KeyIndex => {
     this.wasLive = before !== undefined && isLive(before);
     const after = put(before, this.main, this.sub);
     this.addedHeapBytes = addedHeapBytes(this.key, before, after);
@@ -80,24 +77,21 @@ class PutStep {
   };
 }
 
-/** A restore creates it (restore.ts). */
+/** Created by restore.ts. */
 export class Store implements Mvcc {
   readonly #backend: Backend;
   readonly #tree: KeyTree;
   readonly #gaps: readonly Gap[];
   readonly #tombstones: LoneTombstones[];
-  #liveCount: number;
-  #heapBytes: number;
-  #currentRevision: number;
-  #compactRevision: number;
-  #pendingCompaction: number | undefined;
+  keyCount: number;
+  heapBytes: number;
+  currentRevision: number;
+  compactRevision: number;
+  pendingCompaction: number | undefined;
   #highestSubAtCompactRevision: number;
   #compaction: Compaction | undefined;
-  /**
-   * Reads below this revision are no longer possible, because a compaction has started to drop the revisions that they
-   * need.
-   */
-  #trimmedTo = -1;
+  /** Reads below this revision fail, because a compaction has started to drop the revisions that they need. */
+  #trimmedTo: number;
   #change: Change | undefined;
   /** Pairs have slabs of their own, because they stay in memory until they are flushed. */
   readonly #pairSlabs = new Slabs();
@@ -110,29 +104,13 @@ export class Store implements Mvcc {
     this.#tree = restored.tree;
     this.#gaps = restored.gaps;
     this.#tombstones = restored.tombstones;
-    this.#liveCount = restored.liveCount;
-    this.#heapBytes = restored.heapBytes;
-    this.#currentRevision = restored.currentRevision;
-    this.#compactRevision = restored.compactRevision;
-    this.#pendingCompaction = restored.pendingCompaction;
+    this.keyCount = restored.liveCount;
+    this.heapBytes = restored.heapBytes;
+    this.currentRevision = restored.currentRevision;
+    this.compactRevision = restored.compactRevision;
+    this.pendingCompaction = restored.pendingCompaction;
     this.#highestSubAtCompactRevision = restored.highestSubAtCompactRevision;
     this.#trimmedTo = restored.compactRevision;
-  }
-
-  get currentRevision(): number {
-    return this.#currentRevision;
-  }
-
-  get compactRevision(): number {
-    return this.#compactRevision;
-  }
-
-  get keyCount(): number {
-    return this.#liveCount;
-  }
-
-  get heapBytes(): number {
-    return this.#heapBytes;
   }
 
   visit(
@@ -147,30 +125,16 @@ export class Store implements Mvcc {
       if (version !== undefined) visitor(version);
       return undefined;
     }
-    return this.#slice(key, end, revision, maxEntries, (entry) => {
-      const version = entry.versionAt(revision);
-      return version === undefined || visitor(version);
-    });
-  }
-
-  /**
-   * Visits up to `maxEntries` keys of the index until the visitor returns false. Returns the key with which to
-   * continue.
-   */
-  #slice(
-    key: string,
-    end: string,
-    revision: number,
-    maxEntries: number,
-    visitor: (entry: TreeEntry) => boolean,
-  ): string | undefined {
     this.#checkReadable(revision);
     let seen = 0;
     let next: string | undefined;
     this.#tree.visit(key, boundOf(end), (entry) => {
-      if (seen++ < maxEntries) return visitor(entry);
-      next = entry.key;
-      return false;
+      if (seen++ >= maxEntries) {
+        next = entry.key;
+        return false;
+      }
+      const version = entry.versionAt(revision);
+      return version === undefined || visitor(version);
     });
     return next;
   }
@@ -179,12 +143,7 @@ export class Store implements Mvcc {
     return this.countSlice(key, end, revision, Number.POSITIVE_INFINITY).count;
   }
 
-  countSlice(
-    key: string,
-    end: string,
-    revision: number,
-    maxEntries: number,
-  ): { readonly count: number; readonly next: string | undefined } {
+  countSlice(key: string, end: string, revision: number, maxEntries: number): CountSlice {
     if (end === "") return { count: this.get(key, revision) === undefined ? 0 : 1, next: undefined };
     this.#checkReadable(revision);
     return this.#tree.countVisible(key, boundOf(end), revision, maxEntries);
@@ -211,11 +170,7 @@ export class Store implements Mvcc {
 
   beginChange(): void {
     assert(this.#change === undefined, "a change was begun inside another one");
-    this.#change = {
-      main: this.#currentRevision + 1,
-      operationsBefore: sumOf(this.operations),
-      events: NO_EVENTS,
-    };
+    this.#change = { main: this.currentRevision + 1, operationsBefore: sumOf(this.operations), events: NO_EVENTS };
   }
 
   put(key: string, value: Uint8Array, lease: bigint): Uint8Array {
@@ -228,9 +183,9 @@ export class Store implements Mvcc {
     step.main = main;
     step.sub = sub;
     step.key = key;
-    const index = this.#tree.update(key, step.take);
-    this.#heapBytes += step.addedHeapBytes;
-    if (!step.wasLive) this.#liveCount++;
+    const index = this.#tree.update(key, step.update);
+    this.heapBytes += step.addedHeapBytes;
+    if (!step.wasLive) this.keyCount++;
     const { createRevision, version } = latest(index);
     const kv = encode(KeyValue, { key, createRevision, modRevision: main, version, value, lease }, this.#pairSlabs);
     this.#backend.put("key", revisionKey(main, sub), kv);
@@ -260,10 +215,10 @@ export class Store implements Mvcc {
     const sub = change.events.length;
     this.#tree.update(key, (before) => {
       const after = tombstone(before, main, sub);
-      this.#heapBytes += addedHeapBytes(key, before, after);
+      this.heapBytes += addedHeapBytes(key, before, after);
       return after;
     });
-    this.#liveCount--;
+    this.keyCount--;
     const row = encode(KeyValue, KeyValue.create({ key }), this.#pairSlabs);
     this.#backend.put("key", tombstoneKey(main, sub), row);
     addEvent(change, new DeleteEvent(key, main, sub));
@@ -273,20 +228,15 @@ export class Store implements Mvcc {
     const { main, events, operationsBefore } = this.#openChange();
     if (sumOf(this.operations) > operationsBefore + 1) this.operations.txns++;
     this.#change = undefined;
-    if (events.length > 0) this.#currentRevision = main;
-    return { revision: this.#currentRevision, events };
+    if (events.length > 0) this.currentRevision = main;
+    return { revision: this.currentRevision, events };
   }
 
   #openChange(): Change {
     return must(this.#change, "the store was written to outside a change");
   }
 
-  history(
-    from: number,
-    through: number,
-    maxRevisions: number,
-    maxBytes: number,
-  ): { readonly events: readonly KeyEvent[]; readonly next: number } {
+  history(from: number, through: number, maxRevisions: number, maxBytes: number): HistorySlice {
     this.#checkHistory(from, through);
     const events: KeyEvent[] = [];
     let next = from;
@@ -298,7 +248,7 @@ export class Store implements Mvcc {
         next = Math.min(gap.before, through + 1);
         continue;
       }
-      const holesThrough = next === this.#compactRevision ? this.#highestSubAtCompactRevision : -1;
+      const holesThrough = next === this.compactRevision ? this.#highestSubAtCompactRevision : -1;
       bytes += readRevision(this.#backend, next, holesThrough, events);
       next++;
     }
@@ -306,19 +256,13 @@ export class Store implements Mvcc {
   }
 
   #checkHistory(from: number, through: number): void {
-    if (from < this.#compactRevision) fail(`history from ${from} is compacted to ${this.#compactRevision}`);
-    if (through > this.#currentRevision) fail(`history through ${through} is beyond ${this.#currentRevision}`);
+    if (from < this.compactRevision) fail(`history from ${from} is compacted to ${this.compactRevision}`);
+    if (through > this.currentRevision) fail(`history through ${through} is beyond ${this.currentRevision}`);
   }
 
-  historyOf(
-    key: string,
-    from: number,
-    through: number,
-    maxRevisions: number,
-    maxBytes: number,
-  ): { readonly events: readonly KeyEvent[]; readonly next: number } {
+  historyOf(key: string, from: number, through: number, maxRevisions: number, maxBytes: number): HistorySlice {
     this.#checkHistory(from, through);
-    assert(from > this.#compactRevision, "the index may lack a delete at the compact revision");
+    assert(from > this.compactRevision, "the index may lack a delete at the compact revision");
     const events: KeyEvent[] = [];
     const index = this.#tree.get(key);
     if (index === undefined) return { events, next: through + 1 };
@@ -346,7 +290,7 @@ export class Store implements Mvcc {
 
   previous({ type, key, revision, kv }: KeyEvent): Uint8Array | undefined {
     const before = revision.main - 1;
-    if (before < this.#compactRevision) return undefined;
+    if (before < this.compactRevision) return undefined;
     const version = this.get(key, before);
     if (version === undefined) return undefined;
     if (type === "put" && decodeRow(kv).createRevision === revision.main) return undefined;
@@ -356,24 +300,20 @@ export class Store implements Mvcc {
   compact(revision: number): void {
     assert(this.#change === undefined, "a compaction was accepted inside a change");
     assert(
-      revision > this.#compactRevision && revision <= this.#currentRevision,
-      `a compaction to ${revision} is not within ${this.#compactRevision} and ${this.#currentRevision}`,
+      revision > this.compactRevision && revision <= this.currentRevision,
+      `a compaction to ${revision} is not within ${this.compactRevision} and ${this.currentRevision}`,
     );
-    this.#compactRevision = revision;
-    this.#pendingCompaction = revision;
+    this.compactRevision = revision;
+    this.pendingCompaction = revision;
     this.#compaction = undefined;
     this.#highestSubAtCompactRevision = -1;
     this.#backend.put("meta", SCHEDULED_COMPACT_REVISION, encodeRevision(revision));
   }
 
-  get pendingCompaction(): number | undefined {
-    return this.#pendingCompaction;
-  }
-
   compactSlice(maxKeys: number): boolean {
     assert(this.#change === undefined, "a compaction ran inside a change");
     assert(maxKeys > 0, "a compaction slice of no keys was asked for");
-    const target = this.#pendingCompaction;
+    const target = this.pendingCompaction;
     if (target === undefined) return true;
     assert((this.oldestPin ?? target) >= target, "a compaction dropped versions while a read held them");
     this.#trimmedTo = target;
@@ -381,7 +321,7 @@ export class Store implements Mvcc {
     const { freedHeapBytes: freedBefore, droppedRows: droppedBefore } = this.#compaction;
     const isOver = this.#compaction.slice(maxKeys);
     this.operations.compactedRows += this.#compaction.droppedRows - droppedBefore;
-    this.#heapBytes -= this.#compaction.freedHeapBytes - freedBefore;
+    this.heapBytes -= this.#compaction.freedHeapBytes - freedBefore;
     this.#highestSubAtCompactRevision = Math.max(
       this.#highestSubAtCompactRevision,
       this.#compaction.highestSubAtTarget,
@@ -389,7 +329,7 @@ export class Store implements Mvcc {
     if (!isOver) return false;
     this.#backend.put("meta", FINISHED_COMPACT_REVISION, encodeRevision(target));
     this.#compaction = undefined;
-    this.#pendingCompaction = undefined;
+    this.pendingCompaction = undefined;
     return true;
   }
 

@@ -43,7 +43,7 @@ export function storedKey(row: Uint8Array): string {
   return reader.latin1();
 }
 
-/** What the index needs of a row. The key is the bytes from `keyAt` to `keyEnd` - 1. */
+/** The fields of a row that the index needs. The key is the bytes from `keyAt` to `keyEnd` - 1. */
 export interface IndexedFields {
   keyAt: number;
   keyEnd: number;
@@ -90,7 +90,6 @@ function asDamage(cause: unknown): unknown {
   });
 }
 
-/** The key is only read for the message, because that takes time. */
 export function missingRow({ key, mod: { main, sub } }: Pick<KeyVersion, "key" | "mod">): never {
   throw new AssertionError(`the index has revision ${main}.${sub} of key ${JSON.stringify(key)}, the store has not`);
 }

@@ -7,7 +7,7 @@ export const HEADER_BYTES = 12;
 /** Three varints: a revision, a change and a length. */
 const MAX_ENTRY_BYTES = 8 + 5 + 5;
 
-/** What a block says about its rows besides their values. */
+/** The revision and the length of each row of a block. */
 export interface Directory {
   main(row: number): number;
   /** See `changeOf`. */

@@ -1,4 +1,4 @@
-import { isError } from "../is-error.ts";
+import { codeOf, isError } from "../is-error.ts";
 
 /** The state store cannot be opened, read or written. The message says what to do. */
 export class BackendError extends Error {
@@ -31,7 +31,7 @@ export function isDiskFull(error: unknown): boolean {
   return codeOf(rootCause(error)) === "ENOSPC";
 }
 
-/** Whether there was no place for the temporary copy of an earlier version's store. That says nothing about the store. */
+/** Whether the temporary copy of a store of format 4 could not be written. The store itself may be intact. */
 export function isCopyFailure(error: unknown): boolean {
   return isDiskFull(error) || Reflect.get(rootCause(error), "syscall") === "mkdtemp";
 }
@@ -71,8 +71,4 @@ function adviceFor(cause: Error): string {
 function rootCause(error: unknown): Error {
   const here = isError(error) ? error : new Error(String(error));
   return isError(here.cause) ? rootCause(here.cause) : here;
-}
-
-function codeOf(error: Error): unknown {
-  return "code" in error ? error.code : undefined;
 }

@@ -13,7 +13,7 @@ import { join } from "node:path";
 import { ClassicLevel } from "classic-level";
 import type { Backend, Bucket } from "../backend.ts";
 import { crc32c } from "../crc32c.ts";
-import { isError } from "../is-error.ts";
+import { ignoring } from "../is-error.ts";
 import type { LevelFiles } from "../leveldb/manifest.ts";
 import { newestRows } from "../leveldb/versions.ts";
 import { BUCKETS } from "../schema.ts";
@@ -35,16 +35,14 @@ export const LOCK_PREFIX = "lock-";
 const NO_LINK = ["ENOENT", "EPERM", "ENOTSUP", "ENOSYS"];
 
 /**
- * Holds the kernel's lock on the store during `work`. Only this lock shows a member in another container (disk/node-lock.ts). Node
- * cannot take it, so an empty LevelDB does, whose LOCK is a link to that of the store. Rejects with LEVEL_LOCKED.
+ * Holds the kernel's lock on the store during `work`. Only this lock detects a member in another container (disk/node-lock.ts).
+ * Node has no call for it, so this opens an empty LevelDB whose LOCK is a hard link to that of the store. Rejects with LEVEL_LOCKED.
  */
 export async function whileLocked(path: string, work: () => Promise<void>): Promise<void> {
   const holder = await mkdtemp(join(path, LOCK_PREFIX));
   let db: ClassicLevel | undefined;
   try {
-    await link(join(path, "LOCK"), join(holder, "LOCK")).catch((error: unknown) => {
-      if (!(isError(error) && "code" in error && NO_LINK.includes(String(error.code)))) throw error;
-    });
+    await ignoring(NO_LINK, link(join(path, "LOCK"), join(holder, "LOCK")));
     db = new ClassicLevel(holder);
     await db.open();
     await work();

@@ -1,21 +1,26 @@
 /** Opens the state store on a real disk: its segments, and its table in LevelDB. */
-import { mkdtemp, readFile } from "node:fs/promises";
+
+import { randomUUID } from "node:crypto";
+import { mkdtemp, readFile, rmdir } from "node:fs/promises";
 import { tmpdir } from "node:os";
 import { dirname, join } from "node:path";
 import { getHeapStatistics } from "node:v8";
 import type { Backend } from "../backend.ts";
-import type { Disk } from "../disk/disk.ts";
+import type { Disk, DiskFile } from "../disk/disk.ts";
+import { writeNewFile } from "../disk/files.ts";
 import { nodeDisk, readOnlyNodeDisk } from "../disk/node-disk.ts";
+import { withoutSync } from "../disk/unsynced-disk.ts";
 import { checkedFiles, isLevelName, type LevelFiles } from "../leveldb/manifest.ts";
 import { BackendError, openError } from "./errors.ts";
 import { checkRoom, copyFormat4, LOCK_PREFIX, whileLocked } from "./format-4.ts";
 import { readLevelTable } from "./level-table.ts";
+import { scratchStore } from "./memory-store.ts";
 import { isSegmentName } from "./segment-set.ts";
 import { SegmentStore, type StoreOptions } from "./segment-store.ts";
 
 /**
- * The file with the name of the format. A store of format 4 is one LevelDB, whose file of this name lists its MANIFEST. So one
- * rename ends a conversion, and keeps earlier versions away from the result.
+ * The file with the name of the format. In a store of format 4, LevelDB's file of this name points to the MANIFEST. So a single
+ * rename completes a conversion, and prevents earlier versions from opening the result.
  */
 const MARK = "CURRENT";
 const FORMAT = "quorate 5";
@@ -39,7 +44,7 @@ export async function openLevelBackend(directory: string, given: LevelBackendOpt
   try {
     const create = async (): Promise<void> => {
       if (await isMarked(disk, directory)) return;
-      await prepare(options, directory, await checkedFiles(directory), given.onCopied);
+      await prepare(options, await checkedFiles(directory), given.onCopied);
       await mark(disk, directory);
     };
     const isFormat4 = (await disk.list(directory)).includes(MARK) && !(await isMarked(disk, directory));
@@ -59,28 +64,44 @@ export async function openLevelBackend(directory: string, given: LevelBackendOpt
 }
 
 /**
- * Opens a store without changing it. It must not be flushed. A store of format 4 is converted into a temporary directory. Returns
+ * Opens a store without changing it. It must not be flushed. A store of format 4 is converted into temporary files. Returns
  * undefined if there is no store. Throws BackendError.
  */
 export async function inspectLevelBackend(directory: string): Promise<Backend | undefined> {
-  const open = async (path: string): Promise<Backend> =>
-    SegmentStore.open({ disk: readOnlyNodeDisk, directory: path }, await readLevelTable(join(path, TABLE)));
-  let copy: string | undefined;
-  const remove = async (): Promise<void> => (copy === undefined ? undefined : nodeDisk.removeTree(copy));
+  const open = async (): Promise<Backend> =>
+    SegmentStore.open({ disk: readOnlyNodeDisk, directory }, await readLevelTable(join(directory, TABLE)));
   try {
-    if (await isMarked(readOnlyNodeDisk, directory)) return await open(directory);
+    if (await isMarked(readOnlyNodeDisk, directory)) return await open();
     const files = await checkedFiles(directory);
-    if (files === undefined)
-      return (await nodeDisk.list(directory)).some(isSegmentName) ? await open(directory) : undefined;
-    copy = await mkdtemp(join(tmpdir(), "quorate-store-"));
-    await prepare({ disk: nodeDisk, directory: copy }, directory, files);
-    const backend = await open(copy);
-    const close = backend.close.bind(backend);
-    backend.close = () => close().finally(remove);
-    return backend;
+    if (files !== undefined) return await temporaryCopy(directory, files);
+    return (await nodeDisk.list(directory)).some(isSegmentName) ? await open() : undefined;
   } catch (error) {
-    await remove();
     throw openError(error, directory);
+  }
+}
+
+/**
+ * Converts a store of format 4 for reading. The table stays in memory, and each segment is unlinked as soon as it is created.
+ * So the system frees the copy when it is closed, even if the process is killed.
+ */
+async function temporaryCopy(source: string, files: LevelFiles): Promise<Backend> {
+  const prefix = join(tmpdir(), "quorate-store-");
+  // Fails with an error that `isCopyFailure` recognizes if the directory is missing or not writable.
+  await rmdir(await mkdtemp(prefix));
+  await checkRoom(source, files, tmpdir());
+  const create = async (): Promise<DiskFile> => {
+    const path = prefix + randomUUID();
+    const file = await nodeDisk.create(path);
+    await nodeDisk.remove(path);
+    return file;
+  };
+  const store = scratchStore({ disk: withoutSync({ ...readOnlyNodeDisk, create }), directory: tmpdir(), minSaving: 0 });
+  try {
+    await copyFormat4(source, files, store);
+    return store;
+  } catch (error) {
+    await Promise.allSettled([store.close()]);
+    throw error;
   }
 }
 
@@ -98,11 +119,7 @@ async function isMarked(disk: Disk, directory: string): Promise<boolean> {
 async function mark(disk: Disk, directory: string): Promise<void> {
   const next = join(directory, `${MARK}.new`);
   await disk.removeTree(next);
-  const file = await disk.create(next);
-  await file
-    .write(Buffer.from(`${FORMAT}\n`), 0)
-    .then(() => file.sync())
-    .finally(() => file.close());
+  await writeNewFile(disk, next, [Buffer.from(`${FORMAT}\n`)]);
   // LevelDB syncs its files, but not the last rename of one of them.
   await disk.syncDirectory(join(directory, TABLE));
   await disk.syncDirectory(directory);
@@ -110,10 +127,9 @@ async function mark(disk: Disk, directory: string): Promise<void> {
   await disk.syncDirectory(directory);
 }
 
-/** Creates a store without its mark. If `files` are given, it gets the rows of this store of format 4 in `source`. */
+/** Creates a store without its mark. If `files` are given, it gets the rows of this store of format 4. */
 async function prepare(
   options: StoreOptions,
-  source: string,
   files: LevelFiles | undefined,
   onCopied?: (rows: number) => void,
 ): Promise<void> {
@@ -125,14 +141,14 @@ async function prepare(
   await disk.makeDirectory(directory);
   if (files !== undefined) {
     await removeCopy();
-    await checkRoom(source, files, directory);
+    await checkRoom(directory, files, directory);
   }
   const table = await readLevelTable(join(directory, TABLE), true);
   await table.open();
   // Every block is compressed that gets smaller, so that the copy does not take more of the quota than the original.
   const store = await SegmentStore.open({ ...options, minSaving: 0, onFailure: undefined }, table);
   try {
-    if (files !== undefined) await copyFormat4(source, files, store, onCopied);
+    if (files !== undefined) await copyFormat4(directory, files, store, onCopied);
     await store.close();
   } catch (error) {
     await Promise.allSettled([store.close().finally(() => files && removeCopy())]);
@@ -140,7 +156,7 @@ async function prepare(
   }
 }
 
-/** The files of a converted store, and its saved index. */
+/** Removes the old files of a converted store, and its saved index. */
 async function removeFormat4(disk: Disk, directory: string): Promise<void> {
   const isFormer = (name: string): boolean =>
     isLevelName(name) || name.startsWith(LOCK_PREFIX) || ["index", "index.new", "copy"].includes(name);

@@ -3,6 +3,7 @@ import { deserialize, serialize } from "node:v8";
 import type { Backend } from "../backend.ts";
 import { crc32c } from "../crc32c.ts";
 import type { Disk } from "../disk/disk.ts";
+import { readWholeFile, writeNewFile } from "../disk/files.ts";
 import { MemoryDisk } from "../disk/memory-disk.ts";
 import { DamageError, openError } from "./errors.ts";
 import { SegmentStore, type StoreOptions } from "./segment-store.ts";
@@ -22,10 +23,11 @@ export async function openMemoryStore(options: StoreOptions): Promise<Backend> {
   return SegmentStore.open(options, table);
 }
 
-/** Returns an empty store for temporary changes. It must not be flushed. */
-export function scratchStore(): Backend {
+/** Returns an empty store whose table is only in memory. With the default options, it must not be flushed. */
+export function scratchStore(
+  options: StoreOptions = { disk: new MemoryDisk(), directory: "", cacheBytes: 0 },
+): Backend {
   const nothing = async (): Promise<void> => undefined;
-  const options = { disk: new MemoryDisk(), directory: "", cacheBytes: 0 };
   return new SegmentStore(options, { rows: new Map(), write: nothing, close: nothing });
 }
 
@@ -44,10 +46,7 @@ async function openWholeTable(disk: Disk, directory: string): Promise<TableFile>
       bytes.writeUInt32LE(crc32c(bytes.subarray(4)));
       if (hasLeftover) await disk.remove(next);
       hasLeftover = false;
-      const file = await disk.create(next);
-      await file.write(bytes, 0);
-      await file.sync();
-      await file.close();
+      await writeNewFile(disk, next, [bytes]);
       await disk.rename(next, `${directory}/${ROWS}`);
       await disk.syncDirectory(directory);
     },
@@ -56,11 +55,8 @@ async function openWholeTable(disk: Disk, directory: string): Promise<TableFile>
 }
 
 async function readRows(disk: Disk, path: string): Promise<Map<string, string>> {
-  const file = await disk.open(path);
-  if (file === undefined) return new Map();
-  const bytes = Buffer.alloc(await file.size());
-  await file.read(bytes, 0);
-  await file.close();
+  const bytes = await readWholeFile(disk, path);
+  if (bytes === undefined) return new Map();
   const isIntact = bytes.length > 4 && bytes.readUInt32LE() === crc32c(bytes.subarray(4));
   if (!isIntact) throw new DamageError(`${TABLE}/${ROWS} has a wrong checksum`);
   return deserialize(bytes.subarray(4));

@@ -1,5 +1,5 @@
 const SLAB_BYTES = 32 << 10;
-/** The cache has a slot for so many bytes of its largest size. */
+/** The number of slots is the largest size of the cache divided by this. */
 const BYTES_PER_SLOT = 1 << 10;
 /** A slot has the revision and the change of a row, the number of its slab, and its start and end in it. */
 const SLOT_NUMBERS = 5;

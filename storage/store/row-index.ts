@@ -141,37 +141,33 @@ export class RowIndex implements Directory {
 
 /** A set of rows, with one bit for each. */
 export class RowSet {
-  #bits: Buffer;
+  /** The first row is the lowest bit of the first byte. */
+  bits: Buffer;
 
   constructor(bits: Buffer = Buffer.alloc(0)) {
-    this.#bits = bits;
-  }
-
-  /** The first row is the lowest bit of the first byte. */
-  get bits(): Buffer {
-    return this.#bits;
+    this.bits = bits;
   }
 
   has(row: number): boolean {
     const at = row >>> 3;
-    return at < this.#bits.length && ((this.#bits[at] as number) & (1 << (row & 7))) !== 0;
+    return at < this.bits.length && ((this.bits[at] as number) & (1 << (row & 7))) !== 0;
   }
 
   /** `rows` is the number of rows that exist so far. */
   add(row: number, rows: number): void {
     const at = row >>> 3;
-    if (at >= this.#bits.length) this.#bits = Buffer.concat([this.#bits], Math.ceil(rows / 8));
-    this.#bits[at] = (this.#bits[at] as number) | (1 << (row & 7));
+    if (at >= this.bits.length) this.bits = Buffer.concat([this.bits], Math.ceil(rows / 8));
+    this.bits[at] = (this.bits[at] as number) | (1 << (row & 7));
   }
 
   copy(): RowSet {
-    return new RowSet(Buffer.from(this.#bits));
+    return new RowSet(Buffer.from(this.bits));
   }
 
   /** Calls `onRow` for each row that is not in `other`. */
   visit(onRow: (row: number) => void, other = new RowSet()): void {
-    for (let at = 0; at < this.#bits.length; at++) {
-      const bits = (this.#bits[at] as number) & ~(other.#bits[at] ?? 0);
+    for (let at = 0; at < this.bits.length; at++) {
+      const bits = (this.bits[at] as number) & ~(other.bits[at] ?? 0);
       for (let bit = 0; bits >>> bit !== 0; bit++) if (((bits >>> bit) & 1) !== 0) onRow(8 * at + bit);
     }
   }

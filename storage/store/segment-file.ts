@@ -13,7 +13,6 @@ import {
 import { DamageError } from "./errors.ts";
 import { Column, type RowIndex } from "./row-index.ts";
 
-/** What the files of a store have in common. */
 export interface FileSettings {
   readonly disk: Disk;
   readonly directory: string;
@@ -36,7 +35,7 @@ let files = 0;
 /** The file of a segment, and where its blocks are. It has the values of the first `rows` rows of the index. */
 export class SegmentFile {
   readonly name: string;
-  /** Depends on all blocks, so that a file of another store or of another time is not taken for this one. */
+  /** Depends on all blocks, so that a file of another store or of another time is not mistaken for this one. */
   checksum = 0;
   readonly #id = ++files;
   readonly #settings: FileSettings;
@@ -69,8 +68,8 @@ export class SegmentFile {
   }
 
   /**
-   * Checks the first `bytes` of an existing file, and adds their rows to the index. What a crash has left after them is
-   * overwritten later. Rejects with DamageError.
+   * Checks the first `bytes` of an existing file, and adds their rows to the index. Bytes that a crash has left after them
+   * are overwritten later. Rejects with DamageError.
    */
   async open(bytes: number, checksum: number): Promise<void> {
     const file = await this.#settings.disk.open(this.#path);

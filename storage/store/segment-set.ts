@@ -1,9 +1,10 @@
 import { slices } from "../row-slices.ts";
+import { latin1 } from "../schema.ts";
 import { DamageError } from "./errors.ts";
 import { Segment, type SegmentState } from "./segment.ts";
 import type { FileSettings } from "./segment-file.ts";
 import { rangeOf, Segments } from "./segments.ts";
-import { type Changes, type Table, textOf } from "./table.ts";
+import type { Changes, Table } from "./table.ts";
 
 export interface SegmentSettings extends FileSettings {
   /** The size at which a segment of a small store is full. */
@@ -53,7 +54,7 @@ export class SegmentSet {
 
   #newSegments(settings = this.#settings): Segments {
     const create = (): Segment => new Segment(settings, `${String(++this.#lastNumber).padStart(6, "0")}.seg`);
-    return new Segments({ create, fullSize: () => this.#fullSize });
+    return new Segments(create, () => this.#fullSize);
   }
 
   get #fullSize(): number {
@@ -108,7 +109,7 @@ export class SegmentSet {
   }
 
   async #list(states: readonly SegmentState[], changes: Changes): Promise<void> {
-    for (const state of states) changes.set(RECORDS + state.segment.file.name, textOf(state.segment.record(state)));
+    for (const state of states) changes.set(RECORDS + state.segment.file.name, latin1(state.segment.record(state)));
     await this.#table.write(changes);
     for (const state of states) state.segment.committed = state;
     this.bytes = sum(this.segments.all, ({ file }) => file.bytes);
@@ -124,10 +125,10 @@ export class SegmentSet {
     const keptSize = ({ size, droppedShare }: Segment): number => size * (1 - droppedShare);
     const groups: Segment[][] = [[]];
     for (const segment of this.segments.all) {
-      const isTaken = isDue(segment) || (segment.size < fullSize / 2 && segment !== this.segments.all.at(-1));
+      const isIncluded = isDue(segment) || (segment.size < fullSize / 2 && segment !== this.segments.all.at(-1));
       const group = groups.at(-1) as Segment[];
-      if (isTaken && sum([...group, segment], keptSize) <= fullSize) group.push(segment);
-      else groups.push(isTaken ? [segment] : []);
+      if (isIncluded && sum([...group, segment], keptSize) <= fullSize) group.push(segment);
+      else groups.push(isIncluded ? [segment] : []);
     }
     const due = groups.filter((group) => group.some(isDue));
     for (const segment of due.flat()) segment.seal();
@@ -161,7 +162,7 @@ export class SegmentSet {
       for (const segment of copy.all) segment.seal();
       return { states, copy };
     } catch (error) {
-      // A full disk needs the space. The next start removes what is left.
+      // A full disk needs the space. The next start removes remaining files.
       await Promise.allSettled(copy.all.map(({ file }) => file.remove()));
       throw error;
     }

@@ -14,7 +14,7 @@ export interface StoreSettings extends SegmentSettings {
   /** The size of the cache of rows, and its size while programs list many keys. */
   readonly cacheBytes: number;
   readonly listCacheBytes: number;
-  /** `load` flushes after so many bytes. */
+  /** `load` flushes after this many bytes. */
   readonly loadBytes: number;
   /** In milliseconds. */
   readonly now: () => number;
@@ -61,7 +61,7 @@ export class SegmentStore implements Backend {
   #hasFailed = false;
   #closing: Promise<void> | undefined;
 
-  /** Without `open`, the store must be new, and must not be flushed. */
+  /** For a new store. An existing one needs `open`. */
   constructor(options: StoreOptions, file: TableFile) {
     this.#settings = { ...DEFAULTS, ...options };
     this.#table = new Table(file);
@@ -266,7 +266,7 @@ export class SegmentStore implements Backend {
         // The store is as it was, and may still have room for its flushes.
         throw isDiskFull(error) ? operationError(error, this.#settings.directory) : this.#failed(error);
       });
-      // A flush that has begun refers to the old segments. This continues before its caller can begin the next one.
+      // A running flush refers to the old segments. This loop resumes before the caller of that flush can start another.
       while (this.#flush !== undefined) await this.#commit.catch(() => undefined);
       if (this.#hasFailed) {
         await Promise.allSettled(rewritten.copy.all.map(({ file }) => file.close()));

@@ -22,9 +22,8 @@ export class Segment {
   readonly file: SegmentFile;
   /** The state that the table lists. */
   committed: SegmentState = { segment: this, rows: 0, dropped: new RowSet() };
-  /** The store, its snapshots and its reads that need the file. */
+  /** A reference count: the store, and each snapshot or read that needs the file. */
   users = 1;
-  /** See `seal`. */
   isSealed = false;
   #dropped = new RowSet();
   #droppedSize = 0;
@@ -47,7 +46,7 @@ export class Segment {
     this.committed = this.state;
   }
 
-  /** What the table says about the segment in this state. The file must have exactly its rows. */
+  /** Encodes the row of the table for the segment in this state. The file must have exactly its rows. */
   record({ dropped }: SegmentState): Buffer {
     const record = Buffer.concat([Buffer.alloc(RECORD_BYTES), dropped.bits]);
     record.writeUInt32LE(this.file.bytes, 0);

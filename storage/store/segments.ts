@@ -1,28 +1,24 @@
+import type { Rows } from "../backend.ts";
 import { isRevisionKey, mainOf } from "../schema.ts";
 import { changeOf } from "./row-index.ts";
 import type { Segment, SegmentState } from "./segment.ts";
 
-export type Rows = readonly (readonly [key: string, value: Uint8Array])[];
-
 /** A range reads about this much at a time, even if its limit allows more. */
 const RANGE_BYTES = 1 << 20;
-
-export interface SegmentsDeps {
-  readonly create: () => Segment;
-  /** The size at which a segment is full. */
-  readonly fullSize: () => number;
-}
 
 /** Segments in ascending order, none of them empty. Together they are the bucket `key`, or a part of it. */
 export class Segments {
   readonly all: Segment[] = [];
   /** The row that `find` has found. */
   foundRow = 0;
-  readonly #deps: SegmentsDeps;
+  readonly #create: () => Segment;
+  readonly #currentFullSize: () => number;
   #fullSize = 0;
 
-  constructor(deps: SegmentsDeps) {
-    this.#deps = deps;
+  /** `fullSize` returns the size at which a segment is full. */
+  constructor(create: () => Segment, fullSize: () => number) {
+    this.#create = create;
+    this.#currentFullSize = fullSize;
   }
 
   /** Throws unless the key is a revision after all others. */
@@ -35,10 +31,10 @@ export class Segments {
       throw new Error(`the row ${hexOf(key)} of the bucket key is not after all others`);
     }
     // The limit is only computed again when it seems to be reached.
-    if (last !== undefined && last.size >= this.#fullSize) this.#fullSize = this.#deps.fullSize();
+    if (last !== undefined && last.size >= this.#fullSize) this.#fullSize = this.#currentFullSize();
     if (last === undefined || last.isSealed || last.size >= this.#fullSize || !last.index.fits(main, value.length)) {
       last?.seal();
-      last = this.#deps.create();
+      last = this.#create();
       this.all.push(last);
       this.#fullSize = 0;
     }

@@ -1,6 +1,7 @@
+import type { Rows } from "../backend.ts";
 import { lowerBound } from "../mvcc/lower-bound.ts";
+import { latin1 } from "../schema.ts";
 import { DamageError } from "./errors.ts";
-import type { Rows } from "./segments.ts";
 
 /** New values by their keys, both as latin1 strings. Null means that the row is deleted. */
 export type Changes = Map<string, string | null>;
@@ -17,7 +18,7 @@ export interface TableFile {
 }
 
 /**
- * The row with the sum of the checksums of all others. So a row that is changed, lost or back from the past is noticed.
+ * The row with the sum of the checksums of all others. It detects a row that is changed, lost or outdated.
  *
  * It is the last row, and each write has it. LevelDB 1.20 needs that: it aborts the process if a write falls into a gap between
  * the rows of a running compaction.
@@ -58,7 +59,7 @@ export class Table {
   }
 
   stage(key: string, value: Uint8Array | null): void {
-    this.#staged.set(key, value && textOf(value));
+    this.#staged.set(key, value && latin1(value));
   }
 
   /** Returns the staged changes, for `write`. The caller may add others. */
@@ -99,7 +100,7 @@ export class Table {
 /** Rows that a copy sorts or merges in one turn of the event loop. This takes about a millisecond. */
 const SORTED_ROWS = 2_000;
 
-/** Only sorts its rows if they are read. A hash of the revisions does not do that. */
+/** Sorts its rows at the first read, because some snapshots only read the bucket `key`. */
 export class TableCopy {
   #keys: readonly string[];
   #values: readonly (string | null)[];
@@ -151,10 +152,6 @@ export class TableCopy {
     this.#keys = rows.map((row) => keys[row] as string);
     this.#values = rows.map((row) => values[row] as string);
   }
-}
-
-export function textOf(bytes: Uint8Array): string {
-  return Buffer.from(bytes.buffer, bytes.byteOffset, bytes.byteLength).toString("latin1");
 }
 
 /** FNV-1a. */

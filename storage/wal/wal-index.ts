@@ -25,9 +25,7 @@ const POINT_EVERY_BYTES = 64 * 1024;
  */
 export class WalIndex {
   #points: Point[] = [];
-  /**
-   * Each term with the first index of its sequence, in ascending order. The first item is for the entry before the log.
-   */
+  /** Each term with its first index, in ascending order. The first item is for the entry before the log. */
   #terms: { readonly index: number; readonly term: number | undefined }[];
   #first: number;
   #last: number;

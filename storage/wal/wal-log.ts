@@ -13,26 +13,34 @@ import { encode } from "../../proto/codec.ts";
 import { Metadata } from "../../proto/generated/etcdserverpb.ts";
 import * as walpb from "../../proto/generated/walpb.ts";
 import { assert } from "../../raft/assert.ts";
-import type { Entry, HardState } from "../../raft/types.ts";
+import type { HardState } from "../../raft/types.ts";
 import type { Disk, DiskFile } from "../disk/disk.ts";
-import type { CreateWal, OpenWal, Wal, WalBatch, WalMetadata, WalOptions } from "./wal.ts";
+import type { LogPoint, Wal, WalBatch, WalEntries, WalMetadata, WalOptions, WalReplay } from "./wal.ts";
 import { batchBound, checkBatch, needsSync, writeBatch } from "./wal-batch.ts";
 import { WalIndex } from "./wal-index.ts";
-import { beforeKept, mismatchOf, replaySegments } from "./wal-look.ts";
+import { matchWithStore, replaySegments } from "./wal-look.ts";
 import { WalReader } from "./wal-reader.ts";
 import { CRC_FRAME_BYTES, RecordWriter } from "./wal-record.ts";
 import { Replay, type SegmentEnd } from "./wal-replay.ts";
-import { foreign, PREPARED_NAME, prepareSegment, type SegmentName, segmentPath, segmentsAmong } from "./wal-segment.ts";
+import { PREPARED_NAME, prepareSegment, type SegmentName, segmentPath, segmentsAmong } from "./wal-segment.ts";
 
 /** Size of the batches that are written together. A single batch may be larger. */
 const MAX_WRITE_BYTES = 4 << 20;
 const ZEROS = Buffer.alloc(64 * 1024);
-/**
- * After the next segment could not be prepared, another attempt follows when this fraction of a segment was written.
- */
+/** If preparing the next segment fails, it is retried after this fraction of a segment was written. */
 const RETRY_PARTS = 16;
 
-export const createWal: CreateWal = async (disk, directory, metadata, first, options) => {
+/**
+ * The `first` batch is durable together with the log: after a crash, either the whole batch exists or no log does. If the
+ * batch has a snapshot, the log starts after it.
+ */
+export async function createWal(
+  disk: Disk,
+  directory: string,
+  metadata: WalMetadata,
+  first: WalBatch,
+  options: WalOptions,
+): Promise<Wal> {
   assert(segmentsAmong(directory, await disk.list(directory)).length === 0, `there is a WAL in ${directory}`);
   const index = new WalIndex(first.snapshot?.index ?? 0, first.snapshot?.term ?? 0);
   const { hardState } = checkBatch(first, NO_HARD_STATE, 1, 0);
@@ -46,7 +54,6 @@ export const createWal: CreateWal = async (disk, directory, metadata, first, opt
   writeBatch(writer, first, index, 0, 0);
   writer.seed();
 
-  // The segment gets its name last, so that after a crash either the whole first batch exists or no log does.
   await disk.makeDirectory(directory);
   const file = await prepareSegment(disk, directory, options.segmentBytes);
   try {
@@ -59,49 +66,39 @@ export const createWal: CreateWal = async (disk, directory, metadata, first, opt
     throw error;
   }
 
-  const segment = { sequence: 0, index: 0, path };
-  const tail: Tail = {
-    segment,
-    file,
-    offset: writer.length,
-    headEnd: writer.length,
-    synced: true,
-    marked: true,
-  };
-  return new Log(
-    disk,
-    directory,
-    options,
-    { metadata, metadataBytes, hardState, index, tail, crc: writer.crc },
-    [segment],
-    0,
-  );
-};
+  const segments = [{ sequence: 0, index: 0, path }];
+  const end = { file, offset: writer.length, headEnd: writer.length, crc: writer.crc, startSegment: 0 };
+  return new Log(disk, directory, options, { metadata, metadataBytes, hardState, index, segments, ...end });
+}
 
-export const openWal: OpenWal = async (disk, directory, keepAfter, options) => {
+/**
+ * Returns undefined if there is no log in the directory. `keepAfter` is the last entry that the state store has applied,
+ * or {0,0}. Later entries are returned in memory. Throws WalDamagedError if the log is damaged, ends before this entry,
+ * starts after it, or has another entry at its index.
+ */
+export async function openWal(
+  disk: Disk,
+  directory: string,
+  keepAfter: LogPoint,
+  options: WalOptions,
+): Promise<WalReplay | undefined> {
   const names = await disk.list(directory);
   const segments = segmentsAmong(directory, names);
-  const last = segments.at(-1);
-  if (last === undefined) return undefined;
+  if (segments.length === 0) return undefined;
 
   const replay = new Replay(keepAfter.index);
   const { file, size, end } = await replaySegments(disk, segments, replay, options);
   try {
-    const content = replay.content();
-    assert(content !== undefined, "a replayed log without metadata");
-    const mismatch = mismatchOf(content.index, keepAfter, end.tornBytes);
-    if (mismatch !== undefined) throw foreign(directory, mismatch);
+    const content = replay.checkedContent();
+    const replayed = matchWithStore(directory, content, keepAfter, end.tornBytes);
     const offset = await mendEnd(disk, directory, names, file, size, end, options);
-    const { metadata, metadataBytes, hardState, start, index, entries } = content;
-    const tail: Tail = { segment: last, file, offset, headEnd: 0, synced: true, marked: true };
-    const state = { metadata, metadataBytes, hardState, index, tail, crc: end.crc };
-    const wal = new Log(disk, directory, options, state, segments, end.startSegment);
-    return { wal, hardState, start, before: beforeKept(content, keepAfter), entries, tornBytes: end.tornBytes };
+    const state = { ...content, segments, file, offset, headEnd: 0, crc: end.crc, startSegment: end.startSegment };
+    return { ...replayed, wal: new Log(disk, directory, options, state) };
   } catch (error) {
     await Promise.allSettled([file.close()]);
     throw error;
   }
-};
+}
 
 /** Makes the end of a log that was read without an error ready for new records. Returns the offset of the next record. */
 async function mendEnd(
@@ -155,12 +152,14 @@ interface Tail {
   marked: boolean;
 }
 
-interface LogState {
+/** A log whose last segment is synced, and ends with a settled mark. */
+interface LogState extends Pick<Tail, "file" | "offset" | "headEnd"> {
   readonly metadata: WalMetadata;
   readonly metadataBytes: Buffer;
   readonly hardState: HardState;
   readonly index: WalIndex;
-  readonly tail: Tail;
+  readonly segments: readonly SegmentName[];
+  readonly startSegment: number;
   readonly crc: number;
 }
 
@@ -199,14 +198,8 @@ class Log implements Wal {
   #failure: { readonly error: unknown } | undefined;
   #closed = false;
 
-  constructor(
-    disk: Disk,
-    directory: string,
-    options: WalOptions,
-    state: LogState,
-    segments: readonly SegmentName[],
-    startSegment: number,
-  ) {
+  constructor(disk: Disk, directory: string, options: WalOptions, state: LogState) {
+    const { segments, file, offset, headEnd } = state;
     this.metadata = state.metadata;
     this.#disk = disk;
     this.#directory = directory;
@@ -214,9 +207,9 @@ class Log implements Wal {
     this.#metadataBytes = state.metadataBytes;
     this.#hardState = state.hardState;
     this.#index = state.index;
-    this.#tail = state.tail;
+    this.#tail = { segment: segments.at(-1) as SegmentName, file, offset, headEnd, synced: true, marked: true };
     this.#segments = [...segments];
-    this.#startSegment = startSegment;
+    this.#startSegment = state.startSegment;
     this.#writer = new RecordWriter(state.crc);
     this.#reader = new WalReader(disk, state.index, (sequence) => this.#segments.find((s) => s.sequence === sequence));
     this.#prepareFrom = options.segmentBytes / 2;
@@ -251,11 +244,7 @@ class Log implements Wal {
     });
   }
 
-  async read(
-    from: number,
-    through: number,
-    maxBytes: number,
-  ): Promise<{ readonly prevTerm: number; readonly entries: readonly Entry[] } | undefined> {
+  async read(from: number, through: number, maxBytes: number): Promise<WalEntries | undefined> {
     if (from < this.firstIndex) return undefined;
     assert(from <= through && through <= this.#durable, `read ${from}..${through} of a log to ${this.#durable}`);
     return await this.#reader.read(from, through, maxBytes);
@@ -334,64 +323,85 @@ class Log implements Wal {
     return group;
   }
 
+  /** Writes the batches with one write, and syncs them if one of them needs it. */
   async #commit(group: readonly Waiting[]): Promise<void> {
-    let bound = CRC_FRAME_BYTES;
+    let maxBytes = 0;
     let mustSync = false;
-    let startsAnew = false;
     for (const { batch, bytes } of group) {
-      bound += bytes;
+      maxBytes += bytes;
       mustSync ||= needsSync(batch);
-      startsAnew ||= batch.snapshot !== undefined;
     }
-    if (this.#tail.offset + bound > this.#options.segmentBytes && this.#tail.offset > this.#tail.headEnd) {
-      await this.#roll();
-    }
-    const { segment, file, offset, synced, marked } = this.#tail;
-    const writer = this.#writer;
-    writer.start();
-    if (synced && !marked && bound > CRC_FRAME_BYTES) writer.seed();
+    if (this.#needsNewSegment(maxBytes)) await this.#roll();
+
+    const tail = this.#tail;
+    let startSegment = this.#startSegment;
+    this.#writer.start();
+    if (tail.synced && !tail.marked && maxBytes > 0) this.#writer.seed();
     for (const { batch } of group) {
-      const { snapshot } = batch;
-      if (snapshot !== undefined) {
-        await this.#reader.between(() => this.#index.restart(snapshot.index, snapshot.term));
+      if (batch.snapshot !== undefined) {
+        await this.#restartAfter(batch.snapshot);
+        startSegment = tail.segment.sequence;
       }
-      const replaced = batch.entries[0]?.index ?? this.#durable + 1;
-      this.#durable = snapshot === undefined ? Math.min(this.#durable, replaced - 1) : snapshot.index;
-      writeBatch(writer, batch, this.#index, segment.sequence, offset);
-      this.#hardState = batch.hardState ?? this.#hardState;
+      this.#encode(batch);
     }
-    if (writer.length > 0) {
-      // A batch that is larger than a segment makes the file longer.
-      const inOneGo = mustSync && synced && offset + writer.length <= this.#options.segmentBytes;
-      if (inOneGo) {
-        const onSynced = this.#options.onSync?.();
-        await file.writeSynced(writer.bytes, offset);
-        onSynced?.();
-      } else {
-        await file.write(writer.bytes, offset);
-      }
-      this.#options.onWrite?.(writer.length);
-      this.#tail.offset = offset + writer.length;
-      this.#tail.synced = inOneGo;
-      this.#tail.marked = false;
-    }
-    if (mustSync) await this.#sync();
+
+    if (this.#writer.length > 0) await this.#write(mustSync);
+    if (mustSync && !tail.synced) await this.#sync();
     this.#durable = this.#index.last;
-    if (startsAnew) this.#startSegment = segment.sequence;
-    if (this.#tail.offset > this.#prepareFrom) this.#prepare();
+    this.#startSegment = startSegment;
+    if (tail.offset > this.#prepareFrom) this.#prepare();
+  }
+
+  /** Whether records of this size, and a settled mark, do not fit into a segment that already has other records. */
+  #needsNewSegment(bytes: number): boolean {
+    const { offset, headEnd } = this.#tail;
+    return offset + CRC_FRAME_BYTES + bytes > this.#options.segmentBytes && offset > headEnd;
+  }
+
+  async #restartAfter({ index, term }: LogPoint): Promise<void> {
+    await this.#reader.between(() => this.#index.restart(index, term));
+    this.#durable = index;
+  }
+
+  /** Adds the records to the writer. Entries that they replace can no longer be read. */
+  #encode(batch: WalBatch): void {
+    const first = batch.entries[0];
+    if (first !== undefined) this.#durable = Math.min(this.#durable, first.index - 1);
+    writeBatch(this.#writer, batch, this.#index, this.#tail.segment.sequence, this.#tail.offset);
+    this.#hardState = batch.hardState ?? this.#hardState;
+  }
+
+  /** Writes the records of the writer. If possible, the same system call syncs them. */
+  async #write(mustSync: boolean): Promise<void> {
+    const writer = this.#writer;
+    const { file, offset, synced } = this.#tail;
+    // A batch that is larger than a segment makes the file longer.
+    const inOneGo = mustSync && synced && offset + writer.length <= this.#options.segmentBytes;
+    if (inOneGo) {
+      const onSynced = this.#options.onSync?.();
+      await file.writeSynced(writer.bytes, offset);
+      onSynced?.();
+    } else {
+      await file.write(writer.bytes, offset);
+    }
+    this.#options.onWrite?.(writer.length);
+    this.#tail.offset = offset + writer.length;
+    this.#tail.synced = inOneGo;
+    this.#tail.marked = false;
   }
 
   async #sync(): Promise<void> {
-    if (this.#tail.synced) return;
     const onSynced = this.#options.onSync?.();
     await this.#tail.file.sync();
     onSynced?.();
     this.#tail.synced = true;
   }
 
+  /** Continues in a new segment. */
   async #roll(): Promise<void> {
-    await this.#sync();
-    const file = await this.#nextSegment();
+    if (!this.#tail.synced) await this.#sync();
+    // An early attempt may have failed because the disk was full for a moment.
+    const file = (await this.#prepared?.catch(() => undefined)) ?? (await this.#prepare());
     const writer = this.#writer;
     writer.start();
     writer.seed();
@@ -414,17 +424,7 @@ class Log implements Wal {
     await full.close();
   }
 
-  async #nextSegment(): Promise<DiskFile> {
-    // The early attempt may have failed because the disk was full for a moment. Try again now that the segment is
-    // needed.
-    const early = await this.#prepared?.catch(() => undefined);
-    return early ?? (await this.#prepare());
-  }
-
-  /**
-   * Creates the next segment while the current one has space, so that no append has to wait until it is filled with
-   * zeros.
-   */
+  /** Creates the next segment early, so that no append has to wait until it is filled with zeros. */
   #prepare(): Promise<DiskFile> {
     if (this.#prepared !== undefined) return this.#prepared;
     const preparing = prepareSegment(this.#disk, this.#directory, this.#options.segmentBytes);

@@ -2,10 +2,11 @@
 import type * as raftpb from "../../proto/generated/raftpb.ts";
 import { assert } from "../../raft/assert.ts";
 import type { Disk, DiskFile } from "../disk/disk.ts";
+import { closing } from "../disk/files.ts";
 import { type LogPoint, WalDamagedError, type WalOptions, type WalReplay } from "./wal.ts";
 import type { WalIndex } from "./wal-index.ts";
 import { type LogContent, Replay, type SegmentEnd } from "./wal-replay.ts";
-import { damaged, foreign, type Mismatch, type SegmentName, segmentsAmong } from "./wal-segment.ts";
+import { foreign, type Mismatch, openSegment, type SegmentName, segmentsIn } from "./wal-segment.ts";
 
 /**
  * Like `openWal`, but changes nothing, not even a torn write at the end. For a log that another program wrote. Nothing
@@ -17,25 +18,27 @@ export async function readWal(
   keepAfter: LogPoint,
   options: WalOptions,
 ): Promise<Omit<WalReplay, "wal"> | undefined> {
-  const segments = segmentsAmong(directory, await disk.list(directory));
+  const segments = await segmentsIn(disk, directory);
   if (segments.length === 0) return undefined;
   const replay = new Replay(keepAfter.index);
   const { file, end } = await replaySegments(disk, segments, replay, options);
   await file.close();
-  const content = replay.content();
-  assert(content !== undefined, "a replayed log without metadata");
-  const mismatch = mismatchOf(content.index, keepAfter, end.tornBytes);
-  if (mismatch !== undefined) throw foreign(directory, mismatch);
-  const { hardState, start, entries } = content;
-  return { hardState, start, before: beforeKept(content, keepAfter), entries, tornBytes: end.tornBytes };
+  return matchWithStore(directory, replay.checkedContent(), keepAfter, end.tornBytes);
 }
 
-/** If the log was cut directly after this entry, only the state store knows its term. */
-export function beforeKept({ before }: LogContent, keepAfter: LogPoint): LogPoint {
-  const { index, term } = before;
-  if (term !== undefined) return { index, term };
-  assert(index === keepAfter.index, `the term of entry ${index} is not known`);
-  return keepAfter;
+/** Returns what follows the entry `applied`. Throws WalDamagedError if the log does not belong to that state store. */
+export function matchWithStore(
+  directory: string,
+  content: LogContent,
+  applied: LogPoint,
+  tornBytes: number,
+): Omit<WalReplay, "wal"> {
+  const mismatch = mismatchOf(content.index, applied, tornBytes);
+  if (mismatch !== undefined) throw foreign(directory, mismatch);
+  const { hardState, start, entries, before } = content;
+  // If the log was cut directly after this entry, only the state store knows its term.
+  assert(before.term !== undefined || before.index === applied.index, `the term of entry ${before.index} is not known`);
+  return { hardState, start, before: { index: before.index, term: before.term ?? applied.term }, entries, tornBytes };
 }
 
 /**
@@ -43,16 +46,12 @@ export function beforeKept({ before }: LogContent, keepAfter: LogPoint): LogPoin
  * log. Reads the whole log. Throws WalDamagedError.
  */
 export async function readWalStart(disk: Disk, directory: string, options: WalOptions): Promise<LogPoint> {
-  const segments = segmentsAmong(directory, await disk.list(directory));
+  const segments = await segmentsIn(disk, directory);
   if (segments.length === 0) return { index: 0, term: 0 };
   const replay = new Replay(Number.POSITIVE_INFINITY);
   const { file } = await replaySegments(disk, segments, replay, options);
-  try {
-    // The process that wrote the records may have been killed before its sync. The caller relies on them now.
-    await file.sync();
-  } finally {
-    await file.close();
-  }
+  // The process that wrote the records may have been killed before its sync. The caller relies on them now.
+  await closing(file, () => file.sync());
   return replay.start;
 }
 
@@ -78,7 +77,7 @@ export async function lookAtWal(
 ): Promise<WalLook | undefined> {
   const replay = new Replay(keepAfter, options.isDataKept);
   try {
-    const segments = segmentsAmong(directory, await disk.list(directory));
+    const segments = await segmentsIn(disk, directory);
     if (segments.length === 0) return undefined;
     const { file, end } = await replaySegments(disk, segments, replay, { ...options, segmentBytes: 0 });
     await file.close();
@@ -115,11 +114,7 @@ export async function replaySegments(
   options: WalOptions,
 ): Promise<{ readonly file: DiskFile; readonly size: number; readonly end: SegmentEnd }> {
   const sizes: number[] = [];
-  for (const segment of segments) {
-    const file = await openSegment(disk, segment);
-    sizes.push(await file.size());
-    await file.close();
-  }
+  for (const segment of segments) sizes.push(await closing(await openSegment(disk, segment), (file) => file.size()));
   const total = sizes.reduce((sum, size) => sum + size, 0);
   let done = 0;
   for (const [i, segment] of segments.entries()) {
@@ -138,10 +133,4 @@ export async function replaySegments(
     }
   }
   throw new Error("no segments");
-}
-
-async function openSegment(disk: Disk, segment: SegmentName): Promise<DiskFile> {
-  const file = await disk.open(segment.path);
-  if (file === undefined) throw damaged(segment.path, 0, undefined, "the file has vanished");
-  return file;
 }

@@ -1,7 +1,7 @@
 /** Finds out whether Quorate or etcd created a log. Both write the same records. */
 import type { Disk } from "../disk/disk.ts";
 import { CRC, type Frame, HARD_STATE, parseFrame } from "./wal-record.ts";
-import { segmentsAmong, Window } from "./wal-segment.ts";
+import { segmentsIn, Window } from "./wal-segment.ts";
 
 export type LogOrigin = "none" | "quorate" | "etcd";
 
@@ -16,7 +16,7 @@ const FIRST_RECORDS = 2;
  * segments are missing.
  */
 export async function originOfLog(disk: Disk, directory: string): Promise<LogOrigin> {
-  const [first] = segmentsAmong(directory, await disk.list(directory));
+  const [first] = await segmentsIn(disk, directory);
   const file = first && (await disk.open(first.path));
   if (file === undefined) return "none";
   try {

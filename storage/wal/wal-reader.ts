@@ -3,17 +3,16 @@ import * as raftpb from "../../proto/generated/raftpb.ts";
 import { assert } from "../../raft/assert.ts";
 import type { Entry, EntryType } from "../../raft/types.ts";
 import type { Disk, DiskFile } from "../disk/disk.ts";
+import type { WalEntries } from "./wal.ts";
 import type { WalIndex } from "./wal-index.ts";
 import { ENTRY, parseFrame } from "./wal-record.ts";
-import { damaged, type SegmentName, Window } from "./wal-segment.ts";
+import { damaged, openSegment, type SegmentName, Window } from "./wal-segment.ts";
 import { checksum } from "./wal-tail.ts";
 
 const CHUNK_BYTES = 128 * 1024;
 const MAX_OPEN_FILES = 4;
 
-/**
- * Reads committed entries from the segments while others are appended. Only one read runs at a time; the others wait.
- */
+/** Reads committed entries from the segments while others are appended. Only one read runs at a time. */
 export class WalReader {
   readonly #disk: Disk;
   readonly #index: WalIndex;
@@ -32,11 +31,7 @@ export class WalReader {
    * Returns as many of the entries as fit into `maxBytes`, but at least one, and the term of the entry before them.
    * Returns undefined if the first entry or that term is not available.
    */
-  read(
-    from: number,
-    through: number,
-    maxBytes: number,
-  ): Promise<{ readonly prevTerm: number; readonly entries: readonly Entry[] } | undefined> {
+  read(from: number, through: number, maxBytes: number): Promise<WalEntries | undefined> {
     return this.between(async () => {
       if (from < this.#index.firstReadable || from > this.#index.last) return undefined;
       const prevTerm = this.#index.termAt(from - 1);
@@ -93,12 +88,8 @@ export class WalReader {
         if (frame.type !== ENTRY) continue;
         const entry = decode(raftpb.Entry, bytes.subarray(frame.dataStart, frame.dataEnd));
         if (entry.index !== index || entry.term !== this.#index.termAt(index)) {
-          throw damaged(
-            segment.path,
-            offset,
-            0,
-            `found entry ${entry.index} of term ${entry.term} in place of ${index}`,
-          );
+          const what = `found entry ${entry.index} of term ${entry.term} in place of ${index}`;
+          throw damaged(segment.path, offset, 0, what);
         }
         index++;
         if (entry.index < next) continue;
@@ -111,12 +102,8 @@ export class WalReader {
   }
 
   async #open(segment: SegmentName): Promise<DiskFile> {
-    const { sequence, path } = segment;
-    let file = this.#files.get(sequence);
-    if (file === undefined) {
-      file = await this.#disk.open(path);
-      if (file === undefined) throw damaged(path, 0, undefined, "the file has vanished");
-    }
+    const { sequence } = segment;
+    const file = this.#files.get(sequence) ?? (await openSegment(this.#disk, segment));
     this.#files.delete(sequence);
     this.#files.set(sequence, file);
     for (const [oldest, unused] of this.#files) {

@@ -26,22 +26,26 @@ export const CRC_FRAME_BYTES = 16;
 /** The maximum size of the length field, type, crc, and length of the data. */
 const MAX_HEADER_BYTES = 8 + 2 + 6 + 8;
 
-/** The result of parsing at a position. All positions refer to the parsed buffer. */
+/** All positions refer to the parsed buffer. */
+interface RecordFields {
+  readonly type: number;
+  readonly crc: number;
+  readonly dataStart: number;
+  readonly dataEnd: number;
+}
+
+export type RecordFrame = RecordFields & { readonly kind: "record"; readonly end: number };
+/** The byte at `at` is wrong. */
+export type Malformed = { readonly kind: "malformed"; readonly at: number; readonly expected: string };
+
+/** The result of parsing at a position. */
 export type Frame =
-  | {
-      readonly kind: "record";
-      readonly type: number;
-      readonly crc: number;
-      readonly dataStart: number;
-      readonly dataEnd: number;
-      readonly end: number;
-    }
+  | RecordFrame
+  | Malformed
   /** The length is zero, so nothing was written here. */
   | { readonly kind: "end" }
   /** More data is needed: at least `bytes` from the start of the frame on. */
-  | { readonly kind: "short"; readonly bytes: number }
-  /** The byte at `at` is wrong. */
-  | { readonly kind: "malformed"; readonly at: number; readonly expected: string };
+  | { readonly kind: "short"; readonly bytes: number };
 
 export function parseFrame(buffer: Buffer, start: number, end: number): Frame {
   if (end - start < 8) return { kind: "short", bytes: 8 };
@@ -81,16 +85,7 @@ export function sizeOfRecord(buffer: Buffer, start: number, end: number): number
   return header.kind === "header" ? header.dataEnd - start : undefined;
 }
 
-type Header =
-  | {
-      readonly kind: "header";
-      readonly type: number;
-      readonly crc: number;
-      readonly dataStart: number;
-      readonly dataEnd: number;
-    }
-  | { readonly kind: "short" }
-  | { readonly kind: "malformed"; readonly at: number; readonly expected: string };
+type Header = (RecordFields & { readonly kind: "header" }) | Malformed | { readonly kind: "short" };
 
 function parseHeader(buffer: Buffer, start: number, end: number): Header {
   const short: Header = { kind: "short" };

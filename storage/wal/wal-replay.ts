@@ -14,11 +14,12 @@ import { DecodeError, decode } from "../../proto/codec.ts";
 import { Metadata } from "../../proto/generated/etcdserverpb.ts";
 import * as raftpb from "../../proto/generated/raftpb.ts";
 import * as walpb from "../../proto/generated/walpb.ts";
+import { must } from "../../raft/assert.ts";
 import type { Entry, EntryType, HardState } from "../../raft/types.ts";
 import type { DiskFile } from "../disk/disk.ts";
 import type { LogPoint, WalMetadata } from "./wal.ts";
-import { WalIndex } from "./wal-index.ts";
-import { CRC, ENTRY, type Frame, HARD_STATE, METADATA, parseFrame, SNAPSHOT } from "./wal-record.ts";
+import { type Place, WalIndex } from "./wal-index.ts";
+import { CRC, ENTRY, type Frame, HARD_STATE, METADATA, parseFrame, type RecordFrame, SNAPSHOT } from "./wal-record.ts";
 import { entryFault, hardStateFault, placeFault } from "./wal-rules.ts";
 import { damaged, endOfContent, type SegmentName, Window } from "./wal-segment.ts";
 import { checksum, expectedAt, judgeTail, mendRecord, SECTOR_BYTES, type Tail } from "./wal-tail.ts";
@@ -80,6 +81,12 @@ export class Replay {
     return this.#start;
   }
 
+  /** For a log that was read without an error. */
+  checkedContent(): LogContent {
+    return must(this.content(), "a replayed log without metadata");
+  }
+
+  /** Undefined if not even the metadata was read. */
   content(): LogContent | undefined {
     if (this.#metadataBytes === undefined) return undefined;
     const index = this.#index ?? new WalIndex(0, 0);
@@ -153,13 +160,7 @@ export class Replay {
   }
 
   /** Processes a record whose checksum is correct. Returns what is wrong, or undefined. */
-  #accept(
-    name: SegmentName,
-    offset: number,
-    record: number,
-    frame: Extract<Frame, { kind: "record" }>,
-    data: Buffer,
-  ): string | undefined {
+  #accept(name: SegmentName, offset: number, record: number, frame: RecordFrame, data: Buffer): string | undefined {
     if (record === 0 && (frame.type !== CRC || (name.sequence === 0 && frame.crc !== 0))) {
       return name.sequence === 0 ? "expected a crc record of 0" : "expected a crc record";
     }
@@ -194,10 +195,7 @@ export class Replay {
     return data.equals(this.#metadataBytes) ? undefined : "the metadata is not that of the record before";
   }
 
-  #acceptEntry(
-    entry: raftpb.Entry,
-    place: { readonly segment: number; readonly offset: number; readonly crc: number },
-  ): string | undefined {
+  #acceptEntry(entry: raftpb.Entry, place: Place): string | undefined {
     const wrong = entryFault(entry);
     if (wrong !== undefined) return wrong;
     const { term, index } = entry;

@@ -1,5 +1,6 @@
 import { posix } from "node:path";
 import type { Disk, DiskFile } from "../disk/disk.ts";
+import { hex16 } from "../disk/files.ts";
 import { WalDamagedError } from "./wal.ts";
 
 /** A file of the log. `index` is the index of the next entry at the time when the file was created. */
@@ -9,7 +10,7 @@ export interface SegmentName {
   readonly path: string;
 }
 
-/** The name of the next segment until it is used. A file that a crash left is useless. */
+/** The name of the next segment until it is used. After a crash, such a file is deleted. */
 export const PREPARED_NAME = "0.tmp";
 
 export function segmentPath(directory: string, sequence: number, index: number): string {
@@ -29,6 +30,16 @@ export async function prepareSegment(disk: Disk, directory: string, bytes: numbe
     await Promise.allSettled([file.close(), disk.remove(path)]);
     throw error;
   }
+}
+
+export async function openSegment(disk: Disk, segment: SegmentName): Promise<DiskFile> {
+  const file = await disk.open(segment.path);
+  if (file === undefined) throw damaged(segment.path, 0, undefined, "the file has vanished");
+  return file;
+}
+
+export async function segmentsIn(disk: Disk, directory: string): Promise<SegmentName[]> {
+  return segmentsAmong(directory, await disk.list(directory));
 }
 
 /** Returns the segments among the names of a directory, in ascending order. Ignores other files. */
@@ -104,9 +115,11 @@ export class Window {
   readonly #chunkBytes: number;
   readonly #keep: boolean;
   readonly size: number;
-  #buffer: Buffer;
-  #start = 0;
-  #length = 0;
+  bytes: Buffer = Buffer.alloc(0);
+  /** The offset of `bytes[0]` in the file. */
+  start = 0;
+  /** The number of valid bytes in `bytes`. */
+  length = 0;
 
   /** With `keep`, views of the bytes stay valid after the window has moved. */
   constructor(file: DiskFile, size: number, options: { readonly chunkBytes: number; readonly keep: boolean }) {
@@ -114,32 +127,17 @@ export class Window {
     this.size = size;
     this.#chunkBytes = options.chunkBytes;
     this.#keep = options.keep;
-    this.#buffer = Buffer.alloc(0);
-  }
-
-  get bytes(): Buffer {
-    return this.#buffer;
-  }
-
-  /** The offset of `bytes[0]` in the file. */
-  get start(): number {
-    return this.#start;
-  }
-
-  /** The number of valid bytes in `bytes`. */
-  get length(): number {
-    return this.#length;
   }
 
   /** Loads at least `bytes` bytes from `offset` on, or all up to the end of the file. */
   async load(offset: number, bytes: number): Promise<void> {
     const wanted = Math.min(bytes, this.size - offset);
-    if (offset >= this.#start && offset + wanted <= this.#start + this.#length) return;
+    if (offset >= this.start && offset + wanted <= this.start + this.length) return;
     const length = Math.min(Math.max(bytes, this.#chunkBytes), this.size - offset);
-    if (this.#keep || this.#buffer.length < length) this.#buffer = Buffer.allocUnsafeSlow(length);
-    this.#start = offset;
-    this.#length = await this.#file.read(this.#buffer.subarray(0, length), offset);
-    if (this.#length < length) throw new Error(`a file of ${this.size} bytes ended at ${offset + this.#length}`);
+    if (this.#keep || this.bytes.length < length) this.bytes = Buffer.allocUnsafeSlow(length);
+    this.start = offset;
+    this.length = await this.#file.read(this.bytes.subarray(0, length), offset);
+    if (this.length < length) throw new Error(`a file of ${this.size} bytes ended at ${offset + this.length}`);
   }
 }
 
@@ -157,8 +155,4 @@ export async function endOfContent(file: DiskFile, start: number, size: number):
     end = at + last + 1;
   }
   return end;
-}
-
-function hex16(value: number): string {
-  return value.toString(16).padStart(16, "0");
 }

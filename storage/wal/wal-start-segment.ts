@@ -14,11 +14,12 @@ import * as walpb from "../../proto/generated/walpb.ts";
 import { assert, must } from "../../raft/assert.ts";
 import type { SnapshotMetadata } from "../../raft/types.ts";
 import type { Disk } from "../disk/disk.ts";
+import { closing } from "../disk/files.ts";
 import type { WalOptions } from "./wal.ts";
 import { replaySegments } from "./wal-look.ts";
 import { RecordWriter } from "./wal-record.ts";
 import { Replay } from "./wal-replay.ts";
-import { PREPARED_NAME, prepareSegment, segmentPath, segmentsAmong } from "./wal-segment.ts";
+import { PREPARED_NAME, prepareSegment, segmentPath, segmentsIn } from "./wal-segment.ts";
 
 /**
  * `applied` is an entry of the log, or the snapshot after which it starts. The log must be closed and without a torn
@@ -30,30 +31,27 @@ export async function addStartSegment(
   { index, term, confState }: SnapshotMetadata,
   options: WalOptions,
 ): Promise<void> {
-  const segments = segmentsAmong(directory, await disk.list(directory));
+  const segments = await segmentsIn(disk, directory);
   const replay = new Replay(index);
   const { file: last, end } = await replaySegments(disk, segments, replay, options);
   await last.close();
-  const { metadataBytes, hardState, entries, index: log } = must(replay.content(), "the log has metadata");
+  const { metadataBytes, hardState, entries, index: log } = replay.checkedContent();
   assert(end.tornBytes === 0 && index <= log.last, `entry ${index} in a log that ends at ${log.last}`);
 
   const writer = new RecordWriter(end.crc);
   writer.seed();
   writer.metadata(metadataBytes);
-  // Both programs take a snapshot up to the commit index as one of this member.
+  // Both programs treat a snapshot at or below the commit index as this member's own.
   writer.hardState({ ...hardState, commit: Math.max(hardState.commit, index) });
   const snapshot = { index, term, confState: raftpb.ConfState.create(confState) };
   writer.snapshot(encode(walpb.Snapshot, walpb.Snapshot.create(snapshot)));
   for (const entry of entries) writer.entry(entry);
   writer.seed();
 
-  const file = await prepareSegment(disk, directory, options.segmentBytes);
-  try {
+  await closing(await prepareSegment(disk, directory, options.segmentBytes), async (file) => {
     await file.write(writer.bytes, 0);
     await file.sync();
-  } finally {
-    await file.close();
-  }
+  });
   const { sequence } = must(segments.at(-1), "the log has segments");
   await disk.rename(posix.join(directory, PREPARED_NAME), segmentPath(directory, sequence + 1, index));
   await disk.syncDirectory(directory);

@@ -35,8 +35,18 @@
  * **What cannot be detected:** whole sectors of the last write that became zero after it was acknowledged, and a
  * missing last segment.
  */
+
+import { writeUint } from "../../proto/codec.ts";
 import { crc32c, oneByteApart } from "../crc32c.ts";
-import { CRC, CRC_FRAME_BYTES, type Frame, parseFrame, RecordWriter, sizeOfRecord } from "./wal-record.ts";
+import {
+  CRC,
+  CRC_FRAME_BYTES,
+  type Malformed,
+  parseFrame,
+  type RecordFrame,
+  RecordWriter,
+  sizeOfRecord,
+} from "./wal-record.ts";
 
 export const SECTOR_BYTES = 512;
 
@@ -122,11 +132,11 @@ export function mendRecord(
 }
 
 /** Returns the checksum that the record must have. A crc record has no data, so it repeats the previous checksum. */
-export function checksum(bytes: Buffer, frame: Extract<Frame, { kind: "record" }>, before: number): number {
+export function checksum(bytes: Buffer, frame: RecordFrame, before: number): number {
   return crc32c(bytes.subarray(frame.dataStart, frame.dataEnd), before);
 }
 
-export function expectedAt(bytes: Buffer, frame: Extract<Frame, { kind: "malformed" }>): string {
+export function expectedAt(bytes: Buffer, frame: Malformed): string {
   return `expected ${frame.expected}, found the byte ${(bytes[frame.at] ?? 0).toString(16).padStart(2, "0")}`;
 }
 
@@ -152,7 +162,7 @@ function lacksSector(tail: Tail, frameEnd: number): boolean {
  * For a torn record, this is true by chance in length * 255 / 2^32 of all cases. So for large records only changes of a
  * single bit count, because refusing to start after a power failure does harm, too.
  */
-function oneByteExplains(frame: Extract<Frame, { kind: "record" }>, actual: number): boolean {
+function oneByteExplains(frame: RecordFrame, actual: number): boolean {
   const length = frame.dataEnd - frame.dataStart;
   const change = oneByteApart(frame.crc, actual, length);
   if (change !== undefined && (length <= MAX_ANY_BYTE_BYTES || (change.xor & (change.xor - 1)) === 0)) return true;
@@ -178,12 +188,9 @@ function markFrame(crc: number): Buffer {
   return writer.bytes.subarray(0, CRC_FRAME_BYTES);
 }
 
-function varint(value: number): number[] {
-  const bytes: number[] = [];
-  let rest = value;
-  for (; rest >= 0x80; rest = Math.floor(rest / 128)) bytes.push((rest & 0x7f) | 0x80);
-  bytes.push(rest);
-  return bytes;
+function varint(value: number): Buffer {
+  const bytes = Buffer.alloc(5);
+  return bytes.subarray(0, writeUint(value, bytes, 0));
 }
 
 function nextSector(tail: Tail, at: number): number {

@@ -1,8 +1,7 @@
 import type { Entry, HardState } from "../../raft/types.ts";
-import type { Disk } from "../disk/disk.ts";
 
 /**
- * The write-ahead log. It contains everything that this member has to remember: its entries, term and vote. The format
+ * The write-ahead log. It contains the persistent state of Raft: this member's entries, term and vote. The format
  * is etcd's: records in preallocated segments.
  */
 export interface WalMetadata {
@@ -34,6 +33,11 @@ export interface WalOptions {
   readonly onProgress?: (done: number, total: number) => void;
 }
 
+export interface WalEntries {
+  readonly prevTerm: number;
+  readonly entries: readonly Entry[];
+}
+
 export interface Wal {
   readonly metadata: WalMetadata;
   /** The first and last index that `read` can return. If the log is empty, `lastIndex` is `firstIndex` - 1. */
@@ -54,11 +58,7 @@ export interface Wal {
    * as fit into `maxBytes`, but at least one, and the term of the entry before them. Returns undefined if `from` or the
    * entry before it was removed by a cut.
    */
-  read(
-    from: number,
-    through: number,
-    maxBytes: number,
-  ): Promise<{ readonly prevTerm: number; readonly entries: readonly Entry[] } | undefined>;
+  read(from: number, through: number, maxBytes: number): Promise<WalEntries | undefined>;
   /**
    * Deletes the oldest files as long as more than `keepSegments` remain and a file has no entries after `through`. The
    * state store must have all entries up to `through` on disk, because the log will start after them. Must not be
@@ -88,27 +88,3 @@ export interface WalReplay {
 export class WalDamagedError extends Error {
   override readonly name = "WalDamagedError";
 }
-
-export type CreateWal = (
-  disk: Disk,
-  directory: string,
-  metadata: WalMetadata,
-  /**
-   * Durable together with the log: after a crash, either the whole batch exists or no log does. If the batch has a
-   * snapshot, the log starts after it.
-   */
-  first: WalBatch,
-  options: WalOptions,
-) => Promise<Wal>;
-
-/** Returns undefined if there is no log in the directory. Throws WalDamagedError. */
-export type OpenWal = (
-  disk: Disk,
-  directory: string,
-  /**
-   * The last entry that the state store has applied. {0,0} if there is none. Later entries are returned in memory, the
-   * others stay on disk. Throws if the log ends before this entry, starts after it, or has another entry at its index.
-   */
-  keepAfter: LogPoint,
-  options: WalOptions,
-) => Promise<WalReplay | undefined>;

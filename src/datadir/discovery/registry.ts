@@ -30,8 +30,8 @@ export interface RegistryDeps {
 }
 
 const ROOT = "/_etcd/registry";
-/** How often a member looks for the others. */
-const LOOK_MS = 500;
+/** How often a member lists the others. */
+const POLL_MS = 500;
 const FIRST_RETRY_MS = 1_000;
 const LAST_RETRY_MS = 30_000;
 
@@ -50,7 +50,7 @@ export async function clusterInRegistry(
   registry: Registry,
   deps: RegistryDeps,
 ): Promise<readonly PeerSpec[]> {
-  const ask = <Result>(request: () => Promise<Result>): Promise<Result> => persistently(request, deps);
+  const ask = <Result>(request: () => Promise<Result>): Promise<Result> => withRetries(request, deps);
   const sizeKey = posix.join(ROOT, token, "_config/size");
   const size = sizeIn(sizeKey, await ask(() => registry.list(sizeKey)));
   const members = posix.join(ROOT, token, "members/");
@@ -63,7 +63,7 @@ export async function clusterInRegistry(
   await look();
   const own = [...config.advertisePeerUrls].sort().map((url) => `${config.name}=${url}`);
   await ask(() => registry.put(ownKey, own.join()));
-  for (let known = 0; ; await pause(LOOK_MS, deps.env)) {
+  for (let known = 0; ; await pause(POLL_MS, deps.env)) {
     const found = await look();
     if (found.length !== known) {
       const fields = { "discovery-token": token, "cluster-size": size, "found-peers": found.map(({ value }) => value) };
@@ -77,7 +77,7 @@ export async function clusterInRegistry(
   }
 }
 
-/** The members in the order in which they registered. As in etcd, a key with another value counts as none. */
+/** The members in the order in which they registered. As in etcd, a value without a name is ignored. */
 function membersAmong(pairs: readonly RegistryPair[]): RegistryPair[] {
   return pairs
     .filter(({ value }) => value.includes("="))
@@ -111,7 +111,7 @@ function failure(what: string, advice: string): ConfigError {
 }
 
 /** Repeats the request until the registry responds. Rejects with ConfigError if it refuses the request. */
-async function persistently<Result>(request: () => Promise<Result>, { env, log }: RegistryDeps): Promise<Result> {
+async function withRetries<Result>(request: () => Promise<Result>, { env, log }: RegistryDeps): Promise<Result> {
   for (let retryMs = FIRST_RETRY_MS; ; retryMs = Math.min(2 * retryMs, LAST_RETRY_MS)) {
     try {
       return await request();

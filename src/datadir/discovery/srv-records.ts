@@ -3,7 +3,7 @@ import { ConfigError } from "../../config/flag-values.ts";
 import { isSamePlace, isSecureUrl } from "../../platform/address.ts";
 import { type ResolveDeps, resolvedUrl } from "../join.ts";
 
-/** What an SRV record says. */
+/** The target of an SRV record. */
 export interface ServicePlace {
   /** A host name, possibly with a dot at its end. */
   readonly name: string;
@@ -42,7 +42,7 @@ export async function clusterInSrvRecords(
   }
   if (urls.length === 0) throw new ConfigError(`error setting up initial cluster: ${failures.join("; ")}`);
   deps.log.info({ "discovery-srv": domain, "found-cluster": urls }, "got bootstrap from DNS for etcd-server");
-  const { own, others } = await divided([...new Set(urls)], config, deps);
+  const { own, others } = await separateOwn([...new Set(urls)], config, deps);
   return {
     ...config,
     // Other members have no names yet. Their URLs tell them apart.
@@ -52,13 +52,12 @@ export async function clusterInSrvRecords(
   };
 }
 
-interface Divided {
-  readonly own: readonly string[];
-  readonly others: readonly string[];
-}
-
 /** Throws if a URL of this member has no record. */
-async function divided(urls: readonly string[], config: Config, deps: SrvDeps): Promise<Divided> {
+async function separateOwn(
+  urls: readonly string[],
+  config: Config,
+  deps: SrvDeps,
+): Promise<{ own: string[]; others: string[] }> {
   const resolve = (list: readonly string[]) =>
     Promise.all(list.map(async (url) => ({ url, resolved: await resolvedUrl(url, deps) })));
   const [found, advertised] = await Promise.all([resolve(urls), resolve(config.advertisePeerUrls)]);

@@ -5,14 +5,15 @@
  * database, where a member that was promoted can still be a learner, and a member that was removed can still be present.
  * etcd 3.7 takes them from the database.
  */
-import type { Entry } from "../../../raft/types.ts";
+import type { ConfState, Entry } from "../../../raft/types.ts";
 import type { Backend } from "../../../storage/backend.ts";
 import { CLUSTER_VERSION, CONF_STATE, DOWNGRADE, memberKey, REMOVED_MEMBER } from "../../../storage/schema.ts";
 import { scratchStore } from "../../../storage/store/memory-store.ts";
 import { confStateJson, memberJson, parseMemberJson } from "../../../storage/stored-json.ts";
-import { ClusterState } from "../../state/cluster.ts";
-import { decodeCommand, decodeConfChange } from "../../state/entry.ts";
+import type { ClusterState } from "../../state/cluster.ts";
+import { decodeCommand } from "../../state/entry.ts";
 import type { Cluster, ClusterMember } from "../../state/machine.ts";
+import { applyConfChange, scratchCluster } from "../members-ahead.ts";
 import { rowsBesideKeys } from "../restored-machine.ts";
 import type { EtcdSnapshot } from "./etcd-snap-files.ts";
 import { parseV2Store } from "./v2-store.ts";
@@ -48,21 +49,14 @@ export function clusterAfter(known: KnownCluster, entries: readonly Entry[], max
   const backend = scratchStore();
   if (known.version !== undefined) backend.put("cluster", CLUSTER_VERSION, Buffer.from(known.version));
   if (known.downgrade !== undefined) backend.put("cluster", DOWNGRADE, Buffer.from(known.downgrade));
-  const cluster = new ClusterState(
-    backend,
-    maxLearners,
-    known.members.map((member) => [memberKey(member.id), Buffer.from(memberJson(member))] as const),
-    known.removed.map((id) => [memberKey(id), REMOVED_MEMBER] as const),
-  );
+  const cluster = scratchCluster(known.members, known.removed, maxLearners, backend);
   for (const entry of entries) applyToCluster(cluster, entry);
   return cluster;
 }
 
 function applyToCluster(cluster: ClusterState, { type, data }: Entry): void {
   if (type !== 0) {
-    const change = decodeConfChange(data);
-    const plan = change && cluster.plan(change);
-    if (plan?.kind === "valid") cluster.perform(plan.change);
+    applyConfChange(cluster, data);
     return;
   }
   const command = decodeCommand(data);
@@ -76,17 +70,13 @@ function applyToCluster(cluster: ClusterState, { type, data }: Entry): void {
 }
 
 /** Replaces the members that the store has. */
-export function storeCluster(backend: Backend, cluster: Cluster, stored: KnownCluster): void {
-  for (const { id } of stored.members) backend.delete("members", memberKey(id));
+export function storeCluster(backend: Backend, cluster: Cluster, stored: readonly ClusterMember[]): void {
+  for (const { id } of stored) backend.delete("members", memberKey(id));
   const members = cluster.members();
   for (const member of members) backend.put("members", memberKey(member.id), Buffer.from(memberJson(member)));
   for (const id of cluster.removed()) backend.put("members_removed", memberKey(id), REMOVED_MEMBER);
   if (cluster.version !== undefined) backend.put("cluster", CLUSTER_VERSION, Buffer.from(cluster.version));
-  const confState = {
-    voters: members.filter(({ isLearner }) => !isLearner).map(({ id }) => id),
-    learners: members.filter(({ isLearner }) => isLearner).map(({ id }) => id),
-  };
-  backend.put("meta", CONF_STATE, Buffer.from(confStateJson(confState)));
+  backend.put("meta", CONF_STATE, Buffer.from(confStateJson(confStateOf(members))));
 }
 
 /**
@@ -99,21 +89,19 @@ export async function correctMembers(
 ): Promise<void> {
   const { members = [] } = await rowsBesideKeys(backend);
   const listed = members.map(([, value]) => parseMemberJson(Buffer.from(value).toString("utf8")));
-  const idsOf = (isLearner: boolean): string =>
-    listed
-      .filter((member) => member.isLearner === isLearner)
-      .map(({ id }) => id)
-      .sort()
-      .join();
-  const isRight = idsOf(false) === sorted(confState.voters) && idsOf(true) === sorted(confState.learners);
+  const { voters, learners } = confStateOf(listed);
+  const isRight = sorted(voters) === sorted(confState.voters) && sorted(learners) === sorted(confState.learners);
   if (isRight || data === "") return;
   const known = clusterOfSnapshot({ data, confState, index: 0, term: 0 });
-  storeCluster(backend, clusterAfter(known, [], Number.MAX_SAFE_INTEGER), {
-    members: listed,
-    removed: [],
-    version: undefined,
-  });
+  storeCluster(backend, clusterAfter(known, [], Number.MAX_SAFE_INTEGER), listed);
   await backend.flush();
+}
+
+function confStateOf(members: readonly ClusterMember[]): ConfState {
+  return {
+    voters: members.filter(({ isLearner }) => !isLearner).map(({ id }) => id),
+    learners: members.filter(({ isLearner }) => isLearner).map(({ id }) => id),
+  };
 }
 
 function sorted(ids: readonly bigint[]): string {

@@ -1,6 +1,8 @@
 /** Finds out whether Quorate can continue as the member of a stopped etcd. Changes nothing. */
-import { startRestore } from "../../../storage/mvcc-walk.ts";
-import { slices } from "../../../storage/row-slices.ts";
+
+import type { Rows } from "../../../storage/backend.ts";
+import { openBolt } from "../../../storage/bbolt/reader.ts";
+import { countKeys } from "../../../storage/mvcc-walk.ts";
 import { type AskPeer, oldMembers } from "./authorization-bugs.ts";
 import {
   type EtcdMember,
@@ -25,11 +27,9 @@ export interface AdoptionCheck extends EtcdPlace {
   readonly found: AdoptableMember | undefined;
 }
 
-export interface AdoptableMember extends EtcdMember {
+export interface AdoptableMember extends EtcdMember, Space {
   readonly revision: number;
   readonly keys: number;
-  readonly neededBytes: number;
-  readonly freeBytes: number;
 }
 
 /** Reads the whole database and the whole log. Rejects only if the disk fails. */
@@ -39,7 +39,8 @@ export async function checkAdoption(place: EtcdPlace, deps: AdoptionCheckDeps): 
     const pid = (await lockHolder(`${place.dataDir}/member/lock`)) ?? (await lockHolder(`${place.walDir}/lock`));
     if (pid !== undefined) throw new ObstacleError(`a member of Quorate runs on ${place.dataDir} (process ${pid})`);
     const member = await readEtcdMember(place, deps);
-    const found = { ...member, ...(await countKeys(member, deps)), ...(await spaceFor(member, place, deps)) };
+    const { revision, keys } = await countAll(member, deps);
+    const found = { ...member, revision, keys, ...(await spaceFor(member, place, deps)) };
     const obstacles = [...member.obstacles, ...shortageOf(found, place)];
     if (deps.askPeer !== undefined) obstacles.push(...(await oldMembers(member, deps.askPeer)));
     return { ...place, obstacles, found };
@@ -49,25 +50,14 @@ export async function checkAdoption(place: EtcdPlace, deps: AdoptionCheckDeps): 
   }
 }
 
-async function countKeys(
-  { database, rows: total, usedBytes }: EtcdMember,
-  { disk, onProgress }: EtcdReaderDeps,
-): Promise<Pick<AdoptableMember, "revision" | "keys">> {
-  return await withDatabase(disk, database, async (bolt) => {
-    const restore = await startRestore(bolt);
-    let counted = 0;
-    for await (const rows of slices(bolt, "key", undefined, SLICE_ROWS)) {
-      for (const [key, value] of rows) restore.row(key, value);
-      counted += rows.length;
-      onProgress?.("counting the keys", (counted / total) * usedBytes, usedBytes);
-    }
-    const { mvcc } = restore.finish();
-    const { currentRevision: revision } = mvcc;
-    return { revision, keys: mvcc.count("\0", "\0", revision) };
-  });
+function countAll({ database, rows: total, usedBytes }: EtcdMember, { disk, onProgress }: EtcdReaderDeps) {
+  let counted = 0;
+  const onSlice = (rows: Rows): void => {
+    counted += rows.length;
+    onProgress?.("counting the keys", (counted / total) * usedBytes, usedBytes);
+  };
+  return withDatabase(disk, database, async (file) => countKeys(await openBolt(file), onSlice));
 }
-
-const SLICE_ROWS = 1_000;
 
 export interface Space {
   readonly neededBytes: number;
@@ -79,14 +69,11 @@ export async function spaceFor(
   { dataDir }: EtcdPlace,
   { usage }: EtcdReaderDeps,
 ): Promise<Space> {
-  return { neededBytes: neededFor(usedBytes), freeBytes: await usage.freeBytes(`${dataDir}/member`) };
+  const neededBytes = Math.ceil(usedBytes * SPACE_FACTOR) + SPARE_BYTES;
+  return { neededBytes, freeBytes: await usage.freeBytes(`${dataDir}/member`) };
 }
 
 /** The state store is created beside the database. It takes at most about the same space. */
-function neededFor(usedBytes: number): number {
-  return Math.ceil(usedBytes * SPACE_FACTOR) + SPARE_BYTES;
-}
-
 const SPACE_FACTOR = 1.1;
 /** For the next segments of the log. */
 const SPARE_BYTES = 128 << 20;

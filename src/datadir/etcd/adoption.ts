@@ -8,7 +8,7 @@
  *    another adoption, because etcd may have continued meanwhile.
  * 3. `snap` is renamed to `etcd-before-adoption`. From now on the directory is one of Quorate.
  * 4. An empty file named `snap` is created. An etcd that is started by mistake exits because of it. Otherwise it would
- *    continue as this member without its keys, and a later adoption would take its database for the current data.
+ *    continue as this member without its keys, and a later adoption would mistake its database for the current data.
  *
  * The store contains what the database contained. The member then applies the later entries of its log when they are
  * committed, as after every start.
@@ -18,7 +18,8 @@ import type { Backend, OnSlice } from "../../../storage/backend.ts";
 import { openBolt } from "../../../storage/bbolt/reader.ts";
 import type { Disk } from "../../../storage/disk/disk.ts";
 import type { DiskUsage } from "../../../storage/disk/disk-usage.ts";
-import type { MvccRestore } from "../../../storage/mvcc/mvcc.ts";
+import { closing, withLocks } from "../../../storage/disk/files.ts";
+import type { MvccRestore } from "../../../storage/mvcc/restore.ts";
 import { startRestore } from "../../../storage/mvcc-walk.ts";
 import { encodeUint64, TERM } from "../../../storage/schema.ts";
 import { hexId } from "../../api/ids.ts";
@@ -42,7 +43,7 @@ export interface AdoptionDeps {
   readonly openBackend: (path: string) => Promise<Backend>;
   readonly askPeer: AskPeer;
   readonly heapBytes?: number;
-  /** What only an adoption needs of the machine. */
+  /** Dependencies that only an adoption has. */
   readonly adoption: {
     readonly usage: DiskUsage;
     readonly now: () => number;
@@ -68,9 +69,9 @@ export async function adoptEtcd(config: Config, deps: AdoptionDeps): Promise<Mvc
     await keepOutEtcd(disk, memberDir);
     return undefined;
   }
-  const locks = [await disk.lock(`${memberDir}/lock`)];
-  try {
-    if ((await disk.list(config.walDir)).length > 0) locks.push(await disk.lock(`${config.walDir}/lock`));
+  const locks = [`${memberDir}/lock`];
+  if ((await disk.list(config.walDir)).length > 0) locks.push(`${config.walDir}/lock`);
+  return await withLocks(disk, locks, async () => {
     const member = await examine(config, deps);
     await deps.adoption.checkAddresses();
     const { applied, nodeID, clusterID, usedBytes } = member;
@@ -84,16 +85,16 @@ export async function adoptEtcd(config: Config, deps: AdoptionDeps): Promise<Mvc
       // The copy can take minutes, in which a supervisor may have started etcd again. Checked last, just before the change.
       await orConfigError(() => refuseChanged(member, config, { disk, usage: deps.adoption.usage }));
     } catch (error) {
-      await removeUnfinished(memberDir, deps);
+      await disk
+        .removeTree(stateFiles(memberDir).building)
+        .catch((cause: unknown) => log.warn({ error: String(cause) }, "could not remove the unfinished state store"));
       throw error;
     }
     const kept = await putInPlace(disk, memberDir);
     await dropPreparedSegments(disk, config.walDir);
     log.info({ ...about, "etcd-files": kept }, "adopted the data of an etcd; its former files can be deleted");
     return keys;
-  } finally {
-    for (const lock of locks.reverse()) await lock.release();
-  }
+  });
 }
 
 /** Rejects with ConfigError if something prevents the adoption. */
@@ -124,25 +125,20 @@ async function build(member: EtcdMember, path: string, deps: AdoptionDeps): Prom
   const { disk, openBackend, heapBytes = Number.POSITIVE_INFINITY } = deps;
   const file = await disk.open(member.database);
   if (file === undefined) throw new Error(`${member.database} has vanished`);
-  try {
-    const backend = await openBackend(path);
-    try {
+  return await closing(file, async () =>
+    closing(await openBackend(path), async (backend) => {
       const bolt = await openBolt(file);
       const keys = await startRestore(bolt, (indexBytes) => checkHeap(heapBytes, indexBytes));
       await backend.load(bolt, copyObserver(keys, member, deps));
-      storeCluster(backend, member.cluster, member.listed);
+      storeCluster(backend, member.cluster, member.listed.members);
       backend.put("meta", TERM, encodeUint64(member.applied.term));
       await backend.flush();
       // The member must not fail to start from this state, because etcd's files are no longer in their place then.
       keys.index();
       checkRowsBesideKeys(await rowsBesideKeys(backend));
       return keys;
-    } finally {
-      await backend.close();
-    }
-  } finally {
-    await file.close();
-  }
+    }),
+  );
 }
 
 /** Reports the progress, and adds the rows to `keys`. Throws if they are invalid or do not fit into the memory. */
@@ -154,14 +150,6 @@ function copyObserver(keys: MvccRestore, { rows: total }: EtcdMember, { log, ado
     copied += rows.length;
     onProgress("copying the database", copied, total);
   };
-}
-
-async function removeUnfinished(memberDir: string, { disk, log }: AdoptionDeps): Promise<void> {
-  try {
-    await disk.removeTree(stateFiles(memberDir).building);
-  } catch (error) {
-    log.warn({ error: String(error) }, "could not remove the unfinished state store");
-  }
 }
 
 /** Steps 2 to 4. Returns the new place of etcd's files. */

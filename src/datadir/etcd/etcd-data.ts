@@ -13,22 +13,21 @@
 import { BoltError } from "../../../storage/bbolt/format.ts";
 import { openBolt } from "../../../storage/bbolt/reader.ts";
 import type { Disk } from "../../../storage/disk/disk.ts";
-import { isError } from "../../../storage/is-error.ts";
-import { AUTH_ENABLED, CONSISTENT_INDEX, decodeUint64, successor } from "../../../storage/schema.ts";
+import { ignoring } from "../../../storage/is-error.ts";
+import { AUTH_ENABLED, CONSISTENT_INDEX, decodeUint64 } from "../../../storage/schema.ts";
 import { type LogOrigin, originOfLog } from "../../../storage/wal/wal-origin.ts";
+import type { DataDirs } from "../state-files.ts";
 
 /**
  * A file in the directory of an adopted member. The first segments of its log are from etcd. So without this file, a member
- * that lost its state store would be taken for an etcd.
+ * that lost its state store would be mistaken for an etcd.
  */
 export const ADOPTED_MARK = "adopted-from-etcd";
 
 export interface EtcdData {
   /** Undefined if only the log is from an etcd. Its data directory is elsewhere then. */
   readonly database: EtcdDatabase | undefined;
-  /**
-   * The program that created the log in the WAL directory. If it is not "etcd", etcd's own log is elsewhere or lost.
-   */
+  /** The program that created the log. If it is not "etcd", etcd's own log is elsewhere or lost. */
   readonly log: LogOrigin;
   /** Whether Quorate has started on this data. */
   readonly hasState: boolean;
@@ -41,10 +40,7 @@ export interface EtcdDatabase {
 }
 
 /** Returns undefined if there is no data of an etcd. Only reads. */
-export async function findEtcdData(
-  disk: Disk,
-  { dataDir, walDir }: { readonly dataDir: string; readonly walDir: string },
-): Promise<EtcdData | undefined> {
+export async function findEtcdData(disk: Disk, { dataDir, walDir }: DataDirs): Promise<EtcdData | undefined> {
   const memberDir = `${dataDir}/member`;
   const names = await disk.list(memberDir);
   const hasState = names.includes("state");
@@ -63,12 +59,7 @@ export async function findEtcdData(
 
 /** Whether `snap` contains a database. In the directory of an adopted member, `snap` is a file (adoption.ts). */
 export async function hasEtcdDatabase(disk: Disk, memberDir: string): Promise<boolean> {
-  try {
-    return (await disk.list(`${memberDir}/snap`)).includes("db");
-  } catch (error) {
-    if (isError(error) && "code" in error && error.code === "ENOTDIR") return false;
-    throw error;
-  }
+  return (await ignoring(["ENOTDIR"], disk.list(`${memberDir}/snap`)))?.includes("db") === true;
 }
 
 /** `isEmpty` means that there are no keys, leases and users. */
@@ -77,11 +68,9 @@ async function lookIntoDatabase(disk: Disk, path: string): Promise<EtcdDatabase 
   if (file === undefined) return { path, content: undefined, isEmpty: true };
   try {
     const bolt = await openBolt(file);
-    const read = async (bucket: string, key: string): Promise<Buffer | undefined> =>
-      (await bolt.range(bucket, key, successor(key), 1))[0]?.[1];
-    const index = await read("meta", CONSISTENT_INDEX);
+    const index = await bolt.get("meta", CONSISTENT_INDEX);
     const appliedIndex = index === undefined ? 0 : decodeUint64(index);
-    const isAuthEnabled = (await read("auth", AUTH_ENABLED))?.[0] === 1;
+    const isAuthEnabled = (await bolt.get("auth", AUTH_ENABLED))?.[0] === 1;
     let isEmpty = true;
     for (const bucket of ["key", "lease", "authUsers"]) {
       isEmpty &&= (await bolt.range(bucket, "", undefined, 1)).length === 0;

@@ -10,8 +10,8 @@ import { assert } from "../../../raft/assert.ts";
 import type { Entry } from "../../../raft/types.ts";
 import { checkBolt } from "../../../storage/bbolt/check.ts";
 import { BoltError } from "../../../storage/bbolt/format.ts";
-import { type BoltReader, openBolt } from "../../../storage/bbolt/reader.ts";
-import type { Disk } from "../../../storage/disk/disk.ts";
+import { openBolt } from "../../../storage/bbolt/reader.ts";
+import type { Disk, DiskFile } from "../../../storage/disk/disk.ts";
 import type { DiskUsage } from "../../../storage/disk/disk-usage.ts";
 import {
   AUTH_ENABLED,
@@ -20,7 +20,6 @@ import {
   DOWNGRADE,
   decodeUint64,
   parseMemberKey,
-  successor,
   TERM,
 } from "../../../storage/schema.ts";
 import { parseMemberJson } from "../../../storage/stored-json.ts";
@@ -33,15 +32,13 @@ import { isKeyValueEntry, isKnownCommand } from "../../state/entry.ts";
 import type { Cluster } from "../../state/machine.ts";
 import { UnknownCommandError } from "../../state/unknown-command.ts";
 import { type InspectedLog, logOf } from "../inspection.ts";
+import type { DataDirs } from "../state-files.ts";
 import { clusterAfter, clusterOfSnapshot, type KnownCluster, NO_CLUSTER } from "./adopted-cluster.ts";
 import { findEtcdData } from "./etcd-data.ts";
 import { type EtcdSnapshot, readSnapFile, receivedDatabase, snapFilesIn } from "./etcd-snap-files.ts";
 import { parseV2Store } from "./v2-store.ts";
 
-export interface EtcdPlace {
-  readonly dataDir: string;
-  readonly walDir: string;
-}
+export type EtcdPlace = DataDirs;
 
 export interface EtcdReaderDeps {
   readonly disk: Disk;
@@ -82,7 +79,7 @@ export class ObstacleError extends Error {
 const RUN_ETCD_AGAIN = "start this etcd again, wait until it has caught up, and stop it with SIGTERM";
 const REPLACE = "replace this member (etcdctl member remove ID, then etcdctl member add NAME)";
 
-/** From this version of the cluster on, etcd takes the members from the database. */
+/** From this version of the cluster on, etcd reads the members from the database. */
 const MEMBERS_IN_DATABASE = "3.7.0";
 /** From this one on, the database lists the right members, unless the cluster is old. */
 const MEMBERS_ALSO_IN_DATABASE = "3.6.0";
@@ -94,7 +91,7 @@ export async function readEtcdMember(place: EtcdPlace, deps: EtcdReaderDeps): Pr
   if (found?.database === undefined) throw new ObstacleError(await whyNoEtcd(place, found?.log === "etcd", deps.disk));
   await refuseInUse(place, deps);
   const main = await readHead(deps.disk, found.database.path);
-  const snapshot = await newestSnapshot(place, snapDir, deps);
+  const snapshot = await newestSnapshot(deps.disk, place.walDir, snapDir);
   const database = await databaseFor(main, snapshot, snapDir, deps.disk);
   const isListed = isAtLeast(database.version, MEMBERS_IN_DATABASE);
   const from = snapshot === undefined || isListed ? undefined : snapshot;
@@ -167,7 +164,7 @@ export async function refuseChanged(
   );
 }
 
-/** What a database says about itself. */
+/** The metadata in a database. */
 interface DatabaseHead {
   readonly path: string;
   readonly index: number;
@@ -180,20 +177,19 @@ interface DatabaseHead {
 }
 
 async function readHead(disk: Disk, path: string): Promise<DatabaseHead> {
-  return await withDatabase(disk, path, async (bolt) => {
-    const read = async (bucket: string, key: string): Promise<Buffer | undefined> =>
-      (await bolt.range(bucket, key, successor(key), 1))[0]?.[1];
+  return await withDatabase(disk, path, async (file) => {
+    const bolt = await openBolt(file);
     const number = (value: Buffer | undefined): number => (value === undefined ? 0 : decodeUint64(value));
-    const version = (await read("cluster", CLUSTER_VERSION))?.toString("latin1");
+    const version = (await bolt.get("cluster", CLUSTER_VERSION))?.toString("latin1");
     const members = await bolt.range("members", "", undefined, MOST_MEMBERS);
     const removed = await bolt.range("members_removed", "", undefined, MOST_MEMBERS);
     return {
       path,
-      index: number(await read("meta", CONSISTENT_INDEX)),
-      term: number(await read("meta", TERM)),
+      index: number(await bolt.get("meta", CONSISTENT_INDEX)),
+      term: number(await bolt.get("meta", TERM)),
       version,
-      downgrade: (await read("cluster", DOWNGRADE))?.toString("utf8"),
-      isAuthEnabled: (await read("auth", AUTH_ENABLED))?.[0] === 1,
+      downgrade: (await bolt.get("cluster", DOWNGRADE))?.toString("utf8"),
+      isAuthEnabled: (await bolt.get("auth", AUTH_ENABLED))?.[0] === 1,
       listed: {
         members: members.map(([, value]) => parseMemberJson(value.toString("utf8"))),
         removed: removed.map(([key]) => parseMemberKey(key)),
@@ -206,15 +202,7 @@ async function readHead(disk: Disk, path: string): Promise<DatabaseHead> {
 const MOST_MEMBERS = 100_000;
 
 /** Opens the database for `read`. A damaged one is an obstacle. */
-export async function withDatabase<T>(disk: Disk, path: string, read: (bolt: BoltReader) => Promise<T>): Promise<T> {
-  return await withFile(disk, path, async (file) => await read(await openBolt(file)));
-}
-
-async function withFile<T>(
-  disk: Disk,
-  path: string,
-  read: (file: NonNullable<Awaited<ReturnType<Disk["open"]>>>) => Promise<T>,
-): Promise<T> {
+export async function withDatabase<T>(disk: Disk, path: string, read: (file: DiskFile) => Promise<T>): Promise<T> {
   const file = await disk.open(path);
   if (file === undefined) throw new ObstacleError(`there is no ${path}`);
   try {
@@ -228,11 +216,7 @@ async function withFile<T>(
 }
 
 /** Returns the newest snapshot file to which the log refers. etcd ignores the others, too. */
-async function newestSnapshot(
-  { walDir }: EtcdPlace,
-  snapDir: string,
-  { disk }: EtcdReaderDeps,
-): Promise<EtcdSnapshot | undefined> {
+async function newestSnapshot(disk: Disk, walDir: string, snapDir: string): Promise<EtcdSnapshot | undefined> {
   const files = await snapFilesIn(disk, snapDir);
   if (files.length === 0) return undefined;
   const look = await lookAtWal(disk, walDir, Number.POSITIVE_INFINITY);
@@ -355,24 +339,16 @@ async function measure(
   path: string,
   { disk, onProgress }: EtcdReaderDeps,
 ): Promise<Pick<EtcdMember, "databaseBytes" | "usedBytes" | "rows">> {
-  return await withFile(disk, path, async (file) => {
+  return await withDatabase(disk, path, async (file) => {
     const databaseBytes = await file.size();
     let pages = 0;
-    const {
-      pageBytes,
-      freePages,
-      pages: all,
-      rows,
-    } = await checkBolt(file, () => {
+    const checked = await checkBolt(file, () => {
       pages++;
       if (pages % PAGES_BETWEEN_REPORTS === 0) onProgress?.("checking the database", pages * PAGE_BYTES, databaseBytes);
     });
-    assert(all >= freePages, "a database with more free pages than pages");
-    return {
-      databaseBytes,
-      usedBytes: (all - freePages) * pageBytes,
-      rows: [...rows.values()].reduce((sum, count) => sum + count, 0),
-    };
+    const usedBytes = (checked.pages - checked.freePages) * checked.pageBytes;
+    assert(usedBytes >= 0, "a database with more free pages than pages");
+    return { databaseBytes, usedBytes, rows: [...checked.rows.values()].reduce((sum, count) => sum + count, 0) };
   });
 }
 

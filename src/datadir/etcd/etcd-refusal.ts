@@ -1,10 +1,9 @@
-/**
- * The error of a member that finds the data of an etcd in its directories. It names the command that imports the data.
- */
+/** The error of a member that finds the data of an etcd. It names the command that imports the data. */
 import { resolve } from "node:path";
 import type { Disk } from "../../../storage/disk/disk.ts";
 import type { Config } from "../../config/config.ts";
 import { ConfigError } from "../../config/flag-values.ts";
+import type { DataDirs } from "../state-files.ts";
 import { type EtcdData, findEtcdData } from "./etcd-data.ts";
 
 const DEFAULT_TOKEN = "etcd-cluster";
@@ -39,7 +38,7 @@ export async function refuseEtcdData(disk: Disk, config: Config): Promise<void> 
 }
 
 /** What the user has to do before the command works. */
-function preparations({ database, log }: EtcdData, { dataDir, walDir }: Place): string[] {
+function preparations({ database, log }: EtcdData, { dataDir, walDir }: DataDirs): string[] {
   if (database === undefined) return ["In the command, replace ETCD-DATA-DIR by the data directory of that etcd."];
   if (log === "etcd") return [];
   const replace = "In the command, replace ETCD-WAL-DIR by the --wal-dir of that etcd";
@@ -52,18 +51,13 @@ export function keepOwnAdvice(dataDir: string): string {
   return `To start with the data of Quorate instead, move ${dataDir}/member/snap to another place.`;
 }
 
-interface Place {
-  readonly dataDir: string;
-  readonly walDir: string;
-}
-
 interface Target {
   readonly dataDir: string;
   readonly walDir: string | undefined;
 }
 
 /** `flags` identify the new member. */
-function importCommand(found: EtcdData, place: Place, target: Target, flags: readonly string[]): string {
+function importCommand(found: EtcdData, place: DataDirs, target: Target, flags: readonly string[]): string {
   const { database, log } = found;
   const words = ["quorate", "import", database === undefined ? "ETCD-DATA-DIR" : resolve(place.dataDir)];
   if (log !== "etcd") words.push("--etcd-wal-dir", "ETCD-WAL-DIR");
@@ -73,12 +67,12 @@ function importCommand(found: EtcdData, place: Place, target: Target, flags: rea
   return [...words, ...flags].map(quoted).join(" ");
 }
 
-function isLogApart({ dataDir, walDir }: Place): boolean {
+function isLogApart({ dataDir, walDir }: DataDirs): boolean {
   return resolve(walDir) !== resolve(dataDir, "member/wal");
 }
 
 /** Advice without the flags of the new member, for `quorate inspect`. */
-export function importAdvice(found: EtcdData, place: Place): string {
+export function importAdvice(found: EtcdData, place: DataDirs): string {
   const target = { dataDir: `${resolve(place.dataDir)}.quorate`, walDir: undefined };
   return [
     `${place.dataDir} holds the data of an etcd. The command to import it: ${importCommand(found, place, target, [])}`,

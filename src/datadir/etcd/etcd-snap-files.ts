@@ -6,13 +6,16 @@
  *   was received. If it was killed before that, the file is still there.
  */
 import { posix } from "node:path";
-import { DecodeError, decode } from "../../../proto/codec.ts";
+import { DecodeError, decode, encode } from "../../../proto/codec.ts";
 import * as raftpb from "../../../proto/generated/raftpb.ts";
 import * as snappb from "../../../proto/generated/snappb.ts";
-import type { ConfState } from "../../../raft/types.ts";
+import type { ConfState, SnapshotMetadata } from "../../../raft/types.ts";
 import { crc32c } from "../../../storage/crc32c.ts";
 import type { Disk } from "../../../storage/disk/disk.ts";
+import { hex16, readWholeFile } from "../../../storage/disk/files.ts";
 import type { LogPoint } from "../../../storage/wal/wal.ts";
+import type { Cluster } from "../../state/machine.ts";
+import { v2StoreJson } from "./v2-store.ts";
 
 export interface EtcdSnapshot extends LogPoint {
   readonly confState: ConfState;
@@ -28,15 +31,8 @@ export async function snapFilesIn(disk: Disk, directory: string): Promise<readon
 
 /** Returns undefined if the file is damaged or incomplete. etcd then uses the one before it, too. */
 export async function readSnapFile(disk: Disk, path: string): Promise<EtcdSnapshot | undefined> {
-  const file = await disk.open(path);
-  if (file === undefined) return undefined;
-  let bytes: Buffer;
-  try {
-    bytes = Buffer.allocUnsafeSlow(await file.size());
-    await file.read(bytes, 0);
-  } finally {
-    await file.close();
-  }
+  const bytes = await readWholeFile(disk, path);
+  if (bytes === undefined) return undefined;
   try {
     const frame = decode(snappb.Snapshot, bytes);
     if (frame.data.length === 0 || crc32c(frame.data) !== frame.crc) return undefined;
@@ -53,5 +49,16 @@ export async function readSnapFile(disk: Disk, path: string): Promise<EtcdSnapsh
 
 /** The path of the database of a received snapshot. */
 export function receivedDatabase(directory: string, { index }: LogPoint): string {
-  return posix.join(directory, `${index.toString(16).padStart(16, "0")}.snap.db`);
+  return posix.join(directory, `${hex16(index)}.snap.db`);
+}
+
+export function snapFileName({ term, index }: LogPoint): string {
+  return `${hex16(term)}-${hex16(index)}.snap`;
+}
+
+/** etcd 3.5 and 3.6 read this file before the database, and 3.7 ignores it. `cluster` is the membership at that entry. */
+export function snapFileBytes(cluster: Cluster, { index, term, confState }: SnapshotMetadata): Buffer {
+  const metadata = raftpb.SnapshotMetadata.create({ index, term, confState: raftpb.ConfState.create(confState) });
+  const data = encode(raftpb.Snapshot, { metadata, data: Buffer.from(v2StoreJson(cluster, index)) });
+  return encode(snappb.Snapshot, { crc: crc32c(data), data });
 }

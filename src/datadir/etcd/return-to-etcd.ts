@@ -17,7 +17,8 @@
 import type { SnapshotMetadata } from "../../../raft/types.ts";
 import type { Backend } from "../../../storage/backend.ts";
 import type { Disk } from "../../../storage/disk/disk.ts";
-import { segmentsAmong } from "../../../storage/wal/wal-segment.ts";
+import { closing, withLocks, writeNewFile } from "../../../storage/disk/files.ts";
+import { segmentsIn } from "../../../storage/wal/wal-segment.ts";
 import { addStartSegment } from "../../../storage/wal/wal-start-segment.ts";
 import { hexId } from "../../api/ids.ts";
 import type { Config } from "../../config/config.ts";
@@ -31,7 +32,7 @@ import { isUndecided, memberDirOf, stateFiles } from "../state-files.ts";
 import { OutgoingStore } from "../store-file.ts";
 import { findEtcdData, hasEtcdDatabase } from "./etcd-data.ts";
 import { refuseEtcdData } from "./etcd-refusal.ts";
-import { snapFileBytes, snapFileName } from "./snap-file.ts";
+import { snapFileBytes, snapFileName } from "./etcd-snap-files.ts";
 
 /** The old state store. Nothing reads it any more. */
 const ASIDE = "quorate-before-return";
@@ -87,7 +88,7 @@ export async function returnToEtcd(config: Config, deps: ReturnDeps): Promise<Re
     await disk.syncDirectory(memberDir);
     return { member: undefined, aside };
   }
-  if (segmentsAmong(config.walDir, await disk.list(config.walDir)).length === 0) {
+  if ((await segmentsIn(disk, config.walDir)).length === 0) {
     throw new ReturnError(`there is no log of a member in ${config.walDir}: set the --wal-dir of this member`);
   }
   if (hasDatabase && (await isReturned(config, deps))) {
@@ -105,26 +106,15 @@ async function isReturned(config: Config, { disk, openBackend }: ReturnDeps): Pr
   const found = await findEtcdData(disk, config);
   if (found === undefined) return false;
   const applied = found.database?.content?.appliedIndex;
-  const own = await underLock(config, disk, async () => {
-    const backend = await openBackend(stateFiles(memberDirOf(config)).state);
-    try {
-      return storedPoint(backend).index;
-    } finally {
-      await backend.close();
-    }
-  });
+  const own = await underLock(config, disk, async () =>
+    closing(await openBackend(stateFiles(memberDirOf(config)).state), async (backend) => storedPoint(backend).index),
+  );
   if (applied === undefined || applied < own) await refuseEtcdData(disk, config);
   return true;
 }
 
-async function underLock<T>(config: Config, disk: Disk, work: () => Promise<T>): Promise<T> {
-  const locks = [await disk.lock(`${memberDirOf(config)}/lock`)];
-  try {
-    locks.push(await disk.lock(`${config.walDir}/lock`));
-    return await work();
-  } finally {
-    for (const lock of locks) await lock.release();
-  }
+function underLock<T>(config: Config, disk: Disk, work: () => Promise<T>): Promise<T> {
+  return withLocks(disk, [`${memberDirOf(config)}/lock`, `${config.walDir}/lock`], work);
 }
 
 async function convert(config: Config, deps: ReturnDeps): Promise<ReturnedMember> {
@@ -223,18 +213,15 @@ async function writeSnap(
 ): Promise<void> {
   const memberDir = memberDirOf(config);
   const { building } = stateFiles(memberDir);
-  const store = new OutgoingStore(backend);
-  try {
+  await closing(new OutgoingStore(backend), async (store) => {
     const { bytes, chunks } = await store.prepare(signal);
     await refuseWithoutSpace(config, bytes + SPARE_BYTES, freeBytes);
     await disk.removeTree(building);
     await disk.makeDirectory(building);
-    await writeFile(disk, `${building}/db`, countedChunks(chunks, bytes, signal, onProgress));
-    await writeFile(disk, `${building}/${snapFileName(point)}`, [snapFileBytes(machine.cluster, point)]);
+    await writeNewFile(disk, `${building}/db`, countedChunks(chunks, bytes, signal, onProgress));
+    await writeNewFile(disk, `${building}/${snapFileName(point)}`, [snapFileBytes(machine.cluster, point)]);
     await disk.syncDirectory(building);
-  } finally {
-    await store.close();
-  }
+  });
 }
 
 async function refuseWithoutSpace(
@@ -271,20 +258,6 @@ async function* countedChunks(
     yield chunk;
     done += chunk.length;
     onProgress(done, total);
-  }
-}
-
-async function writeFile(disk: Disk, path: string, chunks: AsyncIterable<Buffer> | readonly Buffer[]): Promise<void> {
-  const file = await disk.create(path);
-  try {
-    let at = 0;
-    for await (const chunk of chunks) {
-      await file.write(chunk, at);
-      at += chunk.length;
-    }
-    await file.sync();
-  } finally {
-    await file.close();
   }
 }
 

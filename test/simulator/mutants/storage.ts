@@ -24,8 +24,8 @@ export const storageMutants: readonly Mutant[] = [
   {
     name: "sync-not-waited-for",
     file: "storage/wal/wal-log.ts",
-    from: `if (mustSync) await this.#sync();`,
-    to: `if (mustSync) void this.#sync();`,
+    from: `if (mustSync && !tail.synced) await this.#sync();`,
+    to: `if (mustSync && !tail.synced) void this.#sync();`,
     why: "A missing `await` after a commit index that was written alone: acknowledged data is not on disk yet.",
     seenBy: ["durability", "member", "log-matching"],
   },
@@ -52,9 +52,8 @@ export const storageMutants: readonly Mutant[] = [
   {
     name: "segment-cut-without-sync",
     file: "storage/wal/wal-log.ts",
-    from: `  async #roll(): Promise<void> {
-    await this.#sync();`,
-    to: `  async #roll(): Promise<void> {`,
+    from: `if (!this.#tail.synced) await this.#sync();`,
+    to: ``,
     why:
       "A crash can leave an incomplete record in a segment that is not the last, and the member refuses its own " +
       "log.",
@@ -234,19 +233,15 @@ export const storageMutants: readonly Mutant[] = [
     name: "tombstone-before-its-puts",
     file: "storage/mvcc/key-index.ts",
     from: `removed(revisions[i * 2] as number, revisions[i * 2 + 1] as number, closed && i === count - 1);`,
-    to: `removed(revisions[i * 2] as number, revisions[i * 2 + 1] as number, closed && i === take - 1);`,
+    to: `removed(revisions[i * 2] as number, revisions[i * 2 + 1] as number, closed && i === dropped - 1);`,
     why: "The last row of a slice is mistaken for the tombstone. Its put stays in the store, and a restart finds it.",
     seenBy: ["state-hash", "linearizability", "hash-kv", "member", "watch"],
   },
   {
     name: "re-created-key-keeps-its-age",
     file: "storage/mvcc/key-index.ts",
-    from: `  return {
-    createRevision: main,
-    firstVersion: 1,`,
-    to: `  return {
-    createRevision: index.createRevision,
-    firstVersion: 1,`,
+    from: `newGeneration(main, sub, main, 1,`,
+    to: `newGeneration(main, sub, index.createRevision, 1,`,
     why: "A key that was deleted and put again keeps its old create revision.",
     seenBy: ["linearizability"],
   },
@@ -295,8 +290,8 @@ export const storageMutants: readonly Mutant[] = [
   {
     name: "log-reads-the-clock",
     file: "storage/wal/wal-log.ts",
-    from: `if (this.#tail.synced) return;`,
-    to: `if (this.#tail.synced || performance.now() < 0) return;`,
+    from: `if (this.#writer.length > 0) await`,
+    to: `if (this.#writer.length > 0 && performance.now() >= 0) await`,
     why: "Code that reads the real clock makes two runs of a seed differ.",
     seenBy: ["member"],
   },
