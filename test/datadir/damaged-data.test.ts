@@ -1,39 +1,23 @@
 import { expect, test } from "vitest";
-import { type Config, parseConfig } from "../../src/config/config.ts";
 import { LostDataError, refuseHalfHealed, replaceData } from "../../src/datadir/damaged-data.ts";
 import { nameOf } from "../../src/datadir/state-files.ts";
 import { MemoryDisk } from "../../storage/disk/memory-disk.ts";
 import { readWalStart } from "../../storage/wal/wal-look.ts";
 import { chooser, METADATA } from "../storage/wal-fixtures.ts";
+import { configWith, writeFile } from "./machine.ts";
 
 const POINT = { index: 40, term: 3 };
 const STATE_FILE = "/a/member/state/rows";
 
-function configWith(flags: readonly string[]): Config {
-  const parsed = parseConfig(["--data-dir=/a", "--wal-segment-bytes=8192", ...flags], {}, () => "");
-  if (parsed.kind !== "run") throw new Error(`parsed as ${parsed.kind}`);
-  return parsed.config;
-}
-
-async function write(disk: MemoryDisk, path: string, text: string): Promise<void> {
-  const directory = path.slice(0, path.lastIndexOf("/"));
-  await disk.makeDirectory(directory);
-  const file = await disk.create(path);
-  await file.write(Buffer.from(text), 0);
-  await file.sync();
-  await file.close();
-  await disk.syncDirectory(directory);
-}
-
 async function receive(disk: MemoryDisk): Promise<void> {
   await disk.removeTree("/a/incoming");
-  await write(disk, `/a/incoming/${nameOf(POINT)}/rows`, "received");
+  await writeFile(disk, `/a/incoming/${nameOf(POINT)}/rows`, "received");
 }
 
 test.each([[[]], [["--wal-dir=/log"]], [["--wal-dir=/a/member/other"]]])(
   "a crash at any step leaves the old data, the new data, or a refusal, and deletes nothing: %j",
   async (flags) => {
-    const config = configWith(flags);
+    const config = configWith(...flags);
     const segments = [0, 1].map((n) => `${config.walDir}/000000000000000${n}-0000000000000000.wal`);
     const old = [STATE_FILE, ...segments];
     const expectHealed = async (disk: MemoryDisk): Promise<void> => {
@@ -44,7 +28,7 @@ test.each([[[]], [["--wal-dir=/log"]], [["--wal-dir=/a/member/other"]]])(
     const outcomes = new Set<string>();
     for (let step = 1; !outcomes.has("finished"); step++) {
       const disk = new MemoryDisk();
-      for (const path of old) await write(disk, path, `old ${path}`);
+      for (const path of old) await writeFile(disk, path, `old ${path}`);
       await receive(disk);
       const crashAt = disk.operations + step;
       const crashed: MemoryDisk[] = [];

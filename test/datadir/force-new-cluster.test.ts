@@ -1,27 +1,27 @@
 import { beforeEach, describe, expect, test } from "vitest";
-import { encode } from "../../proto/codec.ts";
-import { ConfChange, ConfChangeType } from "../../proto/generated/raftpb.ts";
 import { createRaft, step, takeReady } from "../../raft/raft.ts";
 import { ENTRY_CONF_CHANGE, type Entry } from "../../raft/types.ts";
 import { hexId } from "../../src/api/ids.ts";
-import { type Config, parseConfig } from "../../src/config/config.ts";
 import { type BootDeps, bootstrap } from "../../src/datadir/bootstrap.ts";
-import type { MemberData } from "../../src/datadir/member-data.ts";
+import { type MemberData, release } from "../../src/datadir/member-data.ts";
 import { PeerCallError } from "../../src/peer/transport.ts";
 import { Admission } from "../../src/replica/admission.ts";
 import type { ClusterMember } from "../../src/state/machine.ts";
 import { MemoryDisk } from "../../storage/disk/memory-disk.ts";
-import { memberJson } from "../../storage/stored-json.ts";
-import { FakeEnv } from "../platform/fake-env.ts";
+import { type MemberRecord, memberJson } from "../../storage/stored-json.ts";
+import type { WalBatch } from "../../storage/wal/wal.ts";
+import { silent } from "../silent-logger.ts";
 import { createMemoryBackend, type MemoryBackend } from "../storage/memory-backend.ts";
-import { batch, chooser, entries, state } from "../storage/wal-fixtures.ts";
+import { batch, entries, indexesOf, range, state } from "../storage/wal-fixtures.ts";
+import { addition, member, removal } from "./etcd-directory.ts";
+import { configWith, Machine } from "./machine.ts";
 
 const URLS = [1, 2, 3].map((port) => `http://127.0.0.1:${port}`);
 const PEERS = URLS.map((url, i) => `${"abc"[i]}=${url}`).join();
 
 let disk: MemoryDisk;
 let store: MemoryBackend;
-let logged: { readonly fields: object; readonly message: string }[];
+let logged: string[];
 /** The peer URLs that respond, with their cluster ids. */
 let answering: Map<string, string>;
 
@@ -32,48 +32,48 @@ beforeEach(() => {
   answering = new Map();
 });
 
-function configOf(...flags: string[]): Config {
-  const parsed = parseConfig(
-    [
-      "--data-dir=/a",
-      "--name=a",
-      `--initial-cluster=${PEERS}`,
-      `--initial-advertise-peer-urls=${URLS[0]}`,
-      `--listen-peer-urls=${URLS[0]}`,
-      "--wal-segment-bytes=8192",
-      ...flags,
-    ],
-    {},
-    () => "",
-  );
-  if (parsed.kind !== "run") throw new Error(`parsed as ${parsed.kind}`);
-  return parsed.config;
+const note = (_fields: object, message: string): void => void logged.push(message);
+
+const deps: Partial<BootDeps> = {
+  log: { ...silent, info: note, warn: note, error: note },
+  openBackend: async () => {
+    store = store.crash();
+    return store;
+  },
+  askPeer: async (url) => {
+    const clusterId = answering.get(url);
+    if (clusterId === undefined) throw new PeerCallError("nobody there", false);
+    return { status: 200, headers: { "x-etcd-cluster-id": clusterId }, body: Buffer.from("[]") };
+  },
+};
+
+function start(flags: readonly string[] = [], others: Partial<BootDeps> = {}): Promise<MemberData> {
+  const urls = [`--initial-advertise-peer-urls=${URLS[0]}`, `--listen-peer-urls=${URLS[0]}`];
+  const config = configWith(`--initial-cluster=${PEERS}`, ...urls, ...flags);
+  return bootstrap(config, { ...new Machine(disk).deps, ...deps, ...others });
 }
 
-const note = (fields: object, message: string): void => void logged.push({ fields, message });
-
-function deps(): BootDeps {
-  return {
-    env: new FakeEnv(),
-    disk,
-    log: { debug: () => undefined, info: note, warn: note, error: note },
-    openBackend: async () => {
-      store = store.crash();
-      return store;
-    },
-    askPeer: async (url) => {
-      const clusterId = answering.get(url);
-      if (clusterId === undefined) throw new PeerCallError("nobody there", false);
-      return { status: 200, headers: { "x-etcd-cluster-id": clusterId }, body: Buffer.from("[]") };
-    },
-    resolveHost: async (host) => host,
+/** Starts without data, and joins a cluster whose only other member is 7. */
+function join(id: bigint, isLearner: boolean): Promise<MemberData> {
+  disk = new MemoryDisk();
+  store = createMemoryBackend();
+  const members = `[${memberJson(memberAt(id, 0, isLearner))},${memberJson(memberAt(7n, 1))}]`;
+  const askPeer: BootDeps["askPeer"] = async (_url, path) => {
+    const body = Buffer.from(path === "/members" ? members : '{"etcdcluster":"3.6.0"}');
+    return { status: 200, headers: { "x-etcd-cluster-id": "abc" }, body };
   };
+  return start(["--initial-cluster-state=existing", `--initial-cluster=a=${URLS[0]},b=${URLS[1]}`], { askPeer });
 }
 
-async function close({ wal, backend, unlock }: MemberData): Promise<void> {
-  await wal.close();
-  await backend.close();
-  await unlock();
+function memberAt(id: bigint, url: number, isLearner = false): MemberRecord {
+  return { ...member(id, isLearner), peerURLs: [`http://127.0.0.1:${url + 1}`] };
+}
+
+/** Starts the member, appends the batch, and stops it. */
+async function append(added: WalBatch): Promise<void> {
+  const booted = await start();
+  await booted.wal.append(added);
+  await release(booted);
 }
 
 /** Empty entries of term 3. */
@@ -86,17 +86,17 @@ function blank(first: number, count: number): Entry[] {
  * to be committed.
  */
 async function ran(apply = 0): Promise<MemberData> {
-  const booted = await bootstrap(configOf(), deps());
+  const booted = await start();
   await booted.wal.append(batch(blank(4, 17), state(3, 12, 7n)));
   for (const entry of [...booted.restored.entries, ...blank(4, 17)].slice(0, apply)) {
     booted.machine.apply(entry, () => false);
   }
   await booted.backend.flush();
-  await close(booted);
+  await release(booted);
   return booted;
 }
 
-const force = (): Promise<MemberData> => bootstrap(configOf("--force-new-cluster"), deps());
+const force = (): Promise<MemberData> => start(["--force-new-cluster"]);
 
 const membersOf = ({ ahead }: MemberData): bigint[] => ahead.cluster.members().map(({ id }) => id);
 
@@ -150,62 +150,31 @@ describe("--force-new-cluster", () => {
       expect(membersOf(booted)).toEqual([memberId]);
       expect(booted.forcedBehind).toEqual({ index: 20, term: 3 });
       expect(booted.isFounding).toBe(false);
-      expect(logged.map(({ message }) => message)).toEqual([expect.stringContaining("forcing a new cluster")]);
+      expect(logged).toEqual([expect.stringContaining("forcing a new cluster")]);
       lead(booted);
       expect(booted.machine.cluster.removed()).toHaveLength(2);
-      await close(booted);
+      await release(booted);
 
       // The changes are on disk. The next start does not need the flag, and the flag has no effect.
       disk = disk.crash(() => 0);
       logged = [];
-      const again = await bootstrap(configOf(), deps());
+      const again = await start();
       expect(again.restored.hardState).toEqual(booted.restored.hardState);
       expect(membersOf(again)).toEqual([memberId]);
-      await close(again);
+      await release(again);
       const flagged = await force();
       expect(flagged.restored.hardState).toEqual(booted.restored.hardState);
       expect(flagged.forcedBehind).toBeUndefined();
-      expect(logged.map(({ message }) => message)).toEqual([expect.stringContaining("a cluster of one already")]);
-      await close(flagged);
+      expect(logged).toEqual([expect.stringContaining("a cluster of one already")]);
+      await release(flagged);
     },
   );
 
   test("promotes this member first if it is a learner", async () => {
-    const { memberId, clusterId } = await bootstrap(configOf(), deps());
-    disk = new MemoryDisk();
-    store = createMemoryBackend();
-    answering.set(URLS[1] as string, hexId(clusterId));
-    const joining = { ...deps() };
-    const list = `[${memberJson({ id: memberId, name: "", peerURLs: [URLS[0] as string], clientURLs: [], isLearner: true })},{"id":7,"peerURLs":["${URLS[1]}"]}]`;
-    joining.askPeer = async (_url, path) => ({
-      status: 200,
-      headers: { "x-etcd-cluster-id": hexId(clusterId) },
-      body: Buffer.from(path === "/members" ? list : path === "/version" ? '{"etcdcluster":"3.6.0"}' : "false"),
-    });
-    const two = `--initial-cluster=a=${URLS[0]},b=${URLS[1]}`;
-    const booted = await bootstrap(configOf("--initial-cluster-state=existing", two), joining);
-    const added = (index: number, id: bigint, url: string, isLearner: boolean): Entry => ({
-      type: ENTRY_CONF_CHANGE,
-      term: 2,
-      index,
-      data: encode(
-        ConfChange,
-        ConfChange.create({
-          type: isLearner ? ConfChangeType.ConfChangeAddLearnerNode : ConfChangeType.ConfChangeAddNode,
-          nodeId: id,
-          context: Buffer.from(memberJson({ id, name: "", peerURLs: [url], clientURLs: [], isLearner })),
-        }),
-      ),
-    });
-    const log = [added(1, 7n, URLS[1] as string, false), added(2, memberId, URLS[0] as string, true)];
-    await booted.wal.append(batch(log.slice(0, 1), state(2, 1)));
-    await close(booted);
-    answering.clear();
+    await release(await join(8n, true));
+    await append(batch([addition(1, memberAt(7n, 1))], state(2, 1)));
     await expect(force()).rejects.toThrow("its log does not reach its own addition");
-
-    const more = await bootstrap(configOf(), deps());
-    await more.wal.append(batch(log.slice(1), state(2, 2)));
-    await close(more);
+    await append(batch([addition(2, memberAt(8n, 0, true))], state(2, 2)));
     const forced = await force();
     expect(forced.restored.hardState.commit).toBe(4);
     lead(forced);
@@ -215,12 +184,9 @@ describe("--force-new-cluster", () => {
     await expect(force()).rejects.toThrow("there is no log of one in /a/member/wal");
     expect(await disk.list("/")).toEqual([]);
     const { memberId } = await ran();
-    const booted = await bootstrap(configOf(), deps());
-    const data = encode(ConfChange, ConfChange.create({ type: ConfChangeType.ConfChangeRemoveNode, nodeId: memberId }));
-    await booted.wal.append(batch([{ type: ENTRY_CONF_CHANGE, term: 3, index: 21, data }]));
-    await close(booted);
+    await append(batch([{ ...removal(21, memberId), term: 3 }]));
     await expect(force()).rejects.toThrow("it was removed from its cluster");
-    await close(await bootstrap(configOf(), deps()));
+    await release(await start());
   });
 
   test("is refused while a quorum responds, but a member of another cluster does not count", async () => {
@@ -228,39 +194,27 @@ describe("--force-new-cluster", () => {
     answering.set(URLS[1] as string, hexId(clusterId));
     await expect(force()).rejects.toThrow("the quorum is not lost");
     answering.set(URLS[1] as string, "abc");
-    await close(await force());
+    await release(await force());
   });
 
   test("is refused while a quorum responds of the members before or after an uncommitted change", async () => {
     const { memberId, clusterId, ahead } = await ran();
     const others = ahead.cluster.members().filter(({ id }) => id !== memberId);
     const [second, third] = others as [ClusterMember, ClusterMember];
-    const add: Partial<ConfChange> = {
-      type: ConfChangeType.ConfChangeAddNode,
-      nodeId: 99n,
-      context: Buffer.from(
-        memberJson({ id: 99n, name: "", peerURLs: ["http://127.0.0.1:9"], clientURLs: [], isLearner: false }),
-      ),
-    };
-    const remove = { type: ConfChangeType.ConfChangeRemoveNode, nodeId: third.id };
     const before = { disk, store };
     for (const [change, answers] of [
       // Two of the three members before the change are a quorum. Two of the four members after it are not.
-      [add, second],
+      [addition(21, memberAt(99n, 8)), second],
       // After the change, this member would not be asked.
-      [remove, third],
+      [removal(21, third.id), third],
     ] as const) {
       disk = before.disk.crash(() => 0);
       store = before.store;
-      answering.clear();
-      const booted = await bootstrap(configOf(), deps());
-      const data = encode(ConfChange, ConfChange.create(change));
-      await booted.wal.append(batch([{ type: ENTRY_CONF_CHANGE, term: 3, index: 21, data }]));
-      await close(booted);
+      await append(batch([{ ...change, term: 3 }]));
       answering.set(answers.peerURLs[0] as string, hexId(clusterId));
       await expect(force()).rejects.toThrow(`the quorum is not lost: ${hexId(answers.id)}`);
       answering.clear();
-      await close(await force());
+      await release(await force());
     }
   });
 
@@ -268,66 +222,37 @@ describe("--force-new-cluster", () => {
     const { restored: founded } = await ran(5);
     const whole = await force();
     const written = whole.restored.entries;
-    await close(whole);
-    disk = new MemoryDisk();
-    store = createMemoryBackend();
-    const list = `[{"id":7,"peerURLs":["${URLS[1]}"]},{"id":8,"peerURLs":["${URLS[0]}"]}]`;
-    const joining = {
-      ...deps(),
-      askPeer: async (_url: string, path: string) => ({
-        status: 200,
-        headers: { "x-etcd-cluster-id": hexId(whole.clusterId) },
-        body: Buffer.from(path === "/members" ? list : path === "/version" ? '{"etcdcluster":"3.6.0"}' : "false"),
-      }),
-    };
-    const two = `--initial-cluster=a=${URLS[0]},b=${URLS[1]}`;
-    const booted = await bootstrap(configOf("--initial-cluster-state=existing", two), joining);
+    await release(whole);
+    const booted = await join(8n, false);
     expect(booted.memberId).toBe(8n);
     const log = [...founded.entries, ...blank(4, 17), ...written.slice(-2)];
     await booted.wal.append({ hardState: undefined, entries: log.slice(0, -1), mustSync: true });
-    await close(booted);
-    const again = await bootstrap(configOf(), deps());
+    await release(booted);
+    const again = await start();
     expect(again.restored.entries).toHaveLength(21);
-    await close(again);
+    await release(again);
   });
 
   test("after a crash at any operation the member starts, and the flag completes the change", async () => {
     const { memberId } = await ran(5);
-    const before = disk.crash(() => 0);
-    for (let at = 1; ; at++) {
-      let isOver = false;
-      for (const seed of [1, 2, 3]) {
-        disk = before.crash(() => 0);
-        let operations = 0;
-        disk.before = () => {
-          if (++operations > at) throw new Error("power failure");
-        };
-        const done = await force().then(
-          () => true,
-          () => false,
-        );
-        isOver ||= done;
-        const choose = chooser(1_000 * at + seed);
-        const survivor = disk.crash(choose);
-        disk = survivor.crash(() => 0);
-        const plain = await bootstrap(configOf(), deps()).catch((error: unknown) => error);
-        if (plain instanceof Error) {
-          expect(done).toBe(false);
-          expect(plain.message).toMatch(/start this member with --force-new-cluster again/);
-        } else {
-          const booted = plain as MemberData;
-          expect(booted.restored.entries.at(-1)?.index).toBeGreaterThanOrEqual(20);
-          if (done) expect(membersOf(booted)).toEqual([memberId]);
-        }
-        disk = survivor;
-        const forced = await force();
-        expect(membersOf(forced)).toEqual([memberId]);
-        expect(forced.restored.entries.map(({ index }) => index).slice(0, 15)).toEqual(
-          Array.from({ length: 15 }, (_, i) => 6 + i),
-        );
-        lead(forced);
+    const forceOn = (machine: Machine): Promise<MemberData> => {
+      disk = machine.disk;
+      return force();
+    };
+    for await (const { survivor, isDone } of new Machine(disk).powerFailures(3, forceOn)) {
+      disk = survivor.crash().disk;
+      const plain = await start().catch((error: Error) => error);
+      if (plain instanceof Error) {
+        expect(isDone).toBe(false);
+        expect(plain.message).toMatch(/start this member with --force-new-cluster again/);
+      } else {
+        expect(plain.restored.entries.at(-1)?.index).toBeGreaterThanOrEqual(20);
+        if (isDone) expect(membersOf(plain)).toEqual([memberId]);
       }
-      if (isOver) break;
+      const forced = await forceOn(survivor);
+      expect(membersOf(forced)).toEqual([memberId]);
+      expect(indexesOf(forced.restored.entries.slice(0, 15))).toEqual(range(6, 20));
+      lead(forced);
     }
   });
 
@@ -335,15 +260,13 @@ describe("--force-new-cluster", () => {
     const { memberId } = await ran(5);
     const whole = await force();
     const written = whole.restored.entries.slice(-2);
-    await close(whole);
+    await release(whole);
     // A torn write leaves an entry without the hard state after it.
     disk = new MemoryDisk();
     store = createMemoryBackend();
     await ran(5);
-    const booted = await bootstrap(configOf(), deps());
-    await booted.wal.append({ hardState: undefined, entries: written.slice(0, 1), mustSync: true });
-    await close(booted);
-    await expect(bootstrap(configOf(), deps())).rejects.toThrow(/ends in an incomplete write of --force-new-cluster/);
+    await append(batch(written.slice(0, 1)));
+    await expect(start()).rejects.toThrow(/ends in an incomplete write of --force-new-cluster/);
     expect(membersOf(await force())).toEqual([memberId]);
   });
 
@@ -365,18 +288,16 @@ describe("--force-new-cluster", () => {
 
 test("a missing state store and a cut log cause an error that says what to do", async () => {
   await ran(20);
-  const booted = await bootstrap(configOf(), deps());
+  const booted = await start();
   for (let index = 21; index < 120; index++) {
     await booted.wal.append(batch(entries(index, 1, 3, 300), state(3, index, 7n)));
   }
   await booted.wal.cut(110, 1);
   expect(booted.wal.firstIndex).toBeGreaterThan(21);
-  await close(booted);
-  await expect(bootstrap(configOf(), deps())).rejects.toThrow(
-    /begins at entry \d+, and the state store ends at entry 20/,
-  );
+  await release(booted);
+  await expect(start()).rejects.toThrow(/begins at entry \d+, and the state store ends at entry 20/);
   store = createMemoryBackend();
-  await expect(bootstrap(configOf(), deps())).rejects.toThrow(
+  await expect(start()).rejects.toThrow(
     /the state store is missing or new\..*quorate rebuild --data-dir DATA-DIR --endpoints/,
   );
 });

@@ -1,8 +1,10 @@
 import { beforeEach, describe, expect, test } from "vitest";
-import { type Config, parseConfig } from "../../src/config/config.ts";
+import type { Config } from "../../src/config/config.ts";
 import { type JoinDeps, joinCluster } from "../../src/datadir/join.ts";
 import { PeerCallError, type PeerResponse } from "../../src/peer/transport.ts";
 import { memberJson } from "../../storage/stored-json.ts";
+import { silent } from "../silent-logger.ts";
+import { configWith } from "./machine.ts";
 
 /** A running cluster of a and b. Member 3 at c:1 was added to it and starts as c. */
 const A = { id: 1n, name: "a", peerURLs: ["http://a:1"], clientURLs: ["http://a:2"], isLearner: false };
@@ -45,12 +47,7 @@ beforeEach(() => {
 });
 
 const deps: JoinDeps = {
-  log: {
-    debug: () => undefined,
-    info: () => undefined,
-    warn: (_fields: object, message: string) => void warnings.push(message),
-    error: () => undefined,
-  },
+  log: { ...silent, warn: (_fields, message) => void warnings.push(message) },
   askPeer: async (url, path) => {
     asked.push(url + path);
     const answer = peers.get(url)?.(path);
@@ -61,13 +58,7 @@ const deps: JoinDeps = {
 };
 
 function configOf(cluster: string, ...flags: string[]): Config {
-  const parsed = parseConfig(
-    ["--name=c", `--initial-cluster=${cluster}`, "--initial-cluster-state=existing", ...flags],
-    {},
-    () => "",
-  );
-  if (parsed.kind !== "run") throw new Error(`parsed as ${parsed.kind}`);
-  return parsed.config;
+  return configWith("--name=c", `--initial-cluster=${cluster}`, "--initial-cluster-state=existing", ...flags);
 }
 
 const ALL = "a=http://a:1,b=http://b:9,b=http://b:1,c=http://c:1";

@@ -3,9 +3,7 @@ import type { Config } from "../../src/config/config.ts";
 import { waitForPredecessor } from "../../src/datadir/predecessor.ts";
 import { hasOpenFilesIn } from "../../storage/disk/node-lock.ts";
 import { FakeEnv } from "../platform/fake-env.ts";
-
-const nothing = (): void => undefined;
-const log = { debug: nothing, info: nothing, warn: nothing, error: nothing };
+import { silent } from "../silent-logger.ts";
 
 /** Returns whether a start still waits after some time. */
 async function waitsAfter(ms: number, isHere: () => Promise<boolean | undefined>): Promise<boolean> {
@@ -13,7 +11,7 @@ async function waitsAfter(ms: number, isHere: () => Promise<boolean | undefined>
   let isWaiting = true;
   const waiting = waitForPredecessor({ dataDir: "/data" } as Config, {
     env,
-    log,
+    log: silent,
     lockHolder: async () => 4711,
     hasOpenFilesIn: isHere,
     checkAddresses: async () => undefined,

@@ -1,16 +1,17 @@
 import { createHash } from "node:crypto";
-import { mkdtempSync, readdirSync, rmSync } from "node:fs";
-import { tmpdir } from "node:os";
+import { readdirSync } from "node:fs";
 import { join } from "node:path";
-import { afterEach, beforeEach, describe, expect, test } from "vitest";
+import { beforeEach, describe, expect, test } from "vitest";
 import { encode } from "../../proto/codec.ts";
 import { KeyValue } from "../../proto/generated/mvccpb.ts";
 import { type Inspected, type InspectedLog, inspectMember, judge } from "../../src/datadir/inspection.ts";
+import { release } from "../../src/datadir/member-data.ts";
 import { type RebuildDeps, rebuildState, type StateSource } from "../../src/datadir/rebuild.ts";
 import { stateFiles } from "../../src/datadir/state-files.ts";
+import { storedPoint } from "../../src/state/open-machine.ts";
 import type { Backend } from "../../storage/backend.ts";
-import { planBolt, writeBolt } from "../../storage/bbolt/writer.ts";
-import type { Disk, DiskFile } from "../../storage/disk/disk.ts";
+import type { Disk } from "../../storage/disk/disk.ts";
+import { closing } from "../../storage/disk/files.ts";
 import { nodeDisk, readOnlyNodeDisk } from "../../storage/disk/node-disk.ts";
 import {
   CONF_STATE,
@@ -27,17 +28,21 @@ import { inspectLevelBackend, openLevelBackend } from "../../storage/store/level
 import { confStateJson, memberJson } from "../../storage/stored-json.ts";
 import { createWal, openWal } from "../../storage/wal/wal-log.ts";
 import { lookAtWal } from "../../storage/wal/wal-look.ts";
+import { writtenFile } from "../storage/bolt-files.ts";
 import { createMemoryBackend } from "../storage/memory-backend.ts";
+import { temporaryPaths } from "../storage/store-fixtures.ts";
 import { batch, entries, METADATA, SMALL, state } from "../storage/wal-fixtures.ts";
+import { member } from "./etcd-directory.ts";
+import { Machine, writeFile } from "./machine.ts";
 
 const OWN = METADATA.nodeID;
 const OTHER = 7n;
 
+const newPath = temporaryPaths();
 let root: string;
 beforeEach(() => {
-  root = mkdtempSync(join(tmpdir(), "quorate-rebuild-"));
+  root = newPath();
 });
-afterEach(() => rmSync(root, { recursive: true }));
 
 /** A log with terms 1 (up to entry 2) and 3, and with `commit` in its hard state. It is cut at about `cutAt`. */
 async function logOf(name: string, last: number, commit: number, cutAt = 0): Promise<string> {
@@ -55,10 +60,7 @@ async function logOf(name: string, last: number, commit: number, cutAt = 0): Pro
 /** The rows of a member's store at this entry. */
 const rows = (index: number, term: number, members: readonly bigint[]) =>
   [
-    ...members.map((id) => {
-      const record = { id, name: `m${id % 10n}`, peerURLs: [`http://${id}`], clientURLs: [], isLearner: false };
-      return ["members", memberKey(id), Buffer.from(memberJson(record))] as const;
-    }),
+    ...members.map((id) => ["members", memberKey(id), Buffer.from(memberJson(member(id)))] as const),
     ["meta", CONSISTENT_INDEX, encodeUint64(index)],
     ["meta", TERM, encodeUint64(term)],
     ["meta", CONF_STATE, Buffer.from(confStateJson({ voters: [...members].sort(), learners: [] }))],
@@ -73,10 +75,7 @@ async function sourceAt(
   for (const [bucket, key, value] of rows(index, term, options.members ?? [OWN, OTHER]))
     backend.put(bucket, key, value);
   options.fill?.(backend);
-  const snapshot = backend.snapshot();
-  const pieces: Buffer[] = [];
-  for await (const piece of writeBolt(await planBolt(snapshot), snapshot)) pieces.push(Buffer.from(piece));
-  const file = Buffer.concat(pieces);
+  const file = await writtenFile(backend.snapshot());
   const sent = Buffer.concat([file, createHash("sha256").update(file).digest()]);
   if (options.spoil === true) sent[5000] = (sent[5000] as number) ^ 1;
   return {
@@ -86,20 +85,6 @@ async function sourceAt(
       for (let at = 0; at < sent.length; at += 3_000) yield sent.subarray(at, at + 3_000);
     },
     close: () => undefined,
-  };
-}
-
-/** An object with the methods of the file. Spreading the file itself would not include them. */
-function bound(file: DiskFile): DiskFile {
-  return {
-    size: () => file.size(),
-    read: (...args) => file.read(...args),
-    readNow: (...args) => file.readNow(...args),
-    write: (...args) => file.write(...args),
-    writeSynced: (...args) => file.writeSynced(...args),
-    allocate: (...args) => file.allocate(...args),
-    sync: () => file.sync(),
-    close: () => file.close(),
   };
 }
 
@@ -119,12 +104,9 @@ const placesOf = (memberDir: string) => ({ memberDir, walDir: join(memberDir, "w
 
 /** Opens the state store and the log after it. */
 async function startable(memberDir: string): Promise<{ applied: number; last: number; start: number; hard: string }> {
-  const backend = await openLevelBackend(stateFiles(memberDir).state);
-  const numbers = [CONSISTENT_INDEX, TERM].map((key) =>
-    Buffer.from(backend.get("meta", key) ?? Buffer.alloc(8)).readUInt32BE(4),
+  const { index, term } = await closing(await openLevelBackend(stateFiles(memberDir).state), async (store) =>
+    storedPoint(store),
   );
-  await backend.close();
-  const [index = 0, term = 0] = numbers;
   const replay = await openWal(nodeDisk, join(memberDir, "wal"), { index, term }, SMALL);
   if (replay === undefined) throw new Error("no log");
   await replay.wal.close();
@@ -137,11 +119,16 @@ async function startable(memberDir: string): Promise<{ applied: number; last: nu
   };
 }
 
-async function damagedStore(memberDir: string): Promise<void> {
+async function writeStore(memberDir: string, fill: (backend: Backend) => void): Promise<string> {
   const backend = await openLevelBackend(stateFiles(memberDir).state);
-  backend.put("key", revisionKey(2, 0), Buffer.from("b"));
+  fill(backend);
   await backend.flush();
   await backend.close();
+  return memberDir;
+}
+
+async function damagedMember(): Promise<string> {
+  return writeStore(await logOf("a", 20, 12), (backend) => backend.put("key", revisionKey(2, 0), Buffer.from("b")));
 }
 
 /** Puts one key per letter, each in a revision of its own. */
@@ -167,13 +154,10 @@ const putting =
 
 describe("quorate rebuild with a store that can be read", () => {
   async function memberWith(letters: string): Promise<string> {
-    const memberDir = await logOf("a", 20, 20);
-    const backend = await openLevelBackend(stateFiles(memberDir).state);
-    for (const [bucket, key, value] of rows(12, 3, [OWN, OTHER])) backend.put(bucket, key, value);
-    putting(letters)(backend);
-    await backend.flush();
-    await backend.close();
-    return memberDir;
+    return writeStore(await logOf("a", 20, 20), (backend) => {
+      for (const [bucket, key, value] of rows(12, 3, [OWN, OTHER])) backend.put(bucket, key, value);
+      putting(letters)(backend);
+    });
   }
 
   test.each([
@@ -227,8 +211,7 @@ describe("quorate rebuild with a store that can be read", () => {
 
 describe("quorate rebuild", () => {
   test("a log that contains the point is kept, and the damaged store is renamed", async () => {
-    const memberDir = await logOf("a", 20, 12);
-    await damagedStore(memberDir);
+    const memberDir = await damagedMember();
     const rebuilt = await rebuildState(placesOf(memberDir), [await sourceAt(15, 3)], deps());
     expect(rebuilt).toMatchObject({ memberId: OWN, point: { index: 15, term: 3 }, startsAnew: false });
     expect(rebuilt.aside).toBe(`${memberDir}/state.damaged-now`);
@@ -264,8 +247,7 @@ describe("quorate rebuild", () => {
   });
 
   test("a refused rebuild does not change the member", async () => {
-    const memberDir = await logOf("a", 20, 12);
-    await damagedStore(memberDir);
+    const memberDir = await damagedMember();
     const refused = async (source: StateSource, why: RegExp | string): Promise<void> => {
       await expect(rebuildState(placesOf(memberDir), [source], deps())).rejects.toThrow(why);
       expect(readdirSync(memberDir).sort()).toEqual(["state", "wal"]);
@@ -292,14 +274,13 @@ describe("quorate rebuild", () => {
   });
 
   test("the damaged store stays in place if the log cannot be written", async () => {
-    const memberDir = await logOf("a", 20, 12);
-    await damagedStore(memberDir);
+    const memberDir = await damagedMember();
     const full: Disk = {
       ...nodeDisk,
       open: async (path) => {
         const file = await nodeDisk.open(path);
         const write = (): Promise<void> => Promise.reject(new Error("ENOSPC: no space left on device"));
-        return file && path.endsWith(".wal") ? { ...bound(file), write } : file;
+        return file && path.endsWith(".wal") ? Object.assign(file, { write }) : file;
       },
     };
     const done = rebuildState(placesOf(memberDir), [await sourceAt(30, 3)], deps(full));
@@ -310,18 +291,57 @@ describe("quorate rebuild", () => {
   });
 });
 
+test.each([
+  ["is kept", 15, 20],
+  ["restarts", 30, 30],
+])(
+  "after a power failure at any operation, the member starts or can be rebuilt (the log %s)",
+  async (_, point, last) => {
+    const [origin, places, source] = [new Machine(), placesOf("/a/member"), await sourceAt(point, 3)];
+    const wal = await createWal(origin.disk, places.walDir, METADATA, batch(entries(1, 2, 1), state(1, 2)), SMALL);
+    await wal.append(batch(entries(3, 18, 3), state(3, 12, OWN)));
+    await wal.close();
+    await writeFile(origin.disk, "/a/member/state/DAMAGED", "");
+    const rebuild = ({ deps: { disk, openBackend } }: Machine, time = "now"): Promise<unknown> =>
+      rebuildState(places, [source], { ...deps(disk), openBackend, openStore: async () => undefined, time });
+    const started = async (machine: Machine) => {
+      const booted = await machine.start();
+      await release(booted);
+      const { applied, hardState, entries: kept, before } = booted.restored;
+      return { applied, term: hardState.term, vote: hardState.vote, last: kept.at(-1)?.index ?? before.index };
+    };
+    const rebuilt = { applied: point, term: 3, vote: OWN, last };
+    let refusals = 0;
+    for await (const { survivor, isDone } of origin.powerFailures(3, rebuild)) {
+      const plain = await started(survivor.crash()).catch((error: Error) => error);
+      if (isDone) {
+        expect(plain).toEqual(rebuilt);
+      } else if (plain instanceof Error) {
+        expect(plain.message).toMatch(
+          /store is damaged|the log cannot replace it|and the state store is missing or new/,
+        );
+        refusals++;
+      } else {
+        // If the damaged store was renamed and no other is in place yet, the member applies its whole log.
+        expect(plain).toEqual(plain.applied === 0 ? { ...rebuilt, applied: 0, last: 20 } : rebuilt);
+      }
+      await rebuild(survivor, "again");
+      expect(await started(survivor)).toEqual(rebuilt);
+    }
+    expect(refusals).toBeGreaterThan(0);
+  },
+);
+
 describe("quorate inspect", () => {
   const look = (name: string): Promise<Inspected> =>
     inspectMember(
       { dataDir: join(root, name), walDir: join(root, name, "member", "wal") },
       { disk: readOnlyNodeDisk, openStore: inspectLevelBackend, userOf: async () => undefined },
     );
-  const withStore = async (memberDir: string, index: number): Promise<void> => {
-    const backend = await openLevelBackend(stateFiles(memberDir).state);
-    for (const [bucket, key, value] of rows(index, 3, [OWN, OTHER, 8n])) backend.put(bucket, key, value);
-    await backend.flush();
-    await backend.close();
-  };
+  const withStore = (memberDir: string, index: number): Promise<string> =>
+    writeStore(memberDir, (backend) => {
+      for (const [bucket, key, value] of rows(index, 3, [OWN, OTHER, 8n])) backend.put(bucket, key, value);
+    });
 
   test("reports the data and the member with the most recent log, and changes nothing", async () => {
     await withStore(await logOf("a", 20, 12), 10);
@@ -362,8 +382,7 @@ describe("quorate inspect", () => {
   });
 
   test("a member that is started while its data is read is reported as running, not as damaged", async () => {
-    const memberDir = await logOf("a", 20, 12);
-    await damagedStore(memberDir);
+    const memberDir = await damagedMember();
     const place = { dataDir: join(root, "a"), walDir: join(memberDir, "wal") };
     const deps = { disk: readOnlyNodeDisk, openStore: inspectLevelBackend };
     const users = [undefined, { pid: undefined }];

@@ -64,8 +64,8 @@ export class Load {
       .finally(() => void this.#inFlight--);
   }
 
-  /** The longest time without an acknowledged put since the last call. */
-  takeLongestGap(): number {
+  /** Returns the longest time without an acknowledged put since the last call. */
+  resetLongestGap(): number {
     const gap = Math.max(this.#longestGapMs, performance.now() - this.#lastAnswerAt);
     this.#longestGapMs = 0;
     return gap;

@@ -75,13 +75,13 @@ export async function playRounds(options: RoundsOptions): Promise<Outcome> {
   };
   const replace = async (member: MemberProcess, to: Program, ending: Ending, beside: string): Promise<void> => {
     if (options.ended?.aborted) return;
-    load.takeLongestGap();
+    load.resetLongestGap();
     const what = `${programs.of(member)} -> ${to}`;
     const next = await programs.change(member, to, ending, async () => {
       for (const watch of [...watches, leased]) watch.leave(member);
       if (beside === "long stop") await new Promise((resolve) => setTimeout(resolve, downSeconds * 1_000));
     });
-    const gapMs = load.takeLongestGap();
+    const gapMs = load.resetLongestGap();
     changes.push({ what, ending, gapMs });
     await checkWatches();
     if (beside === "compaction")

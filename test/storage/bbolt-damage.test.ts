@@ -10,14 +10,12 @@ import {
   fileOf,
   freelistPage,
   leafPage,
-  type Row,
+  row,
   rowsOf,
   sourceOf,
   writtenFile,
 } from "./bolt-files.ts";
 import { createRandom } from "./random.ts";
-
-const row = (key: string, length = 3): Row => [key, Buffer.alloc(length, key)];
 
 /** A tree of two leaves in the bucket `key`. Tests replace its pages. */
 function treeWith(
@@ -29,15 +27,18 @@ function treeWith(
     pages: {
       2: freelistPage(2, free),
       3: bucketsPage(3, { key: 4, meta: [row("inline")] }),
-      4: branchPage(4, [
-        ["b", 5],
-        ["m", 6],
-      ]),
+      4: branchPage(4, { b: 5, m: 6 }),
       5: leafPage(5, [row("b"), row("c"), row("d")]),
       6: leafPage(6, [row("m"), row("n")]),
       ...pages,
     },
   });
+}
+
+/** A file whose only bucket has this page as its root. */
+function fileWithRoot(page: Buffer): Buffer {
+  const pages = { 2: freelistPage(2, []), 3: bucketsPage(3, { key: 4 }), 4: page };
+  return fileOf({ highWater: 4 + page.length / 4096, pages });
 }
 
 function changed(page: Buffer, change: (page: Buffer) => void): Buffer {
@@ -71,194 +72,73 @@ test("the file is intact before the tests damage it", async () => {
 });
 
 describe("a damaged page is named in the error:", () => {
-  const leaf = (): Buffer => leafPage(5, [row("b"), row("c"), row("d")]);
-  const cases: readonly (readonly [string, Buffer, RegExp])[] = [
-    ["another page's number", treeWith({ 5: leafPage(9, [row("b")]) }), /page 5 says that it is page 9/],
-    ["a page that was never written", treeWith({ 5: Buffer.alloc(4096) }), /page 5 says that it is page 0/],
-    [
-      "another kind of page",
-      treeWith({ 5: changed(leaf(), (page) => page.writeUInt16LE(0x10, 8)) }),
-      /page 5 is neither branch nor leaf \(flags 16\)/,
-    ],
-    [
-      "both kinds at once",
-      treeWith({ 5: changed(leaf(), (page) => page.writeUInt16LE(3, 8)) }),
-      /page 5 is neither branch nor leaf \(flags 3\)/,
-    ],
-    [
-      "running over the end of the file",
-      treeWith({ 5: changed(leaf(), (page) => page.writeUInt32LE(2, 12)) }),
-      /page 5 says that it goes on for 2 pages, beyond the 7 of the file/,
-    ],
-    [
-      "running over by all that 32 bits can say",
-      treeWith({ 5: changed(leaf(), (page) => page.writeUInt32LE(0xffff_ffff, 12)) }),
-      /page 5 says that it goes on for 4294967295 pages/,
-    ],
-    [
-      "running over the page behind it",
-      treeWith({ 5: changed(leaf(), (page) => page.writeUInt32LE(1, 12)) }),
-      /page 6 is used twice, now from page 4/,
-    ],
-    [
-      "more elements than fit",
-      treeWith({ 5: changed(leaf(), (page) => page.writeUInt16LE(0xffff, 10)) }),
-      /page 5 has 65535 elements, which do not fit its 4096 bytes/,
-    ],
-    [
-      "elements that are not there",
-      treeWith({ 5: changed(leaf(), (page) => page.writeUInt16LE(4, 10)) }),
-      /page 5 has an element 0 that overlaps what is before it/,
-    ],
-    [
-      "an element behind the page",
-      treeWith({ 5: changed(leaf(), (page) => page.writeUInt32LE(4090, element(2) + 4)) }),
-      /page 5 has an element 2 that reaches beyond the page's 4096 bytes/,
-    ],
-    [
-      "a value that goes on behind the page",
-      treeWith({ 5: changed(leaf(), (page) => page.writeUInt32LE(4090, element(2) + 12)) }),
-      /page 5 has an element 2 that reaches beyond/,
-    ],
-    [
-      "a value of 4 GiB",
-      treeWith({ 5: changed(leaf(), (page) => page.writeUInt32LE(0xffff_ffff, element(0) + 12)) }),
-      /page 5 has an element 0 with a value of 4294967295 bytes/,
-    ],
-    [
-      "elements that share their bytes",
-      treeWith({ 5: changed(leaf(), (page) => page.writeUInt32LE(48 - 16 + 1, element(1) + 4)) }),
-      /page 5 has an element 1 that overlaps what is before it/,
-    ],
-    [
-      "a key without bytes",
-      treeWith({ 5: changed(leaf(), (page) => page.writeUInt32LE(0, element(0) + 8)) }),
-      /page 5 has an element 0 with a key of 0 bytes/,
-    ],
-    [
-      "a key that is too long",
-      treeWith({ 5: changed(leaf(), (page) => page.writeUInt32LE(40_000, element(0) + 8)) }),
-      /page 5 has an element 0 with a key of 40000 bytes/,
-    ],
-    [
-      "keys out of order",
-      treeWith({ 5: leafPage(5, [row("c"), row("b")]) }),
-      /page 5 has keys that do not ascend, at el/,
-    ],
-    [
-      "a key twice",
-      treeWith({ 5: leafPage(5, [row("b"), row("b")]) }),
-      /page 5 has keys that do not ascend, at element 1/,
-    ],
-    [
-      "keys below its parent's",
-      treeWith({ 6: leafPage(6, [row("l")]) }),
-      /page 6 has keys below those that its parent 4/,
-    ],
-    ["keys above its parent's", treeWith({ 5: leafPage(5, [row("b"), row("m")]) }), /page 5 has keys above those/],
-    ["no rows, below a branch", treeWith({ 5: leafPage(5, []) }), /page 5 is an empty leaf below a branch/],
-    ["a branch without children", treeWith({ 4: branchPage(4, []) }), /page 4 is a branch without children/],
-    [
-      "a bucket within a bucket",
-      treeWith({ 5: leafPage(5, [row("b", 16)], { flags: 1 }) }),
-      /page 5 has an element 0 with flags 1 where rows belong/,
-    ],
-    [
-      "a row among the buckets",
-      treeWith({ 3: leafPage(3, [row("key", 16)]) }),
-      /page 3 has an element 0 with flags 0 where buckets belong/,
-    ],
-    [
-      "a bucket too short to be one",
-      treeWith({ 3: leafPage(3, [row("key", 15)], { flags: 1 }) }),
-      /page 3 says of bucket "key" that it is of 15 bytes/,
-    ],
-    [
-      "an inline bucket without a page",
-      treeWith({ 3: leafPage(3, [["key", Buffer.alloc(20)]], { flags: 1 }) }),
-      /page 3 says of bucket "key" that it is inline, without room for a page/,
-    ],
-    [
-      "an inline bucket that is no leaf",
-      treeWith({ 3: leafPage(3, [["key", Buffer.alloc(40)]], { flags: 1 }) }),
-      /page 3 says of bucket "key" that it is inline, in what is no leaf page/,
-    ],
-    [
-      "a root that is not in the file",
-      treeWith({ 3: bucketsPage(3, { key: 7 }) }),
-      /page 3 says of bucket "key" that its root is page 7, which is not in the file/,
-    ],
-    [
-      "a child that is not in the file",
-      treeWith({
-        4: branchPage(4, [
-          ["b", 5],
-          ["m", 2 ** 52],
-        ]),
-      }),
-      /page 4 refers to page 4503599627370496, which is not in the file/,
-    ],
-    [
-      "a child that is a meta",
-      treeWith({
-        4: branchPage(4, [
-          ["b", 1],
-          ["m", 6],
-        ]),
-      }),
-      /page 4 refers to page 1, which/,
-    ],
-    [
-      "one leaf under two branches' elements",
-      treeWith({
-        4: branchPage(4, [
-          ["b", 5],
-          ["m", 5],
-        ]),
-      }),
-      /page 5 has keys below those that its parent 4 says/,
-    ],
-    [
-      "its own child",
-      treeWith({
-        4: branchPage(4, [
-          ["b", 4],
-          ["m", 6],
-        ]),
-      }),
-      /page 4 has keys above those that its parent/,
-    ],
-    [
-      "a ring of branches with a single child",
-      treeWith({ 4: branchPage(4, [["b", 5]]), 5: branchPage(5, [["b", 4]]) }),
-      /page 4 is used twice, now from page 5/,
-    ],
-    ["one root for two buckets", treeWith({ 3: bucketsPage(3, { key: 4, lease: 4 }) }), /page 4 is used twice/],
-    ["a used page among the free", treeWith({}, { free: [6] }), /page 6 is used, and listed as free on page 2/],
-    ["a free page twice", treeWith({}, { free: [7, 7], highWater: 8 }), /page 7 is listed as free twice, on page 2/],
-    [
-      "a free page behind the file",
-      treeWith({}, { free: [7] }),
-      /page 2 lists page 7 as free, which is not in the file/,
-    ],
-    ["a page that nobody knows", treeWith({}, { highWater: 8 }), /page 7 is neither used nor free/],
-    ["no list of free pages", treeWith({ 2: leafPage(2, []) }), /page 2 should hold the free pages, and has flags 2/],
-    [
-      "more free pages than its page can list",
-      treeWith({ 2: freelistPage(2, [2 ** 50], { count: 0xffff }) }),
-      /page 2 says that it lists 1125899906842624 free pages in 4096 bytes/,
-    ],
-  ];
+  /** The tree with a changed field in the header or in an element of page 5. */
+  const field = (at: number, value: number, bytes = 4): Buffer =>
+    changed(treeWith({}), (file) => file.writeUIntLE(value, 5 * 4096 + at, bytes));
+  const [FLAGS, COUNT, OVERFLOW] = [8, 10, 12];
+  const [POSITION, KEY_SIZE, VALUE_SIZE] = [4, 8, 12];
+  const leaf = (id: number, ...keys: string[]): Buffer =>
+    treeWith({
+      [id]: leafPage(
+        id,
+        keys.map((key) => row(key)),
+      ),
+    });
+  const branch = (children: Record<string, number>): Buffer => treeWith({ 4: branchPage(4, children) });
+  const bucket = (value: Buffer, flags = 1): Buffer => treeWith({ 3: leafPage(3, [["key", value]], { flags }) });
+  const cycle = treeWith({ 4: branchPage(4, { b: 5 }), 5: branchPage(5, { b: 4 }) });
 
-  test.each(cases)("%s", async (_, file, message) => {
-    expect(await verdict(file)).toMatch(message);
+  test.each([
+    ["5 says that it is page 9", treeWith({ 5: leafPage(9, [row("b")]) })],
+    ["5 says that it is page 0", treeWith({ 5: Buffer.alloc(4096) })],
+    ["5 is neither branch nor leaf (flags 16)", field(FLAGS, 0x10, 2)],
+    ["5 is neither branch nor leaf (flags 3)", field(FLAGS, 3, 2)],
+    ["5 says that it goes on for 2 pages, beyond the 7 of the file", field(OVERFLOW, 2)],
+    ["5 says that it goes on for 4294967295 pages", field(OVERFLOW, 0xffff_ffff)],
+    ["6 is used twice, now from page 4", field(OVERFLOW, 1)],
+    ["5 has 65535 elements, which do not fit its 4096 bytes", field(COUNT, 0xffff, 2)],
+    ["5 has an element 0 that overlaps what is before it", field(COUNT, 4, 2)],
+    ["5 has an element 2 that reaches beyond the page's 4096 bytes", field(element(2) + POSITION, 4090)],
+    ["5 has an element 2 that reaches beyond", field(element(2) + VALUE_SIZE, 4090)],
+    ["5 has an element 0 with a value of 4294967295 bytes", field(element(0) + VALUE_SIZE, 0xffff_ffff)],
+    ["5 has an element 1 that overlaps what is before it", field(element(1) + POSITION, 48 - 16 + 1)],
+    ["5 has an element 0 with a key of 0 bytes", field(element(0) + KEY_SIZE, 0)],
+    ["5 has an element 0 with a key of 40000 bytes", field(element(0) + KEY_SIZE, 40_000)],
+    ["5 has keys that do not ascend", leaf(5, "c", "b")],
+    ["5 has keys that do not ascend, at element 1", leaf(5, "b", "b")],
+    ["6 has keys below those that its parent 4", leaf(6, "l")],
+    ["5 has keys above those", leaf(5, "b", "m")],
+    ["5 is an empty leaf below a branch", leaf(5)],
+    ["5 has an element 0 with flags 1 where rows belong", treeWith({ 5: leafPage(5, [row("b", 16)], { flags: 1 }) })],
+    ["3 has an element 0 with flags 0 where buckets belong", bucket(Buffer.alloc(16, 1), 0)],
+    ['3 says of bucket "key" that it is of 15 bytes', bucket(Buffer.alloc(15, 1))],
+    ['3 says of bucket "key" that it is inline, without room for a page', bucket(Buffer.alloc(20))],
+    ['3 says of bucket "key" that it is inline, in what is no leaf page', bucket(Buffer.alloc(40))],
+    ['3 says of bucket "key" that its root is page 7, which is not in', treeWith({ 3: bucketsPage(3, { key: 7 }) })],
+    ["4 is a branch without children", branch({})],
+    ["4 refers to page 4503599627370496, which is not in the file", branch({ b: 5, m: 2 ** 52 })],
+    ["4 refers to page 1, which", branch({ b: 1, m: 6 })],
+    ["5 has keys below those that its parent 4 says", branch({ b: 5, m: 5 })],
+    ["4 has keys above those that its parent", branch({ b: 4, m: 6 })],
+    ["4 is used twice, now from page 5", cycle],
+    ["4 is used twice", treeWith({ 3: bucketsPage(3, { key: 4, lease: 4 }) })],
+    ["6 is used, and listed as free on page 2", treeWith({}, { free: [6] })],
+    ["7 is listed as free twice, on page 2", treeWith({}, { free: [7, 7], highWater: 8 })],
+    ["2 lists page 7 as free, which is not in the file", treeWith({}, { free: [7] })],
+    ["7 is neither used nor free", treeWith({}, { highWater: 8 })],
+    ["2 should hold the free pages, and has flags 2", leaf(2)],
+    [
+      "2 says that it lists 1125899906842624 free pages in 4096 bytes",
+      treeWith({ 2: freelistPage(2, [2 ** 50], { count: 0xffff }) }),
+    ],
+  ])("page %s", async (message, file) => {
+    expect(await verdict(file)).toContain(`page ${message}`);
     expect(await verdict(file)).toMatch(/^the database file is damaged: page \d+ .*: use another copy of it$/);
     await readAll(boltFile(file)).catch((error: unknown) => expect(error).toBeInstanceOf(BoltError));
   });
 
   test("reading ends if branches form a cycle", async () => {
-    const file = treeWith({ 4: branchPage(4, [["b", 5]]), 5: branchPage(5, [["b", 4]]) });
-    await expect(readAll(boltFile(file))).rejects.toThrow(/page \d is a branch 65 levels below the root/);
+    await expect(readAll(boltFile(cycle))).rejects.toThrow(/page \d is a branch 65 levels below the root/);
   });
 
   test("the error contains the number of the page", async () => {
@@ -267,44 +147,22 @@ describe("a damaged page is named in the error:", () => {
 });
 
 describe("an invalid file is refused:", () => {
+  const inBothMetas = (at: number, byte: number): Buffer =>
+    treeWith({})
+      .fill(byte, at, at + 1)
+      .fill(byte, 4096 + at, 4097 + at);
+  const wrongSum = "does not have the checksum that it should";
+
   test.each([
-    [
-      "nothing",
-      Buffer.alloc(0),
-      "the file of 0 bytes is not a bbolt database, or its start is damaged: page 0 is cut short",
-    ],
-    [
-      "zeros",
-      Buffer.alloc(20_000),
-      "page 0 begins with 0x00000000, not with bbolt's 0xed0cdaed; page 1 (at 4096) begins",
-    ],
-    ["text", Buffer.from("SQLite format 3\0".repeat(2_000)), "not a bbolt database"],
-    [
-      "another version",
-      changed(treeWith({}), (file) => {
-        for (const at of [20, 4116]) file.writeUInt32LE(3, at);
-      }),
-      "page 0 has version 3, not 2; page 1 (at 4096) has version 3, not 2",
-    ],
-    [
-      "both metas torn",
-      changed(treeWith({}), (file) => {
-        for (const at of [60, 4156]) file[at] = 1;
-      }),
-      "page 0 does not have the checksum that it should; page 1 (at 4096) does not have the checksum that it should",
-    ],
-    ["pages of no bytes", fileOf({ meta: { pageBytes: 4096, root: 3 }, pages: {}, highWater: 2 }), "on page 3 of 2"],
-    [
-      "free pages listed outside",
-      fileOf({ meta: { freelist: 9 }, pages: {}, highWater: 5 }),
-      "says that the free pages are on page 9 of 5",
-    ],
-    [
-      "the end is missing",
-      treeWith({}).subarray(0, 6 * 4096),
-      "the database file is cut short: it has 24576 bytes, and its 7 pages take 28672",
-    ],
-  ])("%s", async (_, file, message) => {
+    ["the file of 0 bytes is not a bbolt database, or its start is damaged: page 0 is cut short", Buffer.alloc(0)],
+    ["page 0 begins with 0x00000000, not with bbolt's 0xed0cdaed; page 1 (at 4096) begins", Buffer.alloc(20_000)],
+    ["not a bbolt database", Buffer.from("SQLite format 3\0".repeat(2_000))],
+    ["page 0 has version 3, not 2; page 1 (at 4096) has version 3, not 2", inBothMetas(20, 3)],
+    [`page 0 ${wrongSum}; page 1 (at 4096) ${wrongSum}`, inBothMetas(60, 1)],
+    ["on page 3 of 2", fileOf({ meta: { pageBytes: 4096, root: 3 }, pages: {}, highWater: 2 })],
+    ["says that the free pages are on page 9 of 5", fileOf({ meta: { freelist: 9 }, pages: {}, highWater: 5 })],
+    ["file is cut short: it has 24576 bytes, and its 7 pages take 28672", treeWith({}).subarray(0, 6 * 4096)],
+  ])("%s", async (message, file) => {
     await expect(openBolt(boltFile(file))).rejects.toThrow(BoltError);
     await expect(openBolt(boltFile(file))).rejects.toThrow(message);
   });
@@ -342,10 +200,7 @@ describe("an invalid file is refused:", () => {
       highWater: 64,
       pages: {
         2: freelistPage(2, []),
-        3: branchPage(
-          3,
-          names.map((list, i) => [list[0] as string, 4 + i]),
-        ),
+        3: branchPage(3, Object.fromEntries(names.map((list, i) => [list[0], 4 + i]))),
         ...Object.fromEntries(pages.map((page, i) => [4 + i, page])),
       },
     });
@@ -356,20 +211,12 @@ describe("an invalid file is refused:", () => {
     const count = 60;
     const pages = 1 + Math.ceil((16 + count * (16 + 32_768)) / 4096);
     const rows = Array.from({ length: count }, (_, i) => row(String(10 + i).padEnd(32_768, "x"), 0));
-    const large = leafPage(4, rows, { overflow: pages - 1 });
-    const file = fileOf({
-      highWater: 4 + pages,
-      pages: { 2: freelistPage(2, []), 3: bucketsPage(3, { key: 4 }), 4: large },
-    });
+    const file = fileWithRoot(leafPage(4, rows, { overflow: pages - 1 }));
     await expect(readAll(boltFile(file))).rejects.toThrow("page 4 is a leaf with keys of 1966080 bytes");
     const branch = changed(Buffer.alloc(300 * 4096), (page) =>
       writeHeader(page, 0, { id: 4, flags: 1, count: 1, overflow: 299 }),
     );
-    const other = fileOf({
-      highWater: 304,
-      pages: { 2: freelistPage(2, []), 3: bucketsPage(3, { key: 4 }), 4: branch },
-    });
-    await expect(readAll(boltFile(other))).rejects.toThrow("page 4 is a branch of 1228800 bytes");
+    await expect(readAll(boltFile(fileWithRoot(branch)))).rejects.toThrow("page 4 is a branch of 1228800 bytes");
   });
 });
 
@@ -383,7 +230,7 @@ test("small rows on large pages do not make the result large", async () => {
     return page;
   };
   const ids = Array.from({ length: 9 }, (_, i) => 1_000 + 256 * i);
-  const children = ids.map((id): [string, number] => [`${id}a`, id]);
+  const children = Object.fromEntries(ids.map((id) => [`${id}a`, id]));
   const file = fileOf({
     highWater: 1_000 + 256 * 9,
     meta: { freelist: undefined },
@@ -402,11 +249,7 @@ test("small rows on large pages do not make the result large", async () => {
 test("a large leaf with many small rows is read completely", async () => {
   const rows = Array.from({ length: 40_000 }, (_, i) => row(String(100_000 + i)));
   const pages = Math.ceil((16 + rows.length * 25) / 4096) + 20;
-  const file = fileOf({
-    highWater: 4 + pages,
-    meta: { freelist: undefined },
-    pages: { 3: bucketsPage(3, { key: 4 }), 4: leafPage(4, rows, { overflow: pages - 1 }) },
-  });
+  const file = fileWithRoot(leafPage(4, rows, { overflow: pages - 1 }));
   const reader = await openBolt(boltFile(file));
   expect((await reader.range("key", "", undefined, 100_000)).length).toBe(rows.length);
 });

@@ -1,4 +1,4 @@
-import { describe, expect, test } from "vitest";
+import { describe, expect, test, vi } from "vitest";
 import { AssertionError } from "../../raft/assert.ts";
 import type { RowSource } from "../../storage/backend.ts";
 import { checkBolt } from "../../storage/bbolt/check.ts";
@@ -23,8 +23,10 @@ import {
   freelistPage,
   leafPage,
   type Row,
+  row,
   rowsOf,
   sourceOf,
+  summary,
   writtenFile,
 } from "./bolt-files.ts";
 import { createMemoryBackend } from "./memory-backend.ts";
@@ -199,10 +201,14 @@ function randomRows(random: Random): Row[] {
 
 describe("a source for planBolt and writeBolt", () => {
   const content: Content = { key: counted(5_000, (i) => value(i % 700, i)), lease: counted(100, (i) => value(9, i)) };
+  const resized = (i: number, length: number): Row => [revisionKey(i + 2, 0), value(length)];
 
   test.each([
-    ["a value is longer", (rows: Row[]) => rows.splice(77, 1, [revisionKey(79, 0), value(900)])],
-    ["a value is longer, and another one shorter", (rows: Row[]) => rows.splice(10, 2, ...shifted(rows.slice(10, 12)))],
+    ["a value is longer", (rows: Row[]) => rows.splice(77, 1, resized(77, 900))],
+    [
+      "a value is longer, and another one shorter",
+      (rows: Row[]) => rows.splice(10, 2, resized(10, 11), resized(11, 10)),
+    ],
     ["a row is missing at the end", (rows: Row[]) => rows.pop()],
     ["there are more rows", (rows: Row[]) => rows.push(...counted(6_000, () => value(800)).slice(5_000))],
     ["there is none", (rows: Row[]) => rows.splice(0)],
@@ -218,24 +224,9 @@ describe("a source for planBolt and writeBolt", () => {
     expect(bytes).toBeLessThan(plan.bytes);
   });
 
-  function shifted(rows: readonly Row[]): Row[] {
-    const [[a, first], [b, second]] = rows as [Row, Row];
-    return [
-      [a, value(first.length + 1)],
-      [b, value(second.length - 1)],
-    ];
-  }
-
   test("must have ascending keys and sizes that bbolt supports", async () => {
-    const unordered: RowSource = {
-      range: async (_, from) =>
-        from === ""
-          ? [
-              ["b", value(1)],
-              ["a", value(1)],
-            ]
-          : [],
-    };
+    const descending = ["b", "a"].map((key): Row => [key, value(1)]);
+    const unordered: RowSource = { range: async (_, from) => (from === "" ? descending : []) };
     await expect(planBolt(unordered)).rejects.toThrow(AssertionError);
     await expect(planBolt(sourceOf({ key: [["", value(1)]] }))).rejects.toThrow(BoltError);
     await expect(planBolt(sourceOf({ authRoles: [["x".repeat(32 * 1024 + 1), value(1)]] }))).rejects.toThrow(
@@ -253,17 +244,11 @@ describe("a source for planBolt and writeBolt", () => {
 
   test("is read only as fast as the caller takes chunks", async () => {
     const source = sourceOf({ key: counted(20_000, () => value(1_000)) });
-    let asked = 0;
-    const counting: RowSource = {
-      range: (...words) => {
-        asked++;
-        return source.range(...words);
-      },
-    };
     const plan = await planBolt(source);
-    const chunks = writeBolt(plan, counting);
+    const range = vi.spyOn(source, "range");
+    const chunks = writeBolt(plan, source);
     await chunks.next();
-    expect(asked).toBeLessThan(10);
+    expect(range.mock.calls.length).toBeLessThan(10);
     await chunks.return();
   });
 });
@@ -320,10 +305,7 @@ describe("reading", () => {
   test.each([1024, 4096, 16_384, 65_536])(
     "files with pages of %d bytes, inline buckets and free pages are valid",
     async (pageBytes) => {
-      const rows: Row[] = [
-        ["a", value(100)],
-        ["b", value(0)],
-      ];
+      const rows = [row("a", 100), row("b", 0)];
       const page = { pageBytes };
       const file = fileOf({
         meta: { pageBytes },
@@ -335,18 +317,13 @@ describe("reading", () => {
           7: Buffer.alloc(0),
         },
       });
-      expect(await contentOf(file)).toEqual(summaryOf({ alarm: [], key: rows, meta: rows }));
+      expect(await contentOf(file)).toEqual(summary({ alarm: [], key: rows, meta: rows }));
       await expect(checkBolt(boltFile(file))).rejects.toThrow("page 7 is neither used nor free");
       freelistPage(2, [5, 6, 7]).copy(file, 2 * pageBytes, 0, 1024);
       const { freePages } = await checkBolt(boltFile(file));
       expect(freePages).toBe(3);
     },
   );
-
-  function summaryOf(content: Content): Record<string, unknown[]> {
-    const all = expected(content);
-    return Object.fromEntries(Object.keys(content).map((bucket) => [bucket, all[bucket] as unknown[]]));
-  }
 
   test("the freelist may be missing, have its count in the first id, or span several pages", async () => {
     const pages = { 3: bucketsPage(3, { key: [] }), 2: leafPage(2, []) };
@@ -411,15 +388,9 @@ describe("reading", () => {
     const pages = {
       2: freelistPage(2, []),
       3: bucketsPage(3, { key: 4 }),
-      4: branchPage(4, [
-        ["b", 5],
-        ["m", 6],
-      ]),
-      5: leafPage(5, [
-        ["c", value(1)],
-        ["d", value(2)],
-      ]),
-      6: leafPage(6, [["p", value(3)]]),
+      4: branchPage(4, { b: 5, m: 6 }),
+      5: leafPage(5, [row("c"), row("d")]),
+      6: leafPage(6, [row("p")]),
     };
     const file = fileOf({ pages, highWater: 7 });
     await checkBolt(boltFile(file));

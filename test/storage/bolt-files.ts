@@ -18,27 +18,23 @@ import { planBolt, writeBolt } from "../../storage/bbolt/writer.ts";
 import { BUCKETS, successor } from "../../storage/schema.ts";
 
 /** A file in memory that counts the bytes that are read. */
-export interface MemoryBoltFile extends BoltFile {
-  readonly bytesRead: number;
-}
-
-export function boltFile(bytes: Buffer): MemoryBoltFile {
-  let bytesRead = 0;
-  return {
-    get bytesRead() {
-      return bytesRead;
-    },
+export function boltFile(bytes: Buffer): BoltFile & { bytesRead: number } {
+  const file = {
+    bytesRead: 0,
     size: async () => bytes.length,
-    async read(into, position) {
+    async read(into: Uint8Array, position: number) {
       const found = bytes.subarray(position, position + into.length);
       into.set(found);
-      bytesRead += found.length;
+      file.bytesRead += found.length;
       return found.length;
     },
   };
+  return file;
 }
 
 export type Row = readonly [key: string, value: Uint8Array];
+
+export const row = (key: string, length = 3): Row => [key, Buffer.alloc(length, key)];
 
 /** A source with these rows, which may be in any order. It returns at most `most` rows at a time. */
 export function sourceOf(rows: Readonly<Record<string, readonly Row[]>>, most = Number.POSITIVE_INFINITY): RowSource {
@@ -152,7 +148,9 @@ export function leafPage(id: number, rows: readonly Row[], options: PageOptions 
   return page;
 }
 
-export function branchPage(id: number, children: readonly (readonly [key: string, page: number])[]): Buffer {
+/** The keys must not be integers, which an object would reorder. */
+export function branchPage(id: number, pagesByKey: Readonly<Record<string, number>>): Buffer {
+  const children = Object.entries(pagesByKey);
   const page = Buffer.alloc(4096);
   writeHeader(page, 0, { id, flags: BRANCH_PAGE, count: children.length, overflow: 0 });
   let end = HEADER_BYTES + children.length * ELEMENT_BYTES;

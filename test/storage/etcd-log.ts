@@ -1,14 +1,12 @@
 import { encode } from "../../proto/codec.ts";
 import { Metadata } from "../../proto/generated/etcdserverpb.ts";
 import * as walpb from "../../proto/generated/walpb.ts";
-import type { Entry, HardState } from "../../raft/types.ts";
+import type { HardState } from "../../raft/types.ts";
 import type { MemoryDisk } from "../../storage/disk/memory-disk.ts";
-import type { LogPoint, WalMetadata } from "../../storage/wal/wal.ts";
+import type { WalMetadata } from "../../storage/wal/wal.ts";
 import { RecordWriter } from "../../storage/wal/wal-record.ts";
 import { segmentPath } from "../../storage/wal/wal-segment.ts";
-import { METADATA } from "./wal-fixtures.ts";
-
-export type EtcdRecord = Entry | HardState | { readonly snapshot: LogPoint };
+import { type LogRecord, METADATA } from "./wal-fixtures.ts";
 
 /**
  * Writes a log as etcd does. Each list of records is a segment. The first segments are left out if `purged` is set, as
@@ -17,7 +15,7 @@ export type EtcdRecord = Entry | HardState | { readonly snapshot: LogPoint };
 export async function writeEtcdLog(
   disk: MemoryDisk,
   directory: string,
-  segments: readonly (readonly EtcdRecord[])[],
+  segments: readonly (readonly LogRecord[])[],
   purged = 0,
   metadata: WalMetadata = METADATA,
 ): Promise<void> {

@@ -173,6 +173,17 @@ describe.skipIf(!hasReleased("c73ed26"))("a store of a released version", () => 
     await expect(inspectLevelBackend(path)).rejects.toSatisfy(isCopyFailure);
   });
 
+  test("has no name in TMPDIR for its temporary copy, so a kill leaves nothing there", async ({ onTestFinished }) => {
+    const [{ path, content }, temporary] = [await written(["c73ed26"], 1), newPath()];
+    await nodeDisk.makeDirectory(temporary);
+    vi.stubEnv("TMPDIR", temporary);
+    onTestFinished(() => void vi.unstubAllEnvs());
+    const opening = inspectLevelBackend(path);
+    await opening;
+    const names = readdirSync(temporary);
+    agree([names, await readAndClose(opening)], [[], content]);
+  });
+
   test("is not converted while another process uses it", async ({ onTestFinished }) => {
     const { path } = await written(["c73ed26"], 1);
     const hold = `const db = new (require("classic-level").ClassicLevel)(process.argv[1]);

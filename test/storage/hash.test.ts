@@ -1,31 +1,11 @@
-import { beforeEach, describe, expect, test, vi } from "vitest";
+import { describe, expect, test, vi } from "vitest";
 import type { Bucket } from "../../storage/backend.ts";
 import { crc32c } from "../../storage/crc32c.ts";
-import type { Mvcc } from "../../storage/mvcc/mvcc.ts";
-import { createMvccRestore } from "../../storage/mvcc/restore.ts";
-import { hashCompaction, hashKv, hashStore, restoreMvcc } from "../../storage/mvcc-walk.ts";
+import { closing } from "../../storage/disk/files.ts";
+import { hashCompaction, hashKv, hashStore } from "../../storage/mvcc-walk.ts";
 import { BUCKETS } from "../../storage/schema.ts";
-import { createMemoryBackend, type MemoryBackend } from "./memory-backend.ts";
-
-let backend: MemoryBackend;
-let mvcc: Mvcc;
-
-beforeEach(() => {
-  backend = createMemoryBackend();
-  mvcc = createMvccRestore(backend).finish().mvcc;
-});
-
-function put(key: string, value: string): void {
-  mvcc.beginChange();
-  mvcc.put(key, Buffer.from(value), 0n);
-  mvcc.endChange();
-}
-
-function del(key: string): void {
-  mvcc.beginChange();
-  mvcc.deleteRange(key, "");
-  mvcc.endChange();
-}
+import { createMemoryBackend } from "./memory-backend.ts";
+import { backend, del, mvcc, put, restart } from "./mvcc-fixtures.ts";
 
 function finishCompaction(): void {
   while (!mvcc.compactSlice(1));
@@ -45,7 +25,7 @@ async function compact(revision: number): Promise<number> {
 }
 
 describe("HashKV", () => {
-  test("V-1: matches the values of a running etcd through puts, a delete, compactions and a stored hash", async () => {
+  test.each([false, true])("V-1: matches the values of a running etcd (restart: %s)", async (restarts) => {
     expect(await hash()).toBe(1084519789);
     put("a", "1");
     expect(await hash()).toBe(2587454935);
@@ -55,44 +35,11 @@ describe("HashKV", () => {
     del("a");
     expect(await hash()).toBe(3909293975);
     expect(await compact(4)).toBe(1523780942);
+    if (restarts) await restart();
     expect(mvcc.compactRevision).toBe(4);
     expect(await hash()).toBe(3373979763);
     expect(await compact(5)).toBe(3373979763);
     expect(await hash()).toBe(3966414695);
-  });
-
-  test("V-1: matches the same values after reading from disk", async () => {
-    put("a", "1");
-    put("a", "2");
-    put("b", "x");
-    del("a");
-    await compact(4);
-    await backend.flush();
-    backend = backend.crash();
-    mvcc = (await restoreMvcc(backend)).mvcc;
-    expect(await hash()).toBe(3373979763);
-    expect(await compact(5)).toBe(3373979763);
-    expect(await hash()).toBe(3966414695);
-  });
-
-  test("N-4: the hash of an old revision is the same as when it was the current one", async () => {
-    const sums: number[] = [];
-    for (const [key, value] of ["a1", "b1", "a2", "c1", "b2"]) {
-      put(key as string, value as string);
-      sums.push(await hash());
-    }
-    for (const [i, sum] of sums.entries()) expect(await hash(i + 2)).toBe(sum);
-  });
-
-  test("N-4: the hash does not depend on the progress of a compaction", async () => {
-    for (let round = 0; round < 3; round++) for (let i = 0; i < 20; i++) put(`k${i}`, `${round}`);
-    for (let i = 0; i < 5; i++) del(`k${i}`);
-    put("k2", "again");
-    mvcc.compact(mvcc.currentRevision - 3);
-    const sums = new Set<number>([await hash()]);
-    while (!mvcc.compactSlice(3)) sums.add(await hash());
-    sums.add(await hash());
-    expect(sums.size).toBe(1);
   });
 
   test("N-4: without remaining keys, everything that the compaction leaves is hashed", async () => {
@@ -181,14 +128,8 @@ describe("HashKV", () => {
 });
 
 describe("Hash", () => {
-  async function store(signal?: AbortSignal): Promise<number> {
-    const snapshot = backend.snapshot();
-    try {
-      return await hashStore(snapshot, signal);
-    } finally {
-      await snapshot.close();
-    }
-  }
+  const store = (signal?: AbortSignal): Promise<number> =>
+    closing(backend.snapshot(), (rows) => hashStore(rows, signal));
 
   test("N-6: covers the names of all buckets, also of an empty store", async () => {
     const names = "alarmauthauthRolesauthUsersclusterkeyleasemembersmembers_removedmeta";

@@ -1,21 +1,18 @@
 import { randomBytes } from "node:crypto";
-import { mkdtemp, readdir, readFile, rm, writeFile } from "node:fs/promises";
-import { tmpdir } from "node:os";
+import { statSync } from "node:fs";
+import { readdir, readFile, writeFile } from "node:fs/promises";
 import { join } from "node:path";
 import { ClassicLevel } from "classic-level";
-import { afterAll, beforeAll, describe, expect, test } from "vitest";
+import { describe, expect, test } from "vitest";
 import { readLog } from "../../storage/leveldb/log.ts";
 import { checkedFiles } from "../../storage/leveldb/manifest.ts";
 import { damageOfTable } from "../../storage/leveldb/tables.ts";
 import { createRandom } from "./random.ts";
+import { temporaryPaths } from "./store-fixtures.ts";
 
 const damageOfLog = (bytes: Buffer, isNewest: boolean): number | undefined => readLog(bytes, isNewest).damage;
 
-let root: string;
-beforeAll(async () => {
-  root = await mkdtemp(join(tmpdir(), "quorate-level-files-"));
-});
-afterAll(() => rm(root, { recursive: true, force: true }));
+const newPath = temporaryPaths();
 
 const values = {
   "that do not compress": () => randomBytes(300),
@@ -24,8 +21,8 @@ const values = {
 };
 
 /** Writes ten batches of a hundred rows. */
-async function store(name: string, value: (n: number) => Buffer, compact: boolean): Promise<string> {
-  const path = join(root, name);
+async function store(value: (n: number) => Buffer, compact: boolean): Promise<string> {
+  const path = newPath();
   const db = new ClassicLevel<string, Buffer>(path, { valueEncoding: "buffer" });
   await db.open();
   for (let i = 0; i < 10; i++) {
@@ -39,16 +36,13 @@ async function store(name: string, value: (n: number) => Buffer, compact: boolea
 }
 
 async function largest(path: string, ending: string): Promise<string> {
-  const files = (await readdir(path)).filter((name) => name.endsWith(ending));
-  const sizes = await Promise.all(
-    files.map(async (name) => ({ name, size: (await readFile(join(path, name))).length })),
-  );
-  return join(path, sizes.sort((a, b) => b.size - a.size)[0]?.name ?? "none");
+  const files = (await readdir(path)).filter((name) => name.endsWith(ending)).map((name) => join(path, name));
+  return files.sort((a, b) => statSync(b).size - statSync(a).size)[0] ?? "none";
 }
 
-describe.each(Object.entries(values))("tables of values %s", (name, value) => {
+describe.each(Object.entries(values))("tables of values %s", (_, value) => {
   test("are valid as LevelDB wrote them, and each flipped bit is detected", async () => {
-    const path = await store(`tables ${name}`, value, true);
+    const path = await store(value, true);
     const bytes = await readFile(await largest(path, ".ldb"));
     expect(damageOfTable(bytes)).toBeUndefined();
     const random = createRandom(7);
@@ -66,7 +60,7 @@ describe.each(Object.entries(values))("tables of values %s", (name, value) => {
   });
 
   test("are damaged if they are cut off, which is harmless for a table that does not belong to the store", async () => {
-    const path = await store(`cut tables ${name}`, value, true);
+    const path = await store(value, true);
     const file = await largest(path, ".ldb");
     const bytes = await readFile(file);
     for (const length of [0, 10, 48, 1_000, bytes.length - 1]) {
@@ -81,7 +75,7 @@ describe.each(Object.entries(values))("tables of values %s", (name, value) => {
 
 describe("LevelDB's log", () => {
   test("is valid as LevelDB wrote it, and a flipped bit in any batch but the last is detected", async () => {
-    const path = await store("log", values["that do not compress"], false);
+    const path = await store(values["that do not compress"], false);
     const bytes = await readFile(await largest(path, ".log"));
     expect(damageOfLog(bytes, true)).toBeUndefined();
     const random = createRandom(8);
@@ -96,7 +90,7 @@ describe("LevelDB's log", () => {
   });
 
   test("may be torn, and followed by an empty log of an interrupted open", async () => {
-    const path = await store("torn twice", values["that do not compress"], false);
+    const path = await store(values["that do not compress"], false);
     const log = await largest(path, ".log");
     await writeFile(log, (await readFile(log)).subarray(0, -5_000));
     await writeFile(join(path, "000777.log"), "");
@@ -104,7 +98,7 @@ describe("LevelDB's log", () => {
   });
 
   test("may end anywhere in the last batch of the newest log, while older logs must be complete", async () => {
-    const path = await store("torn log", values["that do not compress"], false);
+    const path = await store(values["that do not compress"], false);
     const bytes = await readFile(await largest(path, ".log"));
     const lastBatch = bytes.length - 30_000;
     for (const length of [bytes.length - 1, bytes.length - 5_000, lastBatch]) {
@@ -121,7 +115,7 @@ describe("LevelDB's log", () => {
 });
 
 test("each flipped bit of a MANIFEST is detected, also in its last record, which could be torn", async () => {
-  const path = await store("manifest", values["that compress"], true);
+  const path = await store(values["that compress"], true);
   const manifest = join(path, (await readFile(join(path, "CURRENT"), "utf8")).trim());
   const bytes = await readFile(manifest);
   for (let at = 0; at < bytes.length; at++) {

@@ -7,8 +7,6 @@ import { BUCKETS, CONSISTENT_INDEX, encodeUint64 } from "../../storage/schema.ts
 export interface MemoryBackendOptions {
   /** A flush awaits this before its batch becomes durable. If it rejects, nothing becomes durable. */
   readonly beforeDurable?: () => Promise<void>;
-  /** A flush awaits this after its batch became durable. */
-  readonly afterDurable?: () => Promise<void>;
 }
 
 type Buckets = Record<Bucket, Map<string, Uint8Array>>;
@@ -99,7 +97,6 @@ export class MemoryBackend implements Backend {
       this.inUseBytes += sizeOf(key, value) - sizeOf(key, this.#durable[bucket].get(key));
       apply(this.#durable, change);
     }
-    await this.#options.afterDurable?.();
     this.stagedBytes -= bytes;
   }
 
@@ -152,9 +149,9 @@ export class MemoryBackend implements Backend {
   }
 
   /** Simulates the end of the process. Returns a new backend with the durable data. */
-  crash(options: MemoryBackendOptions = this.#options): MemoryBackend {
+  crash(): MemoryBackend {
     this.#state = "crashed";
-    return new MemoryBackend(options, this.#durable);
+    return new MemoryBackend(this.#options, this.#durable);
   }
 
   #checkOpen(): void {

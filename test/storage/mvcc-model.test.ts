@@ -2,12 +2,11 @@ import { describe, expect, test } from "vitest";
 import type { KeyEvent, KeyVersion, Mvcc } from "../../storage/mvcc/mvcc.ts";
 import { createMvccRestore } from "../../storage/mvcc/restore.ts";
 import { hashKv, restoreMvcc } from "../../storage/mvcc-walk.ts";
-import { successor } from "../../storage/schema.ts";
 import { agree } from "../agree.ts";
+import { rowsOf } from "./bolt-files.ts";
 import { createMemoryBackend, type MemoryBackend } from "./memory-backend.ts";
 import {
   change,
-  compacted,
   EMPTY_MODEL,
   keptRows,
   liveRows,
@@ -36,7 +35,7 @@ const FEW = ["\x01", "a", "a\0", "ab", "b", "k", "k\xff", "l", "\x80", "\xff", "
 const MANY = Array.from({ length: 900 }, (_, i) => `k${String(i).padStart(4, "0")}`);
 const RANGE_ENDS = ["", "\0", "\x01", "a", "b", "k1", "k04", "l", "\xff"];
 
-describe("the multi-version store matches a list of rows with", () => {
+describe("G-2, G-3, G-4, P-4, D-1, D-2, TX-12, R-1, R-2, R-3, R-4, W-7, W-8, W-9, C-2, L-11, N-4: the store matches a model with", () => {
   test.each([1, 2, 3, 4, 5, 6, 7, 8])("few keys, much history (seed %i)", async (seed) => {
     await run(createRandom(seed), FEW, 300, 12);
   });
@@ -55,14 +54,14 @@ async function run(random: Random, keys: readonly string[], steps: number, check
     durable: { model: EMPTY_MODEL, pending: undefined },
   };
   for (let step = 1; step <= steps; step++) {
-    await takeStep(world, random, keys);
+    await runStep(world, random, keys);
     if (step % checkEvery === 0) await check(world, random, keys);
   }
   while (!world.mvcc.compactSlice(1 + random.below(10)));
   await check(world, random, keys);
 }
 
-async function takeStep(world: World, random: Random, keys: readonly string[]): Promise<void> {
+async function runStep(world: World, random: Random, keys: readonly string[]): Promise<void> {
   const { mvcc, model } = world;
   const drawn = random.below(100);
   if (drawn < 75) {
@@ -72,45 +71,25 @@ async function takeStep(world: World, random: Random, keys: readonly string[]): 
     if (room === 0 || (room < 8 && !random.chance(0.1))) return;
     const target = model.compactRevision + 1 + random.below(room);
     mvcc.compact(target);
-    world.model = compacted(model, target);
+    world.model = { ...model, compactRevision: target };
   } else if (drawn < 90) {
     mvcc.compactSlice(1 + random.below(6));
   } else if (drawn < 96) {
     await world.backend.flush();
     world.durable = { model: world.model, pending: mvcc.pendingCompaction };
-  } else if (drawn < 99) {
-    await crash(world);
   } else {
-    await crashInFlush(world);
+    await crash(world);
   }
 }
 
 async function crash(world: World): Promise<void> {
-  world.backend = world.backend.crash({});
+  world.backend = world.backend.crash();
   const restored = await restoreMvcc(world.backend);
   world.mvcc = restored.mvcc;
   world.model = world.durable.model;
   expect(world.mvcc.pendingCompaction).toBe(world.durable.pending);
   const leased = liveRows(world.model, "\0", "\0", world.model.revision).filter(({ lease }) => lease !== 0n);
   expect(restored.leased).toEqual(new Map(leased.map(({ key, lease }) => [key, lease])));
-}
-
-/**
- * The process crashes after the batch became durable and before the flush resolved. All of it exists after the restart.
- */
-async function crashInFlush(world: World): Promise<void> {
-  await world.backend.flush();
-  world.durable = { model: world.model, pending: world.mvcc.pendingCompaction };
-  world.backend = world.backend.crash({ afterDurable: () => new Promise<void>(() => undefined) });
-  world.mvcc = (await restoreMvcc(world.backend)).mvcc;
-  const key = "crash";
-  applyChange(world, [{ kind: "put", key, value: `${world.model.revision}`, lease: 0n }]);
-  world.durable = { model: world.model, pending: world.mvcc.pendingCompaction };
-  void world.backend.flush();
-  await Promise.resolve();
-  await Promise.resolve();
-  applyChange(world, [{ kind: "deleteRange", key, end: "" }]);
-  await crash(world);
 }
 
 function randomOps(random: Random, keys: readonly string[]): readonly Op[] {
@@ -132,12 +111,14 @@ function randomOps(random: Random, keys: readonly string[]): readonly Op[] {
 function applyChange(world: World, ops: readonly Op[]): void {
   const { mvcc } = world;
   const next = change(world.model, ops);
+  const deleted: string[] = [];
   mvcc.beginChange();
   for (const op of ops) {
     if (op.kind === "put") mvcc.put(op.key, Buffer.from(op.value), op.lease);
-    else mvcc.deleteRange(op.key, op.end);
+    else deleted.push(...mvcc.deleteRange(op.key, op.end));
   }
   const { revision, events } = mvcc.endChange();
+  expect(deleted).toEqual(events.filter(({ type }) => type === "delete").map(({ key }) => key));
   expect(revision).toBe(next.revision);
   expect(events.map(readEvent)).toEqual(next.rows.slice(world.model.rows.length).map(eventOf));
   world.model = next;
@@ -239,16 +220,7 @@ function checkHistoryOfKeys({ mvcc, model }: Pick<World, "mvcc" | "model">, rand
 }
 
 async function checkRows({ backend, model }: World): Promise<void> {
-  const snapshot = backend.snapshot();
-  const rows: (readonly [string, Uint8Array])[] = [];
-  for (let from = ""; ; ) {
-    const slice = await snapshot.range("key", from, undefined, 1_000);
-    const last = slice.at(-1);
-    if (last === undefined) break;
-    rows.push(...slice);
-    from = successor(last[0]);
-  }
-  await snapshot.close();
+  const rows = await rowsOf(backend.snapshot(), "key");
   const hex = (bytes: Uint8Array) => Buffer.from(bytes).toString("hex");
   const expected = keptRows(model).map((row) => `${storedKeyOf(row)} ${hex(storedValue(row))}`);
   expect(rows.map(([key, value]) => `${key} ${hex(value)}`)).toEqual(expected);

@@ -71,10 +71,6 @@ export function change(model: Model, ops: readonly Op[]): Model {
   return sub === 0 ? model : { ...next, revision: main };
 }
 
-export function compacted(model: Model, revision: number): Model {
-  return { ...model, compactRevision: revision };
-}
-
 /** Returns the rows that a finished compaction leaves (C-2). */
 export function keptRows(model: Model): ModelRow[] {
   const at = model.compactRevision;

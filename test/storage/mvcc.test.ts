@@ -1,7 +1,7 @@
 import { beforeEach, describe, expect, test, vi } from "vitest";
 import { decode, encode } from "../../proto/codec.ts";
 import { KeyValue } from "../../proto/generated/mvccpb.ts";
-import type { KeyEvent, Mvcc } from "../../storage/mvcc/mvcc.ts";
+import type { KeyEvent } from "../../storage/mvcc/mvcc.ts";
 import { createMvccRestore } from "../../storage/mvcc/restore.ts";
 import { restoreMvcc } from "../../storage/mvcc-walk.ts";
 import {
@@ -12,27 +12,7 @@ import {
   SCHEDULED_COMPACT_REVISION,
   tombstoneKey,
 } from "../../storage/schema.ts";
-import { createMemoryBackend, type MemoryBackend } from "./memory-backend.ts";
-
-let backend: MemoryBackend;
-let mvcc: Mvcc;
-
-beforeEach(() => {
-  backend = createMemoryBackend();
-  mvcc = createMvccRestore(backend).finish().mvcc;
-});
-
-function put(key: string, value: string, lease = 0n): readonly KeyEvent[] {
-  mvcc.beginChange();
-  mvcc.put(key, Buffer.from(value), lease);
-  return mvcc.endChange().events;
-}
-
-function del(key: string, end = ""): readonly KeyEvent[] {
-  mvcc.beginChange();
-  mvcc.deleteRange(key, end);
-  return mvcc.endChange().events;
-}
+import { backend, crash, del, mvcc, put, reset, restart } from "./mvcc-fixtures.ts";
 
 function compactFully(revision: number): void {
   mvcc.compact(revision);
@@ -74,22 +54,7 @@ function describeEvents(events: readonly KeyEvent[]): string[] {
   return events.map(({ type, key, revision: { main, sub } }) => `${main}.${sub} ${type} ${key}`);
 }
 
-async function restart(): Promise<ReadonlyMap<string, bigint>> {
-  await backend.flush();
-  backend = backend.crash();
-  const restored = await restoreMvcc(backend);
-  mvcc = restored.mvcc;
-  return restored.leased;
-}
-
 describe("changes", () => {
-  test("G-2: an empty store is at revision 1, and the first change has revision 2", () => {
-    expect(mvcc.currentRevision).toBe(1);
-    expect(mvcc.compactRevision).toBe(-1);
-    put("a", "1");
-    expect(mvcc.currentRevision).toBe(2);
-  });
-
   test("V-2: a stored pair has the expected bytes", () => {
     mvcc.beginChange();
     const stored = mvcc.put("a", Buffer.from("1"), 0n);
@@ -98,52 +63,6 @@ describe("changes", () => {
     const row = backend.get("key", Buffer.from("00000000000000025f0000000000000000", "hex").toString("latin1"));
     expect(row).toEqual(stored);
     expect(events).toEqual([{ type: "put", key: "a", revision: { main: 2, sub: 0 }, kv: stored }]);
-  });
-
-  test("G-3: sub-revisions count changes in the order of execution, and deletes are in the order of keys", () => {
-    for (const key of ["b", "a", "c"]) put(key, "");
-    mvcc.beginChange();
-    mvcc.put("x", Buffer.from(""), 0n);
-    expect(mvcc.deleteRange("a", "c")).toEqual(["a", "b"]);
-    mvcc.put("y", Buffer.from(""), 0n);
-    const { revision, events } = mvcc.endChange();
-    expect(revision).toBe(5);
-    expect(describeEvents(events)).toEqual(["5.0 put x", "5.1 delete a", "5.2 delete b", "5.3 put y"]);
-  });
-
-  test("G-4: create_revision stays the same while the key exists, and version counts its puts", () => {
-    put("a", "1");
-    put("a", "2", 7n);
-    expect(at("a", 3)).toMatchObject({ createRevision: 2, modRevision: 3, version: 2, lease: 7n });
-    del("a");
-    put("a", "3");
-    expect(at("a", 5)).toMatchObject({ createRevision: 5, modRevision: 5, version: 1, lease: 0n });
-    expect(at("a", 2)).toMatchObject({ createRevision: 2, version: 1 });
-    expect(at("a", 4)).toBeUndefined();
-  });
-
-  test("P-4: a put of an empty or identical value creates a revision", () => {
-    put("a", "");
-    expect(put("a", "")).toHaveLength(1);
-    expect(mvcc.currentRevision).toBe(3);
-    expect(at("a", 3)).toMatchObject({ version: 2, value: Buffer.alloc(0) });
-  });
-
-  test("D-1, TX-12: an operation without effect creates no revision and no events", () => {
-    expect(del("a", "\0")).toEqual([]);
-    mvcc.beginChange();
-    expect(mvcc.endChange()).toEqual({ revision: 1, events: [] });
-    put("a", "");
-    del("a");
-    expect(del("a")).toEqual([]);
-    expect(mvcc.currentRevision).toBe(3);
-  });
-
-  test("D-2, W-9: the row of a tombstone has only the key, and its event also has mod_revision", () => {
-    put("a", "1", 5n);
-    const [event] = del("a");
-    expect(event?.kv).toEqual(encode(KeyValue, KeyValue.create({ key: "a", modRevision: 3 })));
-    expect(backend.get("key", tombstoneKey(3, 0))).toEqual(encode(KeyValue, KeyValue.create({ key: "a" })));
   });
 
   test("TX-6: within a change, reads at the next revision include the change, and reads at the current one do not", () => {
@@ -161,16 +80,6 @@ describe("changes", () => {
     mvcc.endChange();
   });
 
-  test("TX-9: a key that is put and deleted in the same change does not exist", () => {
-    mvcc.beginChange();
-    mvcc.put("a", Buffer.from("1"), 0n);
-    mvcc.deleteRange("a", "");
-    const { events } = mvcc.endChange();
-    expect(describeEvents(events)).toEqual(["2.0 put a", "2.1 delete a"]);
-    expect(mvcc.get("a", 2)).toBeUndefined();
-    expect(mvcc.keyCount).toBe(0);
-  });
-
   test("a write outside a change and a second open change throw", () => {
     expect(() => mvcc.put("a", Buffer.from(""), 0n)).toThrow("outside a change");
     expect(() => mvcc.deleteRange("a", "")).toThrow("outside a change");
@@ -180,49 +89,11 @@ describe("changes", () => {
   });
 });
 
-describe("ranges", () => {
-  beforeEach(() => {
-    for (const key of ["a", "a\0", "ab", "b", "\x80", "\xff", "\xff\xff"]) put(key, key);
-  });
-
-  test("R-1, R-3: a range is a single key, excludes its end, or has no end", () => {
-    expect(keys("a", "")).toEqual(["a"]);
-    expect(keys("a", "b")).toEqual(["a", "a\0", "ab"]);
-    expect(keys("b", "\0")).toEqual(["b", "\x80", "\xff", "\xff\xff"]);
-    expect(keys("\0", "\0")).toHaveLength(7);
-    expect(keys("\xff", "\0")).toEqual(["\xff", "\xff\xff"]);
-  });
-
-  test("R-2: an inverted or empty range contains nothing", () => {
-    expect(keys("b", "a")).toEqual([]);
-    expect(keys("b", "b")).toEqual([]);
-    expect(mvcc.count("b", "a", 8)).toBe(0);
-  });
-
-  test("R-4: a range can be read at an old revision", () => {
-    del("a", "b");
-    expect(keys("a", "c", 8)).toEqual(["a", "a\0", "ab", "b"]);
-    expect(keys("a", "c", 3)).toEqual(["a", "a\0"]);
-    expect(keys("a", "c", 9)).toEqual(["b"]);
-    expect(mvcc.count("a", "c", 9)).toBe(1);
-    expect(mvcc.count("a", "c", 3)).toBe(2);
-    expect(mvcc.count("a", "", 9)).toBe(0);
-  });
-
-  test("R-5: a visitor can stop the iteration", () => {
-    const seen: string[] = [];
-    mvcc.visit("a", "\0", 8, ({ key }) => seen.push(key) < 2);
-    expect(seen).toEqual(["a", "a\0"]);
-  });
-
-  test("keyCount counts the existing keys", async () => {
-    expect(mvcc.keyCount).toBe(7);
-    del("a", "b");
-    put("a", "again");
-    expect(mvcc.keyCount).toBe(5);
-    await restart();
-    expect(mvcc.keyCount).toBe(5);
-  });
+test("R-5: a visitor can stop the iteration", () => {
+  for (const key of ["a", "b", "c"]) put(key, key);
+  const seen: string[] = [];
+  mvcc.visit("a", "\0", 4, ({ key }) => seen.push(key) < 2);
+  expect(seen).toEqual(["a", "b"]);
 });
 
 describe("history", () => {
@@ -238,18 +109,6 @@ describe("history", () => {
   });
 
   const whole = ["2.0 put a", "3.0 put b", "4.0 put c", "4.1 delete a", "4.2 delete b", "4.3 put d", "5.0 put d"];
-
-  test.each([false, true])(
-    "W-7: all events, in order, as they were published (after restart: %s)",
-    async (restarted) => {
-      if (restarted) await restart();
-      const { events, next } = mvcc.history(1, 5, 1_000, 1_000_000);
-      expect(describeEvents(events)).toEqual(whole);
-      expect(next).toBe(6);
-      expect(events[3]?.kv).toEqual(encode(KeyValue, KeyValue.create({ key: "a", modRevision: 4 })));
-      expect(decode(KeyValue, events[6]?.kv as Uint8Array)).toMatchObject({ key: "d", version: 2, createRevision: 4 });
-    },
-  );
 
   test("W-7: a slice has whole revisions, and at least one", () => {
     const first = mvcc.history(2, 5, 2, 1_000_000);
@@ -286,11 +145,6 @@ describe("history", () => {
     },
   );
 
-  test("revisions that are no longer in the list of recent ones are found by searching", () => {
-    for (let i = 0; i < 20_000; i++) put("hot", `${i}`);
-    expect(describeEvents(mvcc.history(2, 5, 10, 1_000_000).events)).toEqual(whole);
-  });
-
   test("W-7: the history of a single key reads only the rows of that key", async () => {
     for (let i = 0; i < 500; i++) put(i % 100 === 0 ? "rare" : "hot", `${i}`);
     del("rare");
@@ -311,21 +165,6 @@ describe("history", () => {
     expect(mvcc.historyOf("rare", 7, 506, 2, 1_000_000).next).toBe(306);
     expect(mvcc.historyOf("none", 7, 506, 2, 1_000_000)).toEqual({ events: [], next: 507 });
   });
-
-  test("W-8: the pair before an event is available", () => {
-    const { events } = mvcc.history(2, 5, 10, 1_000_000);
-    const pairBefore = (i: number) => {
-      const kv = mvcc.previous(events[i] as KeyEvent);
-      return kv && decode(KeyValue, kv);
-    };
-    expect(pairBefore(0)).toBeUndefined();
-    expect(pairBefore(3)).toMatchObject({ key: "a", modRevision: 2 });
-    expect(pairBefore(5)).toBeUndefined();
-    expect(pairBefore(6)).toMatchObject({ key: "d", modRevision: 4 });
-    mvcc.compact(4);
-    expect(pairBefore(3)).toBeUndefined();
-    expect(pairBefore(6)).toMatchObject({ key: "d", modRevision: 4 });
-  });
 });
 
 describe("the pair before an event", () => {
@@ -344,21 +183,6 @@ describe("the pair before an event", () => {
 });
 
 describe("compaction", () => {
-  test("C-2: keeps the newest version of each key, and all versions after the revision", () => {
-    put("a", "1");
-    put("a", "2");
-    put("b", "1");
-    put("a", "3");
-    compactFully(4);
-    expect(storedRows()).toEqual(["3.0", "4.0", "5.0"]);
-    expect(at("a", 4)).toMatchObject({ version: 2, createRevision: 2 });
-    expect(at("a", 5)?.version).toBe(3);
-    compactFully(5);
-    expect(storedRows()).toEqual(["4.0", "5.0"]);
-    put("a", "4");
-    expect(at("a", 6)).toMatchObject({ version: 4, createRevision: 2 });
-  });
-
   test("C-2: keeps a tombstone at exactly the revision, and removes earlier ones", async () => {
     put("a", "1");
     del("a");
@@ -372,21 +196,6 @@ describe("compaction", () => {
     expect(storedRows()).toEqual(["4.0"]);
     put("a", "again");
     expect(at("a", 5)).toMatchObject({ createRevision: 5, version: 1 });
-  });
-
-  test("C-2: keeps the version that a read at the revision returns, if the key exists beyond it", () => {
-    put("a", "1");
-    put("a", "2");
-    put("b", "");
-    del("a");
-    put("a", "3");
-    compactFully(4);
-    expect(storedRows()).toEqual(["3.0", "4.0", "5.0t", "6.0"]);
-    expect(at("a", 4)?.version).toBe(2);
-    compactFully(5);
-    expect(storedRows()).toEqual(["4.0", "5.0t", "6.0"]);
-    compactFully(6);
-    expect(storedRows()).toEqual(["4.0", "6.0"]);
   });
 
   test("C-1: checks the revision, and a first compaction to 0 removes nothing", () => {
@@ -425,8 +234,7 @@ describe("compaction", () => {
     compactFully(target);
     const expected = storedRows();
     for (let slices = 0; slices < 40; slices++) {
-      backend = createMemoryBackend();
-      mvcc = createMvccRestore(backend).finish().mvcc;
+      reset();
       build();
       mvcc.compact(target);
       await backend.flush();
@@ -436,8 +244,7 @@ describe("compaction", () => {
         await backend.flush();
       }
       mvcc.compactSlice(7);
-      backend = backend.crash();
-      mvcc = (await restoreMvcc(backend)).mvcc;
+      await crash();
       expect(mvcc.pendingCompaction).toBe(over ? undefined : target);
       expect(mvcc.compactRevision).toBe(target);
       expect(mvcc.get("k1", target)).toBeUndefined();
@@ -505,15 +312,6 @@ describe("compaction", () => {
     },
   );
 
-  test("C-4: includes the rest of an unfinished earlier one", () => {
-    for (let i = 0; i < 10; i++) put("a", `${i}`);
-    put("b", "");
-    mvcc.compact(5);
-    mvcc.compactSlice(1);
-    compactFully(11);
-    expect(storedRows()).toEqual(["11.0", "12.0"]);
-  });
-
   test("C-4: never leaves the current revision below the compact revision", async () => {
     backend.put("meta", SCHEDULED_COMPACT_REVISION, encodeRevision(9));
     await restart();
@@ -542,21 +340,6 @@ describe("compaction", () => {
     }
     expect(rows).toBe(1);
     expect(slices).toBeGreaterThanOrEqual(10);
-  });
-
-  test("C-2: writes between slices are not lost, and do not keep old versions", () => {
-    for (let i = 0; i < 50; i++) {
-      put(`k${i}`, "1");
-      put(`k${i}`, "2");
-    }
-    mvcc.compact(101);
-    for (let i = 0; !mvcc.compactSlice(3); i++) {
-      put(`k${i % 50}`, "3");
-      if (i % 5 === 0) del(`k${(i * 7) % 50}`);
-      put(`new${i}`, "");
-    }
-    const old = storedRows().filter((row) => Number.parseInt(row, 10) <= 101);
-    expect(old).toHaveLength(50);
   });
 
   test("a pin keeps old versions readable, and a slice that would remove them throws", () => {
@@ -590,22 +373,6 @@ describe("compaction", () => {
 });
 
 describe("restore", () => {
-  test("L-11: keys belong to the lease of their newest version", async () => {
-    put("a", "1", 5n);
-    put("b", "1", 5n);
-    put("b", "2", -9n);
-    put("c", "1", 5n);
-    put("c", "2");
-    put("d", "1", 5n);
-    del("d");
-    expect(await restart()).toEqual(
-      new Map([
-        ["a", 5n],
-        ["b", -9n],
-      ]),
-    );
-  });
-
   test("progress is the number of rows", async () => {
     for (let i = 0; i < 1_200; i++) put(`k${i}`, "");
     await backend.flush();

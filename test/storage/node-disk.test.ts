@@ -1,5 +1,5 @@
 import { type ChildProcess, execFile, spawn } from "node:child_process";
-import { constants } from "node:fs";
+import { once } from "node:events";
 import * as fs from "node:fs/promises";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
@@ -8,9 +8,9 @@ import { afterEach, beforeEach, describe, expect, test } from "vitest";
 import { nodeDisk } from "../../storage/disk/node-disk.ts";
 import { WalDamagedError } from "../../storage/wal/wal.ts";
 import { createWal, openWal } from "../../storage/wal/wal-log.ts";
-import { parseFrame } from "../../storage/wal/wal-record.ts";
+import { etcdBinary as etcd } from "../e2e/etcdctl.ts";
 import { freePorts } from "../ports.ts";
-import { batch, entries, METADATA, NOTHING_APPLIED, SMALL, state, told } from "./wal-fixtures.ts";
+import { batch, entries, framesIn, METADATA, NOTHING_APPLIED, SMALL, state, summary } from "./wal-fixtures.ts";
 
 let root: string;
 const children: ChildProcess[] = [];
@@ -67,24 +67,6 @@ describe("the file system", () => {
     await again?.close();
   });
 
-  test.skipIf(process.platform !== "linux")("writes with O_DSYNC, even after the file was renamed", async () => {
-    const file = await nodeDisk.create(join(root, "prepared"));
-    await file.allocate(1 << 16);
-    await nodeDisk.rename(join(root, "prepared"), join(root, "segment"));
-    await file.writeSynced(Buffer.from("record"), 3);
-    const flags: number[] = [];
-    for (const fd of await fs.readdir("/proc/self/fd")) {
-      const path = await fs.readlink(`/proc/self/fd/${fd}`).catch(() => undefined);
-      if (path !== join(root, "segment")) continue;
-      const info = await fs.readFile(`/proc/self/fdinfo/${fd}`, "utf8");
-      flags.push(Number.parseInt(/^flags:\s*(\d+)/m.exec(info)?.[1] ?? "", 8));
-    }
-    expect(flags.map((flag) => (flag & constants.O_DSYNC) !== 0).sort()).toEqual([false, true]);
-    await file.close();
-    expect((await fs.readFile(join(root, "segment"))).subarray(0, 10).toString()).toBe("\0\0\0record\0");
-    await expect(file.writeSynced(Buffer.from("late"), 0)).rejects.toThrow(/^write and sync at 0 of .*prepared/);
-  });
-
   test("renames over an existing file, and removes files", async () => {
     await fs.writeFile(join(root, "from"), "new");
     await fs.writeFile(join(root, "to"), "old");
@@ -125,9 +107,8 @@ describe("the lock", () => {
   }
 
   async function kill(child: ChildProcess): Promise<void> {
-    const ended = new Promise((resolve) => child.once("exit", resolve));
     child.kill("SIGKILL");
-    await ended;
+    await once(child, "exit");
   }
 
   test("is held until it is released", async () => {
@@ -156,12 +137,7 @@ describe("the lock", () => {
     const own = await nodeDisk.lock(path);
     const [name] = (await nodeDisk.list(root)) as [string];
     await own.release();
-    const [bootId, namespace, pid, startTime] = name.slice("lock.".length).split("-") as [
-      string,
-      string,
-      string,
-      string,
-    ];
+    const [bootId, namespace, pid, startTime] = name.slice("lock.".length).split("-");
     const parent = process.ppid;
     for (const stale of [
       `0123-${namespace}-${parent}-${startTime}`,
@@ -200,22 +176,16 @@ describe("a log on this file system", () => {
     expect(names.length).toBeGreaterThan(2);
     const path = join(directory, names.at(-1) as string);
     const content = await fs.readFile(path);
-    let start = 0;
-    let end = 0;
-    for (let at = 0; ; at = end) {
-      const frame = parseFrame(content, at, content.length);
-      if (frame.kind !== "record") break;
-      start = at;
-      end = frame.end;
-    }
-    const expected = told({
+    const { start = 0, end = 0 } = framesIn(content).at(-1) ?? {};
+    expect(end).toBeGreaterThan(start);
+    const expected = summary({
       entries: [...entries(1, 3, 1), ...Array.from({ length: 17 }, (_, i) => entries(4 + i, 1, 1, 400)).flat()],
       hardState: state(1, 18),
     });
     for (let at = start; at < end; at++) {
       await fs.writeFile(path, content.subarray(0, at));
       const replay = await openWal(nodeDisk, directory, NOTHING_APPLIED, SMALL);
-      expect(replay && told(replay)).toEqual(expected);
+      expect(replay && summary(replay)).toEqual(expected);
       expect((await fs.stat(path)).size).toBe(content.length);
       await replay?.wal.close();
     }
@@ -229,7 +199,6 @@ describe("a log on this file system", () => {
   });
 });
 
-const etcd = await findEtcd();
 if (etcd === undefined) console.warn("SKIPPED: no etcd in ETCD_BIN or PATH, so no log of a real one is replayed");
 
 describe.skipIf(etcd === undefined)("a log that etcd wrote", () => {
@@ -267,20 +236,6 @@ describe.skipIf(etcd === undefined)("a log that etcd wrote", () => {
     await again?.wal.close();
   });
 });
-
-async function findEtcd(): Promise<string | undefined> {
-  const named = process.env["ETCD_BIN"];
-  if (named !== undefined) return named;
-  for (const directory of (process.env["PATH"] ?? "").split(":")) {
-    const path = join(directory, "etcd");
-    const found = await fs.access(path, fs.constants.X_OK).then(
-      () => true,
-      () => false,
-    );
-    if (found) return path;
-  }
-  return undefined;
-}
 
 async function etcdctl(endpoint: string, ...args: string[]): Promise<string> {
   const { stdout } = await promisify(execFile)(`${etcd}ctl`, ["--endpoints", endpoint, ...args]);

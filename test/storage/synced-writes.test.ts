@@ -13,9 +13,11 @@ class Unaligned {
 }
 
 let root: string;
+let path: string;
 
 beforeEach(async () => {
   root = await fs.mkdtemp(join(tmpdir(), "quorate-synced-"));
+  path = join(root, "log");
 });
 
 afterEach(async () => {
@@ -31,11 +33,28 @@ async function diskWith(memory: unknown): Promise<Disk> {
   return (await import("../../storage/disk/node-disk.ts")).nodeDisk;
 }
 
+async function allocated(disk: Disk, bytes: number, at = path): Promise<DiskFile> {
+  const file = await disk.create(at);
+  await file.allocate(bytes);
+  return file;
+}
+
+/** Closes the file, which must have these bytes at `position`. */
+async function expectContent(file: DiskFile, expected: string | Buffer, position = 0, at = path): Promise<void> {
+  await file.close();
+  const found = (await fs.readFile(at)).subarray(position, position + expected.length);
+  expect(found.toString("hex")).toBe(Buffer.from(expected).toString("hex"));
+}
+
+function flagsOf(fd: number | string): number {
+  return Number.parseInt(/^flags:\s*(\d+)/m.exec(readFileSync(`/proc/self/fdinfo/${fd}`, "utf8"))?.[1] ?? "", 8);
+}
+
 function openDirect(): number | undefined {
-  const path = join(root, "probe");
-  writeFileSync(path, "");
+  const probe = join(root, "probe");
+  writeFileSync(probe, "");
   try {
-    return openSync(path, constants.O_RDWR | constants.O_DIRECT);
+    return openSync(probe, constants.O_RDWR | constants.O_DIRECT);
   } catch {
     return undefined;
   }
@@ -63,7 +82,7 @@ function unalignedMemory(): ArrayBuffer {
 }
 
 /** Whether the file system supports O_DIRECT, and writes from this memory. */
-function takesDirectWrites(memory: "aligned" | "unaligned"): boolean {
+function supportsDirectWrites(memory: "aligned" | "unaligned"): boolean {
   if (process.platform !== "linux") return false;
   const fd = openDirect();
   if (fd === undefined) return false;
@@ -75,13 +94,11 @@ function takesDirectWrites(memory: "aligned" | "unaligned"): boolean {
 }
 
 /** The flags of each handle that this process has for the file. */
-async function openFlags(path: string): Promise<number[]> {
+async function openFlags(): Promise<number[]> {
   const flags: number[] = [];
   for (const fd of await fs.readdir("/proc/self/fd")) {
     const target = await fs.readlink(`/proc/self/fd/${fd}`).catch(() => undefined);
-    if (target !== path) continue;
-    const info = await fs.readFile(`/proc/self/fdinfo/${fd}`, "utf8");
-    flags.push(Number.parseInt(/^flags:\s*(\d+)/m.exec(info)?.[1] ?? "", 8));
+    if (target === path) flags.push(flagsOf(fd));
   }
   return flags;
 }
@@ -94,10 +111,8 @@ describe.each([
   test.each([1, 2, 3])("the file has the written content, however the writes are divided (seed %i)", async (seed) => {
     const random = createRandom(seed);
     const disk = await diskWith(memory);
-    const path = join(root, "log");
-    const allocated = (16 << 20) + random.below(2) * 777;
-    let file = await disk.create(path);
-    await file.allocate(allocated);
+    const size = (16 << 20) + random.below(2) * 777;
+    let file = await allocated(disk, size);
     const written: Buffer[] = [];
     let end = 0;
     for (let step = 0; step < 60; step++) {
@@ -119,26 +134,26 @@ describe.each([
         const content = await fs.readFile(path);
         expect(content.subarray(0, end).equals(Buffer.concat(written))).toBe(true);
         expect(content.subarray(end).equals(Buffer.alloc(content.length - end))).toBe(true);
-        expect(end).toBeLessThanOrEqual(allocated);
-        expect(content.length).toBeGreaterThanOrEqual(allocated);
-        expect(content.length).toBeLessThan(allocated + BLOCK);
+        expect(end).toBeLessThanOrEqual(size);
+        expect(content.length).toBeGreaterThanOrEqual(size);
+        expect(content.length).toBeLessThan(size + BLOCK);
       }
     }
     await file.close();
   });
 
-  test("O_DIRECT is used if possible, and O_DSYNC otherwise", async ({ skip }) => {
+  test("O_DIRECT is used if possible, and O_DSYNC otherwise, even after the file was renamed", async ({ skip }) => {
     skip(process.platform !== "linux", "there is no O_DIRECT");
     const disk = await diskWith(memory);
-    const path = join(root, "log");
-    const file = await disk.create(path);
-    await file.allocate(BLOCK);
+    const file = await allocated(disk, BLOCK, join(root, "prepared"));
+    await disk.rename(join(root, "prepared"), path);
     await file.writeSynced(Buffer.from("record"), 3);
-    const synced = (await openFlags(path)).filter((flags) => (flags & constants.O_DSYNC) !== 0);
-    const isDirect = kind !== undefined && takesDirectWrites(kind);
+    const synced = (await openFlags()).filter((flags) => (flags & constants.O_DSYNC) !== 0);
+    const isDirect = kind !== undefined && supportsDirectWrites(kind);
     expect(synced.map((flags) => (flags & constants.O_DIRECT) !== 0)).toEqual([isDirect]);
-    await file.close();
-    expect(await openFlags(path)).toEqual([]);
+    await expectContent(file, "\0\0\0record\0");
+    expect(await openFlags()).toEqual([]);
+    await expect(file.writeSynced(Buffer.from("late"), 0)).rejects.toThrow(/^write and sync at 0 of .*prepared/);
   });
 });
 
@@ -153,8 +168,7 @@ test("consecutive files share memory", async () => {
   }
   const disk = await diskWith({ Memory: Counted });
   for (let i = 0; i < 20; i++) {
-    const file = await disk.create(join(root, `${i}`));
-    await file.allocate(BLOCK);
+    const file = await allocated(disk, BLOCK, join(root, `${i}`));
     await file.writeSynced(Buffer.from("record"), 0);
     await file.close();
   }
@@ -162,109 +176,83 @@ test("consecutive files share memory", async () => {
 });
 
 test("a second write at the same time is refused, and the first one is not affected", async () => {
-  const disk = await diskWith("the engine's");
-  const file = await disk.create(join(root, "log"));
-  await file.allocate(BLOCK);
+  const file = await allocated(await diskWith("the engine's"), BLOCK);
   for (const [position, byte] of ["a", "b"].entries()) {
     const first = file.writeSynced(Buffer.from(byte), position);
     await expect(file.writeSynced(Buffer.from("x"), position + 1)).rejects.toThrow(/same time/);
     await first;
   }
-  await file.close();
-  expect((await fs.readFile(join(root, "log"))).subarray(0, 3).toString()).toBe("ab\0");
+  await expectContent(file, "ab\0");
 });
 
 test("changes within a block by other writes are kept", async () => {
-  const disk = await diskWith("the engine's");
-  const file = await disk.create(join(root, "log"));
-  await file.allocate(BLOCK);
+  const file = await allocated(await diskWith("the engine's"), BLOCK);
   await file.writeSynced(Buffer.from("0123456789"), 0);
   await file.write(Buffer.from("xyz"), 2);
   await file.sync();
   await file.writeSynced(Buffer.from("abc"), 10);
-  await file.close();
-  expect((await fs.readFile(join(root, "log"))).subarray(0, 14).toString()).toBe("01xyz56789abc\0");
+  await expectContent(file, "01xyz56789abc\0");
 });
 
 test("an empty write does not affect its block", async () => {
-  const disk = await diskWith("the engine's");
-  const file = await disk.create(join(root, "log"));
-  await file.allocate(2 * BLOCK);
+  const file = await allocated(await diskWith("the engine's"), 2 * BLOCK);
   await file.write(Buffer.alloc(50, "b"), BLOCK);
   await file.sync();
   await file.writeSynced(Buffer.alloc(50, "a"), 0);
   await file.writeSynced(Buffer.alloc(0), BLOCK + 50);
   await file.writeSynced(Buffer.from("c"), BLOCK + 50);
-  await file.close();
-  expect((await fs.readFile(join(root, "log"))).subarray(BLOCK, BLOCK + 52).toString()).toBe(`${"b".repeat(50)}c\0`);
+  await expectContent(file, `${"b".repeat(50)}c\0`, BLOCK);
 });
 
 test("a failed write beyond the end does not affect the next write", async () => {
   const disk = await diskWith("the engine's");
-  const file = await disk.create(join(root, "log"));
+  const file = await disk.create(path);
   await file.write(Buffer.alloc(3 * BLOCK + 200, "z"), 0);
   await file.sync();
   await file.write(Buffer.alloc(3 * BLOCK + 200), 0);
   await file.sync();
   await file.writeSynced(Buffer.alloc(100, "a"), 0);
-  if (takesDirectWrites("aligned")) {
+  if (supportsDirectWrites("aligned")) {
     await expect(file.writeSynced(Buffer.from("b"), 3 * BLOCK + 500)).rejects.toThrow("the file ends at");
   }
   await file.writeSynced(Buffer.from("c"), 100);
-  await file.close();
-  expect((await fs.readFile(join(root, "log"))).subarray(0, 102).toString()).toBe(`${"a".repeat(100)}c\0`);
+  await expectContent(file, `${"a".repeat(100)}c\0`);
 });
 
 test("a file that is closed twice returns its memory once", async () => {
   const disk = await diskWith("the engine's");
-  const [a, b, closed] = await Promise.all(["a", "b", "c"].map((name) => disk.create(join(root, name))));
-  await closed?.allocate(BLOCK);
-  await closed?.writeSynced(Buffer.from("c"), 0);
-  await closed?.close();
-  await closed?.close();
-  for (const [name, file] of Object.entries({ a, b })) {
-    await file?.allocate(3 * BLOCK);
-    await file?.writeSynced(Buffer.from(name.repeat(100)), 0);
-  }
-  await a?.writeSynced(Buffer.from("a".repeat(5)), 100);
-  await b?.writeSynced(Buffer.from("b".repeat(5)), 100);
-  for (const file of [a, b]) await file?.close();
-  for (const name of ["a", "b"]) {
-    expect((await fs.readFile(join(root, name))).subarray(0, 106).toString()).toBe(`${name.repeat(105)}\0`);
-  }
+  const closed = await allocated(disk, BLOCK);
+  await closed.writeSynced(Buffer.from("c"), 0);
+  await closed.close();
+  await closed.close();
+  const files = { a: await allocated(disk, 3 * BLOCK, `${path}a`), b: await allocated(disk, 3 * BLOCK, `${path}b`) };
+  for (const [name, file] of Object.entries(files)) await file.writeSynced(Buffer.alloc(100, name), 0);
+  for (const [name, file] of Object.entries(files)) await file.writeSynced(Buffer.alloc(5, name), 100);
+  for (const [name, file] of Object.entries(files)) await expectContent(file, `${name.repeat(105)}\0`, 0, path + name);
 });
 
 describe("a system that", () => {
-  interface Written {
-    readonly fd: number;
-    readonly length: number;
-  }
+  const onLinux = test.skipIf(process.platform !== "linux");
 
   /** The disk of a process whose writes call `interfere`. It returns how many bytes a write may contain, or throws. */
-  async function diskThat(interfere: (write: Written, isDirect: boolean) => number): Promise<Disk> {
+  async function diskThat(interfere: (length: number, isDirect: boolean) => number): Promise<Disk> {
     vi.resetModules();
     const real = await vi.importActual<typeof import("node:fs")>("node:fs");
-    const isDirect = (fd: number): boolean => {
-      const info = readFileSync(`/proc/self/fdinfo/${fd}`, "utf8");
-      return (Number.parseInt(/^flags:\s*(\d+)/m.exec(info)?.[1] ?? "", 8) & constants.O_DIRECT) !== 0;
-    };
-    type Told = (error: unknown, bytes: number) => void;
+    type Done = (error: unknown, bytes: number) => void;
     const write = (
       fd: number,
       from: Uint8Array,
       offset: number,
       wanted: number,
       position: number,
-      told: Told,
+      done: Done,
     ): void => {
-      let length = 0;
       try {
-        length = Math.min(wanted, interfere({ fd, length: wanted }, isDirect(fd)));
+        const length = Math.min(wanted, interfere(wanted, (flagsOf(fd) & constants.O_DIRECT) !== 0));
+        real.write(fd, from, offset, length, position, done);
       } catch (error) {
-        queueMicrotask(() => told(error, 0));
-        return;
+        queueMicrotask(() => done(error, 0));
       }
-      real.write(fd, from, offset, length, position, told);
     };
     vi.doMock("node:fs", () => ({ ...real, write }));
     return (await import("../../storage/disk/node-disk.ts")).nodeDisk;
@@ -272,61 +260,48 @@ describe("a system that", () => {
 
   afterEach(() => {
     vi.doUnmock("node:fs");
+    vi.doUnmock("node:fs/promises");
   });
 
-  function refusal(): Error {
-    return Object.assign(new Error("EINVAL: invalid argument, write"), { code: "EINVAL" });
-  }
+  onLinux("writes only a part of the data, which ends within a block, gets the rest", async () => {
+    let cut = false;
+    const disk = await diskThat((_, isDirect) => {
+      if (!isDirect || cut) return Number.POSITIVE_INFINITY;
+      cut = true;
+      // The system only divides writes at whole sectors.
+      return 2 * BLOCK + 512;
+    });
+    const file = await allocated(disk, 8 * BLOCK);
+    const bytes = Buffer.from(Array.from({ length: 5 * BLOCK }, (_, i) => i % 251));
+    cut = false;
+    await file.writeSynced(bytes, 77);
+    await expectContent(file, bytes, 77);
+  });
 
-  test.skipIf(process.platform !== "linux")(
-    "writes only a part of the data, which ends within a block, gets the rest",
-    async () => {
-      let cut = false;
-      const disk = await diskThat((_, isDirect) => {
-        if (!isDirect || cut) return Number.POSITIVE_INFINITY;
-        cut = true;
-        // The system only divides writes at whole sectors.
-        return 2 * BLOCK + 512;
-      });
-      const file = await disk.create(join(root, "log"));
-      const bytes = Buffer.from(Array.from({ length: 5 * BLOCK }, (_, i) => i % 251));
-      await file.allocate(8 * BLOCK);
-      cut = false;
-      await file.writeSynced(bytes, 77);
-      await file.close();
-      expect((await fs.readFile(join(root, "log"))).subarray(77, 77 + bytes.length).equals(bytes)).toBe(true);
-    },
-  );
-
-  test.skipIf(process.platform !== "linux")(
-    "has larger blocks gets other writes as soon as it refuses one",
-    async () => {
-      const disk = await diskThat(({ length }, isDirect) => {
-        if (isDirect && length % (4 * BLOCK) > 0) throw refusal();
-        return Number.POSITIVE_INFINITY;
-      });
-      const file = await disk.create(join(root, "log"));
-      const size = (4 << 20) + 9 * BLOCK;
-      await file.allocate(size);
-      expect((await fs.stat(join(root, "log"))).blocks * 512).toBeGreaterThanOrEqual(size);
-      const written: Buffer[] = [];
-      let end = 0;
-      for (const length of [4 * BLOCK - 10, 100, 3 * BLOCK, 1]) {
-        const bytes = Buffer.alloc(length, written.length + 1);
-        await file.writeSynced(bytes, end);
-        written.push(bytes);
-        end += length;
-      }
-      await file.close();
-      expect((await fs.readFile(join(root, "log"))).subarray(0, end).equals(Buffer.concat(written))).toBe(true);
-    },
-  );
+  onLinux("has larger blocks gets other writes as soon as it refuses one", async () => {
+    const disk = await diskThat((length, isDirect) => {
+      if (isDirect && length % (4 * BLOCK) > 0) throw Object.assign(new Error("EINVAL"), { code: "EINVAL" });
+      return Number.POSITIVE_INFINITY;
+    });
+    const size = (4 << 20) + 9 * BLOCK;
+    const file = await allocated(disk, size);
+    expect((await fs.stat(path)).blocks * 512).toBeGreaterThanOrEqual(size);
+    const written: Buffer[] = [];
+    let end = 0;
+    for (const length of [4 * BLOCK - 10, 100, 3 * BLOCK, 1]) {
+      const bytes = Buffer.alloc(length, written.length + 1);
+      await file.writeSynced(bytes, end);
+      written.push(bytes);
+      end += length;
+    }
+    await expectContent(file, Buffer.concat(written));
+  });
 
   test("fails a write does not cause another method to be used", async () => {
     const disk = await diskThat(() => {
       throw Object.assign(new Error("EIO: i/o error, write"), { code: "EIO" });
     });
-    const file = await disk.create(join(root, "log"));
+    const file = await disk.create(path);
     await expect(file.writeSynced(Buffer.from("a"), 0)).rejects.toMatchObject({ code: "EIO" });
     await file.close();
   });
@@ -348,17 +323,10 @@ describe("a system that", () => {
         return handle;
       },
     }));
-    try {
-      const disk = (await import("../../storage/disk/node-disk.ts")).nodeDisk;
-      const file = await disk.create(join(root, "log"));
-      await file.allocate(BLOCK);
-      await file.writeSynced(Buffer.from("ab"), 0);
-      await file.writeSynced(Buffer.from("c"), 2);
-      expect(syncs).toHaveBeenCalledTimes(2);
-      await file.close();
-      expect((await fs.readFile(join(root, "log"))).subarray(0, 4).toString()).toBe("abc\0");
-    } finally {
-      vi.doUnmock("node:fs/promises");
-    }
+    const file = await allocated(await diskWith("the engine's"), BLOCK);
+    await file.writeSynced(Buffer.from("ab"), 0);
+    await file.writeSynced(Buffer.from("c"), 2);
+    expect(syncs).toHaveBeenCalledTimes(2);
+    await expectContent(file, "abc\0");
   });
 });

@@ -1,20 +1,26 @@
 import { expect, test } from "vitest";
-import type { Entry, HardState } from "../../raft/types.ts";
+import type { Entry } from "../../raft/types.ts";
 import { type DiskOperation, MemoryDisk } from "../../storage/disk/memory-disk.ts";
-import type { Wal, WalBatch } from "../../storage/wal/wal.ts";
+import type { LogPoint, Wal, WalBatch } from "../../storage/wal/wal.ts";
 import { createWal, openWal } from "../../storage/wal/wal-log.ts";
+import { readWalStart } from "../../storage/wal/wal-look.ts";
 import {
   batch,
   chooser,
   entries,
+  FIRST,
+  indexesOf,
+  type LogRecord,
   METADATA,
   Model,
   NOTHING_APPLIED,
-  open,
+  openAfterCrash,
+  range,
   recordsOf,
   SMALL,
+  segmentPaths,
   state,
-  told,
+  summary,
   WAL,
 } from "./wal-fixtures.ts";
 
@@ -22,107 +28,115 @@ class PowerFailure extends Error {
   override readonly name = "PowerFailure";
 }
 
-/**
- * The operations of a follower: appends, replacements by new leaders, votes, and commit indexes that nothing waits for.
- */
-function* life(seed: number): Generator<WalBatch> {
+/** A `cut` means that the state store has all entries up to there on disk. */
+type Step = WalBatch | { readonly cut: LogPoint };
+
+/** The operations of a follower: appends, replacements by new leaders, votes, commits, and optionally snapshots and cuts. */
+function* life(seed: number, hasCuts: boolean): Generator<Step> {
   const choose = chooser(seed);
-  let term = 1;
-  let commit = 1;
-  let last = 1;
-  let vote = 0n;
-  for (let step = 0; step < 30; step++) {
-    const kind = choose(9);
+  const terms = [0, 1];
+  let [term, commit, last, vote] = [1, 1, 1, 0n];
+  const append = (from: number, count: number, bytes: number): Entry[] => {
+    last = from + count - 1;
+    for (let index = from; index <= last; index++) terms[index] = term;
+    return entries(from, count, term, bytes);
+  };
+  const newTerm = (newVote = 0n): void => {
+    term++;
+    vote = newVote;
+  };
+  for (let step = 0; step < (hasCuts ? 50 : 30); step++) {
+    const kind = choose(hasCuts ? 13 : 9);
     if (kind <= 4) {
-      const list = entries(last + 1, 1 + choose(3), term, choose(1) === 0 ? choose(120) : choose(1200));
-      last += list.length;
+      const list = append(last + 1, 1 + choose(3), choose(1) === 0 ? choose(120) : choose(1200));
       yield batch(list, choose(1) === 0 ? state(term, commit, vote) : undefined);
     } else if (kind <= 6 && last > commit) {
-      term++;
-      vote = 0n;
-      const from = commit + 1 + choose(last - commit - 1);
-      const list = entries(from, 1 + choose(2), term, choose(300));
-      last = from + list.length - 1;
-      yield batch(list, state(term, commit));
+      newTerm();
+      yield batch(append(commit + 1 + choose(last - commit - 1), 1 + choose(2), choose(300)), state(term, commit));
     } else if (kind === 7) {
-      term++;
-      vote = BigInt(1 + choose(2));
+      newTerm(BigInt(1 + choose(2)));
       yield batch([], state(term, commit, vote));
-    } else {
+    } else if (kind <= 10) {
       commit += choose(last - commit);
-      yield batch([], state(term, commit, vote), false);
+      yield batch([], state(term, commit, vote), kind === 10);
+    } else if (kind === 11) {
+      newTerm();
+      last += choose(3) + (last === commit ? 1 : 0);
+      commit = last;
+      terms[last] = term;
+      yield { ...batch([], state(term, commit)), snapshot: { index: last, term } };
+    } else {
+      const index = commit - choose(Math.min(3, commit - 1));
+      yield { cut: { index, term: terms[index] as number } };
     }
   }
 }
 
 interface Run {
-  readonly disk: MemoryDisk;
-  readonly records: (Entry | HardState)[];
+  readonly records: LogRecord[];
   /** The number of records that must exist. */
   durable: number;
+  /** The last entry in the state store. */
+  applied: LogPoint;
 }
 
 /** Runs until the disk fails. Several appends overlap. */
-async function run(disk: MemoryDisk, seed: number): Promise<Run> {
-  const result: Run = { disk, records: [], durable: 0 };
-  const first = batch(entries(1, 1, 1), state(1, 1));
-  result.records.push(...recordsOf(first));
+async function run(disk: MemoryDisk, seed: number, hasCuts = false): Promise<Run> {
+  const result: Run = { records: recordsOf(FIRST), durable: 0, applied: NOTHING_APPLIED };
+  const choose = chooser(seed + 1);
+  const pending: Promise<void>[] = [];
+  const append = async (wal: Wal, each: WalBatch): Promise<void> => {
+    const count = result.records.push(...recordsOf(each));
+    await wal.append(each);
+    if (each.mustSync) result.durable = count;
+    // The state of the snapshot is in place by now.
+    result.applied = each.snapshot ?? result.applied;
+  };
   try {
-    const wal = await createWal(disk, WAL, METADATA, first, SMALL);
+    const wal = await createWal(disk, WAL, METADATA, FIRST, SMALL);
     result.durable = result.records.length;
-    await lead(wal, result, seed);
+    for (const step of life(seed, hasCuts)) {
+      if (!("cut" in step)) pending.push(append(wal, step));
+      if ("cut" in step || choose(2) === 0) await Promise.all(pending.splice(0));
+      if (!("cut" in step) || step.cut.index < result.applied.index) continue;
+      result.applied = step.cut;
+      await wal.cut(step.cut.index, 1);
+    }
+    await Promise.all(pending);
   } catch (error) {
-    if (!(error instanceof PowerFailure)) throw error;
+    powerOnly(error);
   }
   return result;
 }
 
-async function lead(wal: Wal, result: Run, seed: number): Promise<void> {
-  const choose = chooser(seed + 1);
-  let pending: Promise<void>[] = [];
-  for (const each of life(seed)) {
-    result.records.push(...recordsOf(each));
-    const count = result.records.length;
-    const synced = each.mustSync || each.entries.length > 0;
-    pending.push(
-      wal.append(each).then(() => {
-        if (synced) result.durable = count;
-      }),
-    );
-    if (choose(2) > 0) continue;
-    await Promise.all(pending);
-    pending = [];
-  }
-  await Promise.all(pending);
-}
-
 /** Checks that the log contains the result of the first records, including all that were acknowledged. */
-async function check(survivor: MemoryDisk, { records, durable }: Run): Promise<void> {
-  const replay = await openWal(survivor, WAL, NOTHING_APPLIED, SMALL);
+async function check(survivor: MemoryDisk, { records, durable, applied: stored }: Run): Promise<void> {
+  // A start puts the state of a snapshot in place if the log starts from it. This syncs, so it uses a copy.
+  const copy = survivor.crash((n) => n);
+  const start = await readWalStart(copy, WAL, SMALL);
+  const applied = start.index > stored.index ? start : stored;
+  const replay = await openWal(survivor, WAL, applied, SMALL);
   if (replay === undefined) {
     expect(durable).toBe(0);
     return;
   }
-  const found = JSON.stringify(told(replay));
+  expect(replay.before).toEqual(applied);
+  const found = JSON.stringify(summary(replay));
   const model = new Model();
   const matches = records.some((record, i) => {
     model.apply(record);
-    return i + 1 >= durable && JSON.stringify(model.told()) === found;
+    return i + 1 >= durable && JSON.stringify(model.summary(applied.index)) === found;
   });
   expect(matches, found).toBe(true);
 
   // The log can be continued.
   const last = replay.wal.lastIndex;
   const term = replay.hardState.term + 1;
-  const more = [
-    batch(entries(last + 1, 3, term, 700), state(term, replay.hardState.commit)),
-    batch(entries(last + 4, 3, term, 700)),
-  ];
-  for (const each of more) await replay.wal.append(each);
-  const again = await open(survivor.crash(() => 0));
-  expect(again.tornBytes).toBe(0);
-  expect(again.entries.map(({ index }) => index)).toEqual(Array.from({ length: last + 6 }, (_, i) => i + 1));
-  expect((await again.wal.read(1, last + 6, 1e9))?.entries).toHaveLength(last + 6);
+  await replay.wal.append(batch(entries(last + 1, 3, term, 700), state(term, replay.hardState.commit)));
+  await replay.wal.append(batch(entries(last + 4, 3, term, 700)));
+  const { tornBytes, entries: kept, wal } = await openAfterCrash(survivor, applied);
+  expect([tornBytes, indexesOf(kept)]).toEqual([0, range(applied.index + 1, last + 6)]);
+  expect(indexesOf((await wal.read(wal.firstIndex, last + 6, 1e9))?.entries)).toEqual(range(wal.firstIndex, last + 6));
 }
 
 function failFrom(count: number): (operation: DiskOperation) => void {
@@ -131,23 +145,30 @@ function failFrom(count: number): (operation: DiskOperation) => void {
   };
 }
 
-test.each([1, 2, 3, 4])(
-  "loses nothing that was acknowledged when the power fails at any operation (life %i)",
-  async (seed) => {
-    const whole = await run(new MemoryDisk(), seed);
-    expect(whole.durable).toBeGreaterThan(20);
-    expect((await whole.disk.list(WAL)).filter((name) => name.endsWith(".wal")).length).toBeGreaterThan(2);
-    for (let count = 1; count <= whole.disk.operations; count++) {
-      for (let variant = 0; variant < 5; variant++) {
-        const disk = new MemoryDisk();
-        disk.before = failFrom(count);
-        const result = await run(disk, seed);
-        const choose = chooser(count * 31 + variant);
-        await check(disk.crash(variant === 0 ? () => 0 : variant === 1 ? (n) => n : choose), result);
-      }
+test.each([
+  ["appends", 4, false],
+  ["snapshots and cuts", 8, true],
+])("nothing that was acknowledged is lost if the power fails at any operation of %s", async (_, seeds, hasCuts) => {
+  let [removals, snapshots] = [0, 0];
+  for (let seed = 1; seed <= seeds; seed++) {
+    const whole = new MemoryDisk();
+    whole.before = ({ kind, path }) => {
+      if (kind === "remove" && path.endsWith(".wal")) removals++;
+    };
+    const { records, durable } = await run(whole, seed, hasCuts);
+    snapshots += records.filter((record) => "snapshot" in record).length;
+    expect(durable).toBeGreaterThan(20);
+    if (!hasCuts) expect((await segmentPaths(whole)).length).toBeGreaterThan(2);
+    for (let count = 1; count <= whole.operations; count++) {
+      const disk = new MemoryDisk();
+      disk.before = failFrom(count);
+      const result = await run(disk, seed, hasCuts);
+      const torn = range(1, hasCuts ? 1 : 3).map((variant) => chooser(count * 31 + variant));
+      for (const choose of [() => 0, (n: number) => n, ...torn]) await check(disk.crash(choose), result);
     }
-  },
-);
+  }
+  if (hasCuts) expect(Math.min(removals, snapshots)).toBeGreaterThan(10);
+});
 
 test("nothing is lost over several power failures, including those during repair", async () => {
   for (let seed = 1; seed <= 150; seed++) {
@@ -158,9 +179,7 @@ test("nothing is lost over several power failures, including those during repair
     for (let i = 0; i < 4; i++) {
       disk = disk.crash(choose);
       disk.before = failFrom(1 + choose(20));
-      await expect(
-        openWal(disk, WAL, NOTHING_APPLIED, SMALL).then(() => undefined, powerOnly),
-      ).resolves.toBeUndefined();
+      await openWal(disk, WAL, NOTHING_APPLIED, SMALL).catch(powerOnly);
     }
     await check(disk.crash(choose), result);
   }

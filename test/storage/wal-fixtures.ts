@@ -1,10 +1,14 @@
 import type { Entry, HardState } from "../../raft/types.ts";
 import type { Disk } from "../../storage/disk/disk.ts";
-import type { WalBatch, WalOptions, WalReplay } from "../../storage/wal/wal.ts";
-import { openWal } from "../../storage/wal/wal-log.ts";
+import { MemoryDisk } from "../../storage/disk/memory-disk.ts";
+import type { LogPoint, Wal, WalBatch, WalOptions, WalReplay } from "../../storage/wal/wal.ts";
+import { createWal, openWal } from "../../storage/wal/wal-log.ts";
+import { parseFrame, type RecordFrame } from "../../storage/wal/wal-record.ts";
+import { createRandom } from "./random.ts";
 
 export const METADATA = { nodeID: 0x1122334455667788n, clusterID: 0xcdf818194e3a8c32n };
 export const WAL = "/data/member/wal";
+export const FIRST_SEGMENT = `${WAL}/0000000000000000-0000000000000000.wal`;
 export const SMALL: WalOptions = { segmentBytes: 4096 };
 
 /** The first records of a log of etcd 3.5.30 with one member, after `put a b`. */
@@ -44,15 +48,49 @@ export const NOTHING_APPLIED = { index: 0, term: 0 };
 export async function open(
   disk: Disk,
   options: WalOptions = SMALL,
-  keepAfter: { readonly index: number; readonly term: number } = NOTHING_APPLIED,
+  keepAfter: LogPoint = NOTHING_APPLIED,
 ): Promise<WalReplay> {
   const replay = await openWal(disk, WAL, keepAfter, options);
   if (replay === undefined) throw new Error("no WAL");
   return replay;
 }
 
+/** Opens the log after a power failure that loses all unsynced data. */
+export function openAfterCrash(disk: MemoryDisk, applied: LogPoint = NOTHING_APPLIED): Promise<WalReplay> {
+  const survivor = disk.crash(() => 0);
+  return open(survivor, SMALL, applied);
+}
+
+export const FIRST = batch(entries(1, 1, 1), state(1, 1));
+
+/** Creates a log on a new disk. */
+export async function newLog(first = FIRST, options = SMALL): Promise<{ disk: MemoryDisk; wal: Wal }> {
+  const disk = new MemoryDisk();
+  return { disk, wal: await createWal(disk, WAL, METADATA, first, options) };
+}
+
+/** Creates a log with `count` committed entries. All but the first have `bytes` of data. */
+export async function logOf(count: number, bytes: number): ReturnType<typeof newLog> {
+  const { disk, wal } = await newLog();
+  for (let i = 2; i <= count; i++) await wal.append(batch(entries(i, 1, 1, bytes), state(1, i)));
+  return { disk, wal };
+}
+
+export async function segmentPaths(disk: Disk): Promise<string[]> {
+  return (await disk.list(WAL)).filter((name) => name.endsWith(".wal")).map((name) => `${WAL}/${name}`);
+}
+
+export function indexesOf(list: readonly Entry[] | undefined): number[] | undefined {
+  return list?.map(({ index }) => index);
+}
+
+/** The numbers from `first` to `last`. */
+export function range(first: number, last: number): number[] {
+  return Array.from({ length: last - first + 1 }, (_, i) => first + i);
+}
+
 /** The content of the log in a form that is easy to compare. */
-export function told(replay: Pick<WalReplay, "hardState" | "entries">): unknown {
+export function summary(replay: Pick<WalReplay, "hardState" | "entries">): unknown {
   const { term, vote, commit } = replay.hardState;
   return {
     hardState: `${term} ${vote} ${commit}`,
@@ -62,37 +100,57 @@ export function told(replay: Pick<WalReplay, "hardState" | "entries">): unknown 
 
 /** A seeded generator of integers from 0 to n. */
 export function chooser(seed: number): (n: number) => number {
-  let a = seed >>> 0;
-  return (n) => {
-    a = (a + 0x6d2b79f5) | 0;
-    let t = Math.imul(a ^ (a >>> 15), 1 | a);
-    t = (t + Math.imul(t ^ (t >>> 7), 61 | t)) ^ t;
-    return Math.floor((((t ^ (t >>> 14)) >>> 0) / 0x1_0000_0000) * (n + 1));
-  };
+  const random = createRandom(seed);
+  return (n) => random.below(n + 1);
 }
 
-/** Returns the content that a log must have after these records. */
+export type LogRecord = Entry | HardState | { readonly snapshot: LogPoint };
+
+export function recordsOf({ snapshot, entries, hardState }: WalBatch): LogRecord[] {
+  return [
+    ...(snapshot === undefined ? [] : [{ snapshot }]),
+    ...entries,
+    ...(hardState === undefined ? [] : [hardState]),
+  ];
+}
+
+/** The content that a log must have after some records. */
 export class Model {
+  start: LogPoint = NOTHING_APPLIED;
   entries: Entry[] = [];
   hardState: HardState = state(0, 0);
 
-  apply(record: Entry | HardState): void {
-    if ("index" in record) {
-      this.entries.length = record.index - 1;
+  constructor(records: readonly LogRecord[] = []) {
+    for (const record of records) this.apply(record);
+  }
+
+  apply(record: LogRecord): void {
+    if ("snapshot" in record) {
+      this.start = record.snapshot;
+      this.entries = [];
+    } else if ("index" in record) {
+      this.entries.length = record.index - 1 - this.start.index;
       this.entries.push(record);
     } else {
       this.hardState = record;
     }
   }
 
-  told(): unknown {
-    const lastTerm = this.entries.at(-1)?.term ?? 0;
-    const hardState =
-      lastTerm > this.hardState.term ? { term: lastTerm, vote: 0n, commit: this.hardState.commit } : this.hardState;
-    return told({ entries: this.entries, hardState });
+  /** Leaves out the entries up to `applied`. */
+  summary(applied = 0): unknown {
+    const { term } = this.entries.at(-1) ?? this.start;
+    const hardState = term > this.hardState.term ? state(term, this.hardState.commit) : this.hardState;
+    return summary({ entries: this.entries.filter(({ index }) => index > applied), hardState });
   }
 }
 
-export function recordsOf(batch: WalBatch): (Entry | HardState)[] {
-  return [...batch.entries, ...(batch.hardState === undefined ? [] : [batch.hardState])];
+/** The records at the start of a segment. */
+export function framesIn(bytes: Buffer): (RecordFrame & { readonly start: number })[] {
+  const frames = [];
+  for (let start = 0; ; ) {
+    const frame = parseFrame(bytes, start, bytes.length);
+    if (frame.kind !== "record") return frames;
+    frames.push({ ...frame, start });
+    start = frame.end;
+  }
 }

@@ -1,54 +1,42 @@
 import { describe, expect, test } from "vitest";
-import { encode } from "../../proto/codec.ts";
-import { Metadata } from "../../proto/generated/etcdserverpb.ts";
-import * as walpb from "../../proto/generated/walpb.ts";
 import type { Entry } from "../../raft/types.ts";
 import { type DiskOperation, MemoryDisk } from "../../storage/disk/memory-disk.ts";
 import { createWal } from "../../storage/wal/wal-log.ts";
-import { RecordWriter } from "../../storage/wal/wal-record.ts";
 import { addStartSegment } from "../../storage/wal/wal-start-segment.ts";
 import {
   batch,
   chooser,
   entries,
   entry,
+  FIRST,
+  FIRST_SEGMENT,
+  logOf,
   METADATA,
   Model,
-  NOTHING_APPLIED,
+  newLog,
   open,
+  openAfterCrash,
+  range,
   recordsOf,
   SMALL,
   state,
-  told,
   WAL,
 } from "./wal-fixtures.ts";
 
-const FIRST = batch(entries(1, 1, 1), state(1, 1));
-
-/** Counts operations by kind, and blocks those of one kind until `release`. */
-class Gate {
-  readonly counts = new Map<string, number>();
-  #held: string | undefined;
-  #waiting: (() => void)[] = [];
-
-  readonly before = (operation: DiskOperation): void | Promise<void> => {
-    this.counts.set(operation.kind, (this.counts.get(operation.kind) ?? 0) + 1);
-    if (operation.kind !== this.#held) return undefined;
-    return new Promise((resolve) => this.#waiting.push(resolve));
+/** Returns a function that counts the operations of a kind from now on. Syncs wait for `syncsFrom`. */
+function counter(disk: MemoryDisk, syncsFrom?: Promise<void>): (kind: string) => number {
+  const kinds: string[] = [];
+  disk.before = ({ kind }) => {
+    kinds.push(kind);
+    return kind === "sync" ? syncsFrom : undefined;
   };
+  return (kind) => kinds.filter((each) => each === kind).length;
+}
 
-  count(kind: string): number {
-    return this.counts.get(kind) ?? 0;
-  }
-
-  hold(kind: string): void {
-    this.#held = kind;
-  }
-
-  release(): void {
-    this.#held = undefined;
-    for (const resolve of this.#waiting.splice(0)) resolve();
-  }
+function fail(disk: MemoryDisk, kind: string, error: Error): void {
+  disk.before = (operation) => {
+    if (operation.kind === kind) throw error;
+  };
 }
 
 async function turns(): Promise<void> {
@@ -57,50 +45,44 @@ async function turns(): Promise<void> {
 
 describe("append", () => {
   test("combines all batches that arrive during a sync into one write and one sync, in order", async () => {
-    const disk = new MemoryDisk();
-    const wal = await createWal(disk, WAL, METADATA, FIRST, SMALL);
-    const gate = new Gate();
-    disk.before = gate.before;
-    gate.hold("sync");
+    const { disk, wal } = await newLog();
+    let release = (): void => undefined;
+    const count = counter(disk, new Promise((resolve) => (release = resolve)));
     const done: number[] = [];
     const appends = [wal.append(batch(entries(2, 1, 1))).then(() => done.push(2))];
     await turns();
     for (let i = 3; i <= 22; i++) appends.push(wal.append(batch(entries(i, 1, 1))).then(() => done.push(i)));
     await turns();
-    expect([gate.count("write"), gate.count("sync"), done]).toEqual([1, 1, []]);
+    expect([count("write"), count("sync"), done]).toEqual([1, 1, []]);
     expect(wal.lastIndex).toBe(1);
-    gate.release();
+    release();
     await Promise.all(appends);
-    expect([gate.count("write"), gate.count("sync")]).toEqual([2, 2]);
-    expect(done).toEqual(Array.from({ length: 21 }, (_, i) => i + 2));
+    expect([count("write"), count("sync")]).toEqual([2, 2]);
+    expect(done).toEqual(range(2, 22));
     expect(wal.lastIndex).toBe(22);
-    expect((await open(disk)).entries.map(({ index }) => index)).toEqual(Array.from({ length: 22 }, (_, i) => i + 1));
+    expect((await open(disk)).entries.map(({ index }) => index)).toEqual(range(1, 22));
   });
 
   test("limits the size of combined batches", async () => {
-    const disk = new MemoryDisk();
-    const wal = await createWal(disk, WAL, METADATA, FIRST, { segmentBytes: 64 << 20 });
-    const gate = new Gate();
-    disk.before = gate.before;
+    const { disk, wal } = await newLog(FIRST, { segmentBytes: 64 << 20 });
+    const count = counter(disk);
     await Promise.all(Array.from({ length: 10 }, (_, i) => wal.append(batch(entries(2 + i, 1, 1, 1 << 20)))));
     // The first batch alone, then four batches of slightly more than three mebibytes each.
-    expect(gate.count("sync")).toBe(4);
+    expect(count("sync")).toBe(4);
     expect((await open(disk)).entries).toHaveLength(11);
   });
 
   test("writes a commit index that nothing waits for without a sync, and the next sync includes it", async () => {
-    const disk = new MemoryDisk();
-    const wal = await createWal(disk, WAL, METADATA, batch(entries(1, 5, 1), state(1, 1)), SMALL);
-    const gate = new Gate();
-    disk.before = gate.before;
+    const { disk, wal } = await newLog(batch(entries(1, 5, 1), state(1, 1)));
+    const count = counter(disk);
     await wal.append(batch([], state(1, 2), false));
     await wal.append(batch([], state(1, 3), false));
-    expect([gate.count("write"), gate.count("sync")]).toEqual([2, 0]);
-    expect((await open(disk.crash(() => 0))).hardState.commit).toBe(1);
+    expect([count("write"), count("sync")]).toEqual([2, 0]);
+    expect((await openAfterCrash(disk)).hardState.commit).toBe(1);
     expect((await open(disk.crash((n) => n))).hardState.commit).toBe(3);
     await wal.append(batch([], state(2, 3, 4n)));
-    expect([gate.count("write"), gate.count("sync")]).toEqual([3, 1]);
-    expect((await open(disk.crash(() => 0))).hardState).toEqual(state(2, 3, 4n));
+    expect([count("write"), count("sync")]).toEqual([3, 1]);
+    expect((await openAfterCrash(disk)).hardState).toEqual(state(2, 3, 4n));
   });
 
   test("reports the start and the end of each sync", async () => {
@@ -109,19 +91,16 @@ describe("append", () => {
       reports.push("start");
       return () => void reports.push("end");
     };
-    const wal = await createWal(new MemoryDisk(), WAL, METADATA, FIRST, { ...SMALL, onSync });
+    const { wal } = await newLog(FIRST, { ...SMALL, onSync });
     await wal.append(batch(entries(2, 1, 1)));
     await wal.append(batch([], state(1, 2), false));
     expect(reports).toEqual(["start", "end"]);
   });
 
   test.each(["write", "sync"])("rejects all later calls after a failed %s, without using the disk", async (kind) => {
-    const disk = new MemoryDisk();
-    const wal = await createWal(disk, WAL, METADATA, FIRST, SMALL);
+    const { disk, wal } = await newLog();
     const failure = new Error(`${kind} failed`);
-    disk.before = (operation) => {
-      if (operation.kind === kind) throw failure;
-    };
+    fail(disk, kind, failure);
     const results = await Promise.allSettled([
       wal.append(batch(entries(2, 1, 1))),
       wal.append(batch(entries(3, 1, 1))),
@@ -138,8 +117,7 @@ describe("append", () => {
   });
 
   test("refuses batches that replay would refuse, and writes nothing of them", async () => {
-    const disk = new MemoryDisk();
-    const wal = await createWal(disk, WAL, METADATA, batch(entries(1, 3, 2), state(2, 2, 1n)), SMALL);
+    const { disk, wal } = await newLog(batch(entries(1, 3, 2), state(2, 2, 1n)));
     const before = disk.operations;
     for (const wrong of [
       batch(entries(5, 1, 2)),
@@ -160,8 +138,7 @@ describe("append", () => {
   });
 
   test("finishes before the log is closed, and is refused afterwards", async () => {
-    const disk = new MemoryDisk();
-    const wal = await createWal(disk, WAL, METADATA, FIRST, SMALL);
+    const { disk, wal } = await newLog();
     const appends = [wal.append(batch(entries(2, 1, 1, 2000))), wal.append(batch(entries(3, 1, 1)))];
     await wal.close();
     await Promise.all(appends);
@@ -173,37 +150,31 @@ describe("append", () => {
 
 describe("segments", () => {
   test("are prepared while the previous one still has space", async () => {
-    const disk = new MemoryDisk();
-    const wal = await createWal(disk, WAL, METADATA, FIRST, SMALL);
+    const { disk, wal } = await newLog();
     await wal.append(batch(entries(2, 1, 1, 1000)));
     expect(await disk.list(WAL)).toEqual(["0000000000000000-0000000000000000.wal"]);
     await wal.append(batch(entries(3, 1, 1, 1500)));
     await turns();
     expect(await disk.list(WAL)).toContain("0.tmp");
-    const gate = new Gate();
-    disk.before = gate.before;
+    const count = counter(disk);
     await wal.append(batch(entries(4, 1, 1, 1500)));
-    expect([gate.count("allocate"), gate.count("rename")]).toEqual([0, 1]);
+    expect([count("allocate"), count("rename")]).toEqual([0, 1]);
     expect(await disk.list(WAL)).toContain("0000000000000001-0000000000000004.wal");
   });
 
   test("can contain a batch that is larger than a segment", async () => {
-    const disk = new MemoryDisk();
-    const wal = await createWal(disk, WAL, METADATA, batch(entries(1, 1, 1, 10_000)), SMALL);
+    const { disk, wal } = await newLog(batch(entries(1, 1, 1, 10_000)));
     await wal.append(batch(entries(2, 3, 1, 9_000)));
     await wal.append(batch(entries(5, 1, 1)));
     await wal.append(batch(entries(6, 1, 1, 50_000), state(1, 6)));
-    const replay = await open(disk.crash(() => 0));
+    const replay = await openAfterCrash(disk);
     expect(replay.entries.map(({ data }) => data.length)).toEqual([10_000, 9_000, 9_000, 9_000, 20, 50_000]);
     expect((await replay.wal.read(3, 6, 1e6))?.entries).toHaveLength(4);
   });
 
   test("that cannot be created fail the append, which is not acknowledged", async () => {
-    const disk = new MemoryDisk();
-    const wal = await createWal(disk, WAL, METADATA, FIRST, SMALL);
-    disk.before = (operation) => {
-      if (operation.kind === "allocate") throw new Error("disk full");
-    };
+    const { disk, wal } = await newLog();
+    fail(disk, "allocate", new Error("disk full"));
     await wal.append(batch(entries(2, 1, 1, 3000)));
     await expect(wal.append(batch(entries(3, 1, 1, 3000)))).rejects.toThrow("disk full");
     await expect(wal.append(batch(entries(3, 1, 1)))).rejects.toThrow("disk full");
@@ -214,8 +185,7 @@ describe("segments", () => {
   });
 
   test("that could not be prepared are tried again, and the log can be closed before that", async () => {
-    const disk = new MemoryDisk();
-    const wal = await createWal(disk, WAL, METADATA, FIRST, SMALL);
+    const { disk, wal } = await newLog();
     let allocations = 0;
     const full = ({ kind }: DiskOperation): void => {
       if (kind === "allocate" && ++allocations > 0) throw new Error("disk full");
@@ -243,8 +213,7 @@ describe("segments", () => {
   });
 
   test("may have another size after a restart", async () => {
-    const disk = new MemoryDisk();
-    const wal = await createWal(disk, WAL, METADATA, FIRST, { segmentBytes: 2048 });
+    const { disk, wal } = await newLog(FIRST, { segmentBytes: 2048 });
     await wal.append(batch(entries(2, 1, 1, 500)));
     const larger = await open(disk, { segmentBytes: 8192 });
     for (let i = 3; i < 12; i++) await larger.wal.append(batch(entries(i, 1, 1, 1000)));
@@ -257,9 +226,7 @@ describe("segments", () => {
 describe("createWal", () => {
   test("leaves no log until it is complete, and removes the remains of a crash", async () => {
     const disk = new MemoryDisk();
-    disk.before = (operation) => {
-      if (operation.kind === "rename") throw new Error("killed");
-    };
+    fail(disk, "rename", new Error("killed"));
     await expect(createWal(disk, WAL, METADATA, FIRST, SMALL)).rejects.toThrow("killed");
     disk.before = () => undefined;
     await expect(open(disk)).rejects.toThrow("no WAL");
@@ -271,8 +238,7 @@ describe("createWal", () => {
 
 describe("replay", () => {
   test("returns only the requested entries, and the term before them", async () => {
-    const disk = new MemoryDisk();
-    const wal = await createWal(disk, WAL, METADATA, batch(entries(1, 5, 1), state(1, 2)), SMALL);
+    const { disk, wal } = await newLog(batch(entries(1, 5, 1), state(1, 2)));
     await wal.append(batch(entries(4, 3, 2), state(2, 5)));
     await wal.append(batch(entries(7, 2, 3), state(3, 8)));
     for (const [before, first] of [
@@ -284,14 +250,13 @@ describe("replay", () => {
     ] as const) {
       const replay = await open(disk, SMALL, before);
       expect(replay.before).toEqual(before);
-      expect(replay.entries.map(({ index }) => index)).toEqual(Array.from({ length: 9 - first }, (_, i) => first + i));
+      expect(replay.entries.map(({ index }) => index)).toEqual(range(first, 8));
       expect([replay.wal.firstIndex, replay.wal.lastIndex]).toEqual([1, 8]);
     }
   });
 
   test("accepts a replacement before the requested entries, and one that is replaced again", async () => {
-    const disk = new MemoryDisk();
-    const wal = await createWal(disk, WAL, METADATA, batch(entries(1, 9, 1), state(1, 1)), SMALL);
+    const { disk, wal } = await newLog(batch(entries(1, 9, 1), state(1, 1)));
     await wal.append(batch(entries(3, 2, 2), state(2, 1)));
     await expect(open(disk, SMALL, { index: 6, term: 1 })).rejects.toThrow("it ends at entry 4");
     let replay = await open(disk, SMALL, { index: 3, term: 2 });
@@ -303,9 +268,7 @@ describe("replay", () => {
   });
 
   test("reports its progress to the end", async () => {
-    const disk = new MemoryDisk();
-    const wal = await createWal(disk, WAL, METADATA, FIRST, SMALL);
-    for (let i = 2; i < 12; i++) await wal.append(batch(entries(i, 1, 1, 1000)));
+    const { disk } = await logOf(11, 1000);
     const steps: [number, number][] = [];
     await open(disk, { ...SMALL, onProgress: (done, total) => steps.push([done, total]) });
     expect(steps.length).toBeGreaterThan(2);
@@ -314,23 +277,11 @@ describe("replay", () => {
   });
 
   test("closes its file if the end of the log cannot be written", async () => {
-    const disk = new MemoryDisk();
-    const wal = await createWal(disk, WAL, METADATA, FIRST, SMALL);
+    const { disk, wal } = await newLog();
     await wal.append(batch(entries(2, 1, 1)));
     let openFiles = 0;
-    const openFile = disk.open.bind(disk);
-    disk.open = async (path) => {
-      const file = await openFile(path);
-      if (file === undefined) return undefined;
-      openFiles++;
-      const close = file.close.bind(file);
-      file.close = () => {
-        openFiles--;
-        return close();
-      };
-      return file;
-    };
     disk.before = ({ kind }) => {
+      openFiles += Number(kind === "open") - Number(kind === "close");
       if (kind === "write") throw new Error("ENOSPC: no space left on device");
     };
     await expect(open(disk)).rejects.toThrow("no space left");
@@ -338,14 +289,12 @@ describe("replay", () => {
   });
 
   test("does not write to a log that ended cleanly, from the second start on", async () => {
-    const disk = new MemoryDisk();
-    const wal = await createWal(disk, WAL, METADATA, FIRST, SMALL);
+    const { disk, wal } = await newLog();
     await wal.append(batch(entries(2, 1, 1)));
-    const path = `${WAL}/0000000000000000-0000000000000000.wal`;
     await open(disk);
-    const content = disk.peek(path);
+    const content = disk.peek(FIRST_SEGMENT);
     await open(disk);
-    expect(disk.peek(path).equals(content)).toBe(true);
+    expect(disk.peek(FIRST_SEGMENT).equals(content)).toBe(true);
   });
 });
 
@@ -355,20 +304,20 @@ describe("read", () => {
     const disk = new MemoryDisk();
     const options = { segmentBytes: 200_000 };
     const model = new Model();
-    const take = (each: ReturnType<typeof batch>): typeof each => {
+    const recorded = (each: ReturnType<typeof batch>): typeof each => {
       for (const record of recordsOf(each)) model.apply(record);
       return each;
     };
-    const wal = await createWal(disk, WAL, METADATA, take(batch(entries(1, 1, 1), state(1, 0))), options);
+    const wal = await createWal(disk, WAL, METADATA, recorded(batch(entries(1, 1, 1), state(1, 0))), options);
     let term = 1;
     for (let step = 0; step < 150; step++) {
       const last = model.entries.length;
       if (choose(4) === 0 && last > 50) {
         term++;
         const from = last - choose(49);
-        await wal.append(take(batch(entries(from, 1 + choose(80), term, choose(300)), state(term, 0))));
+        await wal.append(recorded(batch(entries(from, 1 + choose(80), term, choose(300)), state(term, 0))));
       } else {
-        await wal.append(take(batch(entries(last + 1, 1 + choose(60), term, choose(600)))));
+        await wal.append(recorded(batch(entries(last + 1, 1 + choose(60), term, choose(600)))));
       }
     }
     expect((await disk.list(WAL)).length).toBeGreaterThan(4);
@@ -389,26 +338,21 @@ describe("read", () => {
   });
 
   test("works while entries are appended", async () => {
-    const disk = new MemoryDisk();
-    const wal = await createWal(disk, WAL, METADATA, FIRST, SMALL);
+    const { wal } = await newLog();
     for (let i = 2; i <= 60; i++) {
       const [, result] = await Promise.all([wal.append(batch(entries(i, 1, 1, 300))), wal.read(1, i - 1, 1e9)]);
-      expect(result?.entries.map(({ index }) => index)).toEqual(Array.from({ length: i - 1 }, (_, k) => k + 1));
+      expect(result?.entries.map(({ index }) => index)).toEqual(range(1, i - 1));
     }
   });
 
   test("refuses data that has changed since it was written", async () => {
-    const disk = new MemoryDisk();
-    const wal = await createWal(disk, WAL, METADATA, batch(entries(1, 5, 1, 100)), SMALL);
-    disk.poke(`${WAL}/0000000000000000-0000000000000000.wal`, (content) => {
-      content[300] = (content[300] as number) ^ 1;
-      return content;
-    });
+    const { disk, wal } = await newLog(batch(entries(1, 5, 1, 100)));
+    disk.flip(FIRST_SEGMENT, 300, 0);
     await expect(wal.read(1, 5, 1e9)).rejects.toThrow(/damaged at offset/);
   });
 
   test("returns nothing before the first entry, and refuses to read after the last one", async () => {
-    const wal = await createWal(new MemoryDisk(), WAL, METADATA, FIRST, SMALL);
+    const { wal } = await newLog();
     expect(await wal.read(0, 1, 10)).toBeUndefined();
     await expect(wal.read(1, 2, 10)).rejects.toThrow("read 1..2");
     const empty = await createWal(new MemoryDisk(), WAL, METADATA, batch([]), SMALL);
@@ -416,49 +360,9 @@ describe("read", () => {
   });
 });
 
-describe("a log that etcd cut, or that begins with a snapshot", () => {
-  test("starts where its first segment starts", async () => {
-    const disk = new MemoryDisk();
-    const wal = await createWal(disk, WAL, METADATA, FIRST, SMALL);
-    for (let i = 2; i < 12; i++) await wal.append(batch(entries(i, 1, 1, 1000), state(1, i)));
-    await disk.remove(`${WAL}/0000000000000000-0000000000000000.wal`);
-    const replay = await open(disk, SMALL, { index: 6, term: 1 });
-    const first = Number.parseInt(
-      (await disk.list(WAL)).find((name) => name.endsWith(".wal"))?.slice(17, 33) ?? "",
-      16,
-    );
-    expect(first).toBeGreaterThan(1);
-    // The term of the entry before the first one is no longer known.
-    expect(replay.wal.firstIndex).toBe(first + 1);
-    expect(await replay.wal.read(first, 9, 1e9)).toBeUndefined();
-    expect((await replay.wal.read(first + 1, 11, 1e9))?.entries).toHaveLength(11 - first);
-    expect(replay.entries.map(({ index }) => index)).toEqual([7, 8, 9, 10, 11]);
-    expect(told({ ...replay, entries: [] })).toEqual(told({ hardState: state(1, 11), entries: [] }));
-  });
-
-  test.each([
-    ["before its first entry", 3],
-    ["directly before it", 5],
-  ])("begins with the record of a snapshot %s, which etcd wrote late", async (_, index) => {
-    const disk = new MemoryDisk();
-    await disk.makeDirectory(WAL);
-    const writer = new RecordWriter(0);
-    writer.seed();
-    writer.metadata(encode(Metadata, METADATA));
-    writer.hardState(state(1, 5));
-    writer.snapshot(encode(walpb.Snapshot, walpb.Snapshot.create({ index, term: 1 })));
-    for (const each of entries(6, 3, 1)) writer.entry(each);
-    const file = await disk.create(`${WAL}/0000000000000007-0000000000000006.wal`);
-    await file.write(writer.bytes, 0);
-    await file.close();
-    const replay = await open(disk, SMALL, { index: 6, term: 1 });
-    expect(replay.start).toEqual(NOTHING_APPLIED);
-    expect(replay.entries.map((each) => each.index)).toEqual([7, 8]);
-  });
-
+describe("a start segment for etcd", () => {
   test("keeps the segments before the record of a snapshot of its own entries", async () => {
-    const disk = new MemoryDisk();
-    const wal = await createWal(disk, WAL, METADATA, FIRST, SMALL);
+    const { disk, wal } = await newLog();
     for (let i = 2; i < 12; i++) await wal.append(batch(entries(i, 1, 1, 1000), state(1, Math.min(i, 4))));
     await wal.close();
     const confState = { voters: [METADATA.nodeID], learners: [] };

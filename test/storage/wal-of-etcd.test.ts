@@ -2,10 +2,10 @@
 import { expect, test } from "vitest";
 import { MemoryDisk } from "../../storage/disk/memory-disk.ts";
 import { lookAtWal } from "../../storage/wal/wal-look.ts";
-import { type EtcdRecord, writeEtcdLog } from "./etcd-log.ts";
-import { entries, open, SMALL, state, WAL } from "./wal-fixtures.ts";
+import { writeEtcdLog } from "./etcd-log.ts";
+import { entries, indexesOf, type LogRecord, open, SMALL, state, WAL } from "./wal-fixtures.ts";
 
-const SEGMENTS: readonly (readonly EtcdRecord[])[] = [
+const SEGMENTS: readonly (readonly LogRecord[])[] = [
   [...entries(1, 5, 2), state(2, 5)],
   // etcd writes the record of its snapshot at entry 5 while it appends later entries.
   [...entries(6, 4, 2), state(2, 9)],
@@ -20,6 +20,16 @@ test.each([0, 1, 2])("a snapshot of etcd itself hides no entry, if %i segments a
   expect(start).toEqual({ index: 0, term: 0 });
   expect(wal.lastIndex).toBe(12);
 });
+
+test.each([3, 5])(
+  "a log may begin with the late record of etcd's snapshot at %i, before its first entry",
+  async (index) => {
+    const disk = new MemoryDisk();
+    await writeEtcdLog(disk, WAL, [SEGMENTS[0] ?? [], [{ snapshot: { index, term: 2 } }, ...entries(6, 3, 2)]], 1);
+    const replay = await open(disk, SMALL, { index: 6, term: 2 });
+    expect([replay.start, indexesOf(replay.entries)]).toEqual([{ index: 0, term: 0 }, [7, 8]]);
+  },
+);
 
 test("a cut keeps the entries after the state store, although a snapshot follows them in the log", async () => {
   const disk = new MemoryDisk();

@@ -1,11 +1,12 @@
 import { expect, test } from "vitest";
-import { type Config, parseConfig } from "../../../src/config/config.ts";
+import type { Config } from "../../../src/config/config.ts";
 import { discover } from "../../../src/datadir/discovery/discover.ts";
 import { type Registry, type RegistryPair, RegistryRefusal } from "../../../src/datadir/discovery/registry.ts";
 import type { Env } from "../../../src/platform/env.ts";
 import { createNodeEnv } from "../../../src/platform/node-env.ts";
+import { silent } from "../../silent-logger.ts";
+import { configWith } from "../machine.ts";
 
-const silent = { debug: () => undefined, info: () => undefined, warn: () => undefined, error: () => undefined };
 const SIZE = "/_etcd/registry/t/_config/size";
 
 class FakeRegistry implements Registry {
@@ -45,19 +46,8 @@ const env: Env = { ...real, setTimer: (callback, delayMs) => real.setTimer(callb
 
 function start(registry: Registry, name: string, port: number, ...flags: string[]): Promise<Config> {
   const url = `http://127.0.0.1:${port}`;
-  const parsed = parseConfig(
-    [
-      `--name=${name}`,
-      `--initial-advertise-peer-urls=${url}`,
-      "--discovery-endpoints=x:1",
-      "--discovery-token=t",
-      ...flags,
-    ],
-    {},
-    () => "",
-  );
-  if (parsed.kind !== "run") throw new Error(`parsed as ${parsed.kind}`);
-  return discover(parsed.config, {
+  const discovery = ["--discovery-endpoints=x:1", "--discovery-token=t"];
+  return discover(configWith(`--name=${name}`, `--initial-advertise-peer-urls=${url}`, ...discovery, ...flags), {
     env,
     log: silent,
     resolveHost: async (host) => host,

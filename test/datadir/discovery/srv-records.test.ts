@@ -1,27 +1,26 @@
 import { Resolver } from "node:dns/promises";
-import { afterEach, describe, expect, test } from "vitest";
-import { type Config, parseConfig } from "../../../src/config/config.ts";
+import { afterAll, describe, expect, test } from "vitest";
+import type { Config } from "../../../src/config/config.ts";
 import { discover } from "../../../src/datadir/discovery/discover.ts";
 import { foundingOf } from "../../../src/datadir/founding.ts";
 import { createNodeEnv } from "../../../src/platform/node-env.ts";
+import { silent } from "../../silent-logger.ts";
+import { configWith } from "../machine.ts";
 import { DnsServer, type ServiceRecord } from "./dns-server.ts";
-
-const silent = { debug: () => undefined, info: () => undefined, warn: () => undefined, error: () => undefined };
 
 const HOSTS: Readonly<Record<string, string>> = { "a.test": "10.0.0.1", "b.test": "10.0.0.2", "c.test": "10.0.0.3" };
 const at = (target: string, port = 2380): ServiceRecord => ({ target, port });
 const PLAIN = { "_etcd-server._tcp.test": [at("c.test"), at("a.test"), at("b.test")] };
 
 let server: DnsServer | undefined;
-afterEach(() => server?.close());
+afterAll(() => server?.close());
 
 async function find(records: Readonly<Record<string, readonly ServiceRecord[]>>, ...flags: string[]): Promise<Config> {
+  server?.close();
   server = await DnsServer.open(records);
   const resolver = new Resolver();
   resolver.setServers([server.address]);
-  const parsed = parseConfig(["--name=m", "--discovery-srv=test", ...flags], {}, () => "");
-  if (parsed.kind !== "run") throw new Error(`parsed as ${parsed.kind}`);
-  return await discover(parsed.config, {
+  return await discover(configWith("--name=m", "--discovery-srv=test", ...flags), {
     env: createNodeEnv(),
     log: silent,
     resolveHost: async (host) => {
@@ -49,7 +48,6 @@ describe("--discovery-srv", () => {
 
   test("all members found the same cluster, whatever their names are", async () => {
     const a = foundingOf(await find(PLAIN, own("http://10.0.0.1:2380")));
-    server?.close();
     const b = foundingOf(await find(PLAIN, own("http://b.test:2380"), "--name=b"));
     expect(a.entries).toEqual(b.entries);
     expect(a.memberIds).toHaveLength(3);
@@ -80,11 +78,9 @@ describe("--discovery-srv", () => {
     await expect(find({}, own("http://a.test:2380"))).rejects.toThrow(
       /^error setting up initial cluster: error querying DNS SRV records for _etcd-server-ssl._tcp.test: .*ENOTFOUND/,
     );
-    server?.close();
     await expect(find(PLAIN, own("http://a.test:2380", "http://a.test:2381"))).rejects.toThrow(
       'cannot find local etcd member "m" in SRV records: there is none for http://a.test:2381 of',
     );
-    server?.close();
     // The record is for http://.
     await expect(find(PLAIN, own("https://a.test:2380"))).rejects.toThrow("there is none for https://a.test:2380 of");
   });

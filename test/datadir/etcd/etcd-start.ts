@@ -4,15 +4,15 @@
  */
 
 import { posix } from "node:path";
-import { decode } from "../../proto/codec.ts";
-import * as raftpb from "../../proto/generated/raftpb.ts";
-import * as walpb from "../../proto/generated/walpb.ts";
-import { readSnapFile, snapFilesIn } from "../../src/datadir/etcd/etcd-snap-files.ts";
-import { pointOfFile } from "../../src/datadir/store-file.ts";
-import { openBolt } from "../../storage/bbolt/reader.ts";
-import type { MemoryDisk } from "../../storage/disk/memory-disk.ts";
-import type { LogPoint } from "../../storage/wal/wal.ts";
-import { ENTRY, HARD_STATE, parseFrame, SNAPSHOT } from "../../storage/wal/wal-record.ts";
+import { decode } from "../../../proto/codec.ts";
+import * as raftpb from "../../../proto/generated/raftpb.ts";
+import * as walpb from "../../../proto/generated/walpb.ts";
+import { readSnapFile, snapFilesIn } from "../../../src/datadir/etcd/etcd-snap-files.ts";
+import { pointOfFile } from "../../../src/datadir/store-file.ts";
+import { openBolt } from "../../../storage/bbolt/reader.ts";
+import type { MemoryDisk } from "../../../storage/disk/memory-disk.ts";
+import type { LogPoint } from "../../../storage/wal/wal.ts";
+import { ENTRY, HARD_STATE, parseFrame, SNAPSHOT } from "../../../storage/wal/wal-record.ts";
 
 export interface EtcdStart {
   readonly applied: number;

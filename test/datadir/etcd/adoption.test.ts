@@ -1,19 +1,17 @@
 import { beforeEach, describe, expect, test } from "vitest";
-import { clusterAfter, correctMembers, NO_CLUSTER } from "../../src/datadir/etcd/adopted-cluster.ts";
-import { checkAdoption } from "../../src/datadir/etcd/adoption-check.ts";
-import { hasEtcdDatabase } from "../../src/datadir/etcd/etcd-data.ts";
-import { v2StoreJson } from "../../src/datadir/etcd/v2-store.ts";
-import { rowsBesideKeys } from "../../src/datadir/restored-machine.ts";
-import { memberKey, revisionKey } from "../../storage/schema.ts";
-import { memberJson } from "../../storage/stored-json.ts";
-import type { EtcdRecord } from "../storage/etcd-log.ts";
-import { createMemoryBackend } from "../storage/memory-backend.ts";
-import { chooser, entries, METADATA, state } from "../storage/wal-fixtures.ts";
+import { clusterAfter, correctMembers, NO_CLUSTER } from "../../../src/datadir/etcd/adopted-cluster.ts";
+import { checkAdoption } from "../../../src/datadir/etcd/adoption-check.ts";
+import { hasEtcdDatabase } from "../../../src/datadir/etcd/etcd-data.ts";
+import { v2StoreJson } from "../../../src/datadir/etcd/v2-store.ts";
+import { release } from "../../../src/datadir/member-data.ts";
+import { rowsBesideKeys } from "../../../src/datadir/restored-machine.ts";
+import { memberKey, revisionKey } from "../../../storage/schema.ts";
+import { memberJson, parseMemberJson } from "../../../storage/stored-json.ts";
+import { createMemoryBackend } from "../../storage/memory-backend.ts";
+import { entries, type LogRecord, METADATA, state } from "../../storage/wal-fixtures.ts";
 import {
   addition,
-  close,
-  IDLE,
-  Machine,
+  type DatabaseContent,
   member,
   promotion,
   removal,
@@ -23,7 +21,8 @@ import {
   writeDatabase,
   writeLog,
   writeSnapshot,
-} from "./etcd-directory.ts";
+} from "../etcd-directory.ts";
+import { IDLE, Machine } from "../machine.ts";
 
 const OWN = METADATA.nodeID;
 const OTHER = 7n;
@@ -33,7 +32,7 @@ const LEARNER = 9n;
 const FOUNDING = [addition(1, member(OTHER)), addition(2, member(REMOVED)), addition(3, member(OWN))];
 const CHANGES = [addition(4, member(LEARNER, true)), promotion(5, LEARNER), removal(6, REMOVED)];
 const SNAPSHOT = { index: 4, term: 2 };
-const LOG: readonly EtcdRecord[] = [
+const LOG: readonly LogRecord[] = [
   ...[...FOUNDING, ...CHANGES].slice(0, 4),
   state(2, 4),
   { snapshot: SNAPSHOT },
@@ -44,17 +43,24 @@ const LOG: readonly EtcdRecord[] = [
 /** What etcd 3.5 can have in its database after all changes. */
 const OUTDATED = [member(OWN), member(OTHER), member(REMOVED), member(LEARNER, true)];
 
+const DATABASE = { applied: { index: 8, term: 3 }, members: OUTDATED, version: "3.5.0" };
+
 let machine: Machine;
 beforeEach(() => {
   machine = new Machine();
 });
+
+async function writeEtcd(database: DatabaseContent = DATABASE, log = LOG): Promise<void> {
+  await writeDatabase(machine.disk, "db", database);
+  await writeLog(machine.disk, [log]);
+}
 
 /** Starts the member with --adopt-etcd, and returns where it continues. */
 async function adopted(from = machine): Promise<unknown> {
   const data = await from.start("--adopt-etcd");
   const { restored, memberId, clusterId, machine: replicated } = data;
   const { hardState, applied, confState, entries: later } = restored;
-  await close(data);
+  await release(data);
   const members = replicated.cluster.members().map(({ id, isLearner }) => `${id}${isLearner ? " learner" : ""}`);
   return {
     ids: [memberId, clusterId],
@@ -96,25 +102,17 @@ function contentOf({ disk }: Machine): Record<string, string> {
 }
 
 describe("continues as the same member, with the members of the log", () => {
-  const database = { applied: { index: 8, term: 3 }, members: OUTDATED, version: "3.5.0" };
-
   test("from the first entry on, and the next start needs no adoption", async () => {
-    await writeDatabase(machine.disk, "db", database);
-    await writeLog(machine.disk, [LOG]);
+    await writeEtcd();
     expect(await adopted()).toEqual(CONTINUED);
-    expect(await machine.disk.list("/a/member")).toEqual([
-      "adopted-from-etcd",
-      "etcd-before-adoption",
-      "snap",
-      "state",
-      "wal",
-    ]);
+    const names = ["adopted-from-etcd", "etcd-before-adoption", "snap", "state", "wal"];
+    expect(await machine.disk.list("/a/member")).toEqual(names);
     expect(await adopted()).toEqual(CONTINUED);
-    await close(await machine.start());
+    await release(await machine.start());
   });
 
   test("from a snapshot file on, if the first segments are deleted", async () => {
-    await writeDatabase(machine.disk, "db", database);
+    await writeDatabase(machine.disk, "db", DATABASE);
     await writeSnapshot(machine.disk, SNAPSHOT, [...FOUNDING, ...CHANGES].slice(0, 4));
     // etcd was killed before it recorded this one.
     await writeSnapshot(machine.disk, { index: 5, term: 2 }, FOUNDING);
@@ -124,8 +122,8 @@ describe("continues as the same member, with the members of the log", () => {
 
   test("from the database of a received snapshot that etcd did not put in its place", async () => {
     const point = { index: 40, term: 3 };
-    await writeDatabase(machine.disk, "db", database);
-    await writeDatabase(machine.disk, "0000000000000028.snap.db", { ...database, applied: point });
+    await writeDatabase(machine.disk, "db", DATABASE);
+    await writeDatabase(machine.disk, "0000000000000028.snap.db", { ...DATABASE, applied: point });
     await writeSnapshot(machine.disk, point, [...FOUNDING, ...CHANGES]);
     await writeLog(machine.disk, [[...LOG, { snapshot: point }, { term: 3, vote: OWN, commit: 40 }]]);
     const hardState = { term: 3, vote: OWN, commit: 40 };
@@ -145,34 +143,19 @@ test("data that etcdutl has restored is never replaced by an empty store and the
 });
 
 test("after a power failure at any operation, etcd or Quorate can start", async () => {
-  await writeDatabase(machine.disk, "db", {
-    applied: { index: 8, term: 3 },
-    members: OUTDATED,
-    version: "3.5.0",
-    rows: { key: [[revisionKey(2, 0), Buffer.from("")]] },
-  });
+  await writeDatabase(machine.disk, "db", { ...DATABASE, rows: { key: [[revisionKey(2, 0), Buffer.from("")]] } });
   await writeSnapshot(machine.disk, SNAPSHOT, [...FOUNDING, ...CHANGES].slice(0, 4));
   await writeLog(machine.disk, [LOG]);
   const before = contentOf(machine);
   const seen = new Set<string>();
-  for (let at = 1, isOver = false; !isOver; at++) {
-    const interrupted = machine.crash(() => 0);
-    let operations = 0;
-    interrupted.disk.before = () => {
-      if (++operations > at) throw new Error("power failure");
-    };
-    isOver ||= await interrupted.start("--adopt-etcd").then(
-      () => true,
-      () => false,
-    );
-    const survivor = interrupted.crash(chooser(at));
+  for await (const { survivor } of machine.powerFailures(1, (copy) => copy.start("--adopt-etcd"))) {
     if (await hasEtcdDatabase(survivor.disk, "/a/member")) {
       // etcd finds all of its files. Quorate does not start on them without the flag.
       expect(contentOf(survivor)).toEqual(before);
       await expect(survivor.start()).rejects.toThrow("--adopt-etcd");
       seen.add((await survivor.disk.list("/a/member")).includes("state") ? "both" : "etcd");
     } else {
-      await close(await survivor.start());
+      await release(await survivor.start());
       seen.add("Quorate");
     }
     expect(await adopted(survivor)).toEqual(CONTINUED);
@@ -183,20 +166,18 @@ test("after a power failure at any operation, etcd or Quorate can start", async 
   expect([...seen].sort()).toEqual(["Quorate", "both", "etcd"]);
 });
 
-test("a member that has lost its state store is not taken for an etcd", async () => {
-  await writeDatabase(machine.disk, "db", { applied: { index: 8, term: 3 }, members: OUTDATED, version: "3.5.0" });
-  await writeLog(machine.disk, [LOG]);
+test("a member that has lost its state store is not mistaken for an etcd", async () => {
+  await writeEtcd();
   await adopted();
   await machine.disk.removeTree("/a/member/state");
   // Its log has all entries, so nothing is lost.
   const data = await machine.start();
   expect(data.memberId).toBe(OWN);
-  await close(data);
+  await release(data);
 });
 
 test("an etcd that is started during the adoption keeps its files", async () => {
-  await writeDatabase(machine.disk, "db", { applied: { index: 8, term: 3 }, members: OUTDATED, version: "3.5.0" });
-  await writeLog(machine.disk, [LOG]);
+  await writeEtcd();
   const before = contentOf(machine);
   let looks = 0;
   const lockedAmong = async ([path = ""]: readonly string[]) => (++looks === 1 ? undefined : { path, pid: 17 });
@@ -210,22 +191,12 @@ test("an etcd that is started during the adoption keeps its files", async () => 
 
 test("the members of a leader's snapshot replace outdated ones in its database", async () => {
   const backend = createMemoryBackend();
-  const stored = async (): Promise<unknown> => {
-    const { members = [] } = await rowsBesideKeys(backend);
-    return members.map(
-      ([, value]) =>
-        JSON.parse(
-          Buffer.from(value)
-            .toString("utf8")
-            .replace(/"id":(\d+)/, '"id":"$1"'),
-        ).id,
-    );
-  };
   for (const one of OUTDATED) backend.put("members", memberKey(one.id), Buffer.from(memberJson(one)));
   const cluster = clusterAfter(NO_CLUSTER, [...FOUNDING, ...CHANGES], 1);
   const data = v2StoreJson(cluster, 6);
   await correctMembers(backend, { data, confState: CONTINUED.confState });
-  expect(((await stored()) as string[]).sort()).toEqual([OWN, OTHER, LEARNER].map(String).sort());
+  const { members = [] } = await rowsBesideKeys(backend);
+  expect(members.map(([, value]) => parseMemberJson(String(value)).id)).toEqual([OWN, OTHER, LEARNER]);
   // Nothing is changed if they agree, whatever else the snapshot says.
   await correctMembers(backend, { data: "no JSON", confState: CONTINUED.confState });
 });
@@ -234,8 +205,7 @@ describe("refuses, and says what to do", () => {
   const applied = { index: 8, term: 3 };
 
   test("an etcd that runs, and a full disk", async () => {
-    await writeDatabase(machine.disk, "db", { applied });
-    await writeLog(machine.disk, [LOG]);
+    await writeEtcd({ applied });
     machine.usage = { ...IDLE, lockedAmong: async ([path = ""]) => ({ path, pid: 17 }) };
     expect(await refusal()).toContain("an etcd runs on /a (process 17 holds /a/member/snap/db): stop it first");
     machine.usage = { ...IDLE, freeBytes: async () => 50_000_000 };
@@ -243,15 +213,18 @@ describe("refuses, and says what to do", () => {
   });
 
   test("a database that the log does not reach, or from which it does not continue", async () => {
-    await writeDatabase(machine.disk, "db", { applied: { index: 13, term: 3 } });
-    await writeLog(machine.disk, [LOG]);
+    await writeEtcd({ applied: { index: 13, term: 3 } });
     expect(await refusal()).toMatch(/db is at entry 13, and the log in .* it ends at entry 12.*member remove/);
   });
 
   test("a member that was removed, and a command that only newer versions know", async () => {
     const unknown = { type: 0 as const, term: 3, index: 13, data: Buffer.from("fa7f00", "hex") };
-    await writeDatabase(machine.disk, "db", { applied: { index: 9, term: 3 } });
-    await writeLog(machine.disk, [[...LOG.slice(0, -6), removal(7, OWN), ...entries(8, 5, 3, 0), unknown]]);
+    await writeEtcd({ applied: { index: 9, term: 3 } }, [
+      ...LOG.slice(0, -6),
+      removal(7, OWN),
+      ...entries(8, 5, 3, 0),
+      unknown,
+    ]);
     const message = await refusal();
     expect(message).toContain("1122334455667788 was removed from its cluster: add a new member instead");
     expect(message).toContain("does not have entry 13 of the log yet, which this version of Quorate cannot apply");
@@ -260,8 +233,7 @@ describe("refuses, and says what to do", () => {
   test("an --etcd-version below that of the cluster, unless a downgrade to it is in progress", async () => {
     const log = [...FOUNDING, versionChange(4, "3.6.0"), ...entries(5, 4, 2, 0), state(2, 8)];
     const database = { applied: { index: 8, term: 2 }, members: [member(OWN)], version: "3.6.0" };
-    await writeDatabase(machine.disk, "db", database);
-    await writeLog(machine.disk, [log]);
+    await writeEtcd(database, log);
     const before = contentOf(machine);
     const error: unknown = await machine.start("--adopt-etcd", "--etcd-version=3.5").catch((reason) => reason);
     expect(error).toMatchObject({
@@ -273,23 +245,20 @@ describe("refuses, and says what to do", () => {
     expect(contentOf(machine)).toEqual(before);
     expect(await machine.disk.list("/a/member")).toEqual(["snap", "wal"]);
     // It starts without the flag, as the message says.
-    await close(await machine.start("--adopt-etcd"));
+    await release(await machine.start("--adopt-etcd"));
 
     machine = new Machine();
-    await writeDatabase(machine.disk, "db", { ...database, downgrade: '{"target-version":"3.5.0","enabled":true}' });
-    await writeLog(machine.disk, [log]);
-    await close(await machine.start("--adopt-etcd", "--etcd-version=3.5"));
+    await writeEtcd({ ...database, downgrade: '{"target-version":"3.5.0","enabled":true}' }, log);
+    await release(await machine.start("--adopt-etcd", "--etcd-version=3.5"));
 
     // etcd was killed before its database had the end of the downgrade.
     machine = new Machine();
-    await writeDatabase(machine.disk, "db", database);
-    await writeLog(machine.disk, [[...log, versionChange(9, "3.5.0"), state(2, 9)]]);
-    await close(await machine.start("--adopt-etcd", "--etcd-version=3.5"));
+    await writeEtcd(database, [...log, versionChange(9, "3.5.0"), state(2, 9)]);
+    await release(await machine.start("--adopt-etcd", "--etcd-version=3.5"));
   });
 
   test("users, if another member runs an etcd that does not check all permissions", async () => {
-    await writeDatabase(machine.disk, "db", { applied, isAuthEnabled: true });
-    await writeLog(machine.disk, [LOG]);
+    await writeEtcd({ applied, isAuthEnabled: true });
     const version = (text: string) => async () => ({
       status: 200,
       headers: {},

@@ -1,18 +1,12 @@
 import { expect, test } from "vitest";
-import { ENTRY_NORMAL, type Entry } from "../../raft/types.ts";
-import { type Config, parseConfig } from "../../src/config/config.ts";
-import { refuseLowerVersion, refuseNewerCluster } from "../../src/datadir/etcd/etcd-version.ts";
-import type { Command } from "../../src/state/command.ts";
-import { encodeCommand } from "../../src/state/entry.ts";
+import { ENTRY_NORMAL, type Entry } from "../../../raft/types.ts";
+import { refuseLowerVersion, refuseNewerCluster } from "../../../src/datadir/etcd/etcd-version.ts";
+import type { Command } from "../../../src/state/command.ts";
+import { encodeCommand } from "../../../src/state/entry.ts";
+import { configWith } from "../machine.ts";
 
 const NO_DOWNGRADE = { enabled: false, targetVersion: "" };
 const TO_3_5 = { enabled: true, targetVersion: "3.5.0" };
-
-function configOf(...flags: string[]): Config {
-  const parsed = parseConfig(flags, {}, () => "");
-  if (parsed.kind !== "run") throw new Error(`parsed as ${parsed.kind}`);
-  return parsed.config;
-}
 
 function entries(...commands: Command[]): Entry[] {
   return commands.map((command, i) => {
@@ -24,7 +18,7 @@ function entries(...commands: Command[]): Entry[] {
 
 test("--etcd-version cannot be below the cluster version, unless a downgrade to it is in progress", () => {
   const check = (chosen: string, version: string | undefined, downgrade = NO_DOWNGRADE, ...ahead: Command[]) =>
-    refuseLowerVersion(configOf(`--etcd-version=${chosen}`), { version, downgrade }, entries(...ahead));
+    refuseLowerVersion(configWith(`--etcd-version=${chosen}`), { version, downgrade }, entries(...ahead));
   for (const version of [undefined, "3.0.0", "3.5.0", "3.6.0"]) check("3.6", version);
   check("3.5", "3.6.0", TO_3_5);
   expect(() => check("3.5", "3.6.0")).toThrow(
@@ -33,11 +27,11 @@ test("--etcd-version cannot be below the cluster version, unless a downgrade to 
   );
   expect(() => check("3.5", "3.7.0")).toThrow("etcdctl downgrade enable 3.6, one minor version at a time");
   expect(() => check("3.5", "3.7.0", { enabled: true, targetVersion: "3.6.0" })).toThrow("which is 3.7");
-  refuseLowerVersion(configOf(), { version: "3.7.0", downgrade: NO_DOWNGRADE }, []);
+  refuseLowerVersion(configWith(), { version: "3.7.0", downgrade: NO_DOWNGRADE }, []);
 });
 
 test("the log may contain a downgrade that is not in the state store yet", () => {
-  const config = configOf("--etcd-version=3.5");
+  const config = configWith("--etcd-version=3.5");
   const cluster = { version: "3.6.0", downgrade: NO_DOWNGRADE };
   const put = {
     put: { key: "k", value: Buffer.alloc(0), lease: 0n, prevKv: false, ignoreValue: false, ignoreLease: false },
@@ -48,7 +42,7 @@ test("the log may contain a downgrade that is not in the state store yet", () =>
 });
 
 test("the log may raise the version, or cancel the downgrade that the state store knows", () => {
-  const config = configOf("--etcd-version=3.5");
+  const config = configWith("--etcd-version=3.5");
   const raised = entries({ clusterVersionSet: { ver: "3.6.0" } });
   expect(() => refuseLowerVersion(config, { version: "3.5.0", downgrade: NO_DOWNGRADE }, raised)).toThrow(
     "which is 3.6",

@@ -1,12 +1,13 @@
 import { beforeEach, describe, expect, test } from "vitest";
-import { type Config, parseConfig } from "../../src/config/config.ts";
-import { findEtcdData } from "../../src/datadir/etcd/etcd-data.ts";
-import { refuseEtcdData } from "../../src/datadir/etcd/etcd-refusal.ts";
-import { MemoryDisk } from "../../storage/disk/memory-disk.ts";
-import { AUTH_ENABLED, CONSISTENT_INDEX, encodeUint64, revisionKey } from "../../storage/schema.ts";
-import { createWal } from "../../storage/wal/wal-log.ts";
-import { type Row, sourceOf, writtenFile } from "../storage/bolt-files.ts";
-import { BY_ETCD, batch, entries, METADATA, SMALL, state } from "../storage/wal-fixtures.ts";
+import type { Config } from "../../../src/config/config.ts";
+import { findEtcdData } from "../../../src/datadir/etcd/etcd-data.ts";
+import { refuseEtcdData } from "../../../src/datadir/etcd/etcd-refusal.ts";
+import { MemoryDisk } from "../../../storage/disk/memory-disk.ts";
+import { AUTH_ENABLED, CONSISTENT_INDEX, encodeUint64, revisionKey } from "../../../storage/schema.ts";
+import { createWal } from "../../../storage/wal/wal-log.ts";
+import { type Row, sourceOf, writtenFile } from "../../storage/bolt-files.ts";
+import { BY_ETCD, batch, entries, METADATA, SMALL, state } from "../../storage/wal-fixtures.ts";
+import { configWith, writeFile } from "../machine.ts";
 
 const WAL = "/var/etcd/member/wal";
 const SEGMENT = "0000000000000000-0000000000000000.wal";
@@ -22,18 +23,11 @@ beforeEach(() => {
   disk = new MemoryDisk();
 });
 
-async function write(directory: string, name: string, bytes: Buffer): Promise<void> {
-  await disk.makeDirectory(directory);
-  const file = await disk.create(`${directory}/${name}`);
-  await file.write(bytes, 0);
-  await file.close();
-}
-
 async function writeDatabase(rows: Readonly<Record<string, readonly Row[]>>): Promise<void> {
-  await write("/var/etcd/member/snap", "db", await writtenFile(sourceOf(rows)));
+  await writeFile(disk, "/var/etcd/member/snap/db", await writtenFile(sourceOf(rows)));
 }
 
-const writeEtcdLog = (directory: string): Promise<void> => write(directory, SEGMENT, BY_ETCD);
+const writeEtcdLog = (directory: string): Promise<void> => writeFile(disk, `${directory}/${SEGMENT}`, BY_ETCD);
 
 async function writeOwnLog(directory: string): Promise<void> {
   await (await createWal(disk, directory, METADATA, batch(entries(1, 1, 1), state(1, 1)), SMALL)).close();
@@ -41,9 +35,7 @@ async function writeOwnLog(directory: string): Promise<void> {
 
 function configOf(...flags: string[]): Config {
   const urls = ["--listen-peer-urls=http://127.0.0.1:1", "--initial-advertise-peer-urls=http://127.0.0.1:1"];
-  const parsed = parseConfig(["--data-dir=/var/etcd", "--name=a", ...urls, ...flags], {}, () => "");
-  if (parsed.kind !== "run") throw new Error(`parsed as ${parsed.kind}`);
-  return parsed.config;
+  return configWith("--data-dir=/var/etcd", ...urls, ...flags);
 }
 
 /** Returns the error of a start, which must not have changed anything. */
@@ -51,10 +43,7 @@ async function refusal(...flags: string[]): Promise<string> {
   disk.before = ({ kind, path }) => {
     if (!READS.includes(kind)) throw new Error(`${kind} of ${path}`);
   };
-  const error: unknown = await refuseEtcdData(disk, configOf(...flags)).then(
-    () => undefined,
-    (reason) => reason,
-  );
+  const error: unknown = await refuseEtcdData(disk, configOf(...flags)).catch((reason) => reason);
   disk.before = () => undefined;
   if (!(error instanceof Error)) return "none";
   expect(error.name).toBe("ConfigError");
@@ -78,7 +67,7 @@ describe("a start refuses, and names the command for", () => {
     await writeDatabase({ meta: [META] });
     await writeEtcdLog(WAL);
     expect(await refusal()).toContain("quorate import /var/etcd --data-dir");
-    await write("/var/etcd/member/state", "CURRENT", Buffer.from("x"));
+    await writeFile(disk, "/var/etcd/member/state/CURRENT", "x");
     expect(await refusal()).toContain("quorate import /var/etcd --data-dir");
   });
 
@@ -99,14 +88,14 @@ describe("a start refuses, and names the command for", () => {
   test("the data of an etcd whose log is elsewhere, beside a log of Quorate", async () => {
     await writeDatabase(KEYS);
     await writeOwnLog(WAL);
-    await write("/var/etcd/member/state", "CURRENT", Buffer.from("x"));
+    await writeFile(disk, "/var/etcd/member/state/CURRENT", "x");
     expect(await refusal()).toMatch(
       /was created by Quorate\. To start with the data of Quorate .* move \/var\/etcd\/member\/snap to another place\./,
     );
   });
 
   test("a database that cannot be read", async () => {
-    await write("/var/etcd/member/snap", "db", Buffer.alloc(8192, 1));
+    await writeFile(disk, "/var/etcd/member/snap/db", Buffer.alloc(8192, 1));
     await writeOwnLog(WAL);
     expect(await refusal()).toContain("ETCD-WAL-DIR");
   });
@@ -114,7 +103,7 @@ describe("a start refuses, and names the command for", () => {
   test("a shell, with the members of the cluster and a directory that does not exist yet", async () => {
     await writeDatabase(KEYS);
     await writeEtcdLog(WAL);
-    await write("/var/etcd.quorate", "x", Buffer.from("x"));
+    await writeFile(disk, "/var/etcd.quorate/x", "x");
     const cluster = "--initial-cluster=a=http://127.0.0.1:1,b=http://127.0.0.1:2";
     const message = await refusal(cluster, "--initial-cluster-token=it's", "--data-dir=/var/etcd/");
     expect(message).toContain("Import the same directory of an etcd for every member of the new cluster.");
@@ -133,13 +122,13 @@ describe("a start accepts", () => {
     expect(await refusal()).toBe("none");
     await writeOwnLog(WAL);
     expect(await refusal()).toBe("none");
-    await write("/var/etcd/member/state", "CURRENT", Buffer.from("x"));
+    await writeFile(disk, "/var/etcd/member/state/CURRENT", "x");
     expect(await refusal()).toBe("none");
   });
 
   test("a directory of Quorate in which an etcd was started by mistake, which leaves a database without keys", async () => {
     await writeOwnLog(WAL);
-    await write("/var/etcd/member/state", "CURRENT", Buffer.from("x"));
+    await writeFile(disk, "/var/etcd/member/state/CURRENT", "x");
     await writeDatabase({ meta: [META] });
     expect(await refusal()).toBe("none");
   });
@@ -147,7 +136,7 @@ describe("a start accepts", () => {
   test("a log of an etcd if all data is in the state store of Quorate, because there is nothing to import", async () => {
     await writeEtcdLog(WAL);
     expect(await refusal()).toContain("ETCD-DATA-DIR");
-    await write("/var/etcd/member/state", "CURRENT", Buffer.from("x"));
+    await writeFile(disk, "/var/etcd/member/state/CURRENT", "x");
     expect(await refusal()).toBe("none");
   });
 });
