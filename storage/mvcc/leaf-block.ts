@@ -1,6 +1,5 @@
 /** How keys are stored in the block of a PackedLeaf. */
 
-import { sizeUint } from "../../proto/codec.ts";
 import type { KeyVersion, Revision } from "./mvcc.ts";
 
 /** A leaf has one more key between an insert and its split. */
@@ -65,13 +64,7 @@ export function keyIn(bytes: Buffer, position: number, prefixBytes: number): str
   const restBytes = readUint(bytes, position);
   const keyBytes = prefixBytes + restBytes;
   if (keyBytes > keyBuffer.length) keyBuffer = Buffer.allocUnsafeSlow(2 * keyBytes);
-  copy(
-    bytes,
-    position + sizeUint(restBytes),
-    restBytes,
-    keyBuffer,
-    copy(bytes, TABLE_BYTES, prefixBytes, keyBuffer, 0),
-  );
+  copy(bytes, skipUint(bytes, position), restBytes, keyBuffer, copy(bytes, TABLE_BYTES, prefixBytes, keyBuffer, 0));
   return keyBuffer.toString("latin1", 0, keyBytes);
 }
 
@@ -102,8 +95,20 @@ export function readInt32(bytes: Buffer, at: number): number {
   );
 }
 
-/** Reads a varint. `sizeUint` of the result is its size. */
+/** Returns the position after the varint at `at`. */
+export function skipUint(bytes: Buffer, at: number): number {
+  let position = at;
+  while ((bytes[position] as number) >= 0x80) position++;
+  return position + 1;
+}
+
+/** Reads a varint. Most have one byte, and this function is small enough for V8 to inline it everywhere. */
 export function readUint(bytes: Buffer, at: number): number {
+  const first = bytes[at] as number;
+  return first < 0x80 ? first : readLongUint(bytes, at);
+}
+
+function readLongUint(bytes: Buffer, at: number): number {
   let position = at;
   let result = 0;
   // Shifts are faster than a multiplication, and work for numbers of up to four bytes.

@@ -13,6 +13,7 @@ import {
   readUint,
   SLOT_BYTES,
   StoredVersion,
+  skipUint,
   TABLE_BYTES,
 } from "./leaf-block.ts";
 import type { KeyVersion } from "./mvcc.ts";
@@ -111,14 +112,9 @@ export class PackedLeaf {
       const { mod, createRevision, version } = found;
       return new StoredVersion(mod.main, mod.sub, createRevision, version, bytes, position, this.#prefixBytes);
     }
-    // Like `unpack`, but without its object, because this runs for each key of a range.
-    const main = readUint(bytes, kindAt + 1);
+    const { main, sub, createRevision, version } = unpack(bytes, kindAt + 1);
     if (main > revision) return undefined;
-    const ageAt = kindAt + 1 + sizeUint(main);
-    const age = readUint(bytes, ageAt);
-    const version = readUint(bytes, ageAt + sizeUint(age));
-    const sub = readUint(bytes, ageAt + sizeUint(age) + sizeUint(version));
-    return new StoredVersion(main, sub, main - age, version, bytes, position, this.#prefixBytes);
+    return new StoredVersion(main, sub, createRevision, version, bytes, position, this.#prefixBytes);
   }
 
   indexAt(at: number): KeyIndex {
@@ -263,7 +259,7 @@ export class PackedLeaf {
     const to = this.#bytes;
     const position = source.#position(at);
     const restBytes = readUint(from, position);
-    const restAt = position + sizeUint(restBytes);
+    const restAt = skipUint(from, position);
     const sourceKindAt = restAt + restBytes;
     // Bytes of the key move from the prefix into the entry, or the other way.
     const added = Math.max(0, source.#prefixBytes - this.#prefixBytes);
@@ -351,7 +347,7 @@ export class PackedLeaf {
     const bytes = this.#bytes;
     const position = this.#position(at);
     const restBytes = readUint(bytes, position);
-    const start = position + sizeUint(restBytes);
+    const start = skipUint(bytes, position);
     const from = this.#prefixBytes;
     const soughtBytes = key.length - from;
     const end = restBytes < soughtBytes ? restBytes : soughtBytes;
@@ -385,8 +381,7 @@ interface Part {
 
 /** Returns the position of the index in the entry at `position`. */
 function indexStart(bytes: Buffer, position: number): number {
-  const restBytes = readUint(bytes, position);
-  return position + sizeUint(restBytes) + restBytes;
+  return skipUint(bytes, position) + readUint(bytes, position);
 }
 
 function isPackable(index: KeyIndex): index is OnlyVersion {
@@ -404,11 +399,10 @@ function sizeOfIndex(index: KeyIndex): number {
 
 function unpack(bytes: Buffer, mainAt: number): OnlyVersion {
   const main = readUint(bytes, mainAt);
-  const ageAt = mainAt + sizeUint(main);
-  const age = readUint(bytes, ageAt);
-  const versionAt = ageAt + sizeUint(age);
-  const version = readUint(bytes, versionAt);
-  return { main, sub: readUint(bytes, versionAt + sizeUint(version)), createRevision: main - age, version };
+  const ageAt = skipUint(bytes, mainAt);
+  const versionAt = skipUint(bytes, ageAt);
+  const sub = readUint(bytes, skipUint(bytes, versionAt));
+  return { main, sub, createRevision: main - readUint(bytes, ageAt), version: readUint(bytes, versionAt) };
 }
 
 /** Returns the position after the index that begins at `kindAt`. */

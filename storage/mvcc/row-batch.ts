@@ -1,5 +1,5 @@
-import { Reader, sizeUint, writeBits, writeInt, writeUint } from "../../proto/codec.ts";
-import { HEAD_BYTES, headIn, readUint } from "./leaf-block.ts";
+import { Reader, writeBits, writeInt, writeUint } from "../../proto/codec.ts";
+import { HEAD_BYTES, headIn, readUint, skipUint } from "./leaf-block.ts";
 import { indexedFields } from "./stored-pair.ts";
 
 export interface BatchedRow {
@@ -91,7 +91,7 @@ export class RowBatch {
     let hasLonger = false;
     for (let i = from; i < to; i++) {
       const keyBytes = readUint(bytes, words[2 * i] as number);
-      const keyAt = (words[2 * i] as number) + sizeUint(keyBytes);
+      const keyAt = skipUint(bytes, words[2 * i] as number);
       words[2 * i + 1] = headIn(bytes, keyAt + depth, keyAt + keyBytes) ^ UNSIGNED;
       if (i > from && (words[2 * i + 1] as number) < (words[2 * i - 1] as number)) isSorted = false;
       if (keyBytes > depth + HEAD_BYTES) hasLonger = true;
