@@ -102,7 +102,7 @@ export interface Server {
   onCorrupt(callback: () => void): () => void;
 
   status(): MemberStatus;
-  /** What the parts of the member can tell about themselves now, for metrics. */
+  /** The current values of the gauges among the metrics. */
   measure(): Measurements;
   /**
    * Calls `callback` on every change of the leader, the term or this member's role, until the returned function is

@@ -374,18 +374,13 @@ export class Node {
     const isHidden = request.from < FIRST_SENT;
     const reading = (isHidden ? Promise.resolve(undefined) : wal.read(request.from, request.through, request.maxBytes))
       .then((found) => {
-        this.#logReads.delete(reading);
         if (found === undefined) this.#deps.onEntriesGone();
-        this.enqueue({
-          kind: "logRead",
-          to: request.to,
-          result: found === undefined ? { kind: "compacted" } : { kind: "entries", ...found },
-        });
+        const result =
+          found === undefined ? ({ kind: "compacted" } as const) : ({ kind: "entries", ...found } as const);
+        this.enqueue({ kind: "logRead", to: request.to, result });
       })
-      .catch((error: unknown) => {
-        this.#logReads.delete(reading);
-        this.#fail(error);
-      });
+      .catch((error: unknown) => this.#fail(error))
+      .finally(() => this.#logReads.delete(reading));
     this.#logReads.add(reading);
   }
 

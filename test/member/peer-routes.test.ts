@@ -7,19 +7,19 @@ import type { MemberRecord } from "../../storage/stored-json.ts";
 /** One of the first members, which has not announced its client URLs. */
 const SILENT: MemberRecord = { id: 1n, name: "", peerURLs: ["http://m1"], clientURLs: [], isLearner: false };
 
-const CLUSTER = 0xcdf818194e3a8c32n;
-
-const routes = createPeerRoutes({
-  clusterId: CLUSTER,
-  hashKv: async (revision, isFresh) => ({ hash: isFresh ? 8 : 7, compactRevision: 2, hashRevision: revision }),
-  position: () => ({ index: 12, revision: 10, keys: 3 }),
-} as PeerRouteDeps);
-
-async function ask(cluster: string | undefined, body = '{"revision":9}'): Promise<[number | undefined, string]> {
-  const headers = cluster === undefined ? {} : { "x-etcd-cluster-id": cluster };
-  const answer = await routes("GET", "/members/hashkv", Buffer.from(body), headers);
+/** Returns the status and the body of the response. */
+async function serve(deps: object, method: string, path: string, headers = {}, body = "") {
+  const routes = createPeerRoutes({ clusterId: 0xcdf818194e3a8c32n, ...deps } as PeerRouteDeps);
+  const answer = await routes(method, path, Buffer.from(body), headers);
   return [answer?.status, Buffer.from(answer?.body ?? "").toString()];
 }
+
+const hashing: Partial<PeerRouteDeps> = {
+  hashKv: async (revision, isFresh) => ({ hash: isFresh ? 8 : 7, compactRevision: 2, hashRevision: revision }),
+  position: () => ({ index: 12, revision: 10, keys: 3 }),
+};
+const ask = (cluster: string | undefined, body = '{"revision":9}') =>
+  serve(hashing, "GET", "/members/hashkv", { "x-etcd-cluster-id": cluster }, body);
 
 test("hashkv serves members of this cluster, and callers that do not send a cluster id", async () => {
   const told = '{"header":{"revision":10},"hash":7,"compact_revision":2,"hash_revision":9}\n';
@@ -31,10 +31,9 @@ test("hashkv serves members of this cluster, and callers that do not send a clus
 });
 
 test("the member list is refused while a snapshot replaces entries that may announce a member", async () => {
-  const list = async (members: readonly MemberRecord[], isInstalling: boolean): Promise<number | undefined> => {
-    const cluster = { members: () => members };
-    const deps = { clusterId: CLUSTER, cluster, unapplied: () => (isInstalling ? undefined : []) };
-    return (await createPeerRoutes(deps as unknown as PeerRouteDeps)("GET", "/members", Buffer.alloc(0), {}))?.status;
+  const list = async (members: readonly MemberRecord[], isInstalling: boolean) => {
+    const deps = { cluster: { members: () => members }, unapplied: () => (isInstalling ? undefined : []) };
+    return (await serve(deps, "GET", "/members"))[0];
   };
   expect(await list([SILENT], false)).toBe(200);
   expect(await list([SILENT], true)).toBe(503);
@@ -48,11 +47,7 @@ test("a promotion is made for the caller whose token the request has, and errors
     asked = [id, caller.metadata?.("authorization"), caller.metadata?.("token")];
     return outcome();
   };
-  const served = createPeerRoutes({ clusterId: CLUSTER, promote } as PeerRouteDeps);
-  const post = async (path: string): Promise<[number | undefined, string]> => {
-    const answer = await served("POST", path, Buffer.alloc(0), { authorization: "abc.7" });
-    return [answer?.status, Buffer.from(answer?.body ?? "").toString()];
-  };
+  const post = (path: string) => serve({ promote }, "POST", path, { authorization: "abc.7" });
   expect(await post("/members/promote/7")).toEqual([200, expect.stringContaining('"id":7')]);
   expect(asked).toEqual([7n, "abc.7", undefined]);
   for (const [error, status] of [

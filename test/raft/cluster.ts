@@ -6,8 +6,7 @@
 
 import { assert, must } from "../../raft/assert.ts";
 import { entriesBetween, type Log } from "../../raft/log.ts";
-import type { Raft } from "../../raft/raft.ts";
-import { createRaft, isCommitUntold, status, step, takeReady } from "../../raft/raft.ts";
+import { createRaft, isCommitUntold, type Raft, status, step, takeReady } from "../../raft/raft.ts";
 import { ascending } from "../../raft/state.ts";
 import type {
   ConfChange,
@@ -22,7 +21,6 @@ import type {
   RaftConfig,
   ReadPoint,
   Ready,
-  Restored,
   SnapshotMetadata,
   SoftState,
 } from "../../raft/types.ts";
@@ -45,26 +43,33 @@ export interface Disk {
   image: Image;
 }
 
-export interface Member {
+export class Member {
   readonly id: NodeId;
   readonly config: RaftConfig;
-  disk: Disk;
+  readonly disk: Disk;
   /** Undefined while it is down. */
   raft: Raft | undefined;
   image: Image;
   /** Offered to the core as the snapshot to send. */
   offered: Image | undefined;
-  writes: Persist[];
-  toApply: Entry[];
-  toRead: LogRead[];
+  writes: Persist[] = [];
+  toApply: Entry[] = [];
+  toRead: LogRead[] = [];
   /** Done as soon as asked for, or when the test says so. */
-  autoPersist: boolean;
-  autoApply: boolean;
-  autoRead: boolean;
+  autoPersist = true;
+  autoApply = true;
+  autoRead = true;
   /** Followers hear of a commit at once. */
-  autoTell: boolean;
-  /** Inputs are gathered; what follows from them is asked for when it is over, as a driver does once a turn. */
-  held: boolean;
+  autoTell = true;
+  /** While it is set, inputs are collected without a Ready, as a driver does during a turn. */
+  held = false;
+
+  constructor(config: RaftConfig, disk: Disk) {
+    this.id = config.id;
+    this.config = config;
+    this.disk = disk;
+    this.image = disk.image;
+  }
 }
 
 export type Event =
@@ -119,22 +124,7 @@ export function bootstrapDisk(ids: readonly NodeId[]): Disk {
 }
 
 export function addMember(cluster: Cluster, config: RaftConfig, disk: Disk): Member {
-  const member: Member = {
-    id: config.id,
-    config,
-    disk,
-    raft: undefined,
-    image: disk.image,
-    offered: undefined,
-    writes: [],
-    toApply: [],
-    toRead: [],
-    autoPersist: true,
-    autoApply: true,
-    autoRead: true,
-    autoTell: true,
-    held: false,
-  };
+  const member = new Member(config, disk);
   cluster.members.set(config.id, member);
   start(cluster, member);
   return member;
@@ -163,15 +153,14 @@ export function start(cluster: Cluster, member: Member): void {
   member.image = disk.image;
   member.offered = undefined;
   const at = Math.max(disk.image.index, disk.start.index);
-  const restored: Restored = {
+  member.raft = createRaft(member.config, {
     hardState: disk.hardState,
     confState: disk.image.conf,
     applied: at,
     before: { index: at, term: termOnDisk(disk, at) },
     entries: disk.entries.filter((entry) => entry.index > at),
     storedFrom: disk.start.index + 1,
-  };
-  member.raft = createRaft(member.config, restored);
+  });
   if (disk.start.index > 0) offerSnapshot(cluster, member, disk.start.index);
   pump(cluster, member);
 }

@@ -24,21 +24,19 @@ function pick<T>(random: Random, list: readonly T[]): T {
 const IDS: readonly NodeId[] = [1n, 2n, 3n];
 
 /** A member whose disk keeps the rules of the real one and nothing else. */
-interface Member {
+class Member {
   readonly raft: Raft;
-  readonly writes: Persist[];
-  readonly toApply: Entry[];
-  hardState: HardState;
-  last: number;
-  lastTerms: number[];
-  installed: number;
-}
+  readonly writes: Persist[] = [];
+  readonly toApply: Entry[] = [];
+  hardState: HardState = { term: 1, vote: 0n, commit: 0 };
+  last = 0;
+  lastTerms = [0];
+  installed = 0;
 
-function newMember(id: NodeId, random: Random): Member {
-  const limits = { maxMessageBytes: 200, maxInflight: 4, maxInflightBytes: 400, maxCommittedBytes: 200 };
-  const raft = newRaft({}, { id, random, electionTicks: 5, maxUncommittedBytes: 2_000, ...limits });
-  const hardState = { term: 1, vote: 0n, commit: 0 };
-  return { raft, writes: [], toApply: [], hardState, last: 0, lastTerms: [0], installed: 0 };
+  constructor(id: NodeId, random: Random) {
+    const limits = { maxMessageBytes: 200, maxInflight: 4, maxInflightBytes: 400, maxCommittedBytes: 200 };
+    this.raft = newRaft({}, { id, random, electionTicks: 5, maxUncommittedBytes: 2_000, ...limits });
+  }
 }
 
 function none(fault: string | undefined): void {
@@ -89,7 +87,7 @@ class World {
 
   constructor(seed: number) {
     this.random = createRandom(seed).below;
-    this.members = new Map(IDS.map((id) => [id, newMember(id, this.random)]));
+    this.members = new Map(IDS.map((id) => [id, new Member(id, this.random)]));
   }
 
   give(member: Member, input: Input): void {

@@ -34,8 +34,7 @@ import {
 } from "./cluster.ts";
 import { expectation } from "./expectations.ts";
 import { idOf, parseEntry, parseMessage } from "./notation.ts";
-import type { Session } from "./session.ts";
-import { newSession, say, showStatus } from "./session.ts";
+import { Session, say, showStatus } from "./session.ts";
 import { DEFAULTS } from "./setup.ts";
 
 type Command = (session: Session, words: readonly string[], line: string) => void;
@@ -44,7 +43,7 @@ type MemberCommand = (it: Member, words: readonly string[], session: Session) =>
 
 /** The script with its outputs as they are now. Throws when an expectation fails. */
 export function runScript(source: string): string {
-  const session = newSession();
+  const session = new Session();
   const result: string[] = [];
   let inOutput = false;
   for (const [at, line] of source.split("\n").entries()) {

@@ -178,15 +178,16 @@ function cutLog(world: World, member: Member): void {
 }
 
 function stepOnce(world: World): void {
-  const { members, random } = world;
+  const { cluster, members, random } = world;
   const member = pick(world, members);
   if (member === undefined) return;
+  const anyId = (): NodeId => pick(world, members)?.id ?? member.id;
   const dice = random(1_000);
   if (dice < 460) moveMessage(world);
   else if (dice < 570) input(world, member, { kind: "tick" });
-  else if (dice < 740) writeSome(world);
-  else if (dice < 850) applySome(world);
-  else if (dice < 870) answerSome(world);
+  else if (dice < 740) finishOne(world, "writes", (it) => finishWrite(cluster, it));
+  else if (dice < 850) finishOne(world, "toApply", (it) => applyNext(cluster, it));
+  else if (dice < 870) finishOne(world, "toRead", answerLogRead);
   else if (dice < 930) propose(world, member);
   else if (dice < 950) read(world, member);
   else if (dice < 960) changeMembers(world, member);
@@ -194,40 +195,25 @@ function stepOnce(world: World): void {
   // A break lasts about as long as it takes to elect another leader, and for that to commit.
   else if (dice < 972) breakLinks(world);
   else if (dice < 975) crash(member);
-  else if (dice < 986) restartSome(world);
+  else if (dice < 986) restartOne(world);
   else if (dice < 988) member.toRead.shift();
-  else if (dice < 992) {
-    const to = pick(world, members)?.id ?? member.id;
-    input(world, member, { kind: "transferLeader", to });
-  } else if (dice < 995) {
-    const node = pick(world, members)?.id ?? member.id;
-    input(world, member, { kind: dice < 994 ? "unreachable" : "gone", node });
-  } else input(world, member, { kind: "campaign" });
+  else if (dice < 992) input(world, member, { kind: "transferLeader", to: anyId() });
+  else if (dice < 995) input(world, member, { kind: dice < 994 ? "unreachable" : "gone", node: anyId() });
+  else input(world, member, { kind: "campaign" });
 }
 
-function pickWhere(world: World, wanted: (member: Member) => boolean): Member | undefined {
-  return pick(world, world.members.filter(wanted));
-}
-
-function writeSome(world: World): void {
-  const member = pickWhere(world, (each) => each.writes.length > 0);
+/** Finishes one piece of waiting work, at a member that has some. */
+function finishOne(world: World, queue: "writes" | "toApply" | "toRead", finish: (member: Member) => void): void {
+  const busy = world.members.filter((each) => each[queue].length > 0);
+  const member = pick(world, busy);
   if (member === undefined) return;
-  within(world, member, () => finishWrite(world.cluster, member));
+  within(world, member, () => finish(member));
   checkStable(member);
 }
 
-function applySome(world: World): void {
-  const member = pickWhere(world, (each) => each.toApply.length > 0);
-  if (member !== undefined) within(world, member, () => applyNext(world.cluster, member));
-}
-
-function answerSome(world: World): void {
-  const member = pickWhere(world, (each) => each.toRead.length > 0);
-  if (member !== undefined) within(world, member, () => answerLogRead(member));
-}
-
-function restartSome(world: World): void {
-  const member = pickWhere(world, (each) => each.raft === undefined);
+function restartOne(world: World): void {
+  const down = world.members.filter((each) => each.raft === undefined);
+  const member = pick(world, down);
   if (member !== undefined) restart(world, member);
 }
 

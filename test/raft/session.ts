@@ -4,35 +4,22 @@ import { must } from "../../raft/assert.ts";
 import { status } from "../../raft/raft.ts";
 import type { ConfState, NodeId, Persist, RaftConfig } from "../../raft/types.ts";
 import { NONE } from "../../raft/types.ts";
-import type { Cluster, Event, Member } from "./cluster.ts";
+import type { Event, Member } from "./cluster.ts";
 import { decodeText, memberOf, newCluster } from "./cluster.ts";
 import { nameOf, showEntries, showEntry, showMembers, showMessage } from "./notation.ts";
 
-export interface Session {
-  cluster: Cluster;
-  readonly output: string[];
+export class Session {
+  readonly cluster = newCluster((event) => record(this, event));
+  readonly output: string[] = [];
   /** Nothing is recorded while it is set. */
-  silent: boolean;
-  options: Partial<RaftConfig>;
+  silent = false;
+  options: Partial<RaftConfig> = {};
   /** The membership before the first entry. */
-  genesis: ConfState;
+  genesis: ConfState = { voters: [], learners: [] };
   /** What config.random gives to each member, modulo n. */
-  readonly chance: Map<NodeId, number>;
+  readonly chance = new Map<NodeId, number>();
   /** The read points that were given. */
-  readonly reads: Map<string, number>;
-}
-
-export function newSession(): Session {
-  const session: Session = {
-    cluster: newCluster((event) => record(session, event)),
-    output: [],
-    silent: false,
-    options: {},
-    genesis: { voters: [], learners: [] },
-    chance: new Map(),
-    reads: new Map(),
-  };
-  return session;
+  readonly reads = new Map<string, number>();
 }
 
 export function say(session: Session, line: string): void {

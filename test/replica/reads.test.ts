@@ -42,20 +42,13 @@ async function begin(): Promise<{ state: unknown }> {
   return read;
 }
 
-test("reads of one turn share a round", async () => {
-  const all = [1, 2, 3].map(() => track(reads.barrier(PATIENT)));
+test("reads of one turn share a round; a later read waits for the next one, because that round may be older than the read", async () => {
+  const early = [1, 2, 3].map(() => track(reads.barrier(PATIENT)));
   await env.settle();
-  expect(asked).toHaveLength(1);
-  await answer(0, 10);
-  expect(all.map(({ state }) => state)).toEqual([DONE, DONE, DONE]);
-});
-
-test("a read that arrives during a round waits for the next one, because that round may be older than the read", async () => {
-  const early = await begin();
   const late = await begin();
   expect(asked).toHaveLength(1);
   await answer(0, 10);
-  expect([early.state, late.state]).toEqual([DONE, "waiting"]);
+  expect([...early, late].map(({ state }) => state)).toEqual([DONE, DONE, DONE, "waiting"]);
   expect(asked).toHaveLength(2);
   await answer(1, 10);
   expect(late.state).toBe(DONE);

@@ -1,8 +1,9 @@
 import type { BackendSize } from "../../../storage/backend.ts";
 import { isDiskFull } from "../../../storage/store/errors.ts";
 import { ApiError, Code, errors } from "../../api/errors.ts";
-import type { Env, Timer } from "../../platform/env.ts";
+import type { Env } from "../../platform/env.ts";
 import type { Logger } from "../../platform/log.ts";
+import { Timers } from "../../replica/timers.ts";
 
 export interface DefragmenterDeps {
   readonly env: Env;
@@ -74,12 +75,8 @@ export class Defragmenter {
   }
 
   async #removedSoon(): Promise<void> {
-    const { env, removed } = this.#deps;
-    let timer: Timer | undefined;
-    const late = new Promise<void>((resolve) => {
-      timer = env.setTimer(resolve, REMOVAL_WAIT_MS);
-    });
-    await Promise.race([removed(), late]).finally(() => timer?.cancel());
+    const timers = new Timers(this.#deps.env);
+    await Promise.race([this.#deps.removed(), timers.sleep(REMOVAL_WAIT_MS)]).finally(() => timers.stop());
   }
 
   /**

@@ -1,9 +1,9 @@
 import { errors } from "../../api/errors.ts";
 import { hexId } from "../../api/ids.ts";
 import type { Limits } from "../../config/limits.ts";
-import type { Env, Timer } from "../../platform/env.ts";
+import type { Env } from "../../platform/env.ts";
 import type { Logger } from "../../platform/log.ts";
-import { sleep, withTimeout } from "../../replica/timers.ts";
+import { sleep, Timers, withTimeout } from "../../replica/timers.ts";
 import type { Defragmenter } from "./defragmenter.ts";
 import type { MemoryQuota } from "./memory-quota.ts";
 import type { NospaceAlarm } from "./nospace-alarm.ts";
@@ -60,6 +60,7 @@ const REMOVAL_CHECK_MS = 20;
 export class Quota {
   readonly #deps: QuotaDeps;
   readonly #quotaBytes: number;
+  readonly #timers: Timers;
   #flushing: Promise<unknown> | undefined;
   #fullUntil = 0;
   /** An alarm that a single large request has caused stays for one interval, so that its client can see it. */
@@ -70,17 +71,15 @@ export class Quota {
   #behindSince: number | undefined;
   /** Whether a check in the background runs, or the pause after one. */
   #isChecking = false;
-  #timer: Timer | undefined;
-  #stopped = false;
 
   constructor(deps: QuotaDeps) {
     this.#deps = deps;
+    this.#timers = new Timers(deps.env);
     this.#quotaBytes = deps.quotaBytes ?? Number.POSITIVE_INFINITY;
   }
 
   async stop(): Promise<void> {
-    this.#stopped = true;
-    this.#timer?.cancel();
+    this.#timers.stop();
     await this.#deps.alarm.stop();
   }
 
@@ -136,10 +135,11 @@ export class Quota {
 
   /** Called at the start and after every applied entry, also without a local caller, because every member checks its own store. */
   observe(): void {
-    const { alarm, env, log, limits } = this.#deps;
+    const { alarm, log, limits } = this.#deps;
     alarm.applied();
     if (this.#behindSince !== undefined && this.isWithin) this.#behindSince = undefined;
-    if (this.#isChecking || this.#stopped || (this.isWithin && !alarm.isActive && !alarm.hasUnusedNote)) return;
+    if (this.#isChecking || this.#timers.isStopped || (this.isWithin && !alarm.isActive && !alarm.hasUnusedNote))
+      return;
     this.#isChecking = true;
     const again = (): void => {
       this.#isChecking = false;
@@ -147,13 +147,11 @@ export class Quota {
     };
     this.#check()
       .catch((error: unknown) => {
-        if (!this.#stopped && error !== errors.stopped) {
+        if (!this.#timers.isStopped && error !== errors.stopped) {
           log.warn({ error: String(error) }, "could not check the quota; trying again");
         }
       })
-      .then(() => {
-        if (!this.#stopped) this.#timer = env.setTimer(again, limits.quotaCheckMs);
-      });
+      .then(() => this.#timers.after(limits.quotaCheckMs, again));
   }
 
   /** The reason for this member's own alarm, if that is a lack of memory that persists. */
@@ -227,7 +225,7 @@ export class Quota {
       if (fits()) return true;
       const { compactRevision } = history;
       if (memory.hasRoom) await defragmenter.reclaim();
-      if (this.#stopped) throw errors.stopped;
+      if (this.#timers.isStopped) throw errors.stopped;
       this.#fullUntil = 0;
       if (await this.#fitsFlushed(fits)) return true;
       // Clients have written meanwhile, and their next compaction may be committed already.
@@ -250,7 +248,7 @@ export class Quota {
     const maxBytes = 2 * Math.max(knownBytes(), this.#quotaBytes);
     const maxShare = memory.share + limits.freeGrowthShare;
     while (history.pendingCompaction !== undefined && !fits()) {
-      if (this.#stopped) throw errors.stopped;
+      if (this.#timers.isStopped) throw errors.stopped;
       if (env.now() >= callerDeadline) throw errors.timeout;
       if (env.now() >= deadline || knownBytes() > maxBytes || memory.share > maxShare) return false;
       this.#pause ??= sleep(env, REMOVAL_CHECK_MS).then(() => {

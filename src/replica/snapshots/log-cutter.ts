@@ -33,7 +33,7 @@ export class LogCutter {
 
   /**
    * Called when the state store has everything up to `index` on disk. The log keeps the entries of this last flush. If
-   * its rows are damaged later, the store takes them for a write that a crash interrupted, and opens without them.
+   * its rows are damaged later, the store mistakes them for a write that a crash interrupted, and opens without them.
    */
   flushed(index: number): void {
     const through = this.#flushed;

@@ -70,7 +70,7 @@ function open(deps: Partial<MembershipDeps> = {}): Membership {
     maxLearners: 4,
     propose: (change) =>
       new Promise<Applied>((resolve) => {
-        const response: MemberAddResponse = { header: undefined, member: undefined, members: [pb(1n), pb(9n)] };
+        const response: MemberAddResponse = { header: undefined, member: undefined, members: AFTER };
         const answer = (error?: ApiError): void =>
           resolve(appliedWith({ result: error ? { kind: "error", error } : { kind: "response", response } }));
         proposed.push({ change, answer });
@@ -81,9 +81,8 @@ function open(deps: Partial<MembershipDeps> = {}): Membership {
   });
 }
 
-function pb(ID: bigint): Member {
-  return Member.create({ ID });
-}
+/** The members in the response to every change. */
+const AFTER = [1n, 9n].map((ID) => Member.create({ ID }));
 
 function lead(): void {
   soft = { role: "leader", term: 2, leader: SELF };
@@ -148,7 +147,7 @@ describe("proposals", () => {
     const membership = open();
     const removal = track(membership.remove(3n, limits()));
     expect(await answered(0)).toEqual({ type: 1, nodeId: 3n, context: new Uint8Array(0) });
-    expect(removal.state).toEqual([pb(1n), pb(9n)]);
+    expect(removal.state).toEqual(AFTER);
     const update = track(membership.update(77n, ["http://x:1"], limits()));
     const change = await answered(1, errors.memberNotFound);
     expect([change.type, contextOf(change)]).toEqual([2, '{"id":77,"peerURLs":["http://x:1"]}']);
@@ -193,7 +192,7 @@ describe("proposals", () => {
     expect(cancelled.state).toBe(errors.canceled);
     expect(lost.state).toBe("waiting");
     await answered(1);
-    expect(next.state).toEqual([pb(1n), pb(9n)]);
+    expect(next.state).toEqual(AFTER);
   });
 
   test("the number of waiting changes is limited", async () => {
@@ -330,7 +329,7 @@ describe("promotion", () => {
     const call = track(promote());
     const change = await answered(0);
     expect([change.type, contextOf(change)]).toEqual([0, '{"id":4,"peerURLs":null,"isPromote":true}']);
-    expect(call.state).toEqual([pb(1n), pb(9n)]);
+    expect(call.state).toEqual(AFTER);
     members = members.map((member) => ({ ...member, name: member.id === SELF ? "m1" : "" }));
     await expect(promote()).rejects.toBe(errors.notEnoughStartedMembers);
     expect([observer.promotions, Array.from(observer.failedPromotions, ([error]) => error)]).toEqual([
@@ -352,7 +351,7 @@ describe("promotion", () => {
     applied = 1;
     await env.advance(20);
     await answered(0);
-    expect(soon.state).toEqual([pb(1n), pb(9n)]);
+    expect(soon.state).toEqual(AFTER);
   });
 
   const say = (status: number, body: string) => async () => ({ status, headers: {}, body: Buffer.from(body) });

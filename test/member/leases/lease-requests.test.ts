@@ -1,4 +1,4 @@
-import { beforeEach, describe, expect, test } from "vitest";
+import { beforeEach, describe, expect, test, vi } from "vitest";
 import type { SoftState } from "../../../raft/types.ts";
 import { type CallLimits, PATIENT } from "../../../src/api/call-limits.ts";
 import { errors } from "../../../src/api/errors.ts";
@@ -102,7 +102,8 @@ describe("G-13: a follower asks the leader", () => {
 
   test("L-6: remaining and granted time, and the keys on request; L-4: an unknown lease is no error", async () => {
     grant(-7n, 10, ["b", "a"]);
-    await env.advance(2_500);
+    // The remaining time is rounded down.
+    await env.advance(2_001);
     const found = { remainingSeconds: 7, grantedSeconds: 10 };
     expect(await follower.timeToLive(-7n, true, PATIENT)).toEqual({ ...found, keys: ["a", "b"] });
     expect(await follower.timeToLive(-7n, false, PATIENT)).toEqual({ ...found, keys: [] });
@@ -167,10 +168,7 @@ describe("a leader whose renewal is not confirmed", () => {
   beforeEach(() => grant(7n, 60));
 
   test("repeats it, because the next round may succeed", async () => {
-    confirm = () => {
-      confirm = async () => undefined;
-      return Promise.reject(errors.timeout);
-    };
+    confirm = vi.fn(confirm).mockRejectedValueOnce(errors.timeout);
     const renewal = track(keepAlive(leader));
     await env.advance(100);
     expect(renewal.state).toBe(60);

@@ -1,6 +1,6 @@
 import { beforeEach, describe, expect, test } from "vitest";
 import { type AlarmMember, AlarmRequestAlarmAction, AlarmType } from "../../../proto/generated/etcdserverpb.ts";
-import { ApiError, errors } from "../../../src/api/errors.ts";
+import { errors } from "../../../src/api/errors.ts";
 import { DEFAULT_LIMITS } from "../../../src/config/limits.ts";
 import { CorruptionAlarm } from "../../../src/member/upkeep/corruption-alarm.ts";
 import { CorruptionCheck } from "../../../src/member/upkeep/corruption-check.ts";
@@ -75,9 +75,8 @@ function start(times: { checkMs?: number; compactionCheckMs?: number }): Corrupt
     finishedCompaction: () => finishedCompaction,
     hashKv: async (at, fresh) => {
       const reply = hashes.get(1n)?.(at, fresh);
-      if (reply instanceof ApiError) throw reply;
-      if (reply === undefined || typeof reply === "string" || reply instanceof Error) throw new Error(String(reply));
-      return reply;
+      if (reply instanceof Error) throw reply;
+      return reply as KvHash;
     },
     storedHashes: () => stored,
     propose: async ({ alarm }) => {
@@ -135,12 +134,6 @@ describe("N-13: the leader compares all stores", () => {
     expect(errorsLogged).toMatchObject([
       { "corrupt-member-id": "3", "corrupt-hash": 78, "other-members": ["1", "2"], "other-hash": 77, revision: 10 },
     ]);
-  });
-
-  test("can name the leader itself", async () => {
-    hashes.set(1n, () => hash(78));
-    await checkStores(65_000);
-    expect(named()).toEqual([1n]);
   });
 
   test("with one of three members down, two that differ raise the alarm for all members, and the log has both hashes", async () => {

@@ -75,9 +75,7 @@ test("near the quota, less than a hundredth of the store is reclaimed only every
   const defragmenter = open(100 * MIB);
   const sharesAfter = async (ms: number, droppedSize: number): Promise<unknown> => {
     await env.advance(ms);
-    set(droppedSize);
-    defragmenter.consider();
-    await env.settle();
+    await consider(defragmenter, droppedSize);
     finish.shift()?.();
     await defragmenter.idle();
     return steps.splice(0);
@@ -88,6 +86,13 @@ test("near the quota, less than a hundredth of the store is reclaimed only every
   expect(await sharesAfter(29_999, 0.9)).toEqual([]);
   expect(await sharesAfter(1, 0.9)).toEqual([0]);
 });
+
+/** Resolves when a run in the background has begun, if one does. */
+function consider(defragmenter: Defragmenter, droppedSize: number): Promise<void> {
+  set(droppedSize);
+  defragmenter.consider();
+  return env.settle();
+}
 
 test("a failure in the background is logged, and is not repeated for a minute", async () => {
   const defragmenter = open(undefined);
@@ -105,12 +110,8 @@ test("a failure in the background is logged, and is not repeated for a minute", 
 
 test("runs once at a time, and checks afterwards for rows that were deleted meanwhile", async () => {
   const care = open(undefined);
-  set(50);
-  care.consider();
-  await env.settle();
-  set(50);
-  care.consider();
-  await env.settle();
+  await consider(care, 50);
+  await consider(care, 50);
   expect(steps).toEqual([1 / 4]);
   const idle = track(care.idle());
   finish.shift()?.();
@@ -120,9 +121,7 @@ test("runs once at a time, and checks afterwards for rows that were deleted mean
   await env.settle();
   expect(idle.state).toBeUndefined();
   care.stop();
-  set(50);
-  care.consider();
-  await env.settle();
+  await consider(care, 50);
   expect(steps).toHaveLength(2);
 });
 

@@ -87,9 +87,8 @@ describe("N-4: HashKV on request", () => {
 
   test("a compaction during the wait: an old revision is refused, the current one is requested again", async () => {
     const first = hashes.ask(5);
-    const old = hashes.ask(6);
+    const refused = expect(hashes.ask(6)).rejects.toBe(errors.compacted);
     const current = hashes.ask(0);
-    const refused = expect(old).rejects.toBe(errors.compacted);
     await env.settle();
     put(5);
     mvcc.compact(14);
