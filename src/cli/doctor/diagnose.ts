@@ -1,5 +1,6 @@
 /** Applies the rules, and sums up their problems. Pure. */
 import type { Diagnosis, MemberHealth, Problem, Severity } from "./diagnosis.ts";
+import type { Rule } from "./evidence.ts";
 import { type Evidence, namesOf, type Patient } from "./evidence.ts";
 import { needsLogin } from "./look.ts";
 import {
@@ -21,9 +22,11 @@ const SEVERITIES: readonly Severity[] = ["critical", "warning", "notice", "ok"];
 
 /** The worst one is first. A cause hides its symptoms. */
 export function problemsOf(evidence: Evidence): Problem[] {
-  if (isNothingReachable(evidence)) return nothingReachable(evidence);
-  const stopped = noLeader(evidence);
-  const slow = slowMembers(evidence);
+  const apply = (rule: Rule): Problem[] =>
+    [rule(evidence)].flat().map((found) => ({ ...found, members: found.members ?? [] }));
+  if (isNothingReachable(evidence)) return apply(nothingReachable);
+  const stopped = apply(noLeader);
+  const slow = apply(slowMembers);
   const works = stopped.length === 0 && evidence.hasLeader;
   const rules = [
     ...[corrupt, space, differentClusters, refusedLogin, nothingChecked, badEndpoints],
@@ -33,7 +36,7 @@ export function problemsOf(evidence: Evidence): Problem[] {
     ...(works ? [evenVoters, usersOff] : []),
     ...[fewFiles, certificates, oldBackup, versions],
   ];
-  const problems = [...stopped, ...slow, ...rules.flatMap((rule) => rule(evidence))];
+  const problems = [...stopped, ...slow, ...rules.flatMap(apply)];
   return problems.sort((a, b) => SEVERITIES.indexOf(a.severity) - SEVERITIES.indexOf(b.severity));
 }
 

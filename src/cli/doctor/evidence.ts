@@ -43,7 +43,10 @@ export interface Evidence extends Findings {
   readonly hasLeader: boolean;
 }
 
-export type Rule = (evidence: Evidence) => Problem[];
+/** A problem of the whole cluster needs no `members`. */
+export type Finding = Omit<Problem, "members"> & Partial<Problem>;
+
+export type Rule = (evidence: Evidence) => Finding | Finding[];
 
 export function evidenceOf(findings: Findings): Evidence {
   const { survey, history } = findings;

@@ -1,6 +1,6 @@
 import type { Flag } from "../etcdctl/flags.ts";
 
-/** They differ from the codes of failed commands, so that a script cannot take a wrong flag for a mere warning. */
+/** They differ from the codes of failed commands, so that a script cannot mistake a wrong flag for a mere warning. */
 export const EXIT_CODES = { ok: 0, notice: 0, warning: 10, critical: 20 } as const;
 
 export const doctorFlags: readonly Flag[] = [

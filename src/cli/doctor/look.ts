@@ -1,4 +1,4 @@
-/** Asks one address for everything that it tells. */
+/** Reads the status, the list of members, the metrics and the certificates at one address. */
 import type { Member, StatusResponse } from "../../../proto/generated/etcdserverpb.ts";
 import { rpcs } from "../../../proto/generated/services.ts";
 import type { Metadata, UnaryRpc } from "../../connect/channel.ts";

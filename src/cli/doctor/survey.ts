@@ -1,5 +1,5 @@
 /** Finds the members of a cluster and reads their state. Needs neither a majority nor a login. */
-import type { Member, StatusResponse } from "../../../proto/generated/etcdserverpb.ts";
+import type { Member } from "../../../proto/generated/etcdserverpb.ts";
 import { hexId } from "../../api/ids.ts";
 import { abortable } from "../../connect/abortable.ts";
 import { formatUrl, isSamePlace, isSecureUrl, parseAddress } from "../../platform/address.ts";
@@ -34,7 +34,6 @@ export interface SurveyedMember {
   readonly address: string | undefined;
   /** Why it has not answered at its client URL. */
   readonly failure: Failure | undefined;
-  readonly status: StatusResponse | undefined;
   readonly metrics: Metrics | undefined;
   readonly vitals: Vitals | undefined;
 }
@@ -140,7 +139,6 @@ export class Surveyor {
       isStarted: this.#list === undefined || member.name !== "" || member.clientURLs.length > 0,
       address: answer?.url,
       failure: answer === undefined ? (tried?.failure ?? other) : undefined,
-      status,
       metrics,
       vitals: (status ?? metrics) && vitalsOf(status, metrics, answer?.health),
     };

@@ -1,7 +1,6 @@
 import type { StatusResponse } from "../../../proto/generated/etcdserverpb.ts";
 import { hexId } from "../../api/ids.ts";
 import type { Metrics } from "../etcdctl/metrics.ts";
-import type { CertificateEnd } from "./handshake.ts";
 
 export interface Alarm {
   readonly type: string;
@@ -13,7 +12,6 @@ export interface Alarm {
 export interface Vitals {
   readonly hasLeader: boolean;
   readonly isLeader: boolean;
-  readonly isLearner: boolean;
   readonly leaderId: string | undefined;
   readonly term: number;
   readonly committed: number;
@@ -31,36 +29,12 @@ export interface Vitals {
 }
 
 /** The values that only the metrics have. */
-export interface Measured {
-  readonly startedAt: number | undefined;
-  readonly leaderChanges: number;
-  readonly pending: number;
-  readonly syncs: number;
-  readonly syncSeconds: number;
-  readonly keys: number;
-  readonly compactRevision: number;
-  readonly openFiles: number;
-  readonly maxOpenFiles: number;
-  /** By id. etcd 3.5 leaves out a member to which it was never connected, and keeps a removed one. */
-  readonly peers: ReadonlyMap<string, Peer>;
-  /** Undefined for etcd. */
-  readonly quorate: QuorateMeasured | undefined;
-}
+export type Measured = ReturnType<typeof measuredOf>;
 
 export interface Peer {
   readonly isActive: boolean;
   readonly receivedBytes: number;
   readonly lostAt: number | undefined;
-}
-
-interface QuorateMeasured {
-  readonly version: string;
-  readonly isFit: boolean;
-  readonly heap: number;
-  readonly heapQuota: number;
-  /** 0 if there was no backup since the start. */
-  readonly backupAt: number | undefined;
-  readonly certificates: readonly CertificateEnd[];
 }
 
 const ALARM = /^(?:memberID:(\d+)\s+)?alarm:(\w+)/;
@@ -75,7 +49,6 @@ export function vitalsOf(status: StatusResponse | undefined, metrics: Metrics | 
       ...common,
       hasLeader: status.leader !== 0n,
       isLeader: status.leader === status.header?.memberId,
-      isLearner: status.isLearner,
       leaderId: status.leader === 0n ? undefined : hexId(status.leader),
       term: status.raftTerm,
       committed: status.raftIndex,
@@ -96,7 +69,6 @@ export function vitalsOf(status: StatusResponse | undefined, metrics: Metrics | 
     ...common,
     hasLeader: value("etcd_server_has_leader") === 1,
     isLeader: value("etcd_server_is_leader") === 1,
-    isLearner: value("etcd_server_is_learner") === 1,
     leaderId: undefined,
     term: 0,
     committed: value("etcd_server_proposals_committed_total"),
@@ -110,7 +82,7 @@ export function vitalsOf(status: StatusResponse | undefined, metrics: Metrics | 
   };
 }
 
-function measuredOf(metrics: Metrics): Measured {
+function measuredOf(metrics: Metrics) {
   const value = (name: string): number => metrics.get(name) ?? 0;
   const time = (seconds: number | undefined): number | undefined => seconds && seconds * 1_000;
   const ofPeer = (name: string, label: string, id: string): number | undefined =>
@@ -120,7 +92,7 @@ function measuredOf(metrics: Metrics): Measured {
     const lostAt = time(ofPeer("quorate_peer_lost_timestamp_seconds", "Remote", id)) || undefined;
     return [id, { isActive: value > 0, receivedBytes, lostAt }] as const;
   });
-  const [build] = metrics.series("quorate_build_info");
+  const build = metrics.series("quorate_build_info").at(0);
   return {
     startedAt: time(metrics.get("process_start_time_seconds")),
     leaderChanges: value("etcd_server_leader_changes_seen_total"),
@@ -131,12 +103,15 @@ function measuredOf(metrics: Metrics): Measured {
     compactRevision: Math.max(0, value("etcd_debugging_mvcc_compact_revision")),
     openFiles: value("process_open_fds"),
     maxOpenFiles: value("process_max_fds"),
-    peers: new Map(peers),
+    /** By id. etcd 3.5 leaves out a member to which it was never connected, and keeps a removed one. */
+    peers: new Map<string, Peer>(peers),
+    /** Undefined for etcd. */
     quorate: build && {
       version: build.labels["version"] ?? "",
       isFit: metrics.get("quorate_fit_to_lead") !== 0,
       heap: value("quorate_state_heap_bytes"),
       heapQuota: value("quorate_state_heap_quota_bytes"),
+      /** 0 if there was no backup since the start. */
       backupAt: time(metrics.get("quorate_snapshot_saved_timestamp_seconds")),
       certificates: metrics.series("quorate_certificate_expiry_timestamp_seconds").map(({ labels, value }) => ({
         what: `the file ${labels["file"]} (--${labels["flag"]?.replace(/^-+/, "")})`,

@@ -2,17 +2,12 @@
 import { once } from "node:events";
 import { createServer } from "node:http";
 import { connect } from "node:net";
-import { expect, type TestContext, test } from "vitest";
-import { type Cluster, createCluster, memberAt, quorate, startAll } from "../../e2e/cluster.ts";
+import { expect, test } from "vitest";
+import { type Cluster, createCluster, quorate } from "../../e2e/cluster.ts";
 import { patient, run } from "../../e2e/etcdctl.ts";
 import { metricsOf } from "../../e2e/metrics.ts";
 import { freePort } from "../../ports.ts";
-import { doctor, finds } from "./visit.ts";
-
-function start({ onTestFinished }: TestContext, cluster: Cluster): Promise<Cluster> {
-  onTestFinished(() => cluster.destroy());
-  return startAll(cluster);
-}
+import { doctor, finds, setFlags, start } from "./visit.ts";
 
 async function enableUsers({ endpoints }: Cluster): Promise<void> {
   for (const words of ["user add root:secret", "user grant-role root root", "auth enable"]) {
@@ -22,13 +17,8 @@ async function enableUsers({ endpoints }: Cluster): Promise<void> {
 
 test.concurrent("a cluster that tells nothing is not called healthy", { timeout: 200_000 }, async (context) => {
   const cluster = await createCluster(2);
-  const member = cluster.member(0);
-  const other = `--listen-client-http-urls=http://127.0.0.1:${await freePort()}`;
-  const place = { name: member.name, client: member.clientPort, peer: member.peerPort };
-  const second = cluster.member(1);
-  const initial = cluster.members.map(({ name, peerUrl }) => `${name}=${peerUrl}`).join();
-  cluster.exclude(member);
-  cluster.include(memberAt(cluster.directory, place, initial, [other]));
+  const [member, second] = [cluster.member(0), cluster.member(1)];
+  setFlags(cluster, member, `--listen-client-http-urls=http://127.0.0.1:${await freePort()}`);
   await enableUsers(await start(context, cluster));
   await finds("nothing-checked", [member.endpoint]);
   await second.kill();

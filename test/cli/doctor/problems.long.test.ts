@@ -3,7 +3,7 @@ import { randomBytes } from "node:crypto";
 import { mkdir, readdir, rm, utimes, writeFile } from "node:fs/promises";
 import { join } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
-import { describe, expect, type TestContext, test } from "vitest";
+import { describe, expect, test } from "vitest";
 import { AlarmRequestAlarmAction, AlarmType } from "../../../proto/generated/etcdserverpb.ts";
 import { rpcs } from "../../../proto/generated/services.ts";
 import { Doctor } from "../../../src/cli/doctor/doctor.ts";
@@ -13,8 +13,7 @@ import { type ParsedWords, parseFlags } from "../../../src/cli/etcdctl/flags.ts"
 import { globalFlags } from "../../../src/cli/etcdctl/global-flags.ts";
 import { Input } from "../../../src/cli/etcdctl/input.ts";
 import { Session } from "../../../src/cli/etcdctl/session.ts";
-import { createProgress } from "../../../src/cli/progress.ts";
-import { type Cluster, createCluster, type MemberProcess, memberAt, quorate, startAll } from "../../e2e/cluster.ts";
+import { type Cluster, createCluster, type MemberProcess, quorate } from "../../e2e/cluster.ts";
 import { type Relay, withDistantCluster } from "../../e2e/distant-cluster.ts";
 import { etcdBinary, patient, run } from "../../e2e/etcdctl.ts";
 import { hangDisk, MAY_HANG } from "../../e2e/hanging-disk.ts";
@@ -22,14 +21,10 @@ import { joining } from "../../e2e/reconfigure.ts";
 import { Certificates, createSecureCluster } from "../../e2e/secure-cluster.ts";
 import { until } from "../../e2e/until.ts";
 import { freePort, freePorts } from "../../ports.ts";
-import { doctor, finds, follow, kindsOf } from "./visit.ts";
+import { silent } from "../../silent-logger.ts";
+import { doctor, finds, follow, kindsOf, setFlags, start } from "./visit.ts";
 
 const LIMIT = { timeout: 400_000, concurrent: true };
-
-function start({ onTestFinished }: TestContext, cluster: Cluster): Promise<Cluster> {
-  onTestFinished(() => cluster.destroy());
-  return startAll(cluster);
-}
 
 async function ctl(endpoints: readonly string[], ...words: string[]): Promise<string> {
   let printed = "";
@@ -62,10 +57,7 @@ async function whileWriting<T>(
   return await work().finally(() => (isOver = true));
 }
 
-const programs = [["Quorate", quorate], ...(etcdBinary === undefined ? [] : [["etcd", etcdBinary]])] as [
-  string,
-  string,
-][];
+const programs = Object.entries({ Quorate: quorate, ...(etcdBinary && { etcd: etcdBinary }) });
 
 describe.for(programs)("with %s", LIMIT, ([, binary]) => {
   const isEtcd = binary !== quorate;
@@ -161,10 +153,8 @@ describe.for(programs)("with %s", LIMIT, ([, binary]) => {
 
   test("a store that fills up", async (context) => {
     const quota = 20_000_000;
-    const cluster = await start(
-      context,
-      await createCluster(1, [`--quota-backend-bytes=${quota}`, "--backend-batch-interval=10ms"], binary),
-    );
+    const flags = [`--quota-backend-bytes=${quota}`, "--backend-batch-interval=10ms"];
+    const cluster = await start(context, await createCluster(1, flags, binary));
     const { endpoints } = cluster;
     const client = cluster.client(cluster.member(0));
     const put = (): Promise<unknown> => client.put("key", randomBytes(300_000).toString("base64"));
@@ -198,9 +188,8 @@ describe.for(programs)("with %s", LIMIT, ([, binary]) => {
   });
 
   test("wrong addresses, backups, and the alarm CORRUPT", async (context) => {
-    const [cluster, other] = (await Promise.all(
-      [1, 1].map(async (count) => start(context, await createCluster(count, [], binary))),
-    )) as [Cluster, Cluster];
+    const single = async () => start(context, await createCluster(1, [], binary));
+    const [cluster, other] = await Promise.all([single(), single()]);
     const { endpoints } = cluster;
     const member = cluster.member(0);
     await finds("different-clusters", [...endpoints, ...other.endpoints]);
@@ -281,15 +270,8 @@ describe.for(programs)("with %s", LIMIT, ([, binary]) => {
 
   test("members that only the leader reaches", async (context) => {
     const plain = await createCluster(3, [], binary);
-    const [closed] = await freePorts(1);
-    const initial = plain.members.map(({ name, peerUrl }) => `${name}=${peerUrl}`).join();
-    for (const member of plain.members) {
-      const place = { name: member.name, client: member.clientPort, peer: member.peerPort };
-      plain.exclude(member);
-      plain.include(
-        memberAt(plain.directory, place, initial, [`--advertise-client-urls=http://127.0.0.1:${closed}`], binary),
-      );
-    }
+    const closed = `--advertise-client-urls=http://127.0.0.1:${await freePort()}`;
+    for (const member of plain.members) setFlags(plain, member, closed);
     const cluster = await start(context, plain);
     for (const member of [await cluster.leader(), ...(await cluster.followers()).slice(1)]) {
       const { problems, members, unchecked } = await doctor([member.endpoint]);
@@ -300,8 +282,7 @@ describe.for(programs)("with %s", LIMIT, ([, binary]) => {
     // A doctor that stays, like that of the console, knows when it has lost a member.
     const words = [`--endpoints=${(await cluster.leader()).endpoint}`];
     const { flags } = parseFlags([...globalFlags, ...doctorFlags], words) as ParsedWords;
-    const { log } = createProgress(() => undefined, Date.now);
-    const session = new Session(flags, { input: new Input(() => process.stdin, String), log });
+    const session = new Session(flags, { input: new Input(() => process.stdin, String), log: silent });
     const staying = new Doctor(session, doctorOptions(flags, "quorate"));
     context.onTestFinished(() => staying.close());
     await staying.examine();
@@ -358,10 +339,7 @@ describe("only with Quorate", LIMIT, () => {
 
   test("members of different versions", async (context) => {
     const cluster = await createCluster(3, ["--etcd-version=3.5"]);
-    const { name, clientPort: client, peerPort: peer } = cluster.member(2);
-    const initial = cluster.members.map(({ name, peerUrl }) => `${name}=${peerUrl}`).join();
-    cluster.exclude(cluster.member(2));
-    cluster.include(memberAt(cluster.directory, { name, client, peer }, initial, ["--etcd-version=3.6"]));
+    setFlags(cluster, cluster.member(2), "--etcd-version=3.6");
     await finds("different-versions", (await start(context, cluster)).endpoints);
   });
 

@@ -33,7 +33,7 @@ function vitalsOf(id: string, at: number, changes: Changes = {}): Vitals {
     ...{ compactRevision: 5, openFiles: 30, maxOpenFiles: 1_000, peers, quorate: QUORATE, ...changes.measured },
   };
   return {
-    ...{ hasLeader: true, isLeader: id === "a", isLearner: false, leaderId: "a", term: 2, committed: 20, applied: 20 },
+    ...{ hasLeader: true, isLeader: id === "a", leaderId: "a", term: 2, committed: 20, applied: 20 },
     ...{ revision: 10, size: 1e6, sizeInUse: 1e6, quota: 1e9, version: "3.6.0", alarms: [], errors: [], ...changes },
     measured: "measured" in changes && changes.measured === undefined ? undefined : measured,
   };
@@ -62,13 +62,7 @@ function diagnose(given: Case): Diagnosis {
     const vitals = vitalsOf(id, NOW, all);
     return {
       ...{ id, name: `m${at + 1}`, peerUrls: [], clientUrls: [address], isLearner: false, isStarted: true, address },
-      ...{
-        failure: undefined,
-        status: undefined,
-        metrics: vitals.measured && new Metrics(""),
-        vitals,
-        ...changed?.[id],
-      },
+      ...{ failure: undefined, metrics: vitals.measured && new Metrics(""), vitals, ...changed?.[id] },
     };
   });
   const looks = [{ url: `${host}:1`, isGiven: true, hasUsers: false, ...look }];
@@ -103,26 +97,16 @@ test("each link of the rules leads to a heading of the manual", () => {
 
 test("the time since which members are missing is named only if it is known for all of them", () => {
   const at = (minute: number): number => new Date(2030, 0, 15, 3, minute).getTime();
-  const title = (lostAt: [string, number][], peers = new Map<string, Peer>()): string | undefined =>
+  const title = (lostAt: Record<string, number>): string | undefined =>
     diagnose({
-      all: { hasLeader: false, measured: { peers } },
+      all: { hasLeader: false, measured: { peers: new Map() } },
       changed: { b: SILENT, c: SILENT },
-      lostAt: new Map(lostAt),
+      lostAt: new Map(Object.entries(lostAt)),
     }).problems[0]?.title;
   const end = "so the cluster has no majority";
-  expect(
-    title([
-      ["b", at(1)],
-      ["c", at(2)],
-    ]),
-  ).toBe(`2 of 3 members unreachable since 03:02, ${end}`);
-  expect(title([["b", at(1)]])).toBe(`2 of 3 members unreachable, ${end}`);
-  expect(
-    title([
-      ["b", at(-300)],
-      ["c", at(-240)],
-    ]),
-  ).toContain("since 2030-01-14 23:00,");
+  expect(title({ b: at(1), c: at(2) })).toBe(`2 of 3 members unreachable since 03:02, ${end}`);
+  expect(title({ b: at(1) })).toBe(`2 of 3 members unreachable, ${end}`);
+  expect(title({ b: at(-300), c: at(-240) })).toContain("since 2030-01-14 23:00,");
 });
 
 test("the forecast for the quota follows the growth of the last hour", () => {

@@ -1,12 +1,26 @@
 import { existsSync, readFileSync } from "node:fs";
 import { join } from "node:path";
-import { expect } from "vitest";
+import { expect, type TestContext } from "vitest";
 import type { Diagnosis, Problem } from "../../../src/cli/doctor/diagnosis.ts";
 import { anchorsOf } from "../../anchors.ts";
-import { quorate, root } from "../../e2e/cluster.ts";
+import { type Cluster, type MemberProcess, memberAt, quorate, root, startAll } from "../../e2e/cluster.ts";
 import { run } from "../../e2e/etcdctl.ts";
 
 const EXIT_CODES = { ok: 0, notice: 0, warning: 10, critical: 20 };
+
+/** The cluster is destroyed after the test. */
+export function start({ onTestFinished }: TestContext, cluster: Cluster): Promise<Cluster> {
+  onTestFinished(() => cluster.destroy());
+  return startAll(cluster);
+}
+
+/** Replaces the further flags of a member that has not started. */
+export function setFlags(cluster: Cluster, member: MemberProcess, ...flags: string[]): void {
+  const place = { name: member.name, client: member.clientPort, peer: member.peerPort };
+  const initial = cluster.members.map(({ name, peerUrl }) => `${name}=${peerUrl}`).join();
+  cluster.exclude(member);
+  cluster.include(memberAt(cluster.directory, place, initial, flags, member.binary));
+}
 
 export function expectManual(link: string): void {
   const [file = "", anchor = ""] = link.split("#");

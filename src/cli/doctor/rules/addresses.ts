@@ -1,8 +1,7 @@
-/** Problems of the way from here to the cluster. */
+/** Problems of the connection from this machine to the cluster. */
 import { hexId } from "../../../api/ids.ts";
 import { isSamePlace } from "../../../platform/address.ts";
-import type { Problem } from "../diagnosis.ts";
-import type { Evidence, Rule } from "../evidence.ts";
+import type { Evidence, Finding, Patient, Rule } from "../evidence.ts";
 import type { Failure, FailureKind, Look } from "../look.ts";
 import { listed, timeText } from "../wording.ts";
 
@@ -63,20 +62,20 @@ export const isNothingReachable = ({ survey, answering }: Evidence): boolean =>
   answering.length === 0 && survey.looks.every(({ failure }) => failure !== undefined);
 
 /** Returns " since 03:02" if the time is known for all of these members. They have all been missing since then. */
-export function sinceText({ lostAt, answering, survey }: Evidence, ids: readonly string[]): string {
+export function sinceText({ lostAt, answering, survey }: Evidence, members: readonly Patient[]): string {
   const reported = (id: string): number[] =>
     answering.flatMap(({ vitals }) => vitals.measured?.peers.get(id)?.lostAt ?? []);
-  const times = ids.map((id) => (reported(id).length > 0 ? Math.max(...reported(id)) : lostAt.get(id)));
+  const times = members.map(({ id }) => (reported(id).length > 0 ? Math.max(...reported(id)) : lostAt.get(id)));
   const known = times.filter((time) => time !== undefined);
-  return known.length === 0 || known.length < ids.length ? "" : ` since ${timeText(Math.max(...known), survey.at)}`;
+  return known.length === 0 || known.length < members.length ? "" : ` since ${timeText(Math.max(...known), survey.at)}`;
 }
 
 /** Returns one problem for each cause. */
 function byCause(
   evidence: Evidence,
   looks: readonly Look[],
-  rest: (cause: string, urls: string) => Pick<Problem, "severity" | "title" | "ifIgnored">,
-): Problem[] {
+  rest: (cause: string, urls: string) => Pick<Finding, "severity" | "title" | "ifIgnored">,
+): Finding[] {
   return [...new Set(looks.flatMap(({ failure }) => failure?.kind ?? []))].map((kind) => {
     const group = looks.filter(({ failure }) => failure?.kind === kind);
     const urls = listed(group.map(({ url }) => url));
@@ -92,16 +91,12 @@ function byCause(
       meaning: `At ${urls}, ${cause}.${detail}`,
       nextStep,
       manual,
-      members: [],
     };
   });
 }
 
 export const nothingReachable: Rule = (evidence) => {
-  const since = sinceText(
-    evidence,
-    evidence.members.map(({ id }) => id),
-  );
+  const since = sinceText(evidence, evidence.members);
   return byCause(evidence, failedLooks(evidence), (cause) => ({
     severity: "critical",
     title: `No member can be reached${since}: ${cause}`,
@@ -137,66 +132,54 @@ export const differentClusters: Rule = ({ survey }) => {
   }
   if (clusters.size < 2) return [];
   const each = [...clusters].map(([id, urls]) => `The cluster ${hexId(id)} answers at ${listed(urls)}.`);
-  return [
-    {
-      kind: "different-clusters",
-      severity: "critical",
-      title: `The endpoints belong to ${clusters.size} different clusters`,
-      meaning: `${each.join(" ")} The rest of this report is about ${hexId(survey.clusterId ?? 0n)}.`,
-      ifIgnored:
-        "Clients with these endpoints write to one cluster and read from another, so their data seems to vanish.",
-      nextStep:
-        "Correct --endpoints. If these should be one cluster, members have started with empty disks and founded their own. Delete no data directory before you have compared the keys: the smaller cluster may have the only copy.",
-      manual: "repair.md#repair-a-cluster",
-      members: [],
-    },
-  ];
+  return {
+    kind: "different-clusters",
+    severity: "critical",
+    title: `The endpoints belong to ${clusters.size} different clusters`,
+    meaning: `${each.join(" ")} The rest of this report is about ${hexId(survey.clusterId ?? 0n)}.`,
+    ifIgnored:
+      "Clients with these endpoints write to one cluster and read from another, so their data seems to vanish.",
+    nextStep:
+      "Correct --endpoints. If these should be one cluster, members have started with empty disks and founded their own. Delete no data directory before you have compared the keys: the smaller cluster may have the only copy.",
+    manual: "repair.md#repair-a-cluster",
+  };
 };
 
-export const refusedLogin: Rule = ({ survey }) =>
-  survey.looks.some(({ refusal }) => refusal?.reason === "authFailed")
-    ? [
-        {
-          kind: "login-refused",
-          severity: "warning",
-          title: "The cluster refuses your user name or password",
-          meaning: "Only the checks that need no login were made.",
-          ifIgnored: "Problems that only a user can see stay hidden.",
-          nextStep: "Correct --user and --password, or ETCDCTL_USER.",
-          manual: "secure.md#allow-only-certain-users",
-          members: [],
-        },
-      ]
-    : [];
+export const refusedLogin: Rule = ({ survey }) => {
+  if (!survey.looks.some(({ refusal }) => refusal?.reason === "authFailed")) return [];
+  return {
+    kind: "login-refused",
+    severity: "warning",
+    title: "The cluster refuses your user name or password",
+    meaning: "Only the checks that need no login were made.",
+    ifIgnored: "Problems that only a user can see stay hidden.",
+    nextStep: "Correct --user and --password, or ETCDCTL_USER.",
+    manual: "secure.md#allow-only-certain-users",
+  };
+};
 
 /** Members answer, but neither with their status nor with metrics. Silence must not count as health. */
 export const nothingChecked: Rule = ({ answering, survey }) => {
   const refusals = survey.looks.flatMap(({ refusal }) => refusal ?? []);
   if (answering.length > 0 || refusals.some(({ reason }) => reason === "authFailed")) return [];
   if (refusals.length > 0 && refusals.every(({ reason }) => reason === "noLeader")) {
-    return [
-      {
-        kind: "no-leader",
-        severity: "critical",
-        title: "The members that answer have no leader",
-        meaning: "They tell nothing else without a login, and a login needs a leader.",
-        ifIgnored: "Writes, linearizable reads and logins fail at these members.",
-        nextStep: "Start the missing members, or repair the network. Do not restart a member that still answers.",
-        manual: "repair.md#find-out-why-there-is-no-leader",
-        members: [],
-      },
-    ];
+    return {
+      kind: "no-leader",
+      severity: "critical",
+      title: "The members that answer have no leader",
+      meaning: "They tell nothing else without a login, and a login needs a leader.",
+      ifIgnored: "Writes, linearizable reads and logins fail at these members.",
+      nextStep: "Start the missing members, or repair the network. Do not restart a member that still answers.",
+      manual: "repair.md#find-out-why-there-is-no-leader",
+    };
   }
-  return [
-    {
-      kind: "nothing-checked",
-      severity: "warning",
-      title: "Members answer, but tell nothing about the cluster",
-      meaning: "Neither the status nor the metrics of any member can be read.",
-      ifIgnored: "All problems of the cluster stay hidden.",
-      nextStep: "Use --user, or name the addresses of /metrics with --metrics-urls.",
-      manual: "monitor.md#ask-the-doctor",
-      members: [],
-    },
-  ];
+  return {
+    kind: "nothing-checked",
+    severity: "warning",
+    title: "Members answer, but tell nothing about the cluster",
+    meaning: "Neither the status nor the metrics of any member can be read.",
+    ifIgnored: "All problems of the cluster stay hidden.",
+    nextStep: "Use --user, or name the addresses of /metrics with --metrics-urls.",
+    manual: "monitor.md#ask-the-doctor",
+  };
 };

@@ -1,5 +1,5 @@
 /** Problems of members that run, but too slowly. */
-import type { Problem } from "../diagnosis.ts";
+import type { Finding } from "../evidence.ts";
 import { type Answering, commandOf, type Evidence, isDisconnected, oldestWithin, type Rule } from "../evidence.ts";
 import type { Measured } from "../vitals.ts";
 import { counted, MINUTE_MS, spanText } from "../wording.ts";
@@ -38,7 +38,7 @@ function isHanging({ leader, voters }: Evidence, member: Answering): boolean {
   return hasWork && (now.quorate === undefined ? isHeard === false : isUnfit);
 }
 
-function slowDisk(evidence: Evidence, member: Answering): Problem | undefined {
+function slowDisk(evidence: Evidence, member: Answering): Finding | undefined {
   const { name, vitals, before } = member;
   if (vitals.measured === undefined) return undefined;
   const recent = oldestWithin(evidence, member, DISK_WINDOW_MS)?.vitals.measured;
@@ -70,7 +70,7 @@ function slowDisk(evidence: Evidence, member: Answering): Problem | undefined {
 }
 
 /** A lack of memory belongs to the alarm that it has raised. */
-function halfAlive({ name, vitals }: Answering): Problem | undefined {
+function halfAlive({ name, vitals }: Answering): Finding | undefined {
   const error = vitals.errors.find((text) => !text.includes("out of memory"))?.replace(/^etcdserver: /, "");
   if (error === undefined) return undefined;
   const hasResigned = error.startsWith("gave up the leadership");
@@ -87,7 +87,7 @@ function halfAlive({ name, vitals }: Answering): Problem | undefined {
 }
 
 /** Compares with what was committed a sample earlier, because members are not asked at the same instant. */
-function behind({ answering, leader }: Evidence, member: Answering): Problem | undefined {
+function behind({ answering, leader }: Evidence, member: Answering): Finding | undefined {
   const { name, vitals, before, isHeard } = member;
   if (before === undefined || !vitals.hasLeader) return undefined;
   // Then the network is the cause.
@@ -124,17 +124,14 @@ export const frequentElections: Rule = (evidence) => {
     .filter(({ count, ms }) => count >= ELECTIONS.count && ms <= ELECTIONS.withinMs)
     .sort((a, b) => b.count - a.count);
   if (worst === undefined) return [];
-  return [
-    {
-      kind: "frequent-elections",
-      severity: "warning",
-      title: `The leader has changed ${worst.count} times in the last ${spanText(worst.ms)}`,
-      meaning: "Members miss the heartbeats of the leader, unless an operator has moved or restarted it.",
-      ifIgnored: "Requests wait or fail during each election.",
-      nextStep:
-        "Check the disks, the processors and the network of the members. For distant members, raise --election-timeout.",
-      manual: "capacity.md#sizing",
-      members: [],
-    },
-  ];
+  return {
+    kind: "frequent-elections",
+    severity: "warning",
+    title: `The leader has changed ${worst.count} times in the last ${spanText(worst.ms)}`,
+    meaning: "Members miss the heartbeats of the leader, unless an operator has moved or restarted it.",
+    ifIgnored: "Requests wait or fail during each election.",
+    nextStep:
+      "Check the disks, the processors and the network of the members. For distant members, raise --election-timeout.",
+    manual: "capacity.md#sizing",
+  };
 };

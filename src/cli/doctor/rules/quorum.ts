@@ -1,5 +1,5 @@
 /** Problems of the majority: members that are missing, or that cannot reach each other. */
-import type { Problem } from "../diagnosis.ts";
+import type { Finding } from "../evidence.ts";
 import { commandOf, type Evidence, isDisconnected, namesOf, type Patient, type Rule } from "../evidence.ts";
 import { counted, listed } from "../wording.ts";
 import { causeOf, failedLooks, sinceText } from "./addresses.ts";
@@ -13,12 +13,6 @@ function whyMissing({ name, isStarted, failure, clientUrls }: Patient): string {
   if (failure === undefined) return `No message from ${name} arrives.`;
   return `${name} at ${clientUrls[0]}: ${causeOf(failure)}.`;
 }
-
-const sinceOf = (evidence: Evidence, members: readonly Patient[]): string =>
-  sinceText(
-    evidence,
-    members.map(({ id }) => id),
-  );
 
 /** Returns the pairs of running members that have no connection. */
 function brokenLinks({ members, leader }: Evidence): (readonly [Patient, Patient])[] {
@@ -50,45 +44,39 @@ export const noLeader: Rule = (evidence) => {
   const start =
     "Start the missing members, or repair the network. Do not restart a member that still answers. If the others are lost for good, see the next section of the manual.";
   if (!hasMajority) {
-    return [
-      {
-        ...common,
-        kind: "no-majority",
-        title: `${missing.length} of ${voters.length} members unreachable${sinceOf(evidence, missing)}, so the cluster has no majority`,
-        meaning: `${missing.map(whyMissing).join(" ")} A leader needs ${majority} of the ${voters.length} voters.`,
-        nextStep: start,
-        members: namesOf(missing),
-      },
-    ];
+    return {
+      ...common,
+      kind: "no-majority",
+      title: `${missing.length} of ${voters.length} members unreachable${sinceText(evidence, missing)}, so the cluster has no majority`,
+      meaning: `${missing.map(whyMissing).join(" ")} A leader needs ${majority} of the ${voters.length} voters.`,
+      nextStep: start,
+      members: namesOf(missing),
+    };
   }
   const links = brokenLinks(evidence);
   if (links.length > 0) {
-    return [
-      {
-        ...common,
-        kind: "members-disconnected",
-        title: "The cluster has no leader, because its members cannot reach each other",
-        meaning: `Enough members run. ${linksText(links)}`,
-        nextStep: CHECK_PEERS,
-        members: namesOf([...new Set(links.flat())]),
-      },
-    ];
+    return {
+      ...common,
+      kind: "members-disconnected",
+      title: "The cluster has no leader, because its members cannot reach each other",
+      meaning: `Enough members run. ${linksText(links)}`,
+      nextStep: CHECK_PEERS,
+      members: namesOf([...new Set(links.flat())]),
+    };
   }
   const silent = failedLooks(evidence).map(({ url }) => url);
   // Without the list, members may be missing that nothing here mentions.
   const mayLack = silent.length > 0 || !survey.isListed;
-  return [
-    {
-      ...common,
-      kind: "no-leader",
-      title: "The cluster has no leader",
-      meaning: `${listed(namesOf(answering))} cannot elect one.${silent.length > 0 ? ` No member answers at ${listed(silent)}.` : ""}`,
-      nextStep: mayLack
-        ? start
-        : "Read the logs of the members. Elections fail if disks hang, if messages are lost, or if --election-timeout is too short for the network.",
-      members: namesOf(answering),
-    },
-  ];
+  return {
+    ...common,
+    kind: "no-leader",
+    title: "The cluster has no leader",
+    meaning: `${listed(namesOf(answering))} cannot elect one.${silent.length > 0 ? ` No member answers at ${listed(silent)}.` : ""}`,
+    nextStep: mayLack
+      ? start
+      : "Read the logs of the members. Elections fail if disks hang, if messages are lost, or if --election-timeout is too short for the network.",
+    members: namesOf(answering),
+  };
 };
 
 function reserveText({ voters, majority }: Evidence): string {
@@ -106,18 +94,16 @@ export const membersDown: Rule = (evidence) => {
   const doubt = isUncertain
     ? " Without the metrics of the others, it is unknown whether they have the same trouble."
     : "";
-  return [
-    {
-      kind: "member-down",
-      severity: "warning",
-      title: `${down.length} of ${members.length} members unreachable${sinceOf(evidence, down)}: ${listed(namesOf(down))}`,
-      meaning: `${down.map(whyMissing).join(" ")}${doubt}`,
-      ifIgnored: reserveText(evidence),
-      nextStep: `Check the machine and the process of ${listed(namesOf(down))}, and start it. If it ends again, its log says why. Replace a member that is lost for good.`,
-      manual: "repair.md#repair-a-cluster",
-      members: namesOf(down),
-    },
-  ];
+  return {
+    kind: "member-down",
+    severity: "warning",
+    title: `${down.length} of ${members.length} members unreachable${sinceText(evidence, down)}: ${listed(namesOf(down))}`,
+    meaning: `${down.map(whyMissing).join(" ")}${doubt}`,
+    ifIgnored: reserveText(evidence),
+    nextStep: `Check the machine and the process of ${listed(namesOf(down))}, and start it. If it ends again, its log says why. Replace a member that is lost for good.`,
+    manual: "repair.md#repair-a-cluster",
+    members: namesOf(down),
+  };
 };
 
 export const neverStarted: Rule = (evidence) =>
@@ -140,7 +126,7 @@ export const disconnected: Rule = (evidence) => {
   const cutOff: readonly Patient[] = evidence.answering.filter(({ vitals }) => !vitals.hasLeader);
   const links = brokenLinks(evidence).filter((pair) => !pair.some((member) => cutOff.includes(member)));
   const problems = cutOff.map(
-    ({ name, peerUrls }): Problem => ({
+    ({ name, peerUrls }): Finding => ({
       kind: "member-cut-off",
       severity: "warning",
       title: `${name} runs, but is cut off from the leader`,
@@ -193,16 +179,13 @@ export const evenVoters: Rule = ({ members, survey }) => {
   const { length } = members;
   if (!survey.isListed || length % 2 === 1 || members.some(({ isLearner, isAlive }) => isLearner || !isAlive))
     return [];
-  return [
-    {
-      kind: "even-voters",
-      severity: "notice",
-      title: `The cluster has an even number of voters: ${length}`,
-      meaning: `It stops when it loses ${counted(length / 2, "member")}, like a cluster of ${length - 1}.`,
-      ifIgnored: "One more member can fail, without any gain in safety.",
-      nextStep: `Add a member${length > 2 ? ", or remove one" : ""}.`,
-      manual: "change.md#add-a-member",
-      members: [],
-    },
-  ];
+  return {
+    kind: "even-voters",
+    severity: "notice",
+    title: `The cluster has an even number of voters: ${length}`,
+    meaning: `It stops when it loses ${counted(length / 2, "member")}, like a cluster of ${length - 1}.`,
+    ifIgnored: "One more member can fail, without any gain in safety.",
+    nextStep: `Add a member${length > 2 ? ", or remove one" : ""}.`,
+    manual: "change.md#add-a-member",
+  };
 };

@@ -1,6 +1,6 @@
 /** Alarms, and the limits that lead to them. */
 import { sizeText } from "../../size-text.ts";
-import type { Problem } from "../diagnosis.ts";
+import type { Finding } from "../evidence.ts";
 import { type Answering, commandOf, type Evidence, namesOf, oldestWithin, type Rule } from "../evidence.ts";
 import type { Vitals } from "../vitals.ts";
 import { counted, HOUR_MS, listed, percent, spanText } from "../wording.ts";
@@ -22,6 +22,8 @@ const unusedOf = (vitals: Vitals): number => usedOf(vitals) - vitals.sizeInUse;
 const heapOf = ({ measured }: Vitals): number => measured?.quorate?.heap ?? 0;
 const heapShareOf = (vitals: Vitals): number =>
   heapOf(vitals) / (vitals.measured?.quorate?.heapQuota || Number.POSITIVE_INFINITY);
+const fileShareOf = ({ measured }: Vitals): number =>
+  measured?.maxOpenFiles ? measured.openFiles / measured.maxOpenFiles : 0;
 const revisionOf = ({ answering }: Evidence): number => Math.max(...answering.map(({ vitals }) => vitals.revision));
 
 /** Returns the members for which `measure` reaches the limit, the worst one first. */
@@ -42,14 +44,10 @@ const compaction = (evidence: Evidence, revision: number): string =>
   commandOf(evidence, ["compaction", String(revision), "--physical", "--command-timeout=10m"]);
 
 const defrag = (evidence: Evidence, members?: readonly Answering[]): string =>
-  commandOf(
-    evidence,
-    ["defrag", "--command-timeout=10m"],
-    members?.filter(({ isLearner }) => !isLearner),
-  );
+  commandOf(evidence, ["defrag", "--command-timeout=10m"], members);
 
 /** Chooses the remedy by what fills the store. */
-function makeRoom(evidence: Evidence, { vitals }: Answering, ...more: string[]): Pick<Problem, "nextStep" | "command"> {
+function makeRoom(evidence: Evidence, { vitals }: Answering, ...more: string[]): Pick<Finding, "nextStep" | "command"> {
   const revision = revisionOf(evidence);
   const last = more.length > 0 ? ", and clear the alarm" : "";
   const blocks =
@@ -81,7 +79,7 @@ function forecast(evidence: Evidence, member: Answering, share: (vitals: Vitals)
   return ` At the rate of the last ${span}, that is in about ${spanText((left / growth) * old.ageMs)}.`;
 }
 
-function noSpace(evidence: Evidence): Problem | undefined {
+function noSpace(evidence: Evidence): Finding | undefined {
   const members = raisedBy(evidence, "NOSPACE");
   const lacksMemory = ({ vitals }: Answering): boolean =>
     vitals.errors.some((error) => error.includes("out of memory")) || heapShareOf(vitals) >= 0.9;
@@ -109,7 +107,7 @@ function noSpace(evidence: Evidence): Problem | undefined {
   };
 }
 
-function nearlyFull(evidence: Evidence): Problem | undefined {
+function nearlyFull(evidence: Evidence): Finding | undefined {
   const full = above(evidence, shareOf, NEARLY_FULL);
   const [worst] = full;
   if (worst === undefined) return undefined;
@@ -126,7 +124,7 @@ function nearlyFull(evidence: Evidence): Problem | undefined {
   };
 }
 
-function memoryNearlyFull(evidence: Evidence): Problem | undefined {
+function memoryNearlyFull(evidence: Evidence): Finding | undefined {
   const full = above(evidence, heapShareOf, NEARLY_FULL);
   const [worst] = full;
   if (worst === undefined) return undefined;
@@ -142,12 +140,8 @@ function memoryNearlyFull(evidence: Evidence): Problem | undefined {
   };
 }
 
-function neverCompacted(evidence: Evidence): Problem | undefined {
-  const [{ vitals } = { vitals: undefined }] = above(
-    evidence,
-    ({ measured, revision }) => (measured ? revision : 0),
-    1,
-  );
+function neverCompacted(evidence: Evidence): Finding | undefined {
+  const vitals = above(evidence, ({ measured, revision }) => (measured ? revision : 0), 1)[0]?.vitals;
   if (vitals?.measured === undefined || vitals.measured.compactRevision > 0) return undefined;
   const { revision, measured } = vitals;
   const old = revision - measured.keys;
@@ -162,11 +156,10 @@ function neverCompacted(evidence: Evidence): Problem | undefined {
     nextStep: "Give the members --auto-compaction-retention=8h. This drops the older revisions now, for good:",
     command: compaction(evidence, revision - Math.min(KEPT_REVISIONS, Math.floor(revision / 10))),
     manual: "capacity.md#compact-the-history",
-    members: [],
   };
 }
 
-function fragmented(evidence: Evidence): Problem | undefined {
+function fragmented(evidence: Evidence): Finding | undefined {
   const members = above(evidence, (vitals) => unusedOf(vitals) / vitals.size, 0.5).filter(
     ({ vitals, isLearner }) => !isLearner && (shareOf(vitals) >= NOTABLE || unusedOf(vitals) >= HUGE.unusedBytes),
   );
@@ -194,10 +187,10 @@ export const space: Rule = (evidence) => {
     neverCompacted(evidence) ??
     fragmented(evidence);
   if (problem === undefined) return [];
-  if (raisedBy(evidence, "CORRUPT") === undefined) return [problem];
+  if (raisedBy(evidence, "CORRUPT") === undefined) return problem;
   // `alarm disarm` would also clear CORRUPT, and a compaction would drop history that only one member may have.
   const { command: _, ...rest } = problem;
-  return [{ ...rest, nextStep: "Resolve the alarm CORRUPT first, and then run the doctor again." }];
+  return { ...rest, nextStep: "Resolve the alarm CORRUPT first, and then run the doctor again." };
 };
 
 export const corrupt: Rule = (evidence) => {
@@ -207,30 +200,24 @@ export const corrupt: Rule = (evidence) => {
   const isMinority = members.length > 0 && evidence.voters.length - members.length >= evidence.majority;
   // The leader of etcd names a member that differs from itself, also if its own data is the wrong one.
   const isDecided = isMinority && evidence.answering.every(({ vitals }) => vitals.measured?.quorate !== undefined);
-  return [
-    {
-      kind: "alarm-corrupt",
-      severity: "critical",
-      title: `The cluster refuses writes: the alarm CORRUPT is active${names === "" ? "" : ` for ${names}`}`,
-      meaning: isDecided
-        ? `The data of ${names} differs from that of the majority.`
-        : "The data of the members differs, and the alarm does not prove which one is right.",
-      ifIgnored: "All writes fail. If the alarm is only cleared, clients get different answers from different members.",
-      nextStep: isDecided
-        ? `Keep the data directory of ${names}, and rebuild its store from another member. Only then clear the alarm with \`alarm disarm\`.`
-        : "Do not delete or replace a member yet. Back up each one, and compare the backups.",
-      manual: isDecided ? "repair.md#alarm-corrupt" : "repair.md#choose-between-stores-that-differ",
-      members,
-    },
-  ];
+  return {
+    kind: "alarm-corrupt",
+    severity: "critical",
+    title: `The cluster refuses writes: the alarm CORRUPT is active${names === "" ? "" : ` for ${names}`}`,
+    meaning: isDecided
+      ? `The data of ${names} differs from that of the majority.`
+      : "The data of the members differs, and the alarm does not prove which one is right.",
+    ifIgnored: "All writes fail. If the alarm is only cleared, clients get different answers from different members.",
+    nextStep: isDecided
+      ? `Keep the data directory of ${names}, and rebuild its store from another member. Only then clear the alarm with \`alarm disarm\`.`
+      : "Do not delete or replace a member yet. Back up each one, and compare the backups.",
+    manual: isDecided ? "repair.md#alarm-corrupt" : "repair.md#choose-between-stores-that-differ",
+    members,
+  };
 };
 
 export const fewFiles: Rule = (evidence) =>
-  above(
-    evidence,
-    ({ measured }) => (measured?.maxOpenFiles ? measured.openFiles / measured.maxOpenFiles : 0),
-    NEARLY_FULL,
-  ).map(({ name, vitals: { measured } }) => ({
+  above(evidence, fileShareOf, NEARLY_FULL).map(({ name, vitals: { measured } }) => ({
     kind: "few-open-files",
     severity: "warning",
     title: `${name} has ${measured?.openFiles} of at most ${measured?.maxOpenFiles} files open`,

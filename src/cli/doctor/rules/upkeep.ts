@@ -1,6 +1,6 @@
 /** What an operator has to look after: versions, certificates, backups and users. */
 import { parseAddress } from "../../../platform/address.ts";
-import type { Problem } from "../diagnosis.ts";
+import type { Finding } from "../evidence.ts";
 import { type Answering, commandOf, type Evidence, namesOf, type Rule } from "../evidence.ts";
 import type { CertificateEnd } from "../handshake.ts";
 import { idAt } from "../survey.ts";
@@ -32,27 +32,23 @@ export const versions: Rule = ({ answering }) => {
     members: namesOf(compared),
   };
   if (isMixed && texts.length === 2) {
-    return [
-      {
-        ...common,
-        kind: "mixed-programs",
-        severity: "notice",
-        title: "The cluster has members of both etcd and Quorate",
-        nextStep: "Finish the change, one member at a time, unless the mix is intended.",
-        manual: "from-etcd.md#replace-etcd-in-place",
-      },
-    ];
-  }
-  return [
-    {
+    return {
       ...common,
-      kind: "different-versions",
-      severity: "warning",
-      title: `The members run different versions: ${listed(texts)}`,
-      nextStep: "Finish the upgrade, one member at a time.",
-      manual: "change.md#upgrade",
-    },
-  ];
+      kind: "mixed-programs",
+      severity: "notice",
+      title: "The cluster has members of both etcd and Quorate",
+      nextStep: "Finish the change, one member at a time, unless the mix is intended.",
+      manual: "from-etcd.md#replace-etcd-in-place",
+    };
+  }
+  return {
+    ...common,
+    kind: "different-versions",
+    severity: "warning",
+    title: `The members run different versions: ${listed(texts)}`,
+    nextStep: "Finish the upgrade, one member at a time.",
+    manual: "change.md#upgrade",
+  };
 };
 
 /** The last part of the warning time is critical: two days of the default two weeks. */
@@ -77,18 +73,16 @@ export const certificates: Rule = ({ survey, members, answering, ownCertificateE
   const soon = all
     .filter(({ endsAt }) => endsAt - survey.at < options.certificateWarningMs)
     .sort((a, b) => a.endsAt - b.endsAt);
-  const problems: Problem[] = [];
+  const problems: Finding[] = [];
   for (let [first] = soon; first !== undefined; [first] = soon) {
-    const { endsAt, what } = first;
-    const group = soon.splice(
-      0,
-      soon.findLastIndex((other) => other.endsAt - endsAt < 60_000 && other.endsAt < survey.at === endsAt < survey.at) +
-        1,
-    );
+    const { endsAt } = first;
+    const endsWithFirst = (other: CertificateEnd): boolean =>
+      other.endsAt - endsAt < 60_000 && other.endsAt < survey.at === endsAt < survey.at;
+    const group = soon.splice(0, soon.findLastIndex(endsWithFirst) + 1);
     const names = [...new Set(group.flatMap(({ name }) => name ?? []))];
     const left = endsAt - survey.at;
     const subject = names.length === 0 ? "Your certificate (--cert)" : `A certificate of ${listed(names)}`;
-    const whats = [...new Set([what, ...group.map((end) => end.what)])];
+    const whats = [...new Set(group.map(({ what }) => what))];
     problems.push({
       kind: "certificate-ends",
       severity: left < CRITICAL_SHARE * options.certificateWarningMs ? "critical" : "warning",
@@ -130,20 +124,17 @@ export const oldBackup: Rule = (evidence) => {
     if (backups.newest !== undefined) return `${backups.newest.path} is from ${timeText(at, survey.at)}.`;
     return backups.error ?? `No complete snapshot of this cluster is at ${options.backups}.`;
   };
-  return [
-    {
-      kind: at === 0 ? "no-backup" : "old-backup",
-      // The user has not asked for backups, and may make them in another way.
-      severity: at === 0 && backups === undefined ? "notice" : "warning",
-      title: at === 0 ? "No backup was found" : `The newest backup is ${spanText(survey.at - at)} old`,
-      meaning: meaning(),
-      ifIgnored: `After a wrong delete or the loss of all disks, ${at === 0 ? "the data" : "every later change"} is lost.`,
-      nextStep: `Check the job that makes the backups, and make one now${canSave ? ":" : "."}`,
-      ...(canSave && { command: commandOf(evidence, ["backup", directory ?? "backups"]) }),
-      manual: "backup.md#back-up",
-      members: [],
-    },
-  ];
+  return {
+    kind: at === 0 ? "no-backup" : "old-backup",
+    // The user has not asked for backups, and may make them in another way.
+    severity: at === 0 && backups === undefined ? "notice" : "warning",
+    title: at === 0 ? "No backup was found" : `The newest backup is ${spanText(survey.at - at)} old`,
+    meaning: meaning(),
+    ifIgnored: `After a wrong delete or the loss of all disks, ${at === 0 ? "the data" : "every later change"} is lost.`,
+    nextStep: `Check the job that makes the backups, and make one now${canSave ? ":" : "."}`,
+    ...(canSave && { command: commandOf(evidence, ["backup", directory ?? "backups"]) }),
+    manual: "backup.md#back-up",
+  };
 };
 
 function isLocal(url: string): boolean {
@@ -164,17 +155,14 @@ export const usersOff: Rule = (evidence) => {
     (url) => !isLocal(url),
   );
   if (open.length === 0 || exposed === undefined) return [];
-  return [
-    {
-      kind: "users-off",
-      severity: "notice",
-      title: "Every client in the network may read and change everything",
-      meaning: `Authentication is off, and ${exposed} requires no client certificate.`,
-      ifIgnored: "Whoever reaches that address can read all keys, delete them, and remove members.",
-      nextStep: "Require client certificates, or add users and enable authentication. The first user is root:",
-      command: commandOf(evidence, ["user", "add", "root"]),
-      manual: "secure.md#allow-only-certain-users",
-      members: [],
-    },
-  ];
+  return {
+    kind: "users-off",
+    severity: "notice",
+    title: "Every client in the network may read and change everything",
+    meaning: `Authentication is off, and ${exposed} requires no client certificate.`,
+    ifIgnored: "Whoever reaches that address can read all keys, delete them, and remove members.",
+    nextStep: "Require client certificates, or add users and enable authentication. The first user is root:",
+    command: commandOf(evidence, ["user", "add", "root"]),
+    manual: "secure.md#allow-only-certain-users",
+  };
 };
