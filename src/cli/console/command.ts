@@ -8,7 +8,7 @@ import { globalFlags } from "../etcdctl/global-flags.ts";
 import { quotedText } from "../etcdctl/go-text.ts";
 import { Session } from "../etcdctl/session.ts";
 import { openBrowser } from "./browser.ts";
-import { Sampler } from "./cluster/sampler.ts";
+import { Members } from "./cluster/members.ts";
 import { Checkups } from "./health.ts";
 import { OpenCluster } from "./open-cluster.ts";
 import { untilRestored } from "./restore.ts";
@@ -52,7 +52,7 @@ async function observe(clusters: OpenCluster[], at: number, interrupted: AbortSi
   for (;;) {
     const cluster = clusters[at] as OpenCluster;
     cluster.kept(Checkups);
-    cluster.kept(Sampler);
+    cluster.kept(Members);
     try {
       await abortable(untilRestored(cluster), interrupted);
     } catch (error) {

@@ -1,11 +1,12 @@
 import { randomBytes } from "node:crypto";
 import type { ServerResponse } from "node:http";
 import { pipeline } from "node:stream/promises";
-import { abortable } from "../../connect/abortable.ts";
+import { abortable, settledWithin } from "../../connect/abortable.ts";
 import { type Download, Refusal } from "./route.ts";
 
 const FETCH_MS = 60_000;
 const REPORT_MS = 200;
+const NOT_FETCHED = "the browser has not fetched the file: allow downloads for this page, and try again";
 
 export interface DownloadProgress {
   /** In the first report: where the browser gets the file. */
@@ -20,12 +21,11 @@ export class Downloads {
   /** Resolves with the size when the file is sent. After a failure, the browser discards its part. */
   async offer({ name, body }: Download, signal: AbortSignal, report: (progress: DownloadProgress) => void) {
     const path = `/download/${randomBytes(24).toString("hex")}`;
-    const { promise, timer } = this.#expect(path);
+    const fetched = new Promise<ServerResponse>((resolve) => this.#waiting.set(path, resolve));
     report({ path, bytes: 0 });
-    const response = await abortable(promise, signal).finally(() => {
-      clearTimeout(timer);
-      this.#waiting.delete(path);
-    });
+    await settledWithin(FETCH_MS, abortable(fetched, signal));
+    if (this.#waiting.delete(path)) throw signal.reason ?? new Refusal(NOT_FETCHED);
+    const response = await fetched;
     response.writeHead(200, {
       "content-type": "application/octet-stream",
       "content-disposition": `attachment; filename="${name.replace(/[^\w.-]+/g, "_").slice(-120)}"`,
@@ -54,15 +54,5 @@ export class Downloads {
   serve(path: string, response: ServerResponse): boolean {
     this.#waiting.get(path)?.(response);
     return this.#waiting.delete(path);
-  }
-
-  #expect(path: string) {
-    let timer: NodeJS.Timeout | undefined;
-    const promise = new Promise<ServerResponse>((resolve, reject) => {
-      this.#waiting.set(path, resolve);
-      const blocked = "the browser has not fetched the file: allow downloads for this page, and try again";
-      timer = setTimeout(() => reject(new Refusal(blocked)), FETCH_MS);
-    });
-    return { promise, timer };
   }
 }

@@ -1,6 +1,4 @@
-import { Client } from "../../connect/client.ts";
 import type { Connection } from "../../connect/connection.ts";
-import { KeyPrefix } from "../../connect/key-prefix.ts";
 import type { DoctorOptions } from "../doctor/options.ts";
 import type { Session } from "../etcdctl/session.ts";
 
@@ -11,7 +9,6 @@ export class OpenCluster {
   readonly doctorOptions: DoctorOptions;
   /** To all endpoints. It connects and logs in with the first request. */
   readonly connection: Connection;
-  readonly client: Client;
   /** When the console has noticed that the data was replaced. */
   readonly restoredAt: number | undefined;
   readonly #kept = new Map<unknown, unknown>();
@@ -28,7 +25,6 @@ export class OpenCluster {
     this.session = session;
     this.doctorOptions = doctorOptions;
     this.connection = connection;
-    this.client = new Client(connection, KeyPrefix.none);
   }
 
   /** Aborted when the command ends, and after a restore. Kept objects stop their work with it. */

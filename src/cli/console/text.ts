@@ -74,9 +74,6 @@ export function shellWord(bytes: string): string {
   return `$'${bytes.replace(/[^ -~]|['\\!]/g, (byte) => `\\x${hex(byte.charCodeAt(0), 2)}`)}'`;
 }
 
-/** The words are bytes. Put "--" before a word of a user that may begin with a dash. */
-export const shellCommand = (words: readonly string[]): string => words.map(shellWord).join(" ");
-
 /** Returns a quoted cell of CSV. An apostrophe precedes what a spreadsheet would run as a formula. */
 export function csvCell(text: string): string {
   return `"${(/^\s*[=+\-@＝＋－＠]|^[\t\r\n]/.test(text) ? `'${text}` : text).replaceAll('"', '""')}"`;

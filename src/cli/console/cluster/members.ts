@@ -1,33 +1,51 @@
 import { rpcs } from "../../../../proto/generated/services.ts";
+import { pause } from "../../../connect/abortable.ts";
 import { isSecureUrl } from "../../../platform/address.ts";
 import { needsLogin } from "../../doctor/look.ts";
-import { type Survey, Surveyor } from "../../doctor/survey.ts";
-import { isRequestError } from "../../etcdctl/failure.ts";
+import { type Survey, type SurveyedMember, Surveyor } from "../../doctor/survey.ts";
+import { isRequestError, messageOf } from "../../etcdctl/failure.ts";
 import type { Session } from "../../etcdctl/session.ts";
 import type { OpenCluster } from "../open-cluster.ts";
 import { Refusal } from "../route.ts";
 import { NEEDS_ROOT } from "./failures.ts";
+import { Rates, SAMPLE_EVERY_MS } from "./rates.ts";
 import { type AlarmState, type ClusterState, type MemberState, nameOf } from "./state.ts";
 
 /** A member that is only busy should not count as down. */
 const ANSWER_MS = 4_000;
 
-/** Reads the members of a cluster, and connects to single ones. */
+/** The first samples come sooner, so that a new page has something to show. */
+const QUICK = { samples: 30, everyMs: 1_000 };
+
+/** Reads the members of a cluster, samples their metrics until the cluster is closed, and connects to single members. */
 export class Members {
-  readonly surveyor: Surveyor;
+  readonly rates = new Rates(Date.now());
+  readonly #surveyor: Surveyor;
   readonly #session: Session;
   #wasRoot = false;
 
-  constructor({ session }: OpenCluster) {
+  constructor({ session, closed }: OpenCluster) {
     this.#session = session;
-    this.surveyor = new Surveyor(session, { timeoutMs: ANSWER_MS });
+    this.#surveyor = new Surveyor(session, { timeoutMs: ANSWER_MS });
+    void this.#sample(closed);
+  }
+
+  async #sample(closed: AbortSignal): Promise<void> {
+    for (let count = 0; !closed.aborted; count++) {
+      try {
+        await pause(count === 0 ? 0 : count < QUICK.samples ? QUICK.everyMs : SAMPLE_EVERY_MS, closed);
+        this.rates.add(await this.#surveyor.survey(closed));
+      } catch (error) {
+        this.rates.note(Date.now(), `The metrics could not be read: ${messageOf(error)}`);
+      }
+    }
   }
 
   async state(signal: AbortSignal): Promise<ClusterState> {
-    return stateOf(await this.surveyor.survey(signal));
+    return stateOf(await this.#surveyor.survey(signal));
   }
 
-  /** The connection ends with the signal. A survey cannot lend its own, which it closes when a member is slow. */
+  /** The connection ends with the signal. The surveyor's connections are not used, because it closes those of slow members. */
   async connect(member: MemberState, signal: AbortSignal): ReturnType<Session["openMember"]> {
     const session = this.#session;
     const { address } = member;
@@ -64,22 +82,13 @@ function stateOf({ members }: Survey): ClusterState {
   const [newest] = all.toSorted((a, b) => b.applied - a.applied);
   // A former leader may not know of its successor yet.
   const [leader] = all.filter(({ isLeader }) => isLeader).sort((a, b) => b.term - a.term);
-  const stateOfMember = ({
-    id,
-    name,
-    isStarted,
-    peerUrls,
-    clientUrls,
-    isLearner,
+  const stateOfMember = ({ isStarted, address, vitals, ...member }: SurveyedMember): MemberState => ({
+    id: member.id,
+    name: isStarted ? member.name : "",
+    peerUrls: member.peerUrls,
+    clientUrls: member.clientUrls,
     address,
-    vitals,
-  }: Survey["members"][number]): MemberState => ({
-    id,
-    name: isStarted ? name : "",
-    peerUrls,
-    clientUrls,
-    address,
-    isLearner,
+    isLearner: member.isLearner,
     isLeader: vitals !== undefined && vitals === leader,
     isReachable: address !== undefined || vitals !== undefined,
     isWorking: vitals?.hasLeader === true,

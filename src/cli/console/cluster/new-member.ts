@@ -1,15 +1,18 @@
 import { isIP } from "node:net";
+import * as v from "valibot";
 import { bytesOf, shellWord } from "../text.ts";
-import type { ClusterState, MemberState, Program } from "./state.ts";
+import type { ClusterState, MemberState } from "./state.ts";
 
-export interface NewMember {
-  readonly name: string;
-  readonly peerUrl: string;
-  readonly clientUrl: string;
+const text = v.pipe(v.string(), v.maxLength(1_000));
+export const newMember = v.strictObject({
+  name: text,
+  peerUrl: text,
+  clientUrl: text,
   /** Empty for the default of the program. */
-  readonly dataDir: string;
-  readonly program: Program;
-}
+  dataDir: text,
+  program: v.picklist(["quorate", "etcd"]),
+});
+export type NewMember = v.InferOutput<typeof newMember>;
 
 export interface StartCommand {
   readonly command: string;

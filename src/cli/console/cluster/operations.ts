@@ -14,7 +14,7 @@ import { alarmText, type ClusterState, entriesText, hasCaughtUp, type MemberStat
 
 export type Progress =
   /** `ifStopped` says where the cluster stands if the work ends during this step. */
-  | { readonly kind: "step"; readonly text: string; readonly ifStopped: string; readonly fraction?: number }
+  | { readonly kind: "step"; readonly text: string; readonly ifStopped: string; readonly fraction?: number | undefined }
   | { readonly kind: "done"; readonly text: string }
   | ({ readonly kind: "start" } & StartCommand)
   | { readonly kind: "promotable"; readonly member: string }
@@ -31,7 +31,13 @@ const STORE_TIMEOUT_MS = 3_600_000;
 
 const UNKNOWN = "It is unknown whether this step takes effect. Check the list of members before you try again.";
 
-const step = (text: string, ifStopped: string): Progress => ({ kind: "step", text, ifStopped });
+const step = (text: string, ifStopped: string, fraction?: number): Progress => ({
+  kind: "step",
+  text,
+  ifStopped,
+  fraction,
+});
+const SETTLING = step("Waiting until the members show the change", "The change is complete.");
 const done = (text: string): Progress => ({ kind: "done", text });
 const idOf = ({ id }: Pick<MemberState, "id">): bigint => BigInt(`0x${id}`);
 
@@ -85,16 +91,12 @@ export class Execution {
     memberOf(this.#state, id);
     yield { kind: "start", ...startCommandOf(added, this.#state.members) };
     for (let learner = memberOf(this.#state, id); !hasCaughtUp(learner); learner = memberOf(this.#state, id)) {
-      const { applied, lag } = learner;
+      const { applied, lag, clientUrls } = learner;
       if (learner.name === "") yield step(`Waiting for you to start ${name}, and for its copy of the data`, ifStopped);
       else if (!learner.isWorking || applied === undefined || lag === undefined) {
-        yield step(
-          `${name} has started. Waiting until it works and answers at ${learner.clientUrls.join(", ")}`,
-          ifStopped,
-        );
+        yield step(`${name} has started. Waiting until it works and answers at ${clientUrls.join(", ")}`, ifStopped);
       } else {
-        const text = `${name} is catching up: ${entriesText(lag)} to go`;
-        yield { kind: "step", text, ifStopped, fraction: applied / (applied + lag) };
+        yield step(`${name} is catching up: ${entriesText(lag)} to go`, ifStopped, applied / (applied + lag));
       }
       await this.#look();
     }
@@ -115,7 +117,7 @@ export class Execution {
     yield step(`Promoting ${nameOf(member)}`, UNKNOWN);
     await this.#change({ kind: "promote", member: id }, rpcs.ClusterMemberPromote, { ID: idOf(member) });
     yield done(`${nameOf(member)} has a vote.`);
-    yield step("Waiting until the members show the change", "The change is complete.");
+    yield SETTLING;
     await this.#until(({ members }) => members.some((each) => each.id === id && !each.isLearner));
   }
 
@@ -129,7 +131,7 @@ export class Execution {
     yield step(`Removing ${nameOf(member)}`, UNKNOWN);
     await this.#change(operation, rpcs.ClusterMemberRemove, { ID: idOf(member) });
     yield done(`Removed ${nameOf(member)}. Disable its service, so that it is not started again.`);
-    yield step("Waiting until the members show the change", "The change is complete.");
+    yield SETTLING;
     await this.#until(({ members }) => members.every((each) => each.id !== id));
   }
 
@@ -139,7 +141,7 @@ export class Execution {
     yield step(`Moving the leadership to ${nameOf(member)}`, UNKNOWN);
     await this.#change({ kind: "lead", member: id }, rpcs.MaintenanceMoveLeader, { targetID: idOf(member) });
     yield done(`${nameOf(member)} is the leader.`);
-    yield step("Waiting until the members show the change", "The change is complete.");
+    yield SETTLING;
     await this.#until(
       (state) => memberOf(state, id).isLeader && state.members.filter(({ isWorking }) => isWorking).length >= working,
     );
@@ -165,15 +167,10 @@ export class Execution {
       const name = nameOf(member);
       const fraction = 1 - left.size / count;
       const ifStopped = `It is unknown whether ${name} finishes its turn. No further member begins.`;
-      yield { kind: "step", text: `Defragmenting ${name}`, ifStopped, fraction };
+      yield step(`Defragmenting ${name}`, ifStopped, fraction);
       await this.#call(member, rpcs.MaintenanceDefragment, {}, STORE_TIMEOUT_MS);
       left.delete(member.id);
-      yield {
-        kind: "step",
-        text: `Waiting until ${name} has caught up`,
-        ifStopped: `${name} is defragmented. No further member begins.`,
-        fraction,
-      };
+      yield step(`Waiting until ${name} has caught up`, `${name} is defragmented. No further member begins.`, fraction);
       this.#state = await this.#members.state(this.#signal);
       const isBack = await this.#until((state) => {
         const now = memberOf(state, member.id);

@@ -1,8 +1,9 @@
+import * as v from "valibot";
 import { majority } from "../../../../raft/quorum.ts";
 import { counted } from "../../doctor/wording.ts";
 import { sizeText } from "../../size-text.ts";
-import { Refusal } from "../route.ts";
-import { announced, mistakeOf, type NewMember, uses } from "./new-member.ts";
+import { hexId, integer, Refusal } from "../route.ts";
+import { announced, mistakeOf, type NewMember, newMember, uses } from "./new-member.ts";
 import {
   alarmText,
   type ClusterState,
@@ -13,15 +14,16 @@ import {
   nameOf,
 } from "./state.ts";
 
-/** `member` is an id. */
-export type Change =
-  | { readonly kind: "add"; readonly added: NewMember }
-  | { readonly kind: "replace"; readonly member: string; readonly added: NewMember }
-  | { readonly kind: "promote" | "remove" | "lead"; readonly member: string }
-  | { readonly kind: "compact"; readonly revision: number }
-  | { readonly kind: "defragment" | "disarm" };
-
-export type Operation = Change | { readonly kind: "backup"; readonly member: string };
+export const change = v.variant("kind", [
+  v.strictObject({ kind: v.literal("add"), added: newMember }),
+  v.strictObject({ kind: v.literal("replace"), member: hexId, added: newMember }),
+  v.strictObject({ kind: v.picklist(["promote", "remove", "lead"]), member: hexId }),
+  v.strictObject({ kind: v.literal("compact"), revision: integer() }),
+  v.strictObject({ kind: v.picklist(["defragment", "disarm"]) }),
+]);
+export const anyOperation = v.variant("kind", [change, v.strictObject({ kind: v.literal("backup"), member: hexId })]);
+export type Change = v.InferOutput<typeof change>;
+export type Operation = v.InferOutput<typeof anyOperation>;
 
 /** What an operation will do, in sentences. */
 export interface Plan {
@@ -91,7 +93,11 @@ const namesOf = (members: readonly MemberState[]): string => members.map(nameOf)
 const present = (...texts: readonly (string | false | undefined)[]): string[] =>
   texts.filter((text) => typeof text === "string");
 
-/** Says how the cluster stands with these voters. Refuses if too few of them work. */
+/** False unless the member is known to lag. */
+const behindText = (member: MemberState): string | false =>
+  member.lag !== undefined && !hasCaughtUp(member) && `${nameOf(member)} is ${entriesText(member.lag)} behind`;
+
+/** Describes the majority with these voters. Refuses if too few of them work. */
 function majorityOf(voters: readonly MemberState[], noun: string): Pick<Plan, "effects" | "warnings"> {
   const needed = majority(voters.length);
   const down = voters.filter(({ isWorking }) => !isWorking);
@@ -154,9 +160,7 @@ function promote({ members }: ClusterState, member: MemberState): Plan {
   const name = nameOf(member);
   if (!member.isLearner) throw new Refusal(`${name} already has a vote.`);
   if (!member.isWorking) throw new Refusal(`${name} does not work yet. Start it, and wait until it has caught up.`);
-  if (member.lag !== undefined && !hasCaughtUp(member)) {
-    throw new Refusal(`${name} is ${entriesText(member.lag)} behind. Wait until it has caught up.`);
-  }
+  if (behindText(member)) throw new Refusal(`${behindText(member)}. Wait until it has caught up.`);
   const voters = [...votersOf(members), member];
   const { effects, warnings } = majorityOf(voters, "voter");
   const isEven = voters.length % 2 === 0;
@@ -247,11 +251,7 @@ function lead(state: ClusterState, member: MemberState): Plan {
   return {
     steps: [`Move the leadership from ${namesOf(members.filter(({ isLeader }) => isLeader))} to ${name}.`],
     effects: ["Writes wait during the handover, usually for less than a second. Some may fail and must be repeated."],
-    warnings: present(
-      member.lag !== undefined &&
-        !hasCaughtUp(member) &&
-        `${name} is ${entriesText(member.lag)} behind, so the handover may time out.`,
-    ),
+    warnings: present(behindText(member) && `${behindText(member)}, so the handover may time out.`),
   };
 }
 
@@ -358,10 +358,7 @@ function backup(state: ClusterState, member: MemberState): Plan {
     ],
     warnings: present(
       !member.isWorking && `${name} has no leader, so it may lack the latest writes.`,
-      member.isWorking &&
-        member.lag !== undefined &&
-        !hasCaughtUp(member) &&
-        `${name} is ${entriesText(member.lag)} behind, which the backup will lack.`,
+      member.isWorking && behindText(member) && `${behindText(member)}, which the backup will lack.`,
     ),
   };
 }

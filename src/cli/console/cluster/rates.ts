@@ -1,3 +1,4 @@
+import type { SurveyedMember } from "../../doctor/survey.ts";
 import type { Metrics } from "../../etcdctl/metrics.ts";
 
 export const SAMPLE_EVERY_MS = 5_000;
@@ -24,25 +25,13 @@ export interface History {
 
 interface Sample {
   readonly at: number;
-  readonly members: readonly {
-    readonly id: string;
-    readonly name: string;
-    readonly isStarted: boolean;
-    readonly metrics: Metrics | undefined;
-  }[];
+  readonly members: readonly Pick<SurveyedMember, "id" | "name" | "isStarted" | "metrics">[];
 }
 
 /** For each upper bound in seconds, the number of durations up to it. */
 type Histogram = ReadonlyMap<number, number>;
 
-interface Counters {
-  readonly startedAt: number;
-  readonly isLeader: boolean;
-  readonly reads: number;
-  readonly writes: number;
-  readonly sync: Histogram;
-  readonly request: Histogram;
-}
+type Counters = ReturnType<typeof countersOf>;
 
 interface Point {
   readonly at: number;
@@ -55,9 +44,9 @@ interface Point {
 /** Turns samples of counters into the rates and percentiles of the last hour. */
 export class Rates {
   readonly #since: number;
-  #last:
-    | (Pick<Sample, "at"> & { readonly members: ReadonlyMap<string, { name: string; counters: Counters | undefined }> })
-    | undefined;
+  #lastAt: number | undefined;
+  /** By id: the members of the last sample. */
+  #members: ReadonlyMap<string, { name: string; counters: Counters | undefined }> = new Map();
   #points: Point[] = [];
   #notes: History["notes"] = [];
 
@@ -66,17 +55,17 @@ export class Rates {
   }
 
   add({ at, members }: Sample): void {
-    const last = this.#last;
+    const [lastAt, last] = [this.#lastAt, this.#members];
     const started = members.filter(({ isStarted }) => isStarted);
     const now = new Map(
       started.map(({ id, name, metrics }) => [id, { name, counters: metrics && countersOf(metrics) }]),
     );
-    this.#last = { at, members: now };
-    const seconds = (at - (last?.at ?? at)) / 1_000;
+    [this.#lastAt, this.#members] = [at, now];
+    const seconds = (at - (lastAt ?? at)) / 1_000;
     const isContinuous = seconds > 0 && seconds * 1_000 < GAP_MS;
-    if (last !== undefined && !isContinuous) this.note(at, "The console has paused, or the clock was set.");
+    if (lastAt !== undefined && !isContinuous) this.note(at, "The console has paused, or the clock was set.");
     const pairs = [...now].flatMap(([id, { name, counters: after }]) => {
-      const known = last?.members.get(id);
+      const known = last.get(id);
       const before = known?.counters;
       if (after === undefined && (known === undefined || before !== undefined))
         this.note(at, `${name} sends no metrics.`);
@@ -117,7 +106,7 @@ export class Rates {
       times: points.map(({ at }) => at / 1_000),
       reads: points.map(({ reads }) => reads),
       writes: points.map(({ writes }) => writes),
-      members: [...(this.#last?.members ?? [])].map(([id, { name }]) => ({
+      members: [...this.#members].map(([id, { name }]) => ({
         name,
         sync: points.map(({ durations }) => durations.get(id)?.sync ?? null),
         request: points.map(({ durations }) => durations.get(id)?.request ?? null),
@@ -133,7 +122,7 @@ const hasRestarted = (before: Counters, after: Counters): boolean =>
 
 const rounded = (value: number): number => Number(value.toPrecision(3));
 
-function countersOf(metrics: Metrics): Counters {
+function countersOf(metrics: Metrics) {
   const value = (name: string): number => metrics.get(name) ?? 0;
   const histogram = (name: string, service?: string): Histogram => {
     const counts = new Map<number, number>();

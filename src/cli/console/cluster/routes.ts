@@ -1,67 +1,47 @@
 import * as v from "valibot";
 import { verifiedSnapshot } from "../../etcdctl/verified-snapshot.ts";
-import { download, hexId, integer, Refusal, route, stream } from "../route.ts";
+import { download, hexId, Refusal, route, stream } from "../route.ts";
 import { failureOf } from "./failures.ts";
 import { Members } from "./members.ts";
 import { Execution, type Progress } from "./operations.ts";
-import { confirm, factsOf, memberOf, type Plan, planOf } from "./plans.ts";
-import { Sampler } from "./sampler.ts";
+import { anyOperation, change, confirm, factsOf, memberOf, type Plan, planOf } from "./plans.ts";
 
-const text = v.pipe(v.string(), v.maxLength(1_000));
-const added = v.strictObject({
-  name: text,
-  peerUrl: text,
-  clientUrl: text,
-  dataDir: text,
-  program: v.picklist(["quorate", "etcd"]),
-});
-const changes = [
-  v.strictObject({ kind: v.literal("add"), added }),
-  v.strictObject({ kind: v.literal("replace"), member: hexId, added }),
-  v.strictObject({ kind: v.picklist(["promote", "remove", "lead"]), member: hexId }),
-  v.strictObject({ kind: v.literal("compact"), revision: integer() }),
-  v.strictObject({ kind: v.picklist(["defragment", "disarm"]) }),
-] as const;
-const backup = v.strictObject({ kind: v.literal("backup"), member: hexId });
 /** Those of the preview that the user has seen. */
 const facts = v.pipe(v.array(v.string()), v.maxLength(1_000));
 
 export type Preview = { readonly refusal: string } | (Plan & { readonly facts: readonly string[] });
 
 /** Two changes at once could each keep the majority, and lose it together. */
-class Turn {
+class ChangeLock {
   holder: AbortSignal | undefined;
 }
 
 export const clusterRoutes = {
   state: route({}, (cluster, _request, signal) => cluster.kept(Members).state(signal)),
 
-  history: route({}, async (cluster) => cluster.kept(Sampler).rates.history()),
+  history: route({}, async (cluster) => cluster.kept(Members).rates.history()),
 
-  preview: route(
-    { operation: v.variant("kind", [...changes, backup]) },
-    async (cluster, { operation }, signal): Promise<Preview> => {
-      const members = cluster.kept(Members);
-      const state = await members.state(signal);
-      try {
-        await members.checkRoot(state, signal);
-        return { ...planOf(operation, state), facts: factsOf(state) };
-      } catch (error) {
-        if (error instanceof Refusal) return { refusal: error.message };
-        throw error;
-      }
-    },
-  ),
+  preview: route({ operation: anyOperation }, async (cluster, { operation }, signal): Promise<Preview> => {
+    const members = cluster.kept(Members);
+    const state = await members.state(signal);
+    try {
+      await members.checkRoot(state, signal);
+      return { ...planOf(operation, state), facts: factsOf(state) };
+    } catch (error) {
+      if (error instanceof Refusal) return { refusal: error.message };
+      throw error;
+    }
+  }),
 
   run: stream(
-    { operation: v.variant("kind", changes), facts },
+    { operation: change, facts },
     async function* (cluster, { operation, facts }, signal): AsyncGenerator<Progress> {
-      const turn = cluster.kept(Turn);
+      const lock = cluster.kept(ChangeLock);
       try {
-        if (turn.holder?.aborted === false) {
+        if (lock.holder?.aborted === false) {
           throw new Refusal("Another operation is running, perhaps in another tab. Wait for it, or cancel it.");
         }
-        turn.holder = signal;
+        lock.holder = signal;
         const members = cluster.kept(Members);
         const state = await members.state(signal);
         confirm(operation, facts, state);
@@ -70,7 +50,7 @@ export const clusterRoutes = {
         signal.throwIfAborted();
         yield { kind: "failed", ...failureOf(error) };
       } finally {
-        if (turn.holder === signal) turn.holder = undefined;
+        if (lock.holder === signal) lock.holder = undefined;
       }
     },
   ),

@@ -1,15 +1,10 @@
+import type { SurveyedMember } from "../../doctor/survey.ts";
 import { counted } from "../../doctor/wording.ts";
 
 /** A member at one moment. Figures are undefined if the member does not tell them. */
-export interface MemberState {
-  readonly id: string;
+export interface MemberState extends Pick<SurveyedMember, "id" | "peerUrls" | "clientUrls" | "address" | "isLearner"> {
   /** Empty until the member has started. */
   readonly name: string;
-  readonly peerUrls: readonly string[];
-  readonly clientUrls: readonly string[];
-  /** The URL at which the member answers. */
-  readonly address: string | undefined;
-  readonly isLearner: boolean;
   readonly isLeader: boolean;
   readonly isReachable: boolean;
   /** The member answers, and follows the leader. Only such voters are counted for a majority. */

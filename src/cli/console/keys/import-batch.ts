@@ -55,10 +55,8 @@ export async function checkPuts(connection: Connection, puts: readonly Put[], si
     if (!isTooLarge(error) && error.reason !== "permissionDenied") throw error.with({ mayBeApplied: false });
     const half = puts.length >> 1;
     if (half === 0) {
-      throw new RequestError(
-        error.code,
-        `the key ${quoted(keyBytes(puts[0]?.key ?? ""))} is refused: ${error.message}`,
-      );
+      const key = quoted(keyBytes(puts[0]?.key ?? ""));
+      throw new RequestError(error.code, `the key ${key} is refused: ${error.message}`);
     }
     const first = await checkPuts(connection, puts.slice(0, half), signal);
     return [...first, ...(await checkPuts(connection, puts.slice(half), signal))];

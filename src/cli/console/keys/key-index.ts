@@ -30,9 +30,9 @@ export interface Overview {
 }
 
 const MEMORY_BYTES = 512 << 20;
-/** Beyond this share of the memory, the index takes only the keys of pages that are looked at. */
+/** Beyond this share of the memory, the index adds only the keys of pages that the user opens. */
 const LOADED_SHARE = 0.9;
-/** A request waits so long for keys that are not loaded. Its next repetition gets the rest. */
+/** A request waits this long for keys that are not loaded. Its next repetition gets the rest. */
 const WAIT_MS = 600;
 /** A small cluster is loaded within this time. */
 const FIRST_WAIT_MS = 100;
@@ -168,7 +168,7 @@ class Copy {
       for (; reader.position !== undefined; await reader.rest()) {
         if (this.#isFull) this.#state = "full";
         if (this.#state === "full") return;
-        // Somebody waits for these pages.
+        // The user waits for these pages, so they are read first.
         await Promise.all([...this.#looks.values()].map(({ done }) => done));
         await this.#add(reader);
       }

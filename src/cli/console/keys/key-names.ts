@@ -71,39 +71,28 @@ export class KeyNames {
   readonly #blocks = [new Block("", 0)];
   /** The number of keys before each block. Undefined after a change. */
   #ranks: number[] | undefined;
-  #size = 0;
-  #changes = 0;
-  #memory = BLOCK_OVERHEAD;
-
-  get size(): number {
-    return this.#size;
-  }
-
-  get changes(): number {
-    return this.#changes;
-  }
-
+  size = 0;
+  /** The number of additions and deletions so far. */
+  changes = 0;
   /** In bytes. */
-  get memory(): number {
-    return this.#memory;
-  }
+  memory = BLOCK_OVERHEAD;
 
   add(key: string): void {
     const position = this.#positionOf(key);
     const block = this.#blocks[position] as Block;
     const at = block.rank(key);
     if (at < block.count && block.key(at) === key) return;
-    this.#memory -= block.memory;
+    this.memory -= block.memory;
     block.insert(at, key);
-    if (block.count < BLOCK_KEYS) this.#memory += block.memory;
+    if (block.count < BLOCK_KEYS) this.memory += block.memory;
     else {
       const half = BLOCK_KEYS / 2;
       const halves = [block.part(block.floor, 0, half), block.part(block.key(half), half, BLOCK_KEYS)];
       this.#blocks.splice(position, 1, ...halves);
-      for (const { memory } of halves) this.#memory += memory;
+      for (const { memory } of halves) this.memory += memory;
     }
-    this.#size++;
-    this.#changes++;
+    this.size++;
+    this.changes++;
     this.#ranks = undefined;
   }
 
@@ -115,10 +104,10 @@ export class KeyNames {
     block.remove(at);
     if (block.count === 0 && position > 0) {
       this.#blocks.splice(position, 1);
-      this.#memory -= block.memory;
+      this.memory -= block.memory;
     }
-    this.#size--;
-    this.#changes++;
+    this.size--;
+    this.changes++;
     this.#ranks = undefined;
   }
 
@@ -131,7 +120,7 @@ export class KeyNames {
   /** The number of keys that are smaller than the prefix or begin with it. */
   rankAfter(prefix: string): number {
     const end = afterPrefix(prefix);
-    return end === OPEN ? this.#size : this.rank(end);
+    return end === OPEN ? this.size : this.rank(end);
   }
 
   /** `rank` must be less than the size. */

@@ -49,7 +49,7 @@ export async function readableRanges(
 /** The latest revision of the cluster. The user must be allowed to read the first of the ranges. */
 export async function latestRevision(
   connection: Connection,
-  ranges: readonly WireRange[],
+  ranges: readonly Pick<WireRange, "key">[],
   options: CallOptions,
 ): Promise<number> {
   const request = { key: ranges[0]?.key ?? OPEN, countOnly: true };

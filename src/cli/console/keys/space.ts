@@ -1,11 +1,9 @@
-/** Which prefixes use the space of a cluster. Only reads, so it works with a full store. */
-import { decode } from "../../../../proto/codec.ts";
-import { Event, KeyValue, sizeKeyValue } from "../../../../proto/generated/mvccpb.ts";
-import { checkedResponse, reachedRevision } from "../../../connect/change.ts";
+import { sizeKeyValue } from "../../../../proto/generated/mvccpb.ts";
 import type { Connection } from "../../../connect/connection.ts";
 import type { WireRange } from "../../../connect/key-range.ts";
 import { CompactedError, RequestError } from "../../../connect/request-error.ts";
-import { WatchStream } from "../../etcdctl/watch-stream.ts";
+import { throttle } from "../throttle.ts";
+import { isCompacted, replay } from "../values/replay.ts";
 import { type PrefixSize, PrefixSizes } from "./prefix-sizes.ts";
 import { pagesOf } from "./range-reader.ts";
 import { countKeys, isSameRange, latestRevision, prefixRange, type Reader, readableRanges } from "./readable.ts";
@@ -32,7 +30,6 @@ export interface SpaceReport {
 }
 
 const ATTEMPTS = 3;
-const PROGRESS_MS = 200;
 
 /** Starts again if a compaction deletes the history that it reads. */
 export async function* measureSpace(
@@ -61,7 +58,7 @@ export async function* measureSpace(
       yield { rows: sizes.largest(rows), oldestRevision, revision, isRestricted };
       return;
     } catch (error) {
-      if (!(error instanceof RequestError) || error.reason !== "compacted") throw error;
+      if (!isCompacted(error)) throw error;
       if (attempt < ATTEMPTS) continue;
       throw new RequestError("Aborted", "the history is compacted faster than it can be read: choose a longer prefix");
     }
@@ -76,30 +73,19 @@ async function* addChanges(
   sizes: PrefixSizes,
   signal: AbortSignal,
 ): AsyncGenerator<SpaceProgress, number> {
+  const isDue = throttle();
   let oldest = 1;
   for (let at = 0; at < ranges.length && oldest < revision; at++) {
-    const stream = new WatchStream(connection, { ...ranges[at], startRevision: oldest + 1 }, signal);
-    // Only a report of progress shows the end if the last revision has changed other keys.
-    const timer = setInterval(() => stream.requestProgress(), PROGRESS_MS);
-    stream.requestProgress();
+    const changes = replay(connection, { range: ranges[at] as WireRange, from: oldest + 1, to: revision }, signal);
     try {
-      for await (const response of stream.responses()) {
-        for (const event of checkedResponse(response).events) {
-          const { kv } = decode(Event, event);
-          const { key, modRevision } = decode(KeyValue, kv);
-          if (modRevision <= revision) sizes.addStored(key, kv.length);
-        }
-        const reached = reachedRevision(response);
-        if (reached >= revision) break;
-        yield { done: reached - oldest, total: revision - oldest, unit: "revisions" };
+      for await (const { pair } of changes) {
+        sizes.addStored(pair.key, sizeKeyValue(pair));
+        if (isDue()) yield { done: pair.modRevision - oldest, total: revision - oldest, unit: "revisions" };
       }
-      signal.throwIfAborted();
     } catch (error) {
       if (!(error instanceof CompactedError) || !sizes.isEmpty) throw error;
       oldest = error.compactRevision;
       at = -1;
-    } finally {
-      clearInterval(timer);
     }
   }
   return Math.min(oldest, revision);
@@ -113,12 +99,11 @@ async function* read(
   add: (key: string, bytes: number) => void,
 ): AsyncGenerator<SpaceProgress> {
   const total = await countKeys(connection, ranges, options);
-  let [done, shownAt] = [0, Number.NEGATIVE_INFINITY];
+  const isDue = throttle();
+  let done = 0;
   for await (const pairs of pagesOf(connection, ranges, options)) {
     for (const pair of pairs) add(pair.key, sizeKeyValue(pair));
     done += pairs.length;
-    if (performance.now() - shownAt < PROGRESS_MS) continue;
-    shownAt = performance.now();
-    yield { done, total, unit };
+    if (isDue()) yield { done, total, unit };
   }
 }

@@ -1,27 +1,30 @@
+import * as v from "valibot";
 import { rpcs } from "../../../../proto/generated/services.ts";
 import { pause } from "../../../connect/abortable.ts";
-import type { CallOptions, Connection } from "../../../connect/connection.ts";
+import type { Connection } from "../../../connect/connection.ts";
 import { keyBytes, type WireRange } from "../../../connect/key-range.ts";
 import { RequestError } from "../../../connect/request-error.ts";
 import type { WatchPosition } from "../../../connect/watch.ts";
 import { latestRevision } from "../keys/readable.ts";
+import { bytes, integer } from "../route.ts";
 import { bufferOf, type Excerpt, keyExcerpt, valueExcerpt } from "./excerpt.ts";
 import { follow, type Step } from "./follow.ts";
 
-export const CHANGE_KINDS = ["create", "put", "delete"] as const;
+const CHANGE_KINDS = ["create", "put", "delete"] as const;
 export type ChangeKind = (typeof CHANGE_KINDS)[number];
 
-export interface ChangesRequest {
+export const changesRequest = v.object({
   /** Bytes that the key or the value contains. */
-  readonly text: string;
-  readonly kind?: ChangeKind | undefined;
+  text: bytes,
+  kind: v.optional(v.picklist(CHANGE_KINDS)),
   /** Default: now. */
-  readonly after?: WatchPosition | undefined;
+  after: v.optional(v.strictObject({ revision: integer(), changes: integer() })),
   /** The most changes of one batch. */
-  readonly limit: number;
+  limit: integer(1, 1_000),
   /** Ends the stream after `limit` changes, or at the present. Then no change is left out. */
-  readonly isPage: boolean;
-}
+  isPage: v.boolean(),
+});
+export type ChangesRequest = v.InferOutput<typeof changesRequest>;
 
 export interface Change {
   readonly kind: ChangeKind;
@@ -32,13 +35,14 @@ export interface Change {
   readonly time: number | undefined;
 }
 
-export type Notice = { readonly time: number; readonly revision: number } & (
+type ClusterEvent =
   | { readonly kind: "moved"; readonly from: string; readonly to: string; readonly hadNoLeader: boolean }
   | { readonly kind: "elected"; readonly leader: string | undefined }
   | { readonly kind: "compacted"; readonly from: number }
   /** The cluster is at a lower revision than the page, as after a restore. */
-  | { readonly kind: "rewound"; readonly from: number }
-);
+  | { readonly kind: "rewound"; readonly from: number };
+
+export type Notice = ClusterEvent & { readonly time: number; readonly revision: number };
 
 /** What has happened since the batch before. */
 export interface Batch {
@@ -167,31 +171,27 @@ class Feed {
       this.#member = undefined;
     }
     if (step.kind === "connected") {
-      this.#member = (await this.#nameOf(async () => step.memberId)) ?? step.address;
+      this.#member = (await this.#nameOf(step.memberId)) ?? step.address;
       if (this.#lost !== undefined) this.#notify({ kind: "moved", ...this.#lost, to: this.#member });
       this.#lost = undefined;
     }
     if (step.kind === "response" && step.term > this.#term) {
-      const isFirst = this.#term === 0;
+      if (this.#term > 0) this.#notify({ kind: "elected", leader: await this.#nameOf("leader") });
       this.#term = step.term;
-      if (isFirst) return;
-      const leader = await this.#nameOf(async (options) => {
-        return (await this.#connection.call(rpcs.MaintenanceStatus, {}, options)).leader;
-      });
-      this.#notify({ kind: "elected", leader });
     }
   }
 
-  #notify(notice: OmitEach<Notice, "time" | "revision">): void {
+  #notify(notice: ClusterEvent): void {
     const full = { ...notice, time: Date.now(), revision: this.position.revision };
     this.#notices = [...this.#notices, full].slice(-MAX_NOTICES);
   }
 
   /** Returns undefined if the cluster does not tell it in time, or not to this user. The changes matter more. */
-  async #nameOf(idOf: (options: CallOptions) => Promise<bigint>): Promise<string | undefined> {
+  async #nameOf(member: bigint | "leader"): Promise<string | undefined> {
     const options = { signal: this.#signal, timeoutMs: NAME_TIMEOUT_MS, isRepeatable: true, needsNoLeader: true };
     try {
-      const id = await idOf(options);
+      const id =
+        member === "leader" ? (await this.#connection.call(rpcs.MaintenanceStatus, {}, options)).leader : member;
       const { members } = await this.#connection.call(rpcs.ClusterMemberList, {}, options);
       return members.find(({ ID }) => ID === id)?.name;
     } catch (error) {
@@ -200,5 +200,3 @@ class Feed {
     }
   }
 }
-
-type OmitEach<Union, Name extends string> = Union extends unknown ? Omit<Union, Name> : never;

@@ -2,7 +2,7 @@ import { decode } from "../../../../proto/codec.ts";
 import { WatchCreateRequest, type WatchRequest, type WatchResponse } from "../../../../proto/generated/etcdserverpb.ts";
 import { Event, EventEventType, KeyValue } from "../../../../proto/generated/mvccpb.ts";
 import { rpcs } from "../../../../proto/generated/services.ts";
-import { onAbort } from "../../../connect/abortable.ts";
+import { LONGEST_TIMER_MS, onAbort } from "../../../connect/abortable.ts";
 import type { Connection, OpenStream } from "../../../connect/connection.ts";
 import type { WireRange } from "../../../connect/key-range.ts";
 import { errorOfStatusText, RequestError, requestErrorOf } from "../../../connect/request-error.ts";
@@ -20,34 +20,51 @@ export type Step = { readonly position: WatchPosition } & (
   | { readonly kind: "compacted"; readonly from: number }
 );
 
-/** Keeps the position of a quiet range ahead of compactions, and shows a new term soon. */
+/** Without a request for progress, the position of a quiet range would fall behind compactions, and miss a new term. */
 const PROGRESS_MS = 1_000;
+
+interface Timing {
+  readonly progressMs?: number;
+  /** A stream without a response for this long counts as broken. */
+  readonly silenceMs?: number;
+}
 
 /**
  * Returns each change of a range once, also if members fail, until the signal is aborted. Unlike the library's watch, it
- * reports broken streams and continues after a compaction. It also asks for fragments: without them, etcd sends the history
- * in responses of 1,000 revisions, which take a gigabyte if the values are large.
+ * reports broken streams and continues after a compaction. By default it asks for fragments: without them, etcd sends the
+ * history in responses of 1,000 revisions, which take a gigabyte if the values are large.
  */
 export async function* follow(
   connection: Connection,
-  range: WireRange,
+  range: WireRange & Partial<Pick<WatchCreateRequest, "filters" | "fragment">>,
   after: WatchPosition,
   signal: AbortSignal,
+  { progressMs = PROGRESS_MS, silenceMs = LONGEST_TIMER_MS }: Timing = {},
 ): AsyncGenerator<Step, void, undefined> {
   let position = after;
   let wasBroken = false;
   for (let attempt = 0; ; attempt++) {
     let stream: OpenStream<WatchRequest, WatchResponse> | undefined;
-    let release = (): void => undefined;
+    const cancel = (): void => stream?.call.cancel();
+    const forget = onAbort(signal, cancel);
+    const silence = setTimeout(cancel, silenceMs);
+    let progress: NodeJS.Timeout | undefined;
     try {
       // After a restore, the watch would wait in silence until the cluster reaches the position again.
       if (wasBroken && (await latestRevision(connection, [range], { signal })) < position.revision) {
         throw new RequestError("FailedPrecondition", "the cluster has gone back to an earlier revision");
       }
       stream = await connection.open(rpcs.WatchWatch, signal);
-      release = start(stream, range, position.revision + 1, signal);
+      signal.throwIfAborted();
+      const { call } = stream;
+      const request = WatchCreateRequest.create({ fragment: true, ...range, startRevision: position.revision + 1 });
+      call.write({ requestUnion: { kind: "createRequest", value: request } });
+      progress = setInterval(() => call.write({ requestUnion: { kind: "progressRequest", value: {} } }), progressMs);
       for await (const step of stepsOf(stream, position)) {
-        if (step.kind === "response") attempt = 0;
+        if (step.kind === "response") {
+          attempt = 0;
+          silence.refresh();
+        }
         position = step.position;
         yield step;
       }
@@ -57,27 +74,12 @@ export async function* follow(
       wasBroken = true;
       yield { kind: "broken", error: requestErrorOf(error), position };
     } finally {
-      release();
+      clearInterval(progress);
+      clearTimeout(silence);
+      forget();
+      cancel();
     }
   }
-}
-
-/** Returns a function that ends the watch. */
-function start(
-  { call }: OpenStream<WatchRequest, WatchResponse>,
-  range: WireRange,
-  startRevision: number,
-  signal: AbortSignal,
-): () => void {
-  const request = WatchCreateRequest.create({ ...range, startRevision, fragment: true });
-  call.write({ requestUnion: { kind: "createRequest", value: request } });
-  const timer = setInterval(() => call.write({ requestUnion: { kind: "progressRequest", value: {} } }), PROGRESS_MS);
-  const forget = onAbort(signal, () => call.cancel());
-  return () => {
-    clearInterval(timer);
-    forget();
-    call.cancel();
-  };
 }
 
 /** Ends after a compaction has canceled the watch. Rejects if the stream ends in another way. */
@@ -86,7 +88,7 @@ async function* stepsOf(
   after: WatchPosition,
 ): AsyncGenerator<Step, void, undefined> {
   let position = after;
-  /** The member begins with the whole revision, of which the caller already has so many changes. */
+  /** The member sends the first revision from its start. The caller already has this number of its changes. */
   let repeated = after.changes;
   for await (const { header, events, created, canceled, cancelReason, compactRevision, fragment } of call) {
     if (compactRevision > 0) {

@@ -1,9 +1,8 @@
-import { decode } from "../../../../proto/codec.ts";
-import { KeyValue } from "../../../../proto/generated/mvccpb.ts";
 import { rpcs } from "../../../../proto/generated/services.ts";
 import type { Connection } from "../../../connect/connection.ts";
-import { afterPrefix } from "../../../connect/key-range.ts";
 import { RequestError } from "../../../connect/request-error.ts";
+import { readPair } from "../../etcdctl/revisions.ts";
+import { prefixRange } from "../keys/readable.ts";
 import { type Excerpt, keyExcerpt, valueExcerpt } from "./excerpt.ts";
 import type { LeasedKey, LeasedKeys } from "./leased-keys.ts";
 
@@ -90,6 +89,7 @@ export class Holders {
     const listed = await this.#leased.leaseIds();
     const mayBeId = /^-?[0-9a-f]*$/.test(text);
     const hasId = (id: bigint): boolean => text === "" || (mayBeId && idText(id).includes(text));
+    const leaseOf = ({ lease }: LeasedKey): bigint => lease;
     const hasKey = ({ key }: LeasedKey): boolean => key.includes(text);
     const found = [...this.#leased.keys.values()].filter((each) => hasKey(each) || hasId(each.lease));
     const ids = new Set(found.sort(byKey).map(leaseOf));
@@ -126,27 +126,20 @@ export class Holders {
   async #shown(leased: LeasedKey): Promise<ShownKey> {
     const { key } = leased;
     if (leased.value === undefined) {
-      const [pair] = (await this.#connection.call(rpcs.KVRange, { key }, this.#options)).kvs;
-      leased.value = valueExcerpt(pair === undefined ? new Uint8Array() : decode(KeyValue, pair).value);
+      const { pair } = await readPair(this.#connection, { key }, this.#options.signal);
+      leased.value = valueExcerpt(pair?.value ?? new Uint8Array());
     }
     return { key: keyExcerpt(key), value: leased.value };
   }
 
-  /** Asks as the clients do that wait in the line. */
+  /** Sends the same request as a client that waits for the lock. */
   async #blocker(name: string, first: LeasedKey): Promise<Excerpt | undefined> {
     if (first.isOldest) return undefined;
-    const key = `${name}/`;
-    const request = {
-      key,
-      rangeEnd: afterPrefix(key),
-      maxCreateRevision: revisionOf(first) - 1,
-      limit: 1,
-      keysOnly: true,
-    };
+    const request = { ...prefixRange(`${name}/`), maxCreateRevision: revisionOf(first) - 1, limit: 1, keysOnly: true };
     try {
-      const [older] = (await this.#connection.call(rpcs.KVRange, request, this.#options)).kvs;
+      const { pair: older } = await readPair(this.#connection, request, this.#options.signal);
       first.isOldest = older === undefined;
-      return older && keyExcerpt(decode(KeyValue, older).key);
+      return older && keyExcerpt(older.key);
     } catch (error) {
       // The page says that it knows only the keys that its user may read.
       if (error instanceof RequestError && error.reason === "permissionDenied") return undefined;
@@ -157,10 +150,6 @@ export class Holders {
 
 function byKey(a: LeasedKey, b: LeasedKey): number {
   return a.key < b.key ? -1 : 1;
-}
-
-function leaseOf({ lease }: LeasedKey): bigint {
-  return lease;
 }
 
 function revisionOf({ place }: LeasedKey): number {

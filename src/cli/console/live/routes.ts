@@ -1,10 +1,9 @@
-import * as v from "valibot";
 import { settledWithin } from "../../../connect/abortable.ts";
 import type { WireRange } from "../../../connect/key-range.ts";
 import { isSameRange, prefixRange, readableRanges } from "../keys/readable.ts";
 import type { OpenCluster } from "../open-cluster.ts";
 import { bytes, integer, route, stream } from "../route.ts";
-import { batches, CHANGE_KINDS } from "./changes.ts";
+import { batches, changesRequest } from "./changes.ts";
 import { Holders, type Listing } from "./holders.ts";
 import { LeasedKeys } from "./leased-keys.ts";
 
@@ -17,25 +16,17 @@ export interface Held<Row> {
 }
 
 const MAX_PARTS = 100;
-/** So long a request waits for the first reading of the keys, before it reports the progress. */
+/** A request waits this long for the keys to load, and then reports the progress. */
 const LOADING_MS = 500;
-/** The reading and the watch end when no page has asked for so long. */
+/** The reading and the watch end when no page has asked for this long. */
 const IDLE_MS = 20_000;
 
 const listRequest = { text: bytes, offset: integer() };
 
 export const liveRoutes = {
+  /** For a user who may read only parts of the prefix, `part` is the number of the part. */
   changes: stream(
-    {
-      prefix: bytes,
-      /** Of a user who may read only parts of the prefix: the number of the part. */
-      part: integer(),
-      text: bytes,
-      kind: v.optional(v.picklist(CHANGE_KINDS)),
-      after: v.optional(v.strictObject({ revision: integer(), changes: integer() })),
-      limit: integer(1, 1_000),
-      isPage: v.boolean(),
-    },
+    { prefix: bytes, part: integer(), ...changesRequest.entries },
     async function* (cluster, request, signal) {
       const ranges = await readableRanges(cluster, request.prefix, signal);
       const range = (ranges[request.part] ?? ranges[0]) as WireRange;

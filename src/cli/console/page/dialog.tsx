@@ -1,5 +1,6 @@
 import type { ComponentChildren } from "preact";
 import { useId, useLayoutEffect, useRef } from "preact/hooks";
+import { Button } from "./controls.tsx";
 import { JobStatus } from "./feedback.tsx";
 import { useJob, type Work } from "./hooks.ts";
 import { clusters, place } from "./router.ts";
@@ -66,9 +67,11 @@ export function Confirm({ action, danger = false, disabled = false, run, childre
         {children}
         <JobStatus job={job} />
         <div class="actions">
-          <button type="button" hidden={job.isRunning} onClick={dialog.onClose}>
-            {job.error === undefined ? "Cancel" : "Close"}
-          </button>
+          <Button
+            label={job.error === undefined ? "Cancel" : "Close"}
+            hidden={job.isRunning}
+            onClick={dialog.onClose}
+          />
           <button type="submit" class={danger ? "danger" : "primary"} disabled={disabled} aria-disabled={job.isRunning}>
             {action}
           </button>

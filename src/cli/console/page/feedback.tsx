@@ -1,5 +1,6 @@
 /** Errors, progress and loading. */
 import type { ComponentChildren } from "preact";
+import { Button } from "./controls.tsx";
 import type { Job, Loaded, Step } from "./hooks.ts";
 import { CallError } from "./link.ts";
 import { UserText } from "./user-text.tsx";
@@ -26,50 +27,33 @@ export function ErrorNote({ error, retry }: { readonly error: Error | undefined;
       </p>
       {reason in ADVICE && <p>{ADVICE[reason]}</p>}
       {mayBeApplied && <p>The change may have been made nevertheless. Check that before you repeat it.</p>}
-      {retry && (
-        <button type="button" onClick={retry}>
-          Try again
-        </button>
-      )}
+      {retry && <Button label="Try again" onClick={retry} />}
     </div>
   );
 }
 
 export function Progress({ label, done, total, onCancel }: Step & { readonly onCancel?: () => void }) {
   return (
-    <div class="progress">
+    <div class="row progress">
       <span>{label}</span>
       {done !== undefined && total ? (
         <progress aria-label={label} value={done} max={total} />
       ) : (
         <progress aria-label={label} />
       )}
-      {onCancel && (
-        <button type="button" onClick={onCancel}>
-          Cancel
-        </button>
-      )}
+      {onCancel && <Button label="Cancel" onClick={onCancel} />}
     </div>
   );
 }
 
 /** The progress of a job while it runs, and its error afterwards. */
 export function JobStatus({ job }: { readonly job: Job }) {
-  return job.isRunning ? (
-    <Progress label="Working…" {...job.step} onCancel={job.cancel} />
-  ) : (
-    <ErrorNote error={job.error} />
-  );
+  if (!job.isRunning) return <ErrorNote error={job.error} />;
+  return <Progress label="Working…" {...job.step} onCancel={job.cancel} />;
 }
 
 /** Shows the value of `useCall` or `useStream` when it is there, below the error of the last attempt. */
-export function Await<T>({
-  loaded,
-  children,
-}: {
-  readonly loaded: Loaded<T>;
-  readonly children: (value: T) => ComponentChildren;
-}) {
+export function Await<T>({ loaded, children }: { loaded: Loaded<T>; children: (value: T) => ComponentChildren }) {
   const { value, error, reload } = loaded;
   return (
     <>

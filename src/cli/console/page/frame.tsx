@@ -3,8 +3,9 @@ import type { FunctionComponent } from "preact";
 import { useEffect, useErrorBoundary, useRef } from "preact/hooks";
 import type { HealthReport } from "../health.ts";
 import { Announcements } from "./announce.tsx";
+import { Button } from "./controls.tsx";
 import { ErrorNote } from "./feedback.tsx";
-import { Reports } from "./health/reports.ts";
+import { Reports } from "./health/health-page.tsx";
 import { useStream } from "./hooks.ts";
 import { isLinkLost } from "./link.ts";
 import { pages } from "./pages.ts";
@@ -31,10 +32,8 @@ export function Frame() {
   }, [page]);
   return (
     <Reports.Provider value={reports}>
-      <header class="top">
-        <button type="button" class="skip" onClick={() => heading.current?.focus()}>
-          Skip to the content
-        </button>
+      <header class="row top">
+        <Button label="Skip to the content" class="skip" onClick={() => heading.current?.focus()} />
         <span class="brand">Quorate</span>
         <nav class="pages" aria-label="Pages">
           {pages.map(({ name, title }) => (
@@ -56,7 +55,7 @@ export function Frame() {
             connection is back. If <code>quorate console</code> has ended, start it again and open its new address.
           </p>
         )}
-        <div class="outage" aria-live="polite">
+        <div class="live-region" aria-live="polite">
           {restoredAt > 0 && (
             <p class="note notice">
               At {new Date(restoredAt).toLocaleTimeString("en-GB")}, the cluster had other data, as after a restore from

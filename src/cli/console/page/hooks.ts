@@ -3,7 +3,8 @@ import { call, type ItemOf, items, type NameOf, type RequestOf, type ResponseOf 
 import { reconnections } from "./link.ts";
 import { useShared } from "./shared-value.ts";
 
-const RETRY_MS = 2_000;
+export const RETRY_MS = 2_000;
+const TYPING_MS = 250;
 
 export interface Loaded<T> {
   /** Undefined until the first response to this request. It stays during a reload, and after a failed one. */
@@ -76,6 +77,16 @@ export function useStream<Name extends NameOf<"stream">>(
     },
     (hasFailed) => (hasFailed ? RETRY_MS : undefined),
   );
+}
+
+/** Calls `action` when `value` has been the same for some time, as after a pause in the typing. */
+export function useDebounce(value: unknown, action: () => void, ms = TYPING_MS): void {
+  const latest = useRef(action);
+  latest.current = action;
+  useEffect(() => {
+    const timer = setTimeout(() => latest.current(), ms);
+    return () => clearTimeout(timer);
+  }, [value]);
 }
 
 export interface Step {

@@ -37,6 +37,15 @@ export function href(page: string, params: Params = {}, cluster = place.value.cl
   return `#/${page}${query.size > 0 ? "?" : ""}${String(query).replaceAll("%2F", "/")}`;
 }
 
+/** Returns a parameter that is a whole number, or 0. */
+export const numberIn = (text = ""): number => (/^\d{1,9}$/.test(text) ? Number(text) : 0);
+
+/** Stays on the page. An empty text removes its parameter. */
+export function setParams(changed: Params, options = { replace: true }): void {
+  const params = Object.entries({ ...place.value.params, ...changed }).filter(([, text]) => text);
+  navigate(place.value.page, Object.fromEntries(params), options);
+}
+
 /** With `replace`, the back button skips the current place, as it should for each letter of a search. */
 export function navigate(page: string, params: Params = {}, { replace = false } = {}): void {
   history[replace ? "replaceState" : "pushState"](null, "", href(page, params));

@@ -7,7 +7,7 @@ export interface Column<Row> {
   readonly numeric?: boolean;
 }
 
-interface Props<Row> {
+export interface TableProps<Row> {
   /** The name of the table for screen readers. */
   readonly label: string;
   readonly columns: readonly Column<Row>[];
@@ -18,7 +18,7 @@ interface Props<Row> {
 }
 
 /** On a phone, each row becomes a block with the titles beside the cells. */
-export function Table<Row>({ label, columns, rows, keyOf, empty }: Props<Row>) {
+export function Table<Row>({ label, columns, rows, keyOf, empty }: TableProps<Row>) {
   if (rows.length === 0) return <p class="empty">{empty}</p>;
   return (
     <table class="table" aria-label={label}>

@@ -1,6 +1,7 @@
 import { useState } from "preact/hooks";
 import { sizeText } from "../../size-text.ts";
 import { bytesOf, piecesOf } from "../text.ts";
+import { Button } from "./controls.tsx";
 
 /** Each escape is an element, and a browser needs seconds for a million of them. Further ones are plain text. */
 const MOST_MARKS = 2_000;
@@ -38,9 +39,7 @@ export function UserText({ most = 300, lines = false, plain = false, prose = fal
       </bdi>
       {isCut && "…"}
       {isCut && !plain && (
-        <button type="button" class="link" onClick={() => setOpened(bytes)}>
-          Show all {sizeText(bytes.length)}
-        </button>
+        <Button label={`Show all ${sizeText(bytes.length)}`} class="link" onClick={() => setOpened(bytes)} />
       )}
     </>
   );

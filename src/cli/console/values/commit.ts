@@ -1,4 +1,4 @@
-/** Writes keys exactly once, and only if nobody else has changed them. */
+/** Writes keys exactly once, and only if no other client has changed them. */
 import { DeleteRangeRequest, PutRequest, type RequestOp } from "../../../../proto/generated/etcdserverpb.ts";
 import type { KeyValue } from "../../../../proto/generated/mvccpb.ts";
 import { rpcs } from "../../../../proto/generated/services.ts";
@@ -7,7 +7,7 @@ import type { Connection } from "../../../connect/connection.ts";
 import { RequestError } from "../../../connect/request-error.ts";
 import { counted } from "../../doctor/wording.ts";
 import { isStillAt, readPair } from "../../etcdctl/revisions.ts";
-import { currentRevision } from "./history.ts";
+import { latestRevision } from "../keys/readable.ts";
 import { firstOf, isCompacted, replay } from "./replay.ts";
 
 export interface Write {
@@ -51,7 +51,7 @@ export async function commit(
   signal: AbortSignal,
   repeatSince?: number,
 ): Promise<Outcome> {
-  const since = repeatSince ?? (await currentRevision(connection, writes[0] as Write, signal));
+  const since = repeatSince ?? (await latestRevision(connection, writes, { signal }));
   const request = { compare: writes.map(({ key, seen }) => isStillAt(key, seen)), success: writes.map(operationOf) };
   const deadline = performance.now() + FIND_OUT_MS;
   let wasInterrupted = repeatSince !== undefined;
@@ -129,7 +129,7 @@ async function appliedAt(connection: Connection, writes: readonly Write[], since
   const { key, seen } = writes[0] as Write;
   const { pair, revision: now } = await readPair(connection, { key, keysOnly: true });
   if (now <= since || pair?.modRevision === seen) return undefined;
-  const revision = await replay(connection, { range: { key, rangeEnd: "" }, from: since + 1, to: now }, firstOf).then(
+  const revision = await firstOf(replay(connection, { range: { key, rangeEnd: "" }, from: since + 1, to: now })).then(
     (first) => first?.pair.modRevision,
     (error: unknown) => {
       if (!isCompacted(error)) throw error;

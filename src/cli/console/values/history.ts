@@ -4,6 +4,7 @@ import { rpcs } from "../../../../proto/generated/services.ts";
 import type { Connection } from "../../../connect/connection.ts";
 import { keyText, type WireRange } from "../../../connect/key-range.ts";
 import { readPair } from "../../etcdctl/revisions.ts";
+import { latestRevision } from "../keys/readable.ts";
 import { compactedRevision, isCompacted, type PastChange, type Reach, searchBack } from "./replay.ts";
 
 export type ChangeKind = "created" | "changed" | "deleted";
@@ -46,25 +47,15 @@ const DELETES_PER_STEP = 200;
 
 const kindOf = (pair: KeyValue): ChangeKind => (pair.version === 1 ? "created" : "changed");
 
-/** Asks for a key of the range, because the user may not be allowed to read others. */
-export async function currentRevision(
-  connection: Connection,
-  { key }: Pick<WireRange, "key">,
-  signal: AbortSignal,
-): Promise<number> {
-  return (await readPair(connection, { key, keysOnly: true }, signal)).revision;
-}
-
 /** Returns undefined for a lease that has ended. */
-export async function leaseTime(
-  connection: Connection,
-  id: bigint,
-  signal: AbortSignal,
-): Promise<{ readonly secondsLeft: number; readonly grantedSeconds: number } | undefined> {
+export async function leaseTime(connection: Connection, id: bigint, signal: AbortSignal) {
   const time = await connection.call(rpcs.LeaseLeaseTimeToLive, { ID: id }, { isRepeatable: true, signal });
   // A lease in its last second has 0 seconds left.
   return time.TTL < 0 ? undefined : { secondsLeft: Number(time.TTL), grantedSeconds: Number(time.grantedTTL) };
 }
+
+export const hasLeaseEnded = async (connection: Connection, { lease }: KeyValue, signal: AbortSignal) =>
+  lease !== 0n && (await leaseTime(connection, lease, signal)) === undefined;
 
 /** Reads each version at the revision before the next one. Only a deletion has to be searched for with a watch. */
 export async function keyHistory(
@@ -74,7 +65,7 @@ export async function keyHistory(
   signal: AbortSignal,
 ): Promise<Past<KeyChange>> {
   const range = { key, rangeEnd: "" };
-  const now = await currentRevision(connection, range, signal);
+  const now = await latestRevision(connection, [range], { signal });
   const items: KeyChange[] = [];
   let next = from || now;
   try {
@@ -86,15 +77,11 @@ export async function keyHistory(
         continue;
       }
       let deleted = 0;
-      const reach = await searchBack(
-        connection,
-        { range, to: next, now, isThorough, onlyDeletes: true },
-        async (changes) => {
-          for await (const change of changes) deleted = Math.max(deleted, change.pair.modRevision);
-        },
-        () => deleted > 0,
-        signal,
-      );
+      const collect = async (changes: AsyncIterable<PastChange>): Promise<void> => {
+        for await (const change of changes) deleted = Math.max(deleted, change.pair.modRevision);
+      };
+      const search = { range, to: next, now, isThorough, onlyDeletes: true };
+      const reach = await searchBack(connection, search, collect, () => deleted > 0, signal);
       if (deleted === 0) return { items, now, ...reach };
       items.push({ revision: deleted, kind: "deleted", bytes: 0, readAt: deleted });
       next = deleted - 1;
@@ -113,7 +100,7 @@ export async function prefixHistory(
   { from, isThorough }: Lookup,
   signal: AbortSignal,
 ): Promise<Past<PrefixChange>> {
-  const now = await currentRevision(connection, range, signal);
+  const now = await latestRevision(connection, [range], { signal });
   const items: PrefixChange[] = [];
   const collect = async (changes: AsyncIterable<PastChange>): Promise<PrefixChange[]> => {
     const newest: PrefixChange[] = [];
@@ -142,7 +129,7 @@ export async function deletedKeys(
   { from, isThorough, part }: Lookup & { readonly part: string },
   signal: AbortSignal,
 ): Promise<DeletedKeys> {
-  const now = await currentRevision(connection, range, signal);
+  const now = await latestRevision(connection, [range], { signal });
   const wanted = part.toLowerCase();
   const items = new Map<string, DeletedKey>();
   /** The newest deletion for which there was no room, and the oldest for which there was. */
@@ -165,9 +152,7 @@ export async function deletedKeys(
     if (items.has(key) || (await readPair(connection, { key, keysOnly: true }, signal)).pair) return undefined;
     try {
       const { pair } = await readPair(connection, { key, revision: revision - 1, keysOnly: true }, signal);
-      return (
-        pair && { key, revision, isLeaseGone: pair.lease !== 0n && !(await leaseTime(connection, pair.lease, signal)) }
-      );
+      return pair && { key, revision, isLeaseGone: await hasLeaseEnded(connection, pair, signal) };
     } catch (error) {
       if (isCompacted(error)) return undefined;
       throw error;

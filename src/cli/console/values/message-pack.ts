@@ -10,32 +10,32 @@ const TIMESTAMP = -1;
 export function messagePackText(bytes: Buffer): string {
   const out = new Outline();
   let at = 0;
-  const take = (length: number): Buffer => {
+  const read = (length: number): Buffer => {
     if (at + length > bytes.length) throw new DecodeError("it ends in the middle of an item");
     at += length;
     return bytes.subarray(at - length, at);
   };
-  const size = (width: number): number => take(width).readUIntBE(0, width);
-  const integer = (width: number): bigint => BigInt(`0x${take(width).toString("hex")}`);
+  const size = (width: number): number => read(width).readUIntBE(0, width);
+  const integer = (width: number): bigint => BigInt(`0x${read(width).toString("hex")}`);
 
   function scalar(type: number): string {
     if (type < 0x80) return String(type);
     if (type >= 0xe0) return String(type - 0x100);
-    if (type < 0xc0) return quotedText(take(type - 0xa0));
+    if (type < 0xc0) return quotedText(read(type - 0xa0));
     if (type === 0xc0) return "null";
     if (type === 0xc1) throw new DecodeError(`byte ${at - 1} is c1, which MessagePack never uses`);
     if (type <= 0xc3) return String(type === 0xc3);
-    if (type <= 0xc6) return hexText(take(size(1 << (type - 0xc4))));
+    if (type <= 0xc6) return hexText(read(size(1 << (type - 0xc4))));
     if (type <= 0xc9) return extension(size(1 << (type - 0xc7)));
-    if (type <= 0xcb) return floatText(type === 0xca ? take(4).readFloatBE() : take(8).readDoubleBE());
+    if (type <= 0xcb) return floatText(type === 0xca ? read(4).readFloatBE() : read(8).readDoubleBE());
     if (type <= 0xcf) return String(integer(1 << (type - 0xcc)));
     if (type <= 0xd3) return String(BigInt.asIntN(8 << (type - 0xd0), integer(1 << (type - 0xd0))));
     if (type <= 0xd8) return extension(1 << (type - 0xd4));
-    return quotedText(take(size(1 << (type - 0xd9))));
+    return quotedText(read(size(1 << (type - 0xd9))));
   }
 
   function extension(length: number): string {
-    const type = take(1).readInt8();
+    const type = read(1).readInt8();
     if (type === TIMESTAMP && length === 4) return `<time ${timeText(integer(4))}>`;
     if (type === TIMESTAMP && length === 8) {
       const both = integer(8);
@@ -43,9 +43,9 @@ export function messagePackText(bytes: Buffer): string {
     }
     if (type === TIMESTAMP && length === 12) {
       const nanoseconds = size(4);
-      return `<time ${timeText(take(8).readBigInt64BE(), nanoseconds)}>`;
+      return `<time ${timeText(read(8).readBigInt64BE(), nanoseconds)}>`;
     }
-    return `<extension ${type} ${take(length).toString("hex")}>`;
+    return `<extension ${type} ${read(length).toString("hex")}>`;
   }
 
   function item(depth: number): void {

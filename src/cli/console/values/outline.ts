@@ -7,21 +7,17 @@ const MAX_CHARACTERS = 4_000_000;
 
 /** The text of a decoded value, in indented lines. */
 export class Outline {
-  #text = "";
-
-  get text(): string {
-    return this.#text;
-  }
+  text = "";
 
   /** Begins a line. Throws if the value is too deep or too large to be shown. */
   line(depth: number, text: string): void {
     if (depth > MAX_DEPTH) throw new DecodeError(`it has more than ${MAX_DEPTH} levels`);
-    this.add(`${this.#text === "" ? "" : "\n"}${"  ".repeat(depth)}${text}`);
+    this.add(`${this.text === "" ? "" : "\n"}${"  ".repeat(depth)}${text}`);
   }
 
   add(text: string): void {
-    this.#text += text;
-    if (this.#text.length > MAX_CHARACTERS) throw new DecodeError("it has more than 4 million characters when decoded");
+    this.text += text;
+    if (this.text.length > MAX_CHARACTERS) throw new DecodeError("it has more than 4 million characters when decoded");
   }
 }
 

@@ -1,13 +1,8 @@
-/** Reads past changes. The API has no call for that, so a watch begins in the past and ends when it has caught up. */
-import { decode } from "../../../../proto/codec.ts";
-import { WatchCreateRequest, type WatchResponse } from "../../../../proto/generated/etcdserverpb.ts";
-import { Event, KeyValue } from "../../../../proto/generated/mvccpb.ts";
-import { rpcs } from "../../../../proto/generated/services.ts";
-import { onAbort } from "../../../connect/abortable.ts";
-import { checkedResponse } from "../../../connect/change.ts";
+import type { KeyValue } from "../../../../proto/generated/mvccpb.ts";
 import type { Connection } from "../../../connect/connection.ts";
 import type { WireRange } from "../../../connect/key-range.ts";
 import { CompactedError, RequestError } from "../../../connect/request-error.ts";
+import { follow } from "../live/follow.ts";
 
 export interface PastChange {
   readonly isDelete: boolean;
@@ -22,70 +17,29 @@ export interface Replay {
   readonly onlyDeletes?: boolean;
 }
 
-const DELETE = 1;
 const NO_PUT = 0;
 /** A member ignores a request for progress until the watch has caught up. */
-const PROGRESS_EVERY_MS = 40;
-const SILENCE_MS = 60_000;
-const ATTEMPTS = 8;
+const TIMING = { progressMs: 40, silenceMs: 60_000 };
+const RETRIES = 8;
 
-/**
- * Gives the changes to `collect`, oldest first, and returns its result. If the member fails, `collect` is called again and
- * gets all changes from another member. Rejects with a CompactedError if `from` is compacted.
- */
-export async function replay<Result>(
+/** Yields the changes, oldest first, also if a member fails. Rejects with a CompactedError if one of them is compacted. */
+export async function* replay(
   connection: Connection,
   { range, from, to, onlyDeletes = false }: Replay,
-  collect: (changes: AsyncIterable<PastChange>) => Promise<Result>,
-  signal?: AbortSignal,
-): Promise<Result> {
-  const filters = onlyDeletes ? [NO_PUT] : [];
-  const request = WatchCreateRequest.create({ ...range, startRevision: from, filters });
-  for (let attempt = 0; ; attempt++) {
-    const stream = await connection.open(rpcs.WatchWatch, signal);
-    const { call } = stream;
-    const forget = onAbort(signal, () => call.cancel());
-    const asking = setInterval(
-      () => call.write({ requestUnion: { kind: "progressRequest", value: {} } }),
-      PROGRESS_EVERY_MS,
-    );
-    const silence = setTimeout(() => call.cancel(), SILENCE_MS);
-    try {
-      call.write({ requestUnion: { kind: "createRequest", value: request } });
-      return await collect(changesUpTo(to, call, () => silence.refresh()));
-    } catch (error) {
-      if (attempt === ATTEMPTS) throw error;
-      clearInterval(asking);
-      if (error instanceof CompactedError) throw error;
-      await connection.recover(error, stream, attempt, signal);
-    } finally {
-      clearInterval(asking);
-      clearTimeout(silence);
-      forget();
-      call.cancel();
-    }
-  }
-}
-
-async function* changesUpTo(
-  last: number,
-  responses: AsyncIterable<WatchResponse>,
-  onResponse: () => void,
+  signal = connection.closed,
 ): AsyncGenerator<PastChange> {
-  for await (const response of responses) {
-    onResponse();
-    const { created, events, header } = checkedResponse(response);
-    let reached = created || events.length > 0 ? 0 : (header?.revision ?? 0);
-    for (const encoded of events) {
-      const { type, kv } = decode(Event, encoded);
-      const pair = decode(KeyValue, kv);
-      if (pair.modRevision > last) return;
-      yield { isDelete: type === DELETE, pair };
-      reached = pair.modRevision;
+  // etcd is slow at dividing a response with many small changes into fragments.
+  const request = { ...range, filters: onlyDeletes ? [NO_PUT] : [], fragment: false };
+  let failures = 0;
+  for await (const step of follow(connection, request, { revision: from - 1, changes: 0 }, signal, TIMING)) {
+    if (step.kind === "compacted") throw new CompactedError(step.position.revision + 1);
+    if (step.kind === "broken" && ++failures > RETRIES) throw step.error;
+    if (step.kind === "change") {
+      if (step.pair.modRevision > to) return;
+      yield step;
     }
-    if (reached >= last) return;
+    if (step.position.revision >= to) return;
   }
-  throw new RequestError("Unavailable", "the member ended the watch");
 }
 
 /** Where a search into the past has stopped. */
@@ -113,9 +67,7 @@ const FIRST_STEP = { all: 32, deletes: 1_000 };
 const QUICK_STEP_MS = 500;
 const SEARCH_MS = 3_000;
 
-/**
- * Replays ever earlier stretches of the history, for a few seconds. `collect` gets each stretch, and `isEnough` its result.
- */
+/** Replays ever earlier parts of the history, for a few seconds. `collect` gets each part, and `isEnough` its result. */
 export async function searchBack<Found>(
   connection: Connection,
   { now, isThorough, ...search }: Search,
@@ -130,7 +82,7 @@ export async function searchBack<Found>(
     const began = performance.now();
     const end = Math.max(next - step, floor, compacted);
     try {
-      const found = await replay(connection, { ...search, from: end + 1, to: next }, collect, signal);
+      const found = await collect(replay(connection, { ...search, from: end + 1, to: next }, signal));
       next = end;
       if (await isEnough(found)) break;
       if (performance.now() - began < QUICK_STEP_MS) step *= 4;
@@ -152,7 +104,7 @@ export async function compactedRevision(
   signal: AbortSignal,
 ): Promise<number> {
   try {
-    await replay(connection, { range, from: gone, to: gone }, firstOf, signal);
+    await firstOf(replay(connection, { range, from: gone, to: gone }, signal));
     // This member has not applied the compaction yet.
     return gone + 1;
   } catch (error) {

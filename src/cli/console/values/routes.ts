@@ -4,12 +4,12 @@ import type { KeyValue } from "../../../../proto/generated/mvccpb.ts";
 import { pause } from "../../../connect/abortable.ts";
 import { keyBytes, type WireRange } from "../../../connect/key-range.ts";
 import { readPair } from "../../etcdctl/revisions.ts";
-import { readableRanges } from "../keys/readable.ts";
+import { latestRevision, readableRanges } from "../keys/readable.ts";
 import type { OpenCluster } from "../open-cluster.ts";
 import { bytes, hexId, integer, Refusal, route, stream } from "../route.ts";
 import { commit } from "./commit.ts";
 import { decoded, type Format, formatOf, yamlProblem } from "./formats.ts";
-import { currentRevision, deletedKeys, keyHistory, leaseTime, prefixHistory } from "./history.ts";
+import { deletedKeys, keyHistory, leaseTime, prefixHistory } from "./history.ts";
 import { applyUndo, previewUndo, stepOf, type Undo } from "./undo.ts";
 
 export interface Version {
@@ -40,17 +40,10 @@ async function rangeOf({ connection, session }: OpenCluster, prefix: string, sig
   throw new Refusal("You may read only some of these keys. To see their history, choose a prefix that you may read.");
 }
 
-function versionOf({ value, createRevision, modRevision, version, lease }: KeyValue): Version {
+function versionOf({ key: _, value, lease, ...revisions }: KeyValue): Version {
   const buffer = Buffer.from(value);
   const id = lease === 0n ? undefined : BigInt.asUintN(64, lease).toString(16);
-  return {
-    value: buffer.toString("latin1"),
-    format: formatOf(buffer),
-    createRevision,
-    modRevision,
-    version,
-    lease: id,
-  };
+  return { ...revisions, value: buffer.toString("latin1"), format: formatOf(buffer), lease: id };
 }
 
 async function undoOf(
@@ -59,7 +52,7 @@ async function undoOf(
   signal: AbortSignal,
 ): Promise<Undo> {
   const range = await rangeOf(cluster, prefix, signal);
-  const now = await currentRevision(cluster.connection, range, signal);
+  const now = await latestRevision(cluster.connection, [range], { signal });
   const end = last || now;
   if (end > now) throw new Refusal(`revision ${end} does not exist yet. The current one is ${now}.`);
   if (to > end) throw new Refusal(`revision ${to} is after revision ${end}. Choose an earlier one.`);
@@ -125,12 +118,9 @@ export const valueRoutes = {
   ),
 
   /** `last` is the last revision to undo. 0 is the current one. */
-  previewUndo: stream(
-    { prefix: bytes, to: integer(1), last: integer() },
-    async function* (cluster, { prefix, to, last }, signal) {
-      yield* previewUndo(cluster.connection, await undoOf(cluster, { prefix, to, last }, signal), signal);
-    },
-  ),
+  previewUndo: stream({ prefix: bytes, to: integer(1), last: integer() }, async function* (cluster, request, signal) {
+    yield* previewUndo(cluster.connection, await undoOf(cluster, request, signal), signal);
+  }),
 
   undo: stream(
     { prefix: bytes, to: integer(1), last: integer(1), withoutLease: v.boolean() },

@@ -2,8 +2,9 @@
 import type { Connection } from "../../../connect/connection.ts";
 import type { WireRange } from "../../../connect/key-range.ts";
 import { hasSameValue, type KeyTwice, sideBySide, withValues } from "../../etcdctl/revisions.ts";
+import { throttle } from "../throttle.ts";
 import { commitUnchanged, type Write } from "./commit.ts";
-import { leaseTime } from "./history.ts";
+import { hasLeaseEnded } from "./history.ts";
 import { type PastChange, replay } from "./replay.ts";
 
 /** What an undo does to a key. `leaseGone` is a deleted key whose lease has ended, such as a released lock. */
@@ -52,28 +53,20 @@ export async function stepOf(connection: Connection, both: KeyTwice, signal: Abo
   const { key, before, after } = both;
   const seen = after?.modRevision ?? 0;
   if (before === undefined) return after && { kind: "remove", key, seen, value: undefined };
-  const isLeaseGone = before.lease !== 0n && (await leaseTime(connection, before.lease, signal)) === undefined;
+  const isLeaseGone = await hasLeaseEnded(connection, before, signal);
   if (hasSameValue(both) && (isLeaseGone || before.lease === after?.lease)) return undefined;
   const kind = after !== undefined ? "revert" : isLeaseGone ? "leaseGone" : "restore";
   return { kind, key, seen, value: before.value, lease: isLeaseGone ? undefined : before.lease };
 }
 
-/** Narrows a range, which may have millions of keys, to those from the first to the last that a revision has changed. */
-function changedBy(
-  connection: Connection,
-  range: WireRange,
-  revision: number,
-  signal: AbortSignal,
-): Promise<WireRange> {
-  const collect = async (changes: AsyncIterable<PastChange>): Promise<WireRange> => {
-    let [first, last] = ["", ""];
-    for await (const { pair } of changes) {
-      if (first === "" || pair.key < first) first = pair.key;
-      if (pair.key > last) last = pair.key;
-    }
-    return first === "" ? { key: range.key, rangeEnd: "" } : { key: first, rangeEnd: `${last}\0` };
-  };
-  return replay(connection, { range, from: revision, to: revision }, collect, signal);
+/** Narrows a range, which may have millions of keys, to those from the first to the last that has changed. */
+async function changedRange(changes: AsyncIterable<PastChange>, range: WireRange): Promise<WireRange> {
+  let [first, last] = ["", ""];
+  for await (const { pair } of changes) {
+    if (first === "" || pair.key < first) first = pair.key;
+    if (pair.key > last) last = pair.key;
+  }
+  return first === "" ? { key: range.key, rangeEnd: "" } : { key: first, rangeEnd: `${last}\0` };
 }
 
 /** Yields the steps in groups, with the number of keys compared so far. */
@@ -90,7 +83,8 @@ async function* stepsOf(
     return { compared, steps: (await Promise.all(changed.splice(0).map(read))).filter((step) => step !== undefined) };
   };
   const [to, last] = revisions;
-  const keys = last === to + 1 ? await changedBy(connection, range, last, signal) : range;
+  const keys =
+    last === to + 1 ? await changedRange(replay(connection, { range, from: last, to: last }, signal), range) : range;
   for await (const found of sideBySide(connection, keys, revisions, { signal, pageSize: KEYS_PER_PAGE })) {
     compared++;
     if (found.before?.modRevision !== found.after?.modRevision) changed.push(found);
@@ -99,22 +93,18 @@ async function* stepsOf(
   yield await group();
 }
 
-const PROGRESS_EVERY_MS = 200;
-
 export async function* previewUndo(connection: Connection, undo: Undo, signal: AbortSignal): AsyncGenerator<Preview> {
   const counts = { restore: 0, revert: 0, remove: 0, leaseGone: 0 };
   const listed: { key: string; kind: StepKind }[] = [];
   const preview = { isDone: false, revisions: undo.revisions, compared: 0, counts };
-  let reported = performance.now();
+  const isDue = throttle();
   for await (const { compared, steps } of stepsOf(connection, undo, signal)) {
     preview.compared = compared;
     for (const { key, kind } of steps) {
       counts[kind]++;
       if (listed.length < LISTED) listed.push({ key, kind });
     }
-    if (performance.now() - reported < PROGRESS_EVERY_MS) continue;
-    reported = performance.now();
-    yield { ...preview, steps: [] };
+    if (isDue()) yield { ...preview, steps: [] };
   }
   yield { ...preview, isDone: true, steps: listed };
 }

@@ -11,6 +11,7 @@ import {
   type MemberState,
   nameOf,
 } from "../../cluster/state.ts";
+import { Button } from "../controls.tsx";
 import { Await } from "../feedback.tsx";
 import { useCall } from "../hooks.ts";
 import { LargestPrefixes } from "../keys/largest-prefixes.tsx";
@@ -34,15 +35,7 @@ export function ClusterPage() {
       <Await loaded={loaded}>{(shown) => <Overview state={shown} choose={choose} />}</Await>
       <LastHour />
       <LargestPrefixes />
-      {state && choice && (
-        <OperationForm
-          key={choice.kind}
-          {...choice}
-          state={state}
-          onClose={close}
-          onPromote={(member) => choose({ kind: "promote", member })}
-        />
-      )}
+      {state && choice && <OperationForm key={choice.kind} {...choice} state={state} onClose={close} choose={choose} />}
     </>
   );
 }
@@ -50,11 +43,7 @@ export function ClusterPage() {
 function Overview({ state, choose }: { readonly state: ClusterState; readonly choose: (choice: Choice) => void }) {
   const { members, alarms, revision, compacted } = state;
   const voters = members.filter(({ isLearner }) => !isLearner);
-  const button = (kind: Choice["kind"], label: string) => (
-    <button type="button" onClick={() => choose({ kind })}>
-      {label}
-    </button>
-  );
+  const button = (kind: Choice["kind"], label: string) => <Button label={label} onClick={() => choose({ kind })} />;
   return (
     <>
       {!members.some(({ isLeader }) => isLeader) && (
@@ -116,34 +105,20 @@ const columnsOf = (choose: (choice: Choice) => void): Column<MemberState>[] => [
     ),
   },
   { title: "Role", cell: (member) => <Role {...member} /> },
-  {
-    title: "Version",
-    cell: ({ program, version }) =>
-      version === undefined ? (
-        UNKNOWN
-      ) : (
-        <UserText prose text={`${program === "quorate" ? "Quorate" : (program ?? "")} ${version}`.trim()} />
-      ),
-  },
-  {
-    title: "Lag",
-    numeric: true,
-    cell: ({ lag }) => (lag === undefined ? UNKNOWN : entriesText(lag)),
-  },
+  { title: "Version", cell: (member) => <Version {...member} /> },
+  { title: "Lag", numeric: true, cell: ({ lag }) => (lag === undefined ? UNKNOWN : entriesText(lag)) },
   { title: "Size", cell: (member) => <Size {...member} /> },
   {
     title: "Actions",
     cell: (member) => {
       const { isLearner, isLeader, isWorking, name } = member;
       const action = (kind: Choice["kind"], label: string) => (
-        <button
-          type="button"
+        <Button
+          label={`${label}…`}
           class="small"
           aria-label={`${label}: ${labelOf(member)}`}
           onClick={() => choose({ kind, member })}
-        >
-          {label}…
-        </button>
+        />
       );
       return (
         <div class="actions">
@@ -157,6 +132,11 @@ const columnsOf = (choose: (choice: Choice) => void): Column<MemberState>[] => [
     },
   },
 ];
+
+function Version({ program, version }: MemberState) {
+  if (version === undefined) return UNKNOWN;
+  return <UserText prose text={`${program === "quorate" ? "Quorate" : (program ?? "")} ${version}`.trim()} />;
+}
 
 function Role(member: MemberState) {
   const { isLeader, isLearner, isReachable, isWorking, name } = member;
@@ -176,21 +156,18 @@ function Size(member: MemberState) {
   const { size, sizeInUse, quota } = member;
   const counted = countedSize(member);
   if (counted === undefined || size === undefined) return UNKNOWN;
-  const part = quota ? counted / quota : undefined;
+  const part = quota ? counted / quota : 0;
   return (
-    <div class={`size ${part === undefined || part < 0.8 ? "notice" : part < 0.95 ? "warning" : "critical"}`}>
+    <div class={`size ${part < 0.8 ? "notice" : part < 0.95 ? "warning" : "critical"}`}>
       {sizeText(counted)}
-      {quota && part !== undefined ? (
+      {quota !== undefined && (
         <>
-          <span class="muted">
-            {" "}
-            of {sizeText(quota)} ({Math.round(part * 100)}%)
-          </span>
+          <span class="muted">{` of ${sizeText(quota)} (${Math.round(part * 100)}%)`}</span>
           <div class="bar" aria-hidden="true">
             <div style={{ width: `${Math.min(100, part * 100)}%` }} />
           </div>
         </>
-      ) : null}
+      )}
       {sizeInUse !== undefined && sizeInUse < 0.8 * size && (
         <div class="muted detail">{sizeText(size - sizeInUse)} can be freed</div>
       )}

@@ -28,7 +28,10 @@ export function LastHour() {
 }
 
 function Plots({ times, reads, writes, members, notes }: History) {
-  const linesOf = (kind: "sync" | "request") => members.map((member) => ({ name: member.name, values: member[kind] }));
+  const durations = (what: string, kind: "sync" | "request") => {
+    const lines = members.map((member) => ({ name: member.name, values: member[kind] }));
+    return <Plot title={`${what}, 99th percentile`} times={times} lines={lines} format={durationText} />;
+  };
   const hasRequests = members.some(({ request }) => request.some((value) => value !== null));
   const throughput = [
     { name: "Reads", values: reads },
@@ -41,15 +44,8 @@ function Plots({ times, reads, writes, members, notes }: History) {
       ) : (
         <div class="plots">
           <Plot title="Reads and written keys per second" times={times} lines={throughput} format={digits} />
-          <Plot title="Sync of the log, 99th percentile" times={times} lines={linesOf("sync")} format={durationText} />
-          {hasRequests && (
-            <Plot
-              title="Requests for keys, 99th percentile"
-              times={times}
-              lines={linesOf("request")}
-              format={durationText}
-            />
-          )}
+          {durations("Sync of the log", "sync")}
+          {hasRequests && durations("Requests for keys", "request")}
         </div>
       )}
       <div class="muted detail">

@@ -2,17 +2,16 @@ import type { ComponentChildren } from "preact";
 import { useEffect, useRef, useState } from "preact/hooks";
 import { sizeText } from "../../../size-text.ts";
 import type { Progress as Report } from "../../cluster/operations.ts";
-import type { Operation, Plan } from "../../cluster/plans.ts";
+import type { Operation } from "../../cluster/plans.ts";
+import type { Preview } from "../../cluster/routes.ts";
 import { bytesOf, visible } from "../../text.ts";
 import { items, save } from "../api.ts";
+import { Button } from "../controls.tsx";
 import { Command } from "../copy.tsx";
 import { Dialog } from "../dialog.tsx";
 import { Await, Progress } from "../feedback.tsx";
-import { useCall, useJob } from "../hooks.ts";
+import { RETRY_MS, useCall, useDebounce, useJob } from "../hooks.ts";
 import { UserText } from "../user-text.tsx";
-
-const TYPING_MS = 300;
-const REFUSED_AGAIN_MS = 2_000;
 
 export interface OperationProps {
   readonly title: string;
@@ -48,30 +47,15 @@ interface Confirmed {
   readonly facts: string[];
 }
 
-/** The sentences contain the names of members. */
-const Sentence = ({ text }: { readonly text: string }) => <UserText prose text={text} most={2_000} />;
-
-function Form({
-  operation,
-  action,
-  danger,
-  children,
-  onClose,
-  onConfirm,
-}: OperationProps & { readonly onConfirm: (confirmed: Confirmed) => void }) {
+function Form(props: OperationProps & { readonly onConfirm: (confirmed: Confirmed) => void }) {
+  const { operation, action, danger, children, onClose, onConfirm } = props;
   const typed = JSON.stringify(operation);
   const [asked, setAsked] = useState(operation);
-  useEffect(() => {
-    const timer = setTimeout(() => setAsked(operation), TYPING_MS);
-    return () => clearTimeout(timer);
-  }, [typed]);
+  useDebounce(typed, () => setAsked(operation));
   const preview = useCall("cluster.preview", asked && { operation: asked });
   const { value, reload } = preview;
-  // A plan stays as the user reads it. A refusal goes when its reason does.
-  useEffect(() => {
-    const timer = value !== undefined && "refusal" in value ? setTimeout(reload, REFUSED_AGAIN_MS) : undefined;
-    return () => clearTimeout(timer);
-  }, [value]);
+  // A plan does not change while the user reads it. A refusal is checked again, because its reason may end.
+  useDebounce(value, () => value !== undefined && "refusal" in value && reload(), RETRY_MS);
   const plan = value !== undefined && "facts" in value && typed === JSON.stringify(asked) ? value : undefined;
   const submit = (event: Event): void => {
     event.preventDefault();
@@ -84,23 +68,11 @@ function Form({
         {asked === undefined ? (
           <p class="muted">Fill in the fields to see what will happen.</p>
         ) : (
-          <Await loaded={preview}>
-            {(shown) =>
-              "refusal" in shown ? (
-                <p class="note critical">
-                  <Sentence text={shown.refusal} />
-                </p>
-              ) : (
-                <PlanView {...shown} />
-              )
-            }
-          </Await>
+          <Await loaded={preview}>{(shown) => <PreviewView preview={shown} />}</Await>
         )}
       </div>
       <div class="actions">
-        <button type="button" onClick={onClose}>
-          Cancel
-        </button>
+        <Button label="Cancel" onClick={onClose} />
         <button type="submit" class={danger ? "danger" : "primary"} disabled={plan === undefined}>
           {action}
         </button>
@@ -109,14 +81,17 @@ function Form({
   );
 }
 
+/** The sentences contain the names of members. */
 const sentences = (texts: readonly string[], Tag: "li" | "p") =>
   texts.map((text) => (
     <Tag key={text}>
-      <Sentence text={text} />
+      <UserText prose text={text} most={2_000} />
     </Tag>
   ));
 
-function PlanView({ steps, effects, warnings }: Plan) {
+function PreviewView({ preview }: { readonly preview: Preview }) {
+  if ("refusal" in preview) return <div class="note critical">{sentences([preview.refusal], "p")}</div>;
+  const { steps, effects, warnings } = preview;
   return (
     <>
       <h3>What will happen</h3>
@@ -138,10 +113,8 @@ async function carryOut({ operation, facts }: Confirmed, signal: AbortSignal, sh
   const copied = (bytes: number): void => show({ kind: "step", text: `Copied ${sizeText(bytes)}`, ifStopped });
   copied(0);
   const bytes = await save("cluster.backup", { member: operation.member, facts }, signal, copied);
-  show({
-    kind: "done",
-    text: `The backup has ${sizeText(bytes)}, and its checksum is right. It is among the downloads of your browser.`,
-  });
+  const text = `The backup has ${sizeText(bytes)}, and its checksum is right. It is among the downloads of your browser.`;
+  show({ kind: "done", text });
 }
 
 type Latest = { readonly [Kind in Report["kind"]]?: Report & { readonly kind: Kind } };
@@ -171,12 +144,9 @@ function Run({ operation, facts, onEscape, onClose, onBack, onPromote }: RunProp
     job.cancel();
   };
   onEscape.current = isOver ? onClose : cancel;
-  const problem =
-    job.error === undefined
-      ? failed?.text
-      : isCanceled
-        ? "Canceled."
-        : `Interrupted: ${job.error.message.replace(/\.$/, "")}.`;
+  const interruption =
+    job.error && (isCanceled ? "Canceled." : `Interrupted: ${job.error.message.replace(/\.$/, "")}.`);
+  const problem = interruption ?? failed?.text;
   const isOpen = job.error !== undefined || failed?.isUnknown === true;
   return (
     <div class="stack operation" ref={box} tabIndex={-1}>
@@ -200,19 +170,13 @@ function Run({ operation, facts, onEscape, onClose, onBack, onPromote }: RunProp
       )}
       {isOver && (
         <div class="actions">
-          {problem !== undefined && (
-            <button type="button" onClick={onBack}>
-              Back to the preview
-            </button>
-          )}
-          <button type="button" class={promotable ? "" : "primary"} onClick={onClose}>
-            {problem === undefined ? "Done" : "Close"}
-          </button>
-          {promotable && (
-            <button type="button" class="primary" onClick={() => onPromote?.(promotable.member)}>
-              Promote…
-            </button>
-          )}
+          {problem !== undefined && <Button label="Back to the preview" onClick={onBack} />}
+          <Button
+            label={problem === undefined ? "Done" : "Close"}
+            class={promotable ? "" : "primary"}
+            onClick={onClose}
+          />
+          {promotable && <Button label="Promote…" class="primary" onClick={() => onPromote?.(promotable.member)} />}
         </div>
       )}
     </div>

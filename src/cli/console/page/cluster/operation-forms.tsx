@@ -1,8 +1,9 @@
 import { useState } from "preact/hooks";
 import type { NewMember } from "../../cluster/new-member.ts";
 import type { Operation } from "../../cluster/plans.ts";
-import { type ClusterState, type MemberState, nameOf, type Program } from "../../cluster/state.ts";
+import { type ClusterState, type MemberState, nameOf } from "../../cluster/state.ts";
 import { bytesOf, visible } from "../../text.ts";
+import { Select, TextField } from "../controls.tsx";
 import { OperationDialog } from "./operation-dialog.tsx";
 
 /** What the user has chosen. For "add", the member is one that has not started. */
@@ -14,8 +15,10 @@ export interface Choice {
 interface Props extends Choice {
   readonly state: ClusterState;
   readonly onClose: () => void;
-  readonly onPromote: (member: Pick<MemberState, "id" | "name">) => void;
+  readonly choose: (choice: Choice) => void;
 }
+
+const PROGRAMS = { quorate: "Quorate", etcd: "etcd" };
 
 export const labelOf = (member: Pick<MemberState, "id" | "name">): string => visible(bytesOf(nameOf(member)), 60);
 
@@ -46,8 +49,8 @@ export function OperationForm(props: Props) {
   }
 }
 
-function NewMemberForm({ kind, member, state, onClose, onPromote }: Props) {
-  // A member that does not run leaves its name and its addresses to the new one.
+function NewMemberForm({ kind, member, state, onClose, choose }: Props) {
+  // By default, the new member gets the name and the addresses of a member that does not run.
   const heir = member?.isReachable === false ? member : undefined;
   const [added, setAdded] = useState<NewMember>({
     name: heir?.name ?? "",
@@ -57,19 +60,9 @@ function NewMemberForm({ kind, member, state, onClose, onPromote }: Props) {
     program: member?.program ?? state.members.find(({ program }) => program)?.program ?? "quorate",
   });
   const scheme = (urls: readonly string[] = []): string => (urls[0]?.startsWith("https") ? "https" : "http");
+  const setter = (key: keyof NewMember) => (text: string) => setAdded((last) => ({ ...last, [key]: text }));
   const field = (key: keyof NewMember, label: string, placeholder: string) => (
-    <label class="field">
-      {label}
-      <input
-        value={added[key]}
-        placeholder={placeholder}
-        maxLength={1_000}
-        autocomplete="off"
-        autocapitalize="off"
-        spellcheck={false}
-        onInput={({ currentTarget }) => setAdded((last) => ({ ...last, [key]: currentTarget.value }))}
-      />
-    </label>
+    <TextField caption={label} value={added[key]} placeholder={placeholder} maxLength={1_000} onText={setter(key)} />
   );
   const old = kind === "replace" ? member : undefined;
   const operation: Operation = old ? { kind: "replace", member: old.id, added } : { kind: "add", added };
@@ -80,20 +73,11 @@ function NewMemberForm({ kind, member, state, onClose, onPromote }: Props) {
       danger={old !== undefined}
       operation={added.name && added.peerUrl && added.clientUrl ? operation : undefined}
       onClose={onClose}
-      onPromote={(id) => onPromote({ id, name: added.name })}
+      onPromote={(id) => choose({ kind: "promote", member: { id, name: added.name } })}
     >
       <div class="fields">
         {field("name", "Name of the new member", "")}
-        <label class="field">
-          Program
-          <select
-            value={added.program}
-            onChange={({ currentTarget }) => setAdded({ ...added, program: currentTarget.value as Program })}
-          >
-            <option value="quorate">Quorate</option>
-            <option value="etcd">etcd</option>
-          </select>
-        </label>
+        <Select label="Program" options={Object.entries(PROGRAMS)} value={added.program} onChoice={setter("program")} />
         {field("peerUrl", "Peer URL", `${scheme(state.members[0]?.peerUrls)}://10.0.0.4:2380`)}
         {field("clientUrl", "Client URL", `${scheme(state.members[0]?.clientUrls)}://10.0.0.4:2379`)}
       </div>
@@ -107,10 +91,12 @@ function CompactForm({ state, onClose }: Props) {
   const operation = /^\d{1,15}$/.test(text) ? ({ kind: "compact", revision: Number(text) } as const) : undefined;
   return (
     <OperationDialog title="Compact the history" action="Delete the history" danger {...{ operation, onClose }}>
-      <label class="field">
-        Oldest revision to keep, as a whole number
-        <input inputMode="numeric" value={text} onInput={({ currentTarget }) => setText(currentTarget.value)} />
-      </label>
+      <TextField
+        caption="Oldest revision to keep, as a whole number"
+        inputMode="numeric"
+        value={text}
+        onText={setText}
+      />
     </OperationDialog>
   );
 }
@@ -119,20 +105,12 @@ function BackupForm({ state, onClose }: Props) {
   const sources = state.members.filter(({ isLearner }) => !isLearner);
   const rank = ({ isLeader, isReachable, applied = 0 }: MemberState): number =>
     isLeader ? Number.MAX_SAFE_INTEGER : isReachable ? applied : -1;
-  const [member, setMember] = useState(sources.toSorted((a, b) => rank(b) - rank(a))[0]?.id);
-  const operation = member === undefined ? undefined : ({ kind: "backup", member } as const);
+  const [member, setMember] = useState(sources.toSorted((a, b) => rank(b) - rank(a))[0]?.id ?? "");
+  const operation = member === "" ? undefined : ({ kind: "backup", member } as const);
+  const options = sources.map((source) => [source.id, labelOf(source)] as const);
   return (
     <OperationDialog title="Back up" action="Download the backup" {...{ operation, onClose }}>
-      <label class="field">
-        From the member
-        <select value={member} onChange={({ currentTarget }) => setMember(currentTarget.value)}>
-          {sources.map((source) => (
-            <option key={source.id} value={source.id}>
-              {labelOf(source)}
-            </option>
-          ))}
-        </select>
-      </label>
+      <Select label="From the member" options={options} value={member} onChoice={setMember} />
     </OperationDialog>
   );
 }

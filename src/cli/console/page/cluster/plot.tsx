@@ -4,9 +4,10 @@ import uPlot from "uplot";
 import { UserText } from "../user-text.tsx";
 
 const HEIGHT = 170;
-const COLORS = 5;
+/** A variable of cluster.css. */
+const colorOf = (line: number): string => `--line-${line % 5}`;
 /** Lines differ in more than their colour. */
-const DASHES = [[], [7, 3], [2, 3]];
+const dashOf = (line: number) => [[], [7, 3], [2, 3]][line % 3] as number[];
 
 export interface Line {
   readonly name: string;
@@ -58,11 +59,11 @@ export function Plot({ title, times, lines, format }: Props) {
       series: [
         {},
         ...lines.map((_line, at) => ({
-          stroke: color(`--line-${at % COLORS}`),
+          stroke: color(colorOf(at)),
           width: 1.5,
-          dash: DASHES[at % DASHES.length] as number[],
+          dash: dashOf(at),
           // A value between two gaps has no line.
-          points: { show: false, size: 4, fill: color(`--line-${at % COLORS}`), filter: lonePoints },
+          points: { show: false, size: 4, fill: color(colorOf(at)), filter: lonePoints },
         })),
       ],
       hooks: { setCursor: [({ cursor }) => setPointed(cursor.idx ?? null)] },
@@ -102,13 +103,8 @@ export function Plot({ title, times, lines, format }: Props) {
             return (
               <tr key={at}>
                 <th scope="row">
-                  <svg width="20" height="8" aria-hidden="true">
-                    <path
-                      d="M0 4h20"
-                      style={{ stroke: `var(--line-${at % COLORS})` }}
-                      stroke-width="2"
-                      stroke-dasharray={DASHES[at % DASHES.length]?.join() || "none"}
-                    />
+                  <svg width="20" height="8" aria-hidden="true" style={{ stroke: `var(${colorOf(at)})` }}>
+                    <path d="M0 4h20" stroke-width="2" stroke-dasharray={dashOf(at).join() || "none"} />
                   </svg>
                   <UserText prose text={name} most={60} plain />
                 </th>

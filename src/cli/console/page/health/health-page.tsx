@@ -1,11 +1,16 @@
 import "./health.css";
+import { createContext } from "preact";
 import { useContext } from "preact/hooks";
 import type { MemberHealth, Problem, Severity } from "../../../doctor/diagnosis.ts";
 import type { HealthChange, HealthReport } from "../../health.ts";
 import { Command } from "../copy.tsx";
 import { ErrorNote, Progress } from "../feedback.tsx";
+import type { Loaded } from "../hooks.ts";
+import { List } from "../lists.tsx";
 import { href } from "../router.ts";
-import { Reports } from "./reports.ts";
+
+/** The frame follows the health of the cluster, on every page. */
+export const Reports = createContext({} as Loaded<HealthReport>);
 
 const SIGNS: Readonly<Record<Severity, string>> = { ok: "✓", notice: "i", warning: "!", critical: "✕" };
 
@@ -19,7 +24,7 @@ const timeText = (at: number): string => new Date(at).toLocaleTimeString(undefin
 export function HealthPage() {
   const { value: report, error, reload } = useContext(Reports);
   return (
-    <div class="health">
+    <div class="stack health">
       <ErrorNote error={error} retry={reload} />
       {report === undefined && error === undefined && <Progress label="Examining the members…" />}
       {report !== undefined && <Report report={report} isCurrent={error === undefined} />}
@@ -57,11 +62,7 @@ function Report({ report, isCurrent }: { readonly report: HealthReport; readonly
       {unchecked.length > 0 && (
         <section class="health-aside">
           <h3>Not checked</h3>
-          <ul class="muted">
-            {unchecked.map((text) => (
-              <li key={text}>{text}</li>
-            ))}
-          </ul>
+          <List class="muted" items={unchecked} show={(text) => text} />
         </section>
       )}
     </>

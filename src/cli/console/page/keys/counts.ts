@@ -1,3 +1,4 @@
+import { counted } from "../../../doctor/wording.ts";
 export const numberText = (count: number): string => count.toLocaleString("en-US");
 
-export const keysText = (count: number): string => `${numberText(count)} ${count === 1 ? "key" : "keys"}`;
+export const keysText = (count: number): string => counted(count, "key");

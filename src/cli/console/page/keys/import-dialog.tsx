@@ -2,17 +2,17 @@
 import { useState } from "preact/hooks";
 import { sizeText } from "../../../size-text.ts";
 import { call } from "../api.ts";
+import { Button } from "../controls.tsx";
 import { Dialog } from "../dialog.tsx";
 import { JobStatus } from "../feedback.tsx";
 import { useJob, type Work } from "../hooks.ts";
+import { List } from "../lists.tsx";
 import { UserText } from "../user-text.tsx";
 import { keysText, numberText } from "./counts.ts";
 import { batchesOf, type ImportedPair, LARGEST_FILE_BYTES, readImportFile } from "./import-file.ts";
 
 interface Plan {
   readonly puts: readonly (ImportedPair & { readonly modRevision: number })[];
-  readonly added: readonly string[];
-  readonly overwritten: readonly string[];
   readonly unchanged: number;
   readonly warnings: readonly string[];
 }
@@ -22,8 +22,6 @@ interface Outcome {
   readonly total: number;
   readonly skipped: readonly string[];
 }
-
-const LISTED_KEYS = 100;
 
 export function ImportKeys({ onClose }: { readonly onClose: () => void }) {
   const job = useJob();
@@ -88,17 +86,13 @@ export function ImportKeys({ onClose }: { readonly onClose: () => void }) {
         </div>
         <JobStatus job={job} />
         <div class="actions" hidden={job.isRunning}>
-          <button type="button" onClick={onClose}>
-            {plan?.puts.length ? "Cancel" : "Close"}
-          </button>
+          <Button label={plan?.puts.length ? "Cancel" : "Close"} onClick={onClose} />
           {plan !== undefined && plan.puts.length > 0 && (
-            <button
-              type="button"
-              class={plan.overwritten.length > 0 ? "danger" : "primary"}
+            <Button
+              label={`Write ${keysText(plan.puts.length)}`}
+              class={plan.puts.some(({ modRevision }) => modRevision > 0) ? "danger" : "primary"}
               onClick={() => job.run(write)}
-            >
-              Write {keysText(plan.puts.length)}
-            </button>
+            />
           )}
         </div>
       </div>
@@ -124,24 +118,18 @@ async function planOf(file: File, ...[signal, report]: Parameters<Work>): Promis
     }
     done += batch.length;
   }
-  return {
-    puts,
-    added: puts.filter(({ modRevision }) => modRevision === 0).map(({ key }) => key),
-    overwritten: puts.filter(({ modRevision }) => modRevision > 0).map(({ key }) => key),
-    unchanged: pairs.length - puts.length,
-    warnings: [
-      ...warnings,
-      ...(leases > 0 ? [`Overwritten keys with a lease (${leases}) will no longer expire.`] : []),
-    ],
-  };
+  const leaseWarning = `Overwritten keys with a lease (${leases}) will no longer expire.`;
+  return { puts, unchanged: pairs.length - puts.length, warnings: leases > 0 ? [...warnings, leaseWarning] : warnings };
 }
 
 function PlanView({ plan }: { readonly plan: Plan }) {
+  const keysWhere = (exists: boolean) =>
+    plan.puts.filter((put) => put.modRevision > 0 === exists).map(({ key }) => key);
   return (
     <>
       <p>{plan.puts.length > 0 ? "Nothing is changed yet. The import would:" : "There is nothing to import."}</p>
-      <KeyList title={`add ${keysText(plan.added.length)}`} keys={plan.added} />
-      <KeyList title={`overwrite ${keysText(plan.overwritten.length)}`} keys={plan.overwritten} />
+      <KeyList title="add" keys={keysWhere(false)} />
+      <KeyList title="overwrite" keys={keysWhere(true)} />
       {plan.unchanged > 0 && <p class="muted">Already the same as in the file: {keysText(plan.unchanged)}.</p>}
       {plan.warnings.map((warning) => (
         <p key={warning} class="note warning">
@@ -159,10 +147,7 @@ function OutcomeView({ outcome: { written, total, skipped } }: { readonly outcom
         Imported {numberText(written)} of {keysText(total)}.{" "}
         {written + skipped.length < total && "Choose the file again to continue."}
       </p>
-      <KeyList
-        title={`Not written, because others changed them meanwhile: ${keysText(skipped.length)}`}
-        keys={skipped}
-      />
+      <KeyList title="Not written, because others changed them meanwhile:" keys={skipped} />
     </>
   );
 }
@@ -172,16 +157,9 @@ function KeyList({ title, keys }: { readonly title: string; readonly keys: reado
   return (
     <details open={keys.length <= 5}>
       <summary>
-        <strong>{title}</strong>
+        <strong>{`${title} ${keysText(keys.length)}`}</strong>
       </summary>
-      <ul class="key-list">
-        {keys.slice(0, LISTED_KEYS).map((key) => (
-          <li key={key}>
-            <UserText bytes={key} />
-          </li>
-        ))}
-        {keys.length > LISTED_KEYS && <li>and {numberText(keys.length - LISTED_KEYS)} more</li>}
-      </ul>
+      <List class="key-list" items={keys} show={(key) => <UserText bytes={key} />} />
     </details>
   );
 }

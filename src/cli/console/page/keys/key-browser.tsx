@@ -29,14 +29,12 @@ export function KeyTree({ separator, onOverview }: Props & { readonly separator:
   const views = [...open].map(([prefix, trail]) => ({ prefix, from: trail.at(-1) ?? "" }));
   const loaded = useStream("keys.tree", { separator, views }, onOverview);
   // The old rows stay until the new ones have come, so that the focus and the scroll position stay.
-  const shown = useRef<{ overview: Overview; listings: ReadonlyMap<string, Listing | undefined> } | undefined>(
-    undefined,
-  );
+  const shown = useRef<{ overview?: Overview; listings?: ReadonlyMap<string, Listing | undefined> }>({});
   const { value } = loaded;
   if (value !== undefined) {
     shown.current = { overview: value, listings: new Map(views.map(({ prefix }, at) => [prefix, value.listings[at]])) };
   }
-  const { overview, listings } = shown.current ?? {};
+  const { overview, listings } = shown.current;
 
   // A folder that is alone needs no click.
   const offered = useRef(new Set<string>());
@@ -98,19 +96,14 @@ export function SearchResults({ search, onOverview }: Props & { readonly search:
   const found = entries.map((entry) => keyRow(entry.key, entry.key, 1, key, search));
   const rows = withPages(found, { prefix: "", level: 1, trail, next, turn: (trail) => setPaged({ text, trail }) });
   const { state, knownKeys = 0 } = shown.current ?? {};
+  const result = state === "loading" ? "Still searching." : `${keysText(count)} found.`;
   const empty =
     state === "complete"
       ? "No key contains this text. Deleted keys have a list of their own."
       : "No key is found so far.";
   return (
     <Results loaded={loaded} overview={shown.current} label="Found keys" rows={rows} empty={empty}>
-      <span role="status">
-        {loaded.value === undefined
-          ? "Searching…"
-          : state === "loading"
-            ? "Still searching."
-            : `${keysText(count)} found.`}
-      </span>{" "}
+      <span role="status">{loaded.value === undefined ? "Searching…" : result}</span>{" "}
       {state === "loading" && `${numberText(count)} found in ${keysText(knownKeys)} so far. `}
       {state === "full" && `Only ${keysText(knownKeys)} are in memory. Others are found only by their beginning. `}
       <a href={href("keys", { search, prefix: text })}>Use as prefix</a>
@@ -175,14 +168,8 @@ function withPages(rows: readonly Row[], { prefix, level, trail, next, turn }: P
 }
 
 function foldersAbove(key: string, separator: string): string[] {
-  const parts =
-    separator === ""
-      ? []
-      : key
-          .slice(0, -1)
-          .split(separator)
-          .slice(0, -1)
-          .slice(0, MOST_OPEN - 1);
+  if (separator === "") return [];
+  const parts = key.slice(0, -1).split(separator, MOST_OPEN).slice(0, -1);
   return parts.map((_, at) => parts.slice(0, at + 1).join(separator) + separator);
 }
 

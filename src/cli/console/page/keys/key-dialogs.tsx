@@ -4,6 +4,7 @@ import { sizeText } from "../../../size-text.ts";
 import { bytesOf, piecesOf, textOf } from "../../text.ts";
 import { announce } from "../announce.tsx";
 import { call, save } from "../api.ts";
+import { TextField, VERBATIM } from "../controls.tsx";
 import { Confirm } from "../dialog.tsx";
 import { Await } from "../feedback.tsx";
 import { useCall, type Work } from "../hooks.ts";
@@ -22,6 +23,11 @@ export function CreateKey({ prefix, onClose }: Props) {
   const [name, setName] = useState(textOf(prefix.slice(fixed.length)) ?? "");
   const [value, setValue] = useState("");
   const key = fixed + bytesOf(name);
+  const after = (
+    <span>
+      Key, after <UserText bytes={fixed} plain />
+    </span>
+  );
   const run: Work = async (signal) => {
     await call("keys.create", { key, value: btoa(bytesOf(value)) }, signal);
     announce("The key is created.");
@@ -29,32 +35,10 @@ export function CreateKey({ prefix, onClose }: Props) {
   };
   return (
     <Confirm title="New key" action="Create" disabled={key === ""} run={run} onClose={onClose}>
-      <label class="field">
-        <span>
-          Key
-          {fixed !== "" && (
-            <>
-              , after <UserText bytes={fixed} plain />
-            </>
-          )}
-        </span>
-        <input
-          class="mono"
-          value={name}
-          spellcheck={false}
-          autocapitalize="off"
-          onInput={({ currentTarget }) => setName(currentTarget.value)}
-        />
-      </label>
+      <TextField caption={fixed === "" ? "Key" : after} class="mono" value={name} onText={setName} />
       <label class="field">
         Value
-        <textarea
-          class="mono"
-          rows={6}
-          spellcheck={false}
-          autocapitalize="off"
-          onInput={({ currentTarget }) => setValue(currentTarget.value)}
-        />
+        <textarea class="mono" rows={6} {...VERBATIM} onInput={({ currentTarget }) => setValue(currentTarget.value)} />
       </label>
     </Confirm>
   );
@@ -100,14 +84,8 @@ export function ExportKeys({ prefix, onClose }: Props) {
   return (
     <Confirm title="Export keys" action="Export" run={run} onClose={onClose}>
       <p>
-        The file has all keys that you may read
-        {prefix !== "" && (
-          <>
-            {" "}
-            and that begin with <UserText bytes={prefix} />
-          </>
-        )}
-        , with their values at one revision.
+        The file has all keys that you may read{prefix !== "" && " and that begin with "}
+        {prefix !== "" && <UserText bytes={prefix} />}, with their values at one revision.
       </p>
       {FORMATS.map(({ format, about }) => (
         <label key={format}>

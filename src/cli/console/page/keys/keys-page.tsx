@@ -2,7 +2,8 @@ import "./keys.css";
 import { useLayoutEffect, useRef, useState } from "preact/hooks";
 import type { Overview } from "../../keys/key-index.ts";
 import { bytesOf } from "../../text.ts";
-import { href, navigate, usePlace } from "../router.ts";
+import { Button, TextField } from "../controls.tsx";
+import { href, setParams, usePlace } from "../router.ts";
 import { UserText } from "../user-text.tsx";
 import { KeyView } from "../values/key-view.tsx";
 import { PrefixUndo } from "../values/prefix-undo.tsx";
@@ -51,29 +52,24 @@ export function KeysPage() {
     <div class={key === undefined ? "keys-page" : "keys-page has-key"}>
       <section ref={list} class="card stack key-finder" aria-label="Find a key">
         <div class="row">
-          <input
+          <TextField
             type="search"
             class="grow"
             aria-label="Search all keys"
             placeholder="Search all keys"
             value={search}
             maxLength={250}
-            spellcheck={false}
-            autocapitalize="off"
-            onInput={({ currentTarget }) =>
-              navigate("keys", { ...params, search: currentTarget.value || undefined }, { replace: true })
-            }
+            onText={(text) => setParams({ search: text })}
           />
-          <label class="row muted">
-            Separator
-            <input
-              class="mono key-separator"
-              value={separator}
-              maxLength={8}
-              placeholder="none"
-              onInput={({ currentTarget }) => setSeparator(currentTarget.value)}
-            />
-          </label>
+          <TextField
+            caption="Separator"
+            layout="row muted"
+            class="mono separator"
+            value={separator}
+            maxLength={8}
+            placeholder="none"
+            onText={setSeparator}
+          />
         </div>
         {search === "" ? (
           <KeyTree key={separator} separator={separatorBytes} onOverview={onOverview} />
@@ -81,39 +77,22 @@ export function KeysPage() {
           <SearchResults search={search} onOverview={onOverview} />
         )}
         <div class="row">
-          <button type="button" class="primary" onClick={() => setDialog("create")}>
-            New key
-          </button>
-          <button type="button" onClick={() => setDialog("import")}>
-            Import
-          </button>
+          <Button label="New key" class="primary" onClick={() => setDialog("create")} />
+          <Button label="Import" onClick={() => setDialog("import")} />
         </div>
       </section>
-      <section
-        ref={detail}
-        class="card stack key-detail"
-        aria-label={key === undefined ? "Prefix" : "Key"}
-        tabIndex={-1}
-      >
+      <section ref={detail} class="card stack" aria-label={key === undefined ? "Prefix" : "Key"} tabIndex={-1}>
         {key === undefined ? (
           <>
             <div class="row">
               <h2 class="grow key-title">{prefix === "" ? "All keys" : <UserText bytes={prefix} />}</h2>
-              <button type="button" onClick={() => setDialog("export")}>
-                Export
-              </button>
-              {prefix !== "" && (
-                <button type="button" onClick={() => setDialog("delete")}>
-                  Delete prefix
-                </button>
-              )}
+              <Button label="Export" onClick={() => setDialog("export")} />
+              {prefix !== "" && <Button label="Delete prefix" onClick={() => setDialog("delete")} />}
             </div>
             {past === "shown" && <PrefixUndo key={`${closedDialogs} ${prefix}`} prefix={prefix} />}
             {(past === "offered" || past === "counting") && (
               <p>
-                <button type="button" onClick={showPast}>
-                  Show deleted keys and recent changes
-                </button>
+                <Button label="Show deleted keys and recent changes" onClick={showPast} />
               </p>
             )}
           </>

@@ -6,6 +6,7 @@ import type { SpaceReport } from "../../keys/space.ts";
 import { bytesOf } from "../../text.ts";
 import { announce } from "../announce.tsx";
 import { call, items } from "../api.ts";
+import { Button } from "../controls.tsx";
 import { JobStatus } from "../feedback.tsx";
 import { useJob, type Work } from "../hooks.ts";
 import { href } from "../router.ts";
@@ -50,9 +51,7 @@ export function LargestPrefixes() {
             : `At revision ${report.revision}. A compaction frees the history, which begins at ${report.oldestRevision}.`}
           {report?.isRestricted && " Only the keys that you may read are counted."}
         </p>
-        <button type="button" onClick={() => job.run(measure(true))}>
-          {report === undefined ? "Measure" : "Measure again"}
-        </button>
+        <Button label={report === undefined ? "Measure" : "Measure again"} onClick={() => job.run(measure(true))} />
       </div>
     </section>
   );

@@ -2,6 +2,7 @@ import { useEffect, useRef, useState } from "preact/hooks";
 import type { WatchPosition } from "../../../../connect/watch.ts";
 import type { Change, Notice } from "../../live/changes.ts";
 import { type ItemOf, items, type RequestOf } from "../api.ts";
+import { RETRY_MS } from "../hooks.ts";
 
 export type ChangeFilter = Pick<RequestOf<"live.changes">, "prefix" | "part" | "text" | "kind">;
 
@@ -24,7 +25,6 @@ interface Log {
 
 export const MOST_ROWS = 200;
 const MOST_NOTICES = 5;
-const RETRY_MS = 2_000;
 /** A new filter applies to the changes that the page has seen, but to no more revisions than these. */
 const REFILTERED = 100_000;
 
@@ -73,12 +73,9 @@ export function useChangeLog(filter: ChangeFilter) {
   async function read(next: Mode, signal: AbortSignal): Promise<void> {
     const isPage = next === "page";
     const limit = isPage ? Math.max(1, MOST_ROWS - log.current.total) : MOST_ROWS;
+    const request = { ...filter, after: log.current.position, limit, isPage };
     try {
-      for await (const batch of items(
-        "live.changes",
-        { ...filter, after: log.current.position, limit, isPage },
-        signal,
-      )) {
+      for await (const batch of items("live.changes", request, signal)) {
         if (signal.aborted) return;
         log.current = withBatch(log.current, batch);
         show({ mode: next });

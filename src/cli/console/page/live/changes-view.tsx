@@ -1,17 +1,22 @@
+import { counted } from "../../../doctor/wording.ts";
 import type { Change, ChangeKind, Notice } from "../../live/changes.ts";
 import { bytesOf } from "../../text.ts";
 import { announce } from "../announce.tsx";
+import { Button, Select } from "../controls.tsx";
 import { ErrorNote } from "../feedback.tsx";
+import { ExcerptText, KeyLink, RangeText } from "../key-text.tsx";
 import { numberText } from "../keys/counts.ts";
-import { href, navigate, type Params, usePlace } from "../router.ts";
+import { Filter } from "../lists.tsx";
+import { href, numberIn, setParams, usePlace } from "../router.ts";
 import { type Column, Table } from "../table.tsx";
 import { UserText } from "../user-text.tsx";
 import { isWarning, MOST_ROWS, useChangeLog } from "./change-log.ts";
-import { ExcerptText, Filter, KeyLink, RangeText } from "./parts.tsx";
 
 type Log = ReturnType<typeof useChangeLog>;
 
 const TONES: Readonly<Record<ChangeKind, string>> = { create: "ok", put: "notice", delete: "critical" };
+
+const KINDS = ["", ...Object.keys(TONES)].map((kind) => [kind, kind || "all"] as const);
 
 const clock = new Intl.DateTimeFormat("en-GB", { timeStyle: "medium" });
 
@@ -22,17 +27,16 @@ const COLUMNS: readonly Column<Change>[] = [
     cell: ({ time }) => <span class="muted">{time === undefined ? "earlier" : clock.format(time)}</span>,
   },
   { title: "Change", cell: ({ kind }) => <span class={`badge ${TONES[kind]}`}>{kind}</span> },
-  { title: "Key", cell: ({ key }) => <KeyLink excerpt={key} /> },
-  { title: "Value", cell: ({ value }) => value.size > 0 && <ExcerptText excerpt={value} /> },
+  { title: "Key", cell: ({ key }) => <KeyLink {...key} /> },
+  { title: "Value", cell: ({ value }) => value.size > 0 && <ExcerptText {...value} /> },
 ];
 
 export function ChangesView() {
   const { params } = usePlace();
   const { prefix = "", text = "" } = params;
   const kind = Object.hasOwn(TONES, params.kind ?? "") ? (params.kind as ChangeKind) : undefined;
-  const part = /^\d{1,9}$/.test(params.part ?? "") ? Number(params.part) : 0;
+  const part = numberIn(params.part);
   const log = useChangeLog({ prefix: bytesOf(prefix), text: bytesOf(text), kind, part });
-  const set = (changed: Params): void => navigate("live", { ...params, ...changed }, { replace: true });
   const isLive = log.mode === "live";
   const toggle = (): void => {
     (isLive ? log.pause : log.resume)();
@@ -41,28 +45,12 @@ export function ChangesView() {
   const parts = log.last?.parts ?? [];
   return (
     <>
-      <div class="toolbar">
-        <Filter
-          label="Prefix"
-          value={prefix}
-          onChange={(typed) => set({ prefix: typed || undefined, part: undefined })}
-        />
-        <Filter label="Key or value contains" value={text} onChange={(typed) => set({ text: typed || undefined })} />
-        <label class="field">
-          Change
-          <select value={kind ?? ""} onChange={({ currentTarget }) => set({ kind: currentTarget.value || undefined })}>
-            <option value="">all</option>
-            {Object.keys(TONES).map((each) => (
-              <option key={each}>{each}</option>
-            ))}
-          </select>
-        </label>
-        <button type="button" class={isLive ? "pause" : "pause primary"} onClick={toggle}>
-          {isLive ? "Pause" : "Resume"}
-        </button>
-        <button type="button" onClick={log.clear}>
-          Clear
-        </button>
+      <div class="row toolbar">
+        <Filter label="Prefix" name="prefix" resets="part" />
+        <Filter label="Key or value contains" name="text" />
+        <Select label="Change" options={KINDS} value={kind ?? ""} onChoice={(chosen) => setParams({ kind: chosen })} />
+        <Button label={isLive ? "Pause" : "Resume"} class={isLive ? "pause" : "pause primary"} onClick={toggle} />
+        <Button label="Clear" onClick={log.clear} />
       </div>
       <ErrorNote error={log.error} retry={log.retry} />
       {parts.length > 0 && (
@@ -82,7 +70,7 @@ export function ChangesView() {
           </ul>
         </div>
       )}
-      <div class="stack notices" role="log" aria-label="Events of the cluster">
+      <div class="stack notices live-region" role="log" aria-label="Events of the cluster">
         {log.notices.map((notice) => (
           <p key={`${notice.kind} ${notice.time}`} class={isWarning(notice) ? "note warning" : "note notice"}>
             <span class="muted">{clock.format(notice.time)}</span> <NoticeText notice={notice} />
@@ -122,7 +110,7 @@ function Status({ log }: { readonly log: Log }) {
     <p class="row status">
       <span class={`badge ${tone}`}>{state}</span>
       <span>
-        {numberText(total)} {total === 1 ? "change" : "changes"}
+        {counted(total, "change")}
         {start && position && ` after revision ${start.revision}, up to ${position.revision}`}
         {isBehind && ` of ${last?.openedAt}`}.{" "}
         <span class="muted">
@@ -136,9 +124,7 @@ function Status({ log }: { readonly log: Log }) {
         </span>
       </span>
       {mode !== "live" && isBehind && (
-        <button type="button" class="small" onClick={() => mode === "paused" && log.pageFrom(position)}>
-          Next {MOST_ROWS}
-        </button>
+        <Button label={`Next ${MOST_ROWS}`} class="small" onClick={() => mode === "paused" && log.pageFrom(position)} />
       )}
     </p>
   );
@@ -152,13 +138,9 @@ function LeftOut({ log: { total, rows, start, resumed, pageFrom } }: { readonly 
         Only the newest {rows.length} are shown. Left out: {numberText(total - rows.length)}.
       </span>
       {resumed !== undefined && total - resumed.total > rows.length && (
-        <button type="button" class="small" onClick={() => pageFrom(resumed.position)}>
-          Read from the pause
-        </button>
+        <Button label="Read from the pause" class="small" onClick={() => pageFrom(resumed.position)} />
       )}
-      <button type="button" class="small" onClick={() => pageFrom(start)}>
-        Read from the first
-      </button>
+      <Button label="Read from the first" class="small" onClick={() => pageFrom(start)} />
     </p>
   );
 }
@@ -175,28 +157,13 @@ function NoticeText({ notice }: { readonly notice: Notice }) {
     case "elected":
       return (
         <>
-          The cluster has elected a leader
-          {notice.leader !== undefined && (
-            <>
-              : <UserText text={notice.leader} />
-            </>
-          )}
-          . No change is lost by that.
+          The cluster has elected a leader{notice.leader !== undefined && ": "}
+          {notice.leader !== undefined && <UserText text={notice.leader} />}. No change is lost by that.
         </>
       );
     case "compacted":
-      return (
-        <>
-          Changes may be missing: a compaction has removed the revisions {notice.from} to {notice.revision} before the
-          page read them.
-        </>
-      );
+      return `Changes may be missing: a compaction has removed the revisions ${notice.from} to ${notice.revision} before the page read them.`;
     case "rewound":
-      return (
-        <>
-          The cluster has gone back from revision {notice.from} to {notice.revision}, as after a restore. Earlier
-          changes in the list may be undone.
-        </>
-      );
+      return `The cluster has gone back from revision ${notice.from} to ${notice.revision}, as after a restore. Earlier changes in the list may be undone.`;
   }
 }

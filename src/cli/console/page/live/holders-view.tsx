@@ -1,14 +1,15 @@
-import type { ComponentChildren } from "preact";
 import { useEffect, useState } from "preact/hooks";
 import type { LeaseRow, LeaseTime, LineRow } from "../../live/holders.ts";
 import type { Held } from "../../live/routes.ts";
 import { bytesOf } from "../../text.ts";
 import { Await, Progress } from "../feedback.tsx";
 import { type Loaded, useCall } from "../hooks.ts";
+import { ExcerptText, KeyLink } from "../key-text.tsx";
 import { numberText } from "../keys/counts.ts";
-import { href, navigate, usePlace } from "../router.ts";
+import { Filter, Pager } from "../lists.tsx";
+import { href, navigate, numberIn, usePlace } from "../router.ts";
+import type { TableProps } from "../table.tsx";
 import { type Column, Table } from "../table.tsx";
-import { ExcerptText, Filter, KeyLink, Pager } from "./parts.tsx";
 
 const REFRESH = { everyMs: 1_500 };
 
@@ -19,7 +20,7 @@ const LOCK_COLUMNS: readonly Column<LineRow>[] = [
     title: "Name",
     cell: ({ name, places }) => (
       <>
-        <ExcerptText excerpt={name} /> <span class="badge">{places[0]?.value.size ? "election" : "lock"}</span>
+        <ExcerptText {...name} /> <span class="badge">{places[0]?.value.size ? "election" : "lock"}</span>
       </>
     ),
   },
@@ -30,7 +31,7 @@ const LOCK_COLUMNS: readonly Column<LineRow>[] = [
         first && <Candidate place={first} />
       ) : (
         <>
-          <span class="badge warning">nobody</span> An older key is in the way: <KeyLink excerpt={blocker} />
+          <span class="badge warning">nobody</span> An older key is in the way: <KeyLink {...blocker} />
         </>
       ),
   },
@@ -65,12 +66,8 @@ const LEASE_COLUMNS: readonly Column<LeaseRow>[] = [
         {keyCount === 0 && <span class="muted">none</span>}
         {keys.map(({ key, value }) => (
           <p key={key.start}>
-            <KeyLink excerpt={key} />{" "}
-            {value.size > 0 && (
-              <>
-                <span class="muted">=</span> <ExcerptText excerpt={value} />
-              </>
-            )}
+            <KeyLink {...key} /> {value.size > 0 && <span class="muted">= </span>}
+            <ExcerptText {...value} />
           </p>
         ))}
         <More count={keyCount - keys.length} />
@@ -80,8 +77,8 @@ const LEASE_COLUMNS: readonly Column<LeaseRow>[] = [
 ];
 
 function useListRequest() {
-  const { text = "", offset = "" } = usePlace().params;
-  return { text: bytesOf(text), offset: /^\d{1,9}$/.test(offset) ? Number(offset) : 0 };
+  const { text = "", offset } = usePlace().params;
+  return { text: bytesOf(text), offset: numberIn(offset) };
 }
 
 export function LocksView() {
@@ -89,49 +86,32 @@ export function LocksView() {
   const empty = request.text
     ? "No lock or election matches."
     : "No lock is held, and no election has a candidate. Leader keys with fixed names, such as Patroni's, are under Leases.";
-  return (
-    <HeldList loaded={useCall("live.locks", request, REFRESH)} filter="Name contains">
-      {(rows) => (
-        <Table
-          label="Locks and elections"
-          columns={LOCK_COLUMNS}
-          rows={rows}
-          keyOf={({ name }) => name.start}
-          empty={empty}
-        />
-      )}
-    </HeldList>
-  );
+  const table = {
+    label: "Locks and elections",
+    columns: LOCK_COLUMNS,
+    keyOf: ({ name }: LineRow) => name.start,
+    empty,
+  };
+  return <HeldList loaded={useCall("live.locks", request, REFRESH)} filter="Name contains" {...table} />;
 }
 
 export function LeasesView() {
   const request = useListRequest();
   const empty = request.text ? "No lease matches." : "There are no leases.";
-  return (
-    <HeldList loaded={useCall("live.leases", request, REFRESH)} filter="Key or lease contains">
-      {(rows) => (
-        <Table label="Leases" columns={LEASE_COLUMNS} rows={rows} keyOf={({ lease }) => lease.id} empty={empty} />
-      )}
-    </HeldList>
-  );
+  const table = { label: "Leases", columns: LEASE_COLUMNS, keyOf: ({ lease }: LeaseRow) => lease.id, empty };
+  return <HeldList loaded={useCall("live.leases", request, REFRESH)} filter="Key or lease contains" {...table} />;
 }
 
-interface ListProps<Row> {
+interface ListProps<Row> extends Omit<TableProps<Row>, "rows"> {
   readonly loaded: Loaded<Held<Row>>;
   readonly filter: string;
-  readonly children: (rows: readonly Row[]) => ComponentChildren;
 }
 
-function HeldList<Row>({ loaded, filter, children }: ListProps<Row>) {
-  const { view, text } = usePlace().params;
+function HeldList<Row>({ loaded, filter, ...table }: ListProps<Row>) {
   return (
     <>
-      <div class="toolbar">
-        <Filter
-          label={filter}
-          value={text ?? ""}
-          onChange={(typed) => navigate("live", { view, text: typed || undefined }, { replace: true })}
-        />
+      <div class="row toolbar">
+        <Filter label={filter} name="text" />
       </div>
       <Await loaded={loaded}>
         {({ listing, scanned = 0, seesAll, isComplete }) => (
@@ -156,8 +136,8 @@ function HeldList<Row>({ loaded, filter, children }: ListProps<Row>) {
               />
             ) : (
               <>
-                {children(listing.rows)}
-                <Pager {...listing} onChange={(offset) => navigate("live", { view, text, offset: String(offset) })} />
+                <Table {...table} rows={listing.rows} />
+                <Pager {...listing} />
               </>
             )}
           </div>
@@ -172,7 +152,7 @@ function Candidate({ place: { value, lease } }: { readonly place: Place }) {
     <span class="candidate">
       {value.size > 0 && (
         <strong>
-          <ExcerptText excerpt={value} />
+          <ExcerptText {...value} />
         </strong>
       )}
       <a href={href("live", { view: "leases", text: lease.id })}>

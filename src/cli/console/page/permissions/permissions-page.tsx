@@ -1,15 +1,17 @@
-import { numberText } from "../keys/counts.ts";
 import "./permissions.css";
 import type { Permission } from "../../../../../proto/generated/authpb.ts";
 import type { Overview } from "../../permissions/directory.ts";
 import { bytesOf } from "../../text.ts";
+import { Button } from "../controls.tsx";
 import { Await } from "../feedback.tsx";
 import { useCall } from "../hooks.ts";
-import { Filter, Pager, RangeText } from "../live/parts.tsx";
-import { navigate, usePlace } from "../router.ts";
+import { RangeText } from "../key-text.tsx";
+import { numberText } from "../keys/counts.ts";
+import { Filter, Pager } from "../lists.tsx";
+import { numberIn, usePlace } from "../router.ts";
 import { type Column, Table } from "../table.tsx";
 import { UserText } from "../user-text.tsx";
-import { LevelBadge, Question } from "./question.tsx";
+import { LEVELS, Question } from "./question.tsx";
 
 /** A user with one of its roles. Users without roles and roles without users have a row too. */
 interface Row {
@@ -85,8 +87,7 @@ function Grants({ overview, reload }: { readonly overview: Overview; readonly re
   const rows = rowsOf(overview).filter(
     ({ user, role, permissions }) => user?.includes(text) || role?.includes(text) || permissions?.some(hasText),
   );
-  const wanted = Number(params.offset);
-  const offset = Number.isInteger(wanted) && wanted > 0 && wanted < rows.length ? wanted : 0;
+  const offset = numberIn(params.offset) < rows.length ? numberIn(params.offset) : 0;
   const none = (what: string) => <span class="muted">{what}</span>;
   const columns: readonly Column<Row>[] = [
     {
@@ -110,7 +111,9 @@ function Grants({ overview, reload }: { readonly overview: Overview; readonly re
           <>
             {sorted.slice(0, MOST_RANGES).map((permission, at) => (
               <p key={at} class="range">
-                <LevelBadge permission={permission} />{" "}
+                <span class={permission.permType === 0 ? "badge" : "badge notice"}>
+                  {LEVELS[permission.permType] ?? "nothing"}
+                </span>{" "}
                 <span>
                   <RangeText range={permission} />
                 </span>
@@ -126,17 +129,9 @@ function Grants({ overview, reload }: { readonly overview: Overview; readonly re
   return (
     <section class="card stack">
       <h2>Users, roles and ranges</h2>
-      <div class="toolbar">
-        <Filter
-          label="User, role or range contains"
-          value={text}
-          onChange={(typed) =>
-            navigate("permissions", { ...params, text: typed || undefined, offset: undefined }, { replace: true })
-          }
-        />
-        <button type="button" onClick={reload}>
-          Read again
-        </button>
+      <div class="row toolbar">
+        <Filter label="User, role or range contains" name="text" />
+        <Button label="Read again" onClick={reload} />
       </div>
       <Table
         label="Users, roles and ranges"
@@ -145,12 +140,7 @@ function Grants({ overview, reload }: { readonly overview: Overview; readonly re
         keyOf={({ user, role }) => JSON.stringify([user, role])}
         empty={text ? "Nothing matches." : "This cluster has no users and no roles."}
       />
-      <Pager
-        offset={offset}
-        pageSize={PAGE_ROWS}
-        total={rows.length}
-        onChange={(next) => navigate("permissions", { ...params, offset: String(next) })}
-      />
+      <Pager offset={offset} pageSize={PAGE_ROWS} total={rows.length} />
     </section>
   );
 }

@@ -1,24 +1,23 @@
 import type { ComponentChildren } from "preact";
-import type { Permission } from "../../../../../proto/generated/authpb.ts";
+import { useState } from "preact/hooks";
+import type { WireRange } from "../../../../connect/key-range.ts";
 import type { Answer, Overview } from "../../permissions/directory.ts";
 import type { Grant, Verdict } from "../../permissions/verdict.ts";
 import { bytesOf, visible } from "../../text.ts";
 import type { RequestOf } from "../api.ts";
+import { Select, TextField } from "../controls.tsx";
 import { Await } from "../feedback.tsx";
 import { useCall } from "../hooks.ts";
-import { numberText } from "../keys/counts.ts";
-import { RangeText } from "../live/parts.tsx";
-import { navigate, usePlace } from "../router.ts";
+import { RangeText } from "../key-text.tsx";
+import { List } from "../lists.tsx";
+import { navigate, type Params, usePlace } from "../router.ts";
 import { UserText } from "../user-text.tsx";
 
 type Asked = RequestOf<"permissions.may">;
 
-const LEVELS = ["read", "write", "read, write"];
-const MOST_REASONS = 20;
-
-export function LevelBadge({ permission: { permType } }: { readonly permission: Permission }) {
-  return <span class={`badge ${permType === 0 ? "" : "notice"}`}>{LEVELS[permType] ?? "nothing"}</span>;
-}
+export const LEVELS = ["read", "write", "read, write"];
+const ACTIONS = Object.entries({ read: "read", write: "write" });
+const SCOPES = Object.entries({ key: "the key", prefix: "the prefix" });
 
 /** The question is in the address, so that an answer can be passed on as a link. */
 export function Question({ overview: { users, self, seesAll, leftOut } }: { readonly overview: Overview }) {
@@ -27,77 +26,45 @@ export function Question({ overview: { users, self, seesAll, leftOut } }: { read
   const [action, isPrefix] = [params.action === "write" ? "write" : "read", params.scope === "prefix"] as const;
   const asked = user === undefined ? undefined : { user, action, key: bytesOf(key), isPrefix };
   const loaded = useCall("permissions.may", asked);
+  const names = [...new Set([...users.map(({ name }) => name), ...(user === undefined ? [] : [user])])];
+  const hasList = leftOut === 0 && names.length > 0;
+  const first = user ?? (seesAll ? undefined : self) ?? (hasList ? names[0] : undefined) ?? "";
+  const [edits, setEdits] = useState<Params>({});
+  const fields = { user: first, action, scope: isPrefix ? "prefix" : "key", key, ...edits };
+  const setter = (name: keyof typeof fields) => (text: string) => setEdits((last) => ({ ...last, [name]: text }));
   const submit = (event: Event): void => {
     event.preventDefault();
-    const fields = Object.fromEntries(new FormData(event.currentTarget as HTMLFormElement));
-    navigate("permissions", { ...params, ...(fields as Record<string, string>) });
+    navigate("permissions", { ...params, ...fields });
     loaded.reload();
   };
-  const names = [...new Set([...users.map(({ name }) => name), ...(user === undefined ? [] : [user])])];
-  const chosen = user ?? (seesAll ? undefined : self);
+  const options = names.map((name) => [name, visible(bytesOf(name), 40)] as const);
   return (
     <section class="card stack">
       <h2>May a user read or write a key?</h2>
-      <form class="toolbar" onSubmit={submit}>
-        <label class="field" for="asked-user">
-          User
-          {leftOut > 0 || names.length === 0 ? (
-            <input id="asked-user" name="user" required defaultValue={chosen} />
-          ) : (
-            <select id="asked-user" name="user">
-              {options(
-                names.map((name) => [name, visible(bytesOf(name), 40)]),
-                chosen,
-              )}
-            </select>
-          )}
-        </label>
-        <label class="field">
-          Action
-          <select name="action">
-            {options(
-              [
-                ["read", "read"],
-                ["write", "write"],
-              ],
-              action,
-            )}
-          </select>
-        </label>
-        <label class="field">
-          What
-          <select name="scope">
-            {options(
-              [
-                ["key", "the key"],
-                ["prefix", "the prefix"],
-              ],
-              params.scope,
-            )}
-          </select>
-        </label>
-        <label class="field filter">
-          Key or prefix
-          <input name="key" class="mono" spellcheck={false} autocapitalize="off" defaultValue={key} />
-        </label>
+      <form class="row toolbar" onSubmit={submit}>
+        {hasList ? (
+          <Select label="User" options={options} value={fields.user} onChoice={setter("user")} />
+        ) : (
+          <TextField caption="User" required value={fields.user} onText={setter("user")} />
+        )}
+        <Select label="Action" options={ACTIONS} value={fields.action} onChoice={setter("action")} />
+        <Select label="What" options={SCOPES} value={fields.scope} onChoice={setter("scope")} />
+        <TextField
+          caption="Key or prefix"
+          layout="field filter"
+          class="mono"
+          value={fields.key}
+          onText={setter("key")}
+        />
         <button type="submit" class="primary">
           Check
         </button>
       </form>
-      <div class="answer" role="status" aria-label="Answer">
+      <div class="answer live-region" role="status" aria-label="Answer">
         {asked && <Await loaded={loaded}>{(answer) => <AnswerNote asked={asked} answer={answer} />}</Await>}
       </div>
     </section>
   );
-}
-
-/** The browser keeps the user's choice, also when the form is rendered again. */
-function options(choices: readonly (readonly [value: string, label: string])[], first: string | undefined) {
-  return choices.map(([value, label]) => (
-    <option key={value} value={value} {...{ defaultSelected: value === first }}>
-      {label}
-    </option>
-  ));
 }
 
 function AnswerNote({ asked, answer: { areUsersOn, verdict } }: { readonly asked: Asked; readonly answer: Answer }) {
@@ -111,21 +78,15 @@ function AnswerNote({ asked, answer: { areUsersOn, verdict } }: { readonly asked
     );
   }
   const { isAllowed } = verdict;
-  const keys =
-    isPrefix && key === "" ? (
-      "all keys"
-    ) : (
-      <>
-        {isPrefix ? "all keys with the prefix" : "the key"} <UserText bytes={key} />
-      </>
-    );
+  const isAll = isPrefix && key === "";
   return (
     <div class={`note ${isAllowed || !areUsersOn ? "ok" : "critical"}`}>
       <p>
         <strong>{isAllowed || !areUsersOn ? "Yes." : "No."}</strong>{" "}
         {!areUsersOn && "Users are off, so every client may. With users on, "}
         <UserText text={user} /> may {isAllowed ? "" : "not "}
-        {action} {keys}.
+        {action} {isAll ? "all keys" : isPrefix ? "all keys with the prefix " : "the key "}
+        {!isAll && <UserText bytes={key} />}.
       </p>
       <Reasons verdict={verdict} action={action} />
     </div>
@@ -143,50 +104,24 @@ function Reasons({ verdict, action }: { readonly verdict: Verdict; readonly acti
       <RangeText range={grant} />
     </>
   );
-  if (isAllowed)
-    return (
-      <List
-        title={needsSeveral ? "These ranges together cover it:" : "Granted by:"}
-        items={granting}
-        text={grantText}
-      />
-    );
+  if (isAllowed) return list(needsSeveral ? "These ranges together cover it:" : "Granted by:", granting, grantText);
+  const gapText = (gap: WireRange) => <RangeText range={gap} />;
   return (
     <>
-      {granting.length === 0 ? (
-        <p>No role of the user grants it.</p>
-      ) : (
-        <List
-          title="The cluster refuses a request for the whole prefix. Not covered:"
-          items={gaps}
-          text={(gap) => <RangeText range={gap} />}
-        />
-      )}
-      <List title="Covered:" items={granting} text={grantText} />
-      <List title={`Not a permission to ${action}:`} items={others} text={grantText} />
+      {granting.length === 0 && <p>No role of the user grants it.</p>}
+      {granting.length > 0 && list("The cluster refuses a request for the whole prefix. Not covered:", gaps, gapText)}
+      {list("Covered:", granting, grantText)}
+      {list(`Not a permission to ${action}:`, others, grantText)}
     </>
   );
 }
 
-function List<Item>({
-  title,
-  items,
-  text,
-}: {
-  readonly title: string;
-  readonly items: readonly Item[];
-  readonly text: (item: Item) => ComponentChildren;
-}) {
+function list<Item>(title: string, items: readonly Item[], show: (item: Item) => ComponentChildren) {
   if (items.length === 0) return null;
   return (
     <>
       <p>{title}</p>
-      <ul>
-        {items.slice(0, MOST_REASONS).map((item, at) => (
-          <li key={at}>{text(item)}</li>
-        ))}
-        {items.length > MOST_REASONS && <li>and {numberText(items.length - MOST_REASONS)} more</li>}
-      </ul>
+      <List items={items} show={show} most={20} />
     </>
   );
 }

@@ -1,5 +1,6 @@
 import { useMemo, useState } from "preact/hooks";
 import type { Format } from "../../values/formats.ts";
+import { Button } from "../controls.tsx";
 import { numberText } from "../keys/counts.ts";
 import { UserText } from "../user-text.tsx";
 import { hunksOf } from "./merge.ts";
@@ -68,9 +69,11 @@ export function TextDifferences({ before, after }: { readonly before: string; re
         </div>
       ))}
       {rows.length > most && (
-        <button type="button" class="link" onClick={() => setMost(most + ROWS_PER_STEP)}>
-          Show more of the other {numberText(rows.length - most)} lines
-        </button>
+        <Button
+          label={`Show more of the other ${numberText(rows.length - most)} lines`}
+          class="link"
+          onClick={() => setMost(most + ROWS_PER_STEP)}
+        />
       )}
     </section>
   );

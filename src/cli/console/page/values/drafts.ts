@@ -54,6 +54,9 @@ export const named = (key: string): Named => ({ cluster: place.value.cluster, ke
 export const isSame = (first: Named, second: Named): boolean =>
   first.cluster === second.cluster && first.key === second.key;
 
+/** Includes what the user has typed since. */
+export const latestOf = (draft: Draft): Draft => drafts.value.find((other) => isSame(other, draft)) ?? draft;
+
 export function dropDraft(name: Named): void {
   drafts.set(drafts.value.filter((draft) => !isSame(draft, name)));
 }
@@ -67,13 +70,8 @@ export function reportWrite(name: Named, what: Deed, outcome: Outcome & { kind: 
   const story = wasInterrupted
     ? " The answer of the cluster was lost, as happens when a leader fails. The history shows that the key was written once."
     : "";
-  lastWrite.set({
-    cluster: name.cluster,
-    key: name.key,
-    revision,
-    seen: what === "Deleted" ? 0 : revision,
-    text: `${what} in revision ${revision}.${story}${more}`,
-  });
+  const text = `${what} in revision ${revision}.${story}${more}`;
+  lastWrite.set({ cluster: name.cluster, key: name.key, revision, seen: what === "Deleted" ? 0 : revision, text });
   announce(`${what} ${visible(name.key)} in revision ${revision}.${more}`);
 }
 
@@ -84,7 +82,7 @@ export async function saveDraft(draft: Draft): Promise<void> {
   setDraft({ ...draft, sent, isSaving: true, failure: undefined });
   const request = { key, value: sent.value, seen: base.seen, repeatSince: draft.sent && base.asOf };
   const outcome = await call("values.write", request).catch((error: Error) => error);
-  const typed = { ...(drafts.value.find((other) => isSame(other, draft)) ?? draft), isSaving: false };
+  const typed = { ...latestOf(draft), isSaving: false };
   if (outcome instanceof Error || outcome.kind !== "written") {
     const isUnknown =
       outcome instanceof Error

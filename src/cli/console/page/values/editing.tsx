@@ -1,10 +1,11 @@
 import { useEffect, useState } from "preact/hooks";
 import type { KeyState, Version } from "../../values/routes.ts";
 import { call } from "../api.ts";
+import { Button } from "../controls.tsx";
 import { Confirm } from "../dialog.tsx";
 import { ErrorNote, Progress } from "../feedback.tsx";
 import { UserText } from "../user-text.tsx";
-import { type Draft, drafts, dropDraft, isSame, saveDraft, setDraft } from "./drafts.ts";
+import { type Draft, drafts, dropDraft, latestOf, saveDraft, setDraft } from "./drafts.ts";
 import { Editor } from "./editor.tsx";
 import { FormatChoice } from "./format-choice.tsx";
 import { type EditedFormat, formOf, jsonProblem, type Layout, valueFrom } from "./forms.ts";
@@ -34,16 +35,13 @@ export function Editing({ draft, state }: Props) {
 
   // The key has changed, so the save cannot succeed any more. The request only finds out whether it had.
   useEffect(() => {
-    if (isOutdated && sent !== undefined && !isSaving) void saveDraft(latest());
+    if (isOutdated && sent !== undefined && !isSaving) void saveDraft(latestOf(draft));
   }, [state]);
-
-  /** The user may have typed since this was rendered. */
-  const latest = (): Draft => drafts.value.find((other) => isSame(other, draft)) ?? draft;
 
   /** Returns undefined for wrong hex. */
   const typedValue = (): string | undefined => {
     try {
-      return valueFrom(latest());
+      return valueFrom(latestOf(draft));
     } catch (error) {
       setMistake({ text: (error as SyntaxError).message, canSave: false });
       return undefined;
@@ -52,16 +50,16 @@ export function Editing({ draft, state }: Props) {
 
   const save = async (isChecked = false): Promise<void> => {
     if (isSaving) return;
-    if (sent !== undefined) return await saveDraft(latest());
+    if (sent !== undefined) return await saveDraft(latestOf(draft));
     const value = typedValue();
     if (value === undefined) return;
     if (isOutdated) return setMerging(current);
     if (value === base.value && base.seen > 0) return dropDraft(draft);
-    const problem = isChecked ? undefined : await problemOf(latest(), value);
+    const problem = isChecked ? undefined : await problemOf(latestOf(draft), value);
     // The user may have discarded or saved during the check.
-    if (!drafts.value.includes(latest()) || latest().isSaving) return;
+    if (!drafts.value.includes(latestOf(draft)) || latestOf(draft).isSaving) return;
     setMistake(problem ? { text: `This is not valid ${FORMAT_NAMES[format]}: ${problem}`, canSave: true } : undefined);
-    if (!problem) await saveDraft(latest());
+    if (!problem) await saveDraft(latestOf(draft));
   };
 
   const convert = (to: EditedFormat): void => {
@@ -74,8 +72,12 @@ export function Editing({ draft, state }: Props) {
 
   const type = (text: string): void => {
     setMistake(undefined);
-    setDraft({ ...latest(), text, isTouched: true });
+    setDraft({ ...latestOf(draft), text, isTouched: true });
   };
+
+  const continueAsNew = (asOf: number): void =>
+    setDraft({ ...draft, base: { value: "", seen: 0, asOf }, failure: undefined });
+  const discard = async () => dropDraft(draft);
 
   const conflict = isOutdated && sent === undefined && (
     <div class="note warning" role="alert">
@@ -92,16 +94,9 @@ export function Editing({ draft, state }: Props) {
         {current ? "Merge both changes before you save." : "You can create the key again, without a lease."}
       </p>
       {current ? (
-        <button type="button" onClick={() => save()}>
-          Merge…
-        </button>
+        <Button label="Merge…" onClick={() => save()} />
       ) : (
-        <button
-          type="button"
-          onClick={() => setDraft({ ...draft, base: { value: "", seen: 0, asOf: state.revision }, failure: undefined })}
-        >
-          Continue as a new key
-        </button>
+        <Button label="Continue as a new key" onClick={() => continueAsNew(state.revision)} />
       )}
     </div>
   );
@@ -122,37 +117,29 @@ export function Editing({ draft, state }: Props) {
           <p>
             <UserText text={mistake.text} />
           </p>
-          {mistake.canSave && (
-            <button type="button" onClick={() => save(true)}>
-              Save it as it is typed
-            </button>
-          )}
+          {mistake.canSave && <Button label="Save it as it is typed" onClick={() => save(true)} />}
         </div>
       )}
       {isSaving && <Progress label="Saving…" />}
       <div class="row">
         <FormatChoice format={format} choices={["text", "json", "yaml", "hex"]} onChoice={convert} />
         <span class="value-hint muted">{LAYOUT_HINTS[draft.layout]}</span>
-        <button
-          type="button"
+        <Button
+          label="Discard"
           disabled={isSaving}
-          onClick={() => (draft.isTouched ? setDiscarding(true) : dropDraft(draft))}
-        >
-          Discard
-        </button>
-        <button type="button" class="primary" title="Ctrl+S" disabled={isSaving || !!conflict} onClick={() => save()}>
-          {sent && !isSaving ? "Save again" : base.seen === 0 ? "Create" : "Save"}
-        </button>
+          onClick={() => (draft.isTouched ? setDiscarding(true) : discard())}
+        />
+        <Button
+          label={sent && !isSaving ? "Save again" : base.seen === 0 ? "Create" : "Save"}
+          class="primary"
+          title="Ctrl+S"
+          disabled={isSaving || !!conflict}
+          onClick={() => save()}
+        />
       </div>
       {merging && <MergeDialog draft={draft} version={merging} onClose={() => setMerging(undefined)} />}
       {isDiscarding && (
-        <Confirm
-          title="Discard your text?"
-          action="Discard"
-          danger
-          run={async () => dropDraft(draft)}
-          onClose={() => setDiscarding(false)}
-        >
+        <Confirm title="Discard your text?" action="Discard" danger run={discard} onClose={() => setDiscarding(false)}>
           <p>Your changes are not saved anywhere else.</p>
         </Confirm>
       )}

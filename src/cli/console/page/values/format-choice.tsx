@@ -1,4 +1,5 @@
 import type { Format } from "../../values/formats.ts";
+import { Select } from "../controls.tsx";
 import { FORMAT_NAMES } from "./shown.ts";
 
 interface Props<Choice extends Format> {
@@ -9,16 +10,8 @@ interface Props<Choice extends Format> {
 }
 
 export function FormatChoice<Choice extends Format>({ format, choices, onChoice }: Props<Choice>) {
-  return (
-    <label class="row muted">
-      Format
-      <select class="value-choice" value={format} onChange={(event) => onChoice(event.currentTarget.value as Choice)}>
-        {(choices ?? (Object.keys(FORMAT_NAMES) as Format[])).map((choice) => (
-          <option key={choice} value={choice}>
-            {FORMAT_NAMES[choice]}
-          </option>
-        ))}
-      </select>
-    </label>
+  const options = (choices ?? (Object.keys(FORMAT_NAMES) as Choice[])).map(
+    (each) => [each, FORMAT_NAMES[each]] as const,
   );
+  return <Select label="Format" inline options={options} value={format} onChoice={onChoice} />;
 }

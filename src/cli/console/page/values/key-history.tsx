@@ -3,6 +3,7 @@ import { sizeText } from "../../../size-text.ts";
 import type { Format } from "../../values/formats.ts";
 import type { KeyChange } from "../../values/history.ts";
 import type { KeyState, Version } from "../../values/routes.ts";
+import { Button, Select } from "../controls.tsx";
 import { Await, ErrorNote } from "../feedback.tsx";
 import { useCall } from "../hooks.ts";
 import { Differences } from "./differences.tsx";
@@ -38,13 +39,9 @@ export function KeyHistory({ name, state, onRevert }: Props) {
   return (
     <Await loaded={pages.loaded}>
       {() => (
-        <div class="value-history">
+        <div class="row value-history">
           <div class="stack">
-            {isBehind && !isFollowing && (
-              <button type="button" class="small" onClick={showNewest}>
-                Show newer changes
-              </button>
-            )}
+            {isBehind && !isFollowing && <Button label="Show newer changes" class="small" onClick={showNewest} />}
             <ol aria-label="Changes of the key">
               {changes.map((each) => (
                 <li key={each.revision}>
@@ -105,36 +102,31 @@ function Comparison({ name, state, onRevert, change, changes, compacted }: Compa
   // Later changes stay, so the undo of an older change is a merge.
   const revert = onRevert && state.version && mine && theirs && (() => onRevert(mine, theirs));
   const undo = isLatest ? () => open(`Undo revision ${change.revision}`, change.revision - 1) : revert;
+  const label =
+    other > change.revision ? `From revision ${change.revision} to` : `Revision ${change.revision} compared with`;
+  const others = changes.map(({ revision }) => revision).filter((revision) => revision !== change.revision);
+  const first = hasPrevious ? "the one before" : "nothing";
+  const options = [0, ...others].map((at) => [String(at), at === 0 ? first : `revision ${at}`] as const);
   return (
     <div class="stack">
-      <label class="row muted">
-        {other > change.revision ? `From revision ${change.revision} to` : `Revision ${change.revision} compared with`}
-        <select class="value-choice" value={other} onChange={(event) => setOther(Number(event.currentTarget.value))}>
-          <option value={0}>{hasPrevious ? "the one before" : "nothing"}</option>
-          {changes.map(
-            ({ revision }) =>
-              revision !== change.revision && (
-                <option key={revision} value={revision}>
-                  revision {revision}
-                </option>
-              ),
-          )}
-        </select>
-      </label>
+      <Select
+        label={label}
+        inline
+        options={options}
+        value={String(other)}
+        onChoice={(text) => setOther(Number(text))}
+      />
       <ErrorNote error={own.error ?? second.error} />
       {isLoaded && <Differences before={before?.value} after={after?.value} format={shownFormat} />}
       <div class="actions">
         <FormatChoice format={shownFormat} onChoice={setFormat} />
         <span class="value-hint" />
-        {hasPrevious && other === 0 && undo && (
-          <button type="button" onClick={undo}>
-            Undo this change…
-          </button>
-        )}
+        {hasPrevious && other === 0 && undo && <Button label="Undo this change…" onClick={undo} />}
         {!isLatest && change.kind !== "deleted" && (
-          <button type="button" onClick={() => open(`Restore revision ${change.revision}`, change.readAt)}>
-            Restore this version…
-          </button>
+          <Button
+            label="Restore this version…"
+            onClick={() => open(`Restore revision ${change.revision}`, change.readAt)}
+          />
         )}
       </div>
       {dialog && <RestoreDialog name={name} {...dialog} onClose={() => setDialog(undefined)} />}

@@ -5,6 +5,7 @@ import { textOf } from "../../text.ts";
 import type { Format } from "../../values/formats.ts";
 import type { KeyState, Version } from "../../values/routes.ts";
 import { call } from "../api.ts";
+import { Button } from "../controls.tsx";
 import { CopyButton } from "../copy.tsx";
 import { Confirm } from "../dialog.tsx";
 import { Await, ErrorNote, JobStatus } from "../feedback.tsx";
@@ -28,14 +29,8 @@ export const KeyView = ({ name }: { readonly name: string }) => <OneKey key={nam
 function edit(name: string, base: { value: string; seen: number; asOf: number }, wanted: Format, value = base.value) {
   const format = isDecoded(wanted) || formOf(value, wanted) === undefined ? "hex" : wanted;
   const isTouched = value !== base.value;
-  setDraft({
-    ...named(name),
-    ...(formOf(value, format) as Form),
-    format,
-    base,
-    isTouched,
-    undoes: isTouched ? base.seen : undefined,
-  });
+  const undoes = isTouched ? base.seen : undefined;
+  setDraft({ ...named(name), ...(formOf(value, format) as Form), format, base, isTouched, undoes });
 }
 
 const baseOf = ({ value, modRevision }: Version, asOf = modRevision) => ({ value, seen: modRevision, asOf });
@@ -90,9 +85,7 @@ function OneKey({ name }: { readonly name: string }) {
       )}
       <div class="tabs">
         {(["Value", "History"] as const).map((each) => (
-          <button key={each} type="button" aria-pressed={each === tab} onClick={() => setTab(each)}>
-            {each}
-          </button>
+          <Button label={each} key={each} aria-pressed={each === tab} onClick={() => setTab(each)} />
         ))}
         {draft?.isTouched && <span class="badge warning">not saved</span>}
       </div>
@@ -180,12 +173,12 @@ function Reading({ name, state, version, format, onFormat }: ReadingProps) {
         <FormatChoice format={format} onChoice={onFormat} />
         <span class="value-hint muted">{shown?.layout === "compact" && "Indented here, stored on one line."}</span>
         {text !== undefined && <CopyButton text={text} />}
-        <button type="button" onClick={() => setDeleting(version.modRevision)}>
-          Delete…
-        </button>
-        <button type="button" class="primary" onClick={() => edit(name, baseOf(version, state.revision), format)}>
-          {isDecoded(format) || text === undefined ? "Edit as hex" : "Edit"}
-        </button>
+        <Button label="Delete…" onClick={() => setDeleting(version.modRevision)} />
+        <Button
+          label={isDecoded(format) || text === undefined ? "Edit as hex" : "Edit"}
+          class="primary"
+          onClick={() => edit(name, baseOf(version, state.revision), format)}
+        />
       </div>
       {deleting > 0 && (
         <Confirm title="Delete this key?" action="Delete" danger run={remove} onClose={() => setDeleting(0)}>
@@ -209,6 +202,7 @@ function Missing({ name, state }: { readonly name: string; readonly state: KeySt
   const lease = useCall("values.lease", version?.lease ? { id: version.lease } : undefined).value;
   const isLeaseGone = lease !== undefined && lease.time === undefined;
   const job = useJob();
+  const create = (): void => edit(name, { value: "", seen: 0, asOf: state.revision }, "text");
   return (
     <>
       <p class={isDeleted ? "note warning" : "note"}>
@@ -224,17 +218,13 @@ function Missing({ name, state }: { readonly name: string; readonly state: KeySt
       )}
       <JobStatus job={job} />
       <div class="actions">
-        <button
-          type="button"
+        <Button
+          label={isDeleted ? "Create with a new value" : "Create it"}
           class={isDeleted ? "" : "primary"}
-          onClick={() => edit(name, { value: "", seen: 0, asOf: state.revision }, "text")}
-        >
-          {isDeleted ? "Create with a new value" : "Create it"}
-        </button>
+          onClick={create}
+        />
         {isDeleted && (
-          <button type="button" class="primary" onClick={() => job.run(() => restore(name, last.readAt, 0))}>
-            Restore
-          </button>
+          <Button label="Restore" class="primary" onClick={() => job.run(() => restore(name, last.readAt, 0))} />
         )}
       </div>
     </>

@@ -2,6 +2,7 @@
 import { useState } from "preact/hooks";
 import type { Past } from "../../values/history.ts";
 import { call, type RequestOf, type ResponseOf } from "../api.ts";
+import { Button } from "../controls.tsx";
 import { JobStatus } from "../feedback.tsx";
 import { type Job, type Loaded, useCall, useJob } from "../hooks.ts";
 
@@ -43,9 +44,7 @@ export function PastEnd({ pages: { loaded, job, loadMore } }: { readonly pages: 
       <JobStatus job={job} />
       <p class="row muted">
         This goes back to revision {next + 1}.
-        <button type="button" class="small" onClick={loadMore}>
-          Look further back
-        </button>
+        <Button label="Look further back" class="small" onClick={loadMore} />
       </p>
     </>
   );

@@ -1,27 +1,21 @@
 import "./values.css";
 import { useEffect, useState } from "preact/hooks";
+import { counted } from "../../../doctor/wording.ts";
 import { visible } from "../../text.ts";
 import type { DeletedKey, PrefixChange } from "../../values/history.ts";
 import type { UndoProgress } from "../../values/undo.ts";
+import { Button, TextField } from "../controls.tsx";
 import { Await, JobStatus } from "../feedback.tsx";
-import { useJob } from "../hooks.ts";
+import { useDebounce, useJob } from "../hooks.ts";
+import { KeyLink } from "../key-text.tsx";
 import { keysText, numberText } from "../keys/counts.ts";
-import { href, place, usePlace } from "../router.ts";
+import { place, usePlace } from "../router.ts";
 import { useShared } from "../shared-value.ts";
-import { UserText } from "../user-text.tsx";
 import { drafts } from "./drafts.ts";
 import { TONES } from "./key-history.tsx";
 import { PastEnd, usePast } from "./past.tsx";
 import { restore } from "./restore.tsx";
 import { UndoDialog } from "./undo-dialog.tsx";
-
-const TYPING_MS = 250;
-
-const KeyLink = ({ name }: { readonly name: string }) => (
-  <a href={href("keys", { key: name })}>
-    <UserText bytes={name} plain />
-  </a>
-);
 
 /** The deleted keys and the recent changes under a prefix, and their undo. The prefix is bytes, and empty for all keys. */
 export function PrefixUndo({ prefix }: { readonly prefix: string }) {
@@ -42,7 +36,7 @@ export function PrefixUndo({ prefix }: { readonly prefix: string }) {
     <>
       {unsaved.map(({ key }) => (
         <p key={key} class="note warning">
-          Your changes of <KeyLink name={key} /> are not saved yet.
+          Your changes of <KeyLink start={key} /> are not saved yet.
         </p>
       ))}
       <Deleted {...{ prefix, round }} onRestored={changes.loaded.reload} onUndo={setUndoing} />
@@ -50,11 +44,9 @@ export function PrefixUndo({ prefix }: { readonly prefix: string }) {
         <div class="row">
           <h3 class="value-hint">Recent changes</h3>
           {changes.loaded.value && <span class="muted">up to revision {changes.loaded.value[0]?.now}</span>}
-          <button type="button" class="small" onClick={refresh}>
-            Refresh
-          </button>
+          <Button label="Refresh" class="small" onClick={refresh} />
         </div>
-        <div role="status" class="value-status">
+        <div role="status" class="live-region">
           {result && <Result {...result} />}
         </div>
         <Await loaded={changes.loaded}>
@@ -82,9 +74,9 @@ function Change({ change, onUndo }: { readonly change: PrefixChange; readonly on
   const kinds = (["created", "changed", "deleted"] as const).filter((kind) => change[kind] > 0);
   const others = change.created + change.changed + change.deleted - 1;
   return (
-    <li>
+    <li class="row">
       <span class="grow">
-        <KeyLink name={change.firstKey} /> {others > 0 && `and ${numberText(others)} more`}
+        <KeyLink start={change.firstKey} /> {others > 0 && `and ${numberText(others)} more`}
       </span>
       {kinds.map((kind) => (
         <span key={kind} class={`badge ${TONES[kind]}`}>
@@ -92,9 +84,7 @@ function Change({ change, onUndo }: { readonly change: PrefixChange; readonly on
         </span>
       ))}
       <span class="muted">revision {change.revision}</span>
-      <button type="button" class="small" aria-label={`Undo revision ${change.revision}`} onClick={onUndo}>
-        Undo…
-      </button>
+      <Button label="Undo…" class="small" aria-label={`Undo revision ${change.revision}`} onClick={onUndo} />
     </li>
   );
 }
@@ -104,7 +94,7 @@ function Result({ isDone, written, transactions, skipped, skippedKeys, wasInterr
     <div class={isDone && skipped === 0 ? "note ok" : "note warning"}>
       <p>
         {isDone
-          ? `The undo has written ${keysText(written)} in ${transactions} ${transactions === 1 ? "transaction" : "transactions"}.`
+          ? `The undo has written ${keysText(written)} in ${counted(transactions, "transaction")}.`
           : `The undo has stopped after at least ${keysText(written)}. Run it again for the rest, or undo its changes below.`}
         {wasInterrupted && " An answer was lost, as happens when a leader fails. No key was written twice."}
       </p>
@@ -113,7 +103,7 @@ function Result({ isDone, written, transactions, skipped, skippedKeys, wasInterr
           <summary>It has skipped {keysText(skipped)} with a later change.</summary>
           {skippedKeys.map((key) => (
             <p key={key}>
-              <KeyLink name={key} />
+              <KeyLink start={key} />
             </p>
           ))}
         </details>
@@ -136,10 +126,7 @@ function Deleted({ prefix, round, onRestored, onUndo }: DeletedProps) {
   const [typed, setTyped] = useState(search);
   const [part, setPart] = useState(search);
   useEffect(() => setTyped(search), [search]);
-  useEffect(() => {
-    const timer = setTimeout(() => setPart(typed.trim()), TYPING_MS);
-    return () => clearTimeout(timer);
-  }, [typed]);
+  useDebounce(typed, () => setPart(typed.trim()));
   const pages = usePast("values.deleted", { prefix, part, from: 0, isThorough: part !== "" && part !== search });
   const [restored, setRestored] = useState<readonly DeletedKey[]>([]);
   useEffect(() => {
@@ -160,13 +147,13 @@ function Deleted({ prefix, round, onRestored, onUndo }: DeletedProps) {
     <section class="stack value-section" aria-label="Deleted keys">
       <div class="row">
         <h3 class="value-hint">Deleted keys</h3>
-        <input
+        <TextField
           type="search"
           aria-label="Find a deleted key"
           placeholder="Part of the name"
           maxLength={1_000}
           value={typed}
-          onInput={(event) => setTyped(event.currentTarget.value)}
+          onText={setTyped}
         />
       </div>
       <JobStatus job={job} />
@@ -178,9 +165,7 @@ function Deleted({ prefix, round, onRestored, onUndo }: DeletedProps) {
                 crowded && (
                   <p key={crowded} class="note notice">
                     Revision {crowded} has deleted more keys than this list shows. Find one by its name, or{" "}
-                    <button type="button" class="link" onClick={() => onUndo(crowded)}>
-                      restore all of them…
-                    </button>
+                    <Button label="restore all of them…" class="link" onClick={() => onUndo(crowded)} />
                   </p>
                 ),
             )}
@@ -189,21 +174,19 @@ function Deleted({ prefix, round, onRestored, onUndo }: DeletedProps) {
                 const isBack = restored.includes(item);
                 const action = isBack ? "Restored" : item.isLeaseGone ? "Restore without lease" : "Restore";
                 return (
-                  <li key={item.key}>
+                  <li key={item.key} class="row">
                     <span class="grow">
-                      <KeyLink name={item.key} />
+                      <KeyLink start={item.key} />
                     </span>
                     {item.isLeaseGone && <span class="badge warning">lease ended</span>}
                     <span class="muted">revision {item.revision}</span>
-                    <button
-                      type="button"
+                    <Button
+                      label={action}
                       class="small"
                       aria-label={`${action} ${visible(item.key)}`}
                       aria-disabled={isBack}
                       onClick={() => bringBack(item)}
-                    >
-                      {action}
-                    </button>
+                    />
                   </li>
                 );
               })}

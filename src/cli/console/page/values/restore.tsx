@@ -23,8 +23,8 @@ export function settle(key: string, what: Deed, outcome: ResponseOf<"values.rest
 }
 
 /** Gives a key the value that it had at a revision. `seen` is the revision of its present value, or 0. */
-export async function restore(key: string, to: number, seen: number): Promise<void> {
-  settle(key, "Restored", await call("values.restore", { key, to, seen }));
+export async function restore(key: string, to: number, seen: number, what: Deed = "Restored"): Promise<void> {
+  settle(key, what, await call("values.restore", { key, to, seen }));
 }
 
 interface Props {
@@ -39,10 +39,8 @@ interface Props {
 export function RestoreDialog({ name, title, to, state: { version: current }, onClose }: Props) {
   const target = useCall("values.at", { key: name, revision: to });
   const removes = target.value !== undefined && target.value.version === undefined;
-  const run = async () => {
-    const outcome = await call("values.restore", { key: name, to, seen: current?.modRevision ?? 0 });
-    settle(name, removes ? "Deleted" : "Restored", outcome);
-  };
+  const formatOf = (old: KeyState["version"]) => (old ?? current)?.format ?? "text";
+  const run = () => restore(name, to, current?.modRevision ?? 0, removes ? "Deleted" : "Restored");
   return (
     <Confirm
       action={removes ? "Delete" : "Restore"}
@@ -65,11 +63,7 @@ export function RestoreDialog({ name, title, to, state: { version: current }, on
                   : "It had no lease then, so it no longer expires.")}{" "}
               This is a new change, which you can undo as well.
             </p>
-            <Differences
-              before={current?.value}
-              after={version?.value}
-              format={(version ?? current)?.format ?? "text"}
-            />
+            <Differences before={current?.value} after={version?.value} format={formatOf(version)} />
           </>
         )}
       </Await>

@@ -43,11 +43,8 @@ export function useShown(value: string, format: Format): Shown | undefined {
     }
     const form = formOf(value, format);
     if (form !== undefined) return { ...form, format };
-    const text = piecesOf(value, true).map((piece) => piece.text);
-    return {
-      text: text.join(""),
-      format,
-      remark: "This value is not UTF-8. Bytes that are not text are shown as \\xff.",
-    };
+    const pieces = piecesOf(value, true).map((piece) => piece.text);
+    const remark = "This value is not UTF-8. Bytes that are not text are shown as \\xff.";
+    return { text: pieces.join(""), format, remark };
   }, [value, format, decoded, error]);
 }

@@ -5,6 +5,7 @@ import { Confirm } from "../dialog.tsx";
 import { ErrorNote, Progress } from "../feedback.tsx";
 import { useStream, type Work } from "../hooks.ts";
 import { keysText, numberText } from "../keys/counts.ts";
+import { List } from "../lists.tsx";
 import { UserText } from "../user-text.tsx";
 
 const STEPS: Readonly<Record<StepKind, readonly [text: string, tone: string]>> = {
@@ -55,15 +56,8 @@ export function UndoDialog({ prefix, revision, onEnd, onClose }: Props) {
       {...{ run, onClose }}
     >
       <p>
-        For{" "}
-        {prefix === "" ? (
-          "all keys"
-        ) : (
-          <>
-            the keys that begin with <UserText bytes={prefix} />
-          </>
-        )}
-        , undo:
+        For {prefix === "" ? "all keys" : "the keys that begin with "}
+        {prefix !== "" && <UserText bytes={prefix} />}, undo:
       </p>
       {scope(true, "Only this change")}
       {scope(false, `This and all later changes, back to revision ${revision - 1}`)}
@@ -88,20 +82,17 @@ export function UndoDialog({ prefix, revision, onEnd, onClose }: Props) {
 
 function Steps({ preview: { counts, steps } }: { readonly preview: Preview }) {
   const kinds = (Object.keys(STEPS) as StepKind[]).filter((kind) => counts[kind] > 0);
-  const more = kinds.reduce((sum, kind) => sum + counts[kind], -steps.length);
+  const total = kinds.reduce((sum, kind) => sum + counts[kind], 0);
+  const show = ({ key, kind }: Preview["steps"][number]) => (
+    <>
+      <span class={`badge ${STEPS[kind][1]}`}>{STEPS[kind][0]}</span> <UserText bytes={key} />
+    </>
+  );
   if (kinds.length === 0) return <p class="note">There is nothing to undo: the keys are as they were before.</p>;
   return (
     <>
       <h3>Preview: {kinds.map((kind) => `${numberText(counts[kind])} ${STEPS[kind][0]}`).join(", ")}</h3>
-      {/* biome-ignore lint/a11y/noNoninteractiveTabindex: the keyboard must be able to scroll it. */}
-      <ul class="value-steps" aria-label="Keys of the undo" tabIndex={0}>
-        {steps.map(({ key, kind }) => (
-          <li key={key}>
-            <span class={`badge ${STEPS[kind][1]}`}>{STEPS[kind][0]}</span> <UserText bytes={key} />
-          </li>
-        ))}
-        {more > 0 && <li class="muted">and {numberText(more)} more</li>}
-      </ul>
+      <List class="value-steps" aria-label="Keys of the undo" tabIndex={0} items={steps} total={total} show={show} />
     </>
   );
 }
