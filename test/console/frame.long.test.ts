@@ -1,55 +1,29 @@
-import { once } from "node:events";
 import { cp, rename, rm } from "node:fs/promises";
-import { connect, createServer, type Socket } from "node:net";
 import type { Page } from "playwright-core";
 import { expect, onTestFinished, test } from "vitest";
-import { quorate, startCluster } from "../e2e/cluster.ts";
-import { run } from "../e2e/etcdctl.ts";
+import { startCluster } from "../e2e/cluster.ts";
 import { metricsOf, sumOf } from "../e2e/metrics.ts";
 import { until } from "../e2e/until.ts";
 import { freePort } from "../ports.ts";
 import { axe, describeConsole, PHONE, picture } from "./harness.ts";
-import { startConsole } from "./running-console.ts";
+import { LossyRelay } from "./lossy-relay.ts";
+import { eventually, press, shows, textsIn } from "./pages.ts";
+import { addUsers } from "./servers.ts";
 
 const summary = (page: Page, text: string | RegExp): Promise<void> =>
-  page.getByRole("heading", { level: 2, name: text }).waitFor({ timeout: 60_000 });
+  page.getByRole("heading", { level: 2, name: text }).waitFor();
 const lost = (page: Page) => page.getByRole("alert").getByText("The connection to the console is lost");
 
-/** Forwards another port to the console, as ssh does. */
-async function tunnelTo(url: string) {
-  const target = new URL(url);
-  const sockets: Socket[] = [];
-  const server = createServer((near) => {
-    const far = connect(Number(target.port), "127.0.0.1");
-    sockets.push(near, far);
-    for (const socket of [near, far]) socket.on("error", () => socket.destroy());
-    near.pipe(far).pipe(near);
-  });
-  const port = await freePort();
-  const open = () => once(server.listen(port, "127.0.0.1"), "listening");
-  const close = (): void => {
-    server.close();
-    for (const socket of sockets.splice(0)) socket.destroy();
-  };
-  const hang = (): void => {
-    server.close();
-    for (const socket of sockets) socket.unpipe();
-  };
-  onTestFinished(close);
-  await open();
-  return { url: `http://localhost:${port}/${target.search}`, open, close, hang };
-}
-
 describeConsole("the frame and the page Health", (stage) => {
-  test("a healthy cluster, by keyboard and in more tabs than a browser has connections", async () => {
+  stage.testOnce("a healthy cluster, by keyboard and in more tabs than a browser has connections", async () => {
     const page = await stage.open("");
     await summary(page, /^The cluster is healthy: 3 members, led by m\d\.$/);
     await axe(page);
     await picture(page, "health-ok");
     const focused = () => page.evaluate("document.activeElement.textContent");
-    await page.keyboard.press("Tab");
+    await press(page, "Tab");
     expect(await focused()).toBe("Skip to the content");
-    await page.keyboard.press("Enter");
+    await press(page, "Enter");
     expect(await focused()).toBe("Health");
     for (let count = 0; count < 6; count++) {
       const [tab] = await Promise.all([page.waitForEvent("popup"), page.evaluate("void open(location.href)")]);
@@ -58,12 +32,11 @@ describeConsole("the frame and the page Health", (stage) => {
   });
 
   test("forgets the former keys and changes when the cluster is restored from a backup", async () => {
-    const cluster = await startCluster(1, [], (await stage.site.cluster()).member(0).binary);
+    const cluster = await startCluster(1, [], stage.binary);
     onTestFinished(() => cluster.destroy());
     const member = cluster.member(0);
     const put = (key: string) => cluster.client(member).put(key, "", {}, 60_000);
-    const at = await startConsole([`--endpoints=${member.endpoint}`]);
-    onTestFinished(at.stop);
+    const at = await stage.console([], cluster.endpoints);
     await put("kept");
     // An older copy of the directory keeps the id of the cluster, like a restore of etcd.
     await member.kill("SIGTERM");
@@ -72,7 +45,7 @@ describeConsole("the frame and the page Health", (stage) => {
     await member.ready();
     for (const key of ["lost1", "lost2", "lost3"]) await put(key);
     const [keys, live] = [await stage.open("keys", { at }), await stage.open("live", { at })];
-    await keys.getByText("4 keys in all").waitFor();
+    await shows(keys, "4 keys in all");
     const checks = async () =>
       sumOf(await metricsOf(member), "grpc_server_handled_total", { grpc_method: "Range", grpc_code: "OK" });
     const before = await checks();
@@ -83,40 +56,40 @@ describeConsole("the frame and the page Health", (stage) => {
     await rename(`${member.dataDir}.copy`, member.dataDir);
     member.start();
     await member.ready();
-    for (const page of [keys, live]) await page.getByText("as after a restore").waitFor({ timeout: 60_000 });
-    await keys.getByText("1 key in all").waitFor();
-    await live.getByText("after revision 2").waitFor();
+    for (const page of [keys, live]) await shows(page, "as after a restore");
+    await shows(keys, "1 key in all");
+    await shows(live, "after revision 2");
     await put("new");
     await live.getByRole("link", { name: "new", exact: true }).waitFor();
-    await keys.getByText("2 keys in all").waitFor();
+    await shows(keys, "2 keys in all");
   });
 
-  test("works through a tunnel, and says when it hangs and when the command has ended", async () => {
+  stage.testOnce("works through a tunnel, and says when it hangs and when the command has ended", async () => {
     const running = await stage.console();
-    const tunnel = await tunnelTo(running.url);
-    const page = await stage.open("health", { at: tunnel });
+    const { port, search } = new URL(running.url);
+    const tunnel = await LossyRelay.start([Number(port)]);
+    const url = `http://${tunnel.endpoints[0]?.replace("127.0.0.1", "localhost")}/${search}`;
+    const page = await stage.open("health", { at: { url } });
     await page.clock.install();
     await page.reload();
     await summary(page, "The cluster is healthy");
     tunnel.hang();
-    await expect
-      .poll(() => page.clock.fastForward(31_000).then(() => lost(page).isVisible()), { timeout: 30_000 })
-      .toBe(true);
+    await eventually(() => page.clock.fastForward(31_000).then(() => lost(page).isVisible())).toBe(true);
     await page.getByText("Not current.", { exact: false }).last().waitFor();
-    await tunnel.open();
+    tunnel.cut();
     await page.getByText(/^Checked at/).waitFor();
     expect(await lost(page).count()).toBe(0);
     await running.stop();
     await lost(page).waitFor();
   });
 
-  test("switches between clusters, one of which is away", async () => {
+  stage.testOnce("switches between clusters, one of which is away", async () => {
     const name = '<img src=x onerror="throw 1">';
-    const at = await stage.console("here", "--", name, `--endpoints=127.0.0.1:${await freePort()}`);
+    const at = await stage.console(["here", "--", name, `--endpoints=127.0.0.1:${await freePort()}`]);
     const page = await stage.open("health", { at, ...PHONE, colorScheme: "dark" });
     await summary(page, "The cluster is healthy");
     await page.getByRole("navigation", { name: "Clusters" }).getByRole("link", { name }).click();
-    await page.getByText("Next step").waitFor();
+    await shows(page, "Next step");
     expect(await page.title()).toBe(`(critical) Health · ${name} · Quorate console`);
     await axe(page);
     await picture(page, "health-away");
@@ -124,8 +97,8 @@ describeConsole("the frame and the page Health", (stage) => {
     await summary(page, "The cluster is healthy");
   });
 
-  test("names the broken member, also without a majority, and recovers", async () => {
-    const cluster = await stage.site.cluster();
+  stage.testOnce("names the broken member, also without a majority, and recovers", async () => {
+    const cluster = await stage.cluster();
     const page = await stage.open("health");
     await summary(page, "The cluster is healthy");
     const first = await cluster.leader();
@@ -133,20 +106,15 @@ describeConsole("the frame and the page Health", (stage) => {
     await summary(page, new RegExp(`^1 of 3 members unreachable since .*${first.name}`));
     const broken = page.getByRole("list", { name: "Members" }).getByRole("listitem").filter({ hasText: "unreachable" });
     expect(await broken.locator("strong").allTextContents()).toEqual([first.name]);
-    expect(await page.getByRole("term").allTextContents()).toEqual([
-      "What it means",
-      "If nobody acts",
-      "Next step",
-      "Manual",
-    ]);
+    expect(await textsIn(page, "dt")).toEqual(["What it means", "If nobody acts", "Next step", "Manual"]);
     await axe(page);
     await picture(page, "health");
 
     const second = await cluster.leader();
     await second.kill();
     // A login needs a leader.
-    const late = await stage.open("elsewhere", { at: await stage.console("--user=ann:secret") });
-    await late.getByRole("link", { name: "What to do" }).click({ timeout: 60_000 });
+    const late = await stage.open("elsewhere", { at: await stage.console(["--user=ann:secret"]) });
+    await late.getByRole("link", { name: "What to do" }).click();
     await summary(late, /^2 of 3 members unreachable/);
     await picture(late, "health-no-majority");
 
@@ -155,15 +123,13 @@ describeConsole("the frame and the page Health", (stage) => {
     await late.getByRole("listitem").getByText("2 of 3 members unreachable").first().waitFor();
   });
 
-  test("says what it cannot check without a login, and that a password is wrong", async () => {
-    const { endpoints } = await stage.site.cluster();
-    for (const words of ["user add root:secret", "auth enable"]) {
-      const flags = [`--endpoints=${endpoints.join()}`, "--command-timeout=60s", "--dial-timeout=60s"];
-      expect(await run(quorate, [...flags, ...words.split(" ")])).toMatchObject({ code: 0 });
-    }
-    const [anonymous, refused] = await Promise.all([stage.console(), stage.console("--user=root:wrong")]);
+  stage.testOnce("says what it cannot check without a login, and that a password is wrong", async () => {
+    const client = await stage.client();
+    await addUsers(client, "root");
+    await client.access.enable();
+    const [anonymous, refused] = await Promise.all([stage.console(), stage.console(["--user=root:wrong"])]);
     const page = await stage.open("health", { at: anonymous });
-    await page.getByText("Use --user").first().waitFor({ timeout: 60_000 });
+    await shows(page, "Use --user");
     await picture(page, "health-no-login");
     await page.goto(refused.url);
     await summary(page, /login|password/i);

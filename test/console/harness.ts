@@ -3,49 +3,58 @@ import { readFileSync } from "node:fs";
 import { join } from "node:path";
 import axeCore from "axe-core";
 import type { Browser, BrowserContextOptions, Page } from "playwright-core";
-import { afterAll, afterEach, describe, expect } from "vitest";
-import { describeClusters, type Site } from "../connect/clusters.ts";
-import { root } from "../e2e/cluster.ts";
+import { afterAll, afterEach, describe, expect, onTestFinished, test } from "vitest";
+import { Site } from "../connect/clusters.ts";
+import { quorate, root } from "../e2e/cluster.ts";
 import { CHROMIUM, launchChromium } from "../report/chromium.ts";
-import { type RunningConsole, startConsole } from "./running-console.ts";
+import { PATIENT } from "./pages.ts";
+import type { RunningConsole } from "./running-console.ts";
+import { startConsole } from "./running-console.ts";
+import { describePrograms } from "./servers.ts";
 
 export const PHONE = { viewport: { width: 390, height: 800 } } as const;
 
-/** The consoles and pages of the tests with one cluster. */
-export class Stage {
-  readonly site: Site;
-  readonly #browser: () => Promise<Browser>;
-  readonly #consoles: RunningConsole[] = [];
+let browser: Promise<Browser> | undefined;
+
+/** The consoles and pages of the tests with one cluster. Its three members start when a test needs them. */
+class Stage extends Site {
+  readonly binary: string;
   readonly #pages: Page[] = [];
   readonly #errors: string[] = [];
-  #usual: Promise<RunningConsole> | undefined;
+  #shared: Promise<RunningConsole> | undefined;
 
-  constructor(site: Site, browser: () => Promise<Browser>) {
-    this.site = site;
-    this.#browser = browser;
+  constructor(binary: string) {
+    super(binary);
+    this.binary = binary;
   }
 
-  /** Starts another console for the cluster, such as one with `--user`. */
-  async console(...words: string[]): Promise<RunningConsole> {
-    const { endpoints } = await this.site.cluster();
-    const started = await startConsole([`--endpoints=${endpoints.join()}`, ...words]);
-    this.#consoles.push(started);
+  /** Defines a test whose outcome does not depend on the server. It is not repeated with etcd. */
+  testOnce(name: string, run: () => Promise<void>): void {
+    if (this.binary === quorate) test(name, run);
+  }
+
+  /** Starts another console until the end of the test, such as one with `--user`. The default is this cluster. */
+  async console(words: readonly string[] = [], endpoints?: readonly string[]): Promise<RunningConsole> {
+    const started = await startConsole([`--endpoints=${endpoints ?? (await this.cluster()).endpoints}`, ...words]);
+    onTestFinished(started.stop);
     return started;
   }
 
   /** Opens a place such as `keys?key=/a`. The page is closed after the test, which fails if the page had an error. */
   async open(place: string, { at, ...options }: BrowserContextOptions & { at?: { url: string } } = {}): Promise<Page> {
-    if (at === undefined) this.#usual ??= this.console("demo");
-    const [running, browser] = await Promise.all([at ?? this.#usual, this.#browser()]);
-    const page = await browser.newPage({ viewport: { width: 1200, height: 760 }, ...options });
+    browser ??= launchChromium();
+    if (!at)
+      this.#shared ??= this.cluster().then(({ endpoints }) => startConsole([`--endpoints=${endpoints}`, "demo"]));
+    const page = await (await browser).newPage({ viewport: { width: 1200, height: 760 }, ...options });
     this.#pages.push(page);
+    page.setDefaultTimeout(PATIENT.timeout);
     page.on("pageerror", (error) => this.#errors.push(error.stack ?? error.message));
     page.on("console", (message) => {
       // Tests end consoles, and the page keeps trying to connect.
       const isError = message.type() === "error" && !message.text().startsWith("WebSocket connection to");
       if (isError) this.#errors.push(message.text());
     });
-    await page.goto(`${running?.url}#/${place}`);
+    await page.goto(`${(at ?? (await this.#shared))?.url}#/${place}`);
     return page;
   }
 
@@ -54,19 +63,19 @@ export class Stage {
     expect(this.#errors.splice(0), "errors in the page").toEqual([]);
   }
 
-  async close(): Promise<void> {
-    await Promise.all(this.#consoles.map((running) => running.stop()));
+  override async close(): Promise<void> {
+    await (await this.#shared)?.stop();
+    await super.close();
   }
 }
 
-/** Runs the tests with three members of Quorate, and again with three of a real etcd. */
+/** Runs the tests with Quorate, and again with a real etcd. Call it once in a file. */
 export function describeConsole(name: string, tests: (stage: Stage) => void): void {
   if (CHROMIUM === undefined) console.warn("SKIPPED: without chromium on PATH the console's page is not tested");
   describe.skipIf(CHROMIUM === undefined)("console", () => {
-    let browser: Promise<Browser> | undefined;
     afterAll(async () => (await browser)?.close());
-    describeClusters(name, (site) => {
-      const stage = new Stage(site, () => (browser ??= launchChromium()));
+    describePrograms(name, (binary) => {
+      const stage = new Stage(binary);
       afterEach(() => stage.endTest());
       afterAll(() => stage.close());
       tests(stage);

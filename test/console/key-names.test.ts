@@ -9,6 +9,7 @@ import { isBefore, RangeReader } from "../../src/cli/console/keys/range-reader.t
 import { prefixRange } from "../../src/cli/console/keys/readable.ts";
 import type { Connection } from "../../src/connect/connection.ts";
 import { wireKey } from "../../src/connect/key-range.ts";
+import { Random } from "../simulator/random.ts";
 
 function namesOf(keys: readonly string[]): KeyNames {
   const names = new KeyNames();
@@ -16,11 +17,7 @@ function namesOf(keys: readonly string[]): KeyNames {
   return names;
 }
 
-let seed = 1;
-function random(below: number): number {
-  seed = (seed * 48271) % 2147483647;
-  return seed % below;
-}
+const random = new Random("key names");
 
 const many = <T>(length: number, make: (at: number) => T): T[] => Array.from({ length }, (_, at) => make(at));
 const padded = (number: number): string => String(number).padStart(6, "0");
@@ -30,7 +27,7 @@ describe("the set of names", () => {
     const names = new KeyNames();
     const model = new Set<string>();
     for (let step = 0; step < 20_000; step++) {
-      const key = many(1 + random(6), () => "\0a/\xff"[random(4)]).join("");
+      const key = many(1 + random.below(6), () => "\0a/\xff"[random.below(4)]).join("");
       for (const set of [names, model]) set[step % 3 === 0 ? "delete" : "add"](key);
     }
     const sorted = [...model].sort();
@@ -100,7 +97,7 @@ describe("reading a range", () => {
 
   const shapes: Record<string, (at: number) => string> = {
     numbers: (at) => `key-${padded(at)}`,
-    "random bytes": () => many(8, () => String.fromCharCode(random(256))).join(""),
+    "random bytes": () => many(8, () => String.fromCharCode(random.below(256))).join(""),
     folders: (at) => `/registry/pods/tenant-${at % 37}/a-long-name-of-a-deployment-${at}`,
     "highest bytes": (at) => `\xff\xff${"\0\xff"[at % 2]}${at}`,
   };

@@ -7,8 +7,9 @@ import { rpcs } from "../../proto/generated/services.ts";
 import type { Client } from "../../src/connect/client.ts";
 import { quorate } from "../e2e/cluster.ts";
 import { axe, describeConsole, PHONE, picture } from "./harness.ts";
+import { button, click, press, shows, texts } from "./pages.ts";
+import { addUsers } from "./servers.ts";
 
-const PATIENT = { timeout: 30_000 };
 const utf8 = (text: string): string => Buffer.from(text).toString("latin1");
 const EVERY_BYTE = String.fromCharCode(...new Array(256).keys());
 
@@ -29,9 +30,8 @@ const DEMO = [
 ];
 
 const row = (page: Page, name: string | RegExp) => page.getByRole("treeitem", { name, exact: true });
-const button = (page: Page, name: string) => page.getByRole("button", { name, exact: true });
-const names = (page: Page) => expect.poll(() => page.locator("[role=treeitem] .grow").allTextContents(), PATIENT);
-const focused = (page: Page) => expect.poll(() => page.locator(":focus .grow").allTextContents(), PATIENT);
+const names = (page: Page) => texts(page, "[role=treeitem] .grow");
+const focused = (page: Page) => texts(page, ":focus .grow");
 
 const fileOf = (pairs: readonly (readonly string[])[]) => {
   const kvs = pairs.map(([key = "", value = ""]) => ({ key: btoa(key), value: btoa(value) }));
@@ -39,7 +39,7 @@ const fileOf = (pairs: readonly (readonly string[])[]) => {
 };
 
 async function exported(page: Page, format: RegExp): Promise<Buffer> {
-  await button(page, "Export").click();
+  await click(page, "Export");
   await page.getByRole("radio", { name: format }).check();
   const [download] = await Promise.all([page.waitForEvent("download"), page.keyboard.press("Enter")]);
   await page.getByRole("dialog").waitFor({ state: "detached" });
@@ -50,23 +50,22 @@ describeConsole("keys", (stage) => {
   let client: Client;
 
   async function command(...words: string[]): Promise<Buffer> {
-    const { endpoints } = await stage.site.cluster();
+    const { endpoints } = await stage.cluster();
     return execFileSync(quorate, [...words, `--endpoints=${endpoints.join()}`, "--command-timeout=30s"]);
   }
 
   beforeAll(async () => {
-    client = await stage.site.client();
-    const cluster = await stage.site.cluster();
+    client = await stage.client();
+    const cluster = await stage.cluster();
     await Promise.all(DEMO.map((key) => client.put(key, "{}")));
     const member = cluster.client(await cluster.leader());
     for (const [key, value] of ODD) await member.unary(rpcs.KVPut, { key, value: Buffer.from(value, "latin1") });
   }, 120_000);
 
-  test("the tree has counts and pages, follows changes, and works by keyboard", async () => {
+  stage.testOnce("the tree has counts and pages, follows changes, and works by keyboard", async () => {
     const page = await stage.open("keys");
     await row(page, "config/ 5 keys").focus();
-    await page.keyboard.press("ArrowDown");
-    await page.keyboard.press("ArrowRight");
+    await press(page, "ArrowDown", "ArrowRight");
     await row(page, "099").waitFor();
     await row(page, "Next page (2)").press("Enter");
     await row(page, "199").waitFor();
@@ -76,14 +75,13 @@ describeConsole("keys", (stage) => {
     await client.delete("jobs/100");
     await row(page, "jobs/ 249 keys").waitFor();
     await focused(page).toEqual(["101"]);
-    await page.keyboard.press("ArrowLeft");
-    await page.keyboard.press("ArrowLeft");
+    await press(page, "ArrowLeft", "ArrowLeft");
     await names(page).toEqual(["config/", "jobs/", "odd/", "services/"]);
 
     for (const name of [/^services/, /^api.* 3/, /^config/, /^billing/]) await row(page, name).click();
     await client.put("config/billing/tax-rates", '{ "de": 19, "fr": 20 }');
     await row(page, "tax-rates").click();
-    await page.getByText('"fr"').first().waitFor();
+    await shows(page, '"fr"');
     await axe(page);
     await picture(page, "keys");
 
@@ -93,12 +91,12 @@ describeConsole("keys", (stage) => {
     await row(page, "config/billing/tax- 1 key").waitFor();
   });
 
-  test("a search finds keys that no page has shown, and a phone shows them as text", async () => {
+  stage.testOnce("a search finds keys that no page has shown, and a phone shows them as text", async () => {
     const page = await stage.open("keys", { ...PHONE, colorScheme: "dark" });
     await page.getByLabel("Search all keys").fill("S/24");
-    await page.getByText("10 keys found.").waitFor();
+    await shows(page, "10 keys found.");
     await client.put("tasks/24", "");
-    await page.getByText("11 keys found.").waitFor();
+    await shows(page, "11 keys found.");
     await client.delete("tasks/24");
     await page.getByLabel("Search all keys").fill("");
     await row(page, /^odd/).click();
@@ -106,7 +104,7 @@ describeConsole("keys", (stage) => {
     expect(await page.locator("main img, main script").count()).toBe(0);
     await axe(page);
     await row(page, "\\xff\\xfe").click();
-    await page.getByText("@x").first().waitFor();
+    await shows(page, "@x");
     await page.getByRole("link", { name: "Back to the keys" }).click();
     await row(page, "=1+1").waitFor();
   });
@@ -126,116 +124,111 @@ describeConsole("keys", (stage) => {
     expect(csv).toContain(`\r\n"base64:${btoa("odd/\xff\xfe")}","'@x",`);
     expect(csv).not.toMatch(/[^\P{Cc}\r\n]|\u202e/u);
 
-    await button(page, "Delete prefix").click();
+    await click(page, "Delete prefix");
     await button(page, "Delete 6 keys").waitFor();
     await client.put("odd/late", "");
-    await button(page, "Delete 6 keys").click();
-    await page.getByText("now has 7 keys, not 6. Nothing was deleted").waitFor();
-    await button(page, "Delete 7 keys").click();
+    await click(page, "Delete 6 keys");
+    await shows(page, "now has 7 keys, not 6. Nothing was deleted");
+    await click(page, "Delete 7 keys");
     await names(page).toEqual(["config/", "jobs/", "services/"]);
 
-    await button(page, "Import").click();
+    await click(page, "Import");
     await page.locator("[type=file]").setInputFiles({ ...fileOf([]), buffer });
-    await button(page, "Write 6 keys").click();
-    await page.getByText("Imported 6 of 6 keys.").waitFor();
+    await click(page, "Write 6 keys");
+    await shows(page, "Imported 6 of 6 keys.");
     expect(pairsOf(await command("get", "odd/", "--prefix", "-w", "json"))).toEqual(expected);
   });
 
-  test("an import says what it will do, changes nothing before, and can be canceled", async () => {
+  stage.testOnce("an import says what it will do, changes nothing before, and can be canceled", async () => {
     const buffer = await command("get", "config/", "--prefix", "-w", "json");
     await Promise.all([client.delete("config/features"), client.put("config/api/limits", "new")]);
     const page = await stage.open("keys");
-    await button(page, "Import").click();
+    await click(page, "Import");
     const input = page.locator("[type=file]");
     await input.setInputFiles(fileOf([["fine", "1"], [""]]));
-    await page.getByText('Entry 2 of "kvs" has no key.').waitFor();
+    await shows(page, 'Entry 2 of "kvs" has no key.');
     await input.setInputFiles({ ...fileOf([]), buffer });
-    for (const text of ["add 1 key", "overwrite 1 key", "as in the file: 3 keys"]) await page.getByText(text).waitFor();
+    for (const text of ["add 1 key", "overwrite 1 key", "as in the file: 3 keys"]) await shows(page, text);
     expect([await client.get("fine"), await client.get("config/features")]).toEqual([undefined, undefined]);
     await axe(page);
     await client.put("config/api/limits", "newer");
-    await button(page, "Write 2 keys").click();
-    await page.getByText("others changed them meanwhile: 1 key").waitFor();
+    await click(page, "Write 2 keys");
+    await shows(page, "others changed them meanwhile: 1 key");
     expect((await client.get("config/api/limits"))?.value).toBe("newer");
 
     await input.setInputFiles(fileOf(Array.from({ length: 1_000 }, (_, at) => [`bulk/${at}`, "1"])));
     await button(page, "Write 1,000 keys").waitFor();
     // The first batch waits for the members, so the import is still running at the click.
-    const { members } = await stage.site.cluster();
+    const { members } = await stage.cluster();
     for (const member of members) member.signal("SIGSTOP");
     try {
-      await button(page, "Write 1,000 keys").click();
+      await click(page, "Write 1,000 keys");
       await page.locator(".progress").getByRole("button", { name: "Cancel" }).click();
       await input.setInputFiles(fileOf([["dropped", "1"]]));
       expect(await input.inputValue()).toBe("");
     } finally {
       for (const member of members) member.signal("SIGCONT");
     }
-    await page.getByText("Imported 128 of 1,000 keys.").waitFor();
-    await button(page, "Close").click();
+    await shows(page, "Imported 128 of 1,000 keys.");
+    await click(page, "Close");
     await row(page, "bulk/ 128 keys").waitFor();
   });
 
-  test("a new key overwrites nothing", async () => {
+  stage.testOnce("a new key overwrites nothing", async () => {
     const page = await stage.open("keys?prefix=config/");
-    await button(page, "New key").click();
+    await click(page, "New key");
     await page.keyboard.type("features");
     await page.getByRole("dialog").getByLabel("Value").fill("größer");
-    await button(page, "Create").click();
-    await page.getByText("This key exists already").waitFor();
+    await click(page, "Create");
+    await shows(page, "This key exists already");
     await page.getByRole("dialog").getByLabel("Key").fill("config/größe");
-    await button(page, "Create").click();
+    await click(page, "Create");
     await page.getByRole("treeitem", { name: "größe", selected: true }).waitFor();
     expect((await client.get("config/größe"))?.value).toBe("größer");
   });
 
-  test("the Cluster page names the key whose history uses the space", async () => {
+  stage.testOnce("the Cluster page names the key whose history uses the space", async () => {
     for (let at = 0; at < 5; at++) await client.put("services/search/eu-1", "x".repeat(10_000));
-    const page = await stage.open("cluster");
-    const rows = page.getByRole("table", { name: "Largest prefixes" }).getByRole("row");
+    const rows = (await stage.open("cluster")).getByRole("table", { name: "Largest prefixes" }).getByRole("row");
     await rows.filter({ hasText: /services\/search\/eu-1.*50 kB.*40 kB/ }).waitFor();
   });
 
-  test("with many keys, the history is read only on request", async () => {
-    const cluster = await stage.site.cluster();
+  stage.testOnce("with many keys, the history is read only on request", async () => {
+    const cluster = await stage.cluster();
     const member = cluster.client(await cluster.leader());
     const putOf = (key: string): RequestOp => ({ request: { kind: "requestPut", value: PutRequest.create({ key }) } });
     for (let first = 0; first < 10_000; first += 125) {
       await member.unary(rpcs.KVTxn, { success: Array.from({ length: 125 }, (_, at) => putOf(`flat${first + at}`)) });
     }
     const page = await stage.open("keys?search=LAT9999", { at: await stage.console() });
-    await page.getByText("1 key found.").waitFor();
+    await shows(page, "1 key found.");
     expect(await page.getByRole("heading", { name: "Recent changes" }).count()).toBe(0);
-    await button(page, "Show deleted keys and recent changes").click();
+    await click(page, "Show deleted keys and recent changes");
     await page.getByRole("heading", { name: "Recent changes" }).waitFor();
     await member.unary(rpcs.KVDeleteRange, { key: "flat", rangeEnd: "flau" });
-    await page.getByText("No key contains this text.").waitFor();
+    await shows(page, "No key contains this text.");
   });
 
-  test("the tree says when it may be out of date, and continues after the loss of the leader", async () => {
-    const cluster = await stage.site.cluster();
+  stage.testOnce("the tree says when it may be out of date, and continues after the loss of the leader", async () => {
+    const cluster = await stage.cluster();
     const page = await stage.open("keys");
     await row(page, /^config/).waitFor();
     const [leader, [follower]] = await Promise.all([cluster.leader(), cluster.followers()]);
     await Promise.all([leader.kill(), follower?.kill()]);
-    await page.getByText("The list may be out of date").waitFor();
+    await shows(page, "The list may be out of date");
     follower?.start();
     await client.put("after", "").catch(() => client.put("after", ""));
     await row(page, "after").waitFor();
     await page.getByText("The list may be out of date").waitFor({ state: "detached" });
-  }, 120_000);
+  });
 
-  test("a user sees the prefixes that the role allows", async () => {
+  stage.testOnce("a user sees the prefixes that the role allows", async () => {
     const { access } = client;
-    for (const name of ["root", "ann"]) {
-      await access.addUser(name, "pw");
-      await access.addRole(name);
-      await access.giveRole(name, name);
-    }
+    await addUsers(client, "root", "ann");
     for (const prefix of ["config/api/", "services/"]) await access.allow("ann", { level: "read", range: { prefix } });
     await access.enable();
-    const page = await stage.open("keys", { at: await stage.console("--user=ann:pw", "--command-timeout=30s") });
-    await page.getByText("only those that you may read").waitFor();
+    const page = await stage.open("keys", { at: await stage.console(["--user=ann:pw", "--command-timeout=30s"]) });
+    await shows(page, "only those that you may read");
     await names(page).toEqual(["config/", "services/"]);
     await row(page, "config/ 2 keys").waitFor();
     expect(JSON.parse(String(await exported(page, /JSON/))).count).toBe(6);

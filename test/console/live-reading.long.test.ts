@@ -1,5 +1,5 @@
 /** What the Live and Permissions pages read, without a browser: large amounts, and answers against real requests. */
-import { afterAll, beforeAll, describe, expect, test } from "vitest";
+import { beforeAll, expect, test } from "vitest";
 import { rpcs } from "../../proto/generated/services.ts";
 import { type Batch, batches, type ChangesRequest } from "../../src/cli/console/live/changes.ts";
 import { follow } from "../../src/cli/console/live/follow.ts";
@@ -7,43 +7,24 @@ import { Holders } from "../../src/cli/console/live/holders.ts";
 import { LeasedKeys } from "../../src/cli/console/live/leased-keys.ts";
 import { Directory } from "../../src/cli/console/permissions/directory.ts";
 import { ACTIONS } from "../../src/cli/console/permissions/verdict.ts";
-import { CommandChannel } from "../../src/cli/etcdctl/channel/command-channel.ts";
-import { Client } from "../../src/connect/client.ts";
-import { Connection } from "../../src/connect/connection.ts";
-import { Endpoint } from "../../src/connect/endpoint.ts";
-import { Endpoints } from "../../src/connect/endpoints.ts";
-import { KeyPrefix } from "../../src/connect/key-prefix.ts";
+import type { Client } from "../../src/connect/client.ts";
+import type { Connection } from "../../src/connect/connection.ts";
 import { afterPrefix, wireRange } from "../../src/connect/key-range.ts";
-import { Login } from "../../src/connect/login.ts";
 import type { RequestError } from "../../src/connect/request-error.ts";
-import { type Cluster, quorate, startCluster } from "../e2e/cluster.ts";
-import { etcdBinary } from "../e2e/etcdctl.ts";
 import { until } from "../e2e/until.ts";
 import { Random } from "../simulator/random.ts";
+import { describePrograms, oneMember } from "./servers.ts";
 
 const ALL_KEYS = wireRange({ prefix: "" });
 const { signal } = new AbortController();
 const times = <Item>(count: number, make: (at: number) => Item): Item[] =>
   Array.from({ length: count }, (_, at) => make(at));
 
-describe.each(Object.entries({ Quorate: quorate, etcd: etcdBinary }))("with %s", (_, binary) => {
-  const it = test.skipIf(binary === undefined);
-  const opened: Connection[] = [];
-  let cluster: Cluster;
+describePrograms("changes, leases and permissions", (binary) => {
+  const site = oneMember(binary, ["--unsafe-no-fsync"]);
+  const { connectAs } = site;
   let connection: Connection;
   let client: Client;
-
-  function connectAs(name: string): Connection {
-    const url = `http://${cluster.endpoints[0]}`;
-    const channel = new CommandChannel(url, { keepaliveMs: 60_000, keepaliveTimeoutMs: 60_000 });
-    const made = new Connection(
-      new Endpoints([new Endpoint(url, channel)]),
-      new Login({ name, password: "p" }),
-      60_000,
-    );
-    opened.push(made);
-    return made;
-  }
 
   /** Reads until the stream ends or has reached the present. */
   async function history({ prefix = "", ...request }: Partial<ChangesRequest> & { prefix?: string }): Promise<Batch[]> {
@@ -56,20 +37,12 @@ describe.each(Object.entries({ Quorate: quorate, etcd: etcdBinary }))("with %s",
     return all;
   }
 
-  beforeAll(async () => {
-    if (binary === undefined) return;
-    cluster = await startCluster(1, ["--bcrypt-cost=4", "--unsafe-no-fsync"], binary);
-    connection = connectAs("root");
-    client = new Client(connection, KeyPrefix.none);
+  beforeAll(() => {
+    ({ client, connection } = site);
   });
 
-  afterAll(async () => {
-    for (const each of opened) each.close();
-    await cluster?.destroy();
-  });
-
-  it("a watch does not wait in silence at a cluster that returns with a lower revision", async () => {
-    const member = cluster.member(0);
+  test("a watch does not wait in silence at a cluster that returns with a lower revision", async () => {
+    const { member } = site;
     const read = async (): Promise<void> => {
       for await (const { kind } of follow(connection, ALL_KEYS, { revision: 1_000_000, changes: 0 }, signal)) {
         if (kind !== "connected") continue;
@@ -80,7 +53,7 @@ describe.each(Object.entries({ Quorate: quorate, etcd: etcdBinary }))("with %s",
     await expect(read()).rejects.toThrow("gone back to an earlier revision");
   });
 
-  it("a flood is counted exactly, and can be read in pages, also within one revision of several fragments", async () => {
+  test("a flood is counted exactly, and can be read in pages, also within one revision of several fragments", async () => {
     const keys = times(900, (at) => `flood/${String(at).padStart(4, "0")}${"k".repeat(5_000)}`);
     await Promise.all(keys.map((key) => client.put(key, "")));
     const { revision } = await client.delete({ prefix: "flood/" });
@@ -97,7 +70,7 @@ describe.each(Object.entries({ Quorate: quorate, etcd: etcdBinary }))("with %s",
     expect(seen).toEqual(keys.map((key) => key.slice(0, 10)));
   });
 
-  it("the history of values of 1 MB arrives in small responses, and the filter sees whole values", async () => {
+  test("the history of values of 1 MB arrives in small responses, and the filter sees whole values", async () => {
     const { revision } = await client.put("large/start", "");
     for (let at = 0; at < 12; at++) await client.put("large/one", `${"v".repeat(1_000_000)}end ${at}.`);
     const after = { revision, changes: 0 };
@@ -113,12 +86,12 @@ describe.each(Object.entries({ Quorate: quorate, etcd: etcdBinary }))("with %s",
     ]);
   });
 
-  it("a position that the cluster has not reached is reported", async () => {
+  test("a position that the cluster has not reached is reported", async () => {
     const [first] = await history({ after: { revision: 1e9, changes: 0 } });
     expect(first?.notices).toMatchObject([{ kind: "rewound", from: 1e9 }]);
   });
 
-  it("a page of many leases costs only the requests for its rows, and follows changes", async () => {
+  test("a page of many leases costs only the requests for its rows, and follows changes", async () => {
     await Promise.all(
       times(600, async (at) => {
         const { ID } = await connection.call(rpcs.LeaseLeaseGrant, { ID: BigInt(at + 1), TTL: 600 });
@@ -148,7 +121,7 @@ describe.each(Object.entries({ Quorate: quorate, etcd: etcdBinary }))("with %s",
     leased.close();
   });
 
-  it("each answer about permissions is what the cluster does with a request of that user", async () => {
+  test("each answer about permissions is what the cluster does with a request of that user", async () => {
     const random = new Random("permissions");
     const pick = <Item>(items: readonly Item[]): Item => items[random.below(items.length)] as Item;
     const keys = ["\0", "a", "a\0", "a/", "a/x", "a0", "b", "b\xff", "c", "\xff"];
@@ -166,7 +139,7 @@ describe.each(Object.entries({ Quorate: quorate, etcd: etcdBinary }))("with %s",
     const users = new Map(times(10, (at) => [`user${at}`, times(at % 5, () => pick(roles))]));
     users.set("root", ["root"]).set("deputy", ["role0", "root"]);
     for (const [name, own] of users) {
-      await client.access.addUser(name, "p");
+      await client.access.addUser(name, "pw");
       for (const role of own) await client.access.giveRole(name, role);
     }
     const directory = new Directory(connection, "root", signal);
@@ -196,5 +169,8 @@ describe.each(Object.entries({ Quorate: quorate, etcd: etcdBinary }))("with %s",
       await Promise.all(questions.map(compare));
     }
     expect([...outcomes].sort()).toEqual(["noRoles false", "ranges false", "ranges true", "root true"]);
+    const overview = await new Directory(connectAs("user1"), "user1", signal).overview();
+    expect(overview).toMatchObject({ areUsersOn: true, seesAll: false, users: [{ name: "user1" }], roles: [{}] });
+    expect((await directory.overview()).users).toHaveLength(users.size);
   });
 });

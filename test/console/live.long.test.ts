@@ -7,8 +7,8 @@ import { type MemberProcess, quorate } from "../e2e/cluster.ts";
 import { hasEtcdctl } from "../e2e/etcdctl.ts";
 import { until } from "../e2e/until.ts";
 import { axe, describeConsole, PHONE, picture } from "./harness.ts";
+import { click, eventually, shows, texts } from "./pages.ts";
 
-const SLOW = { timeout: 60_000 };
 const MARKUP = '<img src=x onerror="window.ran=1">';
 /** Markup, control characters, an override of the direction, and right-to-left text. */
 const ODD = `${MARKUP}\x1b[2J\r\n\u202eשלום`;
@@ -18,10 +18,8 @@ const rowsOf = (page: Page): Promise<string[][]> =>
   page.evaluate(
     `[...document.querySelectorAll("tbody tr")].map((row) => [...row.cells].map((cell) => cell.textContent.trim()))`,
   );
-const rows = (page: Page) => expect.poll(() => rowsOf(page), SLOW);
-const shows = (page: Page, text: string | RegExp) => page.getByText(text).first().waitFor(SLOW);
-const click = (page: Page, name: string) => page.getByRole("button", { name, exact: true }).click();
-const isLive = (page: Page) => page.locator(".status .badge.ok").waitFor(SLOW);
+const rows = (page: Page) => eventually(() => rowsOf(page));
+const isLive = (page: Page) => page.locator(".status .badge.ok").waitFor();
 const high = (height: number) => ({ viewport: { width: 1_200, height } });
 const containing = (text: string): unknown => expect.stringContaining(text);
 
@@ -31,8 +29,8 @@ async function expectOnlyText(page: Page): Promise<void> {
 }
 
 describeConsole("live and permissions", (stage) => {
-  test("changes appear as they happen, as text, and the filter applies to those already seen", async () => {
-    const client = await stage.site.client();
+  stage.testOnce("changes appear as they happen, as text, and the filter applies to those already seen", async () => {
+    const client = await stage.client();
     const page = await stage.open("live", high(560));
     await isLive(page);
     await client.put("/config/api/limits", '{"requestsPerSecond": 200, "burst": 50}');
@@ -47,20 +45,15 @@ describeConsole("live and permissions", (stage) => {
     const { revision } = await client.put(ODD, ODD);
     await rows(page).toHaveLength(8);
     const all = await rowsOf(page);
-    expect(all[0]).toEqual([
-      String(revision),
-      expect.stringMatching(/^\d\d:\d\d:\d\d$/),
-      "create",
-      ODD_SHOWN,
-      ODD_SHOWN,
-    ]);
+    const clock = expect.stringMatching(/^\d\d:\d\d:\d\d$/);
+    expect(all[0]).toEqual([String(revision), clock, "create", ODD_SHOWN, ODD_SHOWN]);
     expect(all.map(([, , kind]) => kind).join()).toBe("create,create,create,delete,put,create,create,create");
     expect(all[2]?.[4]).toMatch(/^[0-9a-f]{120}… 1.0 MB$/);
     await expectOnlyText(page);
-    const target = (await page.locator("tbody a").first().getAttribute("href")) ?? "";
-    expect([...new URLSearchParams(target.replace("#/keys?", ""))]).toEqual([
-      ["key", Buffer.from(ODD).toString("latin1")],
-    ]);
+    const query = new URLSearchParams(
+      (await page.locator("tbody a").first().getAttribute("href"))?.replace("#/keys?", ""),
+    );
+    expect([...query]).toEqual([["key", Buffer.from(ODD).toString("latin1")]]);
 
     await page.getByLabel("Key or value contains").fill("שלום");
     await rows(page).toMatchObject([{ 3: ODD_SHOWN }, { 3: "/config/web/banner" }]);
@@ -72,7 +65,7 @@ describeConsole("live and permissions", (stage) => {
   });
 
   test("a pause loses nothing, and the page says what a flood or a compaction hides", async () => {
-    const client = await stage.site.client();
+    const client = await stage.client();
     const page = await stage.open("live?prefix=pause/", { ...PHONE, colorScheme: "dark" });
     await isLive(page);
     await client.put("pause/before", "");
@@ -105,7 +98,7 @@ describeConsole("live and permissions", (stage) => {
   });
 
   test("no change is lost or doubled when the leader is killed, whether or not it sends the changes", async () => {
-    const [client, cluster] = [await stage.site.client(), await stage.site.cluster()];
+    const [client, cluster] = [await stage.client(), await stage.cluster()];
     const start = await client.put("other", "");
     const page = await stage.open("live?prefix=kill/");
     for (const killsWatched of [true, false]) {
@@ -126,9 +119,7 @@ describeConsole("live and permissions", (stage) => {
       await writing;
       const next = await cluster.leader();
       await client.put("kill/after", "", { repeat: true });
-      await expect
-        .poll(() => page.locator(".notices p", { hasText: "elected" }).allTextContents(), SLOW)
-        .toContainEqual(containing(`elected a leader: ${next.name}. No change is lost`));
+      await texts(page, ".notices p").toContainEqual(containing(`elected a leader: ${next.name}. No change is lost`));
       if (killsWatched) await shows(page, new RegExp(`The member ${watched} stopped sending changes.*without a gap`));
       leader.start();
       await cluster.ready();
@@ -144,8 +135,8 @@ describeConsole("live and permissions", (stage) => {
   });
 
   test("shows who holds and who waits, and leases with their keys", async () => {
-    const [client, cluster] = [await stage.site.client(), await stage.site.cluster()];
-    const rival = await stage.site.client();
+    const [client, cluster] = [await stage.client(), await stage.cluster()];
+    const rival = await stage.client();
     const leading = await client.election("scheduler").campaign("node-1");
     const waiting = rival.election("scheduler").campaign("node-2");
     const patroni = await client.lease({ ttlSeconds: 30 });
@@ -153,12 +144,7 @@ describeConsole("live and permissions", (stage) => {
     const page = await stage.open("live?view=locks", high(420));
     await rows(page).toMatchObject([["scheduler election", containing("node-1"), containing("node-2")]]);
 
-    const locker = spawn(hasEtcdctl ? "etcdctl" : quorate, [
-      "lock",
-      "--endpoints",
-      cluster.endpoints.join(),
-      "jobs/backup",
-    ]);
+    const locker = spawn(hasEtcdctl ? "etcdctl" : quorate, ["lock", `--endpoints=${cluster.endpoints}`, "jobs/backup"]);
     onTestFinished(() => void locker.kill("SIGKILL"));
     const lease = /[0-9a-f]+$/m.exec(String(await once(locker.stdout, "data")))?.[0] ?? "none";
     // All keys of jobs/backup are also under the name jobs, so clients of that lock wait for them.
@@ -187,100 +173,112 @@ describeConsole("live and permissions", (stage) => {
     const row = [containing(patroni.id.toString(16)), containing(" s of 30 s"), "/service/db/leader = postgres-1"];
     await rows(page).toEqual([row]);
     const first = await page.locator(".countdown").textContent();
-    await expect.poll(() => page.locator(".countdown").textContent(), SLOW).not.toBe(first);
+    await eventually(() => page.locator(".countdown").textContent()).not.toBe(first);
     await Promise.all([patroni.revoke(), held.release(), elected.release()]);
     await shows(page, "No lease matches.");
   });
 
-  test("lists permissions and gives reasons, and shows another user than root what that user may see", async () => {
-    const client = await stage.site.client();
-    const { access } = client;
-    const roles = {
-      config: [
-        { level: "read", range: { prefix: "/config/" } },
-        { level: "write", range: { prefix: "/logs/" } },
-      ],
-      "shards-a": [{ level: "readwrite", range: { from: "/shards/", to: "/shards/m" } }],
-      "shards-m": [{ level: "read", range: { from: "/shards/m", to: "/shards0" } }],
-      unused: [{ level: "read", range: "/version" }],
-    } as const;
-    for (const [role, permissions] of Object.entries(roles)) {
-      await access.addRole(role);
-      for (const permission of permissions) await access.allow(role, permission);
-    }
-    for (const [user, own] of Object.entries({ root: ["root"], app: ["config", "shards-a", "shards-m"], intern: [] })) {
-      await access.addUser(user, "p");
-      for (const role of own) await access.giveRole(user, role);
-    }
-    const lease = await client.lease({ ttlSeconds: 600 });
-    for (const key of ["/shards/owner", "/secret/owner"]) await client.put(key, "", { lease: lease.id });
-    const ask = async (page: Page, user: string, action: string, scope: string, key: string, answer: string) => {
-      await page.locator("[name=user]").selectOption(user);
-      await page.getByLabel("Action").selectOption(action);
-      await page.getByLabel("What").selectOption(scope);
-      await page.getByLabel("Key or prefix").fill(key);
-      await page.keyboard.press("Enter");
-      await expect.poll(() => page.getByRole("status", { name: "Answer" }).textContent(), SLOW).toContain(answer);
-    };
-    const open = await stage.open("permissions");
-    await ask(
-      open,
-      "intern",
-      "read",
-      "key",
-      "/a",
-      "Yes. Users are off, so every client may. With users on, intern may not read the key /a.The user has no role",
-    );
-    await access.enable();
-    await click(open, "Read again");
-    await shows(open, "This cluster requires a login.");
+  stage.testOnce(
+    "lists permissions and gives reasons, and shows another user than root what that user may see",
+    async () => {
+      const client = await stage.client();
+      const { access } = client;
+      const roles = {
+        config: [
+          { level: "read", range: { prefix: "/config/" } },
+          { level: "write", range: { prefix: "/logs/" } },
+        ],
+        "shards-a": [{ level: "readwrite", range: { from: "/shards/", to: "/shards/m" } }],
+        "shards-m": [{ level: "read", range: { from: "/shards/m", to: "/shards0" } }],
+        unused: [{ level: "read", range: "/version" }],
+      } as const;
+      for (const [role, permissions] of Object.entries(roles)) {
+        await access.addRole(role);
+        for (const permission of permissions) await access.allow(role, permission);
+      }
+      for (const [user, own] of Object.entries({
+        root: ["root"],
+        app: ["config", "shards-a", "shards-m"],
+        intern: [],
+      })) {
+        await access.addUser(user, "p");
+        for (const role of own) await access.giveRole(user, role);
+      }
+      const lease = await client.lease({ ttlSeconds: 600 });
+      for (const key of ["/shards/owner", "/secret/owner"]) await client.put(key, "", { lease: lease.id });
+      const ask = async (page: Page, user: string, action: string, scope: string, key: string, answer: string) => {
+        await page.getByRole("combobox", { name: "User" }).selectOption(user);
+        await page.getByLabel("Action").selectOption(action);
+        await page.getByLabel("What").selectOption(scope);
+        await page.getByLabel("Key or prefix").fill(key);
+        await page.keyboard.press("Enter");
+        await eventually(() => page.getByRole("status", { name: "Answer" }).textContent()).toContain(answer);
+      };
+      const open = await stage.open("permissions");
+      const whileOff = "Yes. Users are off, so every client may. With users on, intern may not read the key /a.";
+      await ask(open, "intern", "read", "key", "/a", `${whileOff}The user has no role`);
+      await access.enable();
+      await click(open, "Read again");
+      await shows(open, "This cluster requires a login.");
 
-    const page = await stage.open("permissions", { ...high(830), at: await stage.console("demo", "--user=root:p") });
-    await rows(page).toEqual([
-      ["app", "config", "read the prefix /config/write the prefix /logs/"],
-      ["app", "shards-a", "read, write from /shards/ to before /shards/m"],
-      ["app", "shards-m", "read from /shards/m to before /shards0"],
-      ["intern", "no role", "nothing"],
-      ["root you", "root", "read, write all keys"],
-      ["no user", "unused", "read the key /version"],
-    ]);
-    await ask(page, "root", "write", "prefix", "", "Yes. root may write all keys.The user has the role root");
-    await ask(page, "app", "read", "key", "/config/a", "Granted by:The role config may read the prefix /config/");
-    await ask(page, "app", "read", "prefix", "/shards/", "together cover it:The role shards-a may read and write from");
-    await ask(page, "app", "write", "prefix", "/shards/", "Not covered:from /shards/m to before /shards0Covered:");
-    await picture(page, "permissions");
-    const root = await stage.site.client({ user: { name: "root", password: "p" } });
-    await root.access.addUser(ODD);
-    await root.access.addRole(ODD);
-    await root.access.allow(ODD, { level: "read", range: ODD });
-    await root.access.giveRole(ODD, ODD);
-    await click(page, "Read again");
-    await page.getByLabel("User, role or range contains").fill("<img");
-    await rows(page).toEqual([[ODD_SHOWN, ODD_SHOWN, `read the key ${ODD_SHOWN}`]]);
-    await ask(page, ODD, "read", "key", "x", `No. ${ODD_SHOWN} may not read the key x.No role of the user grants it.`);
-    await page.setViewportSize(PHONE.viewport);
-    await expectOnlyText(page);
+      const page = await stage.open("permissions", {
+        ...high(830),
+        at: await stage.console(["demo", "--user=root:p"]),
+      });
+      await rows(page).toEqual([
+        ["app", "config", "read the prefix /config/write the prefix /logs/"],
+        ["app", "shards-a", "read, write from /shards/ to before /shards/m"],
+        ["app", "shards-m", "read from /shards/m to before /shards0"],
+        ["intern", "no role", "nothing"],
+        ["root you", "root", "read, write all keys"],
+        ["no user", "unused", "read the key /version"],
+      ]);
+      await ask(page, "root", "write", "prefix", "", "Yes. root may write all keys.The user has the role root");
+      await ask(page, "app", "read", "key", "/config/a", "Granted by:The role config may read the prefix /config/");
+      await ask(
+        page,
+        "app",
+        "read",
+        "prefix",
+        "/shards/",
+        "together cover it:The role shards-a may read and write from",
+      );
+      await ask(page, "app", "write", "prefix", "/shards/", "Not covered:from /shards/m to before /shards0Covered:");
+      await picture(page, "permissions");
+      const root = await stage.client({ user: { name: "root", password: "p" } });
+      await root.access.addUser(ODD);
+      await root.access.addRole(ODD);
+      await root.access.allow(ODD, { level: "read", range: ODD });
+      await root.access.giveRole(ODD, ODD);
+      await click(page, "Read again");
+      await page.getByLabel("User, role or range contains").fill("<img");
+      await rows(page).toEqual([[ODD_SHOWN, ODD_SHOWN, `read the key ${ODD_SHOWN}`]]);
+      await ask(
+        page,
+        ODD,
+        "read",
+        "key",
+        "x",
+        `No. ${ODD_SHOWN} may not read the key x.No role of the user grants it.`,
+      );
+      await page.setViewportSize(PHONE.viewport);
+      await expectOnlyText(page);
 
-    const own = await stage.open("permissions?user=intern&key=a", { at: await stage.console("--user=app:p") });
-    await shows(own, "The cluster tells the user app only about its own roles.");
-    await shows(own, "The cluster tells only intern and users with the role root");
-    await rows(own).toHaveLength(3);
-    await ask(
-      own,
-      "app",
-      "read",
-      "key",
-      "/logs/a",
-      "Not a permission to read:The role config may write the prefix /logs/",
-    );
-    await own.getByRole("link", { name: "Live" }).click();
-    await shows(own, "may read only some of these keys");
-    await own.getByRole("link", { name: "Show", exact: true }).click();
-    for (const key of ["/config/new", "/shards/new"]) await root.put(key, "");
-    await rows(own).toMatchObject([{ 3: "/shards/new" }]);
-    await axe(own);
-    await own.getByRole("link", { name: "Leases" }).click();
-    await rows(own).toMatchObject([{ 2: "/shards/owner" }]);
-    await shows(own, "Other keys and their leases are not shown");
-  });
+      const own = await stage.open("permissions?user=intern&key=a", { at: await stage.console(["--user=app:p"]) });
+      await shows(own, "The cluster tells the user app only about its own roles.");
+      await shows(own, "The cluster tells only intern and users with the role root");
+      await rows(own).toHaveLength(3);
+      const onlyWrites = "Not a permission to read:The role config may write the prefix /logs/";
+      await ask(own, "app", "read", "key", "/logs/a", onlyWrites);
+      await own.getByRole("link", { name: "Live" }).click();
+      await shows(own, "may read only some of these keys");
+      await own.getByRole("link", { name: "Show", exact: true }).click();
+      for (const key of ["/config/new", "/shards/new"]) await root.put(key, "");
+      await rows(own).toMatchObject([{ 3: "/shards/new" }]);
+      await axe(own);
+      await own.getByRole("link", { name: "Leases" }).click();
+      await rows(own).toMatchObject([{ 2: "/shards/owner" }]);
+      await shows(own, "Other keys and their leases are not shown");
+    },
+  );
 });

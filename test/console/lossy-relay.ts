@@ -1,22 +1,24 @@
 import { once } from "node:events";
-import { connect, createServer, type Server, type Socket } from "node:net";
+import { connect, createServer, type Socket } from "node:net";
+import { onTestFinished } from "vitest";
 import { freePort } from "../ports.ts";
 
 /** Stands between a client and the members, and loses one request, or the answer to it. */
 export class LossyRelay {
   readonly endpoints: string[] = [];
-  readonly #servers: Server[] = [];
   readonly #sockets = new Set<Socket>();
   #lost: "request" | "answer" | undefined;
   #trap: { readonly text: string; readonly loses: "request" | "answer"; readonly spring: () => void } | undefined;
 
+  /** The relay is closed after the test. */
   static async start(ports: readonly number[]): Promise<LossyRelay> {
     const relay = new LossyRelay();
+    onTestFinished(() => relay.cut());
     for (const target of ports) {
       const port = await freePort();
       const server = createServer((client) => relay.#join(client, connect(target, "127.0.0.1")));
       await once(server.listen(port, "127.0.0.1"), "listening");
-      relay.#servers.push(server);
+      onTestFinished(() => void server.close());
       relay.endpoints.push(`127.0.0.1:${port}`);
     }
     return relay;
@@ -29,15 +31,15 @@ export class LossyRelay {
     });
   }
 
+  /** Forwards nothing until `cut`. */
+  hang(): void {
+    this.#lost = "request";
+  }
+
   /** Ends all connections. New ones work. */
   cut(): void {
     this.#lost = undefined;
     for (const socket of this.#sockets) socket.destroy();
-  }
-
-  close(): void {
-    this.cut();
-    for (const server of this.#servers) server.close();
   }
 
   #join(client: Socket, member: Socket): void {

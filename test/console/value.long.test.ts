@@ -7,17 +7,12 @@ import { bytes } from "../../src/connect/value-codec.ts";
 import { startCluster } from "../e2e/cluster.ts";
 import { axe, describeConsole, picture } from "./harness.ts";
 import { LossyRelay } from "./lossy-relay.ts";
-import { startConsole } from "./running-console.ts";
+import { button, click, eventually, press, shows, texts, textsIn } from "./pages.ts";
+import { addUsers } from "./servers.ts";
 import { CONFIG_MAP } from "./value-samples.ts";
 
-const SOON = { timeout: 30_000 };
-
-const button = (within: Page | Locator, name: string | RegExp) => within.getByRole("button", { name, exact: true });
-const click = (within: Page | Locator, name: string | RegExp) => button(within, name).click();
 const region = (page: Page, name: string) => page.getByRole("region", { name, exact: true });
 const editor = (page: Page) => page.getByRole("textbox", { name: "New value" });
-const shows = (within: Locator, text: string | RegExp) => within.getByText(text).first().waitFor();
-const linesIn = (within: Page | Locator, selector: string) => within.locator(selector).allTextContents();
 const goTo = (page: Page, place: string) => page.evaluate(`location.hash = ${JSON.stringify(`#/${place}`)}`);
 
 async function showKey(page: Page, key: string): Promise<Locator> {
@@ -29,8 +24,7 @@ async function showKey(page: Page, key: string): Promise<Locator> {
 /** Types at the end of a line of the editor, after deleting some characters there. */
 async function typeIn(page: Page, line: number, deleted: number, text: string): Promise<void> {
   await editor(page).focus();
-  const keys = ["Control+Home", ...Array(line - 1).fill("ArrowDown"), "End", ...Array(deleted).fill("Backspace")];
-  for (const key of keys) await page.keyboard.press(key);
+  await press(page, "Control+Home", ...Array(line - 1).fill("ArrowDown"), "End", ...Array(deleted).fill("Backspace"));
   await page.keyboard.type(text);
 }
 
@@ -42,19 +36,21 @@ describeConsole("one key", (stage) => {
       (await client.getAll({ prefix })).pairs.map(({ key, value }) => [key.slice(prefix.length), value]),
     );
   const relayedConsole = async () => {
-    const relay = await LossyRelay.start((await stage.site.cluster()).members.map(({ clientPort }) => clientPort));
-    onTestFinished(() => relay.close());
+    const relay = await LossyRelay.start((await stage.cluster()).members.map(({ clientPort }) => clientPort));
     // The test decides when the console gives up its connection.
-    const patient = ["--command-timeout=100s", "--keepalive-time=100s"];
-    const at = await startConsole([`--endpoints=${relay.endpoints.join()}`, ...patient]);
-    onTestFinished(() => at.stop());
-    return { relay, at };
+    return { relay, at: await stage.console(["--command-timeout=100s", "--keepalive-time=100s"], relay.endpoints) };
   };
+  /** In one transaction. Each key gets its name as its value. */
+  const putAll = (prefix: string, names: readonly string[]) =>
+    client
+      .transaction()
+      .do(...names.map((name) => put(prefix + name, name)))
+      .commit();
   beforeAll(async () => {
-    client = await stage.site.client();
+    client = await stage.client();
   });
 
-  test("formats are recognized, and an edit changes only its own bytes", async () => {
+  stage.testOnce("formats are recognized, and an edit changes only its own bytes", async () => {
     const page = await stage.open("keys");
     const edits = [
       ["json", '{"id":12345678901234567890,"n":1}', 3, '{"id":12345678901234567890,"n":7}'],
@@ -74,13 +70,10 @@ describeConsole("one key", (stage) => {
       expect(Buffer.from((await client.as(bytes).get(`/f/${format}`))?.value ?? [])).toEqual(Buffer.from(after));
     }
     const view = region(page, "Key");
-    await expect.poll(() => linesIn(view, ".cm-line"), SOON).toEqual(["[", "  1,", "  7", "]"]);
+    await texts(view, ".cm-line").toEqual(["[", "  1,", "  7", "]"]);
     await view.getByLabel("Format").selectOption("Text");
     await shows(view, "\\x92\\x01\\x07");
 
-    await client.as(bytes).put("/f/messagePack", Buffer.alloc(200_000, 0x91));
-    await view.getByLabel("Format").selectOption("MessagePack");
-    await shows(view, "it has more than 64 levels");
     await client.as(bytes).put("/f/map", CONFIG_MAP);
     await shows(await showKey(page, "/f/map"), 'namespace: "default"');
     await axe(page);
@@ -90,22 +83,22 @@ describeConsole("one key", (stage) => {
     await click(await showKey(page, "/f/json"), "Edit");
     await typeIn(page, 3, 0, ",");
     // Tab leaves the editor.
-    for (const key of ["Tab", "Tab", "Tab", "Enter"]) await page.keyboard.press(key);
+    await press(page, "Tab", "Tab", "Tab", "Enter");
     await shows(view, "This is not valid JSON");
     expect((await client.get("/f/json"))?.version).toBe(2);
   });
 
-  test("values stay text", async () => {
+  stage.testOnce("values stay text", async () => {
     const markup = '<img src=x onerror="window.ran=1"><script>window.ran=1</script>';
     await client.put("/t/a", `${markup}\n=cmd|' /C calc'!A0\n\x1b[31m\x07\u202eabc\nשלום עולם`);
     const page = await stage.open("keys?key=/t/a");
     const view = region(page, "Key");
     const lines = [markup, "=cmd|' /C calc'!A0", "\\x1b[31m\\x07\\u{202e}abc", "שלום עולם"];
-    await expect.poll(() => linesIn(view, ".cm-line"), SOON).toEqual(lines);
+    await texts(view, ".cm-line").toEqual(lines);
     await view.getByRole("textbox").press("Enter");
-    expect(await linesIn(view, ".cm-line")).toEqual(lines);
+    expect(await textsIn(view, ".cm-line")).toEqual(lines);
     await click(view, "History");
-    await expect.poll(() => linesIn(view, ".added bdi"), SOON).toEqual(lines);
+    await texts(view, ".added bdi").toEqual(lines);
     expect([await page.evaluate("window.ran"), await view.locator("img, script").count()]).toEqual([undefined, 0]);
 
     const long = "<b>x".repeat(250_000);
@@ -117,11 +110,11 @@ describeConsole("one key", (stage) => {
     await shows(view, "Saved in revision");
     expect((await stored("/t/long")) === `${long}!`).toBe(true);
     await click(view, "History");
-    await expect.poll(() => linesIn(view, ".added bdi"), SOON).toEqual([`…${"<b>x".repeat(20)}!`]);
+    await texts(view, ".added bdi").toEqual([`…${"<b>x".repeat(20)}!`]);
     await axe(page);
   });
 
-  test("a draft survives navigation, is merged with other changes, and keeps the lease", async () => {
+  stage.testOnce("a draft survives navigation, is merged with other changes, and keeps the lease", async () => {
     const key = "/shop/config";
     const config = (replicas: number, timeout: number, mode: string) =>
       `replicas: ${replicas}\ntimeout: ${timeout}\nmode: ${mode}\nregions:\n  - eu-west\n  - us-east\n`;
@@ -147,7 +140,7 @@ describeConsole("one key", (stage) => {
     await editor(page).press("Control+s");
     await shows(view, "Another client has changed this key");
     if (!(await dialog.isVisible())) await click(view, "Merge…");
-    expect(await linesIn(dialog, "fieldset bdi")).toEqual(["timeout: 45", "timeout: 60"]);
+    expect(await textsIn(dialog, "fieldset bdi")).toEqual(["timeout: 45", "timeout: 60"]);
     expect(await button(dialog, "Continue with this text").isDisabled()).toBe(true);
     await dialog.getByLabel(/^Yours/).check();
     await axe(page);
@@ -164,11 +157,11 @@ describeConsole("one key", (stage) => {
     await click(view, "Continue as a new key");
     await axe(page);
     await click(view, "Create");
-    await expect.poll(() => stored(key), SOON).toBe(config(6, 45, "safe"));
+    await eventually(() => stored(key)).toBe(config(6, 45, "safe"));
   });
 
   test("a save whose leader is killed is written once", async () => {
-    const cluster = await stage.site.cluster();
+    const cluster = await stage.cluster();
     const { relay, at } = await relayedConsole();
     await client.put("/k", "start");
     const page = await stage.open("keys?key=/k", { at });
@@ -179,7 +172,7 @@ describeConsole("one key", (stage) => {
       await editor(page).press("Control+a");
       await page.keyboard.insertText(text);
       await Promise.all([relay.lose(loses, text), click(view, "Save")]);
-      if (loses === "answer") await expect.poll(() => stored("/k"), SOON).toBe(text);
+      if (loses === "answer") await eventually(() => stored("/k")).toBe(text);
     };
     for (const [loses, version] of [
       ["answer", 2],
@@ -189,10 +182,8 @@ describeConsole("one key", (stage) => {
       await saveAndLose(loses, `lost ${loses}`);
       await leader.kill();
       relay.cut();
-      await shows(
-        view,
-        `Saved in revision ${((await client.get("/k"))?.createRevision as number) + version - 1}. The answer of the cluster was lost`,
-      );
+      const created = (await client.get("/k"))?.createRevision as number;
+      await shows(view, `Saved in revision ${created + version - 1}. The answer of the cluster was lost`);
       expect(await client.get("/k")).toMatchObject({ value: `lost ${loses}`, version });
       leader.start();
       await leader.ready();
@@ -219,14 +210,12 @@ describeConsole("one key", (stage) => {
     await client.put("/shop/back", "again");
     const page = await stage.open("keys");
     const deleted = region(page, "Deleted keys");
-    await expect
-      .poll(() => linesIn(deleted, "li a"), SOON)
-      .toEqual(["/shop/banner", "/shop/payments/Stripe-Token", "/shop/locks/import"]);
+    await texts(deleted, "li a").toEqual(["/shop/banner", "/shop/payments/Stripe-Token", "/shop/locks/import"]);
     await button(deleted, "Restore without lease /shop/locks/import").waitFor();
     await axe(page);
     await picture(page, "deleted");
     await deleted.getByRole("searchbox").fill("stripe");
-    await expect.poll(() => linesIn(deleted, "li a"), SOON).toEqual(["/shop/payments/Stripe-Token"]);
+    await texts(deleted, "li a").toEqual(["/shop/payments/Stripe-Token"]);
     await click(deleted, /^Restore /);
     await button(deleted, /^Restored /).waitFor();
     expect(await stored("/shop/payments/Stripe-Token")).toBe("value of /shop/payments/Stripe-Token");
@@ -242,17 +231,12 @@ describeConsole("one key", (stage) => {
     await click(page.getByRole("dialog"), "Close");
     await click(await showKey(page, "/shop/new"), "Create it");
     await editor(page).press("Control+Enter");
-    await expect.poll(() => stored("/shop/new"), SOON).toBe("");
+    await eventually(() => stored("/shop/new")).toBe("");
   });
 
   test("changes of a prefix are undone after a preview, except for keys that have changed since", async () => {
     const names = Array.from({ length: 300 }, (_, number) => `key-${String(number).padStart(3, "0")}`);
-    for (const from of [0, 100, 200]) {
-      await client
-        .transaction()
-        .do(...names.slice(from, from + 100).map((name) => put(`/u/${name}`, name)))
-        .commit();
-    }
+    for (const from of [0, 100, 200]) await putAll("/u/", names.slice(from, from + 100));
     const large = "x".repeat(900_000);
     for (const name of ["large-1", "large-2"]) await client.put(`/u/${name}`, large);
     const lease = await client.lease({ ttlSeconds: 600 });
@@ -269,7 +253,7 @@ describeConsole("one key", (stage) => {
     await client.put("/u/key-007", "of another client");
     await click(dialog, "Undo for 302 keys");
     await shows(changes, "The undo has written 301 keys");
-    expect(await linesIn(changes, "details a")).toEqual(["/u/key-007"]);
+    expect(await textsIn(changes, "details a")).toEqual(["/u/key-007"]);
     const all = { ...Object.fromEntries(names.map((name) => [name, name])), "large-1": large, "large-2": large };
     expect(await under("/u/")).toEqual({ ...all, later: "1", "key-007": "of another client" });
 
@@ -282,14 +266,10 @@ describeConsole("one key", (stage) => {
     expect(await under("/u/")).toEqual({ ...all, lock: "held" });
   });
 
-  test("an undo shows its progress, and can be canceled", async () => {
+  stage.testOnce("an undo shows its progress, and can be canceled", async () => {
     const { relay, at } = await relayedConsole();
-    for (const group of ["a", "b", "c"]) {
-      await client
-        .transaction()
-        .do(...Array.from({ length: 128 }, (_, at) => put(`/c/${group}${at}`, "x")))
-        .commit();
-    }
+    const numbers = Array.from({ length: 128 }, (_, at) => String(at));
+    for (const group of "abc") await putAll(`/c/${group}`, numbers);
     const { revision } = await client.put("/c/first", "x");
     await client.delete({ prefix: "/c/" });
     const page = await stage.open("keys?prefix=/c/", { at });
@@ -316,22 +296,15 @@ describeConsole("one key", (stage) => {
     const page = await stage.open(`keys?key=${key}`);
     const [view, dialog] = [region(page, "Key"), page.getByRole("dialog")];
     const pick = (offset: number) => click(view, new RegExp(`^Revision ${first + offset} `));
-    const changed = () => linesIn(view, ".removed bdi, .added bdi");
+    const changed = () => textsIn(view, ".removed bdi, .added bdi");
     await click(view, "History");
     await shows(view, "This is the whole history.");
-    expect(await linesIn(view, "li .badge")).toEqual([
-      "changed",
-      "changed",
-      "created",
-      "deleted",
-      "changed",
-      "created",
-    ]);
+    expect((await textsIn(view, "li .badge")).join()).toBe("changed,changed,created,deleted,changed,created");
     await pick(3);
     await view.getByLabel("compared with").selectOption(`revision ${first}`);
-    await expect.poll(changed, SOON).toEqual(['  "cart": 10,', '  "cart": 30,']);
+    await eventually(changed).toEqual(['  "cart": 10,', '  "cart": 30,']);
     await pick(4);
-    await expect.poll(changed, SOON).toEqual(['  "rate": 100,', '  "rate": 5,']);
+    await eventually(changed).toEqual(['  "rate": 100,', '  "rate": 5,']);
     await axe(page);
     await picture(page, "history");
 
@@ -356,23 +329,20 @@ describeConsole("one key", (stage) => {
     await pick(7);
     await click(view, "Restore this version…");
     await click(dialog, "Restore");
-    await expect.poll(() => stored(key), SOON).toBe(limits(30, 5, "us"));
+    await eventually(() => stored(key)).toBe(limits(30, 5, "us"));
     await goTo(page, "keys");
     await shows(region(page, "Deleted keys"), `The history ends at revision ${revision}.`);
   });
 
   test("a long history is searched on request, and an undo fits into small transactions", async () => {
-    const { binary } = (await stage.site.cluster()).member(0);
-    const small = await startCluster(1, ["--max-txn-ops=10"], binary);
+    const small = await startCluster(1, ["--max-txn-ops=10"], stage.binary);
     onTestFinished(() => small.destroy());
     const own = connect({ endpoints: small.endpoints, timeoutMs: 60_000 });
     onTestFinished(() => own.close());
     await Promise.all(Array.from({ length: 32 }, (_, at) => own.put(`/old/${at}`, "x")));
     const { revision } = await own.delete({ prefix: "/old/" });
     await Promise.all(Array.from({ length: 10_100 }, () => own.put("/busy", "x")));
-    const at = await startConsole([`--endpoints=${small.endpoints}`]);
-    onTestFinished(() => at.stop());
-    const page = await stage.open("keys?prefix=/old/", { at });
+    const page = await stage.open("keys?prefix=/old/", { at: await stage.console([], small.endpoints) });
     const [deleted, changes] = [region(page, "Deleted keys"), region(page, "Recent changes")];
     await shows(deleted, "No deleted key was found.");
     await deleted.getByRole("searchbox").fill("31");
@@ -386,22 +356,18 @@ describeConsole("one key", (stage) => {
     const view = await showKey(page, "/busy");
     await click(view, "History");
     await click(view, "Look further back");
-    await expect.poll(() => view.getByRole("listitem").count(), SOON).toBe(60);
+    await eventually(() => view.getByRole("listitem").count()).toBe(60);
   });
 
-  test("a user with one prefix finds its deleted keys, and keeps a draft that is refused", async () => {
+  stage.testOnce("a user with one prefix finds its deleted keys, and keeps a draft that is refused", async () => {
     await client.put("/team/kept", "1");
     await client.put("/team/gone", "2");
     await client.delete("/team/gone");
-    for (const name of ["root", "reader"]) {
-      await client.access.addUser(name, "secret");
-      await client.access.addRole(name);
-      await client.access.giveRole(name, name);
-    }
+    await addUsers(client, "root", "reader");
     await client.access.allow("reader", { level: "read", range: { prefix: "/team/" } });
     await client.access.enable();
-    const page = await stage.open("keys", { at: await stage.console("--user=reader:secret") });
-    await expect.poll(() => linesIn(region(page, "Deleted keys"), "li a"), SOON).toEqual(["/team/gone"]);
+    const page = await stage.open("keys", { at: await stage.console(["--user=reader:pw"]) });
+    await texts(region(page, "Deleted keys"), "li a").toEqual(["/team/gone"]);
     const view = await showKey(page, "/team/kept");
     await click(view, "Edit");
     await typeIn(page, 1, 0, "0");

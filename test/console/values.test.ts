@@ -3,6 +3,7 @@ import { describe, expect, test } from "vitest";
 import { type EditedFormat, type Form, formOf, hexDump, valueFrom } from "../../src/cli/console/page/values/forms.ts";
 import { hunksOf, merge, mergeEdit } from "../../src/cli/console/page/values/merge.ts";
 import { decoded, formatOf, yamlProblem } from "../../src/cli/console/values/formats.ts";
+import { Random } from "../simulator/random.ts";
 import { CONFIG_MAP, field, kubernetesObject } from "./value-samples.ts";
 
 const bytes = (value: string | Buffer): string => Buffer.from(value).toString("latin1");
@@ -88,12 +89,8 @@ describe("merging", () => {
   });
 
   test("a side without changes never changes the other", () => {
-    let seed = 1;
-    const random = (below: number): number => {
-      seed = (seed * 48_271) % 2_147_483_647;
-      return seed % below;
-    };
-    const text = (): string => Array.from({ length: random(30) }, () => "ab,\n\n"[random(5)]).join("");
+    const random = new Random("merges");
+    const text = (): string => Array.from({ length: random.below(30) }, () => "ab,\n\n"[random.below(5)]).join("");
     for (let round = 0; round < 200; round++) {
       const [base, changed] = [text(), text()];
       expect([merge(base, changed, base), merge(base, base, changed), merge(base, changed, changed)]).toEqual(

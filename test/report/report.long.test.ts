@@ -9,6 +9,7 @@ import { afterAll, beforeAll, describe, expect, onTestFinished, test } from "vit
 import type { Round } from "../chaos/events.ts";
 import { writeChaosReport } from "../chaos/report.ts";
 import { KEY, put, Story } from "../chaos/story.ts";
+import { press } from "../console/pages.ts";
 import { CHROMIUM, launchChromium } from "./chromium.ts";
 import type { Operation, Report } from "./model.ts";
 import { writePage } from "./page.ts";
@@ -93,10 +94,6 @@ describe.skipIf(CHROMIUM === undefined)("a report page", () => {
       .split(" to ")
       .map(Number.parseFloat);
     return { from, until, span: until - from };
-  }
-
-  async function press(page: Page, ...keys: string[]): Promise<void> {
-    for (const key of keys) await page.keyboard.press(key);
   }
 
   test("opens at the failure of a mutant, and shows terms and messages", async () => {
