@@ -1,4 +1,4 @@
-/** A server of one member that does what the workloads ask for, by Node's own HTTP/2; or, when it is told so, does not. */
+/** A server of one member for the workloads, on Node's HTTP/2. It makes one kind of mistake on request. */
 import { once } from "node:events";
 import * as http2 from "node:http2";
 import type { AddressInfo } from "node:net";
@@ -6,6 +6,7 @@ import { type Codec, decode, encode } from "../../proto/codec.ts";
 import * as pb from "../../proto/generated/etcdserverpb.ts";
 import * as mvccpb from "../../proto/generated/mvccpb.ts";
 import { rpcs } from "../../proto/generated/services.ts";
+import type { Rpc } from "../../src/api/rpc.ts";
 
 export type Fault =
   | "refuses puts"
@@ -176,69 +177,63 @@ export async function startFakeServer(): Promise<FakeServer> {
     }
   };
 
-  const answerTxn = (stream: http2.ServerHttp2Stream, { compare, success, failure }: pb.TxnRequest): void => {
+  const txn = ({ compare, success, failure }: pb.TxnRequest) => {
     const succeeded = !has("denies comparisons") && (has("ignores comparisons") || compare.every(holds));
-    const responses = (succeeded ? success : failure).map(operate);
-    send(stream, pb.TxnResponse, { header: header(), succeeded, responses });
-    end(stream);
+    return { succeeded, responses: (succeeded ? success : failure).map(operate) };
   };
 
-  const take = (stream: http2.ServerHttp2Stream, path: string, message: Buffer): void => {
+  const grant = ({ ID: wanted, TTL }: pb.LeaseGrantRequest) => {
+    const lease = wanted || ++leases;
+    timers.add(setTimeout(() => expire(lease), TTL * 1_000));
+    return { ID: lease, TTL };
+  };
+
+  const answerWatch = (stream: http2.ServerHttp2Stream, { requestUnion }: pb.WatchRequest): void => {
+    if (requestUnion?.kind === "progressRequest") {
+      const told = { ...header(), revision: has("promises progress too early") ? revision + 5 : revision };
+      send(stream, pb.WatchResponse, pb.WatchResponse.create({ header: told, watchId: -1n }));
+    }
+    if (requestUnion?.kind !== "createRequest") return;
+    const { key, rangeEnd, watchId, startRevision, prevKv } = requestUnion.value;
+    const watch = { key, rangeEnd, watchId, prevKv, stream };
+    watches.add(watch);
+    stream.on("close", () => watches.delete(watch));
+    send(stream, pb.WatchResponse, pb.WatchResponse.create({ header: header(), watchId, created: true }));
+    if (startRevision === 0) return;
+    for (const event of history) {
+      const { key: changed, modRevision } = decode(mvccpb.KeyValue, event.kv);
+      if (modRevision >= startRevision && isWatched(watch, changed)) tellWatch(watch, event);
+    }
+  };
+
+  const receive = (stream: http2.ServerHttp2Stream, path: string, message: Buffer) => {
+    const answer = <Q, A>(rpc: Rpc<Q, A>, respond: (request: Q) => Partial<A>): void => {
+      const fields = respond(decode(rpc.request, message));
+      send(stream, rpc.response, rpc.response.create({ header: header(), ...fields }));
+      if (rpc.stream === "unary") end(stream);
+    };
     switch (path) {
       case rpcs.MaintenanceStatus.path:
-        send(stream, pb.StatusResponse, pb.StatusResponse.create({ header: header(), leader: ID }));
-        end(stream);
-        return;
+        return answer(rpcs.MaintenanceStatus, () => ({ leader: ID }));
       case rpcs.KVPut.path:
-        answerPut(stream, decode(pb.PutRequest, message));
-        return;
+        return answerPut(stream, decode(pb.PutRequest, message));
       case rpcs.KVTxn.path:
-        answerTxn(stream, decode(pb.TxnRequest, message));
-        return;
+        return answer(rpcs.KVTxn, txn);
       case rpcs.KVRange.path:
-        send(stream, pb.RangeResponse, range(decode(pb.RangeRequest, message)));
-        end(stream);
-        return;
-      case rpcs.LeaseLeaseGrant.path: {
-        const { ID: wanted, TTL } = decode(pb.LeaseGrantRequest, message);
-        const lease = wanted || ++leases;
-        timers.add(setTimeout(() => expire(lease), TTL * 1_000));
-        send(stream, pb.LeaseGrantResponse, pb.LeaseGrantResponse.create({ header: header(), ID: lease, TTL }));
-        end(stream);
-        return;
-      }
-      case rpcs.LeaseLeaseKeepAlive.path: {
-        const { ID: lease } = decode(pb.LeaseKeepAliveRequest, message);
-        const told = has("renews other leases") ? lease + 1n : lease;
-        const TTL = has("renews for a moment") ? 1 : 3_600;
-        send(stream, pb.LeaseKeepAliveResponse, { header: header(), ID: told, TTL });
-        return;
-      }
-      case rpcs.WatchWatch.path: {
-        const { requestUnion } = decode(pb.WatchRequest, message);
-        if (requestUnion?.kind === "progressRequest") {
-          const told = { ...header(), revision: has("promises progress too early") ? revision + 5 : revision };
-          send(stream, pb.WatchResponse, pb.WatchResponse.create({ header: told, watchId: -1n }));
-        }
-        if (requestUnion?.kind !== "createRequest") return;
-        const { key, rangeEnd, watchId, startRevision, prevKv } = requestUnion.value;
-        const watch = { key, rangeEnd, watchId, prevKv, stream };
-        watches.add(watch);
-        stream.on("close", () => watches.delete(watch));
-        send(stream, pb.WatchResponse, pb.WatchResponse.create({ header: header(), watchId, created: true }));
-        if (startRevision === 0) return;
-        for (const event of history) {
-          const { key: changed, modRevision } = decode(mvccpb.KeyValue, event.kv);
-          if (modRevision >= startRevision && isWatched(watch, changed)) tellWatch(watch, event);
-        }
-        return;
-      }
+        return answer(rpcs.KVRange, range);
       case rpcs.KVCompact.path:
-        send(stream, pb.CompactionResponse, { header: header() });
-        end(stream);
-        return;
+        return answer(rpcs.KVCompact, () => ({}));
+      case rpcs.LeaseLeaseGrant.path:
+        return answer(rpcs.LeaseLeaseGrant, grant);
+      case rpcs.LeaseLeaseKeepAlive.path:
+        return answer(rpcs.LeaseLeaseKeepAlive, ({ ID: lease }) => ({
+          ID: has("renews other leases") ? lease + 1n : lease,
+          TTL: has("renews for a moment") ? 1 : 3_600,
+        }));
+      case rpcs.WatchWatch.path:
+        return answerWatch(stream, decode(pb.WatchRequest, message));
       default:
-        end(stream, "12", `what is ${path}?`);
+        return end(stream, "12", `what is ${path}?`);
     }
   };
 
@@ -256,7 +251,7 @@ export async function startFakeServer(): Promise<FakeServer> {
       rest = Buffer.concat([rest, chunk]);
       while (rest.length >= 5 && rest.length >= 5 + rest.readUInt32BE(1)) {
         const next = 5 + rest.readUInt32BE(1);
-        take(stream, String(headers[":path"]), rest.subarray(5, next));
+        receive(stream, String(headers[":path"]), rest.subarray(5, next));
         rest = rest.subarray(next);
       }
     });

@@ -1,9 +1,10 @@
 /** What the nemesis records in the directory of a round. All times are those of `now`. */
+
 import { appendFileSync, existsSync, readFileSync } from "node:fs";
 import { join } from "node:path";
+import { now } from "../stress/clock.ts";
 
-/** Milliseconds of CLOCK_MONOTONIC, which is the same in all processes. */
-export const now = (): number => Number(process.hrtime.bigint()) / 1e6;
+export { now };
 
 /** The content of round.json. */
 export interface Round {
@@ -56,15 +57,18 @@ export interface ProblemEvent {
 /** A line of events.jsonl. The lines are not ordered by time. */
 export type ChaosEvent = FaultEvent | LeaderEvent | EndEvent | ProblemEvent;
 
-export function recordEvent(directory: string, event: ChaosEvent): void {
-  appendFileSync(join(directory, "events.jsonl"), `${JSON.stringify(event)}\n`);
+/** Appends to a file with one JSON value on each line. */
+export function appendLine(file: string, value: object): void {
+  appendFileSync(file, `${JSON.stringify(value)}\n`);
 }
 
-export function eventsOf(directory: string): ChaosEvent[] {
-  const file = join(directory, "events.jsonl");
+export function readLines<Value>(file: string): Value[] {
   const lines = existsSync(file) ? readFileSync(file, "utf8").split("\n") : [];
   return lines.filter((line) => line !== "").map((line) => JSON.parse(line));
 }
+
+export const recordEvent = (directory: string, event: ChaosEvent) => appendLine(join(directory, "events.jsonl"), event);
+export const eventsOf = (directory: string) => readLines<ChaosEvent>(join(directory, "events.jsonl"));
 
 export function roundOf(directory: string): Round {
   return JSON.parse(readFileSync(join(directory, "round.json"), "utf8"));

@@ -4,7 +4,7 @@
  */
 import { appendFileSync, readdirSync, readFileSync } from "node:fs";
 import { join } from "node:path";
-import type { Outcome, Request, WatchRequest, WatchResponse } from "../simulator/history.ts";
+import type { Outcome, Request, WatchMessage } from "../simulator/history.ts";
 
 /** The keys of each kind of client. Those of the simulator's requests are `k0`, `k1` and so on. */
 export const KEYS = {
@@ -55,12 +55,6 @@ export interface OtherCall extends Timed {
   readonly outcome: { readonly kind: "ok" } | Exclude<Outcome, { kind: "ok" }>;
 }
 
-export type WatchMessage =
-  | { readonly kind: "create"; readonly request: WatchRequest }
-  | { readonly kind: "progressRequest" }
-  | { readonly kind: "response"; readonly response: WatchResponse }
-  | { readonly kind: "end"; readonly reason: string };
-
 /** A message of a watch stream. The streams of each client are numbered. */
 export interface Watched extends Timed {
   readonly kind: "watch";
@@ -78,7 +72,7 @@ export interface Hold extends Timed {
 /** A client could not finish its work after the faults. */
 export interface Stuck extends Timed {
   readonly kind: "stuck";
-  readonly work: "read" | "watch" | "process";
+  readonly work: "read" | "watch";
   readonly text: string;
 }
 

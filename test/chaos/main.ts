@@ -1,35 +1,35 @@
 /** `npm run chaos`, see docs/chaos.md. Exits with 1 if a round fails, and with 2 for a wrong command line. */
+
 import { spawn, spawnSync } from "node:child_process";
 import { once } from "node:events";
 import { existsSync, mkdirSync, mkdtempSync, rmSync } from "node:fs";
-import { constants } from "node:os";
 import { join } from "node:path";
+import { exitCodeOf, runProgram, UsageError } from "../harness.ts";
+import { Counter, sum } from "../simulator/collections.ts";
 import { checkRound, operationsOf, type Verdict } from "./check.ts";
-import { eventsOf, now, recordEvent } from "./events.ts";
+import { appendLine, eventsOf, now, readLines, recordEvent } from "./events.ts";
 import type { Feature } from "./faults/fault.ts";
 import { FAULTS } from "./faults/table.ts";
 import { mistakes } from "./mistakes.ts";
 import { networkFeatures, PRIVATE } from "./network.ts";
-import { type Options, optionsOf, USAGE, UsageError } from "./options.ts";
+import { type Options, optionsOf, USAGE } from "./options.ts";
 import { planOf, type Settings } from "./plan.ts";
 import { checkWithPorcupine } from "./porcupine.ts";
 import { buildTestProgram, programAt, releasedProgram, root } from "./programs.ts";
 import { writeChaosReport } from "./report.ts";
-import { addResult, type Result, readResults, sum, totalsText } from "./totals.ts";
+import { type Result, totalsText } from "./totals.ts";
 
 /** A round that takes this much longer than its faults hangs. */
 const OVERTIME_MS = 360_000;
 
 type Setup = Omit<Settings, "directory" | "seed">;
 
-const interrupted = new AbortController();
-
 async function setUp(options: Options): Promise<Setup> {
   const mistake = mistakes.find(({ name }) => name === options.plant);
   if (options.plant !== undefined && mistake === undefined) {
     throw new UsageError(`--plant must be one of ${mistakes.map(({ name }) => name).join(", ")}`);
   }
-  const program = options.program ? programAt(options.program) : await buildTestProgram(mistake ? [mistake] : []);
+  const program = options.program ? programAt(options.program) : await buildTestProgram(mistake);
   const wanted = options.faults ?? Object.keys(FAULTS).filter((kind) => !mistake || kind !== "upgrade");
   const released = wanted.includes("upgrade") ? releasedProgram() : undefined;
   const features: Feature[] = options.loopback ? [] : networkFeatures();
@@ -52,7 +52,7 @@ async function setUp(options: Options): Promise<Setup> {
   return { seconds: options.seconds, members: options.members, faults, features, program, released };
 }
 
-async function play(settings: Settings): Promise<void> {
+async function play(settings: Settings, interrupted: AbortSignal): Promise<void> {
   const { directory, seconds, features } = settings;
   const node = [process.execPath, "--import=tsx", join(import.meta.dirname, "round.ts"), JSON.stringify(settings)];
   const [command = "", ...words] = features.includes("namespaces") ? [...PRIVATE, ...node] : node;
@@ -77,9 +77,9 @@ async function play(settings: Settings): Promise<void> {
     recordEvent(directory, { kind: "problem", text: "the round did not end, and was killed", at: now() });
     kill();
   }, 1_000);
-  interrupted.signal.addEventListener("abort", kill);
+  interrupted.addEventListener("abort", kill);
   await once(child, "exit");
-  interrupted.signal.removeEventListener("abort", kill);
+  interrupted.removeEventListener("abort", kill);
   clearInterval(progress);
   kill();
 }
@@ -91,8 +91,9 @@ async function verdictsOf(directory: string, { porcupine }: Options): Promise<Ve
 
 async function judge(directory: string, options: Options): Promise<Pick<Result, "faults" | "operations" | "failures">> {
   const events = eventsOf(directory);
-  const faults: Record<string, number> = {};
-  for (const event of events) if (event.kind === "fault") faults[event.name] = (faults[event.name] ?? 0) + 1;
+  const counter = new Counter();
+  for (const event of events) if (event.kind === "fault") counter.add(event.name);
+  const faults = counter.counts;
   if (!existsSync(join(directory, "round.json"))) {
     const problems = events.flatMap((event) => (event.kind === "problem" ? event.text : []));
     return { faults, operations: 0, failures: ["the round did not finish", ...problems] };
@@ -105,11 +106,8 @@ async function judge(directory: string, options: Options): Promise<Pick<Result, 
     verdicts.push({ name: "faults", isSatisfied: false, checked: 0, summary, evidence: [] });
   }
   if (failures.length > 0 || options.keep) await writeChaosReport(directory, verdicts);
-  return {
-    faults,
-    operations: operationsOf(directory).filter(({ outcome }) => outcome !== "unknown").length,
-    failures,
-  };
+  const operations = operationsOf(directory).filter(({ outcome }) => outcome !== "unknown").length;
+  return { faults, operations, failures };
 }
 
 async function checkAgain(directory: string, options: Options): Promise<boolean> {
@@ -125,39 +123,32 @@ function commitOf({ program }: Options): string {
   return program ?? (spawnSync("git", words, { cwd: root, encoding: "utf8" }).stdout?.trim() || "unknown");
 }
 
-async function runRounds(options: Options): Promise<boolean> {
+async function runRounds(options: Options, interrupted: AbortSignal): Promise<boolean> {
   const setup = await setUp(options);
   const runs = options.directory ?? join(root, "chaos-runs");
   mkdirSync(runs, { recursive: true });
   const file = join(runs, options.plant ? `totals-${options.plant}.jsonl` : "totals.jsonl");
-  const earlier = readResults(file);
+  const earlier = readLines<Result>(file);
   const counted = options.resume ? earlier : [];
   const commit = commitOf(options);
   const network = setup.features.includes("namespaces") ? "namespaces" : "loopback";
   let hasPassed = counted.every(({ failures }) => failures.length === 0);
   let seed = options.seed ?? earlier.reduce((highest, result) => Math.max(highest, result.seed), 0) + 1;
   console.log(`${options.rounds} × ${setup.seconds} s on ${network}, with ${setup.faults.length} kinds of faults`);
-  for (let round = counted.length + 1; round <= options.rounds && !interrupted.signal.aborted; round++, seed++) {
+  for (let round = counted.length + 1; round <= options.rounds && !interrupted.aborted; round++, seed++) {
     while (counted.some((result) => result.seed === seed)) seed++;
     const startedAt = now();
     const directory = mkdtempSync(join(runs, `seed-${seed}-`));
     const settings = { ...setup, directory, seed };
-    await play(settings);
-    if (interrupted.signal.aborted) {
+    await play(settings, interrupted);
+    if (interrupted.aborted) {
       rmSync(directory, { recursive: true, force: true, maxRetries: 5 });
       break;
     }
     const { members } = planOf(settings);
-    const result: Result = {
-      seed,
-      commit,
-      seconds: setup.seconds,
-      members,
-      network,
-      ...(await judge(directory, options)),
-    };
-    addResult(file, result);
-    const { faults, operations, failures } = result;
+    const { faults, operations, failures } = await judge(directory, options);
+    const { seconds } = setup;
+    appendLine(file, { seed, commit, seconds, members, network, faults, operations, failures } satisfies Result);
     console.log(
       `round ${round}/${options.rounds}, seed ${seed}: ${failures.length > 0 ? "FAILED" : "ok"}; ${members} members, ` +
         `${sum(Object.values(faults))} faults, ${operations} operations, ${Math.round((now() - startedAt) / 1_000)} s`,
@@ -169,19 +160,13 @@ async function runRounds(options: Options): Promise<boolean> {
     // A round with too little to check has not found the mistake.
     if (options.plant && failures.some((failure) => !failure.includes("too little to check"))) break;
   }
-  console.log(`\nTotals in ${file}\n${totalsText(readResults(file))}`);
+  console.log(`\nTotals in ${file}\n${totalsText(readLines<Result>(file))}`);
   return hasPassed;
 }
 
-for (const signal of ["SIGINT", "SIGTERM"] as const) process.on(signal, () => interrupted.abort(signal));
-try {
+await runProgram(USAGE, async (interrupted) => {
   // npm runs its scripts in the root of the project.
   const options = optionsOf(process.argv.slice(2), process.env["INIT_CWD"] ?? process.cwd());
-  if (options.help) console.log(USAGE);
-  else process.exitCode = (await (options.check ? checkAgain(options.check, options) : runRounds(options))) ? 0 : 1;
-  if (interrupted.signal.aborted) process.exitCode = 128 + constants.signals[interrupted.signal.reason as "SIGINT"];
-} catch (error) {
-  if (!(error instanceof UsageError)) throw error;
-  console.error(`chaos: ${error.message}\nSee npm run chaos -- --help`);
-  process.exitCode = 2;
-}
+  const hasPassed = await (options.check ? checkAgain(options.check, options) : runRounds(options, interrupted));
+  return exitCodeOf(interrupted) ?? (hasPassed ? 0 : 1);
+});

@@ -1,14 +1,10 @@
 /** The mistakes that `npm run chaos -- --plant NAME` builds into the members. The checkers must find each of them. */
 import type { Mutant } from "../simulator/mutants/mutant.ts";
-import { mutants } from "../simulator/mutants/table.ts";
+import { mutantNamed } from "../simulator/mutants/table.ts";
 
 export type Mistake = Pick<Mutant, "name" | "file" | "from" | "to" | "why">;
 
-function ofSimulator(name: string, mutantName: string): Mistake {
-  const mutant = mutants.find((each) => each.name === mutantName);
-  if (mutant === undefined) throw new Error(`the simulator has no mutant ${mutantName}: update test/chaos/mistakes.ts`);
-  return { ...mutant, name };
-}
+const ofSimulator = (name: string, mutant: string): Mistake => ({ ...mutantNamed(mutant), name });
 
 export const mistakes: readonly Mistake[] = [
   ofSimulator("acknowledge-before-sync", "acknowledged-before-disk"),

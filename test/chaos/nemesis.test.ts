@@ -2,18 +2,24 @@ import { mkdirSync, mkdtempSync, readFileSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { afterAll, describe, expect, test } from "vitest";
+import { plant } from "../simulator/mutants/bundle.ts";
 import { FAULTS } from "./faults/table.ts";
 import { nodeDisk } from "./inside/disk.ts";
 import { type Orders, setOrders } from "./inside/orders.ts";
+import { mistakes } from "./mistakes.ts";
 import { optionsOf } from "./options.ts";
 import { planOf } from "./plan.ts";
-import { buildTestProgram, root } from "./programs.ts";
+import { root } from "./programs.ts";
 
 const faults = Object.keys(FAULTS);
 
 test("the manual names every fault", () => {
   const manual = readFileSync(join(root, "docs/chaos.md"), "utf8");
   expect(faults.filter((fault) => !manual.includes(`\`${fault}\``))).toEqual([]);
+});
+
+test.for(mistakes)("the place of $name exists once", (mistake) => {
+  plant(mistake, readFileSync(join(root, mistake.file), "utf8"), mistake.file);
 });
 
 describe("the plan", () => {
@@ -39,18 +45,14 @@ describe("the plan", () => {
 
 describe("the command line", () => {
   test("expands a list of faults", () => {
-    expect(optionsOf(["--faults=file-*,pause"], root).faults).toEqual([
-      "file-cut",
-      "file-zeroed",
-      "file-flipped",
-      "pause",
-    ]);
+    const expanded = ["file-cut", "file-zeroed", "file-flipped", "pause"];
+    expect(optionsOf(["--faults=file-*,pause"], root).faults).toEqual(expanded);
   });
 
   test.each([
     ["--members=4", "--members must be 3 or 5"],
-    ["--rounds=0", '--rounds must be a whole number from 1 to 999999999, not "0"'],
-    ["--seconds=1m", '--seconds must be a whole number from 1 to 999999999, not "1m"'],
+    ["--rounds=0", '--rounds must be a whole number from 1 on, not "0"'],
+    ["--seconds=1m", '--seconds must be a whole number from 1 on, not "1m"'],
     ["--faults=pause,flood", '--faults: there is no fault "flood"'],
     ["--check=docs", "it has no round.json"],
     ["--program=nothing", "does not exist"],
@@ -91,10 +93,5 @@ describe("the test build", () => {
     expect(onDisk()).toBe("abcd");
     await expect(file.allocate(8_192)).rejects.toMatchObject({ code: "ENOSPC" });
     await file.close();
-  });
-
-  test("refuses a replacement whose place is gone", async () => {
-    const replacement = { file: "src/main.ts", from: "no such text", to: "" };
-    await expect(buildTestProgram([replacement])).rejects.toThrow("src/main.ts must contain this once, not 0 times");
   });
 });

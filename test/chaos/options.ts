@@ -1,7 +1,9 @@
 /** The command line of `npm run chaos`. */
+
 import { existsSync } from "node:fs";
 import { join, resolve } from "node:path";
 import { parseArgs } from "node:util";
+import { UsageError, wholeNumber } from "../harness.ts";
 import { FAULTS } from "./faults/table.ts";
 
 export const USAGE = `npm run chaos -- [FLAGS]    runs real members under faults, and checks what their clients saw
@@ -22,13 +24,15 @@ export const USAGE = `npm run chaos -- [FLAGS]    runs real members under faults
 
 Faults: ${Object.keys(FAULTS).join(", ")}`;
 
-export class UsageError extends Error {}
-
 export type Options = ReturnType<typeof optionsOf>;
 
 /** Paths are relative to `base`. */
 export function optionsOf(words: readonly string[], base: string) {
-  const values = valuesOf(words);
+  const [text, flag] = [{ type: "string" }, { type: "boolean" }] as const;
+  const texts = { rounds: text, seconds: text, seed: text, members: text, faults: text, plant: text };
+  const paths = { program: text, directory: text, check: text };
+  const options = { ...texts, ...paths, loopback: flag, resume: flag, keep: flag, porcupine: flag };
+  const { values } = parseArgs({ args: [...words], options });
   const members = whole("members", values.members, 3);
   if (members !== undefined && members !== 3 && members !== 5) throw new UsageError("--members must be 3 or 5");
   if (values.plant !== undefined && values.program !== undefined) {
@@ -53,22 +57,8 @@ export function optionsOf(words: readonly string[], base: string) {
   };
 }
 
-function valuesOf(words: readonly string[]) {
-  const [text, flag] = [{ type: "string" }, { type: "boolean" }] as const;
-  const texts = { rounds: text, seconds: text, seed: text, members: text, faults: text, plant: text };
-  const paths = { program: text, directory: text, check: text };
-  const options = { ...texts, ...paths, loopback: flag, resume: flag, keep: flag, porcupine: flag, help: flag };
-  try {
-    return parseArgs({ args: [...words], options }).values;
-  } catch (error) {
-    throw new UsageError((error as Error).message);
-  }
-}
-
 function whole(name: string, text: string | undefined, least: number): number | undefined {
-  if (text === undefined) return undefined;
-  if (/^\d{1,9}$/.test(text) && Number(text) >= least) return Number(text);
-  throw new UsageError(`--${name} must be a whole number from ${least} to 999999999, not "${text}"`);
+  return text === undefined ? undefined : wholeNumber(name, text, least);
 }
 
 function kindsOf(word: string): string[] {

@@ -1,6 +1,5 @@
 import { expect, test } from "vitest";
-import { RangeRequest } from "../../proto/generated/etcdserverpb.ts";
-import { rangeRequestOf } from "../simulator/wire.ts";
+import { get } from "../simulator/plain-requests.ts";
 import { checkRound } from "./check.ts";
 import { checkWithPorcupine, hasGo } from "./porcupine.ts";
 import { KEY, put, Story, UNKNOWN } from "./story.ts";
@@ -15,7 +14,7 @@ test.skipIf(!hasGo())(
       const compare = [
         { key: KEY, rangeEnd: "", result: "equal", target: { kind: "value", value: `put ${i - (i % 2)}` } },
       ] as const;
-      const failure = [rangeRequestOf(RangeRequest.create({ key: KEY }))];
+      const failure = [get(KEY)];
       story.call(put(KEY, `never ${i}`), UNKNOWN);
       story.write(put(KEY, `put ${i}`), i % 5 === 0 ? UNKNOWN : undefined);
       story.write(

@@ -1,11 +1,13 @@
 /** The programs that the members of a round run. */
+
 import { execFileSync } from "node:child_process";
 import { existsSync, mkdirSync, mkdtempSync, readFileSync, renameSync, rmSync } from "node:fs";
 import { join, relative } from "node:path";
 import { pathToFileURL } from "node:url";
 import { build, type Plugin } from "esbuild";
 import { extractReleased, hasReleased } from "../released-version.ts";
-import type { Mutant } from "../simulator/mutants/mutant.ts";
+import { plant } from "../simulator/mutants/bundle.ts";
+import type { Mistake } from "./mistakes.ts";
 
 export const root = join(import.meta.dirname, "../..");
 /** Inside the project, so that the programs find its packages. */
@@ -19,8 +21,6 @@ export interface Program {
   readonly isTestBuild: boolean;
   readonly canHeal: boolean;
 }
-
-export type Replacement = Pick<Mutant, "file" | "from" | "to">;
 
 /** What src/node-host.ts gets in place of its imports. */
 const FAULTY: Readonly<Record<string, string>> = {
@@ -36,8 +36,7 @@ export function programAt(...command: string[]): Program {
 }
 
 /** Bundles the sources with a faulty disk and faulty clocks. The file is removed when this process exits. */
-export async function buildTestProgram(replacements: readonly Replacement[] = []): Promise<Program> {
-  const sources = replaced(replacements);
+export async function buildTestProgram(mistake: Mistake | undefined): Promise<Program> {
   const faults: Plugin = {
     name: "faults",
     setup(bundler) {
@@ -46,8 +45,8 @@ export async function buildTestProgram(replacements: readonly Replacement[] = []
         return faulty === undefined ? undefined : { path: join(import.meta.dirname, "inside", faulty) };
       });
       bundler.onLoad({ filter: /\.ts$/ }, ({ path }) => {
-        const contents = sources.get(relative(root, path));
-        return contents === undefined ? undefined : { contents, loader: "ts" };
+        if (mistake?.file !== relative(root, path)) return undefined;
+        return { contents: plant(mistake, readFileSync(path, "utf8"), mistake.file), loader: "ts" };
       });
     },
   };
@@ -75,16 +74,6 @@ export async function buildTestProgram(replacements: readonly Replacement[] = []
   });
   const engineFlags = execFileSync(join(root, "bin/engine-flags.sh"), { encoding: "utf8" }).match(/\S+/g) ?? [];
   return { ...programAt(process.execPath, ...engineFlags, outfile), isTestBuild: true };
-}
-
-function replaced(replacements: readonly Replacement[]): Map<string, string> {
-  const sources = new Map<string, string>();
-  for (const { file, from, to } of replacements) {
-    const parts = (sources.get(file) ?? readFileSync(join(root, file), "utf8")).split(from);
-    if (parts.length !== 2) throw new Error(`${file} must contain this once, not ${parts.length - 1} times: ${from}`);
-    sources.set(file, parts.join(to));
-  }
-  return sources;
 }
 
 /** Builds the release once. Returns undefined in a clone that does not have its commit. */

@@ -42,13 +42,7 @@ async function runRound(): Promise<void> {
   }
   const endpoints = Object.fromEntries(cluster.members.map(({ name, clientUrl }) => [name, clientUrl]));
   const startedAt = now();
-  const clients = await startClients({
-    directory,
-    seed,
-    endpoints: Object.values(endpoints),
-    withUsers: plan.withUsers,
-    nameOf: (url) => cluster.members.find(({ clientUrl }) => clientUrl === url)?.name ?? url,
-  });
+  const clients = await startClients({ directory, seed, endpoints, withUsers: plan.withUsers });
   cluster.operator.root = clients.root;
   await runNemesis(cluster, clients, plan);
   const calmAt = now();

@@ -6,8 +6,9 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { afterAll, expect, test } from "vitest";
 import { until } from "../e2e/until.ts";
+import { readLines } from "./events.ts";
 import { root } from "./programs.ts";
-import { readResults } from "./totals.ts";
+import type { Result } from "./totals.ts";
 
 const scratch = mkdtempSync(join(tmpdir(), "quorate-chaos-"));
 afterAll(() => rmSync(scratch, { recursive: true }));
@@ -37,7 +38,7 @@ test("a round adds its result to the totals, from which a run resumes", async ()
   const flags = ["--loopback", "--seconds=8", "--faults=defragmentation", "--resume"];
   const [code] = await once(chaos(directory, ...flags), "exit");
   expect(await once(chaos(directory, ...flags), "exit")).toEqual([code, null]);
-  const results = readResults(join(directory, "totals.jsonl"));
+  const results = readLines<Result>(join(directory, "totals.jsonl"));
   expect(results).toMatchObject([{ seed: 1, network: "loopback", faults: { defragmentation: expect.any(Number) } }]);
   // On a busy machine, so short a round can have too few operations. It then fails, and its directory stays.
   const failures = results.flatMap((result) => result.failures);

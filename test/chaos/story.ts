@@ -2,20 +2,18 @@ import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { onTestFinished } from "vitest";
-import { PutRequest, RangeRequest, WatchCreateRequest } from "../../proto/generated/etcdserverpb.ts";
 import { Model } from "../simulator/checkers/model.ts";
 import { range } from "../simulator/checkers/model-store.ts";
-import type { Command, Outcome, Request, WatchEvent } from "../simulator/history.ts";
-import { putRequestOf, rangeRequestOf, watchRequestOf } from "../simulator/wire.ts";
+import type { Command, Outcome, Request, WatchEvent, WatchMessage } from "../simulator/history.ts";
+import { get, put, watchAll } from "../simulator/plain-requests.ts";
 import { type ChaosEvent, recordEvent } from "./events.ts";
-import { appendHistory, type Call, type Entry, JOURNAL, type User, type WatchMessage } from "./history.ts";
+import { appendHistory, type Call, type Entry, JOURNAL, type User } from "./history.ts";
 
 export const UNKNOWN: Outcome = { kind: "unknown", reason: "4 Deadline exceeded" };
 export const DENIED: Outcome = { kind: "refused", reason: "7 etcdserver: permission denied" };
 export const KEY = "register/0";
 
-export const put = (key: string, value: string, lease = 0n) =>
-  putRequestOf(PutRequest.create({ key, value: Buffer.from(value), lease }));
+export { put };
 
 /** Writes the history of a correct cluster, one request after another, unless a test asks for something wrong. */
 export class Story {
@@ -52,13 +50,12 @@ export class Story {
   }
 
   read(key: string, { at = this.model.revision, header = at, serializable = false, user = "app" }: Read = {}): void {
-    const request = rangeRequestOf(RangeRequest.create({ key, serializable }));
+    const request = get(key, "", { serializable });
     this.call(request, { kind: "ok", response: range(this.model.store, request, at, header) }, { user });
   }
 
   watch(client: string): void {
-    const request = watchRequestOf(WatchCreateRequest.create({ key: "\0", rangeEnd: "\0", startRevision: 2 }));
-    this.#message(client, { kind: "create", request });
+    this.#message(client, { kind: "create", request: watchAll({ startRevision: 2 }) });
     this.tell(client, [], true);
   }
 
@@ -75,7 +72,7 @@ export class Story {
   /** Lease 7, of 3 s, with one key. */
   lease(): void {
     this.write({ kind: "leaseGrant", id: 7n, ttlSeconds: 3 });
-    this.write(put("lease/7/a", "leased", 7n));
+    this.write(put("lease/7/a", "leased", { lease: 7n }));
   }
 
   renew(ttlSeconds: number | undefined, client = "c"): void {

@@ -1,5 +1,5 @@
 /** The results of all rounds so far, one line of JSON each. */
-import { appendFileSync, existsSync, readFileSync } from "node:fs";
+import { sum } from "../simulator/collections.ts";
 
 export interface Result {
   readonly seed: number;
@@ -14,17 +14,6 @@ export interface Result {
   /** Empty if the round has passed. */
   readonly failures: readonly string[];
 }
-
-export function readResults(file: string): Result[] {
-  const lines = existsSync(file) ? readFileSync(file, "utf8").split("\n") : [];
-  return lines.filter((line) => line !== "").map((line) => JSON.parse(line));
-}
-
-export function addResult(file: string, result: Result): void {
-  appendFileSync(file, `${JSON.stringify(result)}\n`);
-}
-
-export const sum = (numbers: readonly number[]): number => numbers.reduce((total, number) => total + number, 0);
 
 export function totalsText(results: readonly Result[]): string {
   const kinds = [...new Set(results.flatMap(({ faults }) => Object.keys(faults)))].sort();

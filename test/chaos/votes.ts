@@ -2,11 +2,13 @@
  * The votes in the logs of members. A forgotten vote leads to two leaders only if the member restarts in the middle of a
  * contested election, which almost no round brings about. Its log shows the mistake after every restart.
  */
-import { appendFileSync, existsSync, readdirSync, readFileSync } from "node:fs";
+
+import { existsSync, readdirSync, readFileSync } from "node:fs";
 import { join } from "node:path";
 import { decode } from "../../proto/codec.ts";
 import { HardState } from "../../proto/generated/raftpb.ts";
 import { HARD_STATE, parseFrame } from "../../storage/wal/wal-record.ts";
+import { appendLine, readLines } from "./events.ts";
 
 /** The changes of term and vote in one log, in its order. The vote is an id in hexadecimal, or "0" for none. */
 export interface Votes {
@@ -30,11 +32,9 @@ export function recordVotes(directory: string, member: string, dataDir: string):
       if (votes.at(-1)?.term !== term || votes.at(-1)?.vote !== vote) votes.push({ term, vote });
     }
   }
-  appendFileSync(join(directory, "votes.jsonl"), `${JSON.stringify({ member, votes } satisfies Votes)}\n`);
+  appendLine(join(directory, "votes.jsonl"), { member, votes } satisfies Votes);
 }
 
 export function votesOf(directory: string): Votes[] {
-  const file = join(directory, "votes.jsonl");
-  const lines = existsSync(file) ? readFileSync(file, "utf8").split("\n") : [];
-  return lines.filter((line) => line !== "").map((line) => JSON.parse(line));
+  return readLines(join(directory, "votes.jsonl"));
 }

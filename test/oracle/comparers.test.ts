@@ -1,13 +1,6 @@
 /** What compares must tell apart what differs, and only that. No server is needed for this. */
 import { describe, expect, test } from "vitest";
-import {
-  CompactionRequest,
-  HashKVRequest,
-  PutRequest,
-  RangeRequest,
-  TxnRequest,
-  WatchCreateRequest,
-} from "../../proto/generated/etcdserverpb.ts";
+import * as pb from "../../proto/generated/etcdserverpb.ts";
 import { KeyValue } from "../../proto/generated/mvccpb.ts";
 import { anyOrder, chosenIds, ownFigures, repeatedProgress, secondsLeft, times } from "../e2e/etcdctl/masks.ts";
 import { wireText } from "../e2e/etcdctl/wire-text.ts";
@@ -91,12 +84,12 @@ describe("differenceOf", () => {
 describe("withoutTies", () => {
   const pairs = (...versions: readonly number[]): KeyValue[] =>
     versions.map((version, i) => KeyValue.create({ key: String.fromCharCode(97 + versions.length - i), version }));
-  const byVersion = RangeRequest.create({ sortTarget: 1 });
+  const byVersion = pb.RangeRequest.create({ sortTarget: 1 });
   const keys = (of: readonly unknown[]): string => of.map((pair) => (pair as KeyValue).key ?? "?").join("");
 
   test("of a dozen, and by key, the order is certain", () => {
     expect(keys(withoutTies(pairs(1, 1, 2), false, 12, byVersion))).toBe("dcb");
-    expect(keys(withoutTies(pairs(1, 1, 2), false, 13, RangeRequest.create()))).toBe("dcb");
+    expect(keys(withoutTies(pairs(1, 1, 2), false, 13, pb.RangeRequest.create()))).toBe("dcb");
   });
 
   test("of more, those that are equal come by key", () => {
@@ -152,9 +145,9 @@ describe("firstDifference", () => {
   });
 });
 
-const put = (key: string): Operation => ({ kind: "put", member: 0, request: PutRequest.create({ key }) });
-const range: Operation = { kind: "range", member: 0, request: RangeRequest.create({ key: "a" }) };
-const hash: Operation = { kind: "hashKv", member: 0, request: HashKVRequest.create() };
+const put = (key: string): Operation => ({ kind: "put", member: 0, request: pb.PutRequest.create({ key }) });
+const range: Operation = { kind: "range", member: 0, request: pb.RangeRequest.create({ key: "a" }) };
+const hash: Operation = { kind: "hashKv", member: 0, request: pb.HashKVRequest.create() };
 
 function differing(operations: readonly Operation[], failed = false): Difference {
   return { operations, at: operations.length - 1, expected: "x", found: "y", failed };
@@ -205,10 +198,10 @@ describe("shrink", () => {
 describe("what is asked", () => {
   test("nothing that etcd cannot stand or answers by the moment, also when it is replayed", () => {
     const compact = (revision: number): Operation => {
-      return { kind: "compact", member: 0, request: CompactionRequest.create({ revision }) };
+      return { kind: "compact", member: 0, request: pb.CompactionRequest.create({ revision }) };
     };
     const hashOf = (revision: number): Operation => {
-      return { kind: "hashKv", member: 0, request: HashKVRequest.create({ revision }) };
+      return { kind: "hashKv", member: 0, request: pb.HashKVRequest.create({ revision }) };
     };
     const knowledge = { ...nothingKnown(), mixed: new Set([7]) };
     expect([0, 6, 7].map((revision) => isUnfair(knowledge, compact(revision)))).toEqual([true, false, true]);
@@ -222,25 +215,13 @@ describe("what is asked", () => {
 
   test("hashes only where keys have no lease whose id the server chose", () => {
     const knowledge = nothingKnown();
-    const withLease = PutRequest.create({ key: "a", lease: CHOSEN_BY_SERVER });
+    const withLease = pb.PutRequest.create({ key: "a", lease: CHOSEN_BY_SERVER });
     learn(knowledge, { kind: "put", member: 0, request: withLease }, { kind: "ok", revision: 2, answer: {} });
     expect(knowledge.tainted).toBe(true);
-    const nested: Operation = {
-      kind: "txn",
-      member: 0,
-      request: TxnRequest.create({
-        failure: [
-          {
-            request: {
-              kind: "requestTxn",
-              value: TxnRequest.create({ success: [{ request: { kind: "requestPut", value: withLease } }] }),
-            },
-          },
-        ],
-      }),
-    };
+    const inner = pb.TxnRequest.create({ success: [{ request: { kind: "requestPut", value: withLease } }] });
+    const request = pb.TxnRequest.create({ failure: [{ request: { kind: "requestTxn", value: inner } }] });
     const other = nothingKnown();
-    learn(other, nested, { kind: "ok", revision: 2, answer: {} });
+    learn(other, { kind: "txn", member: 0, request }, { kind: "ok", revision: 2, answer: {} });
     expect(other.tainted).toBe(true);
   });
 
@@ -271,11 +252,8 @@ describe("known differences where users are enabled", () => {
 
   test("or are not asked, unless the caller is root", () => {
     const users = noUsers("simple");
-    const watch = ask({
-      kind: "watchCreate",
-      stream: 0,
-      request: WatchCreateRequest.create({ key: "a", rangeEnd: "\0" }),
-    });
+    const request = pb.WatchCreateRequest.create({ key: "a", rangeEnd: "\0" });
+    const watch = ask({ kind: "watchCreate", stream: 0, request });
     const hash = ask(callOf("MaintenanceHash"));
     expect([watch, hash].map((operation) => isUnfairToUsers(users, operation))).toEqual([false, true]);
     users.isEnabled = true;
@@ -288,8 +266,8 @@ describe("known differences where users are enabled", () => {
 
   test("empty ranges are replaced by their first keys, at any depth", () => {
     const range = (key: string, rangeEnd: string) =>
-      TxnRequest.create({
-        success: [{ request: { kind: "requestRange", value: RangeRequest.create({ key, rangeEnd }) } }],
+      pb.TxnRequest.create({
+        success: [{ request: { kind: "requestRange", value: pb.RangeRequest.create({ key, rangeEnd }) } }],
       });
     expect(withoutEmptyRanges(range("b", "a"))).toEqual(range("b", ""));
     for (const end of ["", "\0", "c"]) expect(withoutEmptyRanges(range("b", end))).toEqual(range("b", end));

@@ -1,3 +1,4 @@
+import { setTimeout as sleep } from "node:timers/promises";
 import { Random } from "../simulator/random.ts";
 import {
   type Drawing,
@@ -15,10 +16,10 @@ import { corrected } from "./known-differences.ts";
 import { abridged, describe, type Operation, type Outcome, show } from "./operation.ts";
 import type { Target } from "./target.ts";
 import type { Tokens } from "./tokens.ts";
-import { noUsers, peace, type Users } from "./users.ts";
+import { disabling, noUsers, type Users } from "./users.ts";
 import { type Created, NOTHING_TO_ASK, NOTHING_TO_CANCEL, type WatchLog } from "./watch-stream.ts";
 
-/** Where two servers that were asked the same said something else. */
+/** Different responses of two servers to the same requests. */
 export interface Difference {
   readonly operations: readonly Operation[];
   /** Position of the operation. */
@@ -32,51 +33,44 @@ export interface Difference {
 export type Finding =
   | { readonly kind: "alike" }
   | { readonly kind: "differs"; readonly difference: Difference }
-  /** The one that is right did not answer: nothing can be said. */
+  /** etcd did not respond. */
   | { readonly kind: "unjudged"; readonly operations: readonly Operation[]; readonly why: string };
 
 export interface Pair {
-  /** The one that is right. */
+  /** etcd. */
   readonly judge: Target;
   readonly judged: Target;
   /** Another Quorate, which is asked the same through its JSON gateway. */
   readonly gateway?: Target | undefined;
+  readonly members: number;
+  readonly tokens: Tokens | undefined;
 }
 
 const POLL_MS = 10;
 /** What is left of a lease may differ by as much: the two were granted, and are asked, one after the other. */
 const SECONDS_APART = 5;
-/** What comes though everything has come, comes by then. */
+/** The time to wait for surplus events. */
 const QUIET_MS = 100;
 
-/** So many at the end, after the last hash, that may give keys the leases whose ids the server chose. */
+/** The number of operations after the last hash. They may attach keys to leases whose ids the server chose. */
 const TAINTED = 30;
 
-/**
- * Asks both for `count` operations drawn from the seed, or until they differ. `counts` says what was asked. With `tokens`, the
- * operations are about users, too.
- */
+/** Sends `count` operations drawn from the seed to both, or fewer if they differ. Counts them in `counts`. */
 export function findDifference(
   pair: Pair,
   seed: string,
   count: number,
-  members: number,
   counts: Record<string, number>,
-  tokens?: Tokens,
 ): Promise<Finding> {
+  const { members, tokens } = pair;
   const users = tokens && noUsers(tokens);
   const last = lastWords(members);
   const end = (knowledge: Knowledge): readonly Operation[] => [
-    ...(users === undefined ? [] : peace(users).map((operation) => ({ ...operation, member: 0 }))),
+    ...(users === undefined ? [] : disabling(users).map((operation) => ({ ...operation, member: 0 }))),
     ...ending(knowledge, members),
   ];
-  const drawing: Drawing = {
-    random: new Random(seed),
-    members,
-    planned: [],
-    mayTaint: false,
-    hasRecipes: pair.gateway !== undefined,
-  };
+  const hasRecipes = pair.gateway !== undefined;
+  const drawing: Drawing = { random: new Random(seed), members, planned: [], mayTaint: false, hasRecipes };
   const judgedAt = Math.max(0, count - TAINTED - last.length - end(nothingKnown()).length);
   const next = (knowledge: Knowledge, at: number): Operation | undefined => {
     if (at === judgedAt) drawing.planned = end(knowledge).map((operation) => () => operation);
@@ -91,8 +85,8 @@ export function findDifference(
 }
 
 /** The same operations again, as far as they are still fair. */
-export function replay(pair: Pair, operations: readonly Operation[], tokens?: Tokens): Promise<Finding> {
-  return askAll(pair, tokens && noUsers(tokens), (knowledge, at) => {
+export function replay(pair: Pair, operations: readonly Operation[]): Promise<Finding> {
+  return askAll(pair, pair.tokens && noUsers(pair.tokens), (knowledge, at) => {
     const operation = operations[at];
     return operation === undefined || isUnfair(knowledge, operation) ? undefined : operation;
   });
@@ -128,8 +122,8 @@ function cameTo(operation: Operation, outcome: Outcome): string {
 }
 
 /**
- * Takes out whatever is not needed for the two to differ in the same operation. `again` replays on two fresh servers; when
- * it fails, what was found so far has to do.
+ * Removes the operations that the difference does not need. `again` replays on two new servers. If it fails, the result is
+ * the shortest sequence so far.
  */
 export async function shrink(
   found: Difference,
@@ -244,7 +238,7 @@ async function allSettled(
   return undefined;
 }
 
-/** Of answers: what the one that is right said, and what was found. */
+/** Returns the texts of both outcomes if they differ. */
 export function differenceOf(theirs: Outcome, ours: Outcome): readonly [expected: string, found: string] | undefined {
   const exact = (outcome: Outcome): string =>
     show(
@@ -272,9 +266,9 @@ async function settled(judge: Target, judged: Target, quietMs: number): Promise<
     return undefined;
   };
   // Both may have said the same because neither has said all of it yet.
-  for (const deadline = Date.now() + judge.patience.watchMs; Date.now() < deadline; await pause(POLL_MS)) {
+  for (const deadline = Date.now() + judge.patience.watchMs; Date.now() < deadline; await sleep(POLL_MS)) {
     if (difference() !== undefined) continue;
-    await pause(quietMs);
+    await sleep(quietMs);
     if (difference() === undefined) break;
   }
   for (const [theirs, ours] of streams) {
@@ -286,11 +280,7 @@ async function settled(judge: Target, judged: Target, quietMs: number): Promise<
   return found === undefined ? undefined : differs(found.expected, found.found);
 }
 
-function pause(milliseconds: number): Promise<void> {
-  return new Promise((resolve) => setTimeout(resolve, milliseconds));
-}
-
-/** Where what watches said parts; also when one side said more. */
+/** The first difference between the records of the watches, including a surplus on one side. */
 export function firstDifference(
   theirs: ReadonlyMap<bigint, WatchLog>,
   ours: ReadonlyMap<bigint, WatchLog>,

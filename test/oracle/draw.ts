@@ -12,7 +12,6 @@ import {
   TxnRequest,
   WatchCreateRequest,
 } from "../../proto/generated/etcdserverpb.ts";
-import { unreachable } from "../../raft/assert.ts";
 import type { Random } from "../simulator/random.ts";
 import { drawKey, drawRangeEnd, withoutEmptyRanges } from "./keys.ts";
 import { endsWatches, isUnfairToUsers } from "./known-differences.ts";
@@ -28,7 +27,7 @@ import { drawRecipe, learnRecipes, mustWait, noRecipes, type Recipes } from "./r
 import { drawAdminCall, drawCaller, drawUserCall, enabling, learnUsers, type Users } from "./users.ts";
 import type { Created } from "./watch-stream.ts";
 
-/** What the answers so far have told, so that requests hit something; most of the time. */
+/** What the responses so far have shown. Most requests use it, so that they affect something. */
 export interface Knowledge {
   revision: number;
   compactRevision: number;
@@ -42,9 +41,9 @@ export interface Knowledge {
   /** A key was given a lease whose id the server chose: the hashes of the stores differ from then on. */
   tainted: boolean;
   /**
-   * Of transactions with deletes and puts in them. Where one deleted a key and put it anew, etcd does not count the new
-   * pair among those that are there at just that revision: a compaction to it loses the pair, and etcd ends at the next
-   * read of it; HashKV of it takes rows for gone that are not, or, when no pair is left, none for gone.
+   * The revisions of transactions with deletes and puts. If one deleted a key and put it again, etcd does not count the new
+   * pair as existing at that revision. A compaction to it loses the pair, and etcd exits at the next read of it. HashKV of
+   * it omits rows that exist, or includes deleted rows if no pair is left.
    */
   readonly mixed: Set<number>;
   readonly recipes: Recipes;
@@ -98,30 +97,22 @@ const WEIGHTS: readonly (readonly [number, PlainKind])[] = [
 
 export const KINDS: readonly OperationKind[] = WEIGHTS.map(([, kind]) => kind);
 
-/** Ends by itself before the sequence does. */
+/** Whether the lease would expire during the sequence. */
 export function isShort({ TTL }: LeaseGrantRequest): boolean {
   return TTL < (LONG_TTL_SECONDS[0] as number);
 }
 
-/** What watches say of it takes a while to come. */
+/** Whether its events take long to arrive. */
 export function isBulky(operation: Operation): boolean {
-  switch (operation.kind) {
-    case "put":
-      return operation.request.value.length > BULKY_BYTES;
-    case "deleteRange":
-      return operation.request.key.startsWith(BULKY.key);
-    case "txn":
-      return operation.request.success.some(
-        ({ request }) => request?.kind === "requestPut" && request.value.value.length > BULKY_BYTES,
-      );
-    default:
-      return false;
-  }
+  if (operation.kind === "put") return operation.request.value.length > BULKY_BYTES;
+  if (operation.kind === "deleteRange") return operation.request.key.startsWith(BULKY.key);
+  const ops = operation.kind === "txn" ? opsOf(operation.request) : [];
+  return ops.some((op) => op?.kind === "requestPut" && op.value.value.length > BULKY_BYTES);
 }
 
 /**
- * What cannot be compared, because etcd ends at it or answers by the moment. Sequences that are replayed without some of
- * their operations must be held against it anew.
+ * Whether the operation cannot be compared, because etcd exits on it or its response depends on timing. A sequence that is
+ * replayed without some of its operations must be checked again.
  */
 export function isUnfair(knowledge: Knowledge, operation: Operation): boolean {
   const { mixed, tainted, revision: now, compactRevision, compacting, recipes, users } = knowledge;
@@ -164,7 +155,7 @@ export function drawNext(drawing: Drawing, knowledge: Knowledge): Operation {
 function drawPlain(drawing: Drawing, knowledge: Knowledge): Operation {
   const { random, members, hasRecipes = false } = drawing;
   const { recipes, leases } = knowledge;
-  const isRecipe = hasRecipes && random.chance(recipes.taken === undefined ? 0.08 : 0.5);
+  const isRecipe = hasRecipes && random.chance(recipes.won === undefined ? 0.08 : 0.5);
   if (!isRecipe) return drawAny(drawing, knowledge);
   return { ...drawRecipe(random, recipes, leases), member: random.below(members) };
 }
@@ -325,8 +316,6 @@ function drawAny(drawing: Drawing, knowledge: Knowledge): Operation {
     }
     case "settle":
       return { kind, member: 0 };
-    default:
-      return unreachable(kind);
   }
 }
 
@@ -407,6 +396,9 @@ const MAX_NESTING = 3;
 /** Of compares, and of operations on all levels together (TX-10). */
 const MAX_OPS = 128;
 
+/** The weights of branches with 0 to 5 operations. */
+const TXN_LENGTHS = [1, 4, 3, 2, 0, 1].map((weight, length) => [weight, length] as const);
+
 /** What the operations of a transaction are drawn with. */
 interface TxnDrawing extends Drawing {
   /** etcd 3.5 panics when a txn deletes a key and then keeps its value or lease: one or the other. */
@@ -417,19 +409,8 @@ function drawTxn(drawing: Drawing, knowledge: Knowledge): TxnRequest {
   const { random } = drawing;
   if (random.chance(0.04)) return random.chance(0.5) ? drawWideTxn(random) : drawDeepTxn(random);
   const inside: TxnDrawing = { ...drawing, mayDelete: random.chance(0.5) };
-  const ops = (): RequestOp[] =>
-    Array.from(
-      {
-        length: random.weighted([
-          [1, 0],
-          [4, 1],
-          [3, 2],
-          [2, 3],
-          [1, 5],
-        ]),
-      },
-      () => drawOp(inside, knowledge, 0),
-    );
+  const length = (): number => random.weighted(TXN_LENGTHS);
+  const ops = (): RequestOp[] => Array.from({ length: length() }, () => drawOp(inside, knowledge, 0));
   const compares = random.weighted([
     [3, 0],
     [4, 1],
@@ -473,27 +454,14 @@ function drawDeepTxn(random: Random): TxnRequest {
 
 function drawOp(drawing: TxnDrawing, knowledge: Knowledge, depth: number): RequestOp {
   const { random, mayDelete } = drawing;
-  const kind = random.weighted<"range" | "put" | "delete" | "txn" | "nothing">([
-    [4, "range"],
-    [5, "put"],
-    [mayDelete ? 3 : 0, "delete"],
-    [depth < MAX_NESTING ? 1.5 : 0, "txn"],
-    [0.03, "nothing"],
+  const draw = random.weighted<() => RequestOp["request"]>([
+    [4, () => ({ kind: "requestRange", value: drawRange(random, knowledge) })],
+    [5, () => ({ kind: "requestPut", value: drawPut(drawing, knowledge, !mayDelete) })],
+    [mayDelete ? 3 : 0, () => ({ kind: "requestDeleteRange", value: drawDelete(random) })],
+    [depth < MAX_NESTING ? 1.5 : 0, () => ({ kind: "requestTxn", value: nestedTxn(drawing, knowledge, depth + 1) })],
+    [0.03, () => undefined],
   ]);
-  switch (kind) {
-    case "range":
-      return { request: { kind: "requestRange", value: drawRange(random, knowledge) } };
-    case "put":
-      return { request: { kind: "requestPut", value: drawPut(drawing, knowledge, !mayDelete) } };
-    case "delete":
-      return { request: { kind: "requestDeleteRange", value: drawDelete(random) } };
-    case "txn":
-      return { request: { kind: "requestTxn", value: nestedTxn(drawing, knowledge, depth + 1) } };
-    case "nothing":
-      return { request: undefined };
-    default:
-      return unreachable(kind);
-  }
+  return { request: draw() };
 }
 
 function nestedTxn(drawing: TxnDrawing, knowledge: Knowledge, depth: number): TxnRequest {
@@ -570,8 +538,11 @@ export function learn(knowledge: Knowledge, operation: Operation, outcome: Outco
     knowledge.watches = knowledge.watches.filter(({ stream }) => stream !== operation.stream);
   }
   if (operation.kind === "put" && operation.request.lease >= CHOSEN_BY_SERVER) knowledge.tainted = true;
-  if (operation.kind === "txn" && taints(operation.request)) knowledge.tainted = true;
-  if (operation.kind === "txn" && mixes(operation.request)) knowledge.mixed.add(outcome.revision ?? 0);
+  const ops = operation.kind === "txn" ? opsOf(operation.request) : [];
+  const puts = ops.filter((op) => op?.kind === "requestPut");
+  if (puts.some(({ value }) => value.lease >= CHOSEN_BY_SERVER)) knowledge.tainted = true;
+  if (puts.length > 0 && ops.some((op) => op?.kind === "requestDeleteRange"))
+    knowledge.mixed.add(outcome.revision ?? 0);
   if (operation.kind === "compact") {
     knowledge.compactRevision = operation.request.revision;
     // Also a physical one: its answer waits for one member alone.
@@ -585,21 +556,9 @@ export function learn(knowledge: Knowledge, operation: Operation, outcome: Outco
   }
 }
 
-function mixes(request: TxnRequest): boolean {
-  const kinds = kindsOf(request);
-  return kinds.includes("requestPut") && kinds.includes("requestDeleteRange");
-}
-
-function taints({ success, failure }: TxnRequest): boolean {
-  return [...success, ...failure].some(({ request }) => {
-    if (request?.kind === "requestPut") return request.value.lease >= CHOSEN_BY_SERVER;
-    return request?.kind === "requestTxn" && taints(request.value);
-  });
-}
-
-function kindsOf({ success, failure }: TxnRequest): readonly string[] {
-  return [...success, ...failure].flatMap(({ request }) => {
-    if (request === undefined) return [];
-    return request.kind === "requestTxn" ? kindsOf(request.value) : [request.kind];
-  });
+/** The operations of both branches, on all levels. */
+function opsOf({ success, failure }: TxnRequest): RequestOp["request"][] {
+  return [...success, ...failure].flatMap(({ request }) =>
+    request?.kind === "requestTxn" ? opsOf(request.value) : [request],
+  );
 }

@@ -1,15 +1,13 @@
 import { expect, test } from "vitest";
 import { etcdBinary } from "../e2e/etcdctl.ts";
 import { explain, findDifference } from "./difference.ts";
-import { PATIENT, withPair } from "./pair.ts";
+import { withPair } from "./pair.ts";
 
 const TIMEOUT_MS = 540_000;
 
 if (etcdBinary === undefined) console.warn("SKIPPED: no etcd on PATH or in ETCD_BIN to compare with");
 
 test.skipIf(etcdBinary === undefined)("the same over gRPC and as JSON", { timeout: TIMEOUT_MS }, async () => {
-  const found = await withPair(1, (pair) => findDifference(pair, "11", 300, 1, {}), undefined, PATIENT, {
-    hasGateway: true,
-  });
+  const found = await withPair({ members: 1, hasGateway: true }, (pair) => findDifference(pair, "11", 300, {}));
   expect(found.kind === "differs" ? explain(found.difference) : found.kind).toBe("alike");
 });

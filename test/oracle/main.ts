@@ -2,9 +2,11 @@
  * Asks a real etcd and Quorate the same, seed by seed, and compares every answer, error and watch event. On a difference
  * it prints the shortest sequence that shows it.
  */
+
 import { randomInt } from "node:crypto";
 import { parseArgs } from "node:util";
 import { etcdBinary, etcdVersion } from "../e2e/etcdctl.ts";
+import { inParallel, runProgram, wholeNumber } from "../harness.ts";
 import {
   type Difference,
   explain,
@@ -17,9 +19,9 @@ import {
   shrink,
 } from "./difference.ts";
 import type { Operation } from "./operation.ts";
-import { HASTY, PATIENT, withPair } from "./pair.ts";
+import { HASTY, PATIENT, type Setup, withPair } from "./pair.ts";
 import type { Patience } from "./target.ts";
-import { tokensOf, userFlags } from "./tokens.ts";
+import { tokensOf } from "./tokens.ts";
 
 const USAGE = `npm run oracle -- [OPTION]...
 
@@ -33,22 +35,18 @@ const USAGE = `npm run oracle -- [OPTION]...
   --mixed        one of three members of Quorate is replaced by an etcd
   --json         prints the result as JSON
 
-Exit code 1: they differ. 2: that could not be found out: wrong options, no etcd, a server that failed, or a signal.
-`;
+Exit code 1: they differ. 2: that could not be found out: wrong options, no etcd, a server that failed, or a signal.`;
 
 const SHRINK_TRIES = 150;
-/** So many seeds whose servers did not start, and none will. */
+/** The run ends when the servers of this many seeds did not start. */
 const NOT_RUN = 3;
-
-type Counts = [seeds: number, ops: number, members: number, jobs: number];
 
 const ALIKE = 0;
 const DIFFER = 1;
 const UNKNOWN = 2;
 
-async function main(words: readonly string[], signal: AbortSignal): Promise<number> {
+async function main(signal: AbortSignal): Promise<number> {
   const { values } = parseArgs({
-    args: [...words],
     options: {
       seeds: { type: "string", default: "20" },
       from: { type: "string" },
@@ -59,42 +57,32 @@ async function main(words: readonly string[], signal: AbortSignal): Promise<numb
       gateway: { type: "boolean", default: false },
       mixed: { type: "boolean", default: false },
       json: { type: "boolean", default: false },
-      help: { type: "boolean", default: false },
     },
   });
-  if (values.help) {
-    process.stdout.write(USAGE);
-    return ALIKE;
-  }
   if (etcdBinary === undefined) {
     process.stderr.write("there is no etcd to compare with: have one on PATH, or name it in ETCD_BIN\n");
     return UNKNOWN;
   }
   process.stderr.write(`compared with etcd ${etcdVersion}, ${etcdBinary}\n`);
-  const wantedMembers = values.mixed ? "3" : values.members;
-  const [seeds, ops, members, jobs] = [values.seeds, values.ops, wantedMembers, values.jobs].map(count) as Counts;
-  const first = values.from === undefined ? randomInt(2 ** 40) : count(values.from);
+  const number = (flag: "seeds" | "ops" | "members" | "jobs") => wholeNumber(flag, values[flag]);
+  const [seeds, ops, members] = [number("seeds"), number("ops"), values.mixed ? 3 : number("members")];
+  const first = values.from === undefined ? randomInt(2 ** 40) : wholeNumber("from", values.from);
   process.stderr.write(`${seeds} seeds from ${first}, ${ops} operations each, ${members} member(s)\n`);
   const counts: Record<string, number> = {};
+  const setup = { members, hasGateway: values.gateway, isMixed: values.mixed, signal };
   let differing = 0;
   let unjudged = 0;
   let notRun = 0;
   let begun = 0;
   let ended = 0;
-  const work = async (): Promise<void> => {
+  // Most of the time goes into waiting for disks and for watches to catch up.
+  await inParallel(number("jobs"), async () => {
     while (begun < seeds) {
       const seed = String(first + begun++);
-      const found = await smallest(seed, {
-        ops,
-        members,
-        hasUsers: values.users,
-        hasGateway: values.gateway,
-        isMixed: values.mixed,
-        counts,
-        signal,
-      }).catch((error: unknown): Finding => {
+      const tokens = values.users ? tokensOf(seed) : undefined;
+      const found = await smallest(seed, ops, { ...setup, tokens }, counts).catch((error: unknown): Finding => {
         if (signal.aborted || ++notRun === NOT_RUN) {
-          // The other seeds that are under way take their servers down; none is begun.
+          // The running seeds end as usual, and no other one begins.
           begun = seeds;
           throw error;
         }
@@ -109,11 +97,7 @@ async function main(words: readonly string[], signal: AbortSignal): Promise<numb
       }
       process.stderr.write(`${++ended} of ${seeds} seeds, ${summary(differing, unjudged)}\n`);
     }
-  };
-  // Most of the time goes into waiting for disks and for watches to catch up.
-  const workers = await Promise.allSettled(Array.from({ length: jobs }, work));
-  const failed = workers.find((worker) => worker.status === "rejected");
-  if (failed !== undefined) throw failed.reason;
+  });
   if (values.json) {
     const report = { etcd: etcdVersion, seeds, first, ops, members, counts, differing, unjudged };
     process.stdout.write(`${JSON.stringify(report)}\n`);
@@ -130,38 +114,16 @@ function summary(differing: number, unjudged: number): string {
   return `${differing} differ${unjudged === 0 ? "" : `, ${unjudged} not judged`}`;
 }
 
-/** What is the same for all seeds. */
-interface Plan {
-  readonly ops: number;
-  readonly members: number;
-  /** Whether requests are about users, too. */
-  readonly hasUsers: boolean;
-  /** Whether a second Quorate is asked through its JSON gateway. */
-  readonly hasGateway: boolean;
-  readonly isMixed: boolean;
-  readonly counts: Record<string, number>;
-  readonly signal: AbortSignal;
-}
-
-/** A difference by the shortest sequence that shows it. */
-async function smallest(seed: string, plan: Plan): Promise<Finding> {
-  const { ops, members, hasUsers, hasGateway, isMixed, counts, signal } = plan;
-  const tokens = hasUsers ? tokensOf(seed) : undefined;
-  const options = { hasGateway, isMixed, ...(tokens && { flags: userFlags(tokens) }) };
-  const found = await withPair(
-    members,
-    (pair) => findDifference(pair, seed, ops, members, counts, tokens),
-    signal,
-    PATIENT,
-    options,
-  );
+/** Returns a difference with the shortest sequence that shows it. */
+async function smallest(seed: string, ops: number, setup: Setup, counts: Record<string, number>): Promise<Finding> {
+  const found = await withPair(setup, (pair) => findDifference(pair, seed, ops, counts));
   if (found.kind !== "differs") return found;
   const { difference } = found;
   process.stderr.write(
     `seed ${seed} differs at operation ${difference.at + 1}:\n${lastStep(difference)}\nlooking for fewer ...\n`,
   );
   const replayed = async (operations: readonly Operation[], patience: Patience): Promise<Difference | undefined> => {
-    const smaller = await withPair(members, (pair) => replay(pair, operations, tokens), signal, patience, options);
+    const smaller = await withPair({ ...setup, patience }, (pair) => replay(pair, operations));
     return smaller.kind === "differs" ? smaller.difference : undefined;
   };
   const again: Parameters<typeof shrink>[1] = async (operations) => {
@@ -173,38 +135,14 @@ async function smallest(seed: string, plan: Plan): Promise<Finding> {
     }
   };
   const smaller = await shrink(difference, again, SHRINK_TRIES);
-  // What was found in haste may only have been slow.
+  // With short timeouts, a slow server may have looked like a difference.
   const isCertain = await replayed(smaller.operations, PATIENT).then(
     (confirmed) => confirmed !== undefined && isSame(confirmed, smaller),
     () => true,
   );
   if (isCertain) return { kind: "differs", difference: smaller };
-  process.stderr.write(`seed ${seed}: the few do not show it to one who waits; all there were:\n`);
-  return {
-    kind: "differs",
-    difference: { ...difference, operations: difference.operations.slice(0, difference.at + 1) },
-  };
+  process.stderr.write(`seed ${seed}: the short sequence does not differ with longer timeouts; the whole one:\n`);
+  return found;
 }
 
-function count(word: string): number {
-  const number = Number(word);
-  if (!Number.isSafeInteger(number) || number < 1) throw new Error(`not a count: ${word}`);
-  return number;
-}
-
-const interrupted = new AbortController();
-for (const signal of ["SIGINT", "SIGTERM"] as const) {
-  process.on(signal, () => interrupted.abort(new Error(`ended by ${signal}`)));
-}
-main(process.argv.slice(2), interrupted.signal).then(
-  (code) => {
-    process.exitCode = code;
-  },
-  (error: unknown) => {
-    const isWrongOption = (error as NodeJS.ErrnoException).code?.startsWith("ERR_PARSE_ARGS") === true;
-    const isKnown = isWrongOption || error === interrupted.signal.reason;
-    const text = error instanceof Error && !isKnown ? error.stack : String(error);
-    process.stderr.write(`${text}\n`);
-    process.exitCode = UNKNOWN;
-  },
-);
+await runProgram(USAGE, main);

@@ -1,24 +1,12 @@
 import { createHash } from "node:crypto";
-import type {
-  AuthenticateRequest,
-  CompactionRequest,
-  DeleteRangeRequest,
-  HashKVRequest,
-  LeaseGrantRequest,
-  LeaseRevokeRequest,
-  LeaseTimeToLiveRequest,
-  PutRequest,
-  RangeRequest,
-  TxnRequest,
-  WatchCreateRequest,
-} from "../../proto/generated/etcdserverpb.ts";
+import type * as pb from "../../proto/generated/etcdserverpb.ts";
 import { rpcs } from "../../proto/generated/services.ts";
 
 export interface LoginCall {
   readonly kind: "login";
   /** Names the token in later operations. */
   readonly login: number;
-  readonly request: AuthenticateRequest;
+  readonly request: pb.AuthenticateRequest;
 }
 
 /** A method with one request that has no kind of its own. */
@@ -30,18 +18,18 @@ export interface MethodCall {
 
 /** What is asked of both sides, in the same order. Plain data, so that a sequence can be cut down and printed. */
 export type Operation = (
-  | { readonly kind: "range"; readonly request: RangeRequest }
-  | { readonly kind: "put"; readonly request: PutRequest }
-  | { readonly kind: "deleteRange"; readonly request: DeleteRangeRequest }
-  | { readonly kind: "txn"; readonly request: TxnRequest }
-  | { readonly kind: "compact"; readonly request: CompactionRequest }
-  | { readonly kind: "hashKv"; readonly request: HashKVRequest }
-  | { readonly kind: "leaseGrant"; readonly request: LeaseGrantRequest }
-  | { readonly kind: "leaseRevoke"; readonly request: LeaseRevokeRequest }
+  | { readonly kind: "range"; readonly request: pb.RangeRequest }
+  | { readonly kind: "put"; readonly request: pb.PutRequest }
+  | { readonly kind: "deleteRange"; readonly request: pb.DeleteRangeRequest }
+  | { readonly kind: "txn"; readonly request: pb.TxnRequest }
+  | { readonly kind: "compact"; readonly request: pb.CompactionRequest }
+  | { readonly kind: "hashKv"; readonly request: pb.HashKVRequest }
+  | { readonly kind: "leaseGrant"; readonly request: pb.LeaseGrantRequest }
+  | { readonly kind: "leaseRevoke"; readonly request: pb.LeaseRevokeRequest }
   | { readonly kind: "leaseKeepAlive"; readonly id: bigint }
-  | { readonly kind: "leaseTimeToLive"; readonly request: LeaseTimeToLiveRequest }
+  | { readonly kind: "leaseTimeToLive"; readonly request: pb.LeaseTimeToLiveRequest }
   | { readonly kind: "leaseLeases" }
-  | { readonly kind: "watchCreate"; readonly stream: number; readonly request: WatchCreateRequest }
+  | { readonly kind: "watchCreate"; readonly stream: number; readonly request: pb.WatchCreateRequest }
   | { readonly kind: "watchCancel"; readonly stream: number; readonly watchId: bigint }
   | { readonly kind: "watchProgress"; readonly stream: number }
   /** Closes a stream, and opens it again with these credentials. */

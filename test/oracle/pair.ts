@@ -2,51 +2,44 @@ import { quorate } from "../e2e/cluster.ts";
 import { etcdBinary } from "../e2e/etcdctl.ts";
 import type { Pair } from "./difference.ts";
 import { type Patience, Target } from "./target.ts";
+import { type Tokens, userFlags } from "./tokens.ts";
 
 /** For machines that are busy. */
 export const PATIENT: Patience = { answerMs: 20_000, watchMs: 10_000 };
-/** To look for the same again, with fewer operations. */
+/** For the search for a shorter sequence. */
 export const HASTY: Patience = { answerMs: 5_000, watchMs: 1_500 };
 
-export interface PairOptions {
-  /** Of all servers. */
-  readonly flags?: readonly string[];
+export interface Setup {
+  /** Of Quorate. */
+  readonly members: number;
+  /** If it is given, the requests are about users, too. */
+  readonly tokens?: Tokens | undefined;
+  readonly signal?: AbortSignal;
+  readonly patience?: Patience;
   /** A second Quorate is asked the same through its JSON gateway. */
   readonly hasGateway?: boolean;
   /** Every second member of Quorate's cluster is an etcd. */
   readonly isMixed?: boolean;
 }
 
-/**
- * Two fresh servers, for as long as the work takes: a real etcd alone, and Quorate with this many members. Rejects when the
- * signal comes; the servers end in any case.
- */
-export async function withPair<T>(
-  members: number,
-  work: (pair: Pair) => Promise<T>,
-  signal: AbortSignal = new AbortController().signal,
-  patience: Patience = PATIENT,
-  { flags = [], hasGateway = false, isMixed = false }: PairOptions = {},
-): Promise<T> {
+/** Runs a new etcd and a new cluster of Quorate until the work has ended. Rejects when the signal is aborted. */
+export async function withPair<T>(setup: Setup, work: (pair: Pair) => Promise<T>): Promise<T> {
+  const { members, tokens, signal = new AbortController().signal, patience = PATIENT } = setup;
   if (etcdBinary === undefined) throw new Error("there is no etcd to compare with");
-  signal.throwIfAborted();
-  const judge = await Target.start(1, patience, flags, { binary: etcdBinary });
-  try {
+  const targets: Target[] = [];
+  const start = async (count: number, options: Parameters<typeof Target.start>[3]): Promise<Target> => {
     signal.throwIfAborted();
-    const judged = await Target.start(members, patience, flags, isMixed ? { binary: [quorate, etcdBinary] } : {});
-    try {
-      signal.throwIfAborted();
-      const gateway = hasGateway ? await Target.start(members, patience, flags, { isJson: true }) : undefined;
-      try {
-        return await unlessAborted(signal, work({ judge, judged, gateway }));
-      } finally {
-        await gateway?.end();
-      }
-    } finally {
-      await judged.end();
-    }
+    const target = await Target.start(count, patience, tokens ? userFlags(tokens) : [], options);
+    targets.push(target);
+    return target;
+  };
+  try {
+    const judge = await start(1, { binary: etcdBinary });
+    const judged = await start(members, setup.isMixed ? { binary: [quorate, etcdBinary] } : {});
+    const gateway = setup.hasGateway ? await start(members, { isJson: true }) : undefined;
+    return await unlessAborted(signal, work({ judge, judged, gateway, members, tokens }));
   } finally {
-    await judge.end();
+    await Promise.all(targets.map((target) => target.end()));
   }
 }
 

@@ -1,5 +1,3 @@
-/** Requests to the services Lock and Election. Only those are fair that need not wait for another client. */
-import type { LeaseRevokeRequest } from "../../proto/generated/etcdserverpb.ts";
 import type { CampaignRequest, LeaderKey, ResignRequest } from "../../proto/generated/v3electionpb.ts";
 import type { LockRequest, UnlockRequest } from "../../proto/generated/v3lockpb.ts";
 import type { Random } from "../simulator/random.ts";
@@ -19,16 +17,16 @@ interface Place {
 /** What the answers so far have told. */
 export interface Recipes {
   places: readonly Place[];
-  /** The seat that the last operation has taken. */
-  taken: string | undefined;
+  /** The election that the last operation has won. */
+  won: string | undefined;
 }
 
 export function noRecipes(): Recipes {
-  return { places: [], taken: undefined };
+  return { places: [], won: undefined };
 }
 
-export function drawRecipe(random: Random, { places, taken }: Recipes, leases: readonly bigint[]): MethodCall {
-  if (taken !== undefined) return callOf("ElectionObserve", { name: taken });
+export function drawRecipe(random: Random, { places, won }: Recipes, leases: readonly bigint[]): MethodCall {
+  if (won !== undefined) return callOf("ElectionObserve", { name: won });
   // The key contains the lease, so a lease that the server chooses would make the answers differ.
   const known = leases.filter((lease) => lease < CHOSEN_BY_SERVER);
   const lease = known.length > 0 && random.chance(0.9) ? random.pick(known) : BigInt(random.between(1, 12));
@@ -45,23 +43,22 @@ export function drawRecipe(random: Random, { places, taken }: Recipes, leases: r
   ])();
 }
 
-export function mustWait({ places, taken }: Recipes, operation: Operation): boolean {
+export function mustWait({ places, won }: Recipes, operation: Operation): boolean {
   if (operation.kind !== "call") return false;
   const { name, lease } = operation.request as LockRequest;
-  if (operation.method === "ElectionObserve") return taken !== name;
+  if (operation.method === "ElectionObserve") return won !== name;
   const isEntry = operation.method === "LockLock" || operation.method === "ElectionCampaign";
   return isEntry && places.some((place) => place.name === name && place.lease !== lease);
 }
 
 export function learnRecipes(recipes: Recipes, operation: Operation, outcome: Outcome): void {
-  recipes.taken = undefined;
+  recipes.won = undefined;
   if (outcome.kind === "error") return;
   const leave = (isGone: (place: Place) => boolean): void => {
     recipes.places = recipes.places.filter((place) => !isGone(place));
   };
   if (operation.kind === "leaseRevoke") {
-    const { ID } = operation.request as LeaseRevokeRequest;
-    leave(({ lease }) => lease === ID);
+    leave(({ lease }) => lease === operation.request.ID);
   }
   if (operation.kind !== "call") return;
   const { request, method } = operation;
@@ -73,7 +70,7 @@ export function learnRecipes(recipes: Recipes, operation: Operation, outcome: Ou
     const { name, lease } = request as CampaignRequest;
     const { leader } = outcome.answer as { readonly leader: LeaderKey };
     recipes.places = [...recipes.places, { name, lease, leader }];
-    recipes.taken = name;
+    recipes.won = name;
   } else if (method === "LockUnlock") {
     const { key } = request as UnlockRequest;
     leave(({ leader }) => leader.key === key);

@@ -1,9 +1,9 @@
-import { status } from "@grpc/grpc-js";
+import { setTimeout as sleep } from "node:timers/promises";
+import { type ClientReadableStream, status } from "@grpc/grpc-js";
 import { decode } from "../../proto/codec.ts";
 import type * as pb from "../../proto/generated/etcdserverpb.ts";
 import * as mvccpb from "../../proto/generated/mvccpb.ts";
 import { rpcs } from "../../proto/generated/services.ts";
-import { unreachable } from "../../raft/assert.ts";
 import type { Rpc } from "../../src/api/rpc.ts";
 import type { ApiClient, ServiceError } from "../e2e/client.ts";
 import { type Cluster, startCluster } from "../e2e/cluster.ts";
@@ -33,7 +33,13 @@ export interface Patience {
   readonly watchMs: number;
 }
 
-/** One of the two that are compared: a cluster, and clients that ask it. Ids and terms are taken out of its answers. */
+interface Answer {
+  readonly header?: pb.ResponseHeader | undefined;
+  readonly answer: unknown;
+  readonly secondsLeft?: number;
+}
+
+/** One side of the comparison: a cluster and its clients. Ids and terms are removed from its responses. */
 export class Target {
   readonly patience: Patience;
   /** Of API level 3.6: HashKV tells the revision that it hashed, which etcd 3.5 does not. */
@@ -98,14 +104,14 @@ export class Target {
   async #whyNoAnswer(position: number, error: unknown): Promise<unknown> {
     const member = this.#cluster.member(position);
     // Its connections end a moment before the process does.
-    await Promise.race([member.exited(), new Promise((resolve) => setTimeout(resolve, EXIT_MS))]);
+    await Promise.race([member.exited(), sleep(EXIT_MS)]);
     if (member.running) return error;
     return new Error(`${member.name} has ended: ${error}\n${member.log.slice(-LOG_CHARS)}`, { cause: error });
   }
 
   /**
-   * Resolves when all members have removed what the compaction to that revision takes away. They tell: of that revision
-   * HashKV says then what was hashed before (N-5), with the compaction before it. Rejects after its patience.
+   * Resolves when all members have finished the compaction to this revision. HashKV of the revision then returns the hash
+   * that the compaction stored, with the previous compact revision (N-5). Rejects after a timeout.
    */
   async compacted(revision: number): Promise<void> {
     const deadline = Date.now() + this.patience.answerMs;
@@ -113,7 +119,7 @@ export class Target {
       await this.#barrier(client);
       while ((await client.hashKv(revision)).compactRevision >= revision) {
         if (Date.now() > deadline) throw new Error(`the compaction to ${revision} did not come to its end`);
-        await new Promise((resolve) => setTimeout(resolve, POLL_MS));
+        await sleep(POLL_MS);
       }
     }
   }
@@ -141,44 +147,27 @@ export class Target {
     return this.#clients[member] as ApiClient;
   }
 
-  async #ask(
-    client: ApiClient,
-    operation: Operation,
-    revision: number,
-  ): Promise<{
-    readonly header: pb.ResponseHeader | undefined;
-    readonly answer: unknown;
-    readonly secondsLeft?: number;
-  }> {
+  async #ask(client: ApiClient, operation: Operation, revision: number): Promise<Answer> {
     const patience = { timeoutMs: this.patience.answerMs, metadata: this.#metadata(operation.as) };
+    const call = async <Q, A extends AnyResponse>(rpc: Rpc<Q, A>, request: Q, read: (response: A) => unknown) => {
+      const response = await client.unary(rpc, request, patience);
+      return { header: response.header, answer: read(response) };
+    };
     switch (operation.kind) {
-      case "range": {
-        const response = await client.unary(rpcs.KVRange, operation.request, patience);
-        return { header: response.header, answer: this.#range(response, operation.request) };
-      }
-      case "put": {
-        const response = await client.unary(rpcs.KVPut, this.#realPut(operation.request), patience);
-        return { header: response.header, answer: this.#put(response) };
-      }
-      case "deleteRange": {
-        const response = await client.unary(rpcs.KVDeleteRange, operation.request, patience);
-        return { header: response.header, answer: this.#delete(response) };
-      }
-      case "txn": {
-        const response = await client.unary(rpcs.KVTxn, this.#realTxn(operation.request), patience);
-        return { header: response.header, answer: this.#txn(response, operation.request) };
-      }
-      case "compact": {
-        const { header } = await client.unary(rpcs.KVCompact, operation.request, patience);
-        return { header, answer: "compacted" };
-      }
+      case "range":
+        return call(rpcs.KVRange, operation.request, (response) => this.#range(response, operation.request));
+      case "put":
+        return call(rpcs.KVPut, this.#realPut(operation.request), (response) => this.#put(response));
+      case "deleteRange":
+        return call(rpcs.KVDeleteRange, operation.request, (response) => this.#delete(response));
+      case "txn":
+        return call(rpcs.KVTxn, this.#realTxn(operation.request), (response) => this.#txn(response, operation.request));
+      case "compact":
+        return call(rpcs.KVCompact, operation.request, () => "compacted");
       case "hashKv": {
         const { request } = operation;
-        const { header, hash, compactRevision, hashRevision } = await client.unary(
-          rpcs.MaintenanceHashKV,
-          request,
-          patience,
-        );
+        const response = await client.unary(rpcs.MaintenanceHashKV, request, patience);
+        const { header, hash, compactRevision, hashRevision } = response;
         const hashed = request.revision !== 0 ? request.revision : header?.revision;
         const isTold = !this.#tellsHashRevision || hashRevision === hashed;
         return { header, answer: { hash, compactRevision, ...(isTold ? {} : { hashRevision }) } };
@@ -192,40 +181,36 @@ export class Target {
         else if (isChosen) this.#chosen.push(ID);
         return { header, answer: { ID: isChosen ? ID > 0n : ID, TTL, error } };
       }
-      case "leaseRevoke": {
-        const { header } = await client.unary(
-          rpcs.LeaseLeaseRevoke,
-          { ID: this.#real(operation.request.ID) },
-          patience,
-        );
-        return { header, answer: "revoked" };
-      }
+      case "leaseRevoke":
+        return call(rpcs.LeaseLeaseRevoke, { ID: this.#real(operation.request.ID) }, () => "revoked");
       case "leaseKeepAlive": {
-        const { header, ID, TTL } = await keepAliveOnce(client, this.#real(operation.id), patience);
+        const stream = client.bidi(rpcs.LeaseLeaseKeepAlive, patience.metadata);
+        stream.write({ ID: this.#real(operation.id) });
+        const { header, ID, TTL } = await firstResponse(stream, patience);
         return { header, answer: { ID: this.#standIn(ID), TTL } };
       }
       case "leaseTimeToLive": {
         const request = { ...operation.request, ID: this.#real(operation.request.ID) };
         const { header, ID, TTL, grantedTTL, keys } = await client.unary(rpcs.LeaseLeaseTimeToLive, request, patience);
-        const answer = { ID: this.#standIn(ID), grantedTTL, keys: [...keys].map(text).sort() };
+        const answer = { ID: this.#standIn(ID), grantedTTL, keys: keys.toSorted() };
         return TTL < 0 ? { header, answer: { ...answer, TTL } } : { header, answer, secondsLeft: TTL };
       }
-      case "leaseLeases": {
-        const { header, leases } = await client.unary(rpcs.LeaseLeaseLeases, {}, patience);
-        return { header, answer: leases.map(({ ID }) => String(this.#standIn(ID))).sort() };
-      }
+      case "leaseLeases":
+        return call(rpcs.LeaseLeaseLeases, {}, ({ leases }) =>
+          leases.map(({ ID }) => String(this.#standIn(ID))).sort(),
+        );
       case "watchCreate":
-        return { header: undefined, answer: await this.stream(operation.stream).create(operation.request) };
+        return { answer: await this.stream(operation.stream).create(operation.request) };
       case "watchCancel":
-        return { header: undefined, answer: await this.stream(operation.stream).cancel(operation.watchId) };
+        return { answer: await this.stream(operation.stream).cancel(operation.watchId) };
       case "watchProgress":
-        return { header: undefined, answer: await this.stream(operation.stream).progress(revision) };
+        return { answer: await this.stream(operation.stream).progress(revision) };
       case "watchOpen":
         this.stream(operation.stream).close();
         this.#streams[operation.stream] = this.#openStream(operation.stream, operation.as);
-        return { header: undefined, answer: "opened" };
+        return { answer: "opened" };
       case "settle":
-        return { header: undefined, answer: "settled" };
+        return { answer: "settled" };
       case "login": {
         const { header, token } = await client.unary(rpcs.AuthAuthenticate, operation.request, patience);
         this.#tokens.set(operation.login, token);
@@ -233,8 +218,6 @@ export class Target {
       }
       case "call":
         return callMethod(client, operation, patience);
-      default:
-        return unreachable(operation);
     }
   }
 
@@ -272,12 +255,8 @@ export class Target {
 
   #realOp(op: pb.RequestOp): pb.RequestOp {
     const { request } = op;
-    if (request?.kind === "requestPut") {
-      return { request: { kind: "requestPut", value: this.#realPut(request.value) } };
-    }
-    if (request?.kind === "requestTxn") {
-      return { request: { kind: "requestTxn", value: this.#realTxn(request.value) } };
-    }
+    if (request?.kind === "requestPut") return { request: { ...request, value: this.#realPut(request.value) } };
+    if (request?.kind === "requestTxn") return { request: { ...request, value: this.#realTxn(request.value) } };
     return op;
   }
 
@@ -320,8 +299,6 @@ export class Target {
       case "responseTxn":
         if (asked?.kind !== "requestTxn") return { kind, notAsked: asked?.kind };
         return { kind, revision, ...this.#txn(value, asked.value) };
-      default:
-        return unreachable(response);
     }
   }
 }
@@ -333,37 +310,19 @@ interface AnyResponse {
 /** These tell what each server knows of itself. */
 const ABOUT_ITSELF: ReadonlySet<Method> = new Set(["MaintenanceStatus", "ClusterMemberList"]);
 
-async function callMethod(
-  client: ApiClient,
-  { method, request }: MethodCall,
-  options: CallOptions,
-): Promise<{ readonly header: pb.ResponseHeader | undefined; readonly answer: unknown }> {
+async function callMethod(client: ApiClient, { method, request }: MethodCall, options: CallOptions): Promise<Answer> {
   const rpc = rpcs[method] as unknown as Rpc<object, AnyResponse>;
   if (rpc.stream === "serverStream") {
-    await firstResponse(client.stream(rpc, request as object, options.metadata));
-    return { header: undefined, answer: ANSWERED };
+    await firstResponse(client.stream(rpc, request as object, options.metadata), options);
+    return { answer: ANSWERED };
   }
   const { header, ...answer } = await client.unary(rpc, request as object, options);
   return { header, answer: ABOUT_ITSELF.has(method) ? ANSWERED : answer };
 }
 
-function firstResponse(stream: ReturnType<ApiClient["stream"]>): Promise<unknown> {
-  return new Promise((resolve, reject) => {
-    stream.on("error", reject);
-    stream.on("data", (response) => {
-      resolve(response);
-      stream.cancel();
-    });
-  });
-}
-
-/** Nothing that is asked here is answered with UNAVAILABLE by a server that is well; and this client lost its patience. */
+/** A healthy server answers none of these requests with UNAVAILABLE. The deadline is that of this client. */
 function isNoAnswer(code: number, details = ""): boolean {
   return code === status.UNAVAILABLE || (code === status.DEADLINE_EXCEEDED && details.startsWith("Deadline exceeded"));
-}
-
-function text(bytes: Uint8Array | string): string {
-  return typeof bytes === "string" ? bytes : Buffer.from(bytes).toString("latin1");
 }
 
 interface CallOptions {
@@ -371,27 +330,15 @@ interface CallOptions {
   readonly metadata: Record<string, string>;
 }
 
-function keepAliveOnce(
-  client: ApiClient,
-  ID: bigint,
-  { timeoutMs: limitMs, metadata }: CallOptions,
-): Promise<pb.LeaseKeepAliveResponse> {
-  return new Promise((resolve, reject) => {
-    const stream = client.bidi(rpcs.LeaseLeaseKeepAlive, metadata);
-    const timer = setTimeout(() => {
-      reject(new Error(`a keep-alive was not answered within ${limitMs} ms`));
-      stream.cancel();
-    }, limitMs);
-    const settle = (how: () => void): void => {
-      clearTimeout(timer);
-      how();
-    };
-    stream.on("data", (response) => {
-      settle(() => resolve(response));
-      stream.end();
-    });
-    stream.on("error", (error) => settle(() => reject(error)));
-    stream.on("end", () => settle(() => reject(new Error("the server ended a keep-alive stream without an answer"))));
-    stream.write({ ID });
-  });
+/** Cancels the stream afterwards. */
+function firstResponse<Response>(
+  stream: ClientReadableStream<Response>,
+  { timeoutMs }: CallOptions,
+): Promise<Response> {
+  return new Promise<Response>((resolve, reject) => {
+    setTimeout(() => reject(new Error(`a stream had no response within ${timeoutMs} ms`)), timeoutMs).unref();
+    stream.on("data", resolve);
+    stream.on("error", reject);
+    stream.on("end", () => reject(new Error("the server ended a stream without a response")));
+  }).finally(() => stream.cancel());
 }

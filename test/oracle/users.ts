@@ -1,13 +1,8 @@
 import { PermissionType } from "../../proto/generated/authpb.ts";
 import {
   AuthenticateRequest,
-  type AuthRoleAddRequest,
   type AuthRoleGrantPermissionRequest,
   type AuthRoleRevokePermissionRequest,
-  type AuthUserAddRequest,
-  type AuthUserChangePasswordRequest,
-  type AuthUserGrantRoleRequest,
-  type AuthUserRevokeRoleRequest,
 } from "../../proto/generated/etcdserverpb.ts";
 import type { Random } from "../simulator/random.ts";
 import { drawKey, drawRangeEnd } from "./keys.ts";
@@ -96,7 +91,7 @@ function loginOf(users: Users, name: string, password = ""): LoginCall {
   return { kind: "login", login: id, request: AuthenticateRequest.create({ name, password }) };
 }
 
-/** Some users and permissions, and what it takes to enable them. What is there already is refused. */
+/** Creates some users and permissions, and enables authentication. Requests for what exists already are refused. */
 export function enabling(random: Random): readonly Draft[] {
   const password = random.pick(PASSWORDS);
   const others = USERS.filter((name) => name !== ROOT && random.chance(0.7));
@@ -180,7 +175,7 @@ export function drawAdminCall(random: Random): Draft {
 }
 
 /** Disables users, so that anybody may read the whole store, and reads all that is stored about them. */
-export function peace(users: Users): readonly (Draft & { readonly as?: Credentials })[] {
+export function disabling(users: Users): readonly (Draft & { readonly as?: Credentials })[] {
   const login = loginOf(users, ROOT, users.passwords.get(ROOT));
   return [
     login,
@@ -208,44 +203,31 @@ export function learnUsers(users: Users, operation: Operation, outcome: Outcome)
 }
 
 function learnChange(users: Users, { method, request }: MethodCall): void {
+  const { name, password, user, role } = request as Record<"name" | "password" | "user" | "role", string>;
   switch (method) {
-    case "AuthUserAdd": {
-      const { name, password } = request as AuthUserAddRequest;
+    case "AuthUserAdd":
       users.passwords.set(name, password);
       users.rolesOf.set(name, new Set());
       break;
-    }
-    case "AuthUserChangePassword": {
-      const { name, password } = request as AuthUserChangePasswordRequest;
+    case "AuthUserChangePassword":
       users.passwords.set(name, password);
       users.current.delete(name);
       break;
-    }
-    case "AuthUserDelete": {
-      const { name } = request as { readonly name: string };
-      users.rolesOf.delete(name);
-      users.passwords.delete(name);
-      users.current.delete(name);
+    case "AuthUserDelete":
+      for (const byUser of [users.rolesOf, users.passwords, users.current]) byUser.delete(name);
       break;
-    }
-    case "AuthUserGrantRole": {
-      const { user, role } = request as AuthUserGrantRoleRequest;
+    case "AuthUserGrantRole":
       users.rolesOf.get(user)?.add(role);
       break;
-    }
-    case "AuthUserRevokeRole": {
-      const { name, role } = request as AuthUserRevokeRoleRequest;
+    case "AuthUserRevokeRole":
       users.rolesOf.get(name)?.delete(role);
       break;
-    }
-    case "AuthRoleDelete": {
-      const { role } = request as { readonly role: string };
+    case "AuthRoleDelete":
       users.permissions.delete(role);
       for (const roles of users.rolesOf.values()) roles.delete(role);
       break;
-    }
     case "AuthRoleGrantPermission": {
-      const { name, perm } = request as AuthRoleGrantPermissionRequest;
+      const { perm } = request as AuthRoleGrantPermissionRequest;
       if (perm !== undefined) users.permissions.set(name, [...(users.permissions.get(name) ?? []), perm]);
       break;
     }
@@ -257,7 +239,7 @@ function learnChange(users: Users, { method, request }: MethodCall): void {
       users.current.clear();
       break;
     case "AuthRoleAdd":
-      users.permissions.set((request as AuthRoleAddRequest).name, []);
+      users.permissions.set(name, []);
       break;
     case "AuthRoleRevokePermission":
       break;

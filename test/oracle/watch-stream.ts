@@ -1,14 +1,14 @@
 import { decode } from "../../proto/codec.ts";
-import type { WatchCreateRequest, WatchRequest, WatchResponse } from "../../proto/generated/etcdserverpb.ts";
+import type { WatchCreateRequest, WatchResponse } from "../../proto/generated/etcdserverpb.ts";
 import * as mvccpb from "../../proto/generated/mvccpb.ts";
 import { rpcs } from "../../proto/generated/services.ts";
 import type { ApiClient } from "../e2e/client.ts";
 import { show } from "./operation.ts";
 
 /**
- * What one watch has said, from its creation to its end, in order, with the revision of the header that it came under:
- * nobody writes while a watch reads history, so that this is certain there, too. Where a response ends is left to each
- * server, unless it is a fragment of one revision: history is read in slices, and each server has its own measure of them.
+ * The messages of one watch in order, each with the revision of its header. That revision is deterministic, because there
+ * are no writes while a watch reads history. The boundaries of responses are ignored, except for fragments of one revision,
+ * because each server reads history in slices of its own size.
  */
 export type WatchLog = readonly string[];
 
@@ -35,7 +35,7 @@ export class WatchStream {
   /** Of a lease, by its id: what both servers can be compared by. */
   readonly #standIn: (id: bigint) => bigint;
   /** By watch id; a watch id that is used again goes on with the record of the first. */
-  readonly #records = new Map<bigint, string[]>();
+  readonly records = new Map<bigint, string[]>();
   /** Where the living ones began. */
   readonly #alive = new Map<bigint, number>();
   readonly #responses: WatchResponse[] = [];
@@ -51,7 +51,8 @@ export class WatchStream {
   readonly #lastRevision = new Map<bigint, number>();
   /** Of those that live: a progress answer said that everything up to there was sent (W-11). */
   readonly #complete = new Map<bigint, number>();
-  #ended: Error | undefined;
+  /** Why the stream has ended, if the client did not close it. */
+  ended: Error | undefined;
   #closed = false;
   #wake: (() => void)[] = [];
 
@@ -64,7 +65,7 @@ export class WatchStream {
     this.#limitMs = limitMs;
     this.#standIn = standIn;
     this.#stream = client.bidi(rpcs.WatchWatch, metadata);
-    this.#stream.on("data", (response: WatchResponse) => this.#take(response));
+    this.#stream.on("data", (response: WatchResponse) => this.#receive(response));
     this.#stream.on("error", (error: Error) => this.#end(error));
     this.#stream.on("end", () => this.#end(new Error("the server ended a watch stream")));
   }
@@ -75,24 +76,14 @@ export class WatchStream {
   }
 
   #end(error: Error): void {
-    if (!this.#closed) this.#ended ??= error;
+    if (!this.#closed) this.ended ??= error;
     this.#woken();
   }
 
-  /** Why it ended, though nobody closed it. */
-  get ended(): Error | undefined {
-    return this.#ended;
-  }
-
-  /** Everything that was said so far. */
-  get records(): ReadonlyMap<bigint, WatchLog> {
-    return this.#records;
-  }
-
-  /** What the server says to its creation; one that begins in the past has caught up when this resolves. */
+  /** A watch that begins in the past has caught up when this resolves. */
   async create(request: WatchCreateRequest): Promise<Created> {
     this.#asked = request;
-    this.#send({ requestUnion: { kind: "createRequest", value: request } });
+    this.#stream.write({ requestUnion: { kind: "createRequest", value: request } });
     const { watchId, canceled, cancelReason, header } = await this.#next((response) => response.created);
     const revision = header?.revision ?? 0;
     if (!canceled) {
@@ -107,7 +98,7 @@ export class WatchStream {
   /** An unknown id gets no answer (W-10). */
   async cancel(watchId: bigint): Promise<string> {
     const isAlive = this.#alive.has(watchId);
-    this.#send({ requestUnion: { kind: "cancelRequest", value: { watchId } } });
+    this.#stream.write({ requestUnion: { kind: "cancelRequest", value: { watchId } } });
     if (!isAlive) return NOTHING_TO_CANCEL;
     const { cancelReason, header } = await this.#next((response) => response.canceled && response.watchId === watchId);
     return show({ cancelReason, revision: header?.revision });
@@ -122,7 +113,7 @@ export class WatchStream {
 
   async #progressed(revision: number, goesOn: () => boolean): Promise<boolean> {
     for (const deadline = Date.now() + this.#limitMs; Date.now() < deadline && goesOn(); ) {
-      this.#send({ requestUnion: { kind: "progressRequest", value: {} } });
+      this.#stream.write({ requestUnion: { kind: "progressRequest", value: {} } });
       const reply = await this.#maybe(
         ({ watchId, created, header }) => watchId === -1n && !created && (header?.revision ?? 0) >= revision,
         AGAIN_MS,
@@ -133,16 +124,12 @@ export class WatchStream {
     return false;
   }
 
-  #send(request: WatchRequest): void {
-    this.#stream.write(request);
-  }
-
-  #take(response: WatchResponse): void {
+  #receive(response: WatchResponse): void {
     const { watchId, created, canceled, compactRevision, cancelReason, events, fragment, header } = response;
     const revision = header?.revision ?? 0;
     if (watchId !== -1n) {
-      const record = this.#records.get(watchId) ?? [];
-      this.#records.set(watchId, record);
+      const record = this.records.get(watchId) ?? [];
+      this.records.set(watchId, record);
       if (created) {
         record.push(`created at ${revision}`);
         this.#lastRevision.set(watchId, 0);
@@ -160,7 +147,7 @@ export class WatchStream {
       if (canceled) {
         record.push(show({ canceled, compactRevision, cancelReason, revision }));
         // etcd waits for a dead watch when it is asked for progress, until its client lets go of it, too (W-11).
-        if (compactRevision > 0) this.#send({ requestUnion: { kind: "cancelRequest", value: { watchId } } });
+        if (compactRevision > 0) this.#stream.write({ requestUnion: { kind: "cancelRequest", value: { watchId } } });
         this.#alive.delete(watchId);
         this.#complete.delete(watchId);
       }
@@ -172,7 +159,7 @@ export class WatchStream {
     this.#woken();
   }
 
-  /** Whole where that was asked for; otherwise small enough, or a single event, and after a piece the next. */
+  /** Only a watch that asked for fragments gets them. Each is small enough or a single event, and is continued. */
   #pieces({ watchId, events, fragment }: WatchResponse): void {
     const bytes = events.reduce((sum, event) => sum + event.length, 0);
     const isFragmented = this.#fragmented.has(watchId);
@@ -186,7 +173,7 @@ export class WatchStream {
     mark(this.#goingOn, watchId, fragment);
   }
 
-  /** What it says, once it is known to come in its turn. */
+  /** Checks the order of the event, and returns its text. */
   #event(watchId: bigint, { type, kv, prevKv }: mvccpb.Event): string {
     const pair = decode(mvccpb.KeyValue, kv);
     const last = this.#lastRevision.get(watchId) ?? 0;
@@ -214,7 +201,7 @@ export class WatchStream {
     for (;;) {
       const at = this.#responses.findIndex(wanted);
       if (at >= 0) return this.#responses.splice(0, at + 1).at(-1);
-      if (this.#ended !== undefined) throw this.#ended;
+      if (this.ended !== undefined) throw this.ended;
       const left = deadline - Date.now();
       if (left <= 0) return undefined;
       await new Promise<void>((resolve) => {

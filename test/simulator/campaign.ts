@@ -1,6 +1,6 @@
-import { type ChildProcess, spawn } from "node:child_process";
-import { createInterface } from "node:readline";
+import { inParallel } from "../harness.ts";
 import { type Answer, addTo, createSummary, type Summary } from "./summary.ts";
+import { WorkerFailure, WorkerProcess } from "./worker-process.ts";
 
 export interface Seeds {
   readonly count: number;
@@ -9,7 +9,6 @@ export interface Seeds {
 
 export interface CampaignOptions {
   /** The bundled worker and its arguments. */
-  readonly file: string;
   readonly words: readonly string[];
   readonly seeds: Seeds;
   readonly jobs: number;
@@ -17,7 +16,9 @@ export interface CampaignOptions {
   readonly until: number;
   /** A seed that takes longer has failed. */
   readonly seedLimitMs: number;
-  readonly onFailure: (seed: string, what: Answer | string) => void;
+  readonly onFailure: (seed: string, what: Answer | WorkerFailure) => void;
+  /** Ends the run at once. The running seeds are ignored. */
+  readonly ended: AbortSignal;
 }
 
 /**
@@ -28,9 +29,7 @@ export class Campaign {
   readonly summary: Summary = createSummary();
   readonly #options: CampaignOptions;
   readonly #startedAt = Date.now();
-  readonly #workers = new Set<Worker>();
   #next = 0;
-  #isEnded = false;
 
   constructor(options: CampaignOptions) {
     this.#options = options;
@@ -41,16 +40,9 @@ export class Campaign {
   }
 
   async run(): Promise<void> {
-    const work = async (): Promise<void> => {
+    await inParallel(this.#options.jobs, async () => {
       while (this.#hasMore()) await this.#workOn();
-    };
-    await Promise.all(Array.from({ length: this.#options.jobs }, work));
-  }
-
-  /** Ends at once. The running seeds are ignored. */
-  end(): void {
-    this.#isEnded = true;
-    for (const worker of this.#workers) worker.kill("the run was ended");
+    });
   }
 
   /** Returns one line of at most 80 characters. */
@@ -73,73 +65,26 @@ export class Campaign {
   }
 
   #hasMore(): boolean {
-    const { seeds, until } = this.#options;
-    return !this.#isEnded && this.#next < seeds.count && Date.now() < until;
+    const { seeds, until, ended } = this.#options;
+    return !ended.aborted && this.#next < seeds.count && Date.now() < until;
   }
 
   /** Works until no seed is left, or until the process has exited. */
   async #workOn(): Promise<void> {
-    const { file, words, seeds, seedLimitMs, onFailure } = this.#options;
-    const { summary } = this;
-    const worker = new Worker(file, words, seedLimitMs);
-    this.#workers.add(worker);
-    try {
-      while (this.#hasMore()) {
-        const seed = seeds.at(this.#next++);
-        const answer = await worker.run(seed);
-        if (this.#isEnded) return;
-        if (typeof answer === "string") {
-          summary.seeds++;
-          summary.failures.push({ seed, checker: "worker", message: answer });
-          onFailure(seed, answer);
-          return;
-        }
-        addTo(summary, answer);
-        if (answer.result.failure !== undefined) onFailure(seed, answer);
+    const { words, seeds, seedLimitMs, onFailure, ended } = this.#options;
+    const worker = new WorkerProcess(words, ended);
+    while (this.#hasMore()) {
+      const seed = seeds.at(this.#next++);
+      const answer = await worker.run(seed, seedLimitMs);
+      if (ended.aborted) return;
+      if (answer instanceof WorkerFailure) {
+        this.summary.seeds++;
+        this.summary.failures.push({ seed, checker: "worker", message: answer.message });
+        return onFailure(seed, answer);
       }
-    } finally {
-      this.#workers.delete(worker);
-      worker.end();
+      addTo(this.summary, answer);
+      if (answer.result.failure !== undefined) onFailure(seed, answer);
     }
-  }
-}
-
-class Worker {
-  readonly #child: ChildProcess;
-  readonly #lines: AsyncIterator<string>;
-  readonly #limitMs: number;
-  #why = "its process died";
-
-  constructor(file: string, words: readonly string[], limitMs: number) {
-    const child = spawn(process.execPath, ["--enable-source-maps", file, ...words], {
-      stdio: ["pipe", "pipe", "inherit"],
-    });
-    if (child.stdin === null || child.stdout === null) throw new Error("a worker without pipes");
-    // If the process has exited, the end of `stdout` reports that.
-    child.stdin.on("error", () => undefined);
-    this.#child = child;
-    this.#lines = createInterface({ input: child.stdout })[Symbol.asyncIterator]();
-    this.#limitMs = limitMs;
-  }
-
-  /** Returns the result of a seed, or an error message. After an error, the process must not be used again. */
-  async run(seed: string): Promise<Answer | string> {
-    const limit = setTimeout(() => this.kill(`it took more than ${this.#limitMs} ms`), this.#limitMs);
-    try {
-      this.#child.stdin?.write(`${seed}\n`);
-      const line = await this.#lines.next();
-      return line.done === true ? this.#why : (JSON.parse(line.value) as Answer);
-    } finally {
-      clearTimeout(limit);
-    }
-  }
-
-  kill(why: string): void {
-    this.#why = why;
-    this.#child.kill("SIGKILL");
-  }
-
-  end(): void {
-    this.#child.stdin?.end();
+    worker.end();
   }
 }

@@ -1,101 +1,95 @@
 import { memberIdOf } from "../../src/api/ids.ts";
 import type { Config } from "../../src/config/config.ts";
-import { createMachine, type Machine } from "./machine.ts";
+import type { MemoryDisk } from "../../storage/disk/memory-disk.ts";
+import { getOrCreate } from "./collections.ts";
+import { Machine } from "./machine.ts";
 import { Life, type LifeDeps } from "./member-life.ts";
 import { currentProgram, type Program } from "./program.ts";
-import type { Random } from "./random.ts";
-import type { Roster } from "./roster.ts";
-import { createDiskState } from "./sim-disk.ts";
+import { Roster } from "./roster.ts";
 import { hostOf, peerUrl } from "./sim-network.ts";
 import type { Plan } from "./swarm.ts";
 
 export const TOKEN = "simulated";
 
-/** The first members of the plan, by id. */
-export function foundersOf(plan: Plan): ReadonlyMap<bigint, number> {
-  const numbers = Array.from({ length: plan.members }, (_, i) => i + 1);
-  return new Map(numbers.map((number) => [memberIdOf([peerUrl(number)], TOKEN), number]));
-}
-
-/** The data with which a first member starts. */
-export type Prepared = Pick<Machine, "disk">;
-
-/** All machines, and the plan for their members. */
-export interface Cluster {
-  /** By number, starting with 1. */
-  readonly machines: readonly Machine[];
-  readonly roster: Roster;
-  /** Adds a machine for a new member. It is switched off. */
-  add(): Machine;
-  start(machine: Machine): void;
-  /** The machine of the member that considers itself leader, in the newest term. */
-  leader(): Machine | undefined;
-}
-
 /** The probability that a machine starts with the released version, and that a restart upgrades it. */
 const STARTS_RELEASED = 0.5;
 const UPGRADES = 0.2;
 
-/** If `released` is given, some members run that version. */
-export function createCluster(
-  plan: Plan,
-  random: Random,
-  machines: Machine[],
-  deps: LifeDeps,
-  prepared: readonly Prepared[],
-  released?: Program,
-): Cluster {
-  const add = (): Machine => {
-    const number = machines.length + 1;
-    const own = random.split(`machine ${number}`);
-    const rate = 1 + plan.drift * own.real(-1, 1);
-    const clock = { turnMs: plan.turnMs, starvedMs: 0, rate, wallOffsetMs: own.real(-500, 500) };
-    const diskState = createDiskState(plan.syncMs, plan.storeFlushMs);
-    const program = released !== undefined && own.split("program").chance(STARTS_RELEASED) ? released : currentProgram;
-    const machine = {
-      ...createMachine(number, number <= plan.members, clock, diskState, own, program),
-      ...prepared[number - 1],
-    };
-    machines.push(machine);
+/** All machines, and the plan for their members. */
+export class Cluster {
+  /** By number, starting with 1. */
+  readonly machines: Machine[] = [];
+  readonly roster: Roster;
+  readonly #deps: LifeDeps;
+  readonly #released: Program | undefined;
+  readonly #configs = new Map<string, Config>();
+
+  /** `disks` have the data of the first members, if there is any. If `released` is given, some members run that version. */
+  constructor(deps: Omit<LifeDeps, "cluster">, disks: readonly MemoryDisk[], released: Program | undefined) {
+    this.#deps = { ...deps, cluster: this };
+    this.#released = released;
+    this.roster = new Roster(this.machines);
+    for (let number = 1; number <= deps.plan.members; number++) {
+      const machine = this.add();
+      machine.disk = disks[number - 1] ?? machine.disk;
+      this.roster.addFounder(memberIdOf([peerUrl(number)], TOKEN), number);
+    }
+  }
+
+  /** Adds a machine for a new member. It is switched off. */
+  add(): Machine {
+    const number = this.machines.length + 1;
+    const machine = new Machine(number, this.#deps.plan, this.#deps.random.split(`machine ${number}`));
+    if (this.#released && machine.random.split("program").chance(STARTS_RELEASED)) machine.program = this.#released;
+    this.machines.push(machine);
     return machine;
-  };
-  while (machines.length < plan.members) add();
-  const { roster } = deps;
-  const configs = new Map<Program, Map<string, Config>>();
-  const configOf = ({ program }: Machine, words: readonly string[]): Config => {
-    const known = configs.get(program) ?? new Map<string, Config>();
-    configs.set(program, known);
-    const line = words.join(" ");
-    const config = known.get(line) ?? program.configOf(words, plan);
-    known.set(line, config);
-    return config;
-  };
-  return {
-    machines,
-    roster,
-    add,
-    start: (machine) => {
-      if (machine.life !== undefined || machine.retired) return;
-      if (machine.program !== currentProgram && machine.lives > 0) {
-        if (machine.random.split(`upgrade ${machine.lives}`).chance(UPGRADES)) {
-          machine.program = currentProgram;
-          deps.counts.add("member upgraded");
-        }
-      }
-      if (machine.program !== currentProgram) deps.counts.add("released version started");
-      new Life(machine, configOf(machine, commandLine(machine, plan, roster)), deps);
-    },
-    leader: () => {
-      let found: { readonly machine: Machine; readonly term: number } | undefined;
-      for (const machine of machines) {
-        const server = machine.life?.member?.server;
-        const status = server?.status();
-        if (server === undefined || status?.leader !== server.memberId) continue;
-        if (found === undefined || status.raftTerm > found.term) found = { machine, term: status.raftTerm };
-      }
-      return found?.machine;
-    },
-  };
+  }
+
+  start(machine: Machine): void {
+    const { plan, counts } = this.#deps;
+    if (machine.life !== undefined || machine.retired) return;
+    if (machine.program !== currentProgram) {
+      const isUpgraded = machine.lives > 0 && machine.random.split(`upgrade ${machine.lives}`).chance(UPGRADES);
+      if (isUpgraded) machine.program = currentProgram;
+      counts.add(isUpgraded ? "member upgraded" : "released version started");
+    }
+    const words = commandLine(machine, plan, this.roster);
+    const key = `${machine.program === currentProgram} ${words}`;
+    const config = getOrCreate(this.#configs, key, () => machine.program.configOf(words, plan));
+    new Life(machine, config, this.#deps);
+  }
+
+  /** The machine of the member that considers itself leader, in the newest term. */
+  leader(): Machine | undefined {
+    let found: { readonly machine: Machine; readonly term: number } | undefined;
+    for (const machine of this.machines) {
+      const server = machine.life?.member?.server;
+      const status = server?.status();
+      if (server === undefined || status?.leader !== server.memberId) continue;
+      if (found === undefined || status.raftTerm > found.term) found = { machine, term: status.raftTerm };
+    }
+    return found?.machine;
+  }
+
+  /** The members that clients know: the current ones, and removed ones that still run. */
+  known(): number[] {
+    const known = this.machines.filter(
+      ({ number, life }) => life?.booted !== undefined || this.roster.isMember(number),
+    );
+    return known.map(({ number }) => number);
+  }
+
+  /** The voters that still take part in the run. */
+  activeVoters(): Machine[] {
+    return this.roster.newest.voters
+      .flatMap((number) => this.machines[number - 1] ?? [])
+      .filter(({ retired }) => !retired);
+  }
+
+  /** The same, including learners. */
+  activeMembers(): Machine[] {
+    return this.machines.filter(({ number, retired }) => !retired && this.roster.isMember(number));
+  }
 }
 
 /** The command line of a member. A joining member gets the current member list. */

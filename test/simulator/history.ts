@@ -1,68 +1,29 @@
 /**
  * The history of a run, which the checkers judge: the observations of clients, and those of probes in the members.
  *
- * Words and structures are those of the API, but the types are separate, because a checker that shared code with the
- * product would share its bugs. `wire.ts` converts messages of the API. Keys and values are latin1 strings with one
+ * Words and structures are those of the API. `wire.ts` converts its messages. Keys and values are latin1 strings with one
  * character per byte, so that `<` is byte order. 64-bit ids are bigints. Members have small numbers that are stable
  * during a run.
  *
  * Every record has the simulated time `at` in milliseconds, which is no member's own clock, and `seq`, which increases
  * with every record. "Before" always means a lower `seq`, because many things happen at the same time.
  */
+import type * as pb from "../../proto/generated/etcdserverpb.ts";
+import type * as mvccpb from "../../proto/generated/mvccpb.ts";
 
-export interface KeyValue {
-  readonly key: string;
-  readonly value: string;
-  readonly createRevision: number;
-  readonly modRevision: number;
-  readonly version: number;
-  readonly lease: bigint;
-}
+type WithTextValue<Message> = Omit<Message, "value"> & { readonly value: string };
 
-export interface RangeRequest {
-  readonly kind: "range";
-  readonly key: string;
-  readonly rangeEnd: string;
-  readonly revision: number;
-  readonly limit: number;
-  /** 0 means none, 1 ascending, 2 descending. */
-  readonly sortOrder: number;
-  /** 0 means key, 1 version, 2 create revision, 3 mod revision, 4 value. */
-  readonly sortTarget: number;
-  readonly serializable: boolean;
-  readonly keysOnly: boolean;
-  readonly countOnly: boolean;
-  readonly minModRevision: number;
-  readonly maxModRevision: number;
-  readonly minCreateRevision: number;
-  readonly maxCreateRevision: number;
-}
-
-export interface PutRequest {
-  readonly kind: "put";
-  readonly key: string;
-  readonly value: string;
-  readonly lease: bigint;
-  readonly prevKv: boolean;
-  readonly ignoreValue: boolean;
-  readonly ignoreLease: boolean;
-}
-
-export interface DeleteRangeRequest {
-  readonly kind: "deleteRange";
-  readonly key: string;
-  readonly rangeEnd: string;
-  readonly prevKv: boolean;
-}
+export type KeyValue = WithTextValue<mvccpb.KeyValue>;
+export type RangeRequest = { readonly kind: "range" } & pb.RangeRequest;
+export type PutRequest = { readonly kind: "put" } & WithTextValue<pb.PutRequest>;
+export type DeleteRangeRequest = { readonly kind: "deleteRange" } & pb.DeleteRangeRequest;
 
 export interface Compare {
   readonly key: string;
   readonly rangeEnd: string;
   readonly result: "equal" | "greater" | "less" | "notEqual";
   readonly target:
-    | { readonly kind: "version"; readonly value: number }
-    | { readonly kind: "createRevision"; readonly value: number }
-    | { readonly kind: "modRevision"; readonly value: number }
+    | { readonly kind: "version" | "createRevision" | "modRevision"; readonly value: number }
     | { readonly kind: "value"; readonly value: string }
     | { readonly kind: "lease"; readonly value: bigint };
 }
@@ -78,17 +39,15 @@ export interface TxnRequest {
 
 /** If `id` is 0, the server chooses it. */
 export type LeaseGrantRequest = { readonly kind: "leaseGrant"; readonly id: bigint; readonly ttlSeconds: number };
-export type LeaseRevokeRequest = { readonly kind: "leaseRevoke"; readonly id: bigint };
-export type CompactRequest = { readonly kind: "compact"; readonly revision: number; readonly physical: boolean };
 
 /** A command in the log that changes keys, leases or the compact revision. */
 export type Command =
   | PutRequest
   | DeleteRangeRequest
   | TxnRequest
-  | CompactRequest
   | LeaseGrantRequest
-  | LeaseRevokeRequest;
+  | { readonly kind: "leaseRevoke"; readonly id: bigint }
+  | { readonly kind: "compact"; readonly revision: number; readonly physical: boolean };
 
 export type Request =
   | RangeRequest
@@ -98,7 +57,6 @@ export type Request =
   | { readonly kind: "leaseLeases" }
   | { readonly kind: "hashKv"; readonly revision: number }
   | { readonly kind: "status" }
-  | { readonly kind: "moveLeader"; readonly to: number }
   | MembersRequest;
 
 /** In all responses, `revision` is that of the header, or 0 if there is none. */
@@ -160,7 +118,6 @@ export type Response =
       readonly commitIndex: number;
       readonly appliedIndex: number;
     }
-  | { readonly kind: "moveLeader"; readonly revision: number }
   /** `added` is the id of the added member. */
   | {
       readonly kind: "members";
@@ -192,29 +149,21 @@ export interface Stamp {
 
 /** One request of a client and its outcome. Each keep-alive is an operation, also on a stream. */
 export interface Operation {
-  readonly id: number;
   readonly client: number;
   /** The number of the member that got the request. */
   readonly member: number;
   readonly request: Request;
   readonly invoked: Stamp;
   /** When the client got the response or gave up. Undefined while it waits. */
-  readonly returned: Stamp | undefined;
-  readonly outcome: Outcome;
+  returned: Stamp | undefined;
+  outcome: Outcome;
 }
 
-export interface WatchRequest {
-  /** If it is 0, the server chooses the id. */
-  readonly watchId: bigint;
-  readonly key: string;
-  readonly rangeEnd: string;
-  readonly startRevision: number;
+/** If `watchId` is 0, the server chooses the id. */
+export type WatchRequest = Omit<pb.WatchCreateRequest, "filters"> & {
   readonly noPut: boolean;
   readonly noDelete: boolean;
-  readonly prevKv: boolean;
-  readonly fragment: boolean;
-  readonly progressNotify: boolean;
-}
+};
 
 export interface WatchEvent {
   readonly kind: "put" | "delete";
@@ -222,27 +171,21 @@ export interface WatchEvent {
   readonly prevKv: KeyValue | undefined;
 }
 
-export interface WatchResponse {
+export interface WatchResponse extends Omit<pb.WatchResponse, "header" | "events"> {
   readonly header?: Header | undefined;
   readonly revision: number;
-  readonly watchId: bigint;
-  readonly created: boolean;
-  readonly canceled: boolean;
-  readonly compactRevision: number;
-  readonly cancelReason: string;
-  readonly fragment: boolean;
   readonly events: readonly WatchEvent[];
 }
 
-export type WatchRecord = Stamp &
-  (
-    | { readonly kind: "create"; readonly request: WatchRequest }
-    | { readonly kind: "cancel"; readonly watchId: bigint }
-    | { readonly kind: "progressRequest" }
-    | { readonly kind: "response"; readonly response: WatchResponse }
-    /** The client receives nothing after this: there was an error, the connection was lost, or the client closed it. */
-    | { readonly kind: "end"; readonly reason: string }
-  );
+export type WatchMessage =
+  | { readonly kind: "create"; readonly request: WatchRequest }
+  | { readonly kind: "cancel"; readonly watchId: bigint }
+  | { readonly kind: "progressRequest" }
+  | { readonly kind: "response"; readonly response: WatchResponse }
+  /** The client receives nothing after this: there was an error, the connection was lost, or the client closed it. */
+  | { readonly kind: "end"; readonly reason: string };
+
+export type WatchRecord = Stamp & WatchMessage;
 
 /** One watch stream with all its messages in both directions, in order. A resumed watch has a new stream. */
 export interface WatchStream {
@@ -250,10 +193,10 @@ export interface WatchStream {
   readonly client: number;
   readonly member: number;
   readonly opened: Stamp;
-  readonly records: readonly WatchRecord[];
+  readonly records: WatchRecord[];
 }
 
-/** `hash` covers type and data (entryHash). `isChange` marks membership changes. */
+/** `hash` covers type and data. `isChange` marks membership changes. */
 export interface LogEntry {
   readonly index: number;
   readonly term: number;
@@ -262,13 +205,7 @@ export interface LogEntry {
 }
 
 /** One entry of the member list. */
-export interface ListedMember {
-  readonly id: bigint;
-  readonly name: string;
-  readonly peerURLs: readonly string[];
-  readonly clientURLs: readonly string[];
-  readonly isLearner: boolean;
-}
+export type ListedMember = Omit<pb.Member, "ID"> & { readonly id: bigint };
 
 export type MembersRequest =
   | { readonly kind: "members"; readonly change: "list"; readonly linearizable: boolean }
@@ -291,15 +228,14 @@ export type Probe = { readonly member: number; readonly life: number } & (
       readonly firstIndex: number;
       readonly log: readonly LogEntry[];
     }
-  /** "fatal" means that the member ended itself, because its disk failed or it refused to start. */
-  | { readonly kind: "ended"; readonly how: "crash" | "stop" | "fatal" }
+  | { readonly kind: "ended" }
   /**
    * A fault removed or changed synced data on this member's disk. `lost` means that it returns with an empty disk. Its
    * earlier promises do not count any more. The plan keeps such members a minority.
    */
+  | { readonly kind: "damaged"; readonly what: "lost" | "log" | "state" }
   /** The member has replaced its data by the state at this entry. */
   | { readonly kind: "healed"; readonly index: number; readonly term: number }
-  | { readonly kind: "damaged"; readonly what: "lost" | "log" | "state" }
   /** Ready.softState reports that this member has become leader, or is no longer leader. */
   | { readonly kind: "leader"; readonly term: number }
   | { readonly kind: "deposed"; readonly term: number }
@@ -346,6 +282,8 @@ export type Probe = { readonly member: number; readonly life: number } & (
   | { readonly kind: "installed"; readonly index: number; readonly term: number }
 );
 
+export type ProbeOf<Kind extends Probe["kind"]> = Extract<Probe, { readonly kind: Kind }>;
+
 /** Events that only the fault plan knows. */
 export type WorldEvent =
   /**
@@ -387,14 +325,16 @@ export interface Violation {
 /** The number of checks of each kind. A run in which a required number is 0 proves nothing. */
 export type Counts = Readonly<Record<string, number>>;
 
+/** Reports a violation at the current time. */
+export type Report = (message: string) => void;
+
 /** A checker that processes probes as they arrive, and reports violations at once. */
 export interface ProbeChecker {
-  readonly name: string;
   readonly probe: (probe: Probe, stamp: Stamp) => void;
   readonly world?: (event: WorldEvent, stamp: Stamp) => void;
   /** Called every few simulated seconds, and at the end, so that the checker notices the time. */
   readonly tick?: (stamp: Stamp) => void;
-  readonly counts: () => Counts;
+  readonly counts: Counts;
 }
 
 /** The first apply of an index, by any member. */
@@ -422,42 +362,35 @@ export interface Life {
   readonly life: number;
   readonly started: Stamp;
   /** Undefined while it runs. */
-  readonly ended: Stamp | undefined;
-}
-
-interface OpenLife extends Life {
   ended: Stamp | undefined;
 }
 
-interface OpenOperation extends Operation {
-  returned: Stamp | undefined;
-  outcome: Outcome;
-}
-
-interface OpenStream extends WatchStream {
-  readonly records: WatchRecord[];
-}
+type Election = Stamp & { readonly member: number; readonly term: number };
 
 const NOT_RETURNED: Outcome = { kind: "unknown", reason: "not returned" };
 
 /** Records the run. Clients and probes write, checkers read. It never throws into the observed code. */
 export class History {
   readonly facts: RunFacts;
+  readonly operations: Operation[] = [];
+  readonly streams: WatchStream[] = [];
+  /** By index. Index 0 is undefined, and so are entries that no member applied because of a snapshot. */
+  readonly log: (AppliedEntry | undefined)[] = [];
+  /** In ascending order. No member applies a change before some member has applied the previous one. */
+  readonly members: MembersStep[] = [];
+  readonly leaders: Election[] = [];
+  /** The members that asked for votes. */
+  readonly candidates: Election[] = [];
+  readonly lives: Life[] = [];
+  /** When the run reached each phase. */
+  readonly phases: Partial<Record<Exclude<WorldEvent["kind"], "quorum">, Stamp>> = {};
+  readonly checkers = new Map<string, ProbeChecker>();
+  /** The run can stop as soon as there is a violation. */
+  readonly violations: Violation[] = [];
   readonly #now: () => number;
   #seq = 0;
-  readonly #operations: OpenOperation[] = [];
-  readonly #streams: OpenStream[] = [];
-  /** By index. Index 0 is undefined, and so are entries that no member applied because of a snapshot. */
-  readonly #log: (AppliedEntry | undefined)[] = [];
-  readonly #members: MembersStep[] = [];
   /** The last index of each member's log. */
   readonly #logs = new Map<number, number>();
-  readonly #leaders: (Stamp & { readonly member: number; readonly term: number })[] = [];
-  readonly #candidates: (Stamp & { readonly member: number; readonly term: number })[] = [];
-  readonly #lives: OpenLife[] = [];
-  readonly #world: (Stamp & { readonly event: WorldEvent })[] = [];
-  readonly #checkers: ProbeChecker[] = [];
-  readonly #violations: Violation[] = [];
   /** Called with every probe, after the checkers. */
   onProbe: (probe: Probe) => void = () => undefined;
 
@@ -471,83 +404,48 @@ export class History {
   }
 
   /** Must be called before the first probe. */
-  attach(checker: ProbeChecker): void {
-    this.#checkers.push(checker);
+  attach<Checker extends ProbeChecker>(name: string, create: (report: Report, facts: RunFacts) => Checker): Checker {
+    const checker = create((message) => this.report(name, message), this.facts);
+    this.checkers.set(name, checker);
+    return checker;
   }
 
-  /** The run can stop as soon as there is a violation. */
-  get violations(): readonly Violation[] {
-    return this.#violations;
-  }
-
-  report(checker: string, message: string, at = this.#now()): void {
-    this.#violations.push({ checker, message, at });
+  report(checker: string, message: string): void {
+    this.violations.push({ checker, message, at: this.#now() });
   }
 
   invoke(client: number, member: number, request: Request): Operation {
-    const invoked = this.stamp();
-    const operation: OpenOperation = {
-      id: this.#operations.length,
-      client,
-      member,
-      request,
-      invoked,
-      returned: undefined,
-      outcome: NOT_RETURNED,
-    };
-    this.#operations.push(operation);
+    const operation = { client, member, request, invoked: this.stamp(), returned: undefined, outcome: NOT_RETURNED };
+    this.operations.push(operation);
     return operation;
   }
 
   /** Must be called once for each operation. */
   settle(operation: Operation, outcome: Outcome): void {
-    const open = this.#operations[operation.id];
-    if (open === undefined || open.returned !== undefined) throw new Error(`operation ${operation.id} settled twice`);
-    open.returned = this.stamp();
-    open.outcome = outcome;
+    if (operation.returned !== undefined) throw new Error(`an operation of client ${operation.client} settled twice`);
+    operation.returned = this.stamp();
+    operation.outcome = outcome;
   }
 
   openStream(client: number, member: number): WatchStream {
-    const stream: OpenStream = { id: this.#streams.length, client, member, opened: this.stamp(), records: [] };
-    this.#streams.push(stream);
+    const stream = { id: this.streams.length, client, member, opened: this.stamp(), records: [] };
+    this.streams.push(stream);
     return stream;
   }
 
-  watchCreate(stream: WatchStream, request: WatchRequest): void {
-    this.#records(stream).push({ ...this.stamp(), kind: "create", request });
-  }
-
-  watchCancel(stream: WatchStream, watchId: bigint): void {
-    this.#records(stream).push({ ...this.stamp(), kind: "cancel", watchId });
-  }
-
-  watchProgress(stream: WatchStream): void {
-    this.#records(stream).push({ ...this.stamp(), kind: "progressRequest" });
-  }
-
-  watchResponse(stream: WatchStream, response: WatchResponse): void {
-    this.#records(stream).push({ ...this.stamp(), kind: "response", response });
-  }
-
-  watchEnd(stream: WatchStream, reason: string): void {
-    this.#records(stream).push({ ...this.stamp(), kind: "end", reason });
-  }
-
-  #records(stream: WatchStream): WatchRecord[] {
-    const open = this.#streams[stream.id];
-    if (open === undefined) throw new Error(`no stream ${stream.id}`);
-    return open.records;
+  watched(stream: WatchStream, message: WatchMessage): void {
+    stream.records.push({ ...this.stamp(), ...message });
   }
 
   probe(probe: Probe): void {
     const stamp = this.stamp();
     if (probe.kind === "applied") {
       const { entry, command, revision } = probe;
-      this.#log[entry.index] ??= { entry, command, revision, applied: stamp };
+      this.log[entry.index] ??= { entry, command, revision, applied: stamp };
     } else if (probe.kind === "members") {
       const { index, term, list, voters, learners } = probe;
-      if (index > (this.#members.at(-1)?.index ?? 0)) {
-        this.#members.push({ index, term, list, voters, learners, logs: new Map(this.#logs), applied: stamp });
+      if (index > (this.members.at(-1)?.index ?? 0)) {
+        this.members.push({ index, term, list, voters, learners, logs: new Map(this.#logs), applied: stamp });
       }
     } else if (probe.kind === "persist") {
       const last = probe.entries.at(-1);
@@ -556,78 +454,33 @@ export class History {
       // The snapshot at which the log will start is not an entry. The member acknowledges it before its next life.
       this.#logs.set(probe.member, Math.max(probe.index, this.#logs.get(probe.member) ?? 0));
     } else if (probe.kind === "leader") {
-      this.#leaders.push({ ...stamp, member: probe.member, term: probe.term });
+      this.leaders.push({ ...stamp, member: probe.member, term: probe.term });
     } else if (probe.kind === "voted") {
-      if (probe.vote === probe.member) this.#candidates.push({ ...stamp, member: probe.member, term: probe.term });
+      if (probe.vote === probe.member) this.candidates.push({ ...stamp, member: probe.member, term: probe.term });
     } else if (probe.kind === "started") {
       this.#logs.set(probe.member, probe.log.at(-1)?.index ?? probe.firstIndex - 1);
-      this.#lives.push({ member: probe.member, life: probe.life, started: stamp, ended: undefined });
+      this.lives.push({ member: probe.member, life: probe.life, started: stamp, ended: undefined });
     } else if (probe.kind === "ended") {
-      const life = this.#lives.findLast(({ member }) => member === probe.member);
+      const life = this.lives.findLast(({ member }) => member === probe.member);
       if (life !== undefined) life.ended ??= stamp;
     }
-    for (const checker of this.#checkers) checker.probe(probe, stamp);
+    for (const checker of this.checkers.values()) checker.probe(probe, stamp);
     this.onProbe(probe);
   }
 
   world(event: WorldEvent): void {
     const stamp = this.stamp();
-    this.#world.push({ ...stamp, event });
-    for (const checker of this.#checkers) checker.world?.(event, stamp);
+    if (event.kind !== "quorum") this.phases[event.kind] ??= stamp;
+    for (const checker of this.checkers.values()) checker.world?.(event, stamp);
   }
 
   tick(): void {
     const stamp = this.stamp();
-    for (const checker of this.#checkers) checker.tick?.(stamp);
-  }
-
-  get operations(): readonly Operation[] {
-    return this.#operations;
-  }
-
-  get streams(): readonly WatchStream[] {
-    return this.#streams;
-  }
-
-  get log(): readonly (AppliedEntry | undefined)[] {
-    return this.#log;
-  }
-
-  /** In ascending order. No member applies a change before some member has applied the previous one. */
-  get members(): readonly MembersStep[] {
-    return this.#members;
-  }
-
-  get leaders(): readonly (Stamp & { readonly member: number; readonly term: number })[] {
-    return this.#leaders;
-  }
-
-  /** The members that asked for votes. */
-  get candidates(): readonly (Stamp & { readonly member: number; readonly term: number })[] {
-    return this.#candidates;
-  }
-
-  get lives(): readonly Life[] {
-    return this.#lives;
-  }
-
-  get worldEvents(): readonly (Stamp & { readonly event: WorldEvent })[] {
-    return this.#world;
-  }
-
-  get probeCheckers(): readonly ProbeChecker[] {
-    return this.#checkers;
+    for (const checker of this.checkers.values()) checker.tick?.(stamp);
   }
 }
 
-/** FNV-1a over type and data. It identifies an entry in the history. */
-export function entryHash(type: number, data: Uint8Array): number {
-  return hashBytes(data, type + 1);
-}
-
-/** A hash of 32 bits. Different seeds give independent hashes. */
-export function hashBytes(bytes: Uint8Array, seed = 0): number {
-  let hash = (0x811c9dc5 ^ seed) >>> 0;
-  for (let at = 0; at < bytes.length; at++) hash = Math.imul(hash ^ (bytes[at] as number), 0x01000193);
-  return hash >>> 0;
+/** When an operation returned. An open one lasts forever. */
+export function seqOf(returned: Stamp | undefined): number {
+  return returned?.seq ?? Infinity;
 }

@@ -28,43 +28,40 @@ export interface Checked {
 
 /** Must be called before the first probe. */
 export function attachProbeCheckers(history: History): void {
-  history.attach(createLeaderPerTerm(history));
-  history.attach(createLogMatching(history));
-  history.attach(createCommit(history));
-  history.attach(createDurability(history));
-  history.attach(createStateHash(history));
-  history.attach(createLeaderLiveness(history));
+  history.attach("leader-per-term", createLeaderPerTerm);
+  history.attach("log-matching", createLogMatching);
+  history.attach("commit", createCommit);
+  history.attach("durability", createDurability);
+  history.attach("state-hash", createStateHash);
+  history.attach("liveness", createLeaderLiveness);
 }
+
+const HISTORY_CHECKERS = [
+  checkRevisions,
+  checkLinearizability,
+  checkSerializable,
+  checkHashKv,
+  checkWatches,
+  checkLeases,
+  checkLeaseLists,
+  checkHeaders,
+  checkStatus,
+  checkMembers,
+  checkGeneral,
+  checkProgress,
+];
 
 /** Called after the run. Violations that a probe reported come first, because they are closer to the cause. */
-export function checkHistory(history: History, more: readonly (readonly [string, Verdict])[] = []): Checked {
-  const counts: Record<string, number> = {};
-  const violations = [...history.violations];
-  for (const checker of history.probeCheckers) {
-    for (const [name, count] of Object.entries(checker.counts())) counts[`${checker.name}: ${name}`] = count;
-  }
-  for (const [checker, verdict] of [...verdicts(history), ...more]) {
-    for (const [name, count] of Object.entries(verdict.counts)) counts[`${checker}: ${name}`] = count;
-    violations.push(...verdict.violations);
-  }
-  return { counts, violations };
-}
-
-function verdicts(history: History): readonly (readonly [string, Verdict])[] {
+export function checkHistory(history: History, more: readonly Verdict[]): Checked {
   const truth = buildTruth(history);
   const placement = placeOperations(history, truth);
-  return [
-    ["revisions", checkRevisions(history, truth)],
-    ["linearizability", checkLinearizability(history, truth, placement)],
-    ["serializable", checkSerializable(history, truth)],
-    ["hash-kv", checkHashKv(history, truth)],
-    ["watch", checkWatches(history, truth)],
-    ["leases", checkLeases(history, truth, placement)],
-    ["lease-lists", checkLeaseLists(history, truth)],
-    ["headers", checkHeaders(history, truth)],
-    ["status", checkStatus(history, truth)],
-    ["members", checkMembers(history)],
-    ["general-linearizability", checkGeneral(history)],
-    ["progress", checkProgress(history, truth)],
-  ];
+  const verdicts = [...HISTORY_CHECKERS.map((check) => check(history, truth, placement)), ...more];
+  const counts: Record<string, number> = {};
+  for (const [checker, own] of [
+    ...history.checkers,
+    ...verdicts.map((verdict) => [verdict.checker, verdict] as const),
+  ]) {
+    for (const [name, count] of Object.entries(own.counts)) counts[`${checker}: ${name}`] = count;
+  }
+  return { counts, violations: [...history.violations, ...verdicts.flatMap(({ violations }) => violations)] };
 }

@@ -1,9 +1,10 @@
 import { rpcs } from "../../proto/generated/services.ts";
+import { keepAliveOutcomeOf } from "./calls.ts";
 import type { Operation } from "./history.ts";
-import type { Knowledge } from "./requests.ts";
 import type { ClientStream } from "./sim-rpc.ts";
-import { keepAliveOutcomeOf, outcomeOfError } from "./wire.ts";
-import type { Client, WorkloadDeps } from "./workload.ts";
+import type { Simulation } from "./simulation.ts";
+import { outcomeOfError } from "./wire.ts";
+import type { Client } from "./workload.ts";
 
 /** The time between two rounds, per second of the longest time-to-live. */
 const PERIOD_MS = 35;
@@ -14,46 +15,23 @@ const ROUNDS = 12;
 const LET_GO_ONE_IN = 25;
 
 /** Renews a few leases on one stream to one member at a time, like a client library. */
-export class Keeper {
-  readonly #client: Client;
-  readonly #knowledge: Knowledge;
-  readonly #deps: WorkloadDeps;
-  readonly #isStopping: () => boolean;
-  readonly #periodMs: number;
-  #kept: bigint[] = [];
+export function keepLeases(client: Client, deps: Simulation, isStopping: () => boolean): void {
+  const { plan, world, port, history, cluster, fail } = deps;
+  const { owner, number, random, knowledge } = client;
+  const usualMs = plan.workload.leaseSeconds * PERIOD_MS;
+  const kept = new Set<bigint>();
   /** Leases that are abandoned or reported to be gone. */
-  readonly #past = new Set<bigint>();
+  const past = new Set<bigint>();
 
-  constructor(
-    client: Client,
-    knowledge: Knowledge,
-    deps: WorkloadDeps,
-    leaseSeconds: number,
-    isStopping: () => boolean,
-  ) {
-    this.#client = client;
-    this.#knowledge = knowledge;
-    this.#deps = deps;
-    this.#periodMs = leaseSeconds * PERIOD_MS;
-    this.#isStopping = isStopping;
-  }
-
-  start(): void {
-    this.#deps.world.schedule(this.#client.owner, this.#periodMs, "keeper", () => void this.#run());
-  }
-
-  async #run(): Promise<void> {
-    const { world, members } = this.#deps;
-    while (!this.#isStopping()) {
-      await this.#keep(this.#client.random.pick(members()));
-      await world.delay(this.#client.owner, this.#periodMs / 4, "keeper");
+  world.schedule(owner, usualMs, "keeper", async () => {
+    while (!isStopping()) {
+      await useStream(random.pick(cluster.known()));
+      await world.delay(owner, usualMs / 4, "keeper");
     }
-  }
+  });
 
   /** Uses one stream until it ends. Responses arrive in the order of the requests (L-4). */
-  async #keep(member: number): Promise<void> {
-    const { world, port, history } = this.#deps;
-    const { owner, number, random } = this.#client;
+  async function useStream(member: number): Promise<void> {
     const open: Operation[] = [];
     let isOver = false;
     const stream: ClientStream<{ readonly ID: bigint }> = port.stream(
@@ -63,11 +41,8 @@ export class Keeper {
       (answer) => {
         const { ID, TTL } = answer;
         const operation = open.shift();
-        if (operation === undefined) {
-          this.#deps.report("keep-alive", `an answer for lease ${ID} that nobody asked for`);
-          return;
-        }
-        if (TTL <= 0) this.#letGo(ID);
+        if (operation === undefined) return fail("keep-alive", `an answer for lease ${ID} that nobody asked for`);
+        if (TTL <= 0) letGo(ID);
         history.settle(operation, keepAliveOutcomeOf(answer));
       },
       (code, message) => {
@@ -76,12 +51,12 @@ export class Keeper {
       },
     );
     // Often enough, like clients, or about as often as leases expire, so that renewals and revokes meet.
-    const periodMs = this.#periodMs * (random.chance(0.7) ? 1 : random.real(1, 8));
+    const periodMs = usualMs * (random.chance(0.7) ? 1 : random.real(1, 8));
     // Some clients wait longer for a member that does not respond.
     const patience = random.pick([3, 10]) * LEASES;
-    for (let round = 0; round < ROUNDS && !isOver && !this.#isStopping(); round++) {
+    for (let round = 0; round < ROUNDS && !isOver && !isStopping(); round++) {
       if (open.length > patience) break;
-      for (const ID of this.#chosen()) {
+      for (const ID of chosen()) {
         open.push(history.invoke(number, member, { kind: "leaseKeepAlive", id: ID }));
         stream.send({ ID });
       }
@@ -91,17 +66,14 @@ export class Keeper {
   }
 
   /** The leases of the last round, except for abandoned ones, which are replaced by the newest. */
-  #chosen(): readonly bigint[] {
-    for (const id of this.#kept) if (this.#client.random.chance(1 / LET_GO_ONE_IN)) this.#letGo(id);
-    for (const id of [...this.#knowledge.leases].reverse()) {
-      if (this.#kept.length >= LEASES) break;
-      if (!this.#past.has(id) && !this.#kept.includes(id)) this.#kept.push(id);
-    }
-    return this.#kept;
+  function chosen(): Iterable<bigint> {
+    for (const id of kept) if (random.chance(1 / LET_GO_ONE_IN)) letGo(id);
+    for (const id of knowledge.leases.toReversed()) if (kept.size < LEASES && !past.has(id)) kept.add(id);
+    return kept;
   }
 
-  #letGo(id: bigint): void {
-    this.#past.add(id);
-    this.#kept = this.#kept.filter((kept) => kept !== id);
+  function letGo(id: bigint): void {
+    past.add(id);
+    kept.delete(id);
   }
 }

@@ -1,26 +1,27 @@
-/**
- * npm run simulate -- --seed S [--trace] | --seeds N [--from S] [--jobs J] [--minutes M] | --mutants [NAME]
- *                     [--check-replay] [--json] [--report FILE]
- * npm run simulate -- --seed S [--released | --mutants NAME] --report PAGE.html
- */
+/** `npm run simulate`, see docs/simulation.md. */
+
 import { spawn } from "node:child_process";
 import { randomInt } from "node:crypto";
+import { once } from "node:events";
 import { existsSync, renameSync, statSync, writeFileSync } from "node:fs";
-import { mkdtemp, rm } from "node:fs/promises";
-import { availableParallelism, constants, tmpdir } from "node:os";
+import { availableParallelism } from "node:os";
 import { dirname, join } from "node:path";
 import { parseArgs } from "node:util";
+import { exitCodeOf, runProgram, UsageError, wholeNumber, withFolder } from "../harness.ts";
 import { Campaign, type Seeds } from "./campaign.ts";
 import { EXPECTED_LOOKS, EXPECTED_WITH_RELEASED } from "./expected-looks.ts";
 import { bundle } from "./mutants/bundle.ts";
+import { ENTRY, runMutants } from "./mutants/run.ts";
 import { bundleReleased } from "./released/bundle.ts";
+import { writeSeedPage } from "./seed-page.ts";
 import { type Answer, describe, shortfall } from "./summary.ts";
 import { OPERATION_KINDS } from "./swarm.ts";
+import { WorkerFailure } from "./worker-process.ts";
 
 /** Two kinds of the plan are ranges for a client. */
 const EXPECTED_KINDS = OPERATION_KINDS.filter((kind) => kind !== "serializableRange" && kind !== "oldRange");
 const DEFAULT_SEEDS = 20;
-const DEFAULT_SEEDS_FOR_A_MUTANT = 300;
+const DEFAULT_SEEDS_FOR_A_MUTANT = "300";
 const PROGRESS_MS = 5_000;
 const REPORT_MS = 60_000;
 /** The slowest seeds take half a minute. */
@@ -40,101 +41,97 @@ const USAGE = `usage: npm run simulate -- [options]
   --json            the summary as JSON
   --report FILE     the summary so far as JSON, every minute and at the end
   --report PAGE.html  with --seed: a page that shows the seed; with --mutants NAME: under that mistake
-Ctrl-C or SIGTERM ends a run with the summary so far.
-`;
+Ctrl-C or SIGTERM ends a run with the summary so far.`;
 
-async function main(words: readonly string[]): Promise<number> {
-  const { values, positionals } = parseArgs({
-    args: [...words],
-    allowPositionals: true,
-    options: {
-      seed: { type: "string" },
-      seeds: { type: "string" },
-      from: { type: "string" },
-      minutes: { type: "string" },
-      jobs: { type: "string" },
-      trace: { type: "boolean", default: false },
-      "check-replay": { type: "boolean", default: false },
-      released: { type: "boolean", default: false },
-      mutants: { type: "boolean", default: false },
-      report: { type: "string" },
-      json: { type: "boolean", default: false },
-      help: { type: "boolean", default: false },
-    },
-  });
-  if (values.help) {
-    process.stdout.write(USAGE);
-    return 0;
+function parseOptions() {
+  const [text, flag] = [{ type: "string" }, { type: "boolean" }] as const;
+  const texts = { seed: text, seeds: text, from: text, minutes: text, jobs: text, report: text };
+  const flags = { trace: flag, "check-replay": flag, released: flag, mutants: flag, json: flag };
+  const { values, positionals: names } = parseArgs({ allowPositionals: true, options: { ...texts, ...flags } });
+  if (!values.mutants && names.length > 0) throw new UsageError(`what is ${names.join(" ")}?`);
+  return { ...values, names, jobs: wholeNumber("jobs", values.jobs ?? `${availableParallelism()}`) };
+}
+
+type Options = ReturnType<typeof parseOptions>;
+
+async function main(ended: AbortSignal): Promise<number> {
+  const options = parseOptions();
+  const { report, names, jobs } = options;
+  if (report !== undefined && existsSync(report) && !statSync(report).isFile()) {
+    throw new UsageError(`--report ${report}: not a file`);
   }
-  const { report: reportFile } = values;
-  if (reportFile !== undefined && existsSync(reportFile) && !statSync(reportFile).isFile()) {
-    throw new Error(`--report ${reportFile}: not a file`);
-  }
-  if (reportFile !== undefined && /\.html?$/i.test(reportFile)) return await page(reportFile, values, positionals);
-  refuseContradictions(values, CONTRADICTIONS);
-  if (values.mutants) {
-    const { runMutants } = await import("./mutants/run.ts");
-    const options = {
-      names: positionals,
-      firstSeed: firstSeedOf(values.from),
-      maxSeeds: countOf("--seeds", values.seeds, DEFAULT_SEEDS_FOR_A_MUTANT),
-      jobs: countOf("--jobs", values.jobs, availableParallelism()),
-      say: (line: string) => process.stdout.write(`${line}\n`),
-    };
-    let allFound = false;
-    const endedBy = await untilEnded(async (ended) => {
-      allFound = await runMutants({ ...options, ended });
-    });
-    return endedBy !== 0 ? endedBy : allFound ? 0 : 1;
-  }
-  if (positionals.length > 0) throw new Error(`what is ${positionals.join(" ")}?`);
-  const folder = await mkdtemp(join(tmpdir(), "quorate-simulate-"));
-  try {
+  if (report !== undefined && /\.html?$/i.test(report)) return await page(report, options, ended);
+  refuseContradictions(options, CONTRADICTIONS);
+  return await withFolder(async (folder) => {
+    if (options.mutants) {
+      const maxSeeds = wholeNumber("seeds", options.seeds ?? DEFAULT_SEEDS_FOR_A_MUTANT);
+      const allFound = await runMutants({ names, firstSeed: firstSeedOf(options), maxSeeds, jobs, ended, folder });
+      return exitCodeOf(ended) ?? (allFound ? 0 : 1);
+    }
     const file = join(folder, "worker.cjs");
-    await bundle("test/simulator/worker.ts", undefined, file);
-    const released = values.released ? ["--released", await bundleReleased(folder)] : [];
-    if (values.trace) return await trace(file, released, required(values.seed, "--trace needs --seed"));
-    const workerWords = [...released, ...(values["check-replay"] ? ["--twice"] : [])];
-    const replayOf = replayer(values.released);
-    const looks = values.released ? EXPECTED_WITH_RELEASED : EXPECTED_LOOKS;
-    const seeds = seedsOf(values);
-    const jobs = Math.min(countOf("--jobs", values.jobs, availableParallelism()), seeds.count);
-    const until = Date.now() + minutesOf(values.minutes) * 60_000;
-    const campaign = new Campaign({
-      file,
-      words: workerWords,
-      seeds,
-      jobs,
-      until,
-      seedLimitMs: SEED_LIMIT_MS,
-      onFailure: (seed, what) => tellFailure(seed, what, replayOf),
-    });
-    const firstSeed = seeds.at(0);
-    process.stderr.write(`seeds from ${firstSeed}\n`);
-    let unwritten: unknown;
-    const endedBy = await runAll(campaign, (state) => {
-      if (reportFile === undefined) return;
-      try {
-        writeReport(reportFile, campaign, state, firstSeed, looks);
-        unwritten = undefined;
-      } catch (error) {
-        // The run is more important than the report. It continues, and fails at its end.
-        if (unwritten === undefined) process.stderr.write(`--report: ${String(error)}\n`);
-        unwritten = error;
-      }
-    });
-    const { summary } = campaign;
-    const short = shortfall(summary, EXPECTED_KINDS, looks);
-    if (values.json) process.stdout.write(`${JSON.stringify({ ...summary, shortfall: short }, undefined, 2)}\n`);
-    else process.stdout.write(`${describe(summary, replayOf)}\n`);
-    if (short !== undefined) process.stderr.write(`too little was checked: ${short}\n`);
-    if (summary.failures.length > 0) return 1;
-    if (endedBy !== 0) return endedBy;
-    if (unwritten !== undefined) return 2;
-    return short === undefined ? 0 : 1;
-  } finally {
-    await rm(folder, { recursive: true, force: true });
-  }
+    await bundle(ENTRY, undefined, file);
+    const words = [file];
+    if (options.released) words.push(`--released=${await bundleReleased(folder)}`);
+    if (options["check-replay"]) words.push("--twice");
+    return await (options.trace ? trace : runSeeds)(words, options, ended);
+  });
+}
+
+async function runSeeds(words: readonly string[], options: Options, ended: AbortSignal): Promise<number> {
+  const replayOf = (seed: string) =>
+    `npm run simulate -- --seed ${seed}${options.released ? " --released" : ""} --trace`;
+  const looks = options.released ? EXPECTED_WITH_RELEASED : EXPECTED_LOOKS;
+  const seeds = seedsOf(options);
+  const campaign = new Campaign({
+    words,
+    seeds,
+    jobs: Math.min(options.jobs, seeds.count),
+    until: Date.now() + minutesOf(options.minutes) * 60_000,
+    seedLimitMs: SEED_LIMIT_MS,
+    onFailure: (seed, what) => tellFailure(seed, what, replayOf(seed)),
+    ended,
+  });
+  const { summary } = campaign;
+  let isUnwritten = false;
+  const report = (state: string): void => {
+    if (options.report === undefined) return;
+    const { simulatedMs, cpuMs } = summary;
+    const figures = {
+      state,
+      firstSeed: seeds.at(0),
+      elapsedMs: campaign.elapsedMs,
+      simulatedHours: simulatedMs / 3_600_000,
+      simulatedSecondsInCpuSecond: cpuMs === 0 ? 0 : simulatedMs / cpuMs,
+      shortfall: shortfall(summary, EXPECTED_KINDS, looks) ?? null,
+      ...summary,
+    };
+    try {
+      // The file always contains a complete report, even if the run is killed.
+      writeFileSync(`${options.report}.new`, `${JSON.stringify(figures, undefined, 2)}\n`);
+      renameSync(`${options.report}.new`, options.report);
+      isUnwritten = false;
+    } catch (error) {
+      // The run is more important than the report. It continues, and fails at its end.
+      if (!isUnwritten) console.error(`--report: ${error}`);
+      isUnwritten = true;
+    }
+  };
+  console.error(`seeds from ${seeds.at(0)}`);
+  report("running");
+  const timers = [
+    setInterval(() => console.error(campaign.progress()), PROGRESS_MS),
+    setInterval(report, REPORT_MS, "running"),
+  ];
+  await campaign.run().finally(() => timers.forEach(clearInterval));
+  report(ended.aborted ? "ended early" : "complete");
+  const short = shortfall(summary, EXPECTED_KINDS, looks);
+  console.log(
+    options.json ? JSON.stringify({ ...summary, shortfall: short }, undefined, 2) : describe(summary, replayOf),
+  );
+  if (short !== undefined) console.error(`too little was checked: ${short}`);
+  if (summary.failures.length > 0) return 1;
+  if (isUnwritten && !ended.aborted) return 2;
+  return exitCodeOf(ended) ?? (short === undefined ? 0 : 1);
 }
 
 /** Options that exclude each other. */
@@ -151,172 +148,80 @@ const PAGE_CONTRADICTIONS = [
   ["mutants", ["released"]],
 ] as const;
 
-type Values = Readonly<Record<string, string | boolean | undefined>>;
-
 /** Writes the page of one seed. Returns 1 if the seed fails. */
-async function page(file: string, values: Values & { seed?: string }, names: readonly string[]): Promise<number> {
-  required(values.seed, `--report ${file}: a page shows one seed, so it needs --seed`);
-  refuseContradictions(values, PAGE_CONTRADICTIONS);
-  if (values.mutants && names.length !== 1) throw new Error("--mutants: a page needs the name of one mutant");
-  if (!values.mutants && names.length > 0) throw new Error(`what is ${names.join(" ")}?`);
-  if (!existsSync(dirname(file))) throw new Error(`--report ${file}: there is no directory ${dirname(file)}`);
-  const { writeSeedPage } = await import("./seed-page.ts");
-  const seed = seedsOf(values).at(0);
-  let code = 0;
-  const endedBy = await untilEnded(async (signal) => {
-    try {
-      const { verdicts } = await writeSeedPage(file, { seed, mutant: names[0], isReleased: !!values.released, signal });
-      const failure = verdicts.find(({ isSatisfied }) => !isSatisfied);
-      const result = failure ? `failed at ${failure.at?.toFixed(3)} ms: ${failure.name}\n${failure.summary}` : "passes";
-      process.stdout.write(`seed ${seed} ${result}\nwrote ${file}\n`);
-      code = failure ? 1 : 0;
-    } catch (error) {
-      if (!signal.aborted) throw error;
-    }
-  });
-  return endedBy !== 0 ? endedBy : code;
-}
-
-function refuseContradictions(values: Values, contradictions: readonly (readonly [string, readonly string[]])[]): void {
-  const isGiven = (name: string): boolean => values[name] !== undefined && values[name] !== false;
-  for (const [name, others] of contradictions) {
-    const other = isGiven(name) ? others.find(isGiven) : undefined;
-    if (other !== undefined) throw new Error(`--${name} and --${other} do not go together`);
+async function page(file: string, options: Options, signal: AbortSignal): Promise<number> {
+  const { names, released: isReleased = false } = options;
+  if (options.seed === undefined) throw new UsageError(`--report ${file}: a page shows one seed, so it needs --seed`);
+  refuseContradictions(options, PAGE_CONTRADICTIONS);
+  if (options.mutants && names.length !== 1) throw new UsageError("--mutants: a page needs the name of one mutant");
+  if (!existsSync(dirname(file))) throw new UsageError(`--report ${file}: there is no directory ${dirname(file)}`);
+  const seed = seedsOf(options).at(0);
+  try {
+    const { verdicts } = await writeSeedPage(file, { seed, mutant: names[0], isReleased, signal });
+    const failure = verdicts.find(({ isSatisfied }) => !isSatisfied);
+    const result = failure ? `failed at ${failure.at?.toFixed(3)} ms: ${failure.name}\n${failure.summary}` : "passes";
+    console.log(`seed ${seed} ${result}\nwrote ${file}`);
+    return failure ? 1 : 0;
+  } catch (error) {
+    return exitCodeOf(signal) ?? Promise.reject(error);
   }
 }
 
-function seedsOf(values: { seed?: string; seeds?: string; from?: string; minutes?: string }): Seeds {
-  const { seed } = values;
+function refuseContradictions(
+  options: Options,
+  contradictions: typeof CONTRADICTIONS | typeof PAGE_CONTRADICTIONS,
+): void {
+  for (const [name, others] of contradictions) {
+    const other = options[name] === undefined ? undefined : others.find((each) => options[each] !== undefined);
+    if (other !== undefined) throw new UsageError(`--${name} and --${other} do not go together`);
+  }
+}
+
+function seedsOf(options: Options): Seeds {
+  const { seed, seeds, minutes } = options;
   if (seed !== undefined) {
-    if (!/^[^\r\n]+$/.test(seed)) throw new Error("--seed: a word of one line");
+    if (!/^[^\r\n]+$/.test(seed)) throw new UsageError("--seed: a word of one line");
     return { count: 1, at: () => seed };
   }
-  const first = firstSeedOf(values.from);
-  const fallback = values.minutes === undefined ? DEFAULT_SEEDS : Number.MAX_SAFE_INTEGER - first;
-  const count = countOf("--seeds", values.seeds, fallback);
-  if (!Number.isSafeInteger(first + count)) throw new Error(`--from: ${first} leaves no room for ${count} seeds`);
+  const first = firstSeedOf(options);
+  const fallback = minutes === undefined ? DEFAULT_SEEDS : Number.MAX_SAFE_INTEGER - first;
+  const count = seeds === undefined ? fallback : wholeNumber("seeds", seeds);
+  if (!Number.isSafeInteger(first + count)) throw new UsageError(`--from: ${first} leaves no room for ${count} seeds`);
   return { count, at: (position) => String(first + position) };
 }
 
-/** Runs until the work is done, or a signal ends it. Then returns the exit code of the signal. */
-async function untilEnded(work: (ended: AbortSignal) => Promise<void>): Promise<number> {
-  let code = 0;
-  const ended = new AbortController();
-  const end = (signal: NodeJS.Signals): void => {
-    code = 128 + constants.signals[signal];
-    ended.abort();
-  };
-  process.once("SIGINT", end);
-  process.once("SIGTERM", end);
-  try {
-    await work(ended.signal);
-  } finally {
-    process.removeListener("SIGINT", end);
-    process.removeListener("SIGTERM", end);
-  }
-  return code;
-}
-
-async function runAll(campaign: Campaign, report: (state: string) => void): Promise<number> {
-  report("running");
-  const progress = setInterval(() => process.stderr.write(`${campaign.progress()}\n`), PROGRESS_MS);
-  const reporting = setInterval(() => report("running"), REPORT_MS);
-  const code = await untilEnded(async (ended) => {
-    ended.addEventListener("abort", () => campaign.end());
-    await campaign.run();
-  }).finally(() => {
-    clearInterval(progress);
-    clearInterval(reporting);
-  });
-  report(code === 0 ? "complete" : "ended early");
-  return code;
-}
-
-/** Replaces the file atomically, so that it always contains a complete report, even if the run is killed. */
-function writeReport(
-  file: string,
-  campaign: Campaign,
-  state: string,
-  firstSeed: string,
-  looks: Readonly<Record<string, number>>,
-): void {
-  const { summary, elapsedMs } = campaign;
-  const { simulatedMs, cpuMs } = summary;
-  const figures = {
-    state,
-    firstSeed,
-    elapsedMs,
-    simulatedHours: simulatedMs / 3_600_000,
-    simulatedSecondsInCpuSecond: cpuMs === 0 ? 0 : simulatedMs / cpuMs,
-    shortfall: shortfall(summary, EXPECTED_KINDS, looks) ?? null,
-    ...summary,
-  };
-  writeFileSync(`${file}.new`, `${JSON.stringify(figures, undefined, 2)}\n`);
-  renameSync(`${file}.new`, file);
-}
-
-/** Returns the function that names the command which repeats a seed. */
-function replayer(isReleased: boolean): (seed: string) => string {
-  return (seed) => `npm run simulate -- --seed ${seed}${isReleased ? " --released" : ""} --trace`;
-}
-
-function tellFailure(seed: string, what: Answer | string, replayOf: (seed: string) => string): void {
-  if (typeof what === "string") {
-    process.stderr.write(`\nseed ${seed} failed: ${what}\n  ${replayOf(seed)}\n\n`);
+function tellFailure(seed: string, what: Answer | WorkerFailure, replay: string): void {
+  if (what instanceof WorkerFailure) {
+    console.error(`\nseed ${seed} failed: ${what.message}\n  ${replay}\n`);
     return;
   }
   const { failure, plan, lastLines } = what.result;
-  process.stderr.write(
-    `\nseed ${seed} failed at ${failure?.at.toFixed(3)} ms: ${failure?.checker}\n  ${replayOf(seed)}\n` +
-      `${failure?.message}\n\n${plan}\n\n${lastLines.slice(-LAST_LINES).join("\n")}\n\n`,
-  );
+  console.error(`\nseed ${seed} failed at ${failure?.at.toFixed(3)} ms: ${failure?.checker}\n  ${replay}`);
+  console.error(`${failure?.message}\n\n${plan}\n\n${lastLines.slice(-LAST_LINES).join("\n")}\n`);
 }
 
 /** Writes to stdout without delay. */
-async function trace(file: string, released: readonly string[], seed: string): Promise<number> {
-  const child = spawn(process.execPath, ["--enable-source-maps", file, ...released, "--trace"], {
+async function trace(words: readonly string[], { seed }: Options, ended: AbortSignal): Promise<number> {
+  if (seed === undefined) throw new UsageError("--trace needs --seed");
+  const child = spawn(process.execPath, ["--enable-source-maps", ...words, "--trace"], {
     stdio: ["pipe", "inherit", "inherit"],
   });
+  ended.addEventListener("abort", () => child.kill("SIGKILL"));
   child.stdin.end(`${seed}\n`);
-  return await new Promise((resolve) => {
-    child.on("exit", (code) => resolve(code ?? 1));
-  });
+  const [code] = await once(child, "exit");
+  return exitCodeOf(ended) ?? code ?? 1;
 }
 
-function countOf(flag: string, text: string | undefined, fallback: number): number {
-  if (text === undefined) return fallback;
-  if (!/^\d+$/.test(text) || !Number.isSafeInteger(Number(text)) || Number(text) === 0) {
-    throw new Error(`${flag}: a whole number from 1 on, not ${text}`);
-  }
-  return Number(text);
-}
-
-function firstSeedOf(text: string | undefined): number {
-  if (text === undefined) return randomInt(2 ** 40);
-  if (!/^\d+$/.test(text) || !Number.isSafeInteger(Number(text)))
-    throw new Error(`--from: a whole number, not ${text}`);
-  return Number(text);
+function firstSeedOf({ from }: Options): number {
+  return from === undefined ? randomInt(2 ** 40) : wholeNumber("from", from, 0);
 }
 
 /** Returns Infinity if there is no limit. */
 function minutesOf(text: string | undefined): number {
   if (text === undefined) return Infinity;
   const value = Number(text);
-  if (text === "" || !(value > 0 && value < Infinity)) throw new Error(`--minutes: a number above 0, not ${text}`);
+  if (!(value > 0 && value < Infinity)) throw new UsageError(`--minutes: a number above 0, not ${text}`);
   return value;
 }
 
-function required(value: string | undefined, complaint: string): string {
-  if (value === undefined) throw new Error(complaint);
-  return value;
-}
-
-main(process.argv.slice(2)).then(
-  (code) => {
-    process.exitCode = code;
-  },
-  (error: unknown) => {
-    process.stderr.write(`${error instanceof Error ? error.message : String(error)}\n\n${USAGE}`);
-    process.exitCode = 2;
-  },
-);
+await runProgram(USAGE, main);

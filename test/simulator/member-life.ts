@@ -1,4 +1,3 @@
-import { unreachable } from "../../raft/assert.ts";
 import type { AnyHandler } from "../../src/api/rpc.ts";
 import type { Config } from "../../src/config/config.ts";
 import type { MemberData } from "../../src/datadir/member-data.ts";
@@ -9,22 +8,19 @@ import type { Server } from "../../src/member/server.ts";
 import type { Env } from "../../src/platform/env.ts";
 import type { Logger } from "../../src/platform/log.ts";
 import { Observer as Measurements } from "../../src/platform/observer.ts";
-import type { ReadSlice } from "../../src/services/read-pace.ts";
+import { DEFAULT_SLICE } from "../../src/services/read-pace.ts";
 import type { WalBatch } from "../../storage/wal/wal.ts";
 import { fakePasswords } from "../member/auth/fake-passwords.ts";
-import type { FaultCounts } from "./fault-counts.ts";
-import type { History } from "./history.ts";
+import type { Counter } from "./collections.ts";
 import type { Machine } from "./machine.ts";
 import { lookAt, type Observer, observeMachine, observeWal, tellMembers } from "./probes.ts";
-import type { Roster } from "./roster.ts";
 import { driveDisk, tear } from "./sim-disk.ts";
 import { createSimEnv } from "./sim-env.ts";
-import type { Network } from "./sim-network.ts";
-import type { ClientPort, Endpoint } from "./sim-rpc.ts";
+import type { Endpoint } from "./sim-rpc.ts";
 import { SimStores, type StoreActivity } from "./sim-store.ts";
-import type { StorePlan } from "./swarm.ts";
+import type { Simulation } from "./simulation.ts";
 import { logEntryOf } from "./wire.ts";
-import type { Owner, World } from "./world.ts";
+import type { Owner } from "./world.ts";
 
 export type Ending =
   /** The power failed. Unsynced data is lost or incomplete. */
@@ -34,29 +30,19 @@ export type Ending =
   /** It was removed from the cluster, and exited with code 0. */
   | { readonly kind: "removed" }
   /** The member ended itself. */
-  | { readonly kind: "fatal"; readonly exitCode: number; readonly error: unknown }
+  | { readonly kind: "fatal"; readonly error: unknown }
   /** A snapshot replaced its log and state. It restarts at once. */
   | { readonly kind: "replaced" }
   /** It was stopped. */
   | { readonly kind: "stop" };
 
-export interface LifeDeps {
-  readonly world: World;
-  readonly network: Network;
-  readonly port: ClientPort;
-  readonly history: History;
-  readonly counts: FaultCounts;
+export interface LifeDeps extends Simulation {
   /** Counts what the state stores have been through. */
-  readonly storeCounts: FaultCounts;
-  readonly store: StorePlan;
-  readonly roster: Roster;
+  readonly storeCounts: Counter;
   /** Reports every line of the members' logs. */
   readonly verbose: boolean;
-  readonly readSlice: ReadSlice;
   /** Called when the member has read its disk and is about to take part. An exception ends this life. */
   readonly onOpened: (life: Life, booted: MemberData) => void;
-  /** Called when a member starts to take part, serves clients, becomes leader or is no longer leader. */
-  readonly onChange: () => void;
   readonly onStore: (life: Life, activity: StoreActivity) => void;
   readonly onEnded: (life: Life, ending: Ending) => void;
 }
@@ -83,7 +69,8 @@ export class Life implements Owner {
   readonly #env: Env;
   #life: MemberLife | undefined;
   readonly #stores: SimStores;
-  #isStopping = false;
+  /** It has been asked to stop, by an operator or because of its removal. */
+  isStopping = false;
 
   constructor(machine: Machine, config: Config, deps: LifeDeps) {
     this.machine = machine;
@@ -93,7 +80,7 @@ export class Life implements Owner {
     this.name = `m${machine.number}.${this.number}`;
     const random = machine.random.split(`life ${this.number}`);
     this.#env = createSimEnv(deps.world, this, machine.clock, random.split("env"));
-    this.observer = { history: deps.history, member: machine.number, life: this.number, roster: deps.roster };
+    this.observer = { history: deps.history, member: machine.number, life: this.number, roster: deps.cluster.roster };
     this.endpoint = {
       owner: this,
       host: machine.number,
@@ -103,7 +90,7 @@ export class Life implements Owner {
     };
     const stores = new SimStores({
       machine,
-      plan: deps.store,
+      plan: deps.plan.store,
       random: random.split("store"),
       now: () => deps.world.now,
       count: (what, count) => deps.storeCounts.add(`store: ${what}`, count),
@@ -113,8 +100,13 @@ export class Life implements Owner {
     this.#stores = stores;
     machine.life = this;
     driveDisk(machine.disk, { ...deps, owner: this, state: machine.diskState, random: random.split("disk"), stores });
-    deps.world.schedule(this, 0, "start", () => {
-      this.#run().catch((error: unknown) => this.end({ kind: "fatal", exitCode: 1, error }));
+    this.#begin("start", () => this.#run());
+  }
+
+  /** Starts work in an event of its own. An error ends the life. */
+  #begin(event: string, work: () => Promise<void>): void {
+    this.#deps.world.schedule(this, 0, event, () => {
+      work().catch((error: unknown) => this.end({ kind: "fatal", error }));
     });
   }
 
@@ -123,37 +115,24 @@ export class Life implements Owner {
     return this.endpoint.handlers.size > 0;
   }
 
-  /** Whether it has been asked to stop, by an operator or because of its removal, and has not ended yet. */
-  get isStopping(): boolean {
-    return this.#isStopping;
-  }
-
   /** Stops the member like SIGTERM, or like main.ts after a removal. */
   stop(ending: Ending = { kind: "stop" }): void {
     const life = this.#life;
-    if (this.dead || life === undefined || this.#isStopping) return;
-    this.#isStopping = true;
-    const { world } = this.#deps;
-    world.schedule(this, 0, "stop", () => {
-      (async () => {
-        await life.member.handOver();
-        await life.end(STOP_GRACE_MS);
-        this.end(ending);
-      })().catch((error: unknown) => this.end({ kind: "fatal", exitCode: 1, error }));
+    if (this.dead || life === undefined || this.isStopping) return;
+    this.isStopping = true;
+    this.#begin("stop", async () => {
+      await life.member.handOver();
+      await life.end(STOP_GRACE_MS);
+      this.end(ending);
     });
   }
 
   /** Restarts the member within its process, like main.ts. */
   #replace(): void {
     const life = this.#life;
-    if (this.dead || life === undefined || this.#isStopping) return;
-    this.#isStopping = true;
-    this.#deps.world.schedule(this, 0, "replace", () => {
-      life.end(0).then(
-        () => this.end({ kind: "replaced" }),
-        (error: unknown) => this.end({ kind: "fatal", exitCode: 1, error }),
-      );
-    });
+    if (this.dead || life === undefined || this.isStopping) return;
+    this.isStopping = true;
+    this.#begin("replace", () => life.end(0).then(() => this.end({ kind: "replaced" })));
   }
 
   /** Nothing of this life happens after this. */
@@ -164,32 +143,17 @@ export class Life implements Owner {
     this.dead = true;
     machine.life = undefined;
     const { random, diskState } = machine;
-    switch (ending.kind) {
-      case "powerLoss":
-        machine.disk = machine.disk.crash((n) => tear(n, random));
-        break;
-      case "kill":
-      case "stop":
-      case "removed":
-      case "replaced":
-        machine.disk = machine.disk.restart();
-        break;
-      case "fatal":
-        // After a failed sync, any part of the written data may be on disk.
-        machine.disk = diskState.unknown ? machine.disk.crash((n) => tear(n, random)) : machine.disk.restart();
-        break;
-      default:
-        unreachable(ending);
-    }
+    const isCrash = ending.kind === "powerLoss" || ending.kind === "kill";
+    // After a failed sync, any part of the written data may be on disk.
+    const isTorn = ending.kind === "powerLoss" || (ending.kind === "fatal" && diskState.unknown);
+    machine.disk = isTorn ? machine.disk.crash((n) => tear(n, random)) : machine.disk.restart();
     diskState.unknown = false;
     diskState.crashAt = undefined;
     diskState.storeTrap = undefined;
-    if (ending.kind === "powerLoss" || ending.kind === "kill") this.#stores.met("crashes");
+    if (isCrash) this.#stores.met("crashes");
     network.leave(machine.number, ending.kind !== "powerLoss");
     port.close(this.endpoint);
-    const how =
-      ending.kind === "fatal" ? "fatal" : ending.kind === "kill" || ending.kind === "powerLoss" ? "crash" : "stop";
-    history.probe({ member: machine.number, life: this.number, kind: "ended", how });
+    history.probe({ member: machine.number, life: this.number, kind: "ended" });
     this.#deps.onEnded(this, ending);
   }
 
@@ -220,8 +184,9 @@ export class Life implements Owner {
           this.#deps.onOpened(this, booted);
           this.booted = booted;
           await this.#tellStarted(booted);
-          const wal = observeWal(booted.wal, observer, (batch) => this.#durable(batch));
-          return { ...booted, wal, machine: observeMachine(booted.machine, observer) };
+          observeWal(booted.wal, observer, (batch) => this.#durable(batch));
+          observeMachine(booted.machine, observer);
+          return booted;
         },
         serveClients: async ({ server }, stopping) => {
           this.endpoint.handlers = this.#handlers(server, stopping);
@@ -232,7 +197,7 @@ export class Life implements Owner {
       },
       {
         onReplaced: () => this.#replace(),
-        onFatal: (error) => this.end({ kind: "fatal", exitCode: 1, error }),
+        onFatal: (error) => this.end({ kind: "fatal", error }),
         onRemoved: () => this.stop({ kind: "removed" }),
       },
     );
@@ -253,7 +218,7 @@ export class Life implements Owner {
       if (leads === led) return;
       if (led !== 0) history.probe({ ...base, kind: "deposed", term: led });
       if (leads !== 0) history.probe({ ...base, kind: "leader", term });
-      world.trace.note(world.now, this.name, leads === 0 ? "leads no longer" : "leads", `term ${term}`);
+      world.note(this.name, leads === 0 ? "leads no longer" : "leads", `term ${term}`);
       led = leads;
       this.#deps.onChange();
     });
@@ -278,20 +243,10 @@ export class Life implements Owner {
       for (const entry of found.entries) log.push(logEntryOf(entry));
       from += found.entries.length;
     }
-    const { observer } = this;
-    const { term, vote, commit } = restored.hardState;
-    observer.history.probe({
-      member: observer.member,
-      life: observer.life,
-      kind: "started",
-      term,
-      vote: observer.roster.numberOf(vote),
-      commit,
-      appliedIndex: restored.applied,
-      firstIndex,
-      log,
-    });
-    tellMembers(machine, observer);
+    const { history, member, life, roster } = this.observer;
+    const state = { ...restored.hardState, vote: roster.numberOf(restored.hardState.vote) };
+    history.probe({ member, life, kind: "started", ...state, appliedIndex: restored.applied, firstIndex, log });
+    tellMembers(machine, this.observer);
   }
 
   #handlers(server: Server, stopping: AbortSignal): ReadonlyMap<string, AnyHandler> {
@@ -305,7 +260,7 @@ export class Life implements Owner {
       progressNotifyMs: config.progressNotifyMs,
       minTtlSeconds: minLeaseTtlSeconds(config),
       slowestClient: { bytes: limits.databasePaceBytes, waitMs: limits.databasePaceMs },
-      slice: this.#deps.readSlice,
+      slice: { keys: this.#deps.plan.readSliceKeys, bytes: DEFAULT_SLICE.bytes },
     });
     return new Map(handlers.map((handler) => [handler.rpc.path, handler]));
   }

@@ -18,8 +18,9 @@ import { revisionKey } from "../../storage/schema.ts";
 import { openMemoryStore } from "../../storage/store/memory-store.ts";
 import { close, configWith, Machine, WAL_DIR, writeDatabase, writeSnapshot } from "../datadir/etcd-directory.ts";
 import { writeEtcdLog } from "../storage/etcd-log.ts";
-import { type Prepared, TOKEN } from "./cluster.ts";
+import { TOKEN } from "./cluster.ts";
 import type { PutRequest } from "./history.ts";
+import { put } from "./plain-requests.ts";
 import { Random } from "./random.ts";
 import { peerUrl } from "./sim-network.ts";
 import type { Plan } from "./swarm.ts";
@@ -29,25 +30,17 @@ const LOST = [101, 102];
 
 /** The puts that have led to the original data, one for each revision from 2 on. */
 export function originalPuts({ origin, workload }: Plan): PutRequest[] {
-  return Array.from({ length: origin === "empty" ? 0 : workload.keys }, (_, i) => ({
-    kind: "put",
-    key: `k${i}`,
-    value: `original ${i}`,
-    lease: 0n,
-    prevKv: false,
-    ignoreValue: false,
-    ignoreLease: false,
-  }));
+  return Array.from({ length: origin === "empty" ? 0 : workload.keys }, (_, i) => put(`k${i}`, `original ${i}`));
 }
 
-export async function prepareFounders(plan: Plan): Promise<Prepared[]> {
-  const prepared: Prepared[] = [];
+export async function prepareFounders(plan: Plan): Promise<MemoryDisk[]> {
+  const prepared: MemoryDisk[] = [];
   if (plan.origin === "empty") return prepared;
   for (let number = 1; number <= plan.members; number++) prepared.push(await prepare(plan, number));
   return prepared;
 }
 
-async function prepare(plan: Plan, number: number): Promise<Prepared> {
+async function prepare(plan: Plan, number: number): Promise<MemoryDisk> {
   const founders = [
     ...Array.from({ length: plan.members }, (_, i) => i + 1),
     ...(plan.origin === "forced" ? LOST : []),
@@ -98,5 +91,5 @@ async function prepare(plan: Plan, number: number): Promise<Prepared> {
   }
   await disk.rename(config.dataDir, "/data");
   await disk.syncDirectory("/");
-  return { disk: disk.restart() };
+  return disk.restart();
 }

@@ -1,14 +1,14 @@
 /** Observes a member from outside: its log, its state machine and its messages. */
 
-import type { Entry, Message } from "../../raft/types.ts";
+import type { Message } from "../../raft/types.ts";
 import type { Applied, StateMachine } from "../../src/state/machine.ts";
 import { memberJson } from "../../storage/stored-json.ts";
 import type { Wal, WalBatch } from "../../storage/wal/wal.ts";
 import { minTtlSeconds } from "./checkers/model.ts";
-import { type Command, type History, hashBytes } from "./history.ts";
+import type { Command, History } from "./history.ts";
 import type { Roster } from "./roster.ts";
 import { hostOf } from "./sim-network.ts";
-import { hashText } from "./trace.ts";
+import { hashBytes, hashText } from "./trace.ts";
 import { commandOf, logEntryOf, PERMISSION_REFUSALS } from "./wire.ts";
 
 export interface Observer {
@@ -22,95 +22,45 @@ export interface Observer {
 const LOOK_EVERY = 64;
 
 /** Calls `onDurable` with every batch that is on disk. */
-export function observeWal(
-  wal: Wal,
-  { history, member, life, roster }: Observer,
-  onDurable: (batch: WalBatch) => void,
-): Wal {
-  return {
-    metadata: wal.metadata,
-    get firstIndex() {
-      return wal.firstIndex;
-    },
-    get lastIndex() {
-      return wal.lastIndex;
-    },
-    get segmentCount() {
-      return wal.segmentCount;
-    },
-    append: (batch) => {
-      const { hardState, snapshot } = batch;
-      if (snapshot !== undefined) history.probe({ member, life, kind: "installing", ...snapshot });
-      const entries = batch.entries.map(logEntryOf);
-      for (const { index, isChange } of entries) if (isChange === true) roster.wrote(index);
-      history.probe({
-        member,
-        life,
-        kind: "persist",
-        hardState: hardState && {
-          term: hardState.term,
-          vote: roster.numberOf(hardState.vote),
-          commit: hardState.commit,
-        },
-        entries,
-      });
-      return wal.append(batch).then(() => {
-        if (snapshot !== undefined) history.probe({ member, life, kind: "installed", ...snapshot });
-        if (entries.length > 0) history.probe({ member, life, kind: "synced", entries });
-        onDurable(batch);
-      });
-    },
-    read: (from, through, maxBytes) => wal.read(from, through, maxBytes),
-    cut: (through, keepSegments) => wal.cut(through, keepSegments),
-    close: () => wal.close(),
+export function observeWal(wal: Wal, observer: Observer, onDurable: (batch: WalBatch) => void): void {
+  const { history, member, life, roster } = observer;
+  const append = wal.append.bind(wal);
+  wal.append = (batch) => {
+    const { hardState, snapshot } = batch;
+    if (snapshot !== undefined) history.probe({ member, life, kind: "installing", ...snapshot });
+    const entries = batch.entries.map(logEntryOf);
+    for (const { index, isChange } of entries)
+      if (isChange === true) roster.lastChange = Math.max(roster.lastChange, index);
+    const written = hardState && { ...hardState, vote: roster.numberOf(hardState.vote) };
+    history.probe({ member, life, kind: "persist", hardState: written, entries });
+    return append(batch).then(() => {
+      if (snapshot !== undefined) history.probe({ member, life, kind: "installed", ...snapshot });
+      if (entries.length > 0) history.probe({ member, life, kind: "synced", entries });
+      onDurable(batch);
+    });
   };
 }
 
-export function observeMachine(machine: StateMachine, observer: Observer): StateMachine {
+export function observeMachine(machine: StateMachine, observer: Observer): void {
   const { history, member, life, roster } = observer;
-  return {
-    get appliedIndex() {
-      return machine.appliedIndex;
-    },
-    get appliedTerm() {
-      return machine.appliedTerm;
-    },
-    get confState() {
-      return machine.confState;
-    },
-    get auth() {
-      return machine.auth;
-    },
-    get mvcc() {
-      return machine.mvcc;
-    },
-    get leases() {
-      return machine.leases;
-    },
-    get cluster() {
-      return machine.cluster;
-    },
-    get alarms() {
-      return machine.alarms;
-    },
-    apply: (entry: Entry, wanted) => {
-      const mark = logEntryOf(entry);
-      history.probe({ member, life, kind: "committed", entry: mark });
-      roster.applied(entry.index);
-      const before = machine.appliedIndex;
-      const members = machine.cluster.members();
-      const applied = machine.apply(entry, wanted);
-      if (entry.index <= before) return applied;
-      const { index, revision, result } = applied;
-      const refusal = result.kind === "error" ? result.error.message : "";
-      if (entry.type === 0) history.probe({ member, life, kind: "decided", index, data: entry.data, refusal });
-      const command = PERMISSION_REFUSALS.has(refusal) ? undefined : withValidTtl(commandOf(entry), history);
-      history.probe({ member, life, kind: "applied", entry: mark, command, revision });
-      history.probe({ member, life, kind: "state", appliedIndex: index, what: "effect", hash: effectHash(applied) });
-      if (machine.cluster.members() !== members) tellMembers(machine, observer);
-      if (index % LOOK_EVERY === 0) lookAt(machine, { history, member, life });
-      return applied;
-    },
+  const apply = machine.apply.bind(machine);
+  machine.apply = (entry, wanted) => {
+    const mark = logEntryOf(entry);
+    history.probe({ member, life, kind: "committed", entry: mark });
+    roster.appliedIndex = Math.max(roster.appliedIndex, entry.index);
+    const before = machine.appliedIndex;
+    const members = machine.cluster.members();
+    const applied = apply(entry, wanted);
+    if (entry.index <= before) return applied;
+    const { index, revision, result } = applied;
+    const refusal = result.kind === "error" ? result.error.message : "";
+    if (entry.type === 0) history.probe({ member, life, kind: "decided", index, data: entry.data, refusal });
+    const command = PERMISSION_REFUSALS.has(refusal) ? undefined : withValidTtl(commandOf(entry), history);
+    history.probe({ member, life, kind: "applied", entry: mark, command, revision });
+    history.probe({ member, life, kind: "state", appliedIndex: index, what: "effect", hash: effectHash(applied) });
+    if (machine.cluster.members() !== members) tellMembers(machine, observer);
+    if (index % LOOK_EVERY === 0) lookAt(machine, observer);
+    return applied;
   };
 }
 
@@ -130,7 +80,7 @@ export function tellMembers({ cluster, appliedIndex, appliedTerm }: StateMachine
 }
 
 /** Records hashes of the whole current state. */
-export function lookAt(machine: StateMachine, { history, member, life }: Omit<Observer, "roster">): void {
+export function lookAt(machine: StateMachine, { history, member, life }: Observer): void {
   const { appliedIndex } = machine;
   history.probe({ member, life, kind: "state", appliedIndex, what: "keys", hash: keysHash(machine) });
   history.probe({ member, life, kind: "state", appliedIndex, what: "leases", hash: leasesHash(machine, history) });

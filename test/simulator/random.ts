@@ -1,3 +1,4 @@
+import { hashText } from "./trace.ts";
 /**
  * Random numbers from a seed (sfc32). `split` returns an independent stream by name. The numbers that one part of the
  * simulator draws never change those of another part. So a fault that is disabled leaves the rest of the run unchanged.
@@ -11,10 +12,10 @@ export class Random {
 
   constructor(name: string) {
     this.#name = name;
-    const seed = hashText(name);
+    const seed = seedOf(name);
     this.#a = seed ^ 0x9e3779b9;
-    this.#b = hashText(`${name}/b`) ^ seed;
-    this.#c = hashText(`c/${name}`);
+    this.#b = seedOf(`${name}/b`) ^ seed;
+    this.#c = seedOf(`c/${name}`);
     for (let i = 0; i < 12; i++) this.uint32();
   }
 
@@ -56,6 +57,11 @@ export class Random {
     return Math.exp(this.real(Math.log(from), Math.log(to)));
   }
 
+  /** The time until the next of events that are independent of each other. */
+  exponential(mean: number): number {
+    return -Math.log(1 - this.fraction()) * mean;
+  }
+
   chance(probability: number): boolean {
     return this.fraction() < probability;
   }
@@ -88,9 +94,8 @@ export class Random {
   }
 }
 
-function hashText(text: string): number {
-  let hash = 0x811c9dc5;
-  for (let i = 0; i < text.length; i++) hash = Math.imul(hash ^ text.charCodeAt(i), 0x01000193);
+function seedOf(text: string): number {
+  let hash = hashText(text);
   hash = Math.imul(hash ^ (hash >>> 16), 0x7feb352d);
   hash = Math.imul(hash ^ (hash >>> 15), 0x846ca68b);
   return (hash ^ (hash >>> 16)) >>> 0;

@@ -6,17 +6,12 @@ import { performance } from "node:perf_hooks";
 
 export const realImmediate = setImmediate;
 
-/** A property that can be replaced. */
-interface Slot {
-  readonly owner: Record<string, unknown>;
-  readonly name: string;
-}
-
-function slots(owner: object, ...names: readonly string[]): Slot[] {
+/** Properties that can be replaced. */
+function slots(owner: object, ...names: readonly string[]) {
   return names.map((name) => ({ owner: owner as Record<string, unknown>, name }));
 }
 
-const SLOTS: readonly Slot[] = [
+const SLOTS = [
   ...slots(globalThis, "setTimeout", "setInterval", "setImmediate", "Date", "fetch"),
   ...slots(Math, "random"),
   ...slots(Object.getPrototypeOf(performance) as object, "now"),

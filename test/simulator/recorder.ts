@@ -61,7 +61,7 @@ export class Recorder implements TraceObserver {
   attach(world: World, history: History): void {
     this.#now = () => world.now;
     world.trace.observer = this;
-    history.attach({ name: "recorder", probe: (probe) => this.#probe(probe), counts: () => ({}) });
+    history.attach("recorder", () => ({ probe: (probe: Probe) => this.#probe(probe), counts: {} }));
   }
 
   /** A pause divides the phase in which it lies. */

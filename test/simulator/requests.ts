@@ -120,11 +120,6 @@ export class Requests {
     });
   }
 
-  /** All keys at a revision. */
-  wholeRange(revision: number): RangeRequest {
-    return RangeRequest.create({ key: "k", rangeEnd: "l", revision, serializable: true });
-  }
-
   deleteRange(): DeleteRangeRequest {
     return DeleteRangeRequest.create({ ...this.range(), prevKv: this.#random.chance(0.4) });
   }

@@ -1,14 +1,13 @@
 /** Writes the page of one seed. */
-import { execFile } from "node:child_process";
-import { mkdtemp, readFile, rm } from "node:fs/promises";
-import { tmpdir } from "node:os";
 import { join } from "node:path";
-import { promisify } from "node:util";
+import { withFolder } from "../harness.ts";
 import type { Report } from "../report/model.ts";
 import { writePage } from "../report/page.ts";
 import { bundle } from "./mutants/bundle.ts";
-import { mutants } from "./mutants/table.ts";
+import { ENTRY } from "./mutants/run.ts";
+import { mutantNamed } from "./mutants/table.ts";
 import { bundleReleased } from "./released/bundle.ts";
+import { WorkerFailure, WorkerProcess } from "./worker-process.ts";
 
 export interface SeedPageOptions {
   readonly seed: string;
@@ -23,19 +22,17 @@ const LIMIT_MS = 1_200_000;
 
 export async function writeSeedPage(file: string, options: SeedPageOptions): Promise<Report> {
   const { seed, mutant: name, isReleased = false, signal } = options;
-  const mutant = mutants.find((one) => one.name === name);
-  if (name !== undefined && mutant === undefined) {
-    throw new Error(`there is no mutant ${name}; there are ${mutants.map((one) => one.name).join()}`);
-  }
-  const folder = await mkdtemp(join(tmpdir(), "quorate-simulate-"));
-  try {
-    const [worker, out] = [join(folder, "worker.cjs"), join(folder, "report.json")];
-    await bundle("test/simulator/page-worker.ts", mutant, worker);
-    const words = ["--enable-source-maps", worker, `--seed=${seed}`, `--out=${out}`];
+  const mutant = name === undefined ? undefined : mutantNamed(name);
+  return await withFolder(async (folder) => {
+    const program = join(folder, "worker.cjs");
+    await bundle(ENTRY, mutant, program);
+    const words = [program, "--page"];
     if (mutant !== undefined) words.push(`--mutant=${mutant.name}`);
     if (isReleased) words.push(`--released=${await bundleReleased(folder)}`);
-    await promisify(execFile)(process.execPath, words, { timeout: LIMIT_MS, signal });
-    const run = JSON.parse(await readFile(out, "utf8")) as Report;
+    const worker = new WorkerProcess(words, signal);
+    const run = await worker.run<Report>(seed, LIMIT_MS);
+    worker.end();
+    if (run instanceof WorkerFailure) throw run;
     const flags = `${isReleased ? " --released" : ""}${mutant === undefined ? "" : ` --mutants ${mutant.name}`}`;
     const report: Report = {
       ...run,
@@ -48,7 +45,5 @@ export async function writeSeedPage(file: string, options: SeedPageOptions): Pro
     };
     await writePage(file, report);
     return report;
-  } finally {
-    await rm(folder, { recursive: true, force: true });
-  }
+  });
 }

@@ -1,11 +1,10 @@
-import { unreachable } from "../../raft/assert.ts";
 import type { DiskOperation, MemoryDisk } from "../../storage/disk/memory-disk.ts";
-import type { FaultCounts } from "./fault-counts.ts";
+import type { Counter } from "./collections.ts";
 import type { Random } from "./random.ts";
 import type { SimStores } from "./sim-store.ts";
 import type { Owner, World } from "./world.ts";
 
-/** The current faults of a machine's disk. faults.ts changes them. */
+/** The current faults of a machine's disk. */
 export interface DiskState {
   /** The mean time of a sync. Other operations take a tenth of it. */
   readonly syncMs: number;
@@ -47,17 +46,13 @@ export const NO_FAULTS = {
   storeTrap: undefined,
 } as const;
 
-export function createDiskState(syncMs: number, storeFlushMs: number): DiskState {
-  return { syncMs, storeFlushMs, ...NO_FAULTS, unknown: false };
-}
-
 export interface DiskDeps {
   readonly world: World;
   /** The life that uses the disk. */
   readonly owner: Owner;
   readonly state: DiskState;
   readonly random: Random;
-  readonly counts: FaultCounts;
+  readonly counts: Counter;
   readonly stores: SimStores;
 }
 
@@ -107,7 +102,7 @@ export function driveDisk(disk: MemoryDisk, deps: DiskDeps): void {
     if (operation.kind === "sync") state.unknown = true;
     counts.add(`${code === "ENOSPC" ? "disk full" : `failing ${operation.kind}`}${isOfStore ? " for the store" : ""}`);
     if (isOfStore) stores.met("errors");
-    throw diskError(code, operation.path);
+    throw Object.assign(new Error(`${code}: ${operation.path} (simulated)`), { code });
   };
 }
 
@@ -181,35 +176,18 @@ async function work({ world, owner, state }: DiskDeps, milliseconds: number, kin
 }
 
 function latency(kind: DiskOperation["kind"], { syncMs }: DiskState, random: Random): number {
-  return weight(kind) * syncMs * (0.5 + random.fraction());
+  return (SHARE_OF_A_SYNC[kind] ?? 0.1) * syncMs * (0.5 + random.fraction());
 }
 
-function weight(kind: DiskOperation["kind"]): number {
-  switch (kind) {
-    case "sync":
-    case "syncDirectory":
-    case "allocate":
-    case "makeDirectory":
-      return 1;
-    case "write":
-    case "writeSynced":
-    case "read":
-    case "create":
-    case "rename":
-    case "remove":
-    case "removeTree":
-      return 0.1;
-    case "list":
-    case "open":
-    case "size":
-    case "close":
-    case "lock":
-      return 0.02;
-    default:
-      return unreachable(kind);
-  }
-}
-
-function diskError(code: string, path: string): Error {
-  return Object.assign(new Error(`${code}: ${path} (simulated)`), { code });
-}
+/** The operations that do not take a tenth of the time of a sync. */
+const SHARE_OF_A_SYNC: Partial<Record<DiskOperation["kind"], number>> = {
+  sync: 1,
+  syncDirectory: 1,
+  allocate: 1,
+  makeDirectory: 1,
+  list: 0.02,
+  open: 0.02,
+  size: 0.02,
+  close: 0.02,
+  lock: 0.02,
+};

@@ -13,13 +13,14 @@ import {
   type PeerTransport,
 } from "../../src/peer/transport.ts";
 import type { Env } from "../../src/platform/env.ts";
-import type { FaultCounts } from "./fault-counts.ts";
+import { append, type Counter } from "./collections.ts";
 import type { Random } from "./random.ts";
 import { Transfer } from "./sim-transfer.ts";
+import { distanceMsOf, type Plan } from "./swarm.ts";
 import { hashBytes } from "./trace.ts";
 import type { Owner, World } from "./world.ts";
 
-/** The current faults of the links. faults.ts changes them. Probabilities apply to each message. */
+/** The current faults of the links. Probabilities apply to each message. */
 export interface LinkWeather {
   meanMs: number;
   drop: number;
@@ -33,15 +34,9 @@ export interface LinkWeather {
   tellsLoss: number;
 }
 
-export const FAIR_WEATHER: LinkWeather = {
-  meanMs: 0.5,
-  drop: 0,
-  duplicate: 0,
-  reorder: 0,
-  delay: 0,
-  delayMs: 0,
-  tellsLoss: 1,
-};
+export function calmWeather({ meanLatencyMs, tellsLoss }: Plan): LinkWeather {
+  return { meanMs: meanLatencyMs, drop: 0, duplicate: 0, reorder: 0, delay: 0, delayMs: 0, tellsLoss };
+}
 
 /** One life that takes part in the network. */
 interface Station {
@@ -60,7 +55,7 @@ interface Station {
   /** Senders that this member does not know as members. They get responses. */
   readonly met: Map<NodeId, number>;
   toldRemoved: boolean;
-  takesSnapshot: boolean;
+  receivesSnapshot: boolean;
   isClosed: boolean;
 }
 
@@ -76,15 +71,14 @@ interface Held {
 export interface NetworkDeps {
   readonly world: World;
   readonly random: Random;
-  readonly counts: FaultCounts;
-  /** Added to the transit time between two members. */
-  readonly distanceMs: number;
+  readonly counts: Counter;
+  readonly plan: Plan;
   /** Called for each message that a member sends. */
   readonly onSend: (host: number, message: Message) => void;
   /** Called for each message that a member has just received. */
-  readonly onTaken: (host: number, message: Message) => void;
+  readonly onReceived: (host: number, message: Message) => void;
   /** Called when a snapshot begins to arrive. */
-  readonly onReceives: (host: number) => void;
+  readonly onSnapshot: (host: number) => void;
 }
 
 /** The delay of a message increases by this time per millisecond of the lag. */
@@ -100,7 +94,9 @@ const GONE_MS = 3;
 export class Network {
   /** Chooses messages that are lost. */
   loses: ((message: Message) => boolean) | undefined;
-  readonly weather: LinkWeather = { ...FAIR_WEATHER };
+  readonly weather: LinkWeather;
+  /** Added to the transit time between two members. */
+  readonly #distanceMs: number;
   #lastSpike = 0;
   readonly #deps: NetworkDeps;
   /** By number of the host. A host has at most one life. */
@@ -120,6 +116,8 @@ export class Network {
 
   constructor(deps: NetworkDeps) {
     this.#deps = deps;
+    this.weather = calmWeather(deps.plan);
+    this.#distanceMs = distanceMsOf(deps.plan);
   }
 
   /**
@@ -158,7 +156,7 @@ export class Network {
   unlag(from: number, to: number): void {
     const { world } = this.#deps;
     const key = direction(from, to);
-    const leftMs = this.#lagOf(from, to) + 2 * this.weather.meanMs + this.#deps.distanceMs;
+    const leftMs = this.#lagOf(from, to) + 2 * this.weather.meanMs + this.#distanceMs;
     const over = { since: world.now, maxMs: 0 };
     this.#lags.set(key, over);
     world.schedule(undefined, leftMs, "lag is over", () => {
@@ -168,8 +166,9 @@ export class Network {
     });
   }
 
-  get isLagging(): boolean {
-    return this.#lags.size > 0;
+  /** Whether messages on links that are not cut arrive, and in the usual time. */
+  get isCalm(): boolean {
+    return this.weather.drop === 0 && this.weather.delay === 0 && this.#lags.size === 0;
   }
 
   #lagOf(from: number, to: number): number {
@@ -186,9 +185,7 @@ export class Network {
     const key = direction(message.sender.host, message.receiver.host);
     if (!this.#holds.has(key) || this.#holds.get(key) !== this.#cuts.get(key)) return false;
     this.#deps.counts.add("message held back");
-    const held = this.#held.get(key) ?? [];
-    this.#held.set(key, held);
-    held.push(message);
+    append(this.#held, key, message);
     return true;
   }
 
@@ -209,7 +206,7 @@ export class Network {
       peers: new Map(),
       met: new Map(),
       toldRemoved: false,
-      takesSnapshot: false,
+      receivesSnapshot: false,
       isClosed: false,
     };
     this.#stations.set(host, station);
@@ -232,12 +229,10 @@ export class Network {
         const to = this.#hostOf(station, id);
         return to === undefined ? undefined : station.activeSince.get(to);
       },
-      roundTripMs: () => 2 * (this.weather.meanMs + this.#deps.distanceMs),
+      roundTripMs: () => 2 * (this.weather.meanMs + this.#distanceMs),
       traffic: () => undefined,
       request: (id, request) => this.#request(station, id, request),
-      close: async () => {
-        this.#close(station, true);
-      },
+      close: async () => this.#close(station, true),
     };
   }
 
@@ -249,8 +244,7 @@ export class Network {
 
   /** Sends a GET request to the member that listens at the URL. */
   ask(from: number, owner: Owner, url: string, path: string, timeoutMs: number): Promise<PeerResponse> {
-    const { host } = parseUrl(url);
-    return this.#call(from, owner, host, { method: "GET", path, timeoutMs });
+    return this.#call(from, owner, hostOf(url), { method: "GET", path, timeoutMs });
   }
 
   /** A member asks the leader to transfer the leadership to it. */
@@ -274,7 +268,7 @@ export class Network {
     if (this.isCut(from, to)) return undefined;
     const spike = delay > 0 && random.chance(delay) ? random.real(0, delayMs) : 0;
     this.#lastSpike = Math.max(this.#lastSpike, this.#deps.world.now + spike);
-    const distanceMs = from > 0 && to > 0 ? this.#deps.distanceMs : 0;
+    const distanceMs = from > 0 && to > 0 ? this.#distanceMs : 0;
     return distanceMs + meanMs * (0.5 + random.fraction()) + spike + this.#lagOf(from, to);
   }
 
@@ -330,23 +324,18 @@ export class Network {
   #deliver(from: Station, to: number, id: NodeId, bytes: Uint8Array, lane: number, delayMs: number): void {
     const receiver = this.#stations.get(to);
     // If no process listens there, the connection is refused.
-    if (receiver === undefined || receiver.isClosed || receiver.identity.memberId !== id) {
+    if (receiver?.identity.memberId !== id) {
       this.#lose(from, id);
       return;
     }
-    this.#deps.world.schedule(
-      receiver.owner,
-      delayMs,
-      "message",
-      () => {
-        if (!this.isCut(from.host, to)) this.#receive(receiver, from, bytes);
-        else if (!this.#hold({ sender: from, receiver, id, bytes, lane })) {
-          this.#deps.counts.add("message into a cut");
-          this.#lose(from, id);
-        }
-      },
-      hashBytes(bytes),
-    );
+    const arrive = (): void => {
+      if (!this.isCut(from.host, to)) this.#receive(receiver, from, bytes);
+      else if (!this.#hold({ sender: from, receiver, id, bytes, lane })) {
+        this.#deps.counts.add("message into a cut");
+        this.#lose(from, id);
+      }
+    };
+    this.#deps.world.schedule(receiver.owner, delayMs, "message", arrive, hashBytes(bytes));
   }
 
   #receive(station: Station, from: Station, bytes: Uint8Array): void {
@@ -363,7 +352,7 @@ export class Network {
     }
     this.#deps.world.trace.observer?.arrived(bytes);
     station.callbacks.onMessage(message);
-    this.#deps.onTaken(station.host, message);
+    this.#deps.onReceived(station.host, message);
   }
 
   async #sendSnapshot(
@@ -375,13 +364,11 @@ export class Network {
     const { world, counts } = this.#deps;
     const to = this.#hostOf(station, id);
     const receiver = to === undefined ? undefined : this.#stations.get(to);
-    if (receiver === undefined || receiver.isClosed || receiver.identity.memberId !== id) {
-      throw new PeerCallError("connection refused", false);
-    }
-    if (receiver.takesSnapshot) throw new PeerCallError("another snapshot is being received", true);
+    if (receiver?.identity.memberId !== id) throw new PeerCallError("connection refused", false);
+    if (receiver.receivesSnapshot) throw new PeerCallError("another snapshot is being received", true);
     const bytes = encode(raftpb.Message, toWire(message));
     world.trace.observer?.sent(station.host, receiver.host, message, bytes);
-    const take = async (chunks: AsyncIterable<Buffer>): Promise<void> => {
+    const deliver = async (chunks: AsyncIterable<Buffer>): Promise<void> => {
       const sender = station.identity.memberId;
       if (receiver.callbacks.isRemoved(sender)) {
         this.#tellRemoved(station);
@@ -391,7 +378,7 @@ export class Network {
       if (decoded.type !== "MsgSnap") throw new Error("no snapshot");
       if (!receiver.peers.has(sender)) receiver.met.set(sender, station.host);
       world.trace.observer?.arrived(bytes);
-      this.#deps.onReceives(receiver.host);
+      this.#deps.onSnapshot(receiver.host);
       await receiver.callbacks.onSnapshot(decoded, chunks);
     };
     const transfer = new Transfer({
@@ -403,9 +390,9 @@ export class Network {
       isOpen: () => !receiver.isClosed && !station.isClosed,
       file,
       signal,
-      take,
+      deliver,
     });
-    receiver.takesSnapshot = true;
+    receiver.receivesSnapshot = true;
     const underWay = { from: station, to: receiver, transfer };
     this.#transfers.add(underWay);
     try {
@@ -416,7 +403,7 @@ export class Network {
       throw error;
     } finally {
       this.#transfers.delete(underWay);
-      receiver.takesSnapshot = false;
+      receiver.receivesSnapshot = false;
     }
   }
 
@@ -439,7 +426,7 @@ export class Network {
     for (const station of this.#stations.values()) {
       if (station.toldRemoved) continue;
       for (const [url] of station.peers.values()) {
-        const other = url === undefined ? undefined : this.#stations.get(parseUrl(url).host);
+        const other = url === undefined ? undefined : this.#stations.get(hostOf(url));
         if (other === undefined || !this.isConnected(station.host, other.host)) continue;
         if (other.callbacks.isRemoved(station.identity.memberId)) this.#tellRemoved(station);
       }
@@ -464,7 +451,7 @@ export class Network {
     this.#changed();
     for (const { from, to, transfer } of this.#transfers) {
       if (from !== station) continue;
-      to.takesSnapshot = false;
+      to.receivesSnapshot = false;
       const heardIn = isNoticed ? GONE_MS : SILENT_MS;
       this.#deps.world.schedule(to.owner, heardIn, "snapshot broke off", () => transfer.breakOff());
     }
@@ -494,61 +481,48 @@ export class Network {
       };
       let wasSent = false;
       const timer = world.schedule(owner, request.timeoutMs, "call timed out", () => fail("timed out", wasSent));
-      const answer = (status: number, body: string | Uint8Array, headers: Readonly<Record<string, string>>): void => {
+      const answer = ({ status, body = "", headers = {} }: Partial<PeerHttpAnswer> & { status: number }): void => {
         const back = this.transit(to, from);
         if (back === undefined || random.chance(this.weather.drop)) return;
         const bytes = Buffer.from(body);
-        world.schedule(
-          owner,
-          back,
-          "call answered",
-          () => {
-            timer.cancel();
-            resolve({ status, headers: inLowerCase(headers), body: bytes });
-          },
-          hashBytes(bytes),
-        );
+        const arrive = (): void => {
+          timer.cancel();
+          resolve({ status, headers: inLowerCase(headers), body: bytes });
+        };
+        world.schedule(owner, back, "call answered", arrive, hashBytes(bytes));
       };
       const there = this.transit(from, to);
       if (there === undefined || random.chance(this.weather.drop)) return;
-      if (this.#stations.get(to) === undefined) {
+      const station = this.#stations.get(to);
+      if (station === undefined) {
         world.schedule(owner, CONNECT_MS, "call refused", () => fail("connection refused", false));
         return;
       }
-      const station = this.#stations.get(to);
-      if (station === undefined) return;
       const body = Buffer.from(request.body ?? []);
-      world.schedule(
-        station.owner,
-        there,
-        "call",
-        () => {
-          if (station.isClosed) return;
-          wasSent = true;
-          station.callbacks.handle(request.method, request.path, body, inLowerCase(request.headers ?? {})).then(
-            (answered: PeerHttpAnswer | undefined) =>
-              answer(answered?.status ?? 404, answered?.body ?? "", answered?.headers ?? {}),
-            () => answer(500, "Internal Server Error\n", {}),
-          );
-        },
-        hashBytes(body),
-      );
+      const handle = (): void => {
+        if (station.isClosed) return;
+        wasSent = true;
+        station.callbacks.handle(request.method, request.path, body, inLowerCase(request.headers ?? {})).then(
+          (answered) => answer(answered ?? { status: 404 }),
+          () => answer({ status: 500, body: "Internal Server Error\n" }),
+        );
+      };
+      world.schedule(station.owner, there, "call", handle, hashBytes(body));
     });
   }
 
   #hostOf(station: Station, id: NodeId): number | undefined {
     const [url] = station.peers.get(id) ?? [];
-    return url === undefined ? station.met.get(id) : parseUrl(url).host;
+    return url === undefined ? station.met.get(id) : hostOf(url);
   }
 
   /** Connections follow the state of the links at once. */
   #changed(): void {
     let isNew = false;
     for (const station of this.#stations.values()) {
-      for (const urls of station.peers.values()) {
-        const [url] = urls;
+      for (const [url] of station.peers.values()) {
         if (url === undefined) continue;
-        const { host } = parseUrl(url);
+        const host = hostOf(url);
         const isUp = this.#stations.has(host) && this.isConnected(station.host, host);
         if (!isUp) station.activeSince.delete(host);
         else if (!station.activeSince.has(host)) {
@@ -584,22 +558,11 @@ export function peerUrl(host: number, address = 0): string {
   return `http://m${host}${address === 0 ? "" : `-${address}`}:2380`;
 }
 
-const hostsByUrl = new Map<string, { readonly host: number; readonly path: string }>();
-
 /** The host of a peer URL. */
 export function hostOf(url: string): number {
-  return parseUrl(url).host;
-}
-
-function parseUrl(url: string): { readonly host: number; readonly path: string } {
-  let parsed = hostsByUrl.get(url);
-  if (parsed === undefined) {
-    const match = /^http:\/\/m(\d+)(?:-\d+)?:2380(\/.*)?$/.exec(url);
-    if (match === null) throw new Error(`no simulated machine has the URL ${url}`);
-    parsed = { host: Number(match[1]), path: match[2] ?? "/" };
-    hostsByUrl.set(url, parsed);
-  }
-  return parsed;
+  const match = /^http:\/\/m(\d+)(?:-\d+)?:2380(?:\/|$)/.exec(url);
+  if (match === null) throw new Error(`no simulated machine has the URL ${url}`);
+  return Number(match[1]);
 }
 
 /** Describes a message for the trace. */

@@ -7,6 +7,9 @@ import type { Network } from "./sim-network.ts";
 import { hashBytes } from "./trace.ts";
 import type { Owner, World } from "./world.ts";
 
+/** Ends a call with an error for its client. */
+type Break = (reason: string) => void;
+
 /** The part of a member's life that clients can reach. */
 export interface Endpoint {
   readonly owner: Owner;
@@ -15,7 +18,7 @@ export interface Endpoint {
   /** By path. Empty until the member serves clients. */
   handlers: ReadonlyMap<string, AnyHandler>;
   /** Calls that end together with the life. */
-  readonly calls: Set<{ readonly broken: (reason: string) => void }>;
+  readonly calls: Set<Break>;
 }
 
 export type CallResult<Response> =
@@ -65,7 +68,7 @@ export class ClientPort {
 
   close(endpoint: Endpoint): void {
     if (this.#endpoints.get(endpoint.host) === endpoint) this.#endpoints.delete(endpoint.host);
-    for (const call of [...endpoint.calls]) call.broken("connection lost");
+    for (const broken of [...endpoint.calls]) broken("connection lost");
     endpoint.calls.clear();
   }
 
@@ -88,15 +91,12 @@ export class ClientPort {
         if (isOver) return;
         isOver = true;
         timer.cancel();
-        endpoint?.calls.delete(entry);
+        endpoint?.calls.delete(broken);
         resolve(result);
       };
       const fail = (code: number, message: string): void => finish({ kind: "error", code, message });
-      const entry = {
-        broken: (reason: string) => {
-          this.#world.schedule(client, REFUSED_MS, "call broken", () => fail(Code.Unavailable, reason));
-        },
-      };
+      const broken: Break = (reason) =>
+        this.#world.schedule(client, REFUSED_MS, "call broken", () => fail(Code.Unavailable, reason));
       const timer = this.#world.schedule(client, options.timeoutMs, "client gives up", () => {
         fail(Code.DeadlineExceeded, "client: deadline exceeded");
         if (endpoint !== undefined && !endpoint.owner.dead) {
@@ -107,49 +107,34 @@ export class ClientPort {
         this.#world.schedule(client, REFUSED_MS, "refused", () => fail(Code.Unavailable, "connection refused"));
         return;
       }
-      endpoint.calls.add(entry);
+      endpoint.calls.add(broken);
       const handler = endpoint.handlers.get(rpc.path);
       const bytes = encode(rpc.request, request);
-      const there = this.#transit(clientHost(client), host);
+      const there = this.#network.transit(clientHost(client), host);
       if (there === undefined) return;
-      if (this.#isLost()) {
-        this.#breakLater(endpoint, entry, caller);
-        return;
-      }
+      const breakDown = (): void => this.#breakLater(endpoint, broken, () => caller.leave());
+      if (this.#isLost()) return breakDown();
       const loseAnswer = this.#isLost();
       const context = this.#context(endpoint, client, options, caller);
-      this.#world.schedule(
-        endpoint.owner,
-        there,
-        "rpc",
-        () => {
-          if (isOver && caller.hasLeft) return;
-          const answer = (response: Response | EncodedResponse): void => {
-            const encoded = isEncoded(response) ? Buffer.concat(response.pieces) : encode(rpc.response, response);
-            const back = this.#transit(host, clientHost(client));
-            if (back === undefined) return;
-            if (loseAnswer) {
-              this.#breakLater(endpoint, entry, caller);
-              return;
-            }
-            this.#world.schedule(
-              client,
-              back,
-              "answer",
-              () => finish({ kind: "ok", response: decode(rpc.response, encoded) }),
-              hashBytes(encoded),
-            );
-          };
-          const refuse = (error: unknown): void => {
-            const { code, message } = asApiError(error);
-            const back = this.#transit(host, clientHost(client));
-            if (back !== undefined) this.#world.schedule(client, back, "error", () => fail(code, message));
-          };
-          if (handler === undefined || handler.kind !== "unary") refuse(unknownMethod(rpc.service, rpc.method));
-          else answerOf(handler, decode(rpc.request, bytes), context).then(answer, refuse);
-        },
-        hashBytes(bytes),
-      );
+      const answer = (response: Response | EncodedResponse): void => {
+        const encoded = isEncoded(response) ? Buffer.concat(response.pieces) : encode(rpc.response, response);
+        const back = this.#network.transit(host, clientHost(client));
+        if (back === undefined) return;
+        const arrive = (): void => finish({ kind: "ok", response: decode(rpc.response, encoded) });
+        if (loseAnswer) breakDown();
+        else this.#world.schedule(client, back, "answer", arrive, hashBytes(encoded));
+      };
+      const refuse = (error: unknown): void => {
+        const { code, message } = asApiError(error);
+        const back = this.#network.transit(host, clientHost(client));
+        if (back !== undefined) this.#world.schedule(client, back, "error", () => fail(code, message));
+      };
+      const handle = (): void => {
+        if (isOver && caller.hasLeft) return;
+        if (handler?.kind !== "unary") refuse(unknownMethod(rpc.service, rpc.method));
+        else answerOf(handler, decode(rpc.request, bytes), context).then(answer, refuse);
+      };
+      this.#world.schedule(endpoint.owner, there, "rpc", handle, hashBytes(bytes));
     });
   }
 
@@ -170,50 +155,48 @@ export class ClientPort {
     const end = (code: number, message: string): void => {
       if (isOver) return;
       isOver = true;
-      endpoint?.calls.delete(entry);
+      endpoint?.calls.delete(broken);
       onEnd(code, message);
     };
-    const entry = {
-      broken: (reason: string) => {
-        world.schedule(client, REFUSED_MS, "stream broken", () => end(Code.Unavailable, reason));
-      },
-    };
-    if (endpoint === undefined || handler === undefined || handler.kind !== "stream") {
-      entry.broken("connection refused");
+    const broken: Break = (reason) =>
+      world.schedule(client, REFUSED_MS, "stream broken", () => end(Code.Unavailable, reason));
+    if (endpoint === undefined || handler?.kind !== "stream") {
+      broken("connection refused");
       return { send: () => undefined, close: () => end(Code.Canceled, "client"), setReading: () => undefined };
     }
-    endpoint.calls.add(entry);
+    endpoint.calls.add(broken);
 
     /** The number of responses that were sent and not read by the client. */
     let unread = 0;
     let isReading = true;
     let wasFull = false;
-    let lastArrival = 0;
-    let lastSent = 0;
     const waiting: Response[] = [];
-    const toClient = (kind: string, hash: number, run: () => void): void => {
-      if (isBroken) return;
-      const transit = this.#transit(host, clientHost(client));
-      if (transit === undefined || this.#isLost()) {
-        breakDown();
-        return;
-      }
-      lastArrival = Math.max(lastArrival, world.now + transit);
-      world.schedule(client, lastArrival - world.now, kind, run, hash);
-    };
     /** A connection that has lost a message transfers nothing more, in either direction. */
     let isBroken = false;
-    const breakDown = (): void => {
-      if (isBroken) return;
-      isBroken = true;
-      this.#breakLater(endpoint, entry, caller, () => serverClosed());
+    /** Returns a function that sends messages in one direction, in order. */
+    const direction = (from: number, to: number, owner: Owner) => {
+      let lastArrival = 0;
+      return (kind: string, hash: number, arrive: () => void): void => {
+        if (isBroken) return;
+        const transit = this.#network.transit(from, to);
+        if (transit === undefined || this.#isLost()) {
+          isBroken = true;
+          this.#breakLater(endpoint, broken, serverClosed);
+          return;
+        }
+        lastArrival = Math.max(lastArrival, world.now + transit);
+        world.schedule(owner, lastArrival - world.now, kind, arrive, hash);
+      };
     };
+    const toClient = direction(host, clientHost(client), client);
+    const toServer = direction(clientHost(client), host, endpoint.owner);
+    let receiver: RequestReceiver<Request> | undefined;
     let isServerOver = false;
     const serverClosed = (): void => {
       if (isServerOver) return;
       isServerOver = true;
       caller.leave();
-      receiver.closed();
+      receiver?.closed();
     };
     const read = (): void => {
       while (isReading && waiting.length > 0 && !isOver) {
@@ -224,7 +207,7 @@ export class ClientPort {
       if (wasFull && unread < UNREAD_RESPONSES / 2) {
         wasFull = false;
         world.schedule(endpoint.owner, this.#network.weather.meanMs, "drained", () => {
-          if (!isServerOver) receiver.drained();
+          if (!isServerOver) receiver?.drained();
         });
       }
     };
@@ -253,34 +236,15 @@ export class ClientPort {
       },
     };
     const context = this.#context(endpoint, client, { timeoutMs: 0, metadata }, caller);
-    let receiver: RequestReceiver<Request> = {
-      request: nothing,
-      halfClosed: nothing,
-      drained: nothing,
-      closed: nothing,
-    };
-    let isOpen = false;
-    const toServer = (kind: string, hash: number, run: () => void): void => {
-      if (isBroken) return;
-      const transit = this.#transit(clientHost(client), host);
-      if (transit === undefined || this.#isLost()) {
-        breakDown();
-        return;
-      }
-      lastSent = Math.max(lastSent, world.now + transit);
-      world.schedule(endpoint.owner, lastSent - world.now, kind, run, hash);
-    };
     toServer("open", 0, () => {
-      if (isServerOver) return;
-      isOpen = true;
-      receiver = handler.open(responses, context);
+      if (!isServerOver) receiver = handler.open(responses, context);
     });
     return {
       send: (request) => {
         if (isOver) return;
         const bytes = encode(rpc.request, request);
         toServer("request", hashBytes(bytes), () => {
-          if (!isServerOver && isOpen) receiver.request(decode(rpc.request, bytes));
+          if (!isServerOver) receiver?.request(decode(rpc.request, bytes));
         });
       },
       close: () => {
@@ -302,21 +266,9 @@ export class ClientPort {
   }
 
   /** The connection is lost, which both sides notice. */
-  #breakLater(
-    endpoint: Endpoint,
-    entry: { readonly broken: (reason: string) => void },
-    caller: Caller,
-    onServer: () => void = nothing,
-  ): void {
-    entry.broken("connection lost");
-    this.#world.schedule(endpoint.owner, REFUSED_MS, "connection lost", () => {
-      caller.leave();
-      onServer();
-    });
-  }
-
-  #transit(from: number, to: number): number | undefined {
-    return this.#network.transit(from, to);
+  #breakLater(endpoint: Endpoint, broken: Break, onServer: () => void): void {
+    broken("connection lost");
+    this.#world.schedule(endpoint.owner, REFUSED_MS, "connection lost", onServer);
   }
 
   #context(endpoint: Endpoint, client: Owner, options: CallOptions, caller: Caller): CallContext {
@@ -370,8 +322,4 @@ function isEncoded(response: unknown): response is EncodedResponse {
 function asApiError(error: unknown): { readonly code: number; readonly message: string } {
   if (error instanceof Error && error.name === "ApiError") return error as ApiError;
   return { code: Code.Internal, message: `internal: ${error instanceof Error ? error.stack : String(error)}` };
-}
-
-function nothing(): void {
-  // Nothing receives this.
 }

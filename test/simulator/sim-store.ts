@@ -29,8 +29,6 @@ export interface SimStoreDeps {
 const SLOW_READ_MS = 10;
 
 export class SimStores {
-  /** The first error that a store has reported to its member. */
-  failure: unknown;
   readonly #deps: SimStoreDeps;
   readonly #running: StoreActivity[] = [];
   #slowReads = 0;
@@ -39,12 +37,8 @@ export class SimStores {
     this.#deps = deps;
   }
 
-  async open(directory: string, report: ((error: unknown) => void) | undefined): Promise<Backend> {
+  async open(directory: string, onFailure: (error: unknown) => void = () => undefined): Promise<Backend> {
     const { machine, plan } = this.#deps;
-    const onFailure = (error: unknown): void => {
-      if (report !== undefined) this.failure ??= error;
-      report?.(error);
-    };
     const options = { ...plan, disk: machine.disk, directory, now: () => this.#now(), onFailure };
     const store = await this.#during("start", () => openMemoryStore(options));
     await checkStoreRows(store, { ...this.#deps, stores: machine.stores });

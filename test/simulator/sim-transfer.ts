@@ -19,7 +19,7 @@ export interface TransferDeps {
   readonly file: AsyncIterable<Uint8Array>;
   readonly signal: AbortSignal;
   /** Passes the file to the receiver. */
-  readonly take: (file: AsyncIterable<Buffer>) => Promise<void>;
+  readonly deliver: (file: AsyncIterable<Buffer>) => Promise<void>;
 }
 
 /** The transfer of one snapshot on its own connection. It arrives completely, or both sides notice that it does not. */
@@ -37,7 +37,7 @@ export class Transfer {
     const { world, receiver, file } = this.#deps;
     try {
       await this.#moves(this.#deps.there, () => {
-        this.#deps.take(this.#pipe.chunks()).then(
+        this.#deps.deliver(this.#pipe.chunks()).then(
           () => this.#answered(undefined),
           (error: unknown) => this.#answered(error),
         );

@@ -1,10 +1,9 @@
 import { describe, expect, test } from "vitest";
-import type { Mutant } from "./mutants/mutant.ts";
-import { mutants } from "./mutants/table.ts";
+import { runPlan } from "./bundled.ts";
+import { mutantNamed } from "./mutants/table.ts";
 import type { RunResult } from "./run.ts";
-import { runPlan } from "./run.ts";
-import { addTo, createSummary, describe as describeSummary, shortfall } from "./summary.ts";
-import { drawPlan, FAULT_CLASSES, OPERATION_KINDS, type Plan } from "./swarm.ts";
+import { addTo, createSummary, shortfall } from "./summary.ts";
+import { drawPlan, FAULT_CLASSES, type Plan } from "./swarm.ts";
 
 /** Chosen so that they contain every class of faults and every operation, and take about two minutes. */
 const SEEDS = Array.from({ length: 24 }, (_, i) => `fixed ${i + 1}`);
@@ -18,11 +17,7 @@ const REPLAYED = SEEDS.slice(0, 4);
  * npm run simulate -- --mutants NAME. Unit tests cover the behaviours with a fixed order of events.
  */
 const REGRESSIONS: readonly { readonly behaviour: string; readonly seed: string; readonly mutant?: string }[] = [
-  {
-    behaviour: "the log does not read the clock itself",
-    seed: "1",
-    mutant: "log-reads-the-clock",
-  },
+  { behaviour: "the log does not read the clock itself", seed: "1", mutant: "log-reads-the-clock" },
   { behaviour: "a member joins while another new member does not know the cluster version", seed: "1068" },
   { behaviour: "two members join at the same time", seed: "1081" },
   {
@@ -31,11 +26,7 @@ const REGRESSIONS: readonly { readonly behaviour: string; readonly seed: string;
     mutant: "change-in-force-before-its-commit-is-stored",
   },
   { behaviour: "a promotion that a leader has started is not requested from the next one", seed: "700049" },
-  {
-    behaviour: "only the current leader ends an expired lease",
-    seed: "3003",
-    mutant: "expiry-by-a-deposed-leader",
-  },
+  { behaviour: "only the current leader ends an expired lease", seed: "3003", mutant: "expiry-by-a-deposed-leader" },
   { behaviour: "a voter does not campaign while it waits for its disk", seed: "1000100" },
   {
     behaviour: "a new member does not take its own announcement for that of a former life",
@@ -63,8 +54,7 @@ function planOf(seed: string, mutant: string | undefined): Plan {
   const plan = drawPlan(seed);
   // Seeds without a mutant were found without users, whose requests would change the order of events.
   if (mutant === undefined) return { ...plan, users: undefined };
-  const { direct = (same: Plan) => same } = mutants.find(({ name }) => name === mutant) as Mutant;
-  return direct(plan);
+  return mutantNamed(mutant).direct?.(plan) ?? plan;
 }
 
 describe("clusters under simulated faults", () => {
@@ -89,7 +79,5 @@ describe("clusters under simulated faults", () => {
     expect([...faultsDrawn].sort()).toEqual([...FAULT_CLASSES].sort());
     expect(summary.operations["put"]).toBeGreaterThan(1_000);
     expect(summary.operations["range"]).toBeGreaterThan(1_000);
-    expect(describeSummary(summary, (seed) => seed)).toContain("operations");
-    expect(OPERATION_KINDS.length).toBeGreaterThan(10);
   });
 });

@@ -1,5 +1,5 @@
 import { expect, test } from "vitest";
-import { runPlan } from "./run.ts";
+import { runPlan } from "./bundled.ts";
 import { EPISODES, withSlowLeaders } from "./slow-leader.ts";
 import { drawPlan } from "./swarm.ts";
 

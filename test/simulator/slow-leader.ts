@@ -1,14 +1,11 @@
 import { majority } from "../../raft/quorum.ts";
-import type { Cluster } from "./cluster.ts";
-import type { FaultCounts } from "./fault-counts.ts";
 import type { Machine } from "./machine.ts";
 import type { Life } from "./member-life.ts";
 import { Random } from "./random.ts";
 import { NO_FAULTS } from "./sim-disk.ts";
-import type { Network } from "./sim-network.ts";
+import type { Simulation } from "./simulation.ts";
 import type { Plan } from "./swarm.ts";
 import type { ScriptedClient } from "./workload.ts";
-import type { World } from "./world.ts";
 
 /** What happens to the leader. In the first four, it is the only slow member. */
 export const EPISODES = [
@@ -72,18 +69,7 @@ export function withSlowLeaders(plan: Plan, episodes: readonly Episode[] = EPISO
   };
 }
 
-export interface SlowLeaderDeps {
-  readonly world: World;
-  readonly random: Random;
-  readonly cluster: Cluster;
-  readonly network: Network;
-  readonly counts: FaultCounts;
-  readonly client: ScriptedClient;
-  /** Called when the set of members that could lead may have changed. */
-  readonly onChange: () => void;
-  /** Ends the run. */
-  readonly report: (checker: string, message: string) => void;
-}
+type SlowLeaderDeps = Simulation & { readonly client: ScriptedClient };
 
 /**
  * Makes the leader slow in one way after the other, while a client writes and renews leases. Checks that:
@@ -94,15 +80,13 @@ export interface SlowLeaderDeps {
  * - no lease is lost.
  */
 export class SlowLeaders {
-  readonly #plan: Plan;
   readonly #deps: SlowLeaderDeps;
   #episode: Episode | undefined;
   /** Counts up when the faults end, which stops those that repeat themselves. */
   #healings = 0;
   #isOver = false;
 
-  constructor(plan: Plan, deps: SlowLeaderDeps) {
-    this.#plan = plan;
+  constructor(deps: SlowLeaderDeps) {
     this.#deps = deps;
   }
 
@@ -115,7 +99,7 @@ export class SlowLeaders {
       const { world, counts } = this.#deps;
       this.#episode = episode;
       counts.add(`slow leader: ${episode}`);
-      world.trace.note(world.now, "fault", episode, leader.name);
+      world.note("fault", episode, leader.name);
       await this.#play(episode, leader, ttl);
     }
     await this.#rested();
@@ -125,13 +109,13 @@ export class SlowLeaders {
   /** `ttl`: that of the leases. */
   async #play(episode: Episode, leader: Life, ttl: number): Promise<void> {
     const { cluster, random, world, onChange } = this.#deps;
-    const { electionMs, syncMs, members } = this.#plan;
+    const { electionMs, syncMs, members } = this.#deps.plan;
     const { machine } = leader;
     const others = random.shuffled(cluster.machines.filter((other) => other !== machine));
     const lasts = ttl * random.real(1.5, 3) + 1;
     // The shortest sync takes half of the mean.
     const slow = { slowFactor: (random.real(2.5, 4) * electionMs) / syncMs };
-    const hanging = { stalledUntil: Number.POSITIVE_INFINITY };
+    const hanging = { stalledUntil: Infinity };
     const alone = (within: number): Promise<void> =>
       members === 1 ? this.#stays(lasts) : this.#isReplaced(leader, within, lasts);
     switch (episode) {
@@ -169,7 +153,7 @@ export class SlowLeaders {
 
   async #isReplaced(former: Life, within: number, lasts: number): Promise<void> {
     const { cluster, network, random, counts } = this.#deps;
-    const { preVote, members } = this.#plan;
+    const { preVote, members } = this.#deps.plan;
     let bound = within;
     if (preVote && random.chance(0.3)) {
       counts.add("slow leader: its transfer fails");
@@ -225,7 +209,7 @@ export class SlowLeaders {
   /** No block is long enough for the followers to miss the leader. */
   #blockRepeatedly(life: Life): void {
     const { world, random, onChange } = this.#deps;
-    const { electionMs, turnMs } = this.#plan;
+    const { electionMs, turnMs } = this.#deps.plan;
     const healings = this.#healings;
     const block = (): void => {
       if (healings !== this.#healings) return;
@@ -270,7 +254,7 @@ export class SlowLeaders {
     for (let attempt = 0; attempt < 20; attempt++) {
       const outcome = await this.#deps.client.grant(member);
       if (outcome.kind !== "ok" || outcome.response.kind !== "leaseGrant") continue;
-      return { id: outcome.response.id, ttl: (outcome.response.ttlSeconds * 1_000) / this.#plan.electionMs };
+      return { id: outcome.response.id, ttl: (outcome.response.ttlSeconds * 1_000) / this.#deps.plan.electionMs };
     }
     throw new Error(`member ${member} grants no lease, although there is no fault`);
   }
@@ -289,7 +273,7 @@ export class SlowLeaders {
     const { world, cluster, random } = this.#deps;
     const awake = cluster.machines.filter(({ life }) => life?.isServing === true && life.heldUntil <= world.now);
     ask(random.pick(awake.length > 0 ? awake : cluster.machines).number);
-    world.schedule(undefined, every * this.#plan.electionMs, "scripted client", () => this.#repeat(every, ask));
+    world.schedule(undefined, every * this.#deps.plan.electionMs, "scripted client", () => this.#repeat(every, ask));
   }
 
   /** Resolves with the leader when all members serve clients and are fit. */
@@ -309,17 +293,17 @@ export class SlowLeaders {
 
   async #happens(elections: number, isSo: () => boolean): Promise<boolean> {
     const { world } = this.#deps;
-    const end = world.now + elections * this.#plan.electionMs;
+    const end = world.now + elections * this.#deps.plan.electionMs;
     while (!isSo() && world.now < end) await this.#sleep(0.05);
     return isSo();
   }
 
   #sleep(elections: number): Promise<void> {
-    return this.#deps.world.delay(undefined, elections * this.#plan.electionMs, "episode");
+    return this.#deps.world.delay(undefined, elections * this.#deps.plan.electionMs, "episode");
   }
 
   #fail(message: string): void {
-    this.#deps.report("slow leader", `${this.#episode}: ${message}`);
+    this.#deps.fail("slow leader", `${this.#episode}: ${message}`);
   }
 }
 

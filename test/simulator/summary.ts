@@ -1,4 +1,5 @@
 /** Summarizes the results of many seeds. */
+import { sum } from "./collections.ts";
 import { EXPECTED_LOOKS } from "./expected-looks.ts";
 import type { RunResult } from "./run.ts";
 
@@ -8,22 +9,7 @@ export interface Answer {
   readonly again: string | undefined;
 }
 
-export interface Summary {
-  seeds: number;
-  simulatedMs: number;
-  /** The part of the simulated time in which faults could happen. */
-  faultyMs: number;
-  events: number;
-  /** The sum of all workers. */
-  cpuMs: number;
-  readonly operations: Record<string, number>;
-  readonly checked: Record<string, number>;
-  readonly faults: Record<string, number>;
-  readonly failures: { readonly seed: string; readonly checker: string; readonly message: string }[];
-  replayed: number;
-  /** The exclusive or of all trace hashes, which does not depend on the order of the seeds. */
-  traceHash: string;
-}
+export type Summary = ReturnType<typeof createSummary>;
 
 /** The minimum of successful operations per seed, on average. With fewer, clients could not reach the members. */
 const MIN_OPERATIONS_PER_SEED = 50;
@@ -34,18 +20,22 @@ const SEEDS_FOR_EVERYTHING = 50;
 
 const HASH_DIGITS = 16;
 
-export function createSummary(): Summary {
+export function createSummary() {
+  const counts = (): Record<string, number> => ({});
   return {
     seeds: 0,
     simulatedMs: 0,
+    /** The part of the simulated time in which faults could happen. */
     faultyMs: 0,
     events: 0,
+    /** The sum of all workers. */
     cpuMs: 0,
-    operations: {},
-    checked: {},
-    faults: {},
-    failures: [],
+    operations: counts(),
+    checked: counts(),
+    faults: counts(),
+    failures: [] as { readonly seed: string; readonly checker: string; readonly message: string }[],
     replayed: 0,
+    /** The exclusive or of all trace hashes, which does not depend on the order of the seeds. */
     traceHash: "0".repeat(HASH_DIGITS),
   };
 }
@@ -80,7 +70,7 @@ export function shortfall(
   expectedKinds: readonly string[],
   looks: Readonly<Record<string, number>> = EXPECTED_LOOKS,
 ): string | undefined {
-  const total = sum(summary.operations);
+  const total = sum(Object.values(summary.operations));
   if (summary.seeds === 0) return "no seed was run";
   if (summary.seeds === 1) return total === 0 ? "no operation was answered" : undefined;
   if (total < MIN_OPERATIONS_PER_SEED * summary.seeds) {
@@ -113,13 +103,13 @@ export function describe(summary: Summary, replay: (seed: string) => string): st
     row("trace hash", summary.traceHash),
     row("speed", `${speed.toFixed(1)} simulated seconds a CPU second`),
     "",
-    row("operations", `${sum(operations)} succeeded, ${each(sum(operations))} a seed`),
+    row("operations", `${sum(Object.values(operations))} succeeded, ${each(sum(Object.values(operations)))} a seed`),
     ...rows(operations),
     "",
     row("checked", seeds < SEEDS_FOR_LOOKS ? `whether this is enough is judged from ${SEEDS_FOR_LOOKS} seeds on` : ""),
     ...rows(checked),
     "",
-    row("faults injected", String(sum(faults))),
+    row("faults injected", String(sum(Object.values(faults)))),
     ...rows(faults),
     "",
     row("failing seeds", String(failures.length)),
@@ -143,8 +133,4 @@ function hours(milliseconds: number): string {
 
 function row(name: string, value: string): string {
   return `${name.padEnd(42)} ${value}`.trimEnd();
-}
-
-function sum(counts: Readonly<Record<string, number>>): number {
-  return Object.values(counts).reduce((total, count) => total + count, 0);
 }

@@ -59,138 +59,39 @@ const OWN_SHARE: Readonly<Partial<Record<FaultClass, number>>> = {
   storeRot: 0.15,
 };
 
-export interface WorkloadPlan {
-  readonly clients: number;
-  /** The mean pause of a client between two operations. */
-  readonly thinkMs: number;
-  readonly keys: number;
-  readonly maxValueBytes: number;
-  /** The relative weights of the kinds of operations. 0 disables a kind. */
-  readonly mix: Readonly<Record<OperationKind, number>>;
-  readonly watchers: number;
-  /** The most watches that a watcher has on its stream. */
-  readonly watchesPerStream: number;
-  /** The longest time that a watcher uses the same member. Its other pauses are in proportion. */
-  readonly watchStreamMs: number;
-  readonly keepAlives: boolean;
-  /** The longest time-to-live that clients request. The pauses of clients that renew leases are in proportion. */
-  readonly leaseSeconds: number;
-}
-
-export const OPERATION_KINDS = [
-  "put",
-  "range",
-  "serializableRange",
-  "oldRange",
-  "deleteRange",
-  "txn",
-  "compact",
-  "leaseGrant",
-  "leaseRevoke",
-  "leaseKeepAlive",
-  "leaseTimeToLive",
-  "leaseLeases",
-  "hashKv",
-  "status",
-  "members",
-] as const;
-export type OperationKind = (typeof OPERATION_KINDS)[number];
+/** The usual relative weight of each kind of operation. */
+const WEIGHTS = {
+  put: 10,
+  range: 6,
+  serializableRange: 3,
+  oldRange: 2,
+  deleteRange: 2,
+  txn: 5,
+  compact: 0.8,
+  leaseGrant: 1,
+  leaseRevoke: 0.3,
+  leaseKeepAlive: 1,
+  leaseTimeToLive: 0.5,
+  leaseLeases: 0.2,
+  hashKv: 0.6,
+  status: 0.3,
+  members: 0.3,
+};
+export type OperationKind = keyof typeof WEIGHTS;
+export const OPERATION_KINDS = Object.keys(WEIGHTS) as readonly OperationKind[];
 
 const LEASE_KINDS = ["leaseGrant", "leaseKeepAlive", "leaseTimeToLive"] as const satisfies OperationKind[];
-
-/** Members are added, promoted, moved and removed during the run. */
-export interface MembershipPlan {
-  /** The mean pause of the operator between two steps. */
-  readonly everyMs: number;
-  /** The probability that a step is two changes at the same time, at two members. */
-  readonly pairs: number;
-  /** The probability that a step gives a member another address. Every cluster can bear that. */
-  readonly moves: number;
-  /** The probability that a step promotes a learner, if there is one. If it is low, learners stay for long. */
-  readonly promotes: number;
-  /**
-   * Members apply one entry per turn, and often wait for their stores. So committed entries may stay unapplied for
-   * long.
-   */
-  readonly slowApply: boolean;
-  /** --strict-reconfig-check */
-  readonly strict: boolean;
-  readonly maxLearners: number;
-  /** The numbers of voters that the operator aims at, one after the other. */
-  readonly sizes: readonly number[];
-}
-
-/** Users, roles and permissions change during the run. */
-export interface UsersPlan {
-  /** Mean pause of the administrator between two changes. */
-  readonly everyMs: number;
-}
-
-/** The settings of the state stores. storage/store/segment-store.ts describes most of them. */
-export interface StorePlan {
-  readonly blockBytes: number;
-  readonly writeBytes: number;
-  readonly segmentBytes: number;
-  readonly cacheBytes: number;
-  readonly loadBytes: number;
-  readonly minSaving: number;
-  /** The probability that a read of many rows seems slow when it looks at the clock. It then stops blocking the event loop. */
-  readonly slowReads: number;
-}
 
 /** How the first members get their data. origin.ts describes each way. */
 export type Origin = "empty" | "restored" | "adopted" | "forced";
 
-export interface Plan {
-  readonly seed: string;
-  readonly members: number;
-  readonly origin: Origin;
-  readonly heartbeatMs: number;
-  readonly electionMs: number;
-  readonly preVote: boolean;
-  /** The simulated time with faults. */
-  readonly safetyMs: number;
-  /** After the faults, clients continue for this time, in which no request may time out. */
-  readonly calmMs: number;
-  readonly meanLatencyMs: number;
-  /** The share of an election timeout that a message between two members takes in addition. See `distanceMsOf`. */
-  readonly distance: number;
-  readonly syncMs: number;
-  /**
-   * The mean time of a flush of the state store. It determines how much is staged meanwhile, and how much a start has
-   * to apply again.
-   */
-  readonly storeFlushMs: number;
-  /**
-   * The duration of one turn of a member's event loop. The longer it is, the more happens between the turns of a task.
-   */
-  readonly turnMs: number;
-  /** Machine clocks are too fast or too slow by up to this part. */
-  readonly drift: number;
-  /** The probability that senders learn of lost messages. */
-  readonly tellsLoss: number;
-  readonly faults: readonly FaultClass[];
-  /** The mean time between two faults of a class, and the longest duration of one. */
-  readonly faultEveryMs: number;
-  readonly faultLastsMs: number;
-  readonly tinyLimits: boolean;
-  readonly segmentBytes: number;
-  /** If it is 0, the log is never cut. */
-  readonly keepSegments: number;
-  readonly windowEntries: number;
-  readonly flushMs: number;
-  readonly compactionBatch: number;
-  /** The number of keys that a range reads in one turn. */
-  readonly readSliceKeys: number;
-  readonly progressNotifyMs: number;
-  /** Leaders store the remaining time of leases, far more often than usual. */
-  readonly leaseCheckpoints: boolean;
-  /** Members run with --heal, so they return after damage to their disks. */
-  readonly heals: boolean;
+/** The functions that draw the fields describe them. */
+export type WorkloadPlan = ReturnType<typeof drawWorkload>;
+export type MembershipPlan = ReturnType<typeof drawChanges>;
+export type StorePlan = ReturnType<typeof drawStore>;
+
+export interface Plan extends Readonly<ReturnType<typeof drawCluster>> {
   readonly store: StorePlan;
-  readonly workload: WorkloadPlan;
-  readonly membership: MembershipPlan | undefined;
-  readonly users: UsersPlan | undefined;
   /** These happen one after the other, instead of `faults` and for as long as they take. */
   readonly slowLeaders?: readonly Episode[] | undefined;
 }
@@ -251,8 +152,11 @@ function drawShort(seed: string): Plan {
   return { ...plan, store: drawStore(new Random(seed).split("store"), plan.workload) };
 }
 
-/** The sizes are multiples of a usual row, so that each plan has many blocks and segments. */
-function drawStore(random: Random, { maxValueBytes }: WorkloadPlan): StorePlan {
+/**
+ * The settings of the state stores, which storage/store/segment-store.ts describes. The sizes are multiples of a usual row,
+ * so that each plan has many blocks and segments.
+ */
+function drawStore(random: Random, { maxValueBytes }: WorkloadPlan) {
   const rows = (...counts: number[]): number => random.pick(counts) * (30 + maxValueBytes / 4);
   return {
     blockBytes: rows(1, 3, 10),
@@ -261,11 +165,12 @@ function drawStore(random: Random, { maxValueBytes }: WorkloadPlan): StorePlan {
     cacheBytes: random.pick([0, 32 << 10, 1 << 20]),
     loadBytes: rows(20, 100, 1_000),
     minSaving: random.pick([0, 1 / 8, 1]),
+    /** The probability that a read of many rows seems slow when it looks at the clock. It then stops blocking the event loop. */
     slowReads: random.pick([0, 0.1, 0.7]),
   };
 }
 
-function drawCluster(seed: string): Omit<Plan, "store"> {
+function drawCluster(seed: string) {
   const random = new Random(seed).split("plan");
   const share = random.pick([0, 0.1, 0.2, 0.2, 0.3, 0.3, 0.5, 0.8]);
   const later = new Random(seed).split("later faults");
@@ -278,7 +183,7 @@ function drawCluster(seed: string): Omit<Plan, "store"> {
   const heartbeatMs = random.pick([50, 100, 100, 100]);
   return {
     seed,
-    origin: "empty",
+    origin: "empty" as Origin,
     members: random.weighted([
       [1, 1],
       [6, 3],
@@ -288,45 +193,69 @@ function drawCluster(seed: string): Omit<Plan, "store"> {
     heartbeatMs,
     electionMs: heartbeatMs * random.pick([5, 10, 10]),
     preVote: random.chance(0.8),
+    /** After the faults, clients continue for this time, in which no request may time out. */
     calmMs: random.chance(0.4) ? 18_000 + 15 * heartbeatMs * 10 : 0,
+    /** The simulated time with faults. */
     safetyMs: random.pick([20_000, 40_000, 60_000, 120_000]),
     meanLatencyMs: random.logReal(0.2, 8),
+    /** The share of an election timeout that a message between two members takes in addition. See `distanceMsOf`. */
     distance: 0,
     syncMs: random.logReal(0.3, 12),
-    // With tiny limits, the next entries wait for the flush of the last few.
+    /**
+     * The mean time of a flush of the state store. It determines how much is staged meanwhile, and how much a start has
+     * to apply again. With tiny limits, the next entries wait for the flush of the last few.
+     */
     storeFlushMs: random.split("store flush").logReal(0.3, tinyLimits ? 20 : 300),
+    /** The duration of one turn of a member's event loop. The longer it is, the more happens between the turns of a task. */
     turnMs: random.pick([0.02, 0.02, 0.5, 2]),
+    /** Machine clocks are too fast or too slow by up to this part. */
     drift: random.pick([0, 0.001, 0.05]),
+    /** The probability that senders learn of lost messages. */
     tellsLoss: random.pick([0, 0.5, 1]),
-    faults,
+    faults: faults as readonly FaultClass[],
+    /** The mean time between two faults of a class, and the longest duration of one. */
     faultEveryMs: random.logReal(400, 15_000),
     faultLastsMs: random.logReal(500, 15_000),
     tinyLimits,
     segmentBytes: tinyLimits ? 4_096 : random.pick([4_096, 16_384, 65_536]),
+    /** If it is 0, the log is never cut. */
     keepSegments: random.split("segments kept").pick([0, 1, 1, 2, 3]),
     windowEntries: tinyLimits ? 5 : random.pick([50, 1_000]),
     flushMs: random.pick([1, 100, 1_500]),
     compactionBatch: random.pick([1, 10, 1_000]),
+    /** The number of keys that a range reads in one turn. */
     readSliceKeys: random.pick([1, 3, 1_000]),
     progressNotifyMs: random.pick([100, 1_000, 600_000]),
+    /** Leaders store the remaining time of leases, far more often than usual. */
     leaseCheckpoints: random.split("lease checkpoints").chance(0.2),
+    /** Members run with --heal, so they return after damage to their disks. */
     heals: random.split("healing").chance(0.4),
-    workload: {
-      clients,
-      // Many slow clients send as many requests as few fast ones, and leave more unfinished ones at a disconnected
-      // leader.
-      thinkMs: random.logReal(30, 1_000) * Math.max(1, clients / 4),
-      keys: random.pick([2, 8, 40]),
-      maxValueBytes: random.pick([8, 100, 2_000]),
-      mix: drawMix(random),
-      watchers: random.between(0, 3),
-      watchesPerStream: random.split("watches per stream").chance(0.1) ? 30 : 4,
-      watchStreamMs: 8_000,
-      keepAlives: random.chance(0.7),
-      leaseSeconds: 20,
-    },
+    workload: drawWorkload(random, clients),
     membership: drawMembership(new Random(seed).split("membership")),
     users: drawUsers(new Random(seed).split("users")),
+  };
+}
+
+function drawWorkload(random: Random, clients: number) {
+  return {
+    clients,
+    /**
+     * The mean pause of a client between two operations. Many slow clients send as many requests as few fast ones, and leave
+     * more unfinished ones at a disconnected leader.
+     */
+    thinkMs: random.logReal(30, 1_000) * Math.max(1, clients / 4),
+    keys: random.pick([2, 8, 40]),
+    maxValueBytes: random.pick([8, 100, 2_000]),
+    /** The relative weights of the kinds of operations. 0 disables a kind. */
+    mix: drawMix(random),
+    watchers: random.between(0, 3),
+    /** The most watches that a watcher has on its stream. */
+    watchesPerStream: random.split("watches per stream").chance(0.1) ? 30 : 4,
+    /** The longest time that a watcher uses the same member. Its other pauses are in proportion. */
+    watchStreamMs: 8_000,
+    keepAlives: random.chance(0.7),
+    /** The longest time-to-live that clients request. The pauses of clients that renew leases are in proportion. */
+    leaseSeconds: 20,
   };
 }
 
@@ -344,7 +273,8 @@ export function growingFrom(origin: Origin, plan: Plan): Plan {
   return { ...plan, origin, members: 1, membership: { ...membership, sizes: [5, 3, 5] } };
 }
 
-function drawUsers(random: Random): UsersPlan | undefined {
+/** Users, roles and permissions change during the run, with this mean pause. */
+function drawUsers(random: Random) {
   return random.chance(0.25) ? { everyMs: random.logReal(30, 3_000) } : undefined;
 }
 
@@ -352,14 +282,21 @@ function drawMembership(random: Random): MembershipPlan | undefined {
   return random.chance(0.4) ? drawChanges(random) : undefined;
 }
 
-function drawChanges(random: Random): MembershipPlan {
+/** Members are added, promoted, moved and removed during the run. */
+function drawChanges(random: Random) {
   return {
+    /** The mean pause of the operator between two steps. */
     everyMs: random.logReal(60, 4_000),
+    /** The probability that a step is two changes at the same time, at two members. */
     pairs: random.pick([0, 0.3, 0.7]),
+    /** The probability that a step gives a member another address. Every cluster can bear that. */
     moves: random.pick([0.1, 0.5]),
+    /** The probability that a step promotes a learner, if there is one. If it is low, learners stay for long. */
     promotes: random.pick([0.5, 0.5, 0.05]),
+    /** --strict-reconfig-check */
     strict: random.chance(0.25),
     maxLearners: random.pick([1, 2]),
+    /** The numbers of voters that the operator aims at, one after the other. */
     sizes: random.pick([
       [3, 5, 3, 1],
       [3, 1, 2, 4, 3],
@@ -367,28 +304,13 @@ function drawChanges(random: Random): MembershipPlan {
       [4, 2, 4, 2],
       [1, 2, 3, 2],
     ]),
+    /** Members apply one entry per turn, and often wait for their stores. So committed entries may stay unapplied for long. */
     slowApply: random.chance(0.5),
   };
 }
 
 function drawMix(random: Random): Record<OperationKind, number> {
-  const weights: Record<OperationKind, number> = {
-    put: 10,
-    range: 6,
-    serializableRange: 3,
-    oldRange: 2,
-    deleteRange: 2,
-    txn: 5,
-    compact: 0.8,
-    leaseGrant: 1,
-    leaseRevoke: 0.3,
-    leaseKeepAlive: 1,
-    leaseTimeToLive: 0.5,
-    leaseLeases: 0.2,
-    hashKv: 0.6,
-    status: 0.3,
-    members: 0.3,
-  };
+  const weights = { ...WEIGHTS };
   for (const kind of OPERATION_KINDS) {
     if (kind !== "put" && kind !== "range" && random.chance(0.25)) weights[kind] = 0;
     else weights[kind] *= random.logReal(0.3, 3);

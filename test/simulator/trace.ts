@@ -22,14 +22,12 @@ export interface TraceObserver {
 const timeBits = new Float64Array(1);
 const timeWords = new Int32Array(timeBits.buffer);
 
-const KEPT_LINES = 4_000;
+const KEPT_LINES = 80;
 
 export class Trace {
   #a = 0x243f6a88;
   #b = 0x85a308d3;
-  readonly #names = new Map<string, number>();
   readonly #lines: Line[] = [];
-  #at = 0;
   /** Gets every line as it is recorded. Undefined if no one needs it. */
   onLine: ((line: string) => void) | undefined;
   observer: TraceObserver | undefined;
@@ -52,13 +50,11 @@ export class Trace {
     const line: Line = { time, who, kind, detail };
     if (this.onLine !== undefined) this.onLine(format(line));
     this.observer?.line(line);
-    this.#lines[this.#at] = line;
-    this.#at = (this.#at + 1) % KEPT_LINES;
+    if (this.#lines.push(line) > KEPT_LINES) this.#lines.shift();
   }
 
-  last(count: number): string[] {
-    const ordered = [...this.#lines.slice(this.#at), ...this.#lines.slice(0, this.#at)];
-    return ordered.slice(-count).map(format);
+  get lastLines(): string[] {
+    return this.#lines.map(format);
   }
 
   get hash(): string {
@@ -70,25 +66,17 @@ export class Trace {
     let b = this.#b;
     timeBits[0] = time;
     a = Math.imul(a ^ (timeWords[0] as number), 0x9e3779b1);
-    b = Math.imul(b ^ (timeWords[1] as number) ^ this.#code(who), 0x85ebca77);
-    a = Math.imul((a ^ (a >>> 15) ^ this.#code(kind)) | 0, 0xc2b2ae3d);
+    b = Math.imul(b ^ (timeWords[1] as number) ^ hashText(who), 0x85ebca77);
+    a = Math.imul((a ^ (a >>> 15) ^ hashText(kind)) | 0, 0xc2b2ae3d);
     b = Math.imul((b ^ (b >>> 13) ^ hash) | 0, 0x27d4eb2f);
     this.#a = (a ^ (b >>> 16)) | 0;
     this.#b = (b ^ (a >>> 17)) | 0;
   }
-
-  #code(name: string): number {
-    let code = this.#names.get(name);
-    if (code === undefined) {
-      code = hashText(name);
-      this.#names.set(name, code);
-    }
-    return code;
-  }
 }
 
-export function hashBytes(bytes: Uint8Array): number {
-  let hash = 0x811c9dc5;
+/** FNV-1a. Different seeds give independent hashes. */
+export function hashBytes(bytes: Uint8Array, seed = 0): number {
+  let hash = 0x811c9dc5 ^ seed;
   for (let i = 0; i < bytes.length; i++) hash = Math.imul(hash ^ (bytes[i] as number), 0x01000193);
   return hash | 0;
 }

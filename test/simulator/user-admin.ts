@@ -1,9 +1,9 @@
 import * as authpb from "../../proto/generated/authpb.ts";
 import { rpcs } from "../../proto/generated/services.ts";
 import type { Rpc } from "../../src/api/rpc.ts";
-import type { Random } from "./random.ts";
-import type { CallResult, ClientPort } from "./sim-rpc.ts";
-import type { Owner, World } from "./world.ts";
+import type { CallResult } from "./sim-rpc.ts";
+import type { Simulation } from "./simulation.ts";
+import type { Owner } from "./world.ts";
 
 /** The users whose permissions change during a run. Clients take turns with these names; every other client is root. */
 export const TENANTS = ["ann", "ben"] as const;
@@ -12,44 +12,34 @@ const ROLES = ["readers", "writers"] as const;
 const TIMEOUT_MS = 4_000;
 const RETRY_MS = 200;
 
-export interface UserAdminDeps {
-  readonly world: World;
-  readonly port: ClientPort;
-  readonly random: Random;
-  readonly members: () => readonly number[];
-  /** The number of keys that clients use. */
-  readonly keys: number;
-  /** Mean pause between two changes. */
-  readonly everyMs: number;
-}
-
 /** Enables authentication, and then changes users, roles and permissions until it is stopped. */
 export class UserAdmin {
-  readonly #deps: UserAdminDeps;
+  readonly #deps: Simulation;
   readonly #owner: Owner = { name: "c900", dead: false, heldUntil: 0, user: "root" };
   #isStopping = false;
 
-  constructor(deps: UserAdminDeps) {
+  constructor(deps: Simulation) {
     this.#deps = deps;
   }
 
-  start(): void {
-    this.#deps.world.schedule(this.#owner, 0, "administrator", () => void this.#work());
+  /** `everyMs` is the mean pause between two changes. */
+  start(everyMs: number): void {
+    this.#deps.world.schedule(this.#owner, 0, "administrator", () => void this.#work(everyMs));
   }
 
   stop(): void {
     this.#isStopping = true;
   }
 
-  async #work(): Promise<void> {
-    const { world, random, everyMs } = this.#deps;
+  async #work(everyMs: number): Promise<void> {
+    const { world, random } = this.#deps;
     for (const name of ["root", ...TENANTS]) await this.#insist(rpcs.AuthUserAdd, { name, ...WITHOUT_PASSWORD });
     await this.#insist(rpcs.AuthUserGrantRole, { user: "root", role: "root" });
     for (const name of ROLES) await this.#insist(rpcs.AuthRoleAdd, { name });
     await this.#insist(rpcs.AuthAuthEnable, {});
     while (!this.#isStopping) {
       await this.#change();
-      await world.delay(this.#owner, -Math.log(1 - random.fraction()) * everyMs, "next change");
+      await world.delay(this.#owner, random.exponential(everyMs), "next change");
     }
   }
 
@@ -83,8 +73,8 @@ export class UserAdmin {
   }
 
   #range(): { readonly key: string; readonly rangeEnd: string } {
-    const { random, keys } = this.#deps;
-    const key = `k${random.below(keys)}`;
+    const { random, plan } = this.#deps;
+    const key = `k${random.below(plan.workload.keys)}`;
     return random.pick([
       { key, rangeEnd: "" },
       { key, rangeEnd: "" },
@@ -95,9 +85,9 @@ export class UserAdmin {
 
   /** The outcome does not matter: the log tells what happened. */
   #ask<Request, Response>(rpc: Rpc<Request, Response>, request: Partial<Request>): Promise<CallResult<Response>> {
-    const { port, random, members } = this.#deps;
+    const { port, random, cluster } = this.#deps;
     const message = rpc.request.create(request);
-    return port.call(this.#owner, random.pick(members()), rpc, message, { timeoutMs: TIMEOUT_MS });
+    return port.call(this.#owner, random.pick(cluster.known()), rpc, message, { timeoutMs: TIMEOUT_MS });
   }
 
   async #insist<Request, Response>(rpc: Rpc<Request, Response>, request: Partial<Request>): Promise<void> {

@@ -1,11 +1,10 @@
-import { WatchCreateRequest, type WatchRequest, type WatchResponse } from "../../proto/generated/etcdserverpb.ts";
+import { WatchCreateRequest, type WatchRequest } from "../../proto/generated/etcdserverpb.ts";
 import { rpcs } from "../../proto/generated/services.ts";
-import type { WatchStream } from "./history.ts";
-import type { Knowledge } from "./requests.ts";
+import type { WatchResponse, WatchStream } from "./history.ts";
 import type { ClientStream } from "./sim-rpc.ts";
-import type { WorkloadPlan } from "./swarm.ts";
+import type { Simulation } from "./simulation.ts";
 import { watchRequestOf, watchResponseOf } from "./wire.ts";
-import type { Client, WorkloadDeps } from "./workload.ts";
+import type { Client } from "./workload.ts";
 
 /** One watch from the view of its client, over all its streams. */
 interface Watch {
@@ -13,6 +12,13 @@ interface Watch {
   /** The revision at which the next stream continues: after all received events and progress notifications. */
   next: number;
   watchId: bigint | undefined;
+}
+
+interface Connection {
+  readonly stream: ClientStream<WatchRequest>;
+  readonly record: WatchStream;
+  /** They are created in the order of the requests (W-2). */
+  readonly unanswered: Watch[];
 }
 
 const RETRY_MS = 200;
@@ -23,21 +29,14 @@ const RETRY_MS = 200;
  */
 export class Watcher {
   readonly #client: Client;
-  readonly #knowledge: Knowledge;
-  readonly #deps: WorkloadDeps;
-  readonly #plan: WorkloadPlan;
+  readonly #deps: Simulation;
   #watches: Watch[] = [];
   #isSettling = false;
-  #stream: ClientStream<WatchRequest> | undefined;
-  #record: WatchStream | undefined;
-  /** They are created in the order of the requests (W-2). */
-  #unanswered: Watch[] = [];
+  #connection: Connection | undefined;
 
-  constructor(client: Client, knowledge: Knowledge, deps: WorkloadDeps, plan: WorkloadPlan) {
+  constructor(client: Client, deps: Simulation) {
     this.#client = client;
-    this.#knowledge = knowledge;
     this.#deps = deps;
-    this.#plan = plan;
   }
 
   start(): void {
@@ -47,45 +46,47 @@ export class Watcher {
   /** From now on, it always reads, and changes nothing any more. */
   settle(): void {
     this.#isSettling = true;
-    this.#stream?.setReading(true);
-    this.#lookBack();
-  }
-
-  /** Creates watches of old revisions. Nothing is written any more, so no new event helps them to catch up. */
-  #lookBack(): void {
-    const stream = this.#stream;
-    const record = this.#record;
-    if (stream === undefined || record === undefined) return;
-    const startRevision = Math.max(1, this.#knowledge.revision - this.#client.random.below(40));
-    const request = WatchCreateRequest.create({ key: "\0", rangeEnd: "\0", startRevision });
+    if (this.#connection === undefined) return;
+    this.#connection.stream.setReading(true);
+    // A watch of old revisions. Nothing is written any more, so no new event helps it to catch up.
+    const startRevision = Math.max(1, this.#client.knowledge.revision - this.#client.random.below(40));
+    const request = WatchCreateRequest.create({ key: "\0", rangeEnd: "\0" });
     const watch: Watch = { request, next: startRevision, watchId: undefined };
     this.#watches.push(watch);
-    this.#unanswered.push(watch);
-    this.#deps.history.watchCreate(record, watchRequestOf(request));
+    this.#create(this.#connection, watch, 0n);
+  }
+
+  #create({ stream, record, unanswered }: Connection, watch: Watch, watchId: bigint): void {
+    const request = { ...watch.request, startRevision: watch.next, watchId };
+    watch.watchId = undefined;
+    unanswered.push(watch);
+    this.#deps.history.watched(record, { kind: "create", request: watchRequestOf(request) });
     stream.send({ requestUnion: { kind: "createRequest", value: request } });
   }
 
   askProgress(): void {
-    if (this.#stream === undefined || this.#record === undefined) return;
-    this.#deps.history.watchProgress(this.#record);
-    this.#stream.send({ requestUnion: { kind: "progressRequest", value: {} } });
+    if (this.#connection === undefined) return;
+    this.#deps.history.watched(this.#connection.record, { kind: "progressRequest" });
+    this.#connection.stream.send({ requestUnion: { kind: "progressRequest", value: {} } });
   }
 
   async #run(): Promise<void> {
-    const { world, members } = this.#deps;
+    const { world, cluster } = this.#deps;
     const { random, owner } = this.#client;
     for (;;) {
       if (this.#watches.length === 0 || (!this.#isSettling && random.chance(0.2))) {
-        this.#watches = Array.from({ length: random.between(1, this.#plan.watchesPerStream) }, () => this.#draw());
+        this.#watches = Array.from({ length: random.between(1, this.#deps.plan.workload.watchesPerStream) }, () =>
+          this.#draw(),
+        );
       }
-      await this.#watch(random.pick(members()));
+      await this.#watch(random.pick(cluster.known()));
       await world.delay(owner, RETRY_MS, "watch again");
     }
   }
 
   #draw(): Watch {
     const { random, requests } = this.#client;
-    const { revision } = this.#knowledge;
+    const { revision } = this.#client.knowledge;
     const startRevision = random.pick([0, 0, 1, revision, Math.max(1, revision - random.below(40)), revision + 3]);
     const filters = random.pick([[], [], [], [0], [1]]);
     const request = WatchCreateRequest.create({
@@ -105,34 +106,27 @@ export class Watcher {
     const { random, owner, number } = this.#client;
     const record = history.openStream(number, member);
     const unanswered: Watch[] = [];
-    this.#unanswered = unanswered;
     let isOver = false;
     const stream = port.stream(
       owner,
       member,
       rpcs.WatchWatch,
-      (response: WatchResponse) => {
-        history.watchResponse(record, watchResponseOf(response));
+      (message) => {
+        const response = watchResponseOf(message);
+        history.watched(record, { kind: "response", response });
         this.#received(response, unanswered);
       },
       (code, message) => {
         isOver = true;
-        history.watchEnd(record, `${code} ${message}`);
+        history.watched(record, { kind: "end", reason: `${code} ${message}` });
       },
       random.chance(0.2) ? { hasleader: "true" } : {},
     );
-    this.#stream = stream;
-    this.#record = record;
-    const { watchStreamMs } = this.#plan;
-    const takesOwnIds = random.chance(0.3);
-    for (const [i, watch] of this.#watches.entries()) {
-      watch.watchId = undefined;
-      const watchId = takesOwnIds ? BigInt(i + 10) : 0n;
-      const request = WatchCreateRequest.create({ ...watch.request, startRevision: watch.next, watchId });
-      unanswered.push(watch);
-      history.watchCreate(record, watchRequestOf(request));
-      stream.send({ requestUnion: { kind: "createRequest", value: request } });
-    }
+    const connection = { stream, record, unanswered };
+    this.#connection = connection;
+    const { watchStreamMs } = this.#deps.plan.workload;
+    const choosesIds = random.chance(0.3);
+    for (const [i, watch] of this.#watches.entries()) this.#create(connection, watch, choosesIds ? BigInt(i + 10) : 0n);
     // At once, while watches of old revisions have not caught up.
     if (random.chance(0.4)) this.askProgress();
     const until = world.now + random.real(0, watchStreamMs);
@@ -140,42 +134,26 @@ export class Watcher {
     while (!isOver && (this.#isSettling || world.now < until) && this.#watches.length > 0) {
       await world.delay(owner, random.real(50, 600), "watching");
       if (isOver || this.#isSettling) continue;
-      switch (random.below(choices)) {
-        case 0:
-          stream.setReading(false);
-          break;
-        case 1:
-        case 2:
-          stream.setReading(true);
-          break;
-        case 3:
-        case 4:
-          this.askProgress();
-          break;
-        case 5:
-          this.#cancelOne(stream, record);
-          break;
-        default:
-          break;
-      }
+      const choice = random.below(choices);
+      if (choice < 3) stream.setReading(choice > 0);
+      else if (choice < 5) this.askProgress();
+      else if (choice === 5) this.#cancelOne(connection);
     }
-    this.#stream = undefined;
-    this.#record = undefined;
+    this.#connection = undefined;
     stream.close();
   }
 
-  #cancelOne(stream: ClientStream<WatchRequest>, record: WatchStream): void {
+  #cancelOne({ stream, record }: Connection): void {
     const { random } = this.#client;
     const watch = random.pick(this.#watches);
     if (watch.watchId === undefined || !random.chance(0.3)) return;
     this.#watches = this.#watches.filter((other) => other !== watch);
-    this.#deps.history.watchCancel(record, watch.watchId);
+    this.#deps.history.watched(record, { kind: "cancel", watchId: watch.watchId });
     stream.send({ requestUnion: { kind: "cancelRequest", value: { watchId: watch.watchId } } });
   }
 
   #received(response: WatchResponse, unanswered: Watch[]): void {
-    const { created, canceled, compactRevision, fragment, watchId } = response;
-    const revision = response.header?.revision ?? 0;
+    const { created, canceled, compactRevision, fragment, watchId, revision, events } = response;
     if (created) {
       const watch = unanswered.shift();
       if (watch !== undefined) watch.watchId = watchId;
@@ -191,14 +169,7 @@ export class Watcher {
     if (created || fragment) return;
     const told = watch === undefined ? (watchId === -1n ? this.#watches : []) : [watch];
     // All events of a revision arrive together, so the last response contains all of its revision.
-    for (const one of told) {
-      if (one.watchId !== undefined) one.next = Math.max(one.next, lastRevision(response) + 1);
-    }
+    const complete = events.at(-1)?.kv.modRevision ?? revision;
+    for (const one of told) if (one.watchId !== undefined) one.next = Math.max(one.next, complete + 1);
   }
-}
-
-/** The revision up to which the response is complete. */
-function lastRevision(response: WatchResponse): number {
-  const parsed = watchResponseOf(response);
-  return parsed.events.at(-1)?.kv.modRevision ?? parsed.revision;
 }

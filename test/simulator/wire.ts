@@ -1,6 +1,7 @@
 /**
  * Converts messages of the API and entries of the log for the history. Only this file of the history knows the product.
  */
+
 import { decode } from "../../proto/codec.ts";
 import type * as pb from "../../proto/generated/etcdserverpb.ts";
 import { InternalRaftRequest } from "../../proto/generated/etcdserverpb.ts";
@@ -19,7 +20,6 @@ import type {
   PutResponse,
   RangeRequest,
   RangeResponse,
-  Response,
   TxnOp,
   TxnOpResponse,
   TxnRequest,
@@ -28,13 +28,13 @@ import type {
   WatchRequest,
   WatchResponse,
 } from "./history.ts";
-import { entryHash } from "./history.ts";
+import { hashBytes } from "./trace.ts";
 
 const latin1 = (bytes: Uint8Array): string =>
   Buffer.from(bytes.buffer, bytes.byteOffset, bytes.byteLength).toString("latin1");
 
 export function logEntryOf(entry: Entry): LogEntry {
-  const mark = { index: entry.index, term: entry.term, hash: entryHash(entry.type, entry.data) };
+  const mark = { index: entry.index, term: entry.term, hash: hashBytes(entry.data, entry.type + 1) };
   return entry.type === ENTRY_NORMAL ? mark : { ...mark, isChange: true };
 }
 
@@ -55,7 +55,7 @@ export function commandOfRequest(request: InternalRaftRequest): Command | undefi
 }
 
 export function compactRequestOf(request: pb.CompactionRequest): Command {
-  return { kind: "compact", revision: request.revision, physical: request.physical };
+  return { kind: "compact", ...request };
 }
 
 export function leaseGrantRequestOf(request: pb.LeaseGrantRequest): Command {
@@ -111,19 +111,18 @@ function compareOf(compare: pb.Compare): Compare {
   return { key, rangeEnd, result, target: targetUnion };
 }
 
-export function keyValueOf(bytes: Uint8Array): KeyValue {
+export function revisionOf({ header }: { readonly header: pb.ResponseHeader | undefined }): number {
+  return header?.revision ?? 0;
+}
+
+function keyValueOf(bytes: Uint8Array): KeyValue {
   const kv = decode(StoredKeyValue, bytes);
   return { ...kv, value: latin1(kv.value) };
 }
 
 export function rangeResponseOf(response: pb.RangeResponse): RangeResponse {
-  return {
-    kind: "range",
-    revision: response.header?.revision ?? 0,
-    kvs: response.kvs.map(keyValueOf),
-    more: response.more,
-    count: response.count,
-  };
+  const { kvs, more, count } = response;
+  return { kind: "range", revision: revisionOf(response), kvs: kvs.map(keyValueOf), more, count };
 }
 
 /** Returns undefined if a message has no header (H-4). */
@@ -134,42 +133,20 @@ export function headerOf(response: unknown): Header | undefined {
   return { cluster: clusterId, member: BigInt.asUintN(64, memberId), term: raftTerm };
 }
 
-export function membersResponseOf(members: readonly pb.Member[], added?: pb.Member): Response {
-  const list = members.map(({ ID, ...member }) => ({ id: BigInt.asUintN(64, ID), ...member }));
-  return { kind: "members", revision: 0, list, added: added && BigInt.asUintN(64, added.ID) };
-}
-
-export function keepAliveOutcomeOf(response: pb.LeaseKeepAliveResponse): Outcome {
-  const { header, ID, TTL } = response;
-  const renewed = { kind: "leaseKeepAlive", revision: header?.revision ?? 0, id: ID, ttlSeconds: TTL } as const;
-  return { kind: "ok", response: renewed, header: headerOf(response) };
-}
-
 /** `prevKv` is empty if the message has none. */
 export function putResponseOf(response: pb.PutResponse): PutResponse {
-  return {
-    kind: "put",
-    revision: response.header?.revision ?? 0,
-    prevKv: response.prevKv.length === 0 ? undefined : keyValueOf(response.prevKv),
-  };
+  const prevKv = response.prevKv.length === 0 ? undefined : keyValueOf(response.prevKv);
+  return { kind: "put", revision: revisionOf(response), prevKv };
 }
 
 export function deleteRangeResponseOf(response: pb.DeleteRangeResponse): DeleteRangeResponse {
-  return {
-    kind: "deleteRange",
-    revision: response.header?.revision ?? 0,
-    deleted: response.deleted,
-    prevKvs: response.prevKvs.map(keyValueOf),
-  };
+  const { deleted, prevKvs } = response;
+  return { kind: "deleteRange", revision: revisionOf(response), deleted, prevKvs: prevKvs.map(keyValueOf) };
 }
 
 export function txnResponseOf(response: pb.TxnResponse): TxnResponse {
-  return {
-    kind: "txn",
-    revision: response.header?.revision ?? 0,
-    succeeded: response.succeeded,
-    responses: response.responses.map(txnOpResponseOf),
-  };
+  const { succeeded, responses } = response;
+  return { kind: "txn", revision: revisionOf(response), succeeded, responses: responses.map(txnOpResponseOf) };
 }
 
 function txnOpResponseOf({ response }: pb.ResponseOp): TxnOpResponse {
@@ -187,19 +164,13 @@ function txnOpResponseOf({ response }: pb.ResponseOp): TxnOpResponse {
   }
 }
 
-export function watchRequestOf(request: pb.WatchCreateRequest): WatchRequest {
-  const { watchId, key, rangeEnd, startRevision, filters, prevKv, fragment, progressNotify } = request;
-  const noPut = filters.includes(0);
-  const noDelete = filters.includes(1);
-  return { watchId, key, rangeEnd, startRevision, noPut, noDelete, prevKv, fragment, progressNotify };
+export function watchRequestOf({ filters, ...request }: pb.WatchCreateRequest): WatchRequest {
+  return { ...request, noPut: filters.includes(0), noDelete: filters.includes(1) };
 }
 
 export function watchResponseOf(response: pb.WatchResponse): WatchResponse {
-  const { watchId, created, canceled, compactRevision, cancelReason, fragment } = response;
   const events = response.events.map(watchEventOf);
-  const revision = response.header?.revision ?? 0;
-  const header = headerOf(response);
-  return { header, revision, watchId, created, canceled, compactRevision, cancelReason, fragment, events };
+  return { ...response, header: headerOf(response), revision: revisionOf(response), events };
 }
 
 function watchEventOf(bytes: Uint8Array): WatchEvent {
@@ -216,7 +187,7 @@ function watchEventOf(bytes: Uint8Array): WatchEvent {
  * first change, and a busy member or one without a leader refuses before it proposes. After any other error, the
  * outcome is unknown (G-7).
  */
-export function outcomeOfError(code: number, message: string): Outcome {
+export function outcomeOfError(code: number, message: string): Exclude<Outcome, { kind: "ok" }> {
   const reason = `${code} ${message}`;
   return REFUSALS.has(message) ? { kind: "refused", reason } : { kind: "unknown", reason };
 }

@@ -1,40 +1,45 @@
 /**
- * Reads seeds from stdin, one per line, runs them, and writes each result as a line of JSON. With `--trace`, it prints
- * every event instead. With `--released FILE`, some members run the version in that bundle. This file is bundled before it runs (bundle.ts), because a loader would slow down long runs.
+ * Reads seeds from stdin, one per line, and runs them. It prints each seed when it begins, and its result as a line of JSON.
+ * This file is bundled before it runs, because a loader would slow down long runs. The bundle may contain a mutant.
+ *
+ *     --twice          also returns the trace hash of a second run
+ *     --trace          prints every event instead
+ *     --page           returns what the page of the seed shows instead
+ *     --mutant NAME    directs the plans at this mutant
+ *     --released FILE  some members run the version in this bundle
  */
 import { writeSync } from "node:fs";
 import { createRequire } from "node:module";
 import { createInterface } from "node:readline";
-import { planWithReleased, type ReleasedProgram } from "./program.ts";
-import { type RunOptions, type RunResult, runPlan } from "./run.ts";
+import { parseArgs } from "node:util";
+import { mutantNamed } from "./mutants/table.ts";
+import { planWithReleased } from "./program.ts";
+import { type RunOptions, runPlan } from "./run.ts";
+import { reportOf } from "./seed-report.ts";
 import { sometimesWithSlowLeaders } from "./slow-leader.ts";
 import type { Answer } from "./summary.ts";
-import { drawPlan } from "./swarm.ts";
+import { drawPlan, type Plan } from "./swarm.ts";
 
-type Released = ReleasedProgram | undefined;
+const [text, flag] = [{ type: "string" }, { type: "boolean" }] as const;
+const { values } = parseArgs({ options: { twice: flag, trace: flag, page: flag, mutant: text, released: text } });
+const options: RunOptions = values.released ? { released: createRequire(__filename)(values.released) } : {};
 
-function run(seed: string, released: Released, options: RunOptions = {}): Promise<RunResult> {
+function planOf(seed: string): Plan {
   const plan = drawPlan(seed);
-  if (released === undefined) return runPlan(sometimesWithSlowLeaders(plan), options);
-  return runPlan(planWithReleased(plan), { ...options, released });
+  if (values.mutant !== undefined) return mutantNamed(values.mutant).direct?.(plan) ?? plan;
+  return values.released ? planWithReleased(plan) : sometimesWithSlowLeaders(plan);
 }
 
-async function answer(seed: string, isTwice: boolean, released: Released): Promise<Answer> {
-  const result = await run(seed, released);
-  if (!isTwice) return { result, again: undefined };
-  const { traceHash } = await run(seed, released);
-  return { result, again: traceHash };
+async function answer(plan: Plan): Promise<Answer> {
+  const result = await runPlan(plan, options);
+  return { result, again: values.twice ? (await runPlan(plan, options)).traceHash : undefined };
 }
 
 /** Prints every event, and then the result. */
-async function trace(seed: string, released: Released): Promise<void> {
-  const { failure, traceHash } = await run(seed, released, { onLine: sayNow });
-  if (failure === undefined) {
-    process.stderr.write(`seed ${seed} passes, trace hash ${traceHash}\n`);
-    return;
-  }
-  const { at, checker, message } = failure;
-  process.stderr.write(`\nseed ${seed} failed at ${at.toFixed(3)} ms: ${checker}\n${message}\n`);
+async function trace(plan: Plan): Promise<void> {
+  const { seed, failure, traceHash } = await runPlan(plan, { ...options, onLine: sayNow });
+  if (failure === undefined) return console.error(`seed ${seed} passes, trace hash ${traceHash}`);
+  console.error(`\nseed ${seed} failed at ${failure.at.toFixed(3)} ms: ${failure.checker}\n${failure.message}`);
   process.exitCode = 1;
 }
 
@@ -51,21 +56,15 @@ function sayNow(line: string): void {
   }
 }
 
-async function main(words: readonly string[]): Promise<void> {
-  const isTwice = words.includes("--twice");
-  const isTrace = words.includes("--trace");
-  const releasedAt = words.indexOf("--released");
-  const released: Released = releasedAt < 0 ? undefined : createRequire(__filename)(words[releasedAt + 1] as string);
+async function main(): Promise<void> {
   // Ctrl-C reaches every process of a terminal. The parent process ends this one.
   process.on("SIGINT", () => undefined);
-  for await (const line of createInterface({ input: process.stdin })) {
-    const seed = line.trim();
-    if (isTrace) await trace(seed, released);
-    else process.stdout.write(`${JSON.stringify(await answer(seed, isTwice, released))}\n`);
+  for await (const seed of createInterface({ input: process.stdin })) {
+    const plan = planOf(seed.trim());
+    if (values.trace) return await trace(plan);
+    sayNow(seed);
+    sayNow(JSON.stringify(await (values.page ? reportOf(plan, options) : answer(plan))));
   }
 }
 
-main(process.argv.slice(2)).catch((error: unknown) => {
-  process.stderr.write(`${error instanceof Error ? error.stack : String(error)}\n`);
-  process.exitCode = 1;
-});
+void main();

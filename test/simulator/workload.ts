@@ -1,57 +1,20 @@
-import {
-  CompactionRequest,
-  HashKVRequest,
-  LeaseGrantRequest,
-  LeaseLeasesRequest,
-  LeaseRevokeRequest,
-  LeaseTimeToLiveRequest,
-  MemberListRequest,
-  RangeRequest,
-  StatusRequest,
-} from "../../proto/generated/etcdserverpb.ts";
 import { rpcs } from "../../proto/generated/services.ts";
-import { unreachable } from "../../raft/assert.ts";
 import { Code } from "../../src/api/errors.ts";
-import type { Rpc } from "../../src/api/rpc.ts";
+import { type Call, calls, keepAliveOutcomeOf, membersCall, outcomeOf } from "./calls.ts";
 import { minTtlSeconds } from "./checkers/model.ts";
-import type { History, Outcome, Request, Response } from "./history.ts";
-import { Keeper } from "./keeper.ts";
+import type { Outcome } from "./history.ts";
+import { keepLeases } from "./keeper.ts";
 import type { Random } from "./random.ts";
 import { type Knowledge, Requests, remember } from "./requests.ts";
-import type { ClientPort } from "./sim-rpc.ts";
+import type { Simulation } from "./simulation.ts";
 import { distanceMsOf, OPERATION_KINDS, type OperationKind, type Plan } from "./swarm.ts";
 import { TENANTS } from "./user-admin.ts";
 import { Watcher } from "./watcher.ts";
-import {
-  compactRequestOf,
-  deleteRangeRequestOf,
-  deleteRangeResponseOf,
-  headerOf,
-  keepAliveOutcomeOf,
-  leaseGrantRequestOf,
-  membersResponseOf,
-  outcomeOfError,
-  putRequestOf,
-  putResponseOf,
-  rangeRequestOf,
-  rangeResponseOf,
-  txnRequestOf,
-  txnResponseOf,
-} from "./wire.ts";
-import type { Owner, World } from "./world.ts";
+import { outcomeOfError } from "./wire.ts";
+import type { Owner } from "./world.ts";
 
-/** The member ends after such an error, and run.ts judges whether it had a reason. */
+/** The member ends after such an error, and supervisor.ts judges whether it had a reason. */
 const STORE_FAULT = /the state store \S+ (?:is damaged|failed .*\(simulated\))/;
-
-export interface WorkloadDeps {
-  readonly world: World;
-  readonly port: ClientPort;
-  readonly history: History;
-  readonly random: Random;
-  /** The numbers of the members that clients know. */
-  readonly members: () => readonly number[];
-  readonly report: (checker: string, message: string) => void;
-}
 
 /** A client on its own machine, with one request at a time. */
 export interface Client {
@@ -59,6 +22,7 @@ export interface Client {
   readonly owner: Owner;
   readonly random: Random;
   readonly requests: Requests;
+  readonly knowledge: Knowledge;
 }
 
 /** A client whose requests a scenario chooses. Each one goes to the member with that number. */
@@ -84,40 +48,30 @@ export function userOfClient({ users, workload }: Plan, number: number): string 
 
 /** All clients of a run. They continue until they are stopped, whatever happens to the members. */
 export class Workload {
-  readonly #plan: Plan;
-  readonly #deps: WorkloadDeps;
+  /** The number of requests in progress. */
+  busy = 0;
+  readonly #deps: Simulation;
   readonly #knowledge: Knowledge = { revision: 1, leases: [], values: [] };
   readonly #watchers: Watcher[] = [];
   #isStopping = false;
-  #busy = 0;
 
-  constructor(plan: Plan, deps: WorkloadDeps) {
-    this.#plan = plan;
+  constructor(deps: Simulation) {
     this.#deps = deps;
   }
 
-  /** The number of requests in progress. */
-  get busy(): number {
-    return this.#busy;
-  }
-
-  /** The machines of the clients, so that their links can be cut. */
-  get clients(): number {
-    const { clients, watchers, keepAlives } = this.#plan.workload;
-    return clients + watchers + (keepAlives ? 1 : 0);
-  }
-
   start(): void {
-    const { clients, watchers, keepAlives, leaseSeconds } = this.#plan.workload;
+    const { clients, watchers, keepAlives } = this.#deps.plan.workload;
     let number = 0;
-    for (let i = 0; i < clients; i++) this.#go(this.#client(++number), (client) => this.#operate(client));
+    for (let i = 0; i < clients; i++) {
+      const client = this.#client(++number);
+      this.#deps.world.schedule(client.owner, 0, "client", () => void this.#operate(client));
+    }
     for (let i = 0; i < watchers; i++) {
-      const watcher = new Watcher(this.#client(++number), this.#knowledge, this.#deps, this.#plan.workload);
+      const watcher = new Watcher(this.#client(++number), this.#deps);
       this.#watchers.push(watcher);
       watcher.start();
     }
-    const isStopping = (): boolean => this.#isStopping;
-    if (keepAlives) new Keeper(this.#client(++number), this.#knowledge, this.#deps, leaseSeconds, isStopping).start();
+    if (keepAlives) keepLeases(this.#client(++number), this.#deps, () => this.#isStopping);
   }
 
   /** A run can have one of these. */
@@ -142,25 +96,8 @@ export class Workload {
   }
 
   /** Reads all keys at a member, until it responds or the time is over. */
-  async readAll(member: number, patienceMs: number): Promise<boolean> {
-    const client = this.#client(100 + member);
-    const until = this.#deps.world.now + patienceMs;
-    const request = RangeRequest.create({ key: "\0", rangeEnd: "\0" });
-    const recorded = rangeRequestOf(request);
-    while (this.#deps.world.now < until) {
-      const outcome = await this.#call(
-        client,
-        member,
-        rpcs.KVRange,
-        request,
-        recorded,
-        rangeResponseOf,
-        this.#finalTimeoutMs,
-      );
-      if (outcome.kind === "ok") return true;
-      await this.#deps.world.delay(client.owner, RETRY_MS, "retry");
-    }
-    return false;
+  readAll(member: number, patienceMs: number): Promise<boolean> {
+    return this.#retry(100 + member, member, patienceMs, () => calls.range({ key: "\0", rangeEnd: "\0" }));
   }
 
   /** Reads with two clients. The second one starts up to `apartMs` later. */
@@ -172,176 +109,90 @@ export class Workload {
   }
 
   /** Writes at a member, until the write is acknowledged or the time is over. */
-  async writeOne(member: number, patienceMs: number): Promise<boolean> {
-    const client = this.#client(200 + member);
-    const until = this.#deps.world.now + patienceMs;
-    while (this.#deps.world.now < until) {
-      const request = { ...client.requests.put(), lease: 0n, ignoreLease: false, ignoreValue: false };
-      const outcome = await this.#call(
-        client,
-        member,
-        rpcs.KVPut,
-        request,
-        putRequestOf(request),
-        putResponseOf,
-        this.#finalTimeoutMs,
-      );
-      if (outcome.kind === "ok") return true;
-      await this.#deps.world.delay(client.owner, RETRY_MS, "retry");
+  writeOne(member: number, patienceMs: number): Promise<boolean> {
+    return this.#retry(200 + member, member, patienceMs, ({ requests }) =>
+      calls.put({ ...requests.put(), lease: 0n, ignoreLease: false, ignoreValue: false }),
+    );
+  }
+
+  async #retry(number: number, member: number, patienceMs: number, draw: (client: Client) => Call): Promise<boolean> {
+    const { world, plan } = this.#deps;
+    const client = this.#client(number);
+    // A read through a follower takes four messages, and may wait as long for the read before it.
+    const timeoutMs = FINAL_TIMEOUT_MS + 8 * distanceMsOf(plan);
+    for (const until = world.now + patienceMs; world.now < until; await world.delay(client.owner, RETRY_MS, "retry")) {
+      if ((await this.#call(client, member, draw(client), timeoutMs)).kind === "ok") return true;
     }
     return false;
   }
 
-  /** A read through a follower takes four messages, and may wait as long for the read before it. */
-  get #finalTimeoutMs(): number {
-    return FINAL_TIMEOUT_MS + 8 * distanceMsOf(this.#plan);
-  }
-
   #client(number: number): Client {
     const random = this.#deps.random.split(`client ${number}`);
-    const owner: Owner = { name: `c${number}`, dead: false, heldUntil: 0, user: userOfClient(this.#plan, number) };
-    return { number, owner, random, requests: new Requests(this.#plan.workload, random, this.#knowledge, `${number}`) };
-  }
-
-  #go(client: Client, work: (client: Client) => Promise<void>): void {
-    this.#deps.world.schedule(client.owner, 0, "client", () => void work(client));
+    const owner: Owner = { name: `c${number}`, dead: false, heldUntil: 0, user: userOfClient(this.#deps.plan, number) };
+    const knowledge = this.#knowledge;
+    const requests = new Requests(this.#deps.plan.workload, random, knowledge, `${number}`);
+    return { number, owner, random, requests, knowledge };
   }
 
   async #operate(client: Client): Promise<void> {
     const { random, owner } = client;
-    const { mix, thinkMs } = this.#plan.workload;
+    const { mix, thinkMs } = this.#deps.plan.workload;
     const kinds = OPERATION_KINDS.map((kind) => [mix[kind], kind] as const);
-    let member = random.pick(this.#deps.members());
+    let member = random.pick(this.#deps.cluster.known());
     while (!this.#isStopping) {
       const kind = random.weighted(kinds);
       const outcome = await this.#one(client, member, kind);
       if (outcome.kind === "ok" && MUTATIONS.includes(kind) && random.chance(0.3)) {
         // After an acknowledged write, a read at any member must find it.
-        await this.#one(client, random.pick(this.#deps.members()), "range");
+        await this.#one(client, random.pick(this.#deps.cluster.known()), "range");
       }
-      if (outcome.kind === "unknown" || random.chance(0.1)) member = random.pick(this.#deps.members());
-      await this.#deps.world.delay(owner, -Math.log(1 - random.fraction()) * thinkMs, "think");
+      if (outcome.kind === "unknown" || random.chance(0.1)) member = random.pick(this.#deps.cluster.known());
+      await this.#deps.world.delay(owner, random.exponential(thinkMs), "think");
     }
   }
 
   #one(client: Client, member: number, kind: OperationKind): Promise<Outcome> {
-    const { requests, random } = client;
-    const knowledge = this.#knowledge;
-    const range = (request: RangeRequest): Promise<Outcome> =>
-      this.#call(client, member, rpcs.KVRange, request, rangeRequestOf(request), rangeResponseOf);
+    const { requests, random, knowledge } = client;
+    const send = (call: Call): Promise<Outcome> => this.#call(client, member, call);
     switch (kind) {
-      case "put": {
-        const request = requests.put();
-        return this.#call(client, member, rpcs.KVPut, request, putRequestOf(request), putResponseOf);
-      }
+      case "put":
+      case "deleteRange":
+      case "txn":
+        return send(calls[kind](requests[kind]()));
       case "range":
-        return range(requests.readRange("now"));
+        return send(calls.range(requests.readRange("now")));
       case "serializableRange":
-        return range(requests.readRange("serializable"));
+        return send(calls.range(requests.readRange("serializable")));
       case "oldRange":
-        return range(requests.readRange("old"));
-      case "deleteRange": {
-        const request = requests.deleteRange();
-        const recorded = deleteRangeRequestOf(request);
-        return this.#call(client, member, rpcs.KVDeleteRange, request, recorded, deleteRangeResponseOf);
-      }
-      case "txn": {
-        const request = requests.txn();
-        return this.#call(client, member, rpcs.KVTxn, request, txnRequestOf(request), txnResponseOf);
-      }
+        return send(calls.range(requests.readRange("old")));
       case "compact":
-        return random.chance(0.3) ? this.#compactUnderReads(client, member) : this.#compact(client, member);
+        return random.chance(0.3) ? this.#compactUnderReads(client, member) : send(calls.compact(requests.compact()));
       case "leaseGrant": {
-        const { leaseSeconds } = this.#plan.workload;
         const ID = random.chance(0.5) ? 0n : BigInt(random.between(1, 1_000));
-        const request = LeaseGrantRequest.create({ TTL: random.between(1, leaseSeconds), ID });
+        const TTL = random.between(1, this.#deps.plan.workload.leaseSeconds);
         // The log contains the value after it was raised to the minimum (L-1).
-        const TTL = Math.max(request.TTL, minTtlSeconds(this.#plan));
-        const recorded = leaseGrantRequestOf({ ...request, TTL });
-        return this.#call(client, member, rpcs.LeaseLeaseGrant, request, recorded, (response) => {
-          remember(knowledge.leases, response.ID);
-          return {
-            kind: "leaseGrant",
-            revision: response.header?.revision ?? 0,
-            id: response.ID,
-            ttlSeconds: response.TTL,
-          };
-        });
+        const { recorded } = calls.grant({ ID, TTL: Math.max(TTL, minTtlSeconds(this.#deps.plan)) });
+        return send({ ...calls.grant({ ID, TTL }), recorded });
       }
-      case "leaseRevoke": {
-        const ID = requests.lease();
-        const recorded = { kind: "leaseRevoke", id: ID } as const;
-        const request = LeaseRevokeRequest.create({ ID });
-        return this.#call(client, member, rpcs.LeaseLeaseRevoke, request, recorded, ({ header }) => ({
-          kind: "leaseRevoke",
-          revision: header?.revision ?? 0,
-        }));
-      }
+      case "leaseRevoke":
+        return send(calls.revoke({ ID: requests.lease() }));
       case "leaseKeepAlive":
         return this.#keepAlive(client, member, [requests.lease()], random.pick(TIMEOUTS_MS)).then(
           ([outcome]) => outcome as Outcome,
         );
-      case "leaseTimeToLive": {
-        const ID = requests.lease();
-        const keys = random.chance(0.5);
-        const recorded = { kind: "leaseTimeToLive", id: ID, keys } as const;
-        const request = LeaseTimeToLiveRequest.create({ ID, keys });
-        return this.#call(client, member, rpcs.LeaseLeaseTimeToLive, request, recorded, (response) => ({
-          kind: "leaseTimeToLive",
-          revision: response.header?.revision ?? 0,
-          ttlSeconds: response.TTL,
-          grantedSeconds: response.grantedTTL,
-          keys: response.keys,
-        }));
-      }
-      case "leaseLeases": {
-        const request = LeaseLeasesRequest.create();
-        return this.#call(client, member, rpcs.LeaseLeaseLeases, request, { kind: "leaseLeases" }, (response) => ({
-          kind: "leaseLeases",
-          revision: response.header?.revision ?? 0,
-          ids: response.leases.map(({ ID }) => ID),
-        }));
-      }
-      case "hashKv": {
-        const revision = random.chance(0.5) ? 0 : Math.max(0, knowledge.revision - random.below(20));
-        const recorded = { kind: "hashKv", revision } as const;
-        const request = HashKVRequest.create({ revision });
-        return this.#call(client, member, rpcs.MaintenanceHashKV, request, recorded, (response) => ({
-          kind: "hashKv",
-          revision: response.header?.revision ?? 0,
-          hash: response.hash,
-          hashRevision: response.hashRevision,
-          compactRevision: response.compactRevision,
-        }));
-      }
-      case "status": {
-        const request = StatusRequest.create();
-        return this.#call(client, member, rpcs.MaintenanceStatus, request, { kind: "status" }, (response) => ({
-          kind: "status",
-          revision: response.header?.revision ?? 0,
-          term: response.raftTerm,
-          leader: BigInt.asUintN(64, response.leader),
-          commitIndex: response.raftIndex,
-          appliedIndex: response.raftAppliedIndex,
-        }));
-      }
-      case "members": {
-        const request = MemberListRequest.create({ linearizable: random.chance(0.5) });
-        const recorded = { kind: "members", change: "list", linearizable: request.linearizable } as const;
-        return this.#call(client, member, rpcs.ClusterMemberList, request, recorded, ({ members }) =>
-          membersResponseOf(members),
+      case "leaseTimeToLive":
+        return send(calls.timeToLive({ ID: requests.lease(), keys: random.chance(0.5) }));
+      case "leaseLeases":
+        return send(calls.leases());
+      case "hashKv":
+        return send(
+          calls.hashKv({ revision: random.chance(0.5) ? 0 : Math.max(0, knowledge.revision - random.below(20)) }),
         );
-      }
-      default:
-        return unreachable(kind);
+      case "status":
+        return send(calls.status());
+      case "members":
+        return send(membersCall({ kind: "members", change: "list", linearizable: random.chance(0.5) }));
     }
-  }
-
-  #compact(client: Client, member: number, request = client.requests.compact()): Promise<Outcome> {
-    return this.#call(client, member, rpcs.KVCompact, request, compactRequestOf(request), ({ header }) => ({
-      kind: "compact",
-      revision: header?.revision ?? 0,
-    }));
   }
 
   /**
@@ -349,15 +200,15 @@ export class Workload {
    * progress then.
    */
   async #compactUnderReads(client: Client, member: number): Promise<Outcome> {
-    const { requests, random } = client;
+    const { random } = client;
     const revision = Math.max(1, this.#knowledge.revision - random.below(3));
     let isOver = false;
-    const compaction = this.#compact(client, member, CompactionRequest.create({ revision })).finally(() => {
+    const compaction = this.#call(client, member, calls.compact({ revision })).finally(() => {
       isOver = true;
     });
     for (let reads = 0; reads < READS_BEFORE_COMPACTION && !isOver; reads++) {
-      const request = requests.wholeRange(Math.max(1, revision - 1 - random.below(20)));
-      await this.#call(client, member, rpcs.KVRange, request, rangeRequestOf(request), rangeResponseOf);
+      const older = Math.max(1, revision - 1 - random.below(20));
+      await this.#call(client, member, calls.range({ key: "k", rangeEnd: "l", revision: older, serializable: true }));
     }
     return await compaction;
   }
@@ -367,7 +218,7 @@ export class Workload {
     const { port, world, history } = this.#deps;
     const open = ids.map((id) => history.invoke(client.number, member, { kind: "leaseKeepAlive", id }));
     const outcomes: Outcome[] = [];
-    this.#busy++;
+    this.busy++;
     return new Promise((resolve) => {
       const settle = (outcome: Outcome, count = open.length): void => {
         if (open.length === 0) return;
@@ -377,7 +228,7 @@ export class Workload {
         }
         if (open.length > 0) return;
         timer.cancel();
-        this.#busy--;
+        this.busy--;
         stream.close();
         resolve(outcomes);
       };
@@ -395,31 +246,26 @@ export class Workload {
     });
   }
 
-  async #call<Q, A>(
+  async #call(
     client: Client,
     member: number,
-    rpc: Rpc<Q, A>,
-    request: Q,
-    recorded: Request,
-    read: (response: A) => Response,
+    call: Call,
     timeoutMs: number = client.random.pick(TIMEOUTS_MS),
   ): Promise<Outcome> {
-    const { history, port, report } = this.#deps;
+    const { history, port, fail } = this.#deps;
+    const { knowledge } = client;
     const metadata: Record<string, string> = client.random.chance(0.1) ? { hasleader: "true" } : {};
-    const operation = history.invoke(client.number, member, recorded);
-    this.#busy++;
-    const result = await port.call(client.owner, member, rpc, request, { timeoutMs, metadata });
-    this.#busy--;
-    let outcome: Outcome;
-    if (result.kind === "ok") {
-      const response = read(result.response);
-      this.#knowledge.revision = Math.max(this.#knowledge.revision, response.revision);
-      outcome = { kind: "ok", response, header: headerOf(result.response) };
-    } else {
-      if (result.code === Code.Internal && !STORE_FAULT.test(result.message)) {
-        report("internal error", `${rpc.path}: ${result.message}`);
-      }
-      outcome = outcomeOfError(result.code, result.message);
+    const operation = history.invoke(client.number, member, call.recorded);
+    this.busy++;
+    const result = await port.call(client.owner, member, call.rpc, call.message, { timeoutMs, metadata });
+    this.busy--;
+    if (result.kind === "error" && result.code === Code.Internal && !STORE_FAULT.test(result.message)) {
+      fail("internal error", `${call.rpc.path}: ${result.message}`);
+    }
+    const outcome = outcomeOf(call, result);
+    if (outcome.kind === "ok") {
+      knowledge.revision = Math.max(knowledge.revision, outcome.response.revision);
+      if (outcome.response.kind === "leaseGrant") remember(knowledge.leases, outcome.response.id);
     }
     history.settle(operation, outcome);
     return outcome;

@@ -1,4 +1,4 @@
-import { describe, expect, test } from "vitest";
+import { beforeEach, describe, expect, test } from "vitest";
 import { type Owner, World } from "./world.ts";
 
 function owner(name: string): Owner {
@@ -6,23 +6,20 @@ function owner(name: string): Owner {
 }
 
 function worldWith(uncaught: string[] = []): World {
-  return new World({
-    onUncaught: (who, error) => {
-      uncaught.push(`${who?.name ?? "world"}: ${error instanceof Error ? error.message : String(error)}`);
-    },
-  });
+  return new World((who, error) => uncaught.push(`${who?.name ?? "world"}: ${(error as Error).message}`));
 }
 
 describe("the world", () => {
+  let world: World;
+  let seen: string[];
+  let uncaught: string[];
+  beforeEach(() => {
+    [seen, uncaught] = [[], []];
+    world = worldWith(uncaught);
+  });
+
   test("runs events by time, then in the order in which they were scheduled", async () => {
-    const world = worldWith();
-    const seen: string[] = [];
-    for (const [delay, name] of [
-      [5, "c"],
-      [1, "a"],
-      [5, "d"],
-      [1, "b"],
-    ] as const) {
+    for (const [name, delay] of Object.entries({ c: 5, a: 1, d: 5, b: 1 })) {
       world.schedule(undefined, delay, name, () => seen.push(`${name}${world.now}`));
     }
     await world.run();
@@ -30,13 +27,9 @@ describe("the world", () => {
   });
 
   test("runs all microtasks of an event before the next event", async () => {
-    const world = worldWith();
-    const seen: string[] = [];
-    world.schedule(undefined, 1, "first", () => {
-      (async () => {
-        for (let i = 0; i < 20; i++) await undefined;
-        seen.push("microtasks of the first");
-      })();
+    world.schedule(undefined, 1, "first", async () => {
+      for (let i = 0; i < 20; i++) await undefined;
+      seen.push("microtasks of the first");
     });
     world.schedule(undefined, 1, "second", () => seen.push("second"));
     await world.run();
@@ -44,9 +37,7 @@ describe("the world", () => {
   });
 
   test("keeps the events of a paused owner, and runs them in order when it continues", async () => {
-    const world = worldWith();
     const member = owner("m1.1");
-    const seen: string[] = [];
     world.schedule(member, 2, "late", () => seen.push(`late ${world.now}`));
     world.schedule(member, 1, "early", () => seen.push(`early ${world.now}`));
     world.schedule(undefined, 0, "pause", () => world.hold(member, 10));
@@ -56,9 +47,7 @@ describe("the world", () => {
   });
 
   test("runs no events of an owner that has ended", async () => {
-    const world = worldWith();
     const member = owner("m1.1");
-    const seen: string[] = [];
     world.schedule(member, 2, "never", () => seen.push("never"));
     world.schedule(undefined, 1, "crash", () => {
       member.dead = true;
@@ -75,19 +64,13 @@ describe("the world", () => {
     ["setTimeout", () => setTimeout(() => undefined, 1)],
     ["nextTick", () => process.nextTick(() => undefined)],
   ])("the real %s cannot be used", async (name, reach) => {
-    const uncaught: string[] = [];
-    const world = worldWith(uncaught);
-    world.schedule(owner("m1.1"), 1, "reach", () => {
-      reach();
-    });
+    world.schedule(owner("m1.1"), 1, "reach", reach);
     await world.run();
     expect(uncaught[0]).toBe(`m1.1: the real ${name} was reached`);
     expect(Date.now()).toBeGreaterThan(0);
   });
 
   test("an unhandled rejection belongs to the owner of its event", async () => {
-    const uncaught: string[] = [];
-    const world = worldWith(uncaught);
     world.schedule(owner("m2.1"), 1, "reject", () => {
       Promise.reject(new Error("lost")).finally(() => undefined);
     });

@@ -1,5 +1,6 @@
 import type { Timer } from "../../src/platform/env.ts";
-import { createRealWorldGuard, realImmediate } from "./real-world.ts";
+import { append } from "./collections.ts";
+import { createRealWorldGuard, type RealWorldGuard, realImmediate } from "./real-world.ts";
 import { Trace } from "./trace.ts";
 
 /** The owner of events: one life of a member or a client. Undefined means the world itself. */
@@ -25,10 +26,8 @@ interface Event {
 /** The number of events per turn of the real event loop. Microtasks run after each event. */
 const BATCH = 256;
 
-export interface WorldHooks {
-  /** Called when an event throws, or a rejection of the owner is unhandled. It would end a real process. */
-  readonly onUncaught: (owner: Owner | undefined, error: unknown) => void;
-}
+/** Called when an event throws, or a rejection of the owner is unhandled. It would end a real process. */
+type OnUncaught = (owner: Owner | undefined, error: unknown) => void;
 
 /**
  * Simulated time. Events run one by one, ordered by time and sequence number. All microtasks of an event run before the
@@ -37,7 +36,7 @@ export interface WorldHooks {
  */
 export class World {
   readonly trace = new Trace();
-  readonly #hooks: WorldHooks;
+  readonly #onUncaught: OnUncaught;
   #heap: Event[] = [];
   /** The due events of paused owners. */
   readonly #parked = new Map<Owner, Event[]>();
@@ -47,12 +46,17 @@ export class World {
   #current: Owner | undefined;
   events = 0;
 
-  constructor(hooks: WorldHooks) {
-    this.#hooks = hooks;
+  constructor(onUncaught: OnUncaught) {
+    this.#onUncaught = onUncaught;
   }
 
   get now(): number {
     return this.#now;
+  }
+
+  /** Writes a line to the trace that helps to understand a failure: faults, elections, responses. */
+  note(who: string, kind: string, detail = ""): void {
+    this.trace.note(this.#now, who, kind, detail);
   }
 
   /** `hash` represents the data of the event. */
@@ -99,16 +103,12 @@ export class World {
     this.#isOver = true;
   }
 
-  get isOver(): boolean {
-    return this.#isOver;
-  }
-
   /** Runs until `finish`, or until there are no more events. */
   async run(): Promise<void> {
-    const guard = createRealWorldGuard((what) => {
-      this.#hooks.onUncaught(this.#current, new Error(`the real ${what} was reached`));
-    });
-    const onRejection = (error: unknown): void => this.#hooks.onUncaught(this.#current, error);
+    const guard = createRealWorldGuard((what) =>
+      this.#onUncaught(this.#current, new Error(`the real ${what} was reached`)),
+    );
+    const onRejection = (error: unknown): void => this.#onUncaught(this.#current, error);
     process.on("unhandledRejection", onRejection);
     try {
       while (!this.#isOver) await this.#batch(guard);
@@ -117,7 +117,7 @@ export class World {
     }
   }
 
-  #batch(guard: { close(): void; open(): void }): Promise<void> {
+  #batch(guard: RealWorldGuard): Promise<void> {
     const step = (): void => this.#step();
     return new Promise((resolve) => {
       realImmediate(() => guard.close());
@@ -140,9 +140,7 @@ export class World {
       const { owner, run } = event;
       if (run === undefined || owner?.dead === true) continue;
       if (owner !== undefined && owner.heldUntil > event.time) {
-        const parked = this.#parked.get(owner);
-        if (parked === undefined) this.#parked.set(owner, [event]);
-        else parked.push(event);
+        append(this.#parked, owner, event);
         continue;
       }
       this.#now = event.time;
@@ -153,7 +151,7 @@ export class World {
       try {
         run();
       } catch (error) {
-        this.#hooks.onUncaught(owner, error);
+        this.#onUncaught(owner, error);
       }
       return;
     }

@@ -1,4 +1,4 @@
-/** What the figures are held against. */
+/** The limits for the measurements. */
 
 import { rpcDefaults } from "../../src/clients/rpc/call-rules.ts";
 import { DEFAULT_LIMITS } from "../../src/config/limits.ts";
@@ -7,7 +7,7 @@ import { mib, spread } from "./report.ts";
 
 /** What a member keeps for a stream that nobody reads. */
 const STREAM_BYTES = DEFAULT_LIMITS.watchStreamBytes + rpcDefaults.streamQueueBytes;
-/** Twice that: once so much went past it, it cannot have all. */
+/** After this many bytes of events, a member cannot have queued all of them for a stalled stream. */
 export const STALL_BYTES = 2 * STREAM_BYTES;
 
 /** The heap grows before it is swept. */
@@ -16,8 +16,8 @@ const HEAP_SLACK_BYTES = 256 << 20;
 const LEASE_BYTES = 4 << 10;
 
 /**
- * More than it took when it was idle a member may take for its log window, what waits for the disk, and streams that
- * nobody reads; none of that grows with time.
+ * Beyond its idle memory, a member may use memory for its log window, staged writes and stalled streams. None of them
+ * grows with time.
  */
 export function memoryBound(idleBytes: number, stalledStreams: number, leases: number): number {
   const buffers = DEFAULT_LIMITS.windowBytes + DEFAULT_LIMITS.stagedBytes + stalledStreams * STREAM_BYTES;
@@ -26,11 +26,11 @@ export function memoryBound(idleBytes: number, stalledStreams: number, leases: n
 
 /** Members under the same load do not grow alike to the byte. */
 const UNLIKE_BYTES = 48 << 20;
-/** Who has a stalled stream may grow by this more than those who have none: their logs and heaps grow with the load, too. */
+/** The member with the stalled stream may grow by this much more than the others, which also grow under the load. */
 export const STALLED_GROWTH_BYTES = STREAM_BYTES + UNLIKE_BYTES;
 /**
- * What has to go past the stalled stream for that bound to be surely broken by a member that keeps all of it. Its watches
- * share the bytes of an event: in memory it was half of what they would send.
+ * A member that queues this many bytes of events certainly exceeds that bound. Its watches share the bytes of an event,
+ * so the measured memory was half of what they would send.
  */
 export const TELLING_BYTES = 4 * STALLED_GROWTH_BYTES;
 
@@ -88,8 +88,8 @@ export function judgeLive(before: readonly number[], after: readonly number[], p
 }
 
 /**
- * A stream that is read has not to suffer from one that is not; how much of it is chance a busy machine decides. The
- * slowest hundredth may be late by what the programs that measure stood still themselves.
+ * A stalled stream must not delay the others. The bounds allow for a busy machine. The 99th percentile may also include
+ * the longest pause of the measuring programs.
  */
 export function suffers(alone: Spread, beside: Spread, ownPauseMs: number): boolean {
   return beside.p50 > 3 * alone.p50 + 100 || beside.p99 > 3 * alone.p99 + 500 + ownPauseMs;
@@ -104,8 +104,8 @@ export function lagsBehind(own: Spread, others: Spread, ownPauseMs: number): boo
 export type Delays = readonly Spread[];
 
 /**
- * `stalledAt`: the position of the member that has the stalled stream: those who read there suffer first, and only there
- * their delays can be told from those of a machine that became busy meanwhile.
+ * `stalledAt` is the position of the member with the stalled stream. Its other streams are affected first. Comparing them
+ * with those of other members distinguishes that from a machine that became busy.
  */
 export function judgeDelays(
   phase: string,

@@ -1,21 +1,18 @@
-/** Milliseconds of the one clock that all processes of a machine share; it never goes back. */
+import { setTimeout as sleep } from "node:timers/promises";
+
+/** Milliseconds of CLOCK_MONOTONIC, which is the same in all processes. */
 export function now(): number {
   return Number(process.hrtime.bigint()) / 1e6;
 }
 
-/** For runs of a given length and for looking again; never to wait for something that could be asked for. */
-export function pause(milliseconds: number): Promise<void> {
-  return new Promise((resolve) => setTimeout(resolve, milliseconds));
-}
-
 const LOOK_MS = 200;
 
-/** Looks now and then, rarely enough not to disturb what is measured, until it is so; false when it was not in time. */
+/** Checks a condition so rarely that it does not disturb the measurement. Returns false after the timeout. */
 export async function becomes(condition: () => boolean | Promise<boolean>, timeoutMs: number): Promise<boolean> {
   const end = now() + timeoutMs;
   while (!(await condition())) {
     if (now() > end) return false;
-    await pause(LOOK_MS);
+    await sleep(LOOK_MS);
   }
   return true;
 }

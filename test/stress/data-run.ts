@@ -2,11 +2,12 @@
  * Much data in and out, beside a real etcd on the same machine: a backup, a restore of each one's backup by the other,
  * and a member that comes back and has to be given the whole state. Every state is compared by its HashKV.
  */
-import { spawn } from "node:child_process";
+
+import { execFile } from "node:child_process";
 import { randomBytes } from "node:crypto";
-import { mkdtemp, rm, stat, writeFile } from "node:fs/promises";
-import { tmpdir } from "node:os";
+import { rm, stat, writeFile } from "node:fs/promises";
 import { join } from "node:path";
+import { promisify } from "node:util";
 import * as pb from "../../proto/generated/etcdserverpb.ts";
 import { rpcs } from "../../proto/generated/services.ts";
 import type { ApiClient } from "../e2e/client.ts";
@@ -14,6 +15,7 @@ import { type Cluster, type MemberProcess, memberAt, quorate } from "../e2e/clus
 import { etcdBinary, hasEtcdctl, hasEtcdutl } from "../e2e/etcdctl.ts";
 import type { Certificates } from "../e2e/secure-cluster.ts";
 import { until } from "../e2e/until.ts";
+import { inParallel, withFolder } from "../harness.ts";
 import { freePorts } from "../ports.ts";
 import { now } from "./clock.ts";
 import { ownBytes, peakBytes } from "./members.ts";
@@ -60,19 +62,16 @@ export async function runData(scale: DataScale, say: Say): Promise<Report> {
   if (etcdBinary === undefined || !hasEtcdctl || !hasEtcdutl) {
     throw new Error("etcd, etcdctl and etcdutl are needed for this: put them on PATH");
   }
-  const directory = await mkdtemp(join(tmpdir(), "quorate-stress-data-"));
   const problems: string[] = [];
-  try {
-    return await withSecurity(scale.usesTls, async (certificates) => {
+  return await withFolder((directory) =>
+    withSecurity(scale.usesTls, async (certificates) => {
       certificates?.useForEtcdctl();
       const place = { directory, certificates };
       const ours = await measure("quorate", scale, place, problems, say);
       const theirs = await measure("etcd", scale, place, problems, say);
       return report(scale, ours, theirs, problems);
-    });
-  } finally {
-    await rm(directory, { recursive: true, force: true });
-  }
+    }),
+  );
 }
 
 /** Where files and members of a run are created. */
@@ -113,7 +112,8 @@ async function fill(
   const clients = cluster.members.map((member) => cluster.client(member));
   const total = Math.ceil((mebibytes * (1 << 20)) / valueBytes);
   let next = 0;
-  const writer = async (client: ApiClient): Promise<void> => {
+  await inParallel(IN_FLIGHT, async (writer) => {
+    const client = clients[writer % clients.length] as ApiClient;
     while (next < total) {
       const from = next;
       next = Math.min(total, next + OPS_PER_TXN);
@@ -121,8 +121,7 @@ async function fill(
       await putAll(client, from, next, (i) => values.subarray((i - from) * valueBytes, (i - from + 1) * valueBytes));
       done(next * valueBytes);
     }
-  };
-  await Promise.all(Array.from({ length: IN_FLIGHT }, (_, i) => writer(clients[i % clients.length] as ApiClient)));
+  });
   const [client] = clients as [ApiClient];
   for (let id = 1; id <= 50; id++) {
     await client.unary(rpcs.LeaseLeaseGrant, { ID: BigInt(id), TTL: 100_000 });
@@ -257,31 +256,18 @@ async function resetPeak({ pid }: MemberProcess): Promise<void> {
 }
 
 /** Runs a tool to its end; rejects when it fails. */
-function command(program: string, words: readonly string[]): Promise<Step> {
-  return new Promise((resolve, reject) => {
-    const startedAt = now();
-    const child = spawn(program, words, { stdio: ["ignore", "ignore", "pipe"] });
-    let said = "";
-    let peak: number | undefined;
-    let own = 0;
-    child.stderr.setEncoding("utf8").on("data", (text: string) => {
-      said = (said + text).slice(-4_000);
-    });
-    const look = setInterval(() => {
-      if (child.pid === undefined) return;
-      peak = peakBytes(child.pid) ?? peak;
-      own = Math.max(own, ownBytes(child.pid) ?? 0);
-    }, LOOK_MS);
-    child.on("error", (error) => {
-      clearInterval(look);
-      reject(error);
-    });
-    child.on("close", (code) => {
-      clearInterval(look);
-      if (code === 0) resolve({ ms: now() - startedAt, peak, own });
-      else reject(new Error(`${program} ${words.join(" ")} ended with ${code}:\n${said}`));
-    });
-  });
+async function command(program: string, words: readonly string[]): Promise<Step> {
+  const startedAt = now();
+  const running = promisify(execFile)(program, words, { maxBuffer: Infinity });
+  const { pid = 0 } = running.child;
+  let peak: number | undefined;
+  let own = 0;
+  const look = setInterval(() => {
+    peak = peakBytes(pid) ?? peak;
+    own = Math.max(own, ownBytes(pid) ?? 0);
+  }, LOOK_MS);
+  await running.finally(() => clearInterval(look));
+  return { ms: now() - startedAt, peak, own };
 }
 
 function report(scale: DataScale, ours: Side, theirs: Side, problems: readonly string[]): Report {

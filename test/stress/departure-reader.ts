@@ -4,14 +4,9 @@ import { WatchCreateRequest, type WatchResponse } from "../../proto/generated/et
 import { Event, EventEventType, KeyValue } from "../../proto/generated/mvccpb.ts";
 import { now } from "./clock.ts";
 import { serve } from "./helper.ts";
-import { type Departure, leaseOf, readTimes } from "./lease-times.ts";
+import type { Departure, LeaseTimes } from "./lease-times.ts";
 import { connect } from "./security.ts";
 import { endOf } from "./stamped-value.ts";
-
-export interface DepartureOrder {
-  readonly endpoint: string;
-  readonly prefix: string;
-}
 
 interface Seen {
   readonly departures: Departure[];
@@ -27,7 +22,7 @@ function seen(prefix: string): Seen {
 }
 
 const desk = {
-  async watch({ endpoint, prefix }: DepartureOrder): Promise<void> {
+  async watch({ endpoint, prefix }: { endpoint: string; prefix: string }): Promise<void> {
     const list: Seen = { departures: [], problems: [] };
     byPrefix.set(prefix, list);
     const stream = connect(endpoint).watch();
@@ -56,7 +51,10 @@ function note(prefix: string, bytes: Uint8Array, goneAt: number, { departures, p
   if (type !== EventEventType.DELETE) return;
   const { key } = decode(KeyValue, kv);
   if (prevKv.length === 0) problems.push(`${key} is gone without the pair before`);
-  else departures.push({ id: leaseOf(prefix, key), goneAt, ...readTimes(decode(KeyValue, prevKv).value) });
+  else {
+    const times: LeaseTimes = JSON.parse(Buffer.from(decode(KeyValue, prevKv).value).toString());
+    departures.push({ id: Number(key.slice(prefix.length)), goneAt, ...times });
+  }
 }
 
 serve(desk);

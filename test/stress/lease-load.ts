@@ -1,11 +1,13 @@
 /** A program: grants leases in parallel, attaches keys to them, keeps some alive. */
-import type { ClientDuplexStream } from "@grpc/grpc-js";
-import type { LeaseKeepAliveRequest, LeaseKeepAliveResponse } from "../../proto/generated/etcdserverpb.ts";
+
+import { once } from "node:events";
+import type { LeaseKeepAliveResponse } from "../../proto/generated/etcdserverpb.ts";
 import { rpcs } from "../../proto/generated/services.ts";
 import type { ApiClient } from "../e2e/client.ts";
+import { inParallel } from "../harness.ts";
 import { now } from "./clock.ts";
 import { serve } from "./helper.ts";
-import { leaseKey, writeTimes } from "./lease-times.ts";
+import type { LeaseTimes } from "./lease-times.ts";
 import { connect } from "./security.ts";
 
 export interface GrantOrder {
@@ -14,7 +16,7 @@ export interface GrantOrder {
   readonly from: number;
   readonly count: number;
   /** A key for each lease, below this prefix. */
-  readonly prefix?: string;
+  readonly prefix: string | undefined;
   /** A time-to-live, or (by the common clock, milliseconds) the beginning of the second in which all are to end. */
   readonly ttl: { readonly seconds: number } | { readonly endAt: number };
 }
@@ -57,7 +59,7 @@ async function grantAll({ endpoints, from, count, prefix, ttl }: GrantOrder): Pr
   const startedAt = now();
   stragglers = 0;
   let next = 0;
-  const work = async (): Promise<void> => {
+  await inParallel(IN_FLIGHT, async () => {
     while (next < count) {
       const client = clients[next % clients.length] as ApiClient;
       const id = from + next++;
@@ -69,8 +71,7 @@ async function grantAll({ endpoints, from, count, prefix, ttl }: GrantOrder): Pr
         if (failures.length < 5) failures.push(`lease ${id}: ${error}`);
       }
     }
-  };
-  await Promise.all(Array.from({ length: Math.min(IN_FLIGHT, count) }, work));
+  });
   for (const client of clients) client.close();
   return { seconds: (now() - startedAt) / 1_000, failures, failureCount, stragglers };
 }
@@ -83,88 +84,59 @@ async function grant(client: ApiClient, id: number, prefix: string | undefined, 
   const request = { ID: BigInt(id), TTL: seconds };
   await client.unary(rpcs.LeaseLeaseGrant, request, { timeoutMs: CALL_TIMEOUT_MS });
   if (prefix === undefined) return;
-  const times = writeTimes({ sentAt, answeredAt: now(), ttlMs: seconds * 1_000 });
-  await client.put(leaseKey(prefix, id), times, { lease: BigInt(id) }, CALL_TIMEOUT_MS);
+  const times: LeaseTimes = { sentAt, answeredAt: now(), ttlMs: seconds * 1_000 };
+  await client.put(`${prefix}${id}`, JSON.stringify(times), { lease: BigInt(id) }, CALL_TIMEOUT_MS);
 }
 
-/** Renews every lease three times in its time-to-live. */
-class Keeper {
-  readonly #order: KeepOrder;
-  readonly #renewedAt = new Map<number, number>();
+/** Renews every lease three times in its time-to-live. The returned function stops, and waits for the open renewals. */
+function keep({ endpoint, from, count, ttlSeconds }: KeepOrder): () => Promise<Kept> {
+  const renewedAt = new Map<number, number>();
   /** Replies come in the order of the requests (L-4). */
-  readonly #asked: { readonly id: number; readonly sentAt: number }[] = [];
-  readonly #problems: string[] = [];
-  readonly #client: ApiClient;
-  readonly #stream: ClientDuplexStream<LeaseKeepAliveRequest, LeaseKeepAliveResponse>;
-  readonly #timer: NodeJS.Timeout;
-  readonly #ended: Promise<void>;
-  #lapses = 0;
-  #stopped = false;
-
-  constructor(order: KeepOrder) {
-    this.#order = order;
-    this.#client = connect(order.endpoint);
-    this.#stream = this.#client.bidi(rpcs.LeaseLeaseKeepAlive);
-    this.#stream.on("data", (reply: LeaseKeepAliveResponse) => this.#answered(reply));
-    this.#ended = new Promise((resolve) => {
-      this.#stream.on("end", resolve);
-      this.#stream.on("error", (error) => {
-        if (!this.#stopped) this.#problems.push(`the keep-alive stream failed: ${error}`);
-        resolve();
-      });
-    });
-    this.#renewAll();
-    this.#timer = setInterval(() => this.#renewAll(), (order.ttlSeconds * 1_000) / 3);
-  }
-
-  #renewAll(): void {
-    const { from, count } = this.#order;
+  const open: { readonly id: number; readonly sentAt: number }[] = [];
+  const problems: string[] = [];
+  let lapses = 0;
+  let isStopped = false;
+  const client = connect(endpoint);
+  const stream = client.bidi(rpcs.LeaseLeaseKeepAlive);
+  stream.on("data", ({ ID, TTL }: LeaseKeepAliveResponse) => {
+    const asked = open.shift();
+    const safeUntil = (renewedAt.get(Number(ID)) ?? 0) + ttlSeconds * 1_000;
+    if (asked?.id !== Number(ID)) problems.push(`a renewal of ${ID} is answered, not that of ${asked?.id}`);
+    else if (TTL === ttlSeconds) renewedAt.set(asked.id, asked.sentAt);
+    else if (TTL !== 0 || now() < safeUntil) problems.push(`lease ${ID} was kept alive and is told TTL ${TTL}`);
+    else lapses++;
+  });
+  const ended = once(stream, "end").catch((error: unknown) => {
+    if (!isStopped) problems.push(`the keep-alive stream failed: ${error}`);
+  });
+  const renewAll = (): void => {
     for (let id = from; id < from + count; id++) {
-      this.#asked.push({ id, sentAt: now() });
-      this.#stream.write({ ID: BigInt(id) });
+      open.push({ id, sentAt: now() });
+      stream.write({ ID: BigInt(id) });
     }
-  }
-
-  #answered({ ID, TTL }: LeaseKeepAliveResponse): void {
-    const { ttlSeconds } = this.#order;
-    const asked = this.#asked.shift();
-    if (asked === undefined || BigInt(asked.id) !== ID) {
-      this.#problems.push(`a renewal of ${ID} is answered, not that of ${asked?.id}`);
-      return;
-    }
-    if (TTL === ttlSeconds) {
-      this.#renewedAt.set(asked.id, asked.sentAt);
-      return;
-    }
-    const safeUntil = (this.#renewedAt.get(asked.id) ?? 0) + ttlSeconds * 1_000;
-    if (TTL !== 0 || now() < safeUntil) this.#problems.push(`lease ${ID} was kept alive and is told TTL ${TTL}`);
-    else this.#lapses++;
-  }
-
-  /** Every renewal that was sent is answered. */
-  async stop(): Promise<Kept> {
-    clearInterval(this.#timer);
-    this.#stopped = true;
-    this.#stream.end();
-    await this.#ended;
-    this.#client.close();
-    return { renewedAt: [...this.#renewedAt], lapses: this.#lapses, problems: this.#problems.slice(0, 5) };
-  }
+  };
+  renewAll();
+  const timer = setInterval(renewAll, (ttlSeconds * 1_000) / 3);
+  return async () => {
+    clearInterval(timer);
+    isStopped = true;
+    stream.end();
+    await ended;
+    client.close();
+    return { renewedAt: [...renewedAt], lapses, problems: problems.slice(0, 5) };
+  };
 }
 
-let keeper: Keeper | undefined;
+let stopKeeping = (): Promise<Kept> => Promise.reject(new Error("nothing is kept alive"));
 
 const desk = {
   grant: grantAll,
   /** Since the beginning. */
   granted: (): number => granted,
   keep(order: KeepOrder): void {
-    keeper = new Keeper(order);
+    stopKeeping = keep(order);
   },
-  async stopKeeping(): Promise<Kept> {
-    if (keeper === undefined) throw new Error("nothing is kept alive");
-    return keeper.stop();
-  },
+  stopKeeping: () => stopKeeping(),
 };
 export type LeaseLoadDesk = typeof desk;
 

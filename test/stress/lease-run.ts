@@ -4,15 +4,7 @@
  */
 import { rpcs } from "../../proto/generated/services.ts";
 import type { MemberProcess } from "../e2e/cluster.ts";
-import {
-  expiryBoundMs,
-  isFarFrom,
-  judgeMemory,
-  type Peaks,
-  shortOf,
-  succeededExpiryBoundMs,
-  unmeasured,
-} from "./bounds.ts";
+import { expiryBoundMs, isFarFrom, judgeMemory, shortOf, succeededExpiryBoundMs, unmeasured } from "./bounds.ts";
 import { becomes, now } from "./clock.ts";
 import { type Expected, type Judged, judge } from "./departure-check.ts";
 import type { DepartureReaderDesk } from "./departure-reader.ts";
@@ -21,7 +13,7 @@ import { Helper } from "./helper.ts";
 import type { GrantOrder, GrantResult, LeaseLoadDesk } from "./lease-load.ts";
 import type { Departure } from "./lease-times.ts";
 import { type Measured, peakBytes, withMeasured } from "./members.ts";
-import type { PutLoadDesk, PutResult } from "./put-load.ts";
+import type { PutLoadDesk } from "./put-load.ts";
 import { brokenOff, count, mib, ms, type Report, type Say, spread } from "./report.ts";
 import { firstService, type Service } from "./succession.ts";
 
@@ -52,24 +44,9 @@ export function runLeases(scale: LeaseScale, say: Say): Promise<Report> {
     puts: new Helper("put-load.ts"),
     reader: new Helper("departure-reader.ts"),
   });
-  const members = { count: 3, usesTls: scale.usesTls };
-  return withMeasured(members, startHelpers, (measured, helpers) => new LeaseRun(scale, say, measured, helpers).run());
-}
-
-interface Outcome {
-  /** When the leader was killed. */
-  readonly alive: number;
-  readonly grants: GrantResult;
-  readonly stragglers: number;
-  readonly storm: Judged;
-  readonly kept: Judged;
-  readonly puts: PutResult;
-  readonly service: Service;
-  readonly witnesses: Judged;
-  readonly peaks: Peaks;
-  readonly idle: Peaks;
-  /** Of all members until the leader was lost; of the survivors until the next one served, when asked for lists, since. */
-  readonly pausesMs: Record<"before" | "change" | "lists" | "after", readonly number[]>;
+  return withMeasured(scale.usesTls, startHelpers, (measured, helpers) =>
+    new LeaseRun(scale, say, measured, helpers).run(),
+  );
 }
 
 class LeaseRun {
@@ -145,27 +122,61 @@ class LeaseRun {
 
     const peaks = cluster.members.map((member, i) => (member.running ? peakBytes(member.pid) : peaksBefore[i]));
     this.#problems.push(...judgeMemory(idle, peaks, 0, this.#scale.leases));
-    const pausesMs = { before, change, lists, after };
     if (service.ttlProblem !== undefined) this.#problems.push(service.ttlProblem);
-    return this.#report({
-      alive,
-      idle,
-      grants,
-      stragglers,
-      storm,
-      kept,
-      puts: putResult,
-      service,
-      witnesses,
-      peaks,
-      pausesMs,
-    });
+    this.#problems.push(...putResult.problems);
+    const grantsPerSecond = (this.#scale.leases - this.#storm) / grants.seconds;
+    const rate = putResult.acknowledged / putResult.seconds;
+    const lag = (judged: Judged): Spread => spreadOf(judged.lagsMs);
+    return {
+      title: this.#title,
+      rows: [
+        ["grants", `${count(grantsPerSecond)}/s`],
+        ["puts beside the storm", `${count(rate)}/s of ${count(putsPerSecond)} wanted`],
+        ["  answered after", spread(putResult.latencyMs)],
+        ["expiry lag, storm", spread(lag(storm))],
+        ["  first due to last gone", ms(storm.spanMs)],
+        [`expiry lag, ${count(this.#kept)} kept until then`, spread(lag(kept))],
+        ["alive, leader killed", count(alive)],
+        ["  next put after", ms(service.putMs)],
+        ["  next word of a lease after", ms(service.ttlMs)],
+        [`  lag, ${count(this.#witnesses)} short ones then`, spread(lag(witnesses))],
+        ["longest event-loop pause", before.map(ms).join(", ")],
+        ["  while the leader changes", change.map(ms).join(", ")],
+        ["  all leases are listed", lists.map(ms).join(", ")],
+        ["  afterwards", after.map(ms).join(", ")],
+        ["peak memory (idle at first)", peaks.map(mib).join(", ")],
+        ["", `(${idle.map(mib).join(", ")})`],
+      ],
+      problems: this.#problems,
+      notes: [...this.#notes, ...shortOf(rate, putsPerSecond), ...unmeasured(peaks)],
+      isFarFromRate: isFarFrom(rate, putsPerSecond),
+      figures: {
+        leases: this.#scale.leases,
+        storm: this.#storm,
+        kept: this.#kept,
+        witnesses: this.#witnesses,
+        alive,
+        grantsPerSecond,
+        stragglers,
+        putsPerSecond: rate,
+        putLatencyMs: putResult.latencyMs,
+        stormLagMs: lag(storm),
+        stormSpanMs: storm.spanMs,
+        keptLagMs: lag(kept),
+        witnessLagMs: lag(witnesses),
+        failoverPutMs: service.putMs,
+        failoverTimeToLiveMs: service.ttlMs,
+        longestPausesMs: { before, change, lists, after },
+        peakBytes: peaks,
+        idleBytes: idle,
+      },
+    };
   }
 
   async #grant(from: number, number: number, ttl: GrantOrder["ttl"], prefix?: string): Promise<GrantResult> {
     const { leases } = this.#helpers;
     const { endpoints } = this.#measured.cluster;
-    const order = { endpoints, from, count: number, ttl, ...(prefix === undefined ? {} : { prefix }) };
+    const order = { endpoints, from, count: number, ttl, prefix };
     let isDone = false;
     const granted = leases.ask("grant", order).finally(() => {
       isDone = true;
@@ -293,60 +304,5 @@ class LeaseRun {
 
   #tell(doing: string): void {
     this.#say(`leases ${((now() - this.#startedAt) / 1_000).toFixed(0)} s: ${doing}`);
-  }
-
-  #report(outcome: Outcome): Report {
-    const { leases, putsPerSecond } = this.#scale;
-    const { grants, storm, kept, witnesses, service, puts, pausesMs, peaks } = outcome;
-    if (puts.failureCount > 0) {
-      this.#problems.push(`${count(puts.failureCount)} puts failed: ${puts.failures.join("; ")}`);
-    }
-    const grantsPerSecond = (leases - this.#storm) / grants.seconds;
-    const rate = puts.acknowledged / puts.seconds;
-    const lag = (judged: Judged): Spread => spreadOf(judged.lagsMs);
-    return {
-      title: this.#title,
-      rows: [
-        ["grants", `${count(grantsPerSecond)}/s`],
-        ["puts beside the storm", `${count(rate)}/s of ${count(putsPerSecond)} wanted`],
-        ["  answered after", spread(puts.latencyMs)],
-        ["expiry lag, storm", spread(lag(storm))],
-        ["  first due to last gone", ms(storm.spanMs)],
-        [`expiry lag, ${count(this.#kept)} kept until then`, spread(lag(kept))],
-        ["alive, leader killed", count(outcome.alive)],
-        ["  next put after", ms(service.putMs)],
-        ["  next word of a lease after", ms(service.ttlMs)],
-        [`  lag, ${count(this.#witnesses)} short ones then`, spread(lag(witnesses))],
-        ["longest event-loop pause", pausesMs.before.map(ms).join(", ")],
-        ["  while the leader changes", pausesMs.change.map(ms).join(", ")],
-        ["  all leases are listed", pausesMs.lists.map(ms).join(", ")],
-        ["  afterwards", pausesMs.after.map(ms).join(", ")],
-        ["peak memory (idle at first)", peaks.map(mib).join(", ")],
-        ["", `(${outcome.idle.map(mib).join(", ")})`],
-      ],
-      problems: this.#problems,
-      notes: [...this.#notes, ...shortOf(rate, putsPerSecond), ...unmeasured(peaks)],
-      isFarFromRate: isFarFrom(rate, putsPerSecond),
-      figures: {
-        leases,
-        storm: this.#storm,
-        kept: this.#kept,
-        witnesses: this.#witnesses,
-        alive: outcome.alive,
-        grantsPerSecond,
-        stragglers: outcome.stragglers,
-        putsPerSecond: rate,
-        putLatencyMs: puts.latencyMs,
-        stormLagMs: lag(storm),
-        stormSpanMs: storm.spanMs,
-        keptLagMs: lag(kept),
-        witnessLagMs: lag(witnesses),
-        failoverPutMs: service.putMs,
-        failoverTimeToLiveMs: service.ttlMs,
-        longestPausesMs: pausesMs,
-        peakBytes: peaks,
-        idleBytes: outcome.idle,
-      },
-    };
   }
 }

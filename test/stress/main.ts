@@ -1,5 +1,7 @@
 /** npm run stress -- [watch|leases|data] [options]: see USAGE. */
+
 import { parseArgs } from "node:util";
+import { runProgram, UsageError, wholeNumber } from "../harness.ts";
 import { now } from "./clock.ts";
 import { runData } from "./data-run.ts";
 import { runLeases } from "./lease-run.ts";
@@ -24,25 +26,20 @@ const USAGE = `usage: npm run stress -- [watch|leases|data] [options]
   --json                the figures as JSON
 Exit code 1: something was lost, came twice or out of order, grew without
 bound, or a lease ended early or stayed too long. 2: wrong words, a signal, or
-a load that came to less than 90 % of the wanted rate.
-`;
+a load that came to less than 90 % of the wanted rate.`;
 const BROKEN = 1;
 const UNKNOWN = 2;
 
-/** To take the members down after a signal. */
+/** The time to stop the members after a signal. */
 const FAREWELL_MS = 15_000;
 
 const PROGRESS_WIDTH = 79;
-/** Where lines stay, only some of them. */
+/** Without a terminal, only some lines of progress are printed. */
 const LINE_EVERY_MS = 5_000;
 
 let saidAt = 0;
 
-let interrupted: NodeJS.Signals | undefined;
-
-/** A run says something all the time: that is where a signal ends it, so that it takes its members down. */
-function say(line: string): void {
-  if (interrupted !== undefined) throw new Error(`ended by ${interrupted}`);
+function showProgress(line: string): void {
   const text = line.slice(0, PROGRESS_WIDTH);
   if (process.stderr.isTTY) process.stderr.write(`\r${text.padEnd(PROGRESS_WIDTH)}`);
   else if (now() - saidAt >= LINE_EVERY_MS) {
@@ -51,9 +48,15 @@ function say(line: string): void {
   }
 }
 
-async function main(words: readonly string[]): Promise<number> {
+async function main(interrupted: AbortSignal): Promise<number> {
+  // A call to a member that the same signal has ended may never return.
+  interrupted.addEventListener("abort", () => setTimeout(() => process.exit(UNKNOWN), FAREWELL_MS).unref());
+  // A run reports its progress all the time. A signal ends it there, so that it stops its members.
+  const say = (line: string): void => {
+    interrupted.throwIfAborted();
+    showProgress(line);
+  };
   const { values, positionals } = parseArgs({
-    args: [...words],
     allowPositionals: true,
     options: {
       watchers: { type: "string", default: "1000" },
@@ -64,68 +67,33 @@ async function main(words: readonly string[]): Promise<number> {
       "value-bytes": { type: "string", default: "10240" },
       tls: { type: "boolean", default: false },
       json: { type: "boolean", default: false },
-      help: { type: "boolean", default: false },
     },
   });
-  if (values.help) {
-    process.stdout.write(USAGE);
-    return 0;
-  }
+  const { tls: usesTls, json } = values;
+  const number = (flag: Exclude<keyof typeof values, "tls" | "json">, fallback = "") =>
+    wholeNumber(flag, values[flag] ?? fallback);
+  const rate = (fallback: string) => ({ putsPerSecond: number("puts-per-second", fallback), usesTls });
+  const runs: Record<string, () => Promise<Report>> = {
+    watch: () =>
+      runWatch({ watchers: number("watchers"), seconds: number("seconds"), judgesFigures: true, ...rate("2000") }, say),
+    leases: () => runLeases({ leases: number("leases"), shortTtlSeconds: 15, ...rate("500") }, say),
+    data: () => runData({ mebibytes: number("mebibytes"), valueBytes: number("value-bytes"), usesTls }, say),
+  };
   const wanted = positionals.length === 0 ? ["watch", "leases"] : positionals;
-  const unknown = wanted.find((word) => !["watch", "leases", "data"].includes(word));
-  if (unknown !== undefined) throw new Error(`what is ${unknown}?\n${USAGE}`);
-  const rate = values["puts-per-second"];
-  const usesTls = values.tls;
+  const unknown = wanted.find((word) => !Object.hasOwn(runs, word));
+  if (unknown !== undefined) throw new UsageError(`what is ${unknown}?`);
   const reports: Report[] = [];
-  if (wanted.includes("watch")) {
-    const putsPerSecond = numberOf(rate ?? "2000");
-    const scale = {
-      watchers: numberOf(values.watchers),
-      putsPerSecond,
-      seconds: numberOf(values.seconds),
-      judgesFigures: true,
-      usesTls,
-    };
-    reports.push(await told(runWatch(scale, say), values.json));
+  for (const [name, run] of Object.entries(runs)) {
+    if (!wanted.includes(name) || interrupted.aborted) continue;
+    const report = await run();
+    if (process.stderr.isTTY) process.stderr.write(`\r${"".padEnd(PROGRESS_WIDTH)}\r`);
+    if (!json) console.log(`${describe(report)}\n`);
+    reports.push(report);
   }
-  if (wanted.includes("leases") && interrupted === undefined) {
-    const putsPerSecond = numberOf(rate ?? "500");
-    const scale = { leases: numberOf(values.leases), putsPerSecond, shortTtlSeconds: 15, usesTls };
-    reports.push(await told(runLeases(scale, say), values.json));
-  }
-  if (wanted.includes("data")) {
-    const scale = { mebibytes: numberOf(values.mebibytes), valueBytes: numberOf(values["value-bytes"]), usesTls };
-    reports.push(await told(runData(scale, say), values.json));
-  }
-  if (values.json) process.stdout.write(`${JSON.stringify(reports, undefined, 2)}\n`);
-  if (interrupted !== undefined) return UNKNOWN;
+  if (json) console.log(JSON.stringify(reports, undefined, 2));
+  if (interrupted.aborted) return UNKNOWN;
   if (reports.some(({ problems }) => problems.length > 0)) return BROKEN;
   return reports.some(({ isFarFromRate }) => isFarFromRate) ? UNKNOWN : 0;
 }
 
-async function told(run: Promise<Report>, isJson: boolean): Promise<Report> {
-  const report = await run;
-  if (process.stderr.isTTY) process.stderr.write(`\r${"".padEnd(PROGRESS_WIDTH)}\r`);
-  if (!isJson) process.stdout.write(`${describe(report)}\n\n`);
-  return report;
-}
-
-function numberOf(text: string): number {
-  const value = Number(text);
-  if (!Number.isSafeInteger(value) || value < 1) throw new Error(`not a whole number above 0: ${text}`);
-  return value;
-}
-
-for (const signal of ["SIGINT", "SIGTERM"] as const) {
-  process.on(signal, () => {
-    interrupted = signal;
-    // A call to a member that the same signal has ended may never return.
-    setTimeout(() => process.exit(UNKNOWN), FAREWELL_MS).unref();
-  });
-}
-try {
-  process.exitCode = await main(process.argv.slice(2));
-} catch (error) {
-  process.stderr.write(`\n${error instanceof Error ? error.message : error}\n`);
-  process.exitCode = UNKNOWN;
-}
+await runProgram(USAGE, main);

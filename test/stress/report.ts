@@ -2,19 +2,19 @@ import type { Spread } from "./figures.ts";
 
 export interface Report {
   readonly title: string;
-  /** What was measured, for people: at most 46 characters a value. */
+  /** The measurements, with at most 46 characters in a value. */
   readonly rows: readonly (readonly [label: string, value: string])[];
-  /** Broken promises. */
+  /** Violated guarantees. */
   readonly problems: readonly string[];
-  /** What keeps the figures from being what was asked for. */
+  /** Why the figures may not be those of the requested load. */
   readonly notes: readonly string[];
-  /** The load was so far from what was asked for that nothing is known of that. */
+  /** The load was too far below the requested rate to judge that rate. */
   readonly isFarFromRate: boolean;
-  /** The same, for programs. */
+  /** The measurements for --json. */
   readonly figures: Readonly<Record<string, unknown>>;
 }
 
-/** Of a run that an error ended: what it had found by then is not lost. */
+/** The report of a run that an error ended, with the problems found before. */
 export function brokenOff(
   title: string,
   problems: readonly string[],
@@ -22,14 +22,8 @@ export function brokenOff(
   figures: Report["figures"],
 ): Report {
   const why = error instanceof Error ? error.message : String(error);
-  return {
-    title,
-    rows: [],
-    problems: [...problems, `the run broke off: ${why}`],
-    notes: [],
-    isFarFromRate: false,
-    figures,
-  };
+  const all = [...problems, `the run broke off: ${why}`];
+  return { title, rows: [], problems: all, notes: [], isFarFromRate: false, figures };
 }
 
 /** Says how far a run is. */

@@ -1,6 +1,6 @@
 /** Members and clients of a run, with TLS or without. */
 import { ApiClient } from "../e2e/client.ts";
-import { type Cluster, quorate, startCluster } from "../e2e/cluster.ts";
+import { type Cluster, quorate, startAll, startCluster } from "../e2e/cluster.ts";
 import { Certificates, createSecureCluster, credentialsIn } from "../e2e/secure-cluster.ts";
 
 /** The directory of the certificates. The programs that create the load inherit this variable. */
@@ -34,15 +34,7 @@ export async function startMembers(
 ): Promise<Cluster> {
   if (certificates === undefined) return startCluster(count, flags, binary, env);
   const binaries = Array.from({ length: count }, () => binary);
-  const cluster = await createSecureCluster(certificates, binaries, flags, env);
-  try {
-    for (const member of cluster.members) member.start();
-    await cluster.ready();
-  } catch (error) {
-    await cluster.destroy();
-    throw error;
-  }
-  return cluster;
+  return startAll(await createSecureCluster(certificates, binaries, flags, env));
 }
 
 /** Creates a client of a member that `startMembers` has started. */

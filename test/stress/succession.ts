@@ -1,7 +1,8 @@
-/** How long nobody served after a leader was lost. */
+/** Measures the time without service after the loss of a leader. */
+import { setTimeout as sleep } from "node:timers/promises";
 import { rpcs } from "../../proto/generated/services.ts";
 import type { MemberProcess } from "../e2e/cluster.ts";
-import { now, pause } from "./clock.ts";
+import { now } from "./clock.ts";
 import { connect } from "./security.ts";
 
 export interface Service {
@@ -56,9 +57,9 @@ async function persist<T>(attempt: (timeoutMs: number) => Promise<T>, isOver: ()
     try {
       return await attempt(TRY_MS);
     } catch (error) {
-      // Nobody leads yet; who still fails when patience is over has a fault.
+      // Requests fail until there is a leader.
       if (isOver() || now() > end) throw error;
-      await pause(BETWEEN_TRIES_MS);
+      await sleep(BETWEEN_TRIES_MS);
     }
   }
 }

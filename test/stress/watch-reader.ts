@@ -1,4 +1,5 @@
 /** A program: reads watch streams and checks what comes. */
+import { append, getOrCreate, sum } from "../simulator/collections.ts";
 import { type Spread, spreadOf } from "./figures.ts";
 import { serve } from "./helper.ts";
 import { watchOwnPauses } from "./own-pauses.ts";
@@ -43,30 +44,22 @@ function state(): ReaderState {
   const checks = all.flatMap(({ watches }) => watches.map(({ check }) => check));
   const problems = [...all.flatMap((one) => one.problems), ...checks.flatMap((check) => check.problems)];
   return {
-    events: checks.reduce((sum, { seen }) => sum + seen, 0),
+    events: sum(checks.map(({ seen }) => seen)),
     revision: checks.reduce((latest, { revision }) => Math.max(latest, revision), 0),
     problems: problems.slice(0, 10),
-    problemCount: checks.reduce(
-      (sum, check) => sum + check.problemCount,
-      all.reduce((sum, one) => sum + one.problems.length, 0),
-    ),
+    problemCount: sum([...checks.map(({ problemCount }) => problemCount), ...all.map((one) => one.problems.length)]),
   };
 }
 
 const desk = {
   async open(order: StreamOrder): Promise<void> {
-    const opened = new WatchedStream(order, (milliseconds) => {
-      const at = current.get(order.endpoint);
-      if (at === undefined) current.set(order.endpoint, [milliseconds]);
-      else at.push(milliseconds);
-    });
+    const opened = new WatchedStream(order, (milliseconds) => append(current, order.endpoint, milliseconds));
     streams.set(order.name, opened);
     await opened.created;
   },
   /** From now on delays belong to the phase of that name. */
   phase(name: string): void {
-    current = delays.get(name) ?? new Map();
-    delays.set(name, current);
+    current = getOrCreate(delays, name, () => new Map());
   },
   resume: (name: string): void => stream(name).resume(),
   close: (name: string): void => stream(name).close(),
@@ -76,16 +69,9 @@ const desk = {
   /** How many events are still to come, given all puts there were. */
   missing(keys: readonly KeyEnd[]): number {
     const byGroup = new Map<string, KeyEnd[]>();
-    for (const key of keys) {
-      const group = byGroup.get(groupOf(key)) ?? [];
-      group.push(key);
-      byGroup.set(groupOf(key), group);
-    }
-    let missing = 0;
-    for (const { watches } of streams.values()) {
-      for (const { prefix, check } of watches) missing += check.missing(byGroup.get(prefix) ?? []);
-    }
-    return missing;
+    for (const end of keys) append(byGroup, end.key.slice(0, end.key.lastIndexOf("/") + 1), end);
+    const watches = [...streams.values()].flatMap((one) => one.watches);
+    return sum(watches.map(({ prefix, check }) => check.missing(byGroup.get(prefix) ?? [])));
   },
   result: (): ReaderResult => ({
     ...state(),
@@ -100,9 +86,5 @@ const desk = {
   }),
 };
 export type WatchReaderDesk = typeof desk;
-
-function groupOf({ key }: KeyEnd): string {
-  return key.slice(0, key.lastIndexOf("/") + 1);
-}
 
 serve(desk);

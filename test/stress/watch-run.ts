@@ -2,6 +2,7 @@
  * Watchers with prev_kv on a few streams while puts come at a steady rate; one stream stops reading, a compaction
  * overtakes it, another stops and goes on later.
  */
+import { setTimeout as sleep } from "node:timers/promises";
 import { rpcs } from "../../proto/generated/services.ts";
 import {
   type Delays,
@@ -16,29 +17,28 @@ import {
   TELLING_BYTES,
   unmeasured,
 } from "./bounds.ts";
-import { becomes, now, pause } from "./clock.ts";
-import type { Spread } from "./figures.ts";
+import { becomes, now } from "./clock.ts";
+import { spreadOf } from "./figures.ts";
 import { Helper } from "./helper.ts";
 import { type Measured, peakBytes, withMeasured } from "./members.ts";
 import type { PutLoadDesk, PutResult } from "./put-load.ts";
 import { brokenOff, count, mib, ms, type Report, type Say, spread } from "./report.ts";
 import { groupCount, spreadWatches } from "./spread-watches.ts";
 import { EVENT_BYTES, groupPrefix, PREFIX } from "./stamped-value.ts";
-import type { ReaderResult, WatchEnd, WatchReaderDesk } from "./watch-reader.ts";
+import type { WatchEnd, WatchReaderDesk } from "./watch-reader.ts";
 
 export interface WatchScale {
   readonly watchers: number;
   readonly putsPerSecond: number;
   readonly seconds: number;
   /**
-   * Whether streams that suffer are a problem: where others use the machine, too, their delays show nothing. And whether
-   * so much is to go past the stalled stream that memory shows who keeps it.
+   * Whether delays are judged, which needs a machine that does nothing else. The run then also sends so much past the
+   * stalled stream that the memory of a member shows whether it keeps all of it.
    */
   readonly judgesFigures: boolean;
   readonly usesTls: boolean;
 }
 
-const MEMBERS = 3;
 const LOOK_MS = 250;
 const PATIENCE_MS = 60_000;
 /** Of the whole run, in percent. */
@@ -61,8 +61,9 @@ export function runWatch(scale: WatchScale, say: Say): Promise<Report> {
     steady: new Helper("watch-reader.ts"),
     slow: new Helper("watch-reader.ts"),
   });
-  const members = { count: MEMBERS, usesTls: scale.usesTls };
-  return withMeasured(members, startHelpers, (measured, helpers) => new WatchRun(scale, say, measured, helpers).run());
+  return withMeasured(scale.usesTls, startHelpers, (measured, helpers) =>
+    new WatchRun(scale, say, measured, helpers).run(),
+  );
 }
 
 class WatchRun {
@@ -115,7 +116,7 @@ class WatchRun {
     await load.ask("start", { endpoints, putsPerSecond, groups: this.#groups });
     await this.#watchFor(slice(SHARES.warmUp), "warming up");
     const liveFirst = await this.#live();
-    const putsFirst = (await load.ask("state")).acknowledged;
+    const putsFirst = await load.ask("acknowledged");
 
     await steady.ask("phase", "alone");
     await this.#watchFor(slice(SHARES.alone), "all streams read");
@@ -127,7 +128,7 @@ class WatchRun {
     await this.#watchFor(slice(SHARES.stalled), "one stream stalled");
     await this.#goesPast(stalledAt, this.#scale.judgesFigures ? TELLING_BYTES : STALL_BYTES);
     const liveLast = await this.#live();
-    const putsBetween = (await load.ask("state")).acknowledged - putsFirst;
+    const putsBetween = (await load.ask("acknowledged")) - putsFirst;
     this.#problems.push(...judgeLive(liveFirst, liveLast, putsBetween));
     const compactRevision = (await steady.ask("state")).revision;
     const peaksStalled = peaks();
@@ -153,22 +154,76 @@ class WatchRun {
     const puts = await load.ask("stop");
     await this.#everythingSeen(puts);
     const [seen, slowly] = await Promise.all([steady.ask("result"), slow.ask("result")]);
-    const pausesMs = await Promise.all(members.map((member) => longestPauseMs(member)));
+    const longestPausesMs = await Promise.all(members.map(longestPauseMs));
     const peaksInAll = peaks();
     this.#problems.push(...judgeMemory(idle, peaksInAll, 2, 0));
-    return this.#report(puts, seen, slowly, {
-      overtaken,
-      pastBytes,
-      keptBytes,
-      pausesMs,
-      idle,
-      peaksAlone,
-      peaksStalled,
-      peaks: peaksInAll,
-      liveFirst,
-      liveLast,
-      stalledAt: members.indexOf(leader),
-    });
+    for (const { problems, problemCount } of [seen, slowly]) {
+      this.#problems.push(
+        ...problems,
+        ...(problemCount > problems.length ? [`... ${count(problemCount)} in all`] : []),
+      );
+    }
+    const delays = (phase: string): Delays =>
+      endpoints.map((endpoint) => seen.delaysAtMs[phase]?.[endpoint] ?? spreadOf([]));
+    for (const phase of this.#scale.judgesFigures ? ["stalled", "after"] : []) {
+      const ownPauseMs = Math.max(puts.ownPauseMs, seen.ownPauseMs);
+      this.#problems.push(...judgeDelays(phase, delays("alone"), delays(phase), members.indexOf(leader), ownPauseMs));
+    }
+    const rate = puts.acknowledged / puts.seconds;
+    const notes = [...shortOf(rate, putsPerSecond), ...unmeasured(peaksInAll)];
+    if (pastBytes < TELLING_BYTES) {
+      notes.push(`${mib(pastBytes)} went past the stalled stream, too little to see in memory who keeps it`);
+    }
+    const cancelled = overtaken.filter((end) => end.overtaken !== undefined).length;
+    const delay = (phase: string): string => spread(seen.delaysMs[phase] ?? spreadOf([]));
+    return {
+      title: this.#title,
+      rows: [
+        ["puts", `${count(puts.acknowledged)} (${count(rate)}/s)`],
+        ["  answered after", spread(puts.latencyMs)],
+        ["events to those who read", count(seen.events)],
+        ["event delay, all read", delay("alone")],
+        ["  one stream stalled", delay("stalled")],
+        ["  compaction, catching up", delay("after")],
+        ["went past the stalled stream", mib(pastBytes)],
+        ["  of it kept for it", mib(keptBytes)],
+        ["  watches told of compaction", `${cancelled} of ${overtaken.length}`],
+        ["events to those who stalled", count(slowly.events)],
+        ["longest event-loop pause", longestPausesMs.map(ms).join(", ")],
+        ["peak memory (idle at first)", peaksInAll.map(mib).join(", ")],
+        ["", `(${idle.map(mib).join(", ")}); leader ${leader.name}`],
+        ["  when the stall began", peaksAlone.map(mib).join(", ")],
+        ["  when it ended", peaksStalled.map(mib).join(", ")],
+        ["in use after the warm-up", liveFirst.map(mib).join(", ")],
+        ["  when the stall ended", liveLast.map(mib).join(", ")],
+        ["own pauses: load, watchers", `${ms(puts.ownPauseMs)}, ${ms(seen.ownPauseMs)}`],
+      ],
+      problems: this.#problems,
+      notes,
+      isFarFromRate: isFarFrom(rate, putsPerSecond),
+      figures: {
+        ...this.#scale,
+        acknowledged: puts.acknowledged,
+        achievedPutsPerSecond: rate,
+        putLatencyMs: puts.latencyMs,
+        events: seen.events,
+        slowEvents: slowly.events,
+        delaysMs: seen.delaysMs,
+        delaysAtMs: seen.delaysAtMs,
+        liveBytesFirst: liveFirst,
+        liveBytesLast: liveLast,
+        cancelledWatches: cancelled,
+        stalledWatches: overtaken.length,
+        pastStalledBytes: pastBytes,
+        keptForStalledBytes: keptBytes,
+        longestPausesMs,
+        peakBytes: peaksInAll,
+        peakBytesAlone: peaksAlone,
+        peakBytesStalled: peaksStalled,
+        idleBytes: idle,
+        ownPausesMs: { load: puts.ownPauseMs, watchers: seen.ownPauseMs },
+      },
+    };
   }
 
   #live(): Promise<number[]> {
@@ -176,12 +231,12 @@ class WatchRun {
     return Promise.all(cluster.members.map((member) => liveBytes(member)));
   }
 
-  /** One watch after the other breaks the same promise: said once. */
+  /** Many watches have the same problem. It is reported once. */
   #broken(what: string): void {
     if (!this.#problems.includes(what)) this.#problems.push(what);
   }
 
-  /** So many of everything that a stream that stops is full soon, and that enough has gone past it by the end of its phase. */
+  /** The number of watches of all keys that fill a stalled stream soon, and send enough past it within its phase. */
   get #stalledWatches(): number {
     const { putsPerSecond, seconds, judgesFigures } = this.#scale;
     const watchBytesPerSecond = EVENT_BYTES * putsPerSecond;
@@ -217,7 +272,7 @@ class WatchRun {
     return header?.revision ?? 0;
   }
 
-  /** So much, more than a member may keep, went past a stream that stalled at that revision. */
+  /** Waits until this many bytes of events have passed a stream that stalled at this revision. */
   async #goesPast(stalledAt: number, bytes: number): Promise<void> {
     const puts = bytes / (EVENT_BYTES * this.#stalledWatches);
     await this.#becomes(`${mib(bytes)} go past the stalled stream`, async () => {
@@ -250,7 +305,7 @@ class WatchRun {
   /** W-6. Everything up to its last event is checked as it arrives. */
   #judgeOvertaken({ revision, overtaken }: WatchEnd, compactRevision: number): void {
     if (overtaken === undefined) {
-      // Of history nothing was left that it could have had this from: more was kept for it than a member may keep.
+      // The history is compacted, so the member must have queued more for the stream than its limit.
       this.#broken(`${OVERTAKEN} has everything though the compaction at ${compactRevision} was beyond it`);
       return;
     }
@@ -264,9 +319,7 @@ class WatchRun {
 
   async #everythingSeen(puts: PutResult): Promise<void> {
     const { steady } = this.#helpers;
-    if (puts.failureCount > 0) {
-      this.#problems.push(`${count(puts.failureCount)} puts failed: ${puts.failures.join("; ")}`);
-    }
+    this.#problems.push(...puts.problems);
     let missing = 0;
     const isComplete = await becomes(async () => {
       missing = await steady.ask("missing", puts.keys);
@@ -279,105 +332,15 @@ class WatchRun {
   async #watchFor(milliseconds: number, doing: string): Promise<void> {
     const end = now() + milliseconds;
     while (now() < end) {
-      await pause(Math.min(LOOK_MS, Math.max(0, end - now())));
+      await sleep(Math.min(LOOK_MS, Math.max(0, end - now())));
       await this.#tell(doing);
     }
   }
 
   async #tell(doing: string): Promise<void> {
-    const [{ acknowledged }, { events }] = await Promise.all([
-      this.#helpers.load.ask("state"),
-      this.#helpers.steady.ask("state"),
-    ]);
+    const { load, steady } = this.#helpers;
+    const [acknowledged, { events }] = await Promise.all([load.ask("acknowledged"), steady.ask("state")]);
     const seconds = ((now() - this.#startedAt) / 1_000).toFixed(0);
     this.#say(`watch ${seconds} s: ${doing}; ${count(acknowledged)} puts, ${count(events)} events`);
-  }
-
-  #report(
-    puts: PutResult,
-    seen: ReaderResult,
-    slowly: ReaderResult,
-    rest: {
-      readonly overtaken: readonly WatchEnd[];
-      readonly pastBytes: number;
-      readonly keptBytes: number;
-      readonly pausesMs: readonly number[];
-      readonly idle: Peaks;
-      readonly peaksAlone: Peaks;
-      readonly peaksStalled: Peaks;
-      readonly peaks: Peaks;
-      readonly liveFirst: readonly number[];
-      readonly liveLast: readonly number[];
-      readonly stalledAt: number;
-    },
-  ): Report {
-    const { putsPerSecond } = this.#scale;
-    const problems = [...this.#problems];
-    for (const reader of [seen, slowly]) {
-      problems.push(...reader.problems);
-      if (reader.problemCount > reader.problems.length) problems.push(`... ${count(reader.problemCount)} in all`);
-    }
-    const none: Spread = { count: 0, p50: 0, p99: 0, max: 0 };
-    const delay = (phase: string): Spread => seen.delaysMs[phase] ?? none;
-    const delays = (phase: string): Delays =>
-      this.#measured.cluster.endpoints.map((endpoint) => seen.delaysAtMs[phase]?.[endpoint] ?? none);
-    for (const phase of this.#scale.judgesFigures ? ["stalled", "after"] : []) {
-      const ownPauseMs = Math.max(puts.ownPauseMs, seen.ownPauseMs);
-      problems.push(...judgeDelays(phase, delays("alone"), delays(phase), rest.stalledAt, ownPauseMs));
-    }
-    const rate = puts.acknowledged / puts.seconds;
-    const notes = [...shortOf(rate, putsPerSecond), ...unmeasured(rest.peaks)];
-    if (rest.pastBytes < TELLING_BYTES) {
-      notes.push(`${mib(rest.pastBytes)} went past the stalled stream, too little to see in memory who keeps it`);
-    }
-    const cancelled = rest.overtaken.filter(({ overtaken }) => overtaken !== undefined).length;
-    return {
-      title: this.#title,
-      rows: [
-        ["puts", `${count(puts.acknowledged)} (${count(rate)}/s)`],
-        ["  answered after", spread(puts.latencyMs)],
-        ["events to those who read", count(seen.events)],
-        ["event delay, all read", spread(delay("alone"))],
-        ["  one stream stalled", spread(delay("stalled"))],
-        ["  compaction, catching up", spread(delay("after"))],
-        ["went past the stalled stream", mib(rest.pastBytes)],
-        ["  of it kept for it", mib(rest.keptBytes)],
-        ["  watches told of compaction", `${cancelled} of ${rest.overtaken.length}`],
-        ["events to those who stalled", count(slowly.events)],
-        ["longest event-loop pause", rest.pausesMs.map(ms).join(", ")],
-        ["peak memory (idle at first)", rest.peaks.map(mib).join(", ")],
-        ["", `(${rest.idle.map(mib).join(", ")}); leader m${rest.stalledAt + 1}`],
-        ["  when the stall began", rest.peaksAlone.map(mib).join(", ")],
-        ["  when it ended", rest.peaksStalled.map(mib).join(", ")],
-        ["in use after the warm-up", rest.liveFirst.map(mib).join(", ")],
-        ["  when the stall ended", rest.liveLast.map(mib).join(", ")],
-        ["own pauses: load, watchers", `${ms(puts.ownPauseMs)}, ${ms(seen.ownPauseMs)}`],
-      ],
-      problems,
-      notes,
-      isFarFromRate: isFarFrom(rate, putsPerSecond),
-      figures: {
-        ...this.#scale,
-        acknowledged: puts.acknowledged,
-        achievedPutsPerSecond: rate,
-        putLatencyMs: puts.latencyMs,
-        events: seen.events,
-        slowEvents: slowly.events,
-        delaysMs: seen.delaysMs,
-        delaysAtMs: seen.delaysAtMs,
-        liveBytesFirst: rest.liveFirst,
-        liveBytesLast: rest.liveLast,
-        cancelledWatches: cancelled,
-        stalledWatches: rest.overtaken.length,
-        pastStalledBytes: rest.pastBytes,
-        keptForStalledBytes: rest.keptBytes,
-        longestPausesMs: rest.pausesMs,
-        peakBytes: rest.peaks,
-        peakBytesAlone: rest.peaksAlone,
-        peakBytesStalled: rest.peaksStalled,
-        idleBytes: rest.idle,
-        ownPausesMs: { load: puts.ownPauseMs, watchers: seen.ownPauseMs },
-      },
-    };
   }
 }

@@ -67,7 +67,7 @@ export class WatchedStream {
     });
     this.#client = connect(endpoint);
     this.#stream = this.#client.watch();
-    this.#stream.on("data", (response: WatchResponse) => this.#take(response));
+    this.#stream.on("data", (response: WatchResponse) => this.#receive(response));
     this.#stream.on("error", (error) => this.#ended(`${name}: the stream failed: ${error}`));
     this.#stream.on("end", () => this.#ended(`${name}: the stream ended`));
     for (const key of prefixes) {
@@ -80,7 +80,7 @@ export class WatchedStream {
     if (!this.#closed) this.problems.push(what);
   }
 
-  #take(response: WatchResponse): void {
+  #receive(response: WatchResponse): void {
     const arrivedAt = now();
     // The stream numbers its watches from 0, in the order of their creation.
     const watch = this.watches[Number(response.watchId)];

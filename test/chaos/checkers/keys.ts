@@ -1,14 +1,16 @@
 /** The checkers of reads, writes and watches, which compare them with the replay. */
+
 import { readKind, readProblem, refusalProblem } from "../../simulator/checkers/reads.ts";
 import { revisionAt } from "../../simulator/checkers/truth.ts";
 import { checkWatches as checkStreams } from "../../simulator/checkers/watch.ts";
+import { append } from "../../simulator/collections.ts";
 import type { Operation } from "../../simulator/history.ts";
 import type { Call, Watched } from "../history.ts";
-import { add, hasChanged, isCall, isWrite, type Replay, stampOf } from "./replay.ts";
+import { hasChanged, isCall, isWrite, type Replay, stampOf } from "./replay.ts";
 import { Findings, type Verdict } from "./verdict.ts";
 
 function simulated({ request, outcome, from, until }: Call): Operation {
-  return { id: 0, client: 0, member: 0, request, outcome, invoked: stampOf(from), returned: stampOf(until) };
+  return { client: 0, member: 0, request, outcome, invoked: stampOf(from), returned: stampOf(until) };
 }
 
 /**
@@ -79,13 +81,13 @@ export function checkWatches({ truth, entries }: Replay): Verdict {
   });
   const streams = new Map<string, Watched[]>();
   for (const entry of entries) {
-    if (entry.kind === "watch") add(streams, `stream ${entry.stream} of ${entry.client} at ${entry.member}`, entry);
+    if (entry.kind === "watch") append(streams, `stream ${entry.stream} of ${entry.client} at ${entry.member}`, entry);
     if (entry.kind === "stuck" && entry.work === "watch") findings.report(`${entry.client}: ${entry.text}`, entry);
   }
   for (const [name, messages] of streams) {
     const records = messages.map(({ message, from }) => ({ ...message, ...stampOf(from) }));
     const stream = { id: 0, client: 0, member: 0, opened: stampOf(0), records };
-    const { counts, violations } = checkStreams({ facts: NO_FACTS, streams: [stream], worldEvents: [] }, truth);
+    const { counts, violations } = checkStreams({ facts: NO_FACTS, streams: [stream], phases: {} }, truth);
     for (const what of ["events", "catch-up watches", "progress", "overtaken by compaction"]) {
       findings.count(what, counts[what] ?? 0);
     }

@@ -1,8 +1,10 @@
 /** The checkers of leases. Clients see the end of a lease only some time after it, so each rule uses the safe bound. */
+
 import { readKind } from "../../simulator/checkers/reads.ts";
+import { append } from "../../simulator/collections.ts";
 import type { ChaosEvent, FaultEvent } from "../events.ts";
 import { type Call, type Entry, KEYS, STEADY } from "../history.ts";
-import { add, isCall, type Replay, revisionOf } from "./replay.ts";
+import { isCall, type Replay, revisionOf } from "./replay.ts";
 import { Findings, type Verdict } from "./verdict.ts";
 
 /** The time for a scan, a lost revoke and its retry, and the delays of a busy machine. */
@@ -44,12 +46,12 @@ function secondsOf({ outcome }: Call): number | undefined {
 
 function leasesOf({ entries, truth, witnesses }: Replay): Lease[] {
   const calls = new Map<bigint, Call[]>();
-  for (const call of entries.filter(isCall)) if ("id" in call.request) add(calls, call.request.id, call);
+  for (const call of entries.filter(isCall)) if ("id" in call.request) append(calls, call.request.id, call);
   const ends = new Map<bigint, number>();
   for (const { kind, kv, before } of truth.changes.flatMap((changes) => changes ?? [])) {
     if (!kv.key.startsWith(KEYS.leases)) continue;
     if (kind === "delete") ends.set(before?.lease ?? 0n, kv.modRevision);
-    else ends.set(kv.lease, Number.POSITIVE_INFINITY);
+    else ends.set(kv.lease, Infinity);
   }
   return [...calls].map(([id, own]) => {
     const endRevision = ends.get(id);
@@ -57,9 +59,7 @@ function leasesOf({ entries, truth, witnesses }: Replay): Lease[] {
     const [gone] = signs.filter((sign) => sign !== undefined).sort((a, b) => a.until - b.until);
     const isRevoked = own.some(
       ({ request, outcome, from }) =>
-        request.kind === "leaseRevoke" &&
-        outcome.kind !== "refused" &&
-        from < (gone?.until ?? Number.POSITIVE_INFINITY),
+        request.kind === "leaseRevoke" && outcome.kind !== "refused" && from < (gone?.until ?? Infinity),
     );
     return { id, calls: own, endRevision, gone, isRevoked };
   });
@@ -139,14 +139,10 @@ function keptWhileAsked(leases: readonly Lease[], faults: readonly FaultEvent[])
     const renewed = asked.findLast((call) => (secondsOf(call) ?? 0) > 0);
     if (gone === undefined || renewed === undefined) continue;
     const since = asked.filter(({ from }) => from >= renewed.from && from < gone.until);
-    const hasKeptAsking = [
-      ...new Set(asked.filter(({ until }) => until > renewed.from - ASKING_MS).map(({ member }) => member)),
-    ].every((member) => {
-      const times = [
-        renewed.from,
-        ...since.filter((call) => call.member === member).map(({ from }) => from),
-        gone.until,
-      ];
+    const members = new Set(asked.filter(({ until }) => until > renewed.from - ASKING_MS).map(({ member }) => member));
+    const hasKeptAsking = [...members].every((member) => {
+      const sent = since.filter((call) => call.member === member).map(({ from }) => from);
+      const times = [renewed.from, ...sent, gone.until];
       return times.every((at, index) => at - (times[index - 1] ?? at) < ASKING_MS);
     });
     if (!hasKeptAsking) continue;

@@ -5,12 +5,15 @@
  * simulator's model, and requires the same changes and the same response. The result is the state at every revision,
  * with which the other checkers compare reads and events.
  */
+
 import { type Change, isReadTxn, Model } from "../../simulator/checkers/model.ts";
 import { isSamePair } from "../../simulator/checkers/model-store.ts";
 import { isSameResponse } from "../../simulator/checkers/same-response.ts";
 import type { Step, Truth } from "../../simulator/checkers/truth.ts";
 import { show } from "../../simulator/checkers/verdict.ts";
+import { append } from "../../simulator/collections.ts";
 import type { Command, Request, Response, Stamp, TxnOp, WatchEvent } from "../../simulator/history.ts";
+import { del, put, txn } from "../../simulator/plain-requests.ts";
 import { type Call, type Entry, JOURNAL, KEYS } from "../history.ts";
 import { pairText } from "./verdict.ts";
 
@@ -65,7 +68,7 @@ export function replay(entries: readonly Entry[]): Replay {
   let broken = run.unchanging(1);
   while (broken === undefined && ++revision < witnesses.length)
     broken = run.advance(revision) ?? run.unchanging(revision);
-  const end = broken === undefined ? Number.POSITIVE_INFINITY : (witnesses[revision]?.until ?? 0);
+  const end = broken === undefined ? Infinity : (witnesses[revision]?.until ?? 0);
   const truth: Truth = {
     steps: [],
     store: run.model.store,
@@ -74,21 +77,18 @@ export function replay(entries: readonly Entry[]): Replay {
     revision: run.model.revision,
     compactions: compactionsOf(entries),
     leases: [],
-    minTtlSeconds: 0,
   };
   return { truth, witnesses, writers: run.writers, broken, entries: entries.filter(({ until }) => until < end) };
 }
 
-function compactionsOf(entries: readonly Entry[]): Step[] {
-  const steps: Step[] = [];
-  let highest = 0;
-  for (const { request: command, outcome, from } of entries.filter(isCall)) {
-    if (command.kind !== "compact" || outcome.kind === "refused" || command.revision <= highest) continue;
-    highest = command.revision;
-    const result = { kind: "ok", response: { kind: "compact", revision: highest } } as const;
-    steps.push({ index: 0, command, result, revision: highest, saidRevision: highest, applied: stampOf(from) });
+function compactionsOf(entries: readonly Entry[]): Truth["compactions"] {
+  const compactions: Truth["compactions"][number][] = [];
+  for (const { request, outcome, from } of entries.filter(isCall)) {
+    if (request.kind !== "compact" || outcome.kind === "refused") continue;
+    const { revision } = request;
+    if (revision > (compactions.at(-1)?.revision ?? 0)) compactions.push({ revision, applied: stampOf(from) });
   }
-  return steps;
+  return compactions;
 }
 
 function valuesOf(op: TxnOp): string[] {
@@ -143,8 +143,9 @@ class Run {
     if (!isWrite(request)) return;
     for (const value of valuesOf(request)) this.#byValue.set(value, call);
     if (outcome.kind === "ok") {
-      add(hasChanged(outcome.response) ? this.#changing : this.#unchanging, outcome.response.revision, call);
-    } else if (outcome.kind === "unknown" && request.kind === "deleteRange") add(this.#openDeletes, request.key, call);
+      append(hasChanged(outcome.response) ? this.#changing : this.#unchanging, outcome.response.revision, call);
+    } else if (outcome.kind === "unknown" && request.kind === "deleteRange")
+      append(this.#openDeletes, request.key, call);
   }
 
   /** Executes the write behind the next revision. */
@@ -204,11 +205,10 @@ class Run {
       return { kind: "leaseRevoke", id: this.model.store.get(first.kv.key, this.model.revision)?.lease ?? 0n };
     }
     if (!events.every(({ kv }) => kv.key.startsWith(KEYS.locks) || kv.key.startsWith(KEYS.nemesis))) return undefined;
-    const success = events.map(({ kind, kv: { key, value, lease } }): TxnOp => {
-      if (kind === "delete") return { kind: "deleteRange", key, rangeEnd: "", prevKv: false };
-      return { kind: "put", key, value, lease, prevKv: false, ignoreValue: false, ignoreLease: false };
-    });
-    return { kind: "txn", compare: [], success, failure: [] };
+    const ops = events.map(({ kind, kv }) =>
+      kind === "put" ? put(kv.key, kv.value, { lease: kv.lease }) : del(kv.key),
+    );
+    return txn([], ops);
   }
 
   #writerOf(events: readonly WatchEvent[]): Call | undefined {
@@ -223,10 +223,4 @@ function wrongResponse(call: Call, result: Step["result"]): Break | undefined {
   if (result.kind === "ok" && isSameResponse(request as Command, result.response, outcome.response)) return undefined;
   const right = result.kind === "ok" ? show(result.response) : result.reasons.join(" or ");
   return { about: "response", message: `a write got ${show(outcome.response)} instead of ${right}`, evidence: [call] };
-}
-
-export function add<Key, Item>(lists: Map<Key, Item[]>, key: Key, item: Item): void {
-  const list = lists.get(key);
-  if (list === undefined) lists.set(key, [item]);
-  else list.push(item);
 }

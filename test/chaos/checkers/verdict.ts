@@ -1,6 +1,6 @@
 import type { Operation, Verdict } from "../../report/model.ts";
-import type { KeyValue, Request, Response } from "../../simulator/history.ts";
-import type { Entry, WatchMessage } from "../history.ts";
+import type { KeyValue, Request, Response, WatchMessage } from "../../simulator/history.ts";
+import type { Entry } from "../history.ts";
 
 export type { Operation, Verdict };
 

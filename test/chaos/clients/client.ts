@@ -1,16 +1,11 @@
 import { setTimeout as sleep } from "node:timers/promises";
-import {
-  type DeleteRangeRequest,
-  LeaseGrantRequest,
-  PutRequest,
-  RangeRequest,
-  type TxnRequest,
-} from "../../../proto/generated/etcdserverpb.ts";
+import { PutRequest } from "../../../proto/generated/etcdserverpb.ts";
 import { rpcs } from "../../../proto/generated/services.ts";
 import type { UnaryRpc } from "../../../src/connect/channel.ts";
-import type { Outcome, Request, Response } from "../../simulator/history.ts";
+import type { Call } from "../../simulator/calls.ts";
+import type { Outcome, Response } from "../../simulator/history.ts";
 import type { Random } from "../../simulator/random.ts";
-import * as wire from "../../simulator/wire.ts";
+import { outcomeOfError } from "../../simulator/wire.ts";
 import { now } from "../events.ts";
 import type { OtherCall, Stuck, User } from "../history.ts";
 import { type Failure, type Link, NOT_SENT, type Result } from "./link.ts";
@@ -36,7 +31,7 @@ export class Client {
   readonly random: Random;
   readonly #habits: Habits;
   readonly #user: User;
-  #link: Link;
+  link: Link;
   #count = 0;
 
   constructor(site: Site, name: string, habits: Habits = {}) {
@@ -45,16 +40,12 @@ export class Client {
     this.random = site.random.split(name);
     this.#habits = habits;
     this.#user = site.settings.withUsers ? (habits.user ?? "app") : "nobody";
-    this.#link = habits.link ?? this.random.pick(site.links);
-  }
-
-  get link(): Link {
-    return this.#link;
+    this.link = habits.link ?? this.random.pick(site.links);
   }
 
   moveOn(): void {
-    const others = this.site.links.filter((link) => link !== this.#link);
-    if (this.#habits.link === undefined && others.length > 0) this.#link = this.random.pick(others);
+    const others = this.site.links.filter((link) => link !== this.link);
+    if (this.#habits.link === undefined && others.length > 0) this.link = this.random.pick(others);
   }
 
   /** A value that no client has written before. */
@@ -67,66 +58,14 @@ export class Client {
     return PutRequest.create({ key, lease, value: Buffer.from(value, "latin1") });
   }
 
-  put(request: PutRequest): Promise<Outcome> {
-    return this.#call(rpcs.KVPut, request, wire.putRequestOf(request), wire.putResponseOf);
-  }
-
-  range(fields: Partial<RangeRequest>): Promise<Outcome> {
-    const request = RangeRequest.create(fields);
-    return this.#call(rpcs.KVRange, request, wire.rangeRequestOf(request), wire.rangeResponseOf);
-  }
-
-  deleteRange(request: DeleteRangeRequest): Promise<Outcome> {
-    return this.#call(rpcs.KVDeleteRange, request, wire.deleteRangeRequestOf(request), wire.deleteRangeResponseOf);
-  }
-
-  txn(request: TxnRequest): Promise<Outcome> {
-    return this.#call(rpcs.KVTxn, request, wire.txnRequestOf(request), wire.txnResponseOf);
-  }
-
-  compact(revision: number): Promise<Outcome> {
-    const request = { revision, physical: this.random.chance(0.3) };
-    return this.#call(rpcs.KVCompact, request, wire.compactRequestOf(request), ({ header }) => ({
-      kind: "compact",
-      revision: header?.revision ?? 0,
-    }));
-  }
-
-  grant(ID: bigint, TTL: number): Promise<Outcome> {
-    const request = LeaseGrantRequest.create({ ID, TTL });
-    return this.#call(rpcs.LeaseLeaseGrant, request, wire.leaseGrantRequestOf(request), (response) => ({
-      kind: "leaseGrant",
-      revision: response.header?.revision ?? 0,
-      id: response.ID,
-      ttlSeconds: response.TTL,
-    }));
-  }
-
-  revoke(ID: bigint): Promise<Outcome> {
-    return this.#call(rpcs.LeaseLeaseRevoke, { ID }, { kind: "leaseRevoke", id: ID }, ({ header }) => ({
-      kind: "leaseRevoke",
-      revision: header?.revision ?? 0,
-    }));
-  }
-
-  renew(ID: bigint): Promise<Outcome> {
-    return this.#call(rpcs.LeaseLeaseKeepAlive, { ID }, { kind: "leaseKeepAlive", id: ID }, (response) => ({
-      kind: "leaseKeepAlive",
-      revision: response.header?.revision ?? 0,
-      id: response.ID,
-      ttlSeconds: response.TTL,
-    }));
-  }
-
-  timeToLive(ID: bigint): Promise<Outcome> {
-    const recorded = { kind: "leaseTimeToLive", id: ID, keys: false } as const;
-    return this.#call(rpcs.LeaseLeaseTimeToLive, { ID, keys: false }, recorded, (response) => ({
-      kind: "leaseTimeToLive",
-      revision: response.header?.revision ?? 0,
-      ttlSeconds: response.TTL,
-      grantedSeconds: response.grantedTTL,
-      keys: response.keys,
-    }));
+  async send({ rpc, message, recorded: request, read }: Call): Promise<Outcome> {
+    const { result, ...timed } = await this.#send(rpc, message);
+    const outcome: Outcome = "response" in result ? { kind: "ok", response: read(result.response) } : failed(result);
+    this.site.record({ ...timed, kind: "call", user: this.#user, request, outcome });
+    const { knowledge } = this.site;
+    if (outcome.kind === "ok") knowledge.revision = Math.max(knowledge.revision, outcome.response.revision);
+    await this.#after(result);
+    return outcome;
   }
 
   /** Sends a request of another service than those of keys and leases. */
@@ -138,15 +77,7 @@ export class Client {
   }
 
   stuck(work: Stuck["work"], from: number, text: string): void {
-    this.site.record({
-      kind: "stuck",
-      client: this.name,
-      member: this.#link.target.name,
-      from,
-      until: now(),
-      work,
-      text,
-    });
+    this.site.record({ kind: "stuck", client: this.name, member: this.link.member, from, until: now(), work, text });
   }
 
   /** Connects and logs in. Returns the headers for a request, or undefined if none can be sent. */
@@ -168,30 +99,20 @@ export class Client {
   }
 
   #tokenKey(link: Link): string {
-    return `${this.#user} ${link.target.endpoint}`;
+    return `${this.#user} ${link.member}`;
   }
 
   async #logIn(link: Link): Promise<string | undefined> {
     const from = now();
     const result = await link.call(rpcs.AuthAuthenticate, { name: this.#user, password: PASSWORD }, {}, LOGIN_MS);
-    const timed = { client: this.name, member: link.target.name, from, until: now() };
+    const timed = { client: this.name, member: link.member, from, until: now() };
     const outcome = "response" in result ? ({ kind: "ok" } as const) : failed(result);
     this.site.record({ ...timed, kind: "login", subject: this.#user, outcome });
     return "response" in result ? result.response.token : undefined;
   }
 
-  async #call<Q, A>(rpc: UnaryRpc<Q, A>, sent: Q, request: Request, read: (response: A) => Response): Promise<Outcome> {
-    const { result, ...timed } = await this.#send(rpc, sent);
-    const outcome: Outcome = "response" in result ? { kind: "ok", response: read(result.response) } : failed(result);
-    this.site.record({ ...timed, kind: "call", user: this.#user, request, outcome });
-    const { knowledge } = this.site;
-    if (outcome.kind === "ok") knowledge.revision = Math.max(knowledge.revision, outcome.response.revision);
-    await this.#after(result);
-    return outcome;
-  }
-
   async #send<Q, A>(rpc: UnaryRpc<Q, A>, request: Q) {
-    const link = this.#link;
+    const link = this.link;
     const headers = await this.prepare(link);
     const timeoutMs = this.#habits.timeoutMs ?? this.random.pick(TIMEOUTS_MS);
     const from = now();
@@ -203,7 +124,7 @@ export class Client {
         : link.call(rpc, request, headers, timeoutMs));
     }
     if ("message" in result && OUTDATED_TOKEN.test(result.message)) this.forgetToken(link);
-    return { client: this.name, member: link.target.name, from, until: now(), result };
+    return { client: this.name, member: link.member, from, until: now(), result };
   }
 
   async #after(result: Result<unknown>): Promise<void> {
@@ -214,7 +135,7 @@ export class Client {
 }
 
 function failed({ code, message }: Failure): Exclude<Outcome, { kind: "ok" }> {
-  return wire.outcomeOfError(code, message) as Exclude<Outcome, { kind: "ok" }>;
+  return outcomeOfError(code, message);
 }
 
 /** The response, if the request has succeeded. */

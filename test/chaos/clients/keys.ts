@@ -1,6 +1,8 @@
 /** The clients that read and write keys. */
+
 import { setTimeout as sleep } from "node:timers/promises";
-import { DeleteRangeRequest, RangeRequest, type RequestOp, TxnRequest } from "../../../proto/generated/etcdserverpb.ts";
+import { RangeRequest, type RequestOp, TxnRequest } from "../../../proto/generated/etcdserverpb.ts";
+import { calls } from "../../simulator/calls.ts";
 import { Requests } from "../../simulator/requests.ts";
 import { now } from "../events.ts";
 import { KEYS } from "../history.ts";
@@ -36,18 +38,20 @@ export async function useKeys(client: Client): Promise<void> {
   const marked = (ops: readonly RequestOp[]): readonly RequestOp[] =>
     ops.every(({ request }) => request?.kind === "requestRange") ? ops : [...ops, putting(client.putOf(KEYS.mark))];
   const txn = ({ compare, success, failure }: TxnRequest) =>
-    client.txn({ compare, success: marked(success), failure: marked(failure) });
+    client.send(calls.txn({ compare, success: marked(success), failure: marked(failure) }));
   const put = () => {
     const request = requests.put();
-    return request.ignoreValue ? txn(TxnRequest.create({ success: [putting(request)] })) : client.put(request);
+    return request.ignoreValue
+      ? txn(TxnRequest.create({ success: [putting(request)] }))
+      : client.send(calls.put(request));
   };
   const mix = [
     [20, put],
     [20, () => txn(requests.txn())],
-    [4, () => client.deleteRange(DeleteRangeRequest.create({ key: requests.key(), prevKv: true }))],
-    [30, () => client.range(requests.readRange("now"))],
-    [18, () => client.range(requests.readRange("serializable"))],
-    [8, () => client.range(requests.readRange("old"))],
+    [4, () => client.send(calls.deleteRange({ key: requests.key(), prevKv: true }))],
+    [30, () => client.send(calls.range(requests.readRange("now")))],
+    [18, () => client.send(calls.range(requests.readRange("serializable")))],
+    [8, () => client.send(calls.range(requests.readRange("old")))],
   ] as const;
   while (!client.site.isStopping) {
     await client.random.weighted(mix)();
@@ -60,16 +64,18 @@ export async function useRegisters(client: Client): Promise<void> {
   const { random } = client;
   while (!client.site.isStopping) {
     const key = `${KEYS.registers}${random.below(REGISTERS)}`;
-    if (random.chance(0.3)) await client.put(client.putOf(key));
-    const seen = responseOf(await client.range({ key }), "range")?.kvs[0]?.value;
+    if (random.chance(0.3)) await client.send(calls.put(client.putOf(key)));
+    const seen = responseOf(await client.send(calls.range({ key })), "range")?.kvs[0]?.value;
     await think(client);
     if (seen === undefined || random.chance(0.5)) continue;
     const targetUnion = { kind: "value", value: Buffer.from(seen, "latin1") } as const;
-    await client.txn({
-      compare: [{ key, rangeEnd: "", result: 0, target: 3, targetUnion }],
-      success: [putting(client.putOf(key))],
-      failure: [{ request: { kind: "requestRange", value: RangeRequest.create({ key }) } }],
-    });
+    await client.send(
+      calls.txn({
+        compare: [{ key, rangeEnd: "", result: 0, target: 3, targetUnion }],
+        success: [putting(client.putOf(key))],
+        failure: [{ request: { kind: "requestRange", value: RangeRequest.create({ key }) } }],
+      }),
+    );
     await think(client);
   }
 }
@@ -86,7 +92,7 @@ export async function atEveryMember(
   const running = new Set<Promise<unknown>>();
   while (!isOver()) {
     for (const link of site.links) {
-      const client = clients.get(link) ?? new Client(site, `${name}-${link.target.name}`, { link, timeoutMs: 1_500 });
+      const client = clients.get(link) ?? new Client(site, `${name}-${link.member}`, { link, timeoutMs: 1_500 });
       clients.set(link, client);
       const started: Promise<unknown> = work(client).finally(() => running.delete(started));
       running.add(started);
@@ -99,7 +105,7 @@ export async function atEveryMember(
 /** A leader that was paused or cut off gets reads that began after the writes of its successor. */
 export function readEverywhere(site: Site): Promise<void> {
   return atEveryMember(site, "reader", READ_EVERY_MS, (client) =>
-    client.range({ key: `${KEYS.registers}${client.random.below(REGISTERS)}` }),
+    client.send(calls.range({ key: `${KEYS.registers}${client.random.below(REGISTERS)}` })),
   );
 }
 
@@ -108,10 +114,10 @@ export async function readAtTheEnd(site: Site): Promise<void> {
   const from = now();
   const read = async (client: Client): Promise<void> => {
     for (;;) {
-      const outcome = await client.range({ key: "\0", rangeEnd: "\0" });
+      const outcome = await client.send(calls.range({ key: "\0", rangeEnd: "\0" }));
       if (outcome.kind === "ok") return;
       if (now() - from > PATIENCE_MS) return client.stuck("read", from, outcome.reason);
     }
   };
-  await Promise.all(site.links.map((link) => read(new Client(site, `last-${link.target.name}`, { link }))));
+  await Promise.all(site.links.map((link) => read(new Client(site, `last-${link.member}`, { link }))));
 }

@@ -1,14 +1,7 @@
-import { readFileSync } from "node:fs";
 import { Client, connectivityState, credentials, Metadata, type ServiceError, status } from "@grpc/grpc-js";
 import { decode, encode } from "../../../proto/codec.ts";
 import type { UnaryRpc } from "../../../src/connect/channel.ts";
 import { now } from "../events.ts";
-
-export interface Target {
-  readonly name: string;
-  /** `host:port`, or a URL. */
-  readonly endpoint: string;
-}
 
 export interface Failure {
   readonly code: number;
@@ -33,33 +26,27 @@ const UNCONNECTED_MS = 2_000;
 
 /** The connection of one process to one member. It never repeats a request. */
 export class Link {
-  readonly target: Target;
-  readonly #caFile: string | undefined;
+  readonly member: string;
+  readonly #url: string;
   #client: Client;
   #heardAt = now();
 
-  constructor(target: Target, caFile: string | undefined) {
-    this.target = target;
-    this.#caFile = caFile;
+  constructor(member: string, url: string) {
+    this.member = member;
+    this.#url = url;
     this.#client = this.#open();
   }
 
   #open(): Client {
-    const { endpoint } = this.target;
-    const authority = this.#caFile === undefined ? null : readFileSync(this.#caFile);
-    return new Client(
-      endpoint.replace(/^https?:\/\//, ""),
-      endpoint.startsWith("https:") ? credentials.createSsl(authority) : credentials.createInsecure(),
-      {
-        "grpc.enable_retries": 0,
-        "grpc.enable_http_proxy": 0,
-        "grpc.enable_channelz": 0,
-        "grpc.use_local_subchannel_pool": 1,
-        "grpc.initial_reconnect_backoff_ms": 100,
-        "grpc.max_reconnect_backoff_ms": 200,
-        "grpc.max_receive_message_length": -1,
-      },
-    );
+    return new Client(new URL(this.#url).host, credentials.createInsecure(), {
+      "grpc.enable_retries": 0,
+      "grpc.enable_http_proxy": 0,
+      "grpc.enable_channelz": 0,
+      "grpc.use_local_subchannel_pool": 1,
+      "grpc.initial_reconnect_backoff_ms": 100,
+      "grpc.max_reconnect_backoff_ms": 200,
+      "grpc.max_receive_message_length": -1,
+    });
   }
 
   /** Calls in progress continue on the old connection. */

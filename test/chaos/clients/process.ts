@@ -1,24 +1,15 @@
-/** One process of clients. clients.ts starts it with its `Settings`, and sends it `Order`s, one on each line. */
-import { createInterface } from "node:readline";
+/** One process of clients. clients.ts starts it with its `Settings`. */
+
 import { setTimeout as sleep } from "node:timers/promises";
+import { serve } from "../../stress/helper.ts";
+import { now, recordEvent } from "../events.ts";
 import { JOURNAL } from "../history.ts";
 import { Client } from "./client.ts";
 import { readAtTheEnd, readEverywhere, useKeys, useRegisters } from "./keys.ts";
 import { awaitExpiries, keepSteadily, useLeases, useLock } from "./leases.ts";
-import type { Target } from "./link.ts";
 import { type Settings, Site } from "./site.ts";
 import { setUp, tryPermissions } from "./users.ts";
 import { compactBehind, Watcher } from "./watches.ts";
-
-/** The process answers each order with one line, when it has carried it out. */
-export type Order =
-  | { readonly kind: "setUp" | "start" | "compact" | "finish" }
-  | { readonly kind: "targets"; readonly targets: readonly Target[] };
-
-export interface Answer {
-  readonly id: number;
-  readonly text: string;
-}
 
 const FLUSH_MS = 250;
 
@@ -63,22 +54,19 @@ async function finish(): Promise<void> {
   site.flush();
 }
 
-async function carryOut(order: Order): Promise<string> {
-  if (order.kind === "compact") return await compactBehind(journal, compactor);
-  if (order.kind === "targets") site.setTargets(order.targets);
-  else if (order.kind === "setUp") await setUp(site);
-  else if (order.kind === "start") working = Promise.all(WORK[role]());
-  else await finish();
-  return "";
-}
+const desk = {
+  setUp: () => setUp(site),
+  start(): void {
+    working = Promise.all(WORK[role]());
+  },
+  compact: () => compactBehind(journal, compactor),
+  finish,
+};
+export type ClientDesk = typeof desk;
 
 setInterval(() => site.flush(), FLUSH_MS);
-createInterface({ input: process.stdin })
-  .on("line", async (line) => {
-    const { id, order } = JSON.parse(line) as { id: number; order: Order };
-    console.log(JSON.stringify({ id, text: await carryOut(order) } satisfies Answer));
-  })
-  .on("close", () => {
-    site.flush();
-    process.exit(0);
-  });
+process.on("exit", () => site.flush());
+process.on("uncaughtExceptionMonitor", ({ stack }) => {
+  recordEvent(site.settings.directory, { kind: "problem", text: `a client has failed: ${stack}`, at: now() });
+});
+serve(desk);

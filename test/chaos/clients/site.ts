@@ -1,16 +1,17 @@
 import { Random } from "../../simulator/random.ts";
 import type { Knowledge } from "../../simulator/requests.ts";
 import { appendHistory, type Entry } from "../history.ts";
-import { Link, type Target } from "./link.ts";
+import { Link } from "./link.ts";
 
 /** What a process of clients gets as its argument. */
 export interface Settings {
   readonly directory: string;
   readonly seed: number;
   readonly role: "watches" | "keys" | "sessions";
-  readonly targets: readonly Target[];
+  /** The client URL of each member. */
+  readonly endpoints: Readonly<Record<string, string>>;
+  /** The clients create users and enable authentication. */
   readonly withUsers: boolean;
-  readonly caFile: string | undefined;
 }
 
 /** Random puts attach keys to this lease. It outlasts the round. */
@@ -26,22 +27,14 @@ export class Site {
   readonly knowledge: Knowledge = { revision: 1, leases: [LONG_LEASE], values: [] };
   /** By user and member, because a member forgets its tokens when it restarts. */
   readonly tokens = new Map<string, Promise<string | undefined>>();
-  links: readonly Link[] = [];
+  readonly links: readonly Link[];
   isStopping = false;
   #entries: Entry[] = [];
 
   constructor(settings: Settings) {
     this.settings = settings;
     this.random = new Random(`${settings.seed}/${settings.role}`);
-    this.setTargets(settings.targets);
-  }
-
-  setTargets(targets: readonly Target[]): void {
-    this.links = targets.map(
-      (target) =>
-        this.links.find((link) => link.target.endpoint === target.endpoint && link.target.name === target.name) ??
-        new Link(target, this.settings.caFile),
-    );
+    this.links = Object.entries(settings.endpoints).map(([name, url]) => new Link(name, url));
   }
 
   record(entry: Entry): void {

@@ -1,9 +1,11 @@
 /** Prepares the cluster, and tries what users may and may not do. */
+
 import { setTimeout as sleep } from "node:timers/promises";
 import { PermissionType } from "../../../proto/generated/authpb.ts";
 import { AuthUserAddRequest } from "../../../proto/generated/etcdserverpb.ts";
 import { rpcs } from "../../../proto/generated/services.ts";
 import type { UnaryRpc } from "../../../src/connect/channel.ts";
+import { calls } from "../../simulator/calls.ts";
 import { now } from "../events.ts";
 import { KEYS } from "../history.ts";
 import { Client } from "./client.ts";
@@ -32,7 +34,7 @@ export async function setUp(site: Site): Promise<void> {
       return "message" in result ? result.message : undefined;
     });
   await insist(async () => {
-    const outcome = await client.grant(LONG_LEASE, 1_000_000);
+    const outcome = await client.send(calls.grant({ ID: LONG_LEASE, TTL: 1_000_000 }));
     return outcome.kind === "ok" ? undefined : outcome.reason;
   });
   if (!site.settings.withUsers) return;
@@ -46,25 +48,22 @@ export async function setUp(site: Site): Promise<void> {
   await send(rpcs.AuthAuthEnable, {});
 }
 
-/** Gives the guest one key after another and takes it away again. The guest tries each before, between and after. */
+/** Gives the guest one key after another and revokes it again. The guest tries each before, between and after. */
 export async function tryPermissions(site: Site): Promise<void> {
   const root = new Client(site, "root", { user: "root" });
   const guest = new Client(site, "guest", { user: "guest" });
   const stranger = new Client(site, "stranger", { user: "nobody" });
   const attempt = async (client: Client, key: string): Promise<void> => {
     client.moveOn();
-    await (client.random.chance(0.5) ? client.put(client.putOf(key)) : client.range({ key }));
+    await (client.random.chance(0.5) ? client.send(calls.put(client.putOf(key))) : client.send(calls.range({ key })));
   };
   for (let count = 1; !site.isStopping; count++) {
     const gate = `${KEYS.gates}${count}`;
     await attempt(guest, gate);
     await root.other("grantPermission", gate, rpcs.AuthRoleGrantPermission, permission("guest", gate));
     await attempt(guest, gate);
-    await root.other("revokePermission", gate, rpcs.AuthRoleRevokePermission, {
-      role: "guest",
-      key: gate,
-      rangeEnd: "",
-    });
+    const revoke = { role: "guest", key: gate, rangeEnd: "" };
+    await root.other("revokePermission", gate, rpcs.AuthRoleRevokePermission, revoke);
     for (const key of [gate, `${KEYS.guest}a`, `${KEYS.secret}a`, `${KEYS.gates}${guest.random.between(1, count)}`]) {
       await attempt(guest, key);
     }

@@ -1,11 +1,13 @@
 /** The clients that watch. Each stream has one watch, which continues where the previous stream has ended. */
+
 import { setTimeout as sleep } from "node:timers/promises";
 import { WatchCreateRequest } from "../../../proto/generated/etcdserverpb.ts";
 import { rpcs } from "../../../proto/generated/services.ts";
-import type { WatchResponse } from "../../simulator/history.ts";
+import { calls } from "../../simulator/calls.ts";
+import type { WatchMessage, WatchResponse } from "../../simulator/history.ts";
 import { watchRequestOf, watchResponseOf } from "../../simulator/wire.ts";
 import { now } from "../events.ts";
-import { JOURNAL, type WatchMessage } from "../history.ts";
+import { JOURNAL } from "../history.ts";
 import { type Client, OUTDATED_TOKEN } from "./client.ts";
 import { KeyRequests } from "./keys.ts";
 import { PATIENCE_MS } from "./site.ts";
@@ -43,7 +45,7 @@ export class Watcher {
     while (!this.#isDone) {
       const isPlayful = !this.#isJournal && !site.isStopping;
       if (isPlayful && (this.#streams === 0 || random.chance(0.1))) this.#draw();
-      await this.#follow(this.#isJournal ? Number.POSITIVE_INFINITY : now() + random.logReal(200, 4_000));
+      await this.#follow(this.#isJournal ? Infinity : now() + random.logReal(200, 4_000));
       this.#client.moveOn();
       // After a long pause the watch has to catch up, or a compaction has overtaken it.
       await sleep(isPlayful ? random.pick([0, 0, 20, 200, 2_000]) : POLL_MS);
@@ -74,7 +76,7 @@ export class Watcher {
     const { link, site, random } = client;
     const headers = await client.prepare(link);
     if (headers === undefined) return;
-    const about = { kind: "watch", client: client.name, member: link.target.name, stream: ++this.#streams } as const;
+    const about = { kind: "watch", client: client.name, member: link.member, stream: ++this.#streams } as const;
     let isOver = false;
     const record = (message: WatchMessage): void => {
       const at = now();
@@ -134,6 +136,6 @@ export class Watcher {
 /** Compacts no further than the journal has read. Returns what has happened. */
 export async function compactBehind(journal: Watcher, client: Client): Promise<string> {
   const revision = Math.max(1, journal.revision - client.random.pick([0, 0, 10, 200]));
-  const outcome = await client.compact(revision);
+  const outcome = await client.send(calls.compact({ revision, physical: client.random.chance(0.3) }));
   return `to revision ${revision}${outcome.kind === "ok" ? "" : `: ${outcome.reason}`}`;
 }

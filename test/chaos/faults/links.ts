@@ -62,7 +62,7 @@ async function detour({ place }: MemberProcess, delays: () => number[], during: 
   await during();
   await output("sh", "-ec", `ip rule delete ${rule}`);
   clearInterval(timer);
-  pump(Number.POSITIVE_INFINITY);
+  pump(Infinity);
   closeSync(descriptor);
   return packets;
 }

@@ -1,13 +1,9 @@
-import type { Header, History, Life, Operation, Response, Stamp } from "../history.ts";
+import { type History, type Life, type Operation, type Outcome, type Stamp, seqOf } from "../history.ts";
 
 /** A successful operation. */
 export interface Answered extends Operation {
-  readonly returned: Stamp;
-  readonly outcome: {
-    readonly kind: "ok";
-    readonly response: Response;
-    readonly header?: Header | undefined;
-  };
+  returned: Stamp;
+  outcome: Extract<Outcome, { kind: "ok" }>;
 }
 
 /** In the order of the responses. */
@@ -17,6 +13,17 @@ export function answered(history: History): readonly Answered[] {
 
 function isAnswered(operation: Operation): operation is Answered {
   return operation.outcome.kind === "ok" && operation.returned !== undefined;
+}
+
+/** The life of the requested member that lasted from before the call until after the response (or `end`), if there is one. */
+export function lifeThroughout(
+  { lives }: History,
+  { member, invoked, returned }: Pick<Operation, "member" | "invoked" | "returned">,
+  end = returned,
+): Life | undefined {
+  const isAlive = ({ started, ended }: Life) =>
+    started.seq < invoked.seq && (ended === undefined || ended.seq > seqOf(end));
+  return lives.find((life) => life.member === member && isAlive(life));
 }
 
 /**

@@ -1,47 +1,43 @@
 import { describe, expect, test } from "vitest";
-import type { Operation, WatchEvent, WatchRequest, WatchResponse, WatchStream } from "../history.ts";
-import { del, FakeCluster, get, put, tampered, txn, watchAll } from "./fake-cluster.ts";
+import * as pb from "../../../proto/generated/etcdserverpb.ts";
+import type { WatchEvent, WatchMessage, WatchRequest, WatchResponse } from "../history.ts";
+import { del, get, put, txn, watchAll } from "../plain-requests.ts";
+import { watchResponseOf } from "../wire.ts";
+import { FakeCluster, messages, STARTED, UNKNOWN } from "./fake-cluster.ts";
 import { checkLeases } from "./leases.ts";
 import { checkProgress } from "./liveness.ts";
 import type { Change } from "./model.ts";
 import type { Verdict } from "./verdict.ts";
 import { checkWatches } from "./watch.ts";
 
-function messages(verdict: Verdict): string {
-  return verdict.violations.map(({ message }) => message).join("\n");
-}
-
+const ASK_PROGRESS = { kind: "progressRequest" } as const;
+const cancel = (watchId: bigint) => ({ kind: "cancel", watchId }) as const;
 const eventOf = ({ kind, kv }: Change): WatchEvent => ({ kind, kv, prevKv: undefined });
 const withPrevious = ({ kind, kv, before }: Change): WatchEvent => ({ kind, kv, prevKv: before });
 
 /** A stream whose responses the test sends. */
 class Watching {
   readonly cluster = new FakeCluster();
-  readonly stream: WatchStream;
+  readonly #stream = this.cluster.history.openStream(1, 1);
 
-  constructor() {
-    this.stream = this.cluster.history.openStream(1, 1);
+  record(message: WatchMessage): this {
+    this.cluster.history.watched(this.#stream, message);
+    return this;
   }
 
   create(request: Partial<WatchRequest> = {}, watchId = 0n): this {
-    const { history, model } = this.cluster;
-    history.watchCreate(this.stream, watchAll(request));
-    return this.say({ created: true, watchId, revision: model.revision });
+    this.record({ kind: "create", request: watchAll(request) });
+    return this.say({ created: true, watchId, revision: this.cluster.model.revision });
+  }
+
+  settle(afterMs = 0): void {
+    this.cluster.now += afterMs;
+    this.cluster.history.world({ kind: "settled" });
   }
 
   say(response: Partial<WatchResponse>): this {
-    this.cluster.history.watchResponse(this.stream, {
-      revision: 0,
-      watchId: 0n,
-      created: false,
-      canceled: false,
-      compactRevision: 0,
-      cancelReason: "",
-      fragment: false,
-      events: [],
-      ...response,
-    });
-    return this;
+    const empty = watchResponseOf(pb.WatchResponse.create());
+    return this.record({ kind: "response", response: { ...empty, ...response } });
   }
 
   events(events: readonly WatchEvent[], more: Partial<WatchResponse> = {}): this {
@@ -66,8 +62,7 @@ describe("watch", () => {
     w.events([...first, ...second].map(withPrevious), { watchId: 1n });
     const third = cluster.execute(txn([], [put("b", "1"), put("c", "1")])).changes;
     w.events(third.map(eventOf)).events(third.map(withPrevious), { watchId: 1n });
-    cluster.history.watchProgress(w.stream);
-    w.say({ watchId: -1n, revision: 4 });
+    w.record(ASK_PROGRESS).say({ watchId: -1n, revision: 4 });
     const fourth = cluster.execute(del("a", "z")).changes;
     w.events(fourth.map(eventOf)).events(fourth.slice(1, 2).map(eventOf), { watchId: 2n });
     w.events(fourth.map(withPrevious), { watchId: 1n });
@@ -76,8 +71,7 @@ describe("watch", () => {
     w.create({ startRevision: 3 }, 4n);
     cluster.execute({ kind: "compact", revision: 5, physical: false });
     w.say({ watchId: 4n, canceled: true, compactRevision: 5 });
-    cluster.history.watchCancel(w.stream, 0n);
-    w.say({ canceled: true, revision: 5 });
+    w.record(cancel(0n)).say({ canceled: true, revision: 5 });
     expect(w.messages).toBe("");
     expect(w.verdict.counts).toMatchObject({
       watches: 5,
@@ -89,21 +83,6 @@ describe("watch", () => {
       fragments: 1,
     });
   });
-
-  /** Three revisions with one, two and one events. */
-  function run(
-    act: (w: Watching, changes: readonly (readonly Change[])[]) => void,
-    request: Partial<WatchRequest> = {},
-  ): string {
-    const w = new Watching();
-    w.create(request);
-    const commands = [put("a", "1"), txn([], [put("b", "1"), put("c", "1")]), put("a", "2")];
-    act(
-      w,
-      commands.map((command) => w.cluster.execute(command).changes),
-    );
-    return w.messages;
-  }
 
   test("a compaction removes only a put that was deleted in the same revision", () => {
     const begin = (compact: number): readonly [Watching, readonly Change[]] => {
@@ -124,106 +103,79 @@ describe("watch", () => {
     expect(begin(3)[0].events(left("c", changes)).messages).toContain("wrong or missing");
   });
 
-  test("refuses errors of order, completeness, uniqueness and atomicity", () => {
-    const all = (w: Watching, changes: readonly (readonly Change[])[]): Watching =>
-      w.events(changes.flat().map(eventOf));
-    expect(run((w, c) => void all(w, c))).toBe("");
-    expect(run((w, [, b, c]) => void w.events([b, c].flatMap((x) => x ?? []).map(eventOf)))).toContain(
-      "wrong or missing",
-    );
-    expect(run((w, [a, , c]) => void w.events([a, c].flatMap((x) => x ?? []).map(eventOf)))).toContain(
-      "wrong or missing",
-    );
-    expect(run((w, c) => void all(all(w, c), c))).toContain("which waits for revision 5");
-    expect(run((w, c) => void w.events(c.flat().reverse().map(eventOf)))).not.toBe("");
-    expect(run((w, c) => void w.events(c.flat().slice(0, 2).map(eventOf)))).toContain("is missing");
-    expect(run((w, c) => void w.events(c.flat().slice(0, 2).map(eventOf), { fragment: true }))).toContain("unasked");
+  /** Gets the four events of three revisions, which have one, two and one. */
+  type Act = (w: Watching, events: readonly WatchEvent[], changes: readonly Change[]) => unknown;
+  const all: Act = (w, events) => w.events(events);
+  const changed =
+    (fields: object): Act =>
+    (w, events) =>
+      w.events(events.map((e) => ({ ...e, kv: { ...e.kv, ...fields } })));
+
+  function run(act: Act, request: Partial<WatchRequest> = {}): string {
+    const w = new Watching().create(request);
+    const commands = [put("a", "1"), txn([], [put("b", "1"), put("c", "1")]), put("a", "2")];
+    const changes = commands.flatMap((command) => w.cluster.execute(command).changes);
+    act(w, changes.map(eventOf), changes);
+    return w.messages;
+  }
+
+  test.each<[string, Act, Partial<WatchRequest>?]>([
+    // Order, completeness, uniqueness and atomicity.
+    ["wrong or missing", (w, e) => w.events(e.slice(1))],
+    ["wrong or missing", (w, e) => w.events(e.toSpliced(1, 2))],
+    ["which waits for revision 5", (w, e) => w.events(e).events(e)],
+    ["wrong or missing", (w, e) => w.events(e.toReversed())],
+    ["is missing", (w, e) => w.events(e.slice(0, 2))],
+    ["unasked", (w, e) => w.events(e.slice(0, 2), { fragment: true })],
+    // Contents, filters, ranges and prev_kv.
+    ["wrong", changed({ value: "?" })],
+    ["wrong", changed({ version: 7 })],
+    ["gets", all, { noPut: true }],
+    ["wrong or missing", all, { key: "a", rangeEnd: "" }],
+    ["lost its prev_kv", all, { prevKv: true }],
+    ["nobody wants", (w, _, changes) => w.events(changes.map(withPrevious))],
+    // Progress.
+    ["never got", (w) => w.record(ASK_PROGRESS).say({ watchId: -1n, revision: 3 })],
+    ["never got", (w) => w.say({ revision: 3 }), { progressNotify: true }],
+    ["does not want", (w) => w.say({ revision: 1 })],
+    ["nobody asked for", (w) => w.say({ watchId: -1n, revision: 1 })],
+    ["when 4 was the highest", (w) => w.say({ watchId: -1n, revision: 9 })],
+    // Cancelations and created responses.
+    ["nobody asked", (w) => w.say({ canceled: true })],
+    ["is the highest", (w) => w.say({ canceled: true, compactRevision: 3 })],
+    ["which is canceled", (w, e) => w.record(cancel(0n)).say({ canceled: true }).events(e)],
+    ["nobody asked", (w) => w.say({ created: true, watchId: 5n })],
+    ["was created as 0", (w) => w.create({}, 0n)],
+    ["its range is empty", (w) => w.create({ key: "b", rangeEnd: "a" }, 1n)],
+    ["was refused", (w) => w.record({ kind: "create", request: watchAll() }).say({ created: true, canceled: true })],
+  ])("refuses mistake %#: %s", (message, act, request) => {
+    expect(run(act, request)).toContain(message);
   });
 
-  test("refuses wrong contents, filters, ranges and prev_kv", () => {
-    const changed = (field: object) => (w: Watching, c: readonly (readonly Change[])[]) =>
-      void w.events(c.flat().map((change) => ({ ...eventOf(change), kv: { ...change.kv, ...field } })));
-    expect(run(changed({ value: "?" }))).toContain("wrong");
-    expect(run(changed({ version: 7 }))).toContain("wrong");
-    expect(run((w, c) => void w.events(c.flat().map(eventOf)), { noPut: true })).toContain("gets");
-    expect(run((w, c) => void w.events(c.flat().map(eventOf)), { key: "a", rangeEnd: "" })).not.toBe("");
-    expect(run((w, c) => void w.events(c.flat().map(eventOf)), { prevKv: true })).toContain("lost its prev_kv");
-    expect(run((w, c) => void w.events(c.flat().map(withPrevious)))).toContain("nobody wants");
-  });
-
-  test("refuses wrong progress, and progress that was not requested", () => {
-    const lie = (w: Watching): void => {
-      w.cluster.history.watchProgress(w.stream);
-      w.say({ watchId: -1n, revision: 3 });
-    };
-    expect(run(lie)).toContain("never got");
-    expect(run((w) => void w.say({ revision: 3 }), { progressNotify: true })).toContain("never got");
-    expect(run((w) => void w.say({ revision: 1 }))).toContain("does not want");
-    expect(run((w) => void w.say({ watchId: -1n, revision: 1 }))).toContain("nobody asked for");
-    expect(run((w) => void w.say({ watchId: -1n, revision: 9 }))).toContain("when 4 was the highest");
-  });
-
-  test("W-11: at the end, a stream whose watches have received everything gets a progress response", () => {
-    const asked = (then: (w: Watching) => void, request: Partial<WatchRequest> = {}): string =>
-      run((w, changes) => {
-        w.events(changes.flat().map(eventOf));
-        w.cluster.now += 60_000;
-        w.cluster.history.watchProgress(w.stream);
-        then(w);
-        w.cluster.history.world({ kind: "settled" });
-      }, request);
-    expect(asked((w) => void w.say({ watchId: -1n, revision: 4 }))).toBe("");
-    expect(asked(() => undefined)).toContain("never answered");
-    const dead = (w: Watching): void => {
-      w.create({}, 1n);
-      w.cluster.history.watchCancel(w.stream, 1n);
-    };
-    expect(asked(dead)).toBe("");
-  });
-
-  test("refuses wrong cancelations, events after them, and wrong created responses", () => {
-    expect(run((w) => void w.say({ canceled: true }))).toContain("nobody asked");
-    expect(run((w) => void w.say({ canceled: true, compactRevision: 3 }))).toContain("is the highest");
-    const overtaken = (w: Watching, changes: readonly (readonly Change[])[]): void => {
-      w.events(changes.flat().map(eventOf));
-      w.cluster.execute({ kind: "compact", revision: 4, physical: false });
+  test("refuses a cancelation for a compaction that removed nothing which the watch needs", () => {
+    const overtaken: Act = (w, events) => {
+      w.events(events).cluster.execute({ kind: "compact", revision: 4, physical: false });
       w.say({ canceled: true, compactRevision: 4 });
     };
     expect(run(overtaken)).toContain("needs none below 5");
-    const after = (w: Watching, changes: readonly (readonly Change[])[]): void => {
-      w.cluster.history.watchCancel(w.stream, 0n);
-      w.say({ canceled: true });
-      w.events(changes.flat().map(eventOf));
-    };
-    expect(run(after)).toContain("which is canceled");
-    expect(run((w) => void w.say({ created: true, watchId: 5n }))).toContain("nobody asked");
-    expect(run((w) => void w.create({}, 0n))).toContain("was created as 0");
-    expect(run((w) => void w.create({ key: "b", rangeEnd: "a" }, 1n))).toContain("its range is empty");
-    const refused = (w: Watching): void => {
-      w.cluster.history.watchCreate(w.stream, watchAll());
-      w.say({ created: true, canceled: true, watchId: -1n });
-    };
-    expect(run(refused)).toContain("was refused");
   });
 
-  test("watches that are open at the end have received everything, also after a reconnect", () => {
-    const end = (w: Watching): void => {
-      w.cluster.now += 10_000;
-      w.cluster.history.world({ kind: "settled" });
-    };
-    const complete = (w: Watching, changes: readonly (readonly Change[])[]): void => {
-      w.events(changes.flat().map(eventOf));
-      end(w);
-    };
-    expect(run(complete)).toBe("");
-    expect(run((w) => end(w))).toContain("never got");
-    const broken = (w: Watching): void => {
-      w.cluster.history.watchEnd(w.stream, "connection lost");
-      end(w);
-    };
-    expect(run(broken)).toBe("");
-    const justMade = (w: Watching): void => w.cluster.history.world({ kind: "settled" });
-    expect(run(justMade)).toBe("");
+  test("W-11: at the end, a stream whose watches have received everything gets a progress response", () => {
+    const asked = (then: (w: Watching) => Watching): string =>
+      run((w, events) => {
+        w.events(events).cluster.now += 60_000;
+        then(w.record(ASK_PROGRESS)).settle();
+      });
+    expect(asked((w) => w.say({ watchId: -1n, revision: 4 }))).toBe("");
+    expect(asked((w) => w)).toContain("never answered");
+    expect(asked((w) => w.create({}, 1n).record(cancel(1n)))).toBe("");
+  });
+
+  test("watches that are open at the end have received everything, unless they are new", () => {
+    expect(run((w, events) => w.events(events).settle(10_000))).toBe("");
+    expect(run((w) => w.settle(10_000))).toContain("never got");
+    expect(run((w) => w.record({ kind: "end", reason: "connection lost" }).settle(10_000))).toBe("");
+    expect(run((w) => w.settle())).toBe("");
   });
 });
 
@@ -237,25 +189,13 @@ describe("leases", () => {
     return cluster;
   }
 
-  function check(cluster: FakeCluster): Verdict {
-    const { truth, placement } = cluster.judged();
-    return checkLeases(cluster.history, truth, placement);
-  }
+  const check = (cluster: FakeCluster): Verdict => cluster.check(checkLeases);
 
   const expire = (cluster: FakeCluster): void => void cluster.execute({ kind: "leaseRevoke", id: 7n });
 
-  function timeToLive(cluster: FakeCluster, ttlSeconds: number, keys: readonly string[]): Operation {
-    const { history, model } = cluster;
-    const operation = history.invoke(1, 1, { kind: "leaseTimeToLive", id: 7n, keys: true });
-    const response = {
-      kind: "leaseTimeToLive",
-      revision: model.revision,
-      ttlSeconds,
-      grantedSeconds: 10,
-      keys,
-    } as const;
-    history.settle(operation, { kind: "ok", response });
-    return operation;
+  function timeToLive(cluster: FakeCluster, ttlSeconds: number, keys: readonly string[]): void {
+    const answer = { revision: cluster.model.revision, ttlSeconds, grantedSeconds: ttlSeconds < 0 ? 0 : 10, keys };
+    cluster.answered({ kind: "leaseTimeToLive", id: 7n, keys: true }, { kind: "leaseTimeToLive", ...answer });
   }
 
   test("accepts a lease that is renewed, reported, expired in time and gone", () => {
@@ -266,34 +206,24 @@ describe("leases", () => {
     cluster.now = 18_100;
     expire(cluster);
     cluster.ask(keepAlive);
-    const gone = cluster.history.invoke(1, 1, { kind: "leaseTimeToLive", id: 7n, keys: false });
-    const response = { kind: "leaseTimeToLive", revision: 3, ttlSeconds: -1, grantedSeconds: 0, keys: [] } as const;
-    cluster.history.settle(gone, { kind: "ok", response });
+    timeToLive(cluster, -1, []);
     cluster.ask(get("a"));
     const verdict = check(cluster);
     expect(messages(verdict)).toBe("");
     expect(verdict.counts).toMatchObject({ leases: 1, "keep-alives": 2, "times to live": 2, expired: 1 });
   });
 
-  test("refuses an early expiry: after the grant, after a keep-alive, and compared with timeToLive", () => {
-    const fromGrant = granted();
-    fromGrant.now = 9_000;
-    expire(fromGrant);
-    expect(messages(check(fromGrant))).toContain("counted from its grant");
-
-    const fromRenewal = granted();
-    fromRenewal.now = 9_000;
-    fromRenewal.ask(keepAlive);
-    fromRenewal.now = 12_000;
-    expire(fromRenewal);
-    expect(messages(check(fromRenewal))).toContain("counted from a keep-alive");
-
-    const fromAnswer = granted();
-    fromAnswer.now = 9_000;
-    timeToLive(fromAnswer, 8, ["a"]);
-    fromAnswer.now = 12_000;
-    expire(fromAnswer);
-    expect(messages(check(fromAnswer))).toContain("counted from a timeToLive");
+  test.each<[string, number, (cluster: FakeCluster) => void]>([
+    ["its grant", 9_000, () => undefined],
+    ["a keep-alive", 12_000, (cluster) => cluster.ask(keepAlive)],
+    ["a timeToLive", 12_000, (cluster) => timeToLive(cluster, 8, ["a"])],
+  ])("refuses an early expiry, counted from %s", (promise, expiresAt, act) => {
+    const cluster = granted();
+    cluster.now = 9_000;
+    act(cluster);
+    cluster.now = expiresAt;
+    expire(cluster);
+    expect(messages(check(cluster))).toContain(`counted from ${promise}`);
   });
 
   test("a revoke of a client is not an expiry, and a fast clock may be early by its drift", () => {
@@ -307,48 +237,18 @@ describe("leases", () => {
     expect(messages(check(fast))).toBe("");
   });
 
-  test("refuses wrong responses", () => {
-    const unknown = granted();
-    unknown.ask(
-      keepAlive,
-      tampered((r) => (r.kind === "leaseKeepAlive" ? { ...r, ttlSeconds: 0 } : r)),
-    );
-    expect(messages(check(unknown))).toContain("heard that lease 7 is unknown");
-
-    const shorter = granted();
-    shorter.ask(
-      keepAlive,
-      tampered((r) => (r.kind === "leaseKeepAlive" ? { ...r, ttlSeconds: 3 } : r)),
-    );
-    expect(messages(check(shorter))).toContain("3 s instead of 10 s");
-
-    const other = granted();
-    other.ask(
-      keepAlive,
-      tampered((r) => (r.kind === "leaseKeepAlive" ? { ...r, id: 8n } : r)),
-    );
-    expect(messages(check(other))).toContain("answered for lease 8");
-
-    const dead = granted();
-    dead.ask({ kind: "leaseRevoke", id: 7n });
-    dead.ask(
-      keepAlive,
-      tampered((r) => (r.kind === "leaseKeepAlive" ? { ...r, ttlSeconds: 10 } : r)),
-    );
-    expect(messages(check(dead))).toContain("which was not there");
-
-    const keys = granted();
-    timeToLive(keys, 9, ["b"]);
-    expect(messages(check(keys))).toContain('holds ["b"]');
-
-    const long = granted();
-    timeToLive(long, 12, ["a"]);
-    expect(messages(check(long))).toContain("of a lease of 10 s");
-
-    const short = granted();
-    short.now = 3_000;
-    timeToLive(short, 5, ["a"]);
-    expect(messages(check(short))).toContain("of a lease of 10 s");
+  test.each<[string, ...((cluster: FakeCluster) => void)[]]>([
+    ["heard that lease 7 is unknown", (c) => c.askWrong(keepAlive, { ttlSeconds: 0 })],
+    ["3 s instead of 10 s", (c) => c.askWrong(keepAlive, { ttlSeconds: 3 })],
+    ["answered for lease 8", (c) => c.askWrong(keepAlive, { id: 8n })],
+    ["was not there", (c) => c.ask({ kind: "leaseRevoke", id: 7n }), (c) => c.askWrong(keepAlive, { ttlSeconds: 10 })],
+    ['holds ["b"]', (c) => timeToLive(c, 9, ["b"])],
+    ["of a lease of 10 s", (c) => timeToLive(c, 12, ["a"])],
+    ["of a lease of 10 s", (c) => (c.now = 3_000), (c) => timeToLive(c, 5, ["a"])],
+  ])("refuses wrong response %#: %s", (message, ...steps) => {
+    const cluster = granted();
+    for (const step of steps) step(cluster);
+    expect(messages(check(cluster))).toContain(message);
   });
 
   test("leases expire in limited time after the faults, unless they are renewed", () => {
@@ -376,73 +276,58 @@ describe("leases", () => {
 describe("progress after healing", () => {
   function healed(act: (cluster: FakeCluster) => void): Verdict {
     const cluster = new FakeCluster();
-    cluster.probe({
-      member: 1,
-      life: 1,
-      kind: "started",
-      term: 1,
-      vote: 0,
-      commit: 0,
-      appliedIndex: 0,
-      firstIndex: 1,
-      log: [],
-    });
+    cluster.probe({ member: 1, life: 1, ...STARTED });
     cluster.history.world({ kind: "recovered" });
     act(cluster);
     cluster.now += 30_000;
     cluster.history.world({ kind: "settled" });
     return checkProgress(cluster.history, cluster.truth());
   }
-  const unknown = { kind: "unknown", reason: "timed out" } as const;
 
   test("accepts a run in which all requests succeed", () => {
     const verdict = healed((cluster) => void cluster.ask(put("a", "1")));
-    expect(verdict).toEqual({ violations: [], counts: { "answered after healing": 1 } });
+    expect(verdict).toMatchObject({ violations: [], counts: { "answered after healing": 1 } });
   });
 
-  test("refuses timeouts and missing responses, except of a member that is down or during a leadership transfer", () => {
-    expect(messages(healed((c) => void c.ask(put("a", "1"), () => unknown)))).toContain("timed out");
+  test("refuses timeouts and missing responses, except of a member that is down or during a membership change", () => {
+    expect(messages(healed((c) => void c.ask(put("a", "1"), () => UNKNOWN)))).toContain("timed out");
     expect(messages(healed((c) => void c.history.invoke(1, 1, get("a"))))).toContain("not returned");
     const down = healed((c) => {
-      c.probe({ member: 1, life: 1, kind: "ended", how: "fatal" });
-      c.ask(put("a", "1"), () => unknown);
+      c.probe({ member: 1, life: 1, kind: "ended" });
+      c.ask(put("a", "1"), () => UNKNOWN);
     });
     expect(messages(down)).toBe("");
     const moved = healed((c) => {
-      const move = c.history.invoke(1, 1, { kind: "moveLeader", to: 2 });
-      c.ask(put("a", "1"), () => unknown);
-      c.history.settle(move, unknown);
+      const move = c.history.invoke(1, 1, { kind: "members", change: "remove", id: 2n });
+      c.ask(put("a", "1"), () => UNKNOWN);
+      c.history.settle(move, UNKNOWN);
     });
     expect(messages(moved)).toBe("");
   });
 
   test("L-4: a keep-alive may wait for the revoke of an expired lease, and of no other", () => {
-    const waited = (endsAfterMs: number): string =>
-      messages(
-        healed((c) => {
-          c.execute({ kind: "leaseGrant", id: 1n, ttlSeconds: 10 });
-          c.ask({ kind: "leaseKeepAlive", id: 1n }, () => unknown);
-          c.now += endsAfterMs;
-          c.execute({ kind: "leaseRevoke", id: 1n });
-        }),
-      );
+    const waited = (endsAfterMs: number): Verdict =>
+      healed((c) => {
+        c.execute({ kind: "leaseGrant", id: 1n, ttlSeconds: 10 });
+        c.ask({ kind: "leaseKeepAlive", id: 1n }, () => UNKNOWN);
+        c.now += endsAfterMs;
+        c.execute({ kind: "leaseRevoke", id: 1n });
+      });
     // One lease, and 1,000 leases that expire in the same second.
-    expect(waited(1)).toBe("");
-    expect(waited(2)).toContain("timed out");
+    expect(messages(waited(1))).toBe("");
+    expect(messages(waited(2))).toContain("timed out");
   });
 
   test("L-4: a keep-alive that waits for a revoke gets a response", () => {
-    const told = (afterMs: number): string =>
-      messages(
-        healed((c) => {
-          c.execute({ kind: "leaseGrant", id: 1n, ttlSeconds: 10 });
-          const waiting = c.history.invoke(1, 1, { kind: "leaseKeepAlive", id: 1n });
-          c.execute({ kind: "leaseRevoke", id: 1n });
-          c.now += afterMs;
-          c.history.settle(waiting, { kind: "unknown", reason: "client: deadline exceeded" });
-        }),
-      );
-    expect(told(3_000)).toBe("");
-    expect(told(3_001)).toContain("nobody told it");
+    const told = (afterMs: number): Verdict =>
+      healed((c) => {
+        c.execute({ kind: "leaseGrant", id: 1n, ttlSeconds: 10 });
+        const waiting = c.history.invoke(1, 1, { kind: "leaseKeepAlive", id: 1n });
+        c.execute({ kind: "leaseRevoke", id: 1n });
+        c.now += afterMs;
+        c.history.settle(waiting, { kind: "unknown", reason: "client: deadline exceeded" });
+      });
+    expect(messages(told(3_000))).toBe("");
+    expect(messages(told(3_001))).toContain("nobody told it");
   });
 });

@@ -1,18 +1,23 @@
-import type { History, LogEntry, Probe, ProbeChecker, Stamp } from "../history.ts";
+import { getOrCreate } from "../collections.ts";
+import type { LogEntry, ProbeChecker, Report } from "../history.ts";
 import { MemberLog } from "./member-log.ts";
 
-interface Known {
-  readonly log: MemberLog;
+class Known {
+  readonly log = new MemberLog();
   /** The first entry in the log at the start. If the log was cut, the member may still apply the entry before it. */
-  firstFound: number;
+  firstFound = 1;
   /** The term of each synced entry, by index. */
-  readonly synced: Map<number, number>;
+  readonly synced = new Map<number, number>();
   /** The commit index in the last written hard state. */
-  commit: number;
+  commit = 0;
   /** The term that it leads, or 0. */
-  leads: number;
+  leads = 0;
   /** It has written nothing since its election. Its commit index may still come from another leader. */
-  isNew: boolean;
+  isNew = false;
+
+  sync(entries: readonly LogEntry[]): void {
+    for (const { index, term } of entries) this.synced.set(index, term);
+  }
 }
 
 /**
@@ -22,60 +27,45 @@ interface Known {
  *   that of an entry of its term.
  * - A member passes an entry to its state machine only when the entry is also synced on its own disk.
  */
-export function createCommit(history: Pick<History, "report">): ProbeChecker {
-  const name = "commit";
+export function createCommit(report: Report): ProbeChecker {
   const members = new Map<number, Known>();
-  let ownTerms = 0;
-  let handedOut = 0;
+  const counts = { "leaders' own": 0, "handed out": 0 };
 
-  const of = (member: number): Known => {
-    let known = members.get(member);
-    if (known === undefined) {
-      known = { log: new MemberLog(), firstFound: 1, synced: new Map(), commit: 0, leads: 0, isNew: false };
-      members.set(member, known);
-    }
-    return known;
-  };
-
-  const sync = (known: Known, entries: readonly LogEntry[]): void => {
-    for (const { index, term } of entries) known.synced.set(index, term);
-  };
-
-  const commit = (member: number, known: Known, index: number, { at }: Stamp): void => {
+  const commit = (member: number, known: Known, index: number): void => {
     const { log, leads } = known;
     if (index <= known.commit) return;
     known.commit = index;
     const last = log.at(index);
     if (leads === 0 || known.isNew || last === undefined) return;
-    ownTerms++;
-    if (last.term === leads) return;
-    history.report(name, `leader ${member} of term ${leads} commits ${index}, which is of term ${last.term}`, at);
+    counts["leaders' own"]++;
+    if (last.term !== leads)
+      report(`leader ${member} of term ${leads} commits ${index}, which is of term ${last.term}`);
   };
 
   return {
-    name,
-    probe(probe: Probe, stamp: Stamp) {
+    counts,
+    probe(probe) {
       const { member } = probe;
-      const known = of(member);
+      const known = getOrCreate(members, member, () => new Known());
       switch (probe.kind) {
         case "started":
           known.log.reset(probe.firstIndex - 1, probe.log);
           known.firstFound = probe.firstIndex;
           known.commit = probe.commit;
           known.synced.clear();
-          sync(known, probe.log);
+          known.sync(probe.log);
           break;
         case "installing":
           known.log.reset(probe.index, []);
           known.commit = Math.max(known.commit, probe.index);
           break;
         case "persist":
-          if (!known.log.append(probe.entries)) known.log.reset((probe.entries[0]?.index ?? 1) - 1, probe.entries);
-          if (probe.hardState !== undefined) commit(member, known, probe.hardState.commit, stamp);
+          known.log.append(probe.entries);
+          if (probe.hardState !== undefined) commit(member, known, probe.hardState.commit);
           known.isNew = false;
           break;
         case "synced":
-          sync(known, probe.entries);
+          known.sync(probe.entries);
           break;
         case "leader":
           known.leads = probe.term;
@@ -88,16 +78,11 @@ export function createCommit(history: Pick<History, "report">): ProbeChecker {
         case "committed": {
           const { index, term } = probe.entry;
           if (index < known.firstFound) break;
-          handedOut++;
+          counts["handed out"]++;
           if (known.synced.get(index) === term) break;
-          const text = `member ${member} hands out entry ${index} of term ${term} before it is on its own disk`;
-          history.report(name, text, stamp.at);
-          break;
+          report(`member ${member} hands out entry ${index} of term ${term} before it is on its own disk`);
         }
-        default:
-          break;
       }
     },
-    counts: () => ({ "leaders' own": ownTerms, "handed out": handedOut }),
   };
 }

@@ -1,4 +1,5 @@
-import type { History, LogEntry, Probe, ProbeChecker, Stamp } from "../history.ts";
+import { getOrCreate } from "../collections.ts";
+import type { LogEntry, ProbeChecker, ProbeOf, Report, RunFacts } from "../history.ts";
 import { createMajorities } from "./majorities.ts";
 import { MemberLog } from "./member-log.ts";
 
@@ -9,19 +10,21 @@ interface Held {
 }
 
 /** The promises of a member to others, which its disk must keep over all lives. */
-interface Promises extends Held {
+class Promises implements Held {
+  log = new MemberLog();
+  acknowledged = 0;
   /** The log that a snapshot replaces. A crash brings it back until the snapshot is on disk. */
   replaced: (Held & { readonly snapshotIndex: number }) | undefined;
-  term: number;
+  term = 0;
   /** The vote in `term`, or 0. */
-  vote: number;
+  vote = 0;
   /** The term in the last hard state that was passed to the log. */
-  writtenTerm: number;
+  writtenTerm = 0;
   /** The last index that was acknowledged in that term. */
-  sameTerm: number;
+  sameTerm = 0;
   /** A fault removed or changed synced data. Until the next start, there are no promises. */
-  isDamaged: boolean;
-  runs: boolean;
+  isDamaged = false;
+  runs = false;
 }
 
 /**
@@ -36,35 +39,18 @@ interface Promises extends Held {
  * - At the end, every running member has applied every entry that any member applied, at the same index. log-matching
  *   checks that it is the same entry.
  */
-export function createDurability(history: Pick<History, "report" | "facts">): ProbeChecker {
-  const name = "durability";
+export function createDurability(report: Report, facts: RunFacts): ProbeChecker {
   const members = new Map<number, Promises>();
   const applied = new Map<number, number>();
-  const majorities = createMajorities((message, at) => history.report(name, message, at));
-  const firstApplied: { readonly index: number; readonly at: number }[] = [];
-  let acknowledgements = 0;
-  let restarts = 0;
-  let entriesFound = 0;
-  let finalMembers = 0;
-
-  const of = (member: number): Promises => {
-    let promises = members.get(member);
-    if (promises === undefined) {
-      promises = {
-        log: new MemberLog(),
-        acknowledged: 0,
-        replaced: undefined,
-        term: 0,
-        vote: 0,
-        writtenTerm: 0,
-        sameTerm: 0,
-        isDamaged: false,
-        runs: false,
-      };
-      members.set(member, promises);
-    }
-    return promises;
+  const counts = {
+    acknowledgements: 0,
+    restarts: 0,
+    "entries found again": 0,
+    "members in the end": 0,
+    "majorities of disks": 0,
   };
+  const majorities = createMajorities(report, () => counts["majorities of disks"]++);
+  const firstApplied: { readonly index: number; readonly at: number }[] = [];
 
   const spoke = (promises: Promises, term: number, vote: number): void => {
     if (term < promises.term) return;
@@ -73,33 +59,27 @@ export function createDurability(history: Pick<History, "report" | "facts">): Pr
     if (vote !== 0) promises.vote = vote;
   };
 
-  const started = (probe: Probe & { readonly kind: "started" }, { at }: Stamp): void => {
-    const { member, life } = probe;
-    const promises = of(member);
-    promises.runs = true;
-    const before = `member ${member} starts life ${life}`;
-    const { replaced } = promises;
+  const checkStart = (promises: Promises, probe: ProbeOf<"started">): void => {
+    const before = `member ${probe.member} starts life ${probe.life}`;
+    const { replaced, term, vote } = promises;
     const isBefore = replaced !== undefined && probe.firstIndex <= replaced.snapshotIndex;
-    const lost = promises.isDamaged ? undefined : firstLost(isBefore ? replaced : promises, probe);
-    if (life > 1) restarts++;
-    if (lost !== undefined) {
-      history.report(name, `${before} without entry ${lost.index} of term ${lost.term}, which it acknowledged`, at);
-    }
+    const lost = firstLost(isBefore ? replaced : promises, probe);
+    if (lost !== undefined) report(`${before} without entry ${lost.index} of term ${lost.term}, which it acknowledged`);
     const start = isBefore ? 0 : promises.log.firstIndex - 1;
-    if (!promises.isDamaged && probe.firstIndex - 1 + probe.log.length < start) {
-      history.report(name, `${before} without the snapshot at ${start}, from which its log started`, at);
+    if (probe.firstIndex - 1 + probe.log.length < start) {
+      report(`${before} without the snapshot at ${start}, from which its log started`);
     }
-    if (!promises.isDamaged && probe.term < promises.term) {
-      history.report(name, `${before} in term ${probe.term}, having spoken in term ${promises.term}`, at);
+    if (probe.term < term) report(`${before} in term ${probe.term}, having spoken in term ${term}`);
+    if (probe.term === term && vote !== 0 && probe.vote !== vote) {
+      report(`${before} with a vote for ${probe.vote} in term ${term}, having voted for ${vote}`);
     }
-    if (!promises.isDamaged && probe.term === promises.term && promises.vote !== 0 && probe.vote !== promises.vote) {
-      history.report(
-        name,
-        `${before} with a vote for ${probe.vote} in term ${probe.term}, having voted for ${promises.vote}`,
-        at,
-      );
-    }
-    if (promises.isDamaged) {
+  };
+
+  const started = (promises: Promises, probe: ProbeOf<"started">): void => {
+    promises.runs = true;
+    if (probe.life > 1) counts.restarts++;
+    if (!promises.isDamaged) checkStart(promises, probe);
+    else {
       promises.term = probe.term;
       promises.vote = probe.vote;
     }
@@ -110,32 +90,28 @@ export function createDurability(history: Pick<History, "report" | "facts">): Pr
     promises.log.reset(probe.firstIndex - 1, probe.log);
     // The data that it read is on disk.
     promises.acknowledged = promises.log.lastIndex;
-    applied.set(member, probe.appliedIndex);
+    applied.set(probe.member, probe.appliedIndex);
   };
 
-  const healed = ({ log, acknowledged }: Held, probe: Probe & { readonly kind: "healed" }, { at }: Stamp): void => {
+  const healed = ({ log, acknowledged }: Held, probe: ProbeOf<"healed">): void => {
     const last = log.at(acknowledged);
     if (last === undefined || probe.term > last.term || (probe.term === last.term && probe.index >= last.index)) return;
     const state = `member ${probe.member} heals to entry ${probe.index} of term ${probe.term}`;
-    history.report(name, `${state}, having acknowledged entry ${last.index} of term ${last.term}`, at);
+    report(`${state}, having acknowledged entry ${last.index} of term ${last.term}`);
   };
 
-  const firstLost = (held: Held, probe: Probe & { readonly kind: "started" }): LogEntry | undefined => {
+  const firstLost = (held: Held, probe: ProbeOf<"started">): LogEntry | undefined => {
     for (let index = Math.max(held.log.firstIndex, probe.firstIndex); index <= held.acknowledged; index++) {
       const entry = held.log.at(index);
       const found = probe.log[index - probe.firstIndex];
       if (entry === undefined) continue;
       if (found === undefined || found.term !== entry.term || found.hash !== entry.hash) return entry;
-      entriesFound++;
+      counts["entries found again"]++;
     }
     return undefined;
   };
 
-  const acknowledge = (
-    promises: Promises,
-    { member, index, term }: Probe & { readonly kind: "acknowledged" },
-    { at }: Stamp,
-  ): void => {
+  const acknowledge = (promises: Promises, { member, index, term }: ProbeOf<"acknowledged">): void => {
     spoke(promises, term, 0);
     if (term === promises.writtenTerm) promises.sameTerm = Math.max(promises.sameTerm, index);
     const { log, replaced } = promises;
@@ -143,11 +119,11 @@ export function createDurability(history: Pick<History, "report" | "facts">): Pr
     if (replaced !== undefined) raise(replaced, index, term);
     raise(promises, index, term);
     if (index > log.lastIndex && (log.at(log.lastIndex)?.term ?? 0) <= term) {
-      history.report(name, `member ${member} acknowledges index ${index}, its log ends at ${log.lastIndex}`, at);
+      report(`member ${member} acknowledges index ${index}, its log ends at ${log.lastIndex}`);
     }
   };
 
-  const replace = (promises: Promises, probe: Probe & { readonly kind: "persist" }, { at }: Stamp): void => {
+  const replace = (promises: Promises, probe: ProbeOf<"persist">): void => {
     const { member, hardState, entries } = probe;
     if (hardState !== undefined && hardState.term !== promises.writtenTerm) {
       promises.writtenTerm = hardState.term;
@@ -156,54 +132,48 @@ export function createDurability(history: Pick<History, "report" | "facts">): Pr
     const [first] = entries;
     if (first === undefined) return;
     if (first.index <= promises.sameTerm) {
-      history.report(
-        name,
+      report(
         `member ${member} replaces its log from index ${first.index} on, having acknowledged ${promises.sameTerm} in the same term ${promises.writtenTerm}`,
-        at,
       );
     }
     // During a write that replaces entries, the disk may have the old or the new ones.
     promises.acknowledged = Math.min(promises.acknowledged, first.index - 1);
-    if (!promises.log.append(entries)) promises.log.reset(first.index - 1, entries);
+    promises.log.append(entries);
   };
 
   /** Any member, first the leader, writes its commit index. */
-  const commits = (
-    promises: Promises,
-    { member, hardState }: Probe & { readonly kind: "persist" },
-    stamp: Stamp,
-  ): void => {
+  const commits = (promises: Promises, { member, hardState }: ProbeOf<"persist">): void => {
     for (let index = majorities.maxCommitted() + 1; index <= (hardState?.commit ?? 0); index++) {
       const entry = promises.log.at(index);
-      if (entry !== undefined) majorities.commit(member, entry, stamp);
+      if (entry !== undefined) majorities.commit(member, entry);
     }
   };
 
   /** All members must have applied the entries that were applied this long before the end. */
-  const settled = ({ at }: Stamp): void => {
-    const before = at - 2 * history.facts.electionMs;
+  const settled = (at: number): void => {
+    const before = at - 2 * facts.electionMs;
     const highest = firstApplied.findLast((first) => first.at <= before)?.index ?? 0;
     for (const [member, promises] of members) {
       if (!promises.runs || !majorities.isMember(member)) continue;
-      finalMembers++;
+      counts["members in the end"]++;
       const own = applied.get(member) ?? 0;
       if (own >= highest) continue;
-      history.report(name, `in the end member ${member} has applied ${own}, others have long applied ${highest}`, at);
+      report(`in the end member ${member} has applied ${own}, others have long applied ${highest}`);
     }
   };
 
   return {
-    name,
-    probe(probe: Probe, stamp: Stamp) {
+    counts,
+    probe(probe, stamp) {
       majorities.probe(probe, stamp);
-      const promises = of(probe.member);
+      const promises = getOrCreate(members, probe.member, () => new Promises());
       switch (probe.kind) {
         case "started":
-          started(probe, stamp);
+          started(promises, probe);
           break;
         case "persist":
-          replace(promises, probe, stamp);
-          commits(promises, probe, stamp);
+          replace(promises, probe);
+          commits(promises, probe);
           break;
         case "installing":
           promises.replaced = { log: promises.log, acknowledged: promises.acknowledged, snapshotIndex: probe.index };
@@ -215,9 +185,9 @@ export function createDurability(history: Pick<History, "report" | "facts">): Pr
           promises.replaced = undefined;
           break;
         case "acknowledged":
-          acknowledgements++;
+          counts.acknowledgements++;
           // Index 0 acknowledges nothing. It is the response to a message of an older term.
-          if (probe.index > 0) acknowledge(promises, probe, stamp);
+          if (probe.index > 0) acknowledge(promises, probe);
           break;
         case "committed":
           // Only entries on the member's own disk are returned as committed. So this also shows what a leader counts
@@ -230,7 +200,7 @@ export function createDurability(history: Pick<History, "report" | "facts">): Pr
           spoke(promises, probe.term, probe.vote);
           break;
         case "healed":
-          healed(promises, probe, stamp);
+          healed(promises, probe);
           break;
         case "damaged":
           if (probe.what !== "state") promises.isDamaged = true;
@@ -244,20 +214,11 @@ export function createDurability(history: Pick<History, "report" | "facts">): Pr
             firstApplied.push({ index: probe.entry.index, at: stamp.at });
           }
           break;
-        default:
-          break;
       }
     },
     world(event, stamp) {
-      if (event.kind === "settled") settled(stamp);
+      if (event.kind === "settled") settled(stamp.at);
     },
-    counts: () => ({
-      acknowledgements,
-      restarts,
-      "entries found again": entriesFound,
-      "members in the end": finalMembers,
-      "majorities of disks": majorities.seen(),
-    }),
   };
 }
 

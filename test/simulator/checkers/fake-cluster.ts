@@ -1,78 +1,37 @@
 import {
   type Command,
-  type DeleteRangeRequest,
+  type Header,
   History,
   type LogEntry,
   type Operation,
   type Outcome,
   type Probe,
-  type PutRequest,
-  type RangeRequest,
   type Request,
   type Response,
-  type TxnOp,
-  type TxnRequest,
-  type WatchRequest,
+  type Violation,
 } from "../history.ts";
-import { type Change, Model, minTtlSeconds, readTxn } from "./model.ts";
-import { range } from "./model-store.ts";
+import { type Change, isReadTxn, Model, minTtlSeconds } from "./model.ts";
 import { type Placement, placeOperations } from "./placement.ts";
+import { readAt } from "./reads.ts";
 import { buildTruth, type Truth } from "./truth.ts";
+import type { Verdict } from "./verdict.ts";
 
-export const put = (key: string, value: string, more: Partial<PutRequest> = {}): PutRequest => ({
-  kind: "put",
-  key,
-  value,
-  lease: 0n,
-  prevKv: false,
-  ignoreValue: false,
-  ignoreLease: false,
-  ...more,
-});
+/** The probe of a member that starts without data. */
+export const STARTED = {
+  kind: "started",
+  term: 1,
+  vote: 0,
+  commit: 0,
+  appliedIndex: 0,
+  firstIndex: 1,
+  log: [],
+} as const;
 
-export const get = (key: string, rangeEnd = "", more: Partial<RangeRequest> = {}): RangeRequest => ({
-  kind: "range",
-  key,
-  rangeEnd,
-  revision: 0,
-  limit: 0,
-  sortOrder: 0,
-  sortTarget: 0,
-  serializable: false,
-  keysOnly: false,
-  countOnly: false,
-  minModRevision: 0,
-  maxModRevision: 0,
-  minCreateRevision: 0,
-  maxCreateRevision: 0,
-  ...more,
-});
+export const UNKNOWN: Outcome = { kind: "unknown", reason: "timed out" };
 
-export const del = (key: string, rangeEnd = "", prevKv = false): DeleteRangeRequest => ({
-  kind: "deleteRange",
-  key,
-  rangeEnd,
-  prevKv,
-});
-
-export const txn = (
-  compare: TxnRequest["compare"],
-  success: readonly TxnOp[],
-  failure: readonly TxnOp[] = [],
-): TxnRequest => ({ kind: "txn", compare, success, failure });
-
-export const watchAll = (more: Partial<WatchRequest> = {}): WatchRequest => ({
-  watchId: 0n,
-  key: "\0",
-  rangeEnd: "\0",
-  startRevision: 0,
-  noPut: false,
-  noDelete: false,
-  prevKv: false,
-  fragment: false,
-  progressNotify: false,
-  ...more,
-});
+export function messages({ violations }: { readonly violations: readonly Violation[] }): string {
+  return violations.map(({ message }) => message).join("\n");
+}
 
 /**
  * A cluster without errors, for tests of checkers. The model executes the commands and records the history of a correct
@@ -99,7 +58,7 @@ export class FakeCluster {
     const entry: LogEntry = { index: ++this.#index, term: 2, hash: this.#index };
     this.probe({ member: 1, life: 1, kind: "applied", entry, command, revision: revision ?? this.model.revision });
     const outcome: Outcome =
-      result.kind === "ok" ? result : { kind: "refused", reason: `etcdserver: ${WORDS[result.reasons[0] as string]}` };
+      result.kind === "ok" ? result : { kind: "refused", reason: `etcdserver: ${result.reasons[0]}` };
     return { outcome, changes };
   }
 
@@ -117,19 +76,27 @@ export class FakeCluster {
     return operation;
   }
 
+  /** Sends one request, whose response has these wrong fields. */
+  askWrong(request: Request, fields: object | ((right: Response) => object)): void {
+    this.ask(request, (outcome) => {
+      if (outcome.kind !== "ok") return outcome;
+      const wrong = typeof fields === "function" ? fields(outcome.response) : fields;
+      return { kind: "ok", response: { ...outcome.response, ...wrong } };
+    });
+  }
+
+  /** Records a call with this response, without executing it. */
+  answered(request: Request, response: Response, member = 1, header?: Header): void {
+    this.history.settle(this.history.invoke(1, member, request), { kind: "ok", response, header });
+  }
+
   answer(request: Request): Outcome {
-    const { revision, store, leases } = this.model;
+    const { revision, leases } = this.model;
+    if (request.kind === "range" || (request.kind === "txn" && isReadTxn(request))) {
+      return { kind: "ok", response: readAt(this.model, request, revision).response };
+    }
     switch (request.kind) {
-      case "range": {
-        if (request.revision > revision) return { kind: "refused", reason: "required revision is a future revision" };
-        const response = range(store, request, request.revision > 0 ? request.revision : revision, revision);
-        return { kind: "ok", response };
-      }
-      case "txn": {
-        const isRead = [...request.success, ...request.failure].every(({ kind }) => kind === "range");
-        if (isRead) return { kind: "ok", response: readTxn(store, request, revision).response };
-        return this.execute(request).outcome;
-      }
+      case "txn":
       case "put":
       case "deleteRange":
       case "compact":
@@ -145,26 +112,17 @@ export class FakeCluster {
     }
   }
 
-  /** The placement refers to the steps of this `truth`. */
-  judged(): { readonly truth: Truth; readonly placement: Placement } {
-    const truth = buildTruth(this.history);
-    return { truth, placement: placeOperations(this.history, truth) };
-  }
-
   truth(): Truth {
     return buildTruth(this.history);
   }
-}
 
-const WORDS: Readonly<Record<string, string>> = {
-  "lease not found": "requested lease not found",
-  "lease exists": "lease already exists",
-  "key not found": "key not found",
-  compacted: "mvcc: required revision has been compacted",
-  future: "mvcc: required revision is a future revision",
-};
+  check(checker: (history: History, truth: Truth, placement: Placement) => Verdict): Verdict {
+    const truth = this.truth();
+    return checker(this.history, truth, placeOperations(this.history, truth));
+  }
 
-/** Changes the response of a successful outcome. */
-export function tampered(change: (response: Response) => Response): (outcome: Outcome) => Outcome {
-  return (outcome) => (outcome.kind === "ok" ? { kind: "ok", response: change(outcome.response) } : outcome);
+  /** The messages of all violations. */
+  said(checker: Parameters<FakeCluster["check"]>[0]): string {
+    return messages(this.check(checker));
+  }
 }

@@ -1,6 +1,7 @@
+import { getOrCreate } from "../collections.ts";
 import type { History } from "../history.ts";
 import { type KeyEffect, type KeyOperation, type KeyState, keyHistories } from "./key-history.ts";
-import { Findings, show, type Verdict } from "./verdict.ts";
+import { Findings, show, toJson, type Verdict } from "./verdict.ts";
 
 /** The limits of the search, for one key and for all keys. A key that needs more steps is counted as undecided. */
 const MAX_STEPS_PER_KEY = 200_000;
@@ -43,20 +44,20 @@ export function checkGeneral(history: History): Verdict {
       outcome.stuck[0]?.source.invoked.at ?? 0,
     );
   }
-  return findings.verdict();
+  return findings;
 }
 
 /** Stands for all values that no client has seen. They cannot be distinguished. */
 const UNSEEN = "\0unseen";
 
+/** The states that clients have seen. */
+function statesSeen(operations: readonly KeyOperation[]): Partial<KeyState>[] {
+  const states = operations.flatMap(({ alternatives }) => alternatives.flat().map(({ expect }) => expect?.state));
+  return states.filter((state) => typeof state === "object" && state !== null);
+}
+
 function mergeUnseen(operations: readonly KeyOperation[]): readonly KeyOperation[] {
-  const seen = new Set<string>();
-  for (const { alternatives } of operations) {
-    for (const { expect } of alternatives.flat()) {
-      const state = expect?.state;
-      if (typeof state === "object" && state?.value !== undefined) seen.add(state.value);
-    }
-  }
+  const seen = new Set(statesSeen(operations).map(({ value }) => value));
   const merge = (effect: KeyEffect): KeyEffect => {
     const { write } = effect;
     if (write?.kind !== "put" || write.value === undefined || seen.has(write.value)) return effect;
@@ -66,17 +67,6 @@ function mergeUnseen(operations: readonly KeyOperation[]): readonly KeyOperation
     ...operation,
     alternatives: operation.alternatives.map((effects) => effects.map(merge)),
   }));
-}
-
-function maxVersionSeen(operations: readonly KeyOperation[]): number {
-  let highest = 0;
-  for (const { alternatives } of operations) {
-    for (const { expect } of alternatives.flat()) {
-      const state = expect?.state;
-      if (typeof state === "object" && state?.version !== undefined) highest = Math.max(highest, state.version);
-    }
-  }
-  return highest;
 }
 
 type SearchOutcome =
@@ -94,7 +84,7 @@ interface Choice {
 }
 
 interface Frame {
-  readonly taken: number;
+  readonly chosen: number;
   /** The state of the key before this step. */
   readonly state: State;
   /** The operations that may follow, with their possible results. Those with a known outcome come first. */
@@ -115,8 +105,8 @@ class Search {
   /** Higher versions than any client has seen are treated as equal. */
   readonly #maxVersion: number;
   /** A doubly linked list in the order of invocation. The head is at #operations.length. */
-  readonly #next: number[];
-  readonly #prev: number[];
+  readonly #next: number[] = [];
+  readonly #prev: number[] = [];
   readonly #seen = new Map<string, Set<number>>();
   /** The same number for operations with an unknown outcome and the same effect. -1 for those with a known outcome. */
   readonly #kinds: number[] = [];
@@ -129,25 +119,21 @@ class Search {
     this.#operations = mergeUnseen(operations);
     this.#budget = budget;
     this.#remembered = remembered;
-    this.#maxVersion = 1 + maxVersionSeen(operations);
+    this.#maxVersion = 1 + statesSeen(operations).reduce((highest, { version = 0 }) => Math.max(highest, version), 0);
     const head = operations.length;
     const kinds = new Map<string, number>();
-    this.#next = [];
-    this.#prev = [];
     for (let at = 0; at <= head; at++) {
       this.#next.push(at === head ? 0 : at + 1);
       this.#prev.push(at === 0 ? head : at - 1);
     }
     for (const { returned, alternatives } of this.#operations) {
-      if (returned !== Number.POSITIVE_INFINITY) {
+      if (returned !== Infinity) {
         this.#known++;
         this.#kinds.push(-1);
         continue;
       }
-      const text = alternatives.map((effects) => effects.map(effectText).join(";")).join("|");
-      const kind = kinds.get(text) ?? kinds.size;
-      kinds.set(text, kind);
-      this.#kinds.push(kind);
+      const text = toJson(alternatives);
+      this.#kinds.push(getOrCreate(kinds, text, () => kinds.size));
     }
   }
 
@@ -156,16 +142,16 @@ class Search {
     let stuck: readonly KeyOperation[] = [];
     const frames: Frame[] = [];
     let state = original;
-    let taken = -1;
+    let chosen = -1;
     for (;;) {
       if (this.#known === 0) return { kind: "linearizable" };
       const isNew = this.#isNew(state);
       const choices = isNew ? this.#choices(state, "known") : [];
       if (choices.length === 0 && this.#known <= farthest) {
         farthest = this.#known;
-        stuck = this.#candidates().filter(({ returned }) => returned !== Number.POSITIVE_INFINITY);
+        stuck = this.#candidates().flatMap((at) => (this.#kinds[at] === -1 && this.#operations[at]) || []);
       }
-      frames.push({ taken, state, choices, choice: 0, stage: isNew ? "known" : "unknown" });
+      frames.push({ chosen, state, choices, choice: 0, stage: isNew ? "known" : "unknown" });
       // Goes back to the last step that has another choice.
       for (;;) {
         if (this.steps > this.#budget) return { kind: "undecided" };
@@ -173,8 +159,8 @@ class Search {
         if (frame === undefined) return { kind: "impossible", stuck: stuck.slice(0, 3) };
         const choice = frame.choices[frame.choice++];
         if (choice !== undefined) {
-          this.#take(choice.at);
-          taken = choice.at;
+          this.#unlink(choice.at);
+          chosen = choice.at;
           state = choice.state;
           break;
         }
@@ -185,7 +171,7 @@ class Search {
           continue;
         }
         frames.pop();
-        if (frame.taken >= 0) this.#putBack(frame.taken);
+        if (frame.chosen >= 0) this.#relink(frame.chosen);
       }
     }
   }
@@ -193,26 +179,18 @@ class Search {
   /** Whether the search was not yet in this state with these operations. */
   #isNew(state: State): boolean {
     const id = state === undefined ? "" : `${state.version},${state.lease},${state.value}`;
-    let hashes = this.#seen.get(id);
-    if (hashes === undefined) {
-      hashes = new Set();
-      this.#seen.set(id, hashes);
-    }
+    const hashes = getOrCreate(this.#seen, id, () => new Set());
     const hash = this.#hashHigh * 0x4000000 + this.#hashLow;
     if (hashes.has(hash)) return false;
     hashes.add(hash);
     return true;
   }
 
-  /** Operations that no remaining operation must precede. */
-  #candidates(): KeyOperation[] {
-    return this.#candidatePositions().map((at) => this.#operations[at] as KeyOperation);
-  }
-
-  #candidatePositions(): number[] {
+  /** The positions of the operations that no remaining operation must precede. */
+  #candidates(): number[] {
     const head = this.#operations.length;
     const found: number[] = [];
-    let firstReturn = Number.POSITIVE_INFINITY;
+    let firstReturn = Infinity;
     for (let at = this.#next[head] as number; at !== head; at = this.#next[at] as number) {
       const { invoked, returned } = this.#operations[at] as KeyOperation;
       if (invoked > firstReturn) break;
@@ -230,7 +208,7 @@ class Search {
   #choices(state: State, stage: Frame["stage"]): readonly Choice[] {
     const found: Choice[] = [];
     const tried = new Set<number>();
-    for (const at of this.#candidatePositions()) {
+    for (const at of this.#candidates()) {
       const kind = this.#kinds[at] as number;
       if (kind < 0 !== (stage === "known") || tried.has(kind)) continue;
       if (kind >= 0) tried.add(kind);
@@ -240,10 +218,10 @@ class Search {
         for (const start of starts) {
           this.steps++;
           const after = follow(effects, start, this.#maxVersion);
-          if (after.kind === "impossible") continue;
+          if (after === "impossible") continue;
           const isRead = effects.every(({ write }) => write === undefined);
           if (kind < 0 && isRead && start === state) return [{ at, state }];
-          if (kind < 0 || !isSameState(after.state, state)) found.push({ at, state: after.state });
+          if (kind < 0 || !isSameState(after, state)) found.push({ at, state: after });
         }
       }
     }
@@ -251,14 +229,14 @@ class Search {
     return stage === "known" ? found : found.reverse();
   }
 
-  #take(at: number): void {
+  #unlink(at: number): void {
     const [next, prev] = [this.#next[at] as number, this.#prev[at] as number];
     this.#next[prev] = next;
     this.#prev[next] = prev;
     this.#flip(at, -1);
   }
 
-  #putBack(at: number): void {
+  #relink(at: number): void {
     const [next, prev] = [this.#next[at] as number, this.#prev[at] as number];
     this.#next[prev] = at;
     this.#prev[next] = at;
@@ -266,7 +244,7 @@ class Search {
   }
 
   #flip(at: number, known: 1 | -1): void {
-    const isKnown = (this.#operations[at] as KeyOperation).returned !== Number.POSITIVE_INFINITY;
+    const isKnown = (this.#operations[at] as KeyOperation).returned !== Infinity;
     if (isKnown) this.#known += known;
     if (!isKnown && this.#remembered === "known") return;
     this.#hashHigh ^= mix(at * 2 + 1) >>> 6;
@@ -282,24 +260,14 @@ function mix(value: number): number {
   return (bits ^ (bits >>> 15)) >>> 0;
 }
 
-function effectText({ expect, write }: KeyEffect): string {
-  const wanted = expect === undefined ? "" : `${expect.isMet}${show(expect.state)}`;
-  return `${wanted}>${write === undefined ? "" : show(write)}`;
-}
-
-function follow(
-  effects: readonly KeyEffect[],
-  start: State,
-  maxVersion: number,
-): { readonly kind: "state"; readonly state: State } | { readonly kind: "impossible" } {
+function follow(effects: readonly KeyEffect[], start: State, maxVersion: number): State | "impossible" {
   let state = start;
   for (const { expect, write } of effects) {
-    if (expect !== undefined && meets(state, expect.state) !== expect.isMet) return { kind: "impossible" };
+    if (expect !== undefined && meets(state, expect.state) !== expect.isMet) return "impossible";
     if (write?.kind === "delete") {
       state = undefined;
     } else if (write?.kind === "put") {
-      if (state === undefined && (write.value === undefined || write.lease === undefined))
-        return { kind: "impossible" };
+      if (state === undefined && (write.value === undefined || write.lease === undefined)) return "impossible";
       state = {
         value: write.value ?? state?.value ?? "",
         lease: write.lease ?? state?.lease ?? 0n,
@@ -307,7 +275,7 @@ function follow(
       };
     }
   }
-  return { kind: "state", state };
+  return state;
 }
 
 function isSameState(a: State, b: State): boolean {

@@ -1,5 +1,6 @@
 import { expect, test } from "vitest";
-import { del, FakeCluster, put } from "./fake-cluster.ts";
+import { del, put } from "../plain-requests.ts";
+import { FakeCluster } from "./fake-cluster.ts";
 import { checkHashKv, hashKv } from "./hash-kv.ts";
 
 test("the hashes of V-1, from a real etcd", () => {
@@ -32,11 +33,8 @@ test("a store with other rows is detected", () => {
   const cluster = new FakeCluster();
   cluster.ask(put("a", "1"));
   const { history } = cluster;
-  const answer = (hash: number): void => {
-    const operation = history.invoke(1, 1, { kind: "hashKv", revision: 0 });
-    const response = { kind: "hashKv", revision: 2, hash, hashRevision: 2, compactRevision: -1 } as const;
-    history.settle(operation, { kind: "ok", response });
-  };
+  const hashed = { kind: "hashKv", revision: 2, hashRevision: 2, compactRevision: -1 } as const;
+  const answer = (hash: number): void => cluster.answered({ kind: "hashKv", revision: 0 }, { ...hashed, hash });
   answer(2587454935);
   expect(checkHashKv(history, cluster.truth())).toMatchObject({ violations: [], counts: { hashes: 1 } });
   answer(2587454936);

@@ -1,3 +1,5 @@
+import { crc32c } from "../../../storage/crc32c.ts";
+import { getOrCreate } from "../collections.ts";
 import type { History } from "../history.ts";
 import type { Change } from "./model.ts";
 import type { Truth } from "./truth.ts";
@@ -16,15 +18,14 @@ export function checkHashKv(history: History, truth: Truth): Verdict {
     findings.count("hashes");
     if (compactRevision > 0) findings.count("hashes after a compaction");
     const key = `${hashRevision},${compactRevision}`;
-    const right = known.get(key) ?? hashKv(truth.changes, hashRevision, compactRevision);
-    known.set(key, right);
+    const right = getOrCreate(known, key, () => hashKv(truth.changes, hashRevision, compactRevision));
     if (right.includes(hash)) continue;
     findings.report(
       `client ${client} at member ${member}: the hash of revision ${hashRevision}, compacted at ${compactRevision}, is ${hash} and should be ${right.join(" or ")}`,
       invoked.at,
     );
   }
-  return findings.verdict();
+  return findings;
 }
 
 /**
@@ -48,15 +49,15 @@ function hashOf(
   compactRevision: number,
   kept: ReadonlyMap<string, Change>,
 ): number {
-  let crc = append(~0, "key");
+  let bytes = "key";
   for (let main = 2; main <= revision; main++) {
     for (const [sub, change] of (changes[main] ?? []).entries()) {
       if (main <= compactRevision && kept.get(change.kv.key) !== change) continue;
       if (main === compactRevision && change.kind === "delete") continue;
-      crc = append(crc, `${int64(main)}_${int64(sub)}${change.kind === "delete" ? "t" : ""}${pairBytes(change)}`);
+      bytes += `${int64(main)}_${int64(sub)}${change.kind === "delete" ? "t" : ""}${pairBytes(change)}`;
     }
   }
-  return ~crc >>> 0;
+  return crc32c(Buffer.from(bytes, "latin1"));
 }
 
 /** The keep-set: the newest version of each key, unless it is a tombstone. */
@@ -99,18 +100,4 @@ function varint(value: bigint): string {
 /** Returns 8 bytes in big-endian order. */
 function int64(value: number): string {
   return Array.from({ length: 8 }, (_, at) => String.fromCharCode(Math.floor(value / 256 ** (7 - at)) & 255)).join("");
-}
-
-const TABLE = Uint32Array.from({ length: 256 }, (_, byte) => {
-  let crc = byte;
-  for (let bit = 0; bit < 8; bit++) crc = crc & 1 ? (crc >>> 1) ^ 0x82f63b78 : crc >>> 1;
-  return crc;
-});
-
-function append(crc: number, bytes: string): number {
-  let state = crc;
-  for (let at = 0; at < bytes.length; at++) {
-    state = (TABLE[(state ^ bytes.charCodeAt(at)) & 255] as number) ^ (state >>> 8);
-  }
-  return state;
 }

@@ -1,7 +1,6 @@
 import type { Header, History, Life, Stamp } from "../history.ts";
-import { type Answered, answered, Rising } from "./answers.ts";
-import { lifeThroughout } from "./lives.ts";
-import { revisionAt, type Truth } from "./truth.ts";
+import { type Answered, answered, lifeThroughout, Rising } from "./answers.ts";
+import { entriesInOrder, revisionAt, type Truth } from "./truth.ts";
 import { Findings, type Verdict } from "./verdict.ts";
 
 /**
@@ -21,8 +20,6 @@ export function checkHeaders(history: History, truth: Truth): Verdict {
   for (const answer of answered(history)) {
     const { outcome, member, invoked, returned, request } = answer;
     const { header } = outcome;
-    // Its response has no header (H-4).
-    if (request.kind === "moveLeader") continue;
     findings.count("answers");
     look(header, request.kind, member, invoked, returned);
     const life = lifeThroughout(history, answer);
@@ -38,7 +35,7 @@ export function checkHeaders(history: History, truth: Truth): Verdict {
       look(record.response.header, "watch", member, opened, record);
     }
   }
-  return findings.verdict();
+  return findings;
 
   function judgeRevision({ outcome, request, member, invoked, returned }: Answered, life: Life): void {
     const { revision } = outcome.response;
@@ -68,24 +65,23 @@ export function checkHeaders(history: History, truth: Truth): Verdict {
     ids.set(member, id);
     numbers.set(header.member, number);
     if (header.member !== id || number !== member || id === 0n) complain(`answered as ${header.member}, being ${id}`);
-    if ((appliedFrom.get(header.term) ?? Number.POSITIVE_INFINITY) > returned.seq) {
+    if ((appliedFrom.get(header.term) ?? Infinity) > returned.seq) {
       complain(`answered in term ${header.term}, of which nobody has applied anything`);
     }
     const life = lifeThroughout(history, { member, invoked, returned });
     if (life === undefined) return;
     const floor = terms.floor(life, invoked);
-    if (floor !== undefined) findings.count("terms in order");
-    if (floor !== undefined && header.term < floor) complain(`falls back from term ${floor} to ${header.term}`);
+    if (floor === undefined) return;
+    findings.count("terms in order");
+    if (header.term < floor) complain(`falls back from term ${floor} to ${header.term}`);
   }
 }
 
 /** The time of the first apply in each term. */
-function termsApplied({ log }: History): ReadonlyMap<number, number> {
+function termsApplied(history: History): ReadonlyMap<number, number> {
   const first = new Map<number, number>();
-  for (const one of log) {
-    if (one === undefined) continue;
-    const { entry, applied } = one;
-    first.set(entry.term, Math.min(first.get(entry.term) ?? Number.POSITIVE_INFINITY, applied.seq));
+  for (const { entry, applied } of entriesInOrder(history)) {
+    first.set(entry.term, Math.min(first.get(entry.term) ?? Infinity, applied.seq));
   }
   return first;
 }

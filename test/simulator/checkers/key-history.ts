@@ -1,16 +1,18 @@
-import type {
-  Compare,
-  DeleteRangeRequest,
-  History,
-  KeyValue,
-  Operation,
-  PutRequest,
-  TxnOp,
-  TxnOpResponse,
-  TxnRequest,
+import { append } from "../collections.ts";
+import {
+  type Compare,
+  type DeleteRangeRequest,
+  type History,
+  type KeyValue,
+  type Operation,
+  type PutRequest,
+  seqOf,
+  type TxnOp,
+  type TxnOpResponse,
+  type TxnRequest,
 } from "../history.ts";
 import { isReadTxn, isSerializableTxn } from "./model.ts";
-import { inRange } from "./model-store.ts";
+import { hasRevisionFilter, inRange } from "./model-store.ts";
 
 /** The state of one key for the general checker. Revisions are omitted intentionally. */
 export interface KeyState {
@@ -57,10 +59,7 @@ export function keyHistories(history: History): ReadonlyMap<string, readonly Key
     for (const [key, alternatives] of effectsOf(operation, within)) {
       found.get(key)?.push({
         invoked: operation.invoked.seq,
-        returned:
-          operation.outcome.kind === "ok"
-            ? (operation.returned?.seq ?? Number.POSITIVE_INFINITY)
-            : Number.POSITIVE_INFINITY,
+        returned: operation.outcome.kind === "ok" ? seqOf(operation.returned) : Infinity,
         alternatives,
         source: operation,
       });
@@ -91,10 +90,9 @@ function effectsOf({ request, outcome }: Operation, within: Within): ReadonlyMap
   const response = outcome.kind === "ok" ? outcome.response : undefined;
   switch (request.kind) {
     case "range":
-      if (request.serializable || response?.kind !== "range") return NOTHING;
-      return alternativesOf([effectsOfBranch([request], [response], within)]);
     case "put":
     case "deleteRange":
+      if (request.kind === "range" && request.serializable) return NOTHING;
       if (response === undefined) return alternativesOf([effectsOfBranch([request], undefined, within)]);
       if (response.kind !== request.kind) return NOTHING;
       return alternativesOf([effectsOfBranch([request], [response], within)]);
@@ -143,15 +141,10 @@ function comparesOf(compares: readonly Compare[], succeeded: boolean): Effects {
   if (!succeeded && compares.length !== 1) return effects;
   for (const { key, rangeEnd, result, target } of compares) {
     if (rangeEnd !== "" || result !== "equal") continue;
-    if (target.kind === "createRevision" || target.kind === "modRevision") {
-      // Zero is the only revision with a meaning here.
-      if (target.value === 0) push(effects, key, { expect: { state: null, isMet: succeeded } });
-    } else if (target.kind === "value") {
-      push(effects, key, { expect: { state: { value: target.value }, isMet: succeeded } });
-    } else if (target.value === 0 || target.value === 0n) {
-      if (target.kind === "version") push(effects, key, { expect: { state: null, isMet: succeeded } });
-    } else {
-      push(effects, key, { expect: { state: { [target.kind]: target.value }, isMet: succeeded } });
+    // A version or revision of zero means that the key does not exist. Other revisions have no meaning here.
+    if (target.value === 0) append(effects, key, { expect: { state: null, isMet: succeeded } });
+    else if (target.kind !== "createRevision" && target.kind !== "modRevision" && target.value !== 0n) {
+      append(effects, key, { expect: { state: { [target.kind]: target.value }, isMet: succeeded } });
     }
   }
   return effects;
@@ -167,12 +160,6 @@ function effectsOfBranch(
   return effects;
 }
 
-function push(effects: Effects, key: string, effect: KeyEffect): void {
-  const list = effects.get(key);
-  if (list === undefined) effects.set(key, [effect]);
-  else list.push(effect);
-}
-
 function stateOf(kv: KeyValue): KeyState {
   return { value: kv.value, version: kv.version, lease: kv.lease };
 }
@@ -180,18 +167,18 @@ function stateOf(kv: KeyValue): KeyState {
 function addOp(effects: Effects, op: TxnOp, response: TxnOpResponse | undefined, within: Within): void {
   switch (op.kind) {
     case "put":
-      push(effects, op.key, putEffect(op, response));
+      append(effects, op.key, putEffect(op, response));
       break;
     case "deleteRange":
-      for (const key of within(op.key, op.rangeEnd)) push(effects, key, deleteEffect(op, response, key));
+      for (const key of within(op.key, op.rangeEnd)) append(effects, key, deleteEffect(op, response, key));
       break;
     case "range": {
       if (response?.kind !== "range" || op.revision !== 0 || op.countOnly || response.more) return;
-      if (op.minModRevision + op.maxModRevision + op.minCreateRevision + op.maxCreateRevision !== 0) return;
+      if (hasRevisionFilter(op)) return;
       const keys = within(op.key, op.rangeEnd);
       if (keys.length > MAX_KEYS_OF_READ) return;
       for (const key of keys)
-        push(effects, key, { expect: { state: found(response.kvs, key, op.keysOnly), isMet: true } });
+        append(effects, key, { expect: { state: found(response.kvs, key, op.keysOnly), isMet: true } });
       break;
     }
     case "txn":
@@ -222,10 +209,7 @@ function putEffect(op: PutRequest, response: TxnOpResponse | undefined): KeyEffe
 function deleteEffect(op: DeleteRangeRequest, response: TxnOpResponse | undefined, key: string): KeyEffect {
   const write = { kind: "delete" as const };
   if (response?.kind !== "deleteRange") return { write };
-  if (op.prevKv) {
-    const kv = response.prevKvs.find((candidate) => candidate.key === key);
-    return { write, expect: { state: kv === undefined ? null : stateOf(kv), isMet: true } };
-  }
+  if (op.prevKv) return { write, expect: { state: found(response.prevKvs, key, false), isMet: true } };
   if (response.deleted === 0) return { write, expect: { state: null, isMet: true } };
   return op.rangeEnd === "" ? { write, expect: { state: "present", isMet: true } } : { write };
 }

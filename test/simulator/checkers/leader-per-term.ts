@@ -1,17 +1,20 @@
-import type { History, Probe, ProbeChecker, Stamp } from "../history.ts";
+import { getOrCreate } from "../collections.ts";
+import type { ProbeChecker, ProbeOf, Report } from "../history.ts";
 
 /** The membership that a member has applied, and the changes that it knows and has not applied. */
-interface Knowledge {
+class Knowledge {
   /** By member number. Undefined if it is unknown. */
   voters: readonly number[] | undefined;
-  votersSince: number;
-  applied: number;
+  votersSince = 0;
+  applied = 0;
   /** The last commit index that it wrote. */
-  commit: number;
+  commit = 0;
   /** The relevant membership changes in its log. */
-  changes: readonly number[];
+  changes: readonly number[] = [];
   /** The term that it leads, or 0. */
-  leads: number;
+  leads = 0;
+  /** By term. */
+  readonly votes = new Map<number, number>();
 }
 
 /**
@@ -24,71 +27,52 @@ interface Knowledge {
  *   majorities might not overlap.
  * - A member that is not a voter does not lead. It steps down when it applies its removal.
  */
-export function createLeaderPerTerm(history: Pick<History, "report">): ProbeChecker {
-  const name = "leader-per-term";
+export function createLeaderPerTerm(report: Report): ProbeChecker {
   const leaders = new Map<number, number>();
-  const votes = new Map<number, Map<number, number>>();
   /** The receiver of a vote may count it, even if the voter's disk is lost later. */
   const given = new Set<string>();
   const members = new Map<number, Knowledge>();
-  let leadersSeen = 0;
-  let votesSeen = 0;
-  let majoritiesSeen = 0;
+  const counts = { leaders: 0, votes: 0, majorities: 0 };
 
-  const of = (member: number): Knowledge => {
-    let knowledge = members.get(member);
-    if (knowledge === undefined) {
-      knowledge = { voters: undefined, votersSince: 0, applied: 0, commit: 0, changes: [], leads: 0 };
-      members.set(member, knowledge);
-    }
-    return knowledge;
-  };
-
-  const leader = (member: number, term: number, { at }: Stamp): void => {
-    leadersSeen++;
+  const leader = (member: number, own: Knowledge, term: number): void => {
+    counts.leaders++;
     const other = leaders.get(term);
     if (other !== undefined && other !== member) {
-      history.report(name, `term ${term} has two leaders: members ${other} and ${member}`, at);
+      report(`term ${term} has two leaders: members ${other} and ${member}`);
     }
     leaders.set(term, member);
-    const own = of(member);
     own.leads = term;
     if (own.voters === undefined) return;
-    majoritiesSeen++;
+    counts.majorities++;
     const granted = own.voters.filter((voter) => voter === member || given.has(`${voter} ${term} ${member}`));
     if (2 * granted.length <= own.voters.length) {
       const whose = `votes of ${granted.join()}, where ${own.voters.join()} are voters`;
-      history.report(name, `member ${member} leads term ${term} with the ${whose}`, at);
+      report(`member ${member} leads term ${term} with the ${whose}`);
     }
     const open = own.changes.find((index) => index > own.applied && index <= own.commit);
     if (open !== undefined) {
       const why = `knows that change ${open} of the membership is committed, and has applied ${own.applied}`;
-      history.report(name, `member ${member} leads term ${term} though it ${why}`, at);
+      report(`member ${member} leads term ${term} though it ${why}`);
     }
   };
 
-  const voted = (member: number, term: number, vote: number, { at }: Stamp): void => {
-    votesSeen++;
-    let own = votes.get(member);
-    if (own === undefined) {
-      own = new Map();
-      votes.set(member, own);
-    }
-    const before = own.get(term);
+  const voted = (member: number, { votes }: Knowledge, term: number, vote: number): void => {
+    counts.votes++;
+    const before = votes.get(term);
     if (before !== undefined && before !== vote) {
-      history.report(name, `member ${member} voted for ${before} and for ${vote} in term ${term}`, at);
+      report(`member ${member} voted for ${before} and for ${vote} in term ${term}`);
     }
-    own.set(term, vote);
+    votes.set(term, vote);
     given.add(`${member} ${term} ${vote}`);
   };
 
   /** A member applies its removal and steps down in the same turn, so any later probe must show that. */
-  const lookAtOffice = (member: number, own: Knowledge, { at }: Stamp): void => {
+  const checkIsVoter = (member: number, own: Knowledge, at: number): void => {
     if (own.leads === 0 || own.voters === undefined || own.voters.includes(member) || at <= own.votersSince) return;
-    history.report(name, `member ${member} leads term ${own.leads}, and has applied that it is no voter`, at);
+    report(`member ${member} leads term ${own.leads}, and has applied that it is no voter`);
   };
 
-  const wrote = (own: Knowledge, probe: Probe & { readonly kind: "started" | "persist" }): void => {
+  const wrote = (own: Knowledge, probe: ProbeOf<"started" | "persist">): void => {
     const entries = probe.kind === "started" ? probe.log : probe.entries;
     const commit = probe.kind === "started" ? probe.commit : probe.hardState?.commit;
     const [first] = entries;
@@ -100,11 +84,11 @@ export function createLeaderPerTerm(history: Pick<History, "report">): ProbeChec
   };
 
   return {
-    name,
-    probe(probe: Probe, stamp: Stamp) {
+    counts,
+    probe(probe, stamp) {
       const { member } = probe;
-      const own = of(member);
-      lookAtOffice(member, own, stamp);
+      const own = getOrCreate(members, member, () => new Knowledge());
+      checkIsVoter(member, own, stamp.at);
       switch (probe.kind) {
         case "started":
           own.applied = probe.appliedIndex;
@@ -125,25 +109,22 @@ export function createLeaderPerTerm(history: Pick<History, "report">): ProbeChec
           own.votersSince = stamp.at;
           break;
         case "leader":
-          leader(member, probe.term, stamp);
+          leader(member, own, probe.term);
           break;
         case "deposed":
         case "ended":
           own.leads = 0;
           break;
         case "voted":
-          voted(member, probe.term, probe.vote, stamp);
+          voted(member, own, probe.term, probe.vote);
           break;
         case "damaged":
-          if (probe.what !== "state") votes.delete(member);
-          break;
-        default:
+          if (probe.what !== "state") own.votes.clear();
           break;
       }
     },
     tick: (stamp) => {
-      for (const [member, own] of members) lookAtOffice(member, own, stamp);
+      for (const [member, own] of members) checkIsVoter(member, own, stamp.at);
     },
-    counts: () => ({ leaders: leadersSeen, votes: votesSeen, majorities: majoritiesSeen }),
   };
 }

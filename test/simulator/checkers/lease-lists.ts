@@ -1,6 +1,5 @@
 import type { History } from "../history.ts";
-import { type Answered, answered, Rising } from "./answers.ts";
-import { lifeThroughout } from "./lives.ts";
+import { type Answered, answered, lifeThroughout, Rising } from "./answers.ts";
 import type { Truth } from "./truth.ts";
 import { Findings, show, type Verdict } from "./verdict.ts";
 
@@ -46,7 +45,7 @@ export function checkLeaseLists(history: History, truth: Truth): Verdict {
       );
     } else if (life !== undefined) positions.tell(life, returned, position);
   }
-  return findings.verdict();
+  return findings;
 
   /** The first change from `floor` on after which these leases existed. 0 for the beginning. */
   function positionOf(ids: readonly bigint[], revision: number, floor: number, seq: number): number | undefined {
@@ -57,7 +56,7 @@ export function checkLeaseLists(history: History, truth: Truth): Verdict {
       if (granted !== undefined) live.add(granted);
       if (ended !== undefined) live.delete(ended);
       if (position < floor || live.size !== ids.length || revision < from || revision > until) continue;
-      if (isSame(ids, live)) return position;
+      if (new Set(ids).size === live.size && ids.every((id) => live.has(id))) return position;
     }
     return undefined;
   }
@@ -74,10 +73,6 @@ export function checkLeaseLists(history: History, truth: Truth): Verdict {
     };
     return Math.max(0, changes.findIndex(isOwn));
   }
-}
-
-function isSame(ids: readonly bigint[], live: ReadonlySet<bigint>): boolean {
-  return new Set(ids).size === live.size && ids.every((id) => live.has(id));
 }
 
 function changesOf({ steps }: Truth): readonly Change[] {

@@ -1,6 +1,7 @@
-import type { History, Operation, Stamp } from "../history.ts";
+import { append } from "../collections.ts";
+import { type History, type Operation, type Stamp, seqOf } from "../history.ts";
 import type { Placement } from "./placement.ts";
-import { type LeaseLife, revisionAt, type Truth } from "./truth.ts";
+import { existsThroughout, type LeaseLife, revisionAt, type Truth } from "./truth.ts";
 import { Findings, show, type Verdict } from "./verdict.ts";
 
 /** The time for a scan (500 ms), a lost revoke and its retry (3 s), and the delays of a busy cluster. */
@@ -24,12 +25,8 @@ const MAX_KEY_REVISIONS = 64;
 export function checkLeases(history: History, truth: Truth, placement: Placement): Verdict {
   const findings = new Findings("leases", ["leases", "keep-alives", "times to live", "expired", "ended in time"]);
   const lives = new Map<bigint, LeaseLife[]>();
-  for (const life of truth.leases) {
-    findings.count("leases");
-    const list = lives.get(life.id);
-    if (list === undefined) lives.set(life.id, [life]);
-    else list.push(life);
-  }
+  findings.count("leases", truth.leases.length);
+  for (const life of truth.leases) append(lives, life.id, life);
   const expiries = new Set(placement.expiries);
   const notBefore = new Map<LeaseLife, { readonly at: number; readonly because: string }>();
   const lastRenewal = new Map<LeaseLife, number>();
@@ -42,41 +39,32 @@ export function checkLeases(history: History, truth: Truth, placement: Placement
 
   for (const life of truth.leases) promise(life, life.granted.applied.at + shortest(life.ttlSeconds), "its grant");
   for (const operation of history.operations) {
-    if (operation.request.kind === "leaseKeepAlive") keepAlive(operation);
-    else if (operation.request.kind === "leaseTimeToLive") timeToLive(operation);
+    keepAlive(operation);
+    timeToLive(operation);
   }
   for (const life of truth.leases) {
     if (life.ended !== undefined && expiries.has(life.ended)) expired(life, life.ended.applied);
     endsInTime(life);
   }
-  return findings.verdict();
+  return findings;
 
   function keepAlive({ request, outcome, invoked, returned }: Operation): void {
     if (request.kind !== "leaseKeepAlive") return;
     const own = overlapping(lives.get(request.id) ?? [], invoked, returned);
     // Whatever the response is, the call may have renewed the lease at any time while it was in progress.
-    const until = returned?.at ?? Number.POSITIVE_INFINITY;
+    const until = returned?.at ?? Infinity;
     for (const life of own) lastRenewal.set(life, Math.max(lastRenewal.get(life) ?? 0, until));
     if (outcome.kind !== "ok" || outcome.response.kind !== "leaseKeepAlive" || returned === undefined) return;
     findings.count("keep-alives");
     const { ttlSeconds, id } = outcome.response;
-    if (id !== request.id) {
-      findings.report(`a keep-alive of lease ${request.id} was answered for lease ${id}`, invoked.at);
-      return;
-    }
+    const complain = (what: string): void => findings.report(`a keep-alive ${what}`, invoked.at);
     const [only] = own;
-    if (ttlSeconds <= 0) {
-      const there = own.find((life) => isThereAllTheWhile(life, invoked, returned));
-      if (there !== undefined) findings.report(`a keep-alive heard that lease ${request.id} is unknown`, invoked.at);
-    } else if (only === undefined) {
-      findings.report(`a keep-alive renewed lease ${request.id}, which was not there`, invoked.at);
-    } else if (own.length === 1) {
-      if (ttlSeconds !== only.ttlSeconds) {
-        findings.report(
-          `a keep-alive gave lease ${only.id} ${ttlSeconds} s instead of ${only.ttlSeconds} s`,
-          invoked.at,
-        );
-      }
+    if (id !== request.id) complain(`of lease ${request.id} was answered for lease ${id}`);
+    else if (ttlSeconds <= 0) {
+      if (own.some((life) => existsThroughout(life, invoked, returned))) complain(`heard that lease ${id} is unknown`);
+    } else if (only === undefined) complain(`renewed lease ${id}, which was not there`);
+    else if (own.length === 1) {
+      if (ttlSeconds !== only.ttlSeconds) complain(`gave lease ${id} ${ttlSeconds} s instead of ${only.ttlSeconds} s`);
       promise(only, invoked.at + shortest(ttlSeconds), `a keep-alive called at ${invoked.at}`);
     }
   }
@@ -89,7 +77,7 @@ export function checkLeases(history: History, truth: Truth, placement: Placement
     const { ttlSeconds, grantedSeconds, keys } = outcome.response;
     const [only] = own;
     if (ttlSeconds < 0) {
-      const there = own.find((life) => isThereAllTheWhile(life, invoked, returned));
+      const there = own.find((life) => existsThroughout(life, invoked, returned));
       if (there !== undefined) findings.report(`timeToLive says that lease ${request.id} is unknown`, invoked.at);
       return;
     }
@@ -137,16 +125,15 @@ export function checkLeases(history: History, truth: Truth, placement: Placement
   }
 
   function endsInTime(life: LeaseLife): void {
-    const recovered = history.worldEvents.find(({ event }) => event.kind === "recovered");
-    const settled = history.worldEvents.find(({ event }) => event.kind === "settled");
+    const { recovered, settled } = history.phases;
     if (recovered === undefined || settled === undefined) return;
-    const ended = life.ended?.applied.at ?? Number.POSITIVE_INFINITY;
+    const ended = life.ended?.applied.at ?? Infinity;
     const { electionMs, maxDrift, expiriesPerSecond } = history.facts;
     const election = history.leaders.findLast(({ at }) => at <= Math.min(ended, settled.at))?.at ?? 0;
     const renewed = Math.max(lastRenewal.get(life) ?? 0, life.granted.applied.at);
     const from = Math.max(renewed, election, recovered.at);
     // All leases that existed at that time may expire together.
-    const queue = truth.leases.filter((other) => (other.ended?.applied.at ?? Number.POSITIVE_INFINITY) > from).length;
+    const queue = truth.leases.filter((other) => (other.ended?.applied.at ?? Infinity) > from).length;
     const waitsMs = (1000 * queue) / expiriesPerSecond;
     const bound = from + (life.ttlSeconds * 1000 + 2 * electionMs + waitsMs) / (1 - maxDrift) + EXPIRY_SLACK_MS;
     if (bound > settled.at && ended > bound) return;
@@ -162,11 +149,6 @@ export function checkLeases(history: History, truth: Truth, placement: Placement
 function overlapping(lives: readonly LeaseLife[], invoked: Stamp, returned: Stamp | undefined): readonly LeaseLife[] {
   return lives.filter(
     ({ granted, ended }) =>
-      granted.applied.seq < (returned?.seq ?? Number.POSITIVE_INFINITY) &&
-      (ended === undefined || ended.applied.seq > invoked.seq),
+      granted.applied.seq < seqOf(returned) && (ended === undefined || ended.applied.seq > invoked.seq),
   );
-}
-
-function isThereAllTheWhile({ granted, ended }: LeaseLife, invoked: Stamp, returned: Stamp): boolean {
-  return granted.applied.seq < invoked.seq && (ended === undefined || ended.applied.seq > returned.seq);
 }

@@ -1,6 +1,6 @@
-import type { History, Operation } from "../history.ts";
+import { type History, type Operation, seqOf } from "../history.ts";
 import { isLogged, type Placement } from "./placement.ts";
-import { readKind, readProblem, refusalProblem, revisionsRead } from "./reads.ts";
+import { readKind, readProblem, refusalProblem } from "./reads.ts";
 import { compactRevisionAt, revisionAt, type Step, type Truth } from "./truth.ts";
 import { Findings, show, type Verdict } from "./verdict.ts";
 
@@ -42,7 +42,7 @@ export function checkLinearizability(history: History, truth: Truth, placement: 
     if (isLogged(operation)) countWrite(findings, operation);
     else if (readKind(operation) === "linearizable") checkRead(findings, truth, operation);
   }
-  return findings.verdict();
+  return findings;
 }
 
 /**
@@ -79,11 +79,10 @@ function checkRead(findings: Findings, truth: Truth, operation: Operation): void
     );
     return;
   }
-  const asked = request.kind === "range" ? revisionsRead(operation) : [];
-  if (asked.length > 0) {
+  if (request.kind === "range" && request.revision > 0) {
     findings.count("reads at old revisions");
     const compacted = compactRevisionAt(truth, invoked.seq);
-    if (asked.some((wanted) => wanted < compacted)) {
+    if (request.revision < compacted) {
       findings.report(`${who}: ${show(request)} was answered below the compact revision ${compacted}`, invoked.at);
     }
   }
@@ -99,7 +98,7 @@ function unplacedMessage(truth: Truth, operation: Operation): string {
     (step) =>
       step.command.kind === request.kind &&
       step.applied.seq > invoked.seq &&
-      step.applied.seq < (returned?.seq ?? Number.POSITIVE_INFINITY) &&
+      step.applied.seq < seqOf(returned) &&
       show(step.command) === show(request),
   );
   const candidates = during.length === 0 ? "no step of the log" : during.map(stepText).join("; ");

@@ -1,6 +1,14 @@
-import type { History, Operation, Probe, ProbeChecker, Stamp } from "../history.ts";
-import { lifeThroughout } from "./lives.ts";
-import type { Truth } from "./truth.ts";
+import {
+  type History,
+  type Operation,
+  type ProbeChecker,
+  type Report,
+  type RunFacts,
+  type Stamp,
+  seqOf,
+} from "../history.ts";
+import { lifeThroughout } from "./answers.ts";
+import { existsThroughout, type Truth } from "./truth.ts";
 import { Findings, type Verdict } from "./verdict.ts";
 
 /** The maximum of election timeouts from the moment when a quorum is connected until there is a leader. */
@@ -10,32 +18,30 @@ const ELECTIONS_TO_A_LEADER = 5;
 const MESSAGES_AN_ELECTION = 4;
 
 /** Checks that there is a leader at least every five elections while a quorum is connected. */
-export function createLeaderLiveness(history: Pick<History, "report" | "facts">): ProbeChecker {
-  const name = "liveness";
-  const { electionMs, maxDrift, distanceMs = 0 } = history.facts;
+export function createLeaderLiveness(report: Report, { electionMs, maxDrift, distanceMs = 0 }: RunFacts): ProbeChecker {
   const boundMs = (ELECTIONS_TO_A_LEADER * (electionMs + MESSAGES_AN_ELECTION * distanceMs)) / (1 - maxDrift);
   const leading = new Set<number>();
   let quorum: readonly number[] = [];
   /** The last time at which the quorum had a leader or was established. */
   let since = 0;
-  let spans = 0;
+  const counts = { "looks at a quorum with a leader": 0 };
   let reported = false;
 
   const look = ({ at }: Stamp): void => {
     if (quorum.length === 0) return;
     if (quorum.some((member) => leading.has(member))) {
-      if (since < at) spans++;
+      if (since < at) counts["looks at a quorum with a leader"]++;
       since = at;
       reported = false;
     } else if (at - since > boundMs && !reported) {
       reported = true;
-      history.report(name, `members ${quorum.join(", ")} reach a quorum since ${since}, and no one of them leads`, at);
+      report(`members ${quorum.join(", ")} reach a quorum since ${since}, and no one of them leads`);
     }
   };
 
   return {
-    name,
-    probe(probe: Probe, stamp: Stamp) {
+    counts,
+    probe(probe, stamp) {
       if (probe.kind !== "leader" && probe.kind !== "deposed" && probe.kind !== "ended") return;
       look(stamp);
       if (probe.kind === "leader") leading.add(probe.member);
@@ -50,7 +56,6 @@ export function createLeaderLiveness(history: Pick<History, "report" | "facts">)
       look(stamp);
     },
     tick: look,
-    counts: () => ({ "looks at a quorum with a leader": spans }),
   };
 }
 
@@ -59,27 +64,19 @@ const LEASE_WORD_MS = 3_000;
 /** Distant members add the way to the leader and back, and two confirmations that may each wait for the previous one. */
 const LEASE_WORD_MESSAGES = 10;
 
-/** See G-6. */
-function requestTimeoutMs(electionMs: number): number {
-  return 5_000 + 2 * electionMs;
-}
-
 /**
  * Checks that every request to a running member succeeds in time after the faults, when the cluster has recovered. The
- * run limits the time of the recovery. Requests during a leadership transfer or a membership change may still have an
- * unknown outcome.
+ * run limits the time of the recovery. Requests during a membership change may still have an unknown outcome.
  */
 export function checkProgress(history: History, truth: Truth): Verdict {
   const findings = new Findings("progress", ["answered after healing"]);
-  const recovered = history.worldEvents.find(({ event }) => event.kind === "recovered");
-  const settled = history.worldEvents.find(({ event }) => event.kind === "settled");
-  if (recovered === undefined || settled === undefined) return findings.verdict();
+  const { recovered, settled } = history.phases;
+  if (recovered === undefined || settled === undefined) return findings;
   const { electionMs, maxDrift, distanceMs = 0 } = history.facts;
   const leaseWordMs = (LEASE_WORD_MS + LEASE_WORD_MESSAGES * distanceMs) / (1 - maxDrift);
-  const timeoutMs = requestTimeoutMs(electionMs) / (1 - maxDrift);
-  const upheavals = history.operations.filter(
-    ({ request }) => request.kind === "moveLeader" || request.kind === "members",
-  );
+  // The request timeout (G-6).
+  const timeoutMs = (5_000 + 2 * electionMs) / (1 - maxDrift);
+  const upheavals = history.operations.filter(({ request }) => request.kind === "members");
 
   for (const operation of history.operations) {
     const { invoked, returned, outcome, request, client, member } = operation;
@@ -108,13 +105,13 @@ export function checkProgress(history: History, truth: Truth): Verdict {
       invoked.at,
     );
   }
-  return findings.verdict();
+  return findings;
 }
 
 /** When the lease of a keep-alive ended during the call. */
 function endOfLease({ leases }: Truth, { request, invoked, returned }: Operation): number | undefined {
   if (request.kind !== "leaseKeepAlive") return undefined;
-  const until = returned?.seq ?? Number.POSITIVE_INFINITY;
+  const until = seqOf(returned);
   const own = leases.filter(({ id, granted }) => id === request.id && granted.applied.seq < until);
   // A lease that was granted again with the same id may have been renewed.
   const [only] = own;
@@ -129,9 +126,7 @@ function endOfLease({ leases }: Truth, { request, invoked, returned }: Operation
  */
 function waitedForARevoke({ facts }: History, { leases }: Truth, { request, invoked, returned }: Operation): boolean {
   if (request.kind !== "leaseKeepAlive" || returned === undefined) return false;
-  const there = leases.filter(({ granted, ended }) => {
-    return granted.applied.seq < invoked.seq && (ended === undefined || ended.applied.seq > returned.seq);
-  });
+  const there = leases.filter((lease) => existsThroughout(lease, invoked, returned));
   const queueMs = (1_000 * there.length) / facts.expiriesPerSecond / (1 - facts.maxDrift);
   return there.some(
     ({ id, ended }) => id === request.id && ended !== undefined && ended.applied.at - returned.at <= queueMs,
@@ -164,7 +159,5 @@ function isMember(history: History, member: number): boolean {
 }
 
 function overlap(a: Operation, b: Operation): boolean {
-  const endA = a.returned?.seq ?? Number.POSITIVE_INFINITY;
-  const endB = b.returned?.seq ?? Number.POSITIVE_INFINITY;
-  return a.invoked.seq < endB && b.invoked.seq < endA;
+  return a.invoked.seq < seqOf(b.returned) && b.invoked.seq < seqOf(a.returned);
 }

@@ -1,5 +1,6 @@
 import { expect, test } from "vitest";
-import { History, type ListedMember, type MembersRequest, type Operation } from "../history.ts";
+import type { ListedMember, MembersRequest, Operation } from "../history.ts";
+import { FakeCluster, messages } from "./fake-cluster.ts";
 import { checkMembers } from "./members.ts";
 
 const row = (number: number, isLearner = false): ListedMember => ({
@@ -12,10 +13,7 @@ const row = (number: number, isLearner = false): ListedMember => ({
 
 /** A member list that changes, and clients that request it. */
 class Stage {
-  readonly history = new History(
-    { electionMs: 1000, heartbeatMs: 100, maxDrift: 0, expiriesPerSecond: 1_000 },
-    () => 0,
-  );
+  readonly history = new FakeCluster().history;
   #index = 0;
 
   /** The next entry creates this list. The first one contains the first members. */
@@ -40,9 +38,7 @@ class Stage {
   }
 
   get messages(): string {
-    return checkMembers(this.history)
-      .violations.map(({ message }) => message)
-      .join("\n");
+    return messages(checkMembers(this.history));
   }
 }
 

@@ -18,14 +18,15 @@ export class MemberLog {
     return this.#entries[index - this.#base - 1];
   }
 
-  /** Replaces everything from the first entry on. Returns false if there would be a gap before the first entry. */
+  /** Replaces everything from the first entry on. If there would be a gap before it, replaces the whole log and returns false. */
   append(entries: readonly LogEntry[]): boolean {
     const [first] = entries;
     if (first === undefined) return true;
-    if (first.index > this.lastIndex + 1 || first.index <= this.#base) return false;
+    const fits = first.index <= this.lastIndex + 1 && first.index > this.#base;
+    if (!fits) this.#base = first.index - 1;
     this.#entries.length = first.index - this.#base - 1;
     for (const entry of entries) this.#entries.push(entry);
-    return true;
+    return fits;
   }
 
   /** Replaces the whole log. */

@@ -1,7 +1,8 @@
 import { describe, expect, test } from "vitest";
-import { History, type LogEntry, type Probe, type ProbeChecker, type WorldEvent } from "../history.ts";
+import type { History, LogEntry, Probe, ProbeChecker, WorldEvent } from "../history.ts";
 import { createCommit } from "./commit.ts";
 import { createDurability } from "./durability.ts";
+import { FakeCluster, messages, STARTED } from "./fake-cluster.ts";
 import { createLeaderPerTerm } from "./leader-per-term.ts";
 import { createLeaderLiveness } from "./liveness.ts";
 import { createLogMatching } from "./log-matching.ts";
@@ -12,18 +13,13 @@ type Body = Probe extends infer P ? (P extends Probe ? Omit<P, "member" | "life"
 const e = (index: number, term: number, hash = index * 100 + term): LogEntry => ({ index, term, hash });
 
 /** A single checker with the probes of the test. */
-class Stage {
-  now = 0;
-  readonly history = new History(
-    { electionMs: 1000, heartbeatMs: 100, maxDrift: 0, expiriesPerSecond: 1_000 },
-    () => this.now,
-  );
+class Stage extends FakeCluster {
   readonly checker: ProbeChecker;
   readonly #lives = new Map<number, number>();
 
-  constructor(create: (history: History) => ProbeChecker) {
-    this.checker = create(this.history);
-    this.history.attach(this.checker);
+  constructor(create: Parameters<History["attach"]>[1]) {
+    super();
+    this.checker = this.history.attach("tested", create);
   }
 
   tell(member: number, ...bodies: readonly Body[]): this {
@@ -40,20 +36,11 @@ class Stage {
   }
 
   get messages(): string {
-    return this.history.violations.map(({ message }) => message).join("\n");
+    return messages(this.history);
   }
 }
 
-const started = (log: readonly LogEntry[] = [], more: Partial<Probe & { readonly kind: "started" }> = {}): Body => ({
-  kind: "started",
-  term: 1,
-  vote: 0,
-  commit: 0,
-  appliedIndex: 0,
-  firstIndex: 1,
-  log,
-  ...more,
-});
+const started = (log: readonly LogEntry[] = [], more: object = {}): Body => ({ ...STARTED, log, ...more });
 const synced = (...entries: readonly LogEntry[]): Body => ({ kind: "synced", entries });
 /** The hard state of a write without entries. */
 const wrote = (term: number, commit: number): Body => ({
@@ -66,7 +53,7 @@ const acknowledged = (index: number, term: number): Body => ({ kind: "acknowledg
 const committed = (entry: LogEntry): Body => ({ kind: "committed", entry });
 const leader = (term: number): Body => ({ kind: "leader", term });
 const applied = (entry: LogEntry, revision = 1): Body => ({ kind: "applied", entry, command: undefined, revision });
-const crash: Body = { kind: "ended", how: "crash" };
+const crash: Body = { kind: "ended" };
 const installing = (index: number, term: number): Body => ({ kind: "installing", index, term });
 const installed = (index: number, term: number): Body => ({ kind: "installed", index, term });
 
@@ -78,14 +65,13 @@ describe("leader-per-term", () => {
       .tell(1, started(), { kind: "voted", term: 2, vote: 1 }, leader(2), crash, started(), leader(3))
       .tell(2, { kind: "voted", term: 2, vote: 1 }, { kind: "voted", term: 2, vote: 1 }, leader(4));
     expect(good.messages).toBe("");
-    expect(good.checker.counts()).toEqual({ leaders: 3, votes: 3, majorities: 0 });
+    expect(good.checker.counts).toEqual({ leaders: 3, votes: 3, majorities: 0 });
   });
 
   test("refuses two leaders and two votes", () => {
     expect(stage().tell(1, leader(2)).tell(2, leader(2)).messages).toContain("two leaders");
-    const voted = (vote: number): Body => ({ kind: "voted", term: 2, vote });
-    expect(stage().tell(1, voted(1), crash, started(), voted(2)).messages).toContain("voted for 1 and for 2");
-    expect(stage().tell(1, voted(1), { kind: "damaged", what: "lost" }, voted(2)).messages).toBe("");
+    expect(stage().tell(1, voted(2, 1), crash, started(), voted(2, 2)).messages).toContain("voted for 1 and for 2");
+    expect(stage().tell(1, voted(2, 1), { kind: "damaged", what: "lost" }, voted(2, 2)).messages).toBe("");
   });
 });
 
@@ -96,13 +82,7 @@ const members = (index: number, voters: readonly number[], learners: readonly nu
   term,
   voters,
   learners,
-  list: voters.concat(learners).map((number) => ({
-    id: BigInt(number),
-    name: "",
-    peerURLs: [],
-    clientURLs: [],
-    isLearner: learners.includes(number),
-  })),
+  list: [{ id: 1n, name: "", peerURLs: [], clientURLs: [], isLearner: false }],
 });
 const voted = (term: number, vote: number): Body => ({ kind: "voted", term, vote });
 const change = (index: number, term: number): LogEntry => ({ ...e(index, term), isChange: true });
@@ -137,14 +117,9 @@ describe("leader-per-term, by the membership", () => {
   });
 
   test("refuses the election of a member that has not applied a change which it knows to be committed", () => {
-    const commit = (index: number): Body => ({
-      kind: "persist",
-      hardState: { term: 2, vote: 0, commit: index },
-      entries: [],
-    });
     const ready = (): Stage => stage().tell(1, started(), members(4, [1]), persist(change(5, 2), change(6, 2)));
-    expect(ready().tell(1, commit(5), applied(change(5, 2)), leader(3)).messages).toBe("");
-    expect(ready().tell(1, commit(5), leader(3)).messages).toContain("knows that change 5");
+    expect(ready().tell(1, wrote(2, 5), applied(change(5, 2)), leader(3)).messages).toBe("");
+    expect(ready().tell(1, wrote(2, 5), leader(3)).messages).toContain("knows that change 5");
   });
 });
 
@@ -157,7 +132,6 @@ describe("one membership change at a time", () => {
 });
 
 describe("a committed entry was on the disks of a majority of the voters", () => {
-  const synced = (...entries: readonly LogEntry[]): Body => ({ kind: "synced", entries });
   const stage = (voters: readonly number[], learners: readonly number[] = []): Stage => {
     const result = new Stage(createDurability);
     for (const member of [1, 2, 3, 4]) result.tell(member, started(), members(1, voters, learners, 1));
@@ -165,22 +139,12 @@ describe("a committed entry was on the disks of a majority of the voters", () =>
   };
 
   test("two of three voters, three of four; learners do not count", () => {
-    expect(
-      stage([1, 2, 3])
-        .tell(2, synced(e(2, 2)))
-        .tell(1, committed(e(2, 2))).messages,
-    ).toBe("");
+    const onTwoDisks = (cluster: Stage): string =>
+      cluster.tell(2, synced(e(2, 2))).tell(1, committed(e(2, 2))).messages;
+    expect(onTwoDisks(stage([1, 2, 3]))).toBe("");
     expect(stage([1, 2, 3]).tell(1, committed(e(2, 2))).messages).toContain("on the disks of 1, where 1,2,3");
-    expect(
-      stage([1, 2, 3, 4])
-        .tell(2, synced(e(2, 2)))
-        .tell(1, committed(e(2, 2))).messages,
-    ).toContain("disks of 1,2");
-    expect(
-      stage([1, 3], [2])
-        .tell(2, synced(e(2, 2)))
-        .tell(1, committed(e(2, 2))).messages,
-    ).toContain("disks of 1,2");
+    expect(onTwoDisks(stage([1, 2, 3, 4]))).toContain("disks of 1,2");
+    expect(onTwoDisks(stage([1, 3], [2]))).toContain("disks of 1,2");
   });
 
   test("a leader that had not applied the newest membership when the entry was created may count by the previous one", () => {
@@ -204,7 +168,7 @@ describe("log-matching", () => {
       .tell(1, { kind: "deposed", term: 2 }, persist(e(3, 3)), committed(e(2, 2)), committed(e(3, 3)))
       .tell(1, crash, started([e(1, 2), e(2, 2), e(3, 3)]), leader(4));
     expect(good.messages).toBe("");
-    expect(good.checker.counts()).toMatchObject({ commits: 6, elections: 3 });
+    expect(good.checker.counts).toMatchObject({ commits: 6, elections: 3 });
   });
 
   test("an old leader may append entries that others commit differently, until it learns of that", () => {
@@ -215,32 +179,21 @@ describe("log-matching", () => {
     expect(good.messages).toBe("");
   });
 
-  test("refuses violations", () => {
-    const other = stage()
-      .tell(1, persist(e(1, 2)))
-      .tell(2, persist(e(1, 2, 77)));
-    expect(other.messages).toContain("different entries");
-
-    const prefix = stage()
-      .tell(1, persist(e(1, 1), e(2, 2)))
-      .tell(2, persist(e(1, 2, 9), e(2, 2)));
-    expect(prefix.messages).toContain("stands behind one of term 1");
-
-    const own = stage().tell(1, leader(2), persist(e(1, 2), e(2, 2)), persist(e(2, 2)));
-    expect(own.messages).toContain("replaces its own log");
-
-    const twice = stage()
-      .tell(1, persist(e(1, 1)), committed(e(1, 1)))
-      .tell(2, persist(e(1, 2)), committed(e(1, 2)));
-    expect(twice.messages).toContain("committed in term 1");
-
-    const over = stage().tell(1, persist(e(1, 1)), committed(e(1, 1)), persist(e(1, 2)));
-    expect(over.messages).toContain("knows that 1 is committed");
-
-    const incomplete = stage().tell(1, persist(e(1, 1), e(2, 1)), committed(e(1, 1)), committed(e(2, 1)));
-    expect(incomplete.tell(2, persist(e(1, 1)), leader(2)).messages).toContain("without entry 2");
-
-    expect(stage().tell(1, persist(e(1, 1)), persist(e(3, 1))).messages).toContain("writes index 3");
+  test.each<[string, Body[], Body[]?]>([
+    ["different entries", [persist(e(1, 2))], [persist(e(1, 2, 77))]],
+    ["stands behind one of term 1", [persist(e(1, 1), e(2, 2))], [persist(e(1, 2, 9), e(2, 2))]],
+    ["replaces its own log", [leader(2), persist(e(1, 2), e(2, 2)), persist(e(2, 2))]],
+    ["committed in term 1", [persist(e(1, 1)), committed(e(1, 1))], [persist(e(1, 2)), committed(e(1, 2))]],
+    ["knows that 1 is committed", [persist(e(1, 1)), committed(e(1, 1)), persist(e(1, 2))]],
+    [
+      "without entry 2",
+      [persist(e(1, 1), e(2, 1)), committed(e(1, 1)), committed(e(2, 1))],
+      [persist(e(1, 1)), leader(2)],
+    ],
+    ["writes index 3", [persist(e(1, 1)), persist(e(3, 1))]],
+  ])("refuses: %s", (message, first, second = []) => {
+    const told = stage().tell(1, ...first);
+    expect(told.tell(2, ...second).messages).toContain(message);
   });
 });
 
@@ -252,7 +205,7 @@ describe("commit", () => {
   test("a leader commits an entry of its own term, and returns it when it is on its own disk", () => {
     const good = stage().tell(1, synced(e(2, 2)), wrote(2, 2), committed(e(1, 1)), committed(e(2, 2)));
     expect(good.messages).toBe("");
-    expect(good.checker.counts()).toEqual({ "leaders' own": 1, "handed out": 2 });
+    expect(good.checker.counts).toEqual({ "leaders' own": 1, "handed out": 2 });
     // A member that does not lead gets the commit index from a leader. A new leader may still have such an index.
     expect(new Stage(createCommit).tell(2, started([e(1, 1)]), wrote(2, 1), leader(3)).messages).toBe("");
     expect(new Stage(createCommit).tell(2, started([e(1, 1)]), leader(3), wrote(3, 1)).messages).toBe("");
@@ -282,20 +235,12 @@ describe("durability", () => {
       .tell(1, started([e(1, 1)]), persist(e(2, 1)), acknowledged(2, 1), { kind: "voted", term: 3, vote: 2 }, crash)
       .tell(1, started([e(1, 1), e(2, 1)], { term: 3, vote: 2 }));
     expect(good.messages).toBe("");
-    expect(good.checker.counts()).toMatchObject({ acknowledgements: 2, restarts: 2, "entries found again": 3 });
+    expect(good.checker.counts).toMatchObject({ acknowledgements: 2, restarts: 2, "entries found again": 3 });
   });
 
   test("a replaced write leaves either entries, and its late acknowledgement does not cover the new ones", () => {
-    const replaced = (log: readonly LogEntry[]): Stage =>
-      stage().tell(
-        1,
-        started(),
-        persist(e(1, 1), e(2, 1), e(3, 1)),
-        persist(e(2, 2)),
-        acknowledged(3, 1),
-        crash,
-        started(log),
-      );
+    const writes = [persist(e(1, 1), e(2, 1), e(3, 1)), persist(e(2, 2)), acknowledged(3, 1)];
+    const replaced = (log: readonly LogEntry[]): Stage => stage().tell(1, started(), ...writes, crash, started(log));
     expect(replaced([e(1, 1), e(2, 1), e(3, 1)]).messages).toBe("");
     expect(replaced([e(1, 1), e(2, 2)]).messages).toBe("");
     expect(replaced([]).messages).toContain("without entry 1");
@@ -353,7 +298,7 @@ describe("durability", () => {
       return result.world({ kind: "settled" });
     };
     expect(end(2).messages).toBe("");
-    expect(end(2).checker.counts()).toMatchObject({ "members in the end": 2 });
+    expect(end(2).checker.counts).toMatchObject({ "members in the end": 2 });
     expect(end(1).messages).toContain("member 2 has applied 1");
   });
 });
@@ -373,7 +318,7 @@ describe("state-hash", () => {
       .tell(2, started(), applied(e(1, 1)), state(1, 5), crash, started([], { appliedIndex: 0 }), applied(e(1, 1)))
       .tell(2, applied(e(2, 1), 2), state(2, 6));
     expect(good.messages).toBe("");
-    expect(good.checker.counts()).toEqual({ applied: 5, hashes: 5, "hashes compared": 2 });
+    expect(good.checker.counts).toEqual({ applied: 5, hashes: 5, "hashes compared": 2 });
   });
 
   test("refuses differences", () => {
@@ -415,7 +360,7 @@ describe("liveness", () => {
     pass(stage, 4_000).world(quorum(1, 3));
     pass(stage, 4_000).tell(1, leader(4));
     expect(stage.messages).toBe("");
-    expect(stage.checker.counts()["looks at a quorum with a leader"]).toBeGreaterThan(1);
+    expect(stage.checker.counts["looks at a quorum with a leader"]).toBeGreaterThan(1);
   });
 
   test("refuses a connected quorum without a leader, also if the only leader is disconnected from it", () => {

@@ -1,8 +1,6 @@
+import { append, countBefore } from "../collections.ts";
 import type { History, ListedMember, MembersRequest, MembersStep, Operation } from "../history.ts";
 import { Findings, show, type Verdict } from "./verdict.ts";
-
-/** The positions of the steps that created each list, by its text. */
-type Positions = ReadonlyMap<string, readonly number[]>;
 
 type Change = Exclude<MembersRequest, { readonly change: "list" }>;
 
@@ -26,7 +24,8 @@ interface Done {
 export function checkMembers(history: History): Verdict {
   const findings = new Findings("members", ["lists", "linearizable lists", "changes", "promotions"]);
   const { members: steps } = history;
-  const positions = positionsOf(steps);
+  const positions = new Map<string, number[]>();
+  for (const [at, { list }] of steps.entries()) append(positions, textOf(list), at);
   const operations = history.operations.filter(({ request }) => request.kind === "members");
 
   for (const operation of operations) {
@@ -54,15 +53,13 @@ export function checkMembers(history: History): Verdict {
   for (const operation of operations) {
     const { request } = operation;
     if (request.kind !== "members" || request.change === "list" || operation.outcome.kind === "refused") continue;
-    const key = keyOf(request);
-    open.set(key, [...(open.get(key) ?? []), operation]);
+    append(open, keyOf(request), operation);
   }
   const removed = new Set<bigint>();
   for (const done of changesOf(steps)) {
     findings.count("changes");
     const { step, change, id } = done;
-    const key = keyOf(change);
-    const waiting = open.get(key) ?? [];
+    const waiting = open.get(keyOf(change)) ?? [];
     const asked = waiting.filter((operation) => isFor(operation, done));
     const best = asked.find(({ outcome }) => outcome.kind === "ok") ?? asked[0];
     if (change.change === "add" && removed.has(id)) {
@@ -70,18 +67,14 @@ export function checkMembers(history: History): Verdict {
     }
     if (change.change === "remove") removed.add(id);
     if (change.change === "promote") checkReadiness(findings, history, done, best);
-    open.set(
-      key,
-      waiting.filter((operation) => operation !== best),
-    );
-    if (best === undefined)
-      findings.report(`index ${step.index}: ${show(change)} was done, and nobody waits for it`, step.applied.at);
+    if (best !== undefined) waiting.splice(waiting.indexOf(best), 1);
+    else findings.report(`index ${step.index}: ${show(change)} was done, and nobody waits for it`, step.applied.at);
   }
   for (const { outcome, request, invoked, client, member } of [...open.values()].flat()) {
     if (outcome.kind !== "ok") continue;
     findings.report(`client ${client} at member ${member}: ${show(request)} was answered, and not done`, invoked.at);
   }
-  return findings.verdict();
+  return findings;
 }
 
 const READY_PART = 0.9;
@@ -110,38 +103,13 @@ function isFor({ request, outcome, invoked, returned }: Operation, { step, id }:
 }
 
 function keyOf(change: Change): string {
-  switch (change.change) {
-    case "add":
-      return `add ${change.isLearner} ${change.peerURL}`;
-    case "update":
-      return `update ${change.id} ${change.peerURL}`;
-    case "promote":
-    case "remove":
-      return `${change.change} ${change.id}`;
-  }
-}
-
-function positionsOf(steps: readonly MembersStep[]): Positions {
-  const positions = new Map<string, number[]>();
-  for (const [at, { list }] of steps.entries()) {
-    const text = textOf(list);
-    const found = positions.get(text);
-    if (found === undefined) positions.set(text, [at]);
-    else found.push(at);
-  }
-  return positions;
+  const { isLearner, id, peerURL } = { isLearner: "", id: "", peerURL: "", ...change };
+  return `${change.change} ${isLearner} ${id} ${peerURL}`;
 }
 
 /** The last step that any member had applied at `seq`. -1 if there was none. */
 function lastBefore(steps: readonly MembersStep[], seq: number): number {
-  let low = -1;
-  let high = steps.length;
-  while (high - low > 1) {
-    const middle = (low + high) >> 1;
-    if ((steps[middle] as MembersStep).applied.seq < seq) low = middle;
-    else high = middle;
-  }
-  return low;
+  return countBefore(steps, ({ applied }) => applied.seq < seq) - 1;
 }
 
 /**

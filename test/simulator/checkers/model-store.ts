@@ -1,3 +1,4 @@
+import { append, countBefore } from "../collections.ts";
 import type { Compare, KeyValue, RangeRequest, RangeResponse } from "../history.ts";
 
 /** A simple model of a multi-version store, which keeps every version of every key. Nothing is compacted. */
@@ -17,25 +18,10 @@ export class ModelStore {
   readonly #keys: string[] = [];
   readonly #versions = new Map<string, Version[]>();
 
-  get keys(): readonly string[] {
-    return this.#keys;
-  }
-
   /** Returns the pair at `revision`. Infinity means the current state, including an unfinished change. */
   get(key: string, revision: number): KeyValue | undefined {
-    const versions = this.#versions.get(key);
-    if (versions === undefined) return undefined;
-    let at = versions.length - 1;
-    if ((versions[at] as Version).kv.modRevision > revision) {
-      let low = -1;
-      while (at - low > 1) {
-        const middle = (low + at) >> 1;
-        if ((versions[middle] as Version).kv.modRevision <= revision) low = middle;
-        else at = middle;
-      }
-      at = low;
-    }
-    const found = versions[at];
+    const versions = this.#versions.get(key) ?? [];
+    const found = versions[countBefore(versions, ({ kv }) => kv.modRevision <= revision) - 1];
     return found === undefined || found.isDelete ? undefined : found.kv;
   }
 
@@ -56,7 +42,7 @@ export class ModelStore {
   }
 
   put(key: string, value: string, lease: bigint, revision: number): KeyValue {
-    const before = this.get(key, Number.POSITIVE_INFINITY);
+    const before = this.get(key, Infinity);
     const kv: KeyValue = {
       key,
       value,
@@ -76,42 +62,27 @@ export class ModelStore {
   }
 
   #append(kv: KeyValue, isDelete: boolean): void {
-    const versions = this.#versions.get(kv.key);
-    if (versions !== undefined) {
-      versions.push({ kv, isDelete });
-      return;
-    }
-    this.#versions.set(kv.key, [{ kv, isDelete }]);
-    this.#keys.splice(this.#position(kv.key), 0, kv.key);
+    if (!this.#versions.has(kv.key)) this.#keys.splice(this.#position(kv.key), 0, kv.key);
+    append(this.#versions, kv.key, { kv, isDelete });
   }
 
   /** The position of `key`, or where it would be inserted. */
   #position(key: string): number {
-    let low = 0;
-    let high = this.#keys.length;
-    while (low < high) {
-      const middle = (low + high) >> 1;
-      if ((this.#keys[middle] as string) < key) low = middle + 1;
-      else high = middle;
-    }
-    return low;
+    return countBefore(this.#keys, (other) => other < key);
   }
 }
 
-/** The value that sort_target selects (R-7). */
+/** The fields that sort_target selects (R-7). */
+const SORT_TARGETS = ["key", "version", "createRevision", "modRevision", "value"] as const;
+
 function sortValue(kv: KeyValue, target: number): string | number {
-  switch (target) {
-    case 1:
-      return kv.version;
-    case 2:
-      return kv.createRevision;
-    case 3:
-      return kv.modRevision;
-    case 4:
-      return kv.value;
-    default:
-      return kv.key;
-  }
+  return kv[SORT_TARGETS[target] ?? "key"];
+}
+
+export function hasRevisionFilter(request: RangeRequest): boolean {
+  return Boolean(
+    request.minModRevision || request.maxModRevision || request.minCreateRevision || request.maxCreateRevision,
+  );
 }
 
 /**
@@ -123,9 +94,7 @@ export function range(store: ModelStore, request: RangeRequest, revision: number
   const count = all.length;
   if (request.countOnly) return { kind: "range", revision: header, kvs: [], more: false, count };
   const { minModRevision, maxModRevision, minCreateRevision, maxCreateRevision, sortTarget, limit } = request;
-  const isFiltered = [minModRevision, maxModRevision, minCreateRevision, maxCreateRevision].some(
-    (bound) => bound !== 0,
-  );
+  const isFiltered = hasRevisionFilter(request);
   // With a target but without an order, only the first pairs are sorted: one more than the limit.
   const sorted = request.sortOrder === 0 && !isFiltered && limit > 0 ? all.slice(0, limit + 1) : all;
   const kept = sorted.filter(
@@ -135,6 +104,7 @@ export function range(store: ModelStore, request: RangeRequest, revision: number
       (minCreateRevision === 0 || kv.createRevision >= minCreateRevision) &&
       (maxCreateRevision === 0 || kv.createRevision <= maxCreateRevision),
   );
+  // The order is 0 for none, 1 for ascending, 2 for descending.
   const sign = request.sortOrder === 2 ? -1 : 1;
   if (sortTarget !== 0 || sign === -1) {
     kept.sort((a, b) => {

@@ -27,16 +27,22 @@ export type Result =
   /** If there are several errors, any of them may be returned. */
   | { readonly kind: "refused"; readonly reasons: readonly Refusal[] };
 
-/** The reasons for which apply may refuse a command. */
-export type Refusal = "lease not found" | "lease exists" | "key not found" | "compacted" | "future";
+/** The reasons for which apply may refuse a command. Each is a part of the error message. */
+export const REFUSAL = {
+  noLease: "requested lease not found",
+  leaseExists: "lease already exists",
+  noKey: "key not found",
+  compacted: "required revision has been compacted",
+  future: "required revision is a future revision",
+} as const;
+type Refusal = (typeof REFUSAL)[keyof typeof REFUSAL];
 
 export interface ModelLease {
-  readonly id: bigint;
   readonly ttlSeconds: number;
   readonly keys: Set<string>;
 }
 
-const NOW = Number.POSITIVE_INFINITY;
+const NOW = Infinity;
 
 const refused = (...reasons: readonly Refusal[]): Result => ({ kind: "refused", reasons });
 
@@ -49,6 +55,7 @@ export class Model {
   readonly leases = new Map<bigint, ModelLease>();
   readonly #minTtlSeconds: number;
   #revision = 1;
+  /** -1 before the first compaction. */
   #compactRevision = -1;
   #changes: Change[] = [];
 
@@ -58,11 +65,6 @@ export class Model {
 
   get revision(): number {
     return this.#revision;
-  }
-
-  /** -1 before the first compaction. */
-  get compactRevision(): number {
-    return this.#compactRevision;
   }
 
   execute(command: Command): { readonly result: Result; readonly changes: readonly Change[] } {
@@ -87,8 +89,8 @@ export class Model {
         return reasons.length === 0 ? { kind: "ok", response: this.#txn(path, true) } : refused(...reasons);
       }
       case "compact": {
-        if (command.revision <= this.#compactRevision) return refused("compacted");
-        if (command.revision > this.#revision) return refused("future");
+        if (command.revision <= this.#compactRevision) return refused(REFUSAL.compacted);
+        if (command.revision > this.#revision) return refused(REFUSAL.future);
         this.#compactRevision = command.revision;
         return { kind: "ok", response: { kind: "compact", revision: this.#revision } };
       }
@@ -96,7 +98,7 @@ export class Model {
         return this.#grant(command);
       case "leaseRevoke": {
         const lease = this.leases.get(command.id);
-        if (lease === undefined) return refused("lease not found");
+        if (lease === undefined) return refused(REFUSAL.noLease);
         for (const key of [...lease.keys].sort()) this.#deleteKey(key);
         this.leases.delete(command.id);
         return { kind: "ok", response: { kind: "leaseRevoke", revision: this.#headerRevision } };
@@ -105,9 +107,9 @@ export class Model {
   }
 
   #grant({ id, ttlSeconds }: LeaseGrantRequest): Result {
-    if (this.leases.has(id)) return refused("lease exists");
+    if (this.leases.has(id)) return refused(REFUSAL.leaseExists);
     const effective = Math.max(ttlSeconds, this.#minTtlSeconds);
-    this.leases.set(id, { id, ttlSeconds: effective, keys: new Set() });
+    this.leases.set(id, { ttlSeconds: effective, keys: new Set() });
     return { kind: "ok", response: { kind: "leaseGrant", revision: this.#revision, id, ttlSeconds: effective } };
   }
 
@@ -125,12 +127,11 @@ export class Model {
     const reasons: Refusal[] = [];
     for (const [at, op] of ops.entries()) {
       if (op.kind === "put") {
-        if (op.lease !== 0n && !this.leases.has(op.lease)) reasons.push("lease not found");
-        if ((op.ignoreValue || op.ignoreLease) && !this.#isThere(op.key, ops.slice(0, at)))
-          reasons.push("key not found");
+        if (op.lease !== 0n && !this.leases.has(op.lease)) reasons.push(REFUSAL.noLease);
+        if ((op.ignoreValue || op.ignoreLease) && !this.#isThere(op.key, ops.slice(0, at))) reasons.push(REFUSAL.noKey);
       } else if (op.kind === "range" && op.revision !== 0) {
-        if (op.revision > this.#revision) reasons.push("future");
-        else if (op.revision < this.#compactRevision) reasons.push("compacted");
+        if (op.revision > this.#revision) reasons.push(REFUSAL.future);
+        else if (op.revision < this.#compactRevision) reasons.push(REFUSAL.compacted);
       }
     }
     return reasons;
@@ -152,12 +153,7 @@ export class Model {
       return range(this.store, op, op.revision > 0 ? op.revision : NOW, this.#headerRevision);
     });
     // The header of a nested transaction is empty (G-5).
-    return {
-      kind: "txn",
-      revision: isOutermost ? this.#headerRevision : 0,
-      succeeded: path.succeeded,
-      responses,
-    };
+    return { kind: "txn", revision: isOutermost ? this.#headerRevision : 0, succeeded: path.succeeded, responses };
   }
 
   #put(request: PutRequest): PutResponse {
@@ -232,7 +228,7 @@ export function readTxn(
   revision: number,
 ): { readonly response: TxnResponse; readonly ranges: readonly RangeRequest[] } {
   const path = choose(store, txn, revision);
-  const ranges = path.ops.filter((op): op is RangeRequest => op.kind === "range");
+  const ranges = path.ops.filter((op) => op.kind === "range");
   const responses = ranges.map((op) => range(store, op, op.revision > 0 ? op.revision : revision, revision));
   return { response: { kind: "txn", revision, succeeded: path.succeeded, responses }, ranges };
 }

@@ -1,6 +1,6 @@
 import { decode } from "../../../proto/codec.ts";
 import { InternalRaftRequest } from "../../../proto/generated/etcdserverpb.ts";
-import type { Compare, Counts, History, Operation, Probe, ProbeChecker, Request, Stamp, TxnOp } from "../history.ts";
+import type { Compare, History, Operation, ProbeChecker, Report, Request, Stamp } from "../history.ts";
 import { commandOfRequest, PERMISSION_REFUSALS } from "../wire.ts";
 import { readKind } from "./reads.ts";
 import { type Touched, UserModel } from "./user-model.ts";
@@ -14,73 +14,58 @@ interface Era {
 }
 
 /** Compares each decision about an entry of the log with the model, and remembers the permissions over time. */
-export class Permissions implements ProbeChecker {
-  readonly name = "permissions";
-  readonly eras: Era[] = [{ applied: { at: 0, seq: 0 }, model: new UserModel() }];
-  readonly #history: Pick<History, "report">;
-  readonly #keys: readonly string[];
-  #latest = 0;
-  #decisions = 0;
-  #denied = 0;
+export function createPermissions(report: Report, keys: readonly string[]): ProbeChecker & { eras: readonly Era[] } {
+  const eras: Era[] = [{ applied: { at: 0, seq: 0 }, model: new UserModel() }];
+  const counts = { decisions: 0, denied: 0 };
+  let latest = 0;
 
-  constructor(history: Pick<History, "report">, keys: readonly string[]) {
-    this.#history = history;
-    this.#keys = keys;
-  }
-
-  counts(): Counts {
-    return { decisions: this.#decisions, denied: this.#denied };
-  }
-
-  probe(probe: Probe, stamp: Stamp): void {
-    // Every member decides alike (state-hash), so the first one is enough.
-    if (probe.kind !== "decided" || probe.index <= this.#latest) return;
-    this.#latest = probe.index;
-    const request = decode(InternalRaftRequest, probe.data);
-    const { model } = this.eras.at(-1) as Era;
-    const isDenied = PERMISSION_REFUSALS.has(probe.refusal);
-    const command = commandOfRequest(request);
-    if (command !== undefined && model.isEnabled) {
-      this.#decisions++;
-      if (isDenied) this.#denied++;
-      // The other keys of a lease count as well, and the model does not know them.
-      if (!isDenied || !hasLease(command)) this.#compare(model, request, touchedBy(command), isDenied, stamp);
-    }
-    if (probe.refusal !== "" || command !== undefined) return;
-    const next = model.snapshot();
-    next.apply(request);
-    if (next.revision !== model.revision || next.isEnabled !== model.isEnabled) {
-      this.eras.push({ applied: stamp, model: next });
-    }
-  }
-
-  #compare(
+  const compare = (
     model: UserModel,
     { header }: InternalRaftRequest,
     touched: readonly Touched[],
     isDenied: boolean,
-    { at }: Stamp,
-  ): void {
+  ) => {
+    if (touched.length === 0) return;
     const user = header?.username ?? "";
     const isOld = (header?.authRevision ?? 0) < model.revision;
-    const mayAll = !isOld && touched.every((each) => model.allows(user, each, this.#keys));
-    const say = (what: string): void =>
-      this.#history.report(
-        this.name,
-        `${what}: user ${user}, auth revision ${header?.authRevision} of ${model.revision}`,
-        at,
-      );
-    if (!isDenied && touched.length > 0 && !mayAll) say("a command was applied without permission");
+    const mayAll = !isOld && touched.every((each) => model.allows(user, each, keys));
+    const caller = `user ${user}, auth revision ${header?.authRevision} of ${model.revision}`;
+    if (!isDenied && !mayAll) report(`a command was applied without permission: ${caller}`);
     // A range can be denied although its user may read every key in it that exists.
-    const isPlain = touched.length > 0 && touched.every(({ rangeEnd }) => rangeEnd === "");
-    if (isDenied && mayAll && isPlain) say("a command was denied with permission");
-  }
+    const isPlain = touched.every(({ rangeEnd }) => rangeEnd === "");
+    if (isDenied && mayAll && isPlain) report(`a command was denied with permission: ${caller}`);
+  };
+
+  return {
+    eras,
+    counts,
+    probe(probe, stamp) {
+      // Every member decides alike (state-hash), so the first one is enough.
+      if (probe.kind !== "decided" || probe.index <= latest) return;
+      latest = probe.index;
+      const request = decode(InternalRaftRequest, probe.data);
+      const { model } = eras.at(-1) as Era;
+      const isDenied = PERMISSION_REFUSALS.has(probe.refusal);
+      const command = commandOfRequest(request);
+      if (command !== undefined && model.isEnabled) {
+        counts.decisions++;
+        if (isDenied) counts.denied++;
+        // The other keys of a lease count as well, and the model does not know them.
+        if (!isDenied || !hasLease(command)) compare(model, request, touchedBy(command), isDenied);
+      }
+      if (probe.refusal !== "" || command !== undefined) return;
+      const next = model.snapshot();
+      next.apply(request);
+      if (next.revision !== model.revision || next.isEnabled !== model.isEnabled)
+        eras.push({ applied: stamp, model: next });
+    },
+  };
 }
 
 /** No user gets an answer that the permissions forbade all the while. */
 export function checkAnswers(
   history: History,
-  { eras }: Permissions,
+  eras: readonly Era[],
   userOf: (operation: Operation) => string,
   keys: readonly string[],
 ): Verdict {
@@ -99,22 +84,10 @@ export function checkAnswers(
     if (during.some(({ model }) => touched.every((each) => model.allows(user, each, keys)))) continue;
     findings.report(`${user} got an answer to ${JSON.stringify(touched)} without permission`, returned.at);
   }
-  return findings.verdict();
+  return findings;
 }
 
-function touchedBy(request: Request): readonly Touched[] {
-  switch (request.kind) {
-    case "range":
-    case "put":
-    case "deleteRange":
-    case "txn":
-      return touchedByOp(request);
-    default:
-      return [];
-  }
-}
-
-function touchedByOp(op: TxnOp): readonly Touched[] {
+function touchedBy(op: Request): readonly Touched[] {
   switch (op.kind) {
     case "range":
       return [reading(op)];
@@ -126,7 +99,9 @@ function touchedByOp(op: TxnOp): readonly Touched[] {
     case "deleteRange":
       return [{ kind: "write", key: op.key, rangeEnd: op.rangeEnd }, ...(op.prevKv ? [reading(op)] : [])];
     case "txn":
-      return [...op.compare.map(reading), ...[...op.success, ...op.failure].flatMap(touchedByOp)];
+      return [...op.compare.map(reading), ...[...op.success, ...op.failure].flatMap(touchedBy)];
+    default:
+      return [];
   }
 }
 

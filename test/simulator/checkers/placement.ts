@@ -1,8 +1,9 @@
-import type { Command, History, Operation } from "../history.ts";
-import { isReadTxn } from "./model.ts";
-import { isCommand, requestKey } from "./request-key.ts";
+import { getOrCreate } from "../collections.ts";
+import { type History, type Operation, seqOf } from "../history.ts";
+import { isReadTxn, REFUSAL } from "./model.ts";
 import { isSameResponse } from "./same-response.ts";
 import type { Step, Truth } from "./truth.ts";
+import { toJson } from "./verdict.ts";
 
 /**
  * Assigns each command in the log to the operation of a client.
@@ -13,7 +14,6 @@ import type { Step, Truth } from "./truth.ts";
  * other choices. Operations with an unknown outcome have no end, so they only get the remaining steps.
  */
 export interface Placement {
-  readonly operationOf: ReadonlyMap<Step, Operation>;
   /** Successful operations, and those that were refused by apply, for which there is no step. */
   readonly unplaced: readonly Operation[];
   /** Steps that no client requested. */
@@ -25,43 +25,32 @@ export interface Placement {
 }
 
 interface Pool {
-  readonly operations: readonly Operation[];
+  readonly operations: Operation[];
   /** The index of the next operation. Those before it are in `active`, assigned, or too late. */
   next: number;
   active: Operation[];
 }
 
 /** Refusals that depend on the state, so that there must be a command in the log. */
-const REFUSED_BY_STATE =
-  /requested lease not found|lease already exists|key not found|required revision (has been compacted|is a future revision)/;
-
-export function isRefusedByState(operation: Operation): boolean {
-  return operation.outcome.kind === "refused" && REFUSED_BY_STATE.test(operation.outcome.reason);
+function isRefusedByState({ outcome }: Operation): boolean {
+  return outcome.kind === "refused" && Object.values(REFUSAL).some((reason) => outcome.reason.includes(reason));
 }
 
 export function placeOperations(history: History, truth: Truth): Placement {
-  const lists = new Map<string, Operation[]>();
-  for (const operation of history.operations) {
-    const { request } = operation;
-    if (!isLogged(operation)) continue;
-    const key = requestKey(request as Command);
-    const list = lists.get(key);
-    if (list === undefined) lists.set(key, [operation]);
-    else list.push(operation);
-  }
   const pools = new Map<string, Pool>();
-  for (const [key, operations] of lists) pools.set(key, { operations, next: 0, active: [] });
+  for (const operation of history.operations.filter(isLogged)) {
+    const pool = getOrCreate(pools, toJson(operation.request), () => ({ operations: [], next: 0, active: [] }));
+    pool.operations.push(operation);
+  }
 
-  const operationOf = new Map<Step, Operation>();
-  const taken = new Set<Operation>();
+  const placed = new Set<Operation>();
   const phantoms: Step[] = [];
   const expiries: Step[] = [];
   let unknownPlaced = 0;
   for (const step of truth.steps) {
-    const operation = takeFrom(pools.get(requestKey(step.command)), step) ?? takeFrom(openGrants(pools, step), step);
+    const operation = takeFrom(pools.get(toJson(step.command)), step) ?? takeFrom(openGrants(pools, step), step);
     if (operation !== undefined) {
-      operationOf.set(step, operation);
-      taken.add(operation);
+      placed.add(operation);
       if (operation.outcome.kind === "unknown") unknownPlaced++;
     } else if (step.command.kind === "leaseRevoke") {
       expiries.push(step);
@@ -74,23 +63,24 @@ export function placeOperations(history: History, truth: Truth): Placement {
   let unknownAbsent = 0;
   for (const { operations } of pools.values()) {
     for (const operation of operations) {
-      if (taken.has(operation)) continue;
+      if (placed.has(operation)) continue;
       if (operation.outcome.kind === "unknown") unknownAbsent++;
       else if (operation.outcome.kind === "ok" || isRefusedByState(operation)) unplaced.push(operation);
     }
   }
   unplaced.sort((a, b) => a.invoked.seq - b.invoked.seq);
-  return { operationOf, unplaced, phantoms, expiries, unknownPlaced, unknownAbsent };
+  return { unplaced, phantoms, expiries, unknownPlaced, unknownAbsent };
 }
 
 /** Whether the operation goes through the log. Transactions without writes do not (TX-11). */
 export function isLogged({ request }: Operation): boolean {
-  return isCommand(request) && !(request.kind === "txn" && isReadTxn(request));
+  if (request.kind === "txn") return !isReadTxn(request);
+  return ["put", "deleteRange", "compact", "leaseGrant", "leaseRevoke"].includes(request.kind);
 }
 
 /** Grants for which the server chose the id. */
 function openGrants(pools: ReadonlyMap<string, Pool>, { command }: Step): Pool | undefined {
-  return command.kind === "leaseGrant" ? pools.get(requestKey({ ...command, id: 0n })) : undefined;
+  return command.kind === "leaseGrant" ? pools.get(toJson({ ...command, id: 0n })) : undefined;
 }
 
 function takeFrom(pool: Pool | undefined, step: Step): Operation | undefined {
@@ -102,7 +92,7 @@ function takeFrom(pool: Pool | undefined, step: Step): Operation | undefined {
     pool.active.push(operation);
   }
   // Operations with a known outcome that returned before this step have been assigned.
-  pool.active = pool.active.filter(({ outcome, returned }) => outcome.kind === "unknown" || endOf(returned) > now);
+  pool.active = pool.active.filter(({ outcome, returned }) => outcome.kind === "unknown" || seqOf(returned) > now);
 
   let best: Operation | undefined;
   for (const operation of pool.active) {
@@ -113,12 +103,8 @@ function takeFrom(pool: Pool | undefined, step: Step): Operation | undefined {
   return best;
 }
 
-function endOf(returned: { readonly seq: number } | undefined): number {
-  return returned?.seq ?? Number.POSITIVE_INFINITY;
-}
-
 function rank({ outcome, returned }: Operation): number {
-  return outcome.kind === "unknown" ? Number.POSITIVE_INFINITY : endOf(returned);
+  return outcome.kind === "unknown" ? Infinity : seqOf(returned);
 }
 
 function fits({ outcome }: Operation, { command, result }: Step): boolean {
@@ -128,14 +114,6 @@ function fits({ outcome }: Operation, { command, result }: Step): boolean {
     case "ok":
       return result.kind === "ok" && isSameResponse(command, result.response, outcome.response);
     case "refused":
-      return result.kind === "refused" && result.reasons.some((reason) => outcome.reason.includes(WORDS[reason]));
+      return result.kind === "refused" && result.reasons.some((reason) => outcome.reason.includes(reason));
   }
 }
-
-const WORDS = {
-  "lease not found": "requested lease not found",
-  "lease exists": "lease already exists",
-  "key not found": "key not found",
-  compacted: "required revision has been compacted",
-  future: "required revision is a future revision",
-} as const;

@@ -24,5 +24,5 @@ export function checkRevisions(history: History, truth: Truth): Verdict {
       findings.report(`after index ${entry.index} the revision is ${revision} and should be ${model}`, applied.at);
     }
   }
-  return findings.verdict();
+  return findings;
 }

@@ -16,5 +16,5 @@ export function checkSerializable(history: History, truth: Truth): Verdict {
     if (problem === undefined) continue;
     findings.report(`client ${operation.client} at member ${operation.member}: ${problem}`, operation.invoked.at);
   }
-  return findings.verdict();
+  return findings;
 }

@@ -1,4 +1,5 @@
-import type { History, LogEntry, Probe, ProbeChecker, Stamp } from "../history.ts";
+import { getOrCreate } from "../collections.ts";
+import type { LogEntry, Probe, ProbeChecker, ProbeOf, Report } from "../history.ts";
 
 interface Agreed {
   readonly value: number;
@@ -12,75 +13,54 @@ interface Agreed {
  * hashes at an index are the same on all members. A received snapshot changes nothing in the life that receives it,
  * which may only continue with its own entries.
  */
-export function createStateHash(history: Pick<History, "report">): ProbeChecker {
-  const name = "state-hash";
+export function createStateHash(report: Report): ProbeChecker {
   const entries: (LogEntry & { readonly member: number })[] = [];
-  const revisions: (Agreed | undefined)[] = [];
-  const hashes = new Map<string, Map<number, Agreed>>();
+  /** By the name of the value, then by index. */
+  const agreed = new Map<string, Map<number, Agreed>>();
   const appliedOf = new Map<number, number>();
-  let appliedSeen = 0;
-  let hashesSeen = 0;
-  let hashesCompared = 0;
+  const counts = { applied: 0, hashes: 0, "hashes compared": 0 };
 
-  const agree = (before: Agreed, own: Agreed, what: string, index: number, { at }: Stamp): void => {
-    if (before.value === own.value) return;
-    history.report(
-      name,
-      `${what} at applied index ${index} is ${before.value} on member ${before.member} (life ${before.life}) and ${own.value} on member ${own.member} (life ${own.life})`,
-      at,
-    );
+  /** Returns whether the value was compared with that of another life. */
+  const agree = ({ member, life }: Probe, what: string, index: number, value: number): boolean => {
+    const byIndex = getOrCreate(agreed, what, () => new Map());
+    const first = getOrCreate(byIndex, index, () => ({ value, member, life }));
+    if (first.value !== value) {
+      report(
+        `${what} at applied index ${index} is ${first.value} on member ${first.member} (life ${first.life}) and ${value} on member ${member} (life ${life})`,
+      );
+    }
+    return first.member !== member || first.life !== life;
   };
 
-  const applied = (probe: Probe & { readonly kind: "applied" }, stamp: Stamp): void => {
-    appliedSeen++;
+  const applied = (probe: ProbeOf<"applied">): void => {
+    counts.applied++;
     const { member, life, entry, revision } = probe;
     const { index } = entry;
     const last = appliedOf.get(member);
     if (last !== undefined && index !== last + 1) {
-      history.report(name, `member ${member} (life ${life}) applies ${index} after ${last}`, stamp.at);
+      report(`member ${member} (life ${life}) applies ${index} after ${last}`);
     }
     appliedOf.set(member, index);
     const same = entries[index];
     if (same === undefined) {
       entries[index] = { ...entry, member };
     } else if (same.term !== entry.term || same.hash !== entry.hash) {
-      history.report(
-        name,
+      report(
         `at index ${index} member ${same.member} applied an entry of term ${same.term}, member ${member} another of term ${entry.term}`,
-        stamp.at,
       );
     }
-    const own: Agreed = { value: revision, member, life };
-    const before = revisions[index];
-    if (before === undefined) revisions[index] = own;
-    else agree(before, own, "the revision", index, stamp);
-  };
-
-  const state = (probe: Probe & { readonly kind: "state" }, stamp: Stamp): void => {
-    hashesSeen++;
-    const { member, life, what, appliedIndex, hash } = probe;
-    let ofKind = hashes.get(what);
-    if (ofKind === undefined) {
-      ofKind = new Map();
-      hashes.set(what, ofKind);
-    }
-    const own: Agreed = { value: hash, member, life };
-    const before = ofKind.get(appliedIndex);
-    if (before === undefined) {
-      ofKind.set(appliedIndex, own);
-      return;
-    }
-    if (before.member !== member || before.life !== life) hashesCompared++;
-    agree(before, own, what, appliedIndex, stamp);
+    agree(probe, "the revision", index, revision);
   };
 
   return {
-    name,
-    probe(probe: Probe, stamp: Stamp) {
-      if (probe.kind === "applied") applied(probe, stamp);
-      else if (probe.kind === "state") state(probe, stamp);
+    counts,
+    probe(probe) {
+      if (probe.kind === "applied") applied(probe);
       else if (probe.kind === "started") appliedOf.set(probe.member, probe.appliedIndex);
+      else if (probe.kind === "state") {
+        counts.hashes++;
+        if (agree(probe, probe.what, probe.appliedIndex, probe.hash)) counts["hashes compared"]++;
+      }
     },
-    counts: () => ({ applied: appliedSeen, hashes: hashesSeen, "hashes compared": hashesCompared }),
   };
 }

@@ -1,7 +1,7 @@
+import { countBefore } from "../collections.ts";
 import type { History } from "../history.ts";
-import { answered, Rising } from "./answers.ts";
-import { lifeThroughout } from "./lives.ts";
-import type { Step, Truth } from "./truth.ts";
+import { answered, lifeThroughout, Rising } from "./answers.ts";
+import type { Truth } from "./truth.ts";
 import { Findings, type Verdict } from "./verdict.ts";
 
 /**
@@ -30,7 +30,8 @@ export function checkStatus(history: History, truth: Truth): Verdict {
     const appliedTerm = entry?.entry.term ?? 0;
     if (header?.term !== appliedTerm)
       complain(`header of term ${header?.term} at index ${appliedIndex}@${appliedTerm}`);
-    const expected = revisionAfter(truth.steps, appliedIndex) ?? 1 + (history.facts.originalPuts?.length ?? 0);
+    const step = truth.steps[countBefore(truth.steps, ({ index }) => index <= appliedIndex) - 1];
+    const expected = step?.revision ?? 1 + (history.facts.originalPuts?.length ?? 0);
     if (revision !== expected) complain(`revision ${revision} at index ${appliedIndex}, which makes ${expected}`);
     if (leader !== 0n) judgeLeader(leader, term, returned.seq, complain);
     const life = lifeThroughout(history, answer);
@@ -45,7 +46,7 @@ export function checkStatus(history: History, truth: Truth): Verdict {
       rising.tell(life, returned, value);
     }
   }
-  return findings.verdict();
+  return findings;
 
   /**
    * If a member is elected and deposed in one turn, others see that, but the probe does not. In that case, no other
@@ -74,16 +75,4 @@ function numbersOf({ operations }: History): ReadonlyMap<bigint, number> {
     if (outcome.kind === "ok" && outcome.header !== undefined) numbers.set(outcome.header.member, member);
   }
   return numbers;
-}
-
-/** `steps` are in the order of the log. Undefined before the first one. */
-function revisionAfter(steps: readonly Step[], index: number): number | undefined {
-  let low = 0;
-  let high = steps.length;
-  while (low < high) {
-    const middle = (low + high) >> 1;
-    if ((steps[middle] as Step).index <= index) low = middle + 1;
-    else high = middle;
-  }
-  return steps[low - 1]?.revision;
 }

@@ -1,3 +1,4 @@
+import { countBefore } from "../collections.ts";
 import type { AppliedEntry, Command, History, Stamp } from "../history.ts";
 import { type Change, Model, minTtlSeconds, type Result } from "./model.ts";
 import type { ModelStore } from "./model-store.ts";
@@ -9,8 +10,6 @@ export interface Step {
   readonly result: Result;
   /** The revision after the command. */
   readonly revision: number;
-  /** The revision that the first member reported. */
-  readonly saidRevision: number;
   /** When the command took effect: clients can see it from here on, and not before. */
   readonly applied: Stamp;
 }
@@ -19,7 +18,11 @@ export interface LeaseLife {
   readonly id: bigint;
   readonly ttlSeconds: number;
   readonly granted: Step;
-  readonly ended: Step | undefined;
+  ended: Step | undefined;
+}
+
+export function existsThroughout({ granted, ended }: LeaseLife, invoked: Stamp, returned: Stamp): boolean {
+  return granted.applied.seq < invoked.seq && (ended === undefined || ended.applied.seq > returned.seq);
 }
 
 /**
@@ -37,22 +40,20 @@ export interface Truth {
   /** When each revision was first reached. Element 1 is the beginning. */
   readonly revisionApplied: readonly Stamp[];
   readonly revision: number;
-  readonly compactions: readonly Step[];
+  readonly compactions: readonly { readonly revision: number; readonly applied: Stamp }[];
   readonly leases: readonly LeaseLife[];
-  readonly minTtlSeconds: number;
 }
 
 const BEGINNING: Stamp = { at: 0, seq: 0 };
 
 export function buildTruth(history: History): Truth {
-  const ttl = minTtlSeconds(history.facts);
-  const model = new Model(ttl);
+  const model = new Model(minTtlSeconds(history.facts));
   const steps: Step[] = [];
   const changesOf: (readonly Change[] | undefined)[] = [undefined, undefined];
   const revisionApplied: Stamp[] = [BEGINNING, BEGINNING];
-  const compactions: Step[] = [];
-  const leases: { id: bigint; ttlSeconds: number; granted: Step; ended: Step | undefined }[] = [];
-  const live = new Map<bigint, (typeof leases)[number]>();
+  const compactions: Truth["compactions"][number][] = [];
+  const leases: LeaseLife[] = [];
+  const live = new Map<bigint, LeaseLife>();
   let latest = BEGINNING;
 
   for (const put of history.facts.originalPuts ?? []) {
@@ -60,20 +61,20 @@ export function buildTruth(history: History): Truth {
     revisionApplied.push(BEGINNING);
   }
   for (const applied of entriesInOrder(history)) {
-    const { command, entry, revision: saidRevision } = applied;
+    const { command, entry } = applied;
     if (command === undefined) continue;
     // Because of a snapshot, the first apply of index 8 may be seen before that of index 7.
     if (applied.applied.seq > latest.seq) latest = applied.applied;
     const { result, changes } = model.execute(command);
     const { revision } = model;
-    const step: Step = { index: entry.index, command, result, revision, saidRevision, applied: latest };
+    const step: Step = { index: entry.index, command, result, revision, applied: latest };
     steps.push(step);
     if (changes.length > 0) {
       changesOf.push(changes);
       revisionApplied.push(latest);
     }
     if (result.kind === "refused") continue;
-    if (command.kind === "compact") compactions.push(step);
+    if (command.kind === "compact") compactions.push({ revision: command.revision, applied: latest });
     if (command.kind === "leaseGrant") {
       const { ttlSeconds = 0 } = model.leases.get(command.id) ?? {};
       const life = { id: command.id, ttlSeconds, granted: step, ended: undefined };
@@ -86,16 +87,8 @@ export function buildTruth(history: History): Truth {
       live.delete(command.id);
     }
   }
-  return {
-    steps,
-    store: model.store,
-    changes: changesOf,
-    revisionApplied,
-    revision: model.revision,
-    compactions,
-    leases,
-    minTtlSeconds: ttl,
-  };
+  const { store, revision } = model;
+  return { steps, store, changes: changesOf, revisionApplied, revision, compactions, leases };
 }
 
 /** In ascending order, without entries that no member applied. */
@@ -105,22 +98,10 @@ export function entriesInOrder(history: History): readonly AppliedEntry[] {
 
 /** The highest revision that any member had reached at `seq`. */
 export function revisionAt(truth: Truth, seq: number): number {
-  let low = 1;
-  let high = truth.revisionApplied.length;
-  while (high - low > 1) {
-    const middle = (low + high) >> 1;
-    if ((truth.revisionApplied[middle] as Stamp).seq <= seq) low = middle;
-    else high = middle;
-  }
-  return low;
+  return Math.max(1, countBefore(truth.revisionApplied, (applied) => applied.seq <= seq) - 1);
 }
 
 /** The highest compact revision that any member had reached at `seq`. -1 if there was none. */
 export function compactRevisionAt(truth: Truth, seq: number): number {
-  let found = -1;
-  for (const step of truth.compactions) {
-    if (step.applied.seq > seq) break;
-    if (step.command.kind === "compact") found = step.command.revision;
-  }
-  return found;
+  return truth.compactions.findLast(({ applied }) => applied.seq <= seq)?.revision ?? -1;
 }

@@ -1,4 +1,5 @@
 import type * as pb from "../../../proto/generated/etcdserverpb.ts";
+import { inRange } from "./model-store.ts";
 
 /** What a request reads or writes: ranges as in the API. */
 export interface Touched {
@@ -25,17 +26,11 @@ export class UserModel {
 
   /** Of a command that the members did not refuse. */
   apply(request: pb.InternalRaftRequest): void {
-    const before = this.isEnabled;
-    if (request.authEnable !== undefined) {
-      this.isEnabled = true;
-      return;
-    }
-    if (request.authDisable !== undefined) {
+    if (request.authEnable !== undefined) this.isEnabled = true;
+    else if (request.authDisable !== undefined) {
+      if (this.isEnabled) this.revision++;
       this.isEnabled = false;
-      if (before) this.revision++;
-      return;
-    }
-    if (this.#change(request)) this.revision++;
+    } else if (this.#change(request)) this.revision++;
   }
 
   #change(request: pb.InternalRaftRequest): boolean {
@@ -52,12 +47,8 @@ export class UserModel {
     return true;
   }
 
-  #changeRole({
-    authRoleAdd,
-    authRoleDelete,
-    authRoleGrantPermission,
-    authRoleRevokePermission,
-  }: pb.InternalRaftRequest) {
+  #changeRole(request: pb.InternalRaftRequest): boolean {
+    const { authRoleAdd, authRoleDelete, authRoleGrantPermission, authRoleRevokePermission } = request;
     if (authRoleAdd !== undefined) this.#roles.set(authRoleAdd.name, []);
     else if (authRoleDelete !== undefined) {
       this.#roles.delete(authRoleDelete.role);
@@ -70,11 +61,8 @@ export class UserModel {
       else grants.push({ type, key, rangeEnd });
     } else if (authRoleRevokePermission !== undefined) {
       const { role, key, rangeEnd } = authRoleRevokePermission;
-      const grants = this.#roles.get(role) ?? [];
-      this.#roles.set(
-        role,
-        grants.filter((grant) => grant.key !== key || grant.rangeEnd !== rangeEnd),
-      );
+      const kept = this.#roles.get(role)?.filter((grant) => grant.key !== key || grant.rangeEnd !== rangeEnd);
+      this.#roles.set(role, kept ?? []);
     } else return false;
     return true;
   }
@@ -89,14 +77,10 @@ export class UserModel {
     return copy;
   }
 
-  isRoot(user: string): boolean {
-    return this.#users.get(user)?.has("root") ?? false;
-  }
-
   /** Whether the user may do this with every one of `keys` that is in the range. */
   allows(user: string, { kind, key, rangeEnd }: Touched, keys: readonly string[]): boolean {
-    if (!this.isEnabled || this.isRoot(user)) return true;
-    const needed = rangeEnd === "" ? [key] : keys.filter((each) => isIn(each, key, rangeEnd));
+    if (!this.isEnabled || this.#users.get(user)?.has("root")) return true;
+    const needed = rangeEnd === "" ? [key] : keys.filter((each) => inRange(each, key, rangeEnd));
     return needed.every((each) => this.#allowsKey(user, kind, each));
   }
 
@@ -104,13 +88,8 @@ export class UserModel {
     const types = kind === "read" ? [0, 2] : [1, 2];
     for (const role of this.#users.get(user) ?? []) {
       const grants = this.#roles.get(role) ?? [];
-      if (grants.some((grant) => types.includes(grant.type) && isIn(key, grant.key, grant.rangeEnd))) return true;
+      if (grants.some((grant) => types.includes(grant.type) && inRange(key, grant.key, grant.rangeEnd))) return true;
     }
     return false;
   }
-}
-
-function isIn(each: string, key: string, rangeEnd: string): boolean {
-  if (rangeEnd === "") return each === key;
-  return each >= key && (rangeEnd === "\0" || each < rangeEnd);
 }

@@ -1,4 +1,4 @@
-import type { History, KeyValue, Stamp, WatchEvent, WatchRequest, WatchResponse, WatchStream } from "../history.ts";
+import type { History, Stamp, WatchEvent, WatchRequest, WatchResponse, WatchStream } from "../history.ts";
 import type { Change } from "./model.ts";
 import { inRange, isSamePair } from "./model-store.ts";
 import { compactRevisionAt, revisionAt, type Truth } from "./truth.ts";
@@ -30,7 +30,7 @@ const NO_WATCH = -1n;
  * that has removed its next events. A resumed watch is a new watch with a start revision. Since both are complete, no
  * event is missing or duplicated between them.
  */
-export function checkWatches(history: Pick<History, "facts" | "streams" | "worldEvents">, truth: Truth): Verdict {
+export function checkWatches(history: Pick<History, "facts" | "streams" | "phases">, truth: Truth): Verdict {
   const findings = new Findings("watch", [
     "watches",
     "events",
@@ -42,11 +42,11 @@ export function checkWatches(history: Pick<History, "facts" | "streams" | "world
     "complete at the end",
     "progress told at the end",
   ]);
-  const settled = history.worldEvents.find(({ event }) => event.kind === "settled");
+  const { settled } = history.phases;
   for (const stream of history.streams) {
     new StreamCheck(stream, truth, findings).run(settled && endOf(history, truth, settled));
   }
-  return findings.verdict();
+  return findings;
 }
 
 /**
@@ -79,15 +79,19 @@ class StreamCheck {
   #lastAsked: Stamp | undefined;
   /** There was no response since the last progress request. */
   #isProgressOwed = false;
+  /** The time of the record that is being checked. */
+  #stamp: Stamp;
 
   constructor(stream: WatchStream, truth: Truth, findings: Findings) {
     this.#stream = stream;
     this.#truth = truth;
     this.#findings = findings;
+    this.#stamp = stream.opened;
   }
 
   run(end: End | undefined): void {
     for (const record of this.#stream.records) {
+      this.#stamp = record;
       switch (record.kind) {
         case "create":
           this.#creates.push(record.request);
@@ -103,7 +107,7 @@ class StreamCheck {
           this.#isProgressOwed = true;
           break;
         case "response":
-          this.#response(record.response, record);
+          this.#response(record.response);
           break;
         case "end":
           return;
@@ -112,41 +116,41 @@ class StreamCheck {
     if (end !== undefined) this.#atEnd(end);
   }
 
-  #report(message: string, { at }: Stamp): void {
+  #report(message: string): void {
     const { id, client, member } = this.#stream;
-    this.#findings.report(`stream ${id} of client ${client} at member ${member}: ${message}`, at);
+    this.#findings.report(`stream ${id} of client ${client} at member ${member}: ${message}`, this.#stamp.at);
   }
 
-  #response(response: WatchResponse, stamp: Stamp): void {
-    const known = revisionAt(this.#truth, stamp.seq);
+  #response(response: WatchResponse): void {
+    const known = revisionAt(this.#truth, this.#stamp.seq);
     if (response.revision > known) {
-      this.#report(`a response names revision ${response.revision}, when ${known} was the highest`, stamp);
+      this.#report(`a response names revision ${response.revision}, when ${known} was the highest`);
     }
-    if (response.created) this.#created(response, stamp);
-    else if (response.canceled) this.#canceled(response, stamp);
-    else if (response.watchId === NO_WATCH) this.#progressReply(response, stamp);
-    else if (response.events.length > 0) this.#events(response, stamp);
-    else this.#progressNotice(response, stamp);
+    if (response.created) this.#created(response);
+    else if (response.canceled) this.#canceled(response);
+    else if (response.watchId === NO_WATCH) this.#progressReply(response);
+    else if (response.events.length > 0) this.#events(response);
+    else this.#progressNotice(response);
   }
 
-  #created(response: WatchResponse, stamp: Stamp): void {
+  #created(response: WatchResponse): void {
     const request = this.#creates.shift();
     const { watchId } = response;
     if (request === undefined) {
-      this.#report(`watch ${watchId} was created, and nobody asked`, stamp);
+      this.#report(`watch ${watchId} was created, and nobody asked`);
       return;
     }
     const refusal = this.#refusal(request);
     if (response.canceled) {
-      if (refusal === undefined) this.#report(`${show(request)} was refused: ${response.cancelReason}`, stamp);
+      if (refusal === undefined) this.#report(`${show(request)} was refused: ${response.cancelReason}`);
       return;
     }
     const held = this.#watches.get(watchId);
     if (refusal !== undefined && refusal !== "its id may be free") {
-      this.#report(`${show(request)} was created, and ${refusal}`, stamp);
+      this.#report(`${show(request)} was created, and ${refusal}`);
     }
     if (watchId === NO_WATCH || held?.state === "live" || (request.watchId !== 0n && request.watchId !== watchId)) {
-      this.#report(`${show(request)} was created as ${watchId}`, stamp);
+      this.#report(`${show(request)} was created as ${watchId}`);
     }
     this.#findings.count("watches");
     if (request.startRevision > 0 && request.startRevision <= response.revision) {
@@ -158,7 +162,7 @@ class StreamCheck {
       next: request.startRevision > 0 ? request.startRevision : response.revision + 1,
       state: "live",
       cancelAsked: false,
-      createdAt: stamp.at,
+      createdAt: this.#stamp.at,
       fragments: [],
     });
   }
@@ -175,86 +179,75 @@ class StreamCheck {
     return watch.cancelAsked || watch.state === "overtaken" ? "its id may be free" : "its id is taken";
   }
 
-  #canceled(response: WatchResponse, stamp: Stamp): void {
+  #canceled(response: WatchResponse): void {
     const watch = this.#watches.get(response.watchId);
     if (watch === undefined || watch.state === "canceled") {
-      this.#report(`${show(response)} cancels no watch`, stamp);
+      this.#report(`${show(response)} cancels no watch`);
       return;
     }
-    if (watch.fragments.length > 0) this.#report(`watch ${watch.id} ends within fragments`, stamp);
+    if (watch.fragments.length > 0) this.#report(`watch ${watch.id} ends within fragments`);
     const { compactRevision } = response;
     if (compactRevision === 0) {
-      if (!watch.cancelAsked)
-        this.#report(`watch ${watch.id} was cancelled, and nobody asked: ${show(response)}`, stamp);
+      if (!watch.cancelAsked) this.#report(`watch ${watch.id} was cancelled, and nobody asked: ${show(response)}`);
       watch.state = "canceled";
       return;
     }
     this.#findings.count("overtaken by compaction");
-    const known = compactRevisionAt(this.#truth, stamp.seq);
+    const known = compactRevisionAt(this.#truth, this.#stamp.seq);
     if (compactRevision > known) {
-      this.#report(
-        `watch ${watch.id} was cancelled for compact revision ${compactRevision}, ${known} is the highest`,
-        stamp,
-      );
+      this.#report(`watch ${watch.id} was cancelled for compact revision ${compactRevision}, ${known} is the highest`);
     }
     if (watch.next >= compactRevision) {
       this.#report(
         `watch ${watch.id} was cancelled for compact revision ${compactRevision}, and needs none below ${watch.next}`,
-        stamp,
       );
     }
     watch.state = "overtaken";
   }
 
-  #liveWatch(response: WatchResponse, stamp: Stamp): Watch | undefined {
+  #liveWatch(response: WatchResponse): Watch | undefined {
     const watch = this.#watches.get(response.watchId);
     if (watch?.state === "live") return watch;
-    this.#report(
-      `a response of watch ${response.watchId}, which is ${watch?.state ?? "unknown"}: ${show(response)}`,
-      stamp,
-    );
+    this.#report(`a response of watch ${response.watchId}, which is ${watch?.state ?? "unknown"}: ${show(response)}`);
     return undefined;
   }
 
-  #progressReply(response: WatchResponse, stamp: Stamp): void {
+  #progressReply(response: WatchResponse): void {
     this.#progressAnswered++;
     this.#isProgressOwed = false;
-    if (this.#progressAnswered > this.#progressAsked) this.#report("a progress reply that nobody asked for", stamp);
-    if (response.events.length > 0) this.#report("a progress reply with events", stamp);
+    if (this.#progressAnswered > this.#progressAsked) this.#report("a progress reply that nobody asked for");
+    if (response.events.length > 0) this.#report("a progress reply with events");
     for (const watch of this.#watches.values()) {
       if (watch.state !== "live") continue;
       if (response.revision < watch.request.startRevision) {
-        this.#report(
-          `progress ${response.revision}, and watch ${watch.id} starts at ${watch.request.startRevision}`,
-          stamp,
-        );
+        this.#report(`progress ${response.revision}, and watch ${watch.id} starts at ${watch.request.startRevision}`);
       }
-      this.#progress(watch, response.revision, stamp);
+      this.#progress(watch, response.revision);
     }
   }
 
-  #progressNotice(response: WatchResponse, stamp: Stamp): void {
-    const watch = this.#liveWatch(response, stamp);
+  #progressNotice(response: WatchResponse): void {
+    const watch = this.#liveWatch(response);
     if (watch === undefined) return;
-    if (!watch.request.progressNotify) this.#report(`a notice of progress that watch ${watch.id} does not want`, stamp);
-    this.#progress(watch, response.revision, stamp);
+    if (!watch.request.progressNotify) this.#report(`a notice of progress that watch ${watch.id} does not want`);
+    this.#progress(watch, response.revision);
   }
 
   /** All events up to `revision` were received (W-11). */
-  #progress(watch: Watch, revision: number, stamp: Stamp): void {
+  #progress(watch: Watch, revision: number): void {
     this.#findings.count("progress");
-    if (watch.fragments.length > 0) this.#report(`progress within the fragments of watch ${watch.id}`, stamp);
-    const missing = this.#firstMissing(watch, revision, stamp);
+    if (watch.fragments.length > 0) this.#report(`progress within the fragments of watch ${watch.id}`);
+    const missing = this.#firstMissing(watch, revision);
     if (missing !== undefined) {
-      this.#report(`progress ${revision}, and watch ${watch.id} never got ${show(missing)}`, stamp);
+      this.#report(`progress ${revision}, and watch ${watch.id} never got ${show(missing)}`);
     }
     watch.next = Math.max(watch.next, revision + 1);
   }
 
-  #firstMissing(watch: Watch, through: number, stamp: Stamp): Change | undefined {
+  #firstMissing(watch: Watch, through: number): Change | undefined {
     for (let revision = watch.next; revision <= through; revision++) {
       for (const change of this.#truth.changes[revision] ?? []) {
-        if (concerns(watch.request, change) && !this.#mayBeGone(change, stamp)) return change;
+        if (concerns(watch.request, change) && !this.#mayBeGone(change)) return change;
       }
     }
     return undefined;
@@ -264,25 +257,25 @@ class StreamCheck {
    * C-2: a compaction keeps only the visible pairs of its own revision, and tombstones. If one transaction (with two
    * nested ones) puts and then deletes a key, a watch that reads history no longer gets the put.
    */
-  #mayBeGone(change: Change, { seq }: Stamp): boolean {
+  #mayBeGone(change: Change): boolean {
     const { key, modRevision } = change.kv;
-    if (change.kind === "delete" || compactRevisionAt(this.#truth, seq) < modRevision) return false;
+    if (change.kind === "delete" || compactRevisionAt(this.#truth, this.#stamp.seq) < modRevision) return false;
     const last = this.#truth.changes[modRevision]?.findLast(({ kv }) => kv.key === key);
     return last !== undefined && last !== change;
   }
 
-  #events(response: WatchResponse, stamp: Stamp): void {
-    const watch = this.#liveWatch(response, stamp);
+  #events(response: WatchResponse): void {
+    const watch = this.#liveWatch(response);
     if (watch === undefined) return;
     if (response.fragment) {
       this.#findings.count("fragments");
-      if (!watch.request.fragment) this.#report(`watch ${watch.id} gets a fragment, unasked`, stamp);
+      if (!watch.request.fragment) this.#report(`watch ${watch.id} gets a fragment, unasked`);
       watch.fragments.push(...response.events);
       return;
     }
     const events = watch.fragments.length === 0 ? response.events : [...watch.fragments, ...response.events];
     watch.fragments = [];
-    this.#compare(watch, events, response, stamp);
+    this.#compare(watch, events, response);
   }
 
   /**
@@ -290,10 +283,10 @@ class StreamCheck {
    * exception: if a key changed twice in a revision, a compaction to exactly that revision keeps only the second change
    * (C-2).
    */
-  #compare(watch: Watch, events: readonly WatchEvent[], response: WatchResponse, stamp: Stamp): void {
+  #compare(watch: Watch, events: readonly WatchEvent[], response: WatchResponse): void {
     const last = (events.at(-1) as WatchEvent).kv.modRevision;
     if (response.revision < last) {
-      this.#report(`watch ${watch.id}: header revision ${response.revision} with an event of revision ${last}`, stamp);
+      this.#report(`watch ${watch.id}: header revision ${response.revision} with an event of revision ${last}`);
     }
     let at = 0;
     let revisions = 0;
@@ -302,10 +295,10 @@ class StreamCheck {
       for (const change of this.#truth.changes[revision] ?? []) {
         if (!concerns(watch.request, change)) continue;
         const event = events[at];
-        const problem = event === undefined ? "is missing" : this.#difference(watch, change, event, stamp);
+        const problem = event === undefined ? "is missing" : this.#difference(watch, change, event);
         if (problem !== undefined) {
-          if (this.#mayBeGone(change, stamp)) continue;
-          this.#report(`watch ${watch.id}: ${show(change)} ${problem}; event ${at} is ${show(event)}`, stamp);
+          if (this.#mayBeGone(change)) continue;
+          this.#report(`watch ${watch.id}: ${show(change)} ${problem}; event ${at} is ${show(event)}`);
           watch.next = last + 1;
           return;
         }
@@ -315,24 +308,18 @@ class StreamCheck {
     }
     this.#findings.count("events", at);
     if (at < events.length) {
-      this.#report(`watch ${watch.id}, which waits for revision ${watch.next}, gets ${show(events[at])}`, stamp);
+      this.#report(`watch ${watch.id}, which waits for revision ${watch.next}, gets ${show(events[at])}`);
     }
     if (revisions > MAX_REVISIONS_PER_RESPONSE) {
-      this.#report(`watch ${watch.id} gets ${revisions} revisions in one response`, stamp);
+      this.#report(`watch ${watch.id} gets ${revisions} revisions in one response`);
     }
     watch.next = Math.max(watch.next, last + 1);
   }
 
-  #difference(watch: Watch, change: Change, event: WatchEvent, stamp: Stamp): string | undefined {
+  #difference(watch: Watch, change: Change, event: WatchEvent): string | undefined {
     if (change.kind !== event.kind || !isSamePair(change.kv, event.kv)) return "is wrong or missing";
-    return this.#prevKvDifference(watch, change, event.prevKv, stamp);
-  }
-
-  /**
-   * Compares the pair at the revision before (W-8). It is missing if there was none, or if a compaction may have
-   * removed it.
-   */
-  #prevKvDifference(watch: Watch, change: Change, prevKv: KeyValue | undefined, stamp: Stamp): string | undefined {
+    // The pair at the revision before (W-8) is missing if there was none, or if a compaction may have removed it.
+    const { prevKv } = event;
     if (!watch.request.prevKv) return prevKv === undefined ? undefined : "has a prev_kv that nobody wants";
     this.#findings.count("events with prev_kv");
     const { before } = change;
@@ -340,26 +327,27 @@ class StreamCheck {
       return isSamePair(before, prevKv) ? undefined : "has another prev_kv";
     }
     if (before === undefined) return prevKv === undefined ? undefined : "has a prev_kv, and there was nothing before";
-    return compactRevisionAt(this.#truth, stamp.seq) >= change.kv.modRevision ? undefined : "has lost its prev_kv";
+    return compactRevisionAt(this.#truth, this.#stamp.seq) >= change.kv.modRevision
+      ? undefined
+      : "has lost its prev_kv";
   }
 
   #atEnd(end: End): void {
     const { revision, createdBefore } = end;
-    const stamp = this.#stream.records.at(-1) ?? this.#stream.opened;
     for (const watch of this.#watches.values()) {
       if (watch.state !== "live" || watch.cancelAsked || watch.createdAt > createdBefore) continue;
-      const missing = this.#firstMissing(watch, revision, stamp);
-      if (missing !== undefined) this.#report(`watch ${watch.id} never got ${show(missing)}`, stamp);
+      const missing = this.#firstMissing(watch, revision);
+      if (missing !== undefined) this.#report(`watch ${watch.id} never got ${show(missing)}`);
       this.#findings.count("complete at the end");
     }
-    this.#progressAtEnd(end, stamp);
+    this.#progressAtEnd(end);
   }
 
   /**
    * W-11: when all watches of a stream have had the time to receive everything, a progress request must get a response,
    * regardless of watches that have ended.
    */
-  #progressAtEnd({ revision, patienceMs }: End, stamp: Stamp): void {
+  #progressAtEnd({ revision, patienceMs }: End): void {
     const asked = this.#lastAsked;
     if (asked === undefined || this.#creates.length > 0) return;
     const watches = [...this.#watches.values()].filter(({ state }) => state === "live");
@@ -367,7 +355,7 @@ class StreamCheck {
       createdAt + patienceMs <= asked.at && !cancelAsked && request.startRevision <= revision;
     if (watches.length === 0 || !watches.every(isCurrent)) return;
     this.#findings.count("progress told at the end");
-    if (this.#isProgressOwed) this.#report("its last request for progress was never answered", stamp);
+    if (this.#isProgressOwed) this.#report("its last request for progress was never answered");
   }
 }
 

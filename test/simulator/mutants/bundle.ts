@@ -6,6 +6,16 @@ import type { Mutant } from "./mutant.ts";
 
 export const ROOT = join(dirname(fileURLToPath(import.meta.url)), "..", "..", "..");
 
+export const BUILD_OPTIONS = {
+  bundle: true,
+  platform: "node",
+  target: "node20",
+  format: "cjs",
+  sourcemap: "inline",
+  sourcesContent: false,
+  logLevel: "silent",
+} as const;
+
 /** Returns the text of the file with the mistake. Throws unless the place exists exactly once. */
 export function plant({ name, from, to }: Pick<Mutant, "name" | "from" | "to">, text: string, file: string): string {
   const at = text.indexOf(from);
@@ -39,15 +49,9 @@ export async function bundle(
   await build({
     entryPoints: [join(ROOT, entry)],
     outfile,
-    bundle: true,
-    platform: "node",
-    target: "node20",
-    format: "cjs",
+    ...BUILD_OPTIONS,
     // Modules that are loaded when they are needed are found from here.
     define: { "import.meta.url": JSON.stringify(pathToFileURL(join(ROOT, "package.json")).href) },
-    sourcemap: "inline",
-    sourcesContent: false,
-    logLevel: "silent",
     plugins: [planting],
   });
   if (mutant !== undefined && !planted) {

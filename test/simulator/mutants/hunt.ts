@@ -1,72 +1,37 @@
-import { spawn } from "node:child_process";
-import { createInterface } from "node:readline";
-import type { Finding, Report } from "./report.ts";
+import type { Violation } from "../history.ts";
+import { WorkerFailure, WorkerProcess } from "../worker-process.ts";
+
+export type Finding = Omit<Violation, "at">;
 
 export interface Hunt {
   /** The first seed that failed, and its violation. */
-  readonly found: { readonly seed: number; readonly finding: Finding } | undefined;
+  found: { readonly seed: number; readonly finding: Finding } | undefined;
   /** The number of seeds, including the failed one. */
-  readonly seeds: number;
-  readonly simulatedMs: number;
+  seeds: number;
+  simulatedMs: number;
 }
 
 /** A seed takes seconds. If one takes this long, a member blocks the event loop. */
 const HANG_MS = 180_000;
-/** A mutant may use memory without limit. */
-const NODE_OPTIONS = ["--enable-source-maps", "--max-old-space-size=1500"];
 
 /**
- * Runs a bundle of child.ts over the seeds, with plans for the mutant, until one fails. If `ended` is aborted, the result
+ * Runs a bundle of worker.ts over the seeds, with plans for the mutant, until one fails. If `ended` is aborted, the result
  * is meaningless.
  */
-export function hunt(bundlePath: string, mutant: string, list: readonly number[], ended: AbortSignal): Promise<Hunt> {
-  return new Promise((resolve, reject) => {
-    const child = spawn(process.execPath, [...NODE_OPTIONS, bundlePath, mutant, ...list.map(String)], {
-      stdio: ["ignore", "pipe", "pipe"],
-    });
-    let running: number | undefined;
-    let seeds = 0;
-    let simulatedMs = 0;
-    let found: Hunt["found"];
-    let complaints = "";
-    const hang = setTimeout(() => {
-      found = {
-        seed: running ?? list[0] ?? 0,
-        finding: { checker: "hang", message: `no end after ${HANG_MS} ms`, at: 0 },
-      };
-      child.kill("SIGKILL");
-    }, HANG_MS);
-    const end = (): void => void child.kill("SIGKILL");
-    ended.addEventListener("abort", end);
-    if (ended.aborted) end();
-    const lines = createInterface(child.stdout);
-    lines.on("line", (line) => {
-      hang.refresh();
-      const report = JSON.parse(line) as Report;
-      if (report.kind === "begin") {
-        running = report.seed;
-        seeds++;
-        return;
-      }
-      running = undefined;
-      simulatedMs += report.simulatedMs;
-      if (report.failure !== undefined) found = { seed: report.seed, finding: report.failure };
-    });
-    child.stderr.on("data", (chunk: Buffer) => {
-      complaints = (complaints + chunk.toString("utf8")).slice(-2_000);
-    });
-    child.on("error", reject);
-    child.on("close", (code) => {
-      clearTimeout(hang);
-      ended.removeEventListener("abort", end);
-      if (found === undefined && running !== undefined) {
-        const message = `the process ended with ${code}: ${complaints.trim()}`;
-        found = { seed: running, finding: { checker: "process", message, at: 0 } };
-      } else if (found === undefined && code !== 0 && !ended.aborted) {
-        reject(new Error(`${bundlePath} ended with ${code}: ${complaints}`));
-        return;
-      }
-      resolve({ found, seeds, simulatedMs });
-    });
-  });
+export async function hunt(file: string, mutant: string, list: readonly number[], ended: AbortSignal): Promise<Hunt> {
+  // A mutant may use memory without limit.
+  const worker = new WorkerProcess(["--max-old-space-size=1500", file, `--mutant=${mutant}`], ended);
+  const hunted: Hunt = { found: undefined, seeds: 0, simulatedMs: 0 };
+  for (const seed of list) {
+    const answer = await worker.run(String(seed), HANG_MS);
+    if (answer instanceof WorkerFailure && answer.checker === "start" && !ended.aborted) throw answer;
+    const { failure, simulatedMs } =
+      answer instanceof WorkerFailure ? { failure: answer, simulatedMs: 0 } : answer.result;
+    hunted.seeds++;
+    hunted.simulatedMs += simulatedMs;
+    hunted.found = failure && { seed, finding: failure };
+    if (failure !== undefined) break;
+  }
+  worker.end();
+  return hunted;
 }

@@ -1,9 +1,9 @@
 import { execFile } from "node:child_process";
-import { cp, mkdtemp, readFile, rm, symlink, writeFile } from "node:fs/promises";
-import { tmpdir } from "node:os";
+import { cp, readFile, symlink, writeFile } from "node:fs/promises";
 import { join } from "node:path";
 import { promisify } from "node:util";
 import { expect, test } from "vitest";
+import { withFolder } from "../../harness.ts";
 import { bundle, plant, ROOT } from "./bundle.ts";
 import { hunt } from "./hunt.ts";
 import type { Mutant } from "./mutant.ts";
@@ -39,8 +39,7 @@ test("a place that is missing or exists twice is reported", () => {
 
 test("the source files with the mutants pass the type check", async () => {
   for (const round of await rounds(mutants)) {
-    const tree = await mkdtemp(join(tmpdir(), "quorate-planted-"));
-    try {
+    await withFolder(async (tree) => {
       for (const part of ["proto", "raft", "storage", "src"])
         await cp(join(ROOT, part), join(tree, part), { recursive: true });
       await cp(join(ROOT, "package.json"), join(tree, "package.json"));
@@ -53,21 +52,16 @@ test("the source files with the mutants pass the type check", async () => {
       const config = JSON.parse(await readFile(join(ROOT, "tsconfig.json"), "utf8")) as { compilerOptions: object };
       // A mistake may leave an unused name, which does not matter.
       const compilerOptions = { ...config.compilerOptions, noUnusedLocals: false, noUnusedParameters: false };
+      const include = ["proto", "raft", "storage", "src"];
       await writeFile(
         join(tree, "tsconfig.json"),
-        JSON.stringify({
-          compilerOptions,
-          include: ["proto", "raft", "storage", "src"],
-          exclude: ["src/cli/console/page"],
-        }),
+        JSON.stringify({ compilerOptions, include, exclude: ["src/cli/console/page"] }),
       );
       const answer = await run(join(ROOT, "node_modules", ".bin", "tsc"), ["-p", tree]).catch(
         (error: unknown) => error,
       );
       expect((answer as { stdout: string }).stdout).toBe("");
-    } finally {
-      await rm(tree, { recursive: true, force: true });
-    }
+    });
   }
 });
 
@@ -85,44 +79,30 @@ async function rounds(all: readonly Mutant[]): Promise<Map<string, Place[]>[]> {
     const start = (await readFile(join(ROOT, file), "utf8")).indexOf(from);
     const place = { mutant, start, end: start + from.length };
     const isFree = (other: Place): boolean => other.end <= place.start || place.end <= other.start;
-    let round = found.find((candidate) => (candidate.get(file) ?? []).every(isFree));
-    if (round === undefined) {
-      round = new Map();
-      found.push(round);
-    }
-    round.set(
-      file,
-      [...(round.get(file) ?? []), place].sort((a, b) => b.start - a.start),
-    );
+    const round = found.find((candidate) => (candidate.get(file) ?? []).every(isFree)) ?? new Map<string, Place[]>();
+    if (!found.includes(round)) found.push(round);
+    const places = [...(round.get(file) ?? []), place].sort((a, b) => b.start - a.start);
+    round.set(file, places);
   }
   return found;
 }
 
 test("a bundle contains the mutant; a mutant whose file is not imported is reported", async () => {
-  const directory = await mkdtemp(join(tmpdir(), "quorate-bundle-"));
-  try {
-    const [first] = mutants;
+  await withFolder(async (directory) => {
+    const first = mutants[0] as Mutant;
     const path = join(directory, "bundle.cjs");
-    await bundle(
-      "raft/raft.ts",
-      { ...(first as Mutant), file: "raft/raft.ts", from: "onApplied(raft, input.index)", to: "planted()" },
-      path,
-    );
+    const mistake = { ...first, file: "raft/raft.ts", from: "onApplied(raft, input.index)", to: "planted()" };
+    await bundle("raft/raft.ts", mistake, path);
     expect(await readFile(path, "utf8")).toContain("planted()");
     await expect(bundle("raft/quorum.ts", first, path)).rejects.toThrow("is no part of");
-  } finally {
-    await rm(directory, { recursive: true, force: true });
-  }
+  });
 });
 
 test("the whole program runs a seed in a bundle", async () => {
-  const directory = await mkdtemp(join(tmpdir(), "quorate-bundle-"));
-  try {
+  await withFolder(async (directory) => {
     const path = join(directory, "bundle.cjs");
     await bundle(ENTRY, undefined, path);
     const { found, seeds } = await hunt(path, (mutants[0] as Mutant).name, [1], new AbortController().signal);
     expect({ found, seeds }).toEqual({ found: undefined, seeds: 1 });
-  } finally {
-    await rm(directory, { recursive: true, force: true });
-  }
+  });
 });

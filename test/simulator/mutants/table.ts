@@ -1,3 +1,4 @@
+import { UsageError } from "../../harness.ts";
 import { healingMutants } from "./healing.ts";
 import { membershipMutants } from "./membership.ts";
 import type { Mutant } from "./mutant.ts";
@@ -22,3 +23,9 @@ export const mutants: readonly Mutant[] = [
   ...slowLeaderMutants,
   ...watchMutants,
 ];
+
+export function mutantNamed(name: string): Mutant {
+  const found = mutants.find((mutant) => mutant.name === name);
+  if (found !== undefined) return found;
+  throw new UsageError(`there is no mutant ${name}; there are ${mutants.map((mutant) => mutant.name).join()}`);
+}

@@ -1,6 +1,7 @@
 import { join } from "node:path";
 import { build, type Plugin } from "esbuild";
 import { extractReleased } from "../../released-version.ts";
+import { BUILD_OPTIONS } from "../mutants/bundle.ts";
 
 /** Bundles program.mjs with the sources of the released version, which it extracts to `directory`. Returns the path. */
 export async function bundleReleased(directory: string): Promise<string> {
@@ -15,17 +16,7 @@ export async function bundleReleased(directory: string): Promise<string> {
     },
   };
   const outfile = join(directory, "released.cjs");
-  await build({
-    entryPoints: [join(import.meta.dirname, "program.mjs")],
-    outfile,
-    bundle: true,
-    platform: "node",
-    target: "node20",
-    format: "cjs",
-    sourcemap: "inline",
-    sourcesContent: false,
-    logLevel: "silent",
-    plugins: [resolving],
-  });
+  const entryPoints = [join(import.meta.dirname, "program.mjs")];
+  await build({ ...BUILD_OPTIONS, entryPoints, outfile, plugins: [resolving] });
   return outfile;
 }

@@ -4,8 +4,8 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { afterAll, beforeAll, describe, expect, test } from "vitest";
 import { hasReleased } from "../../released-version.ts";
+import { runPlan } from "../bundled.ts";
 import { planWithReleased, type ReleasedProgram } from "../program.ts";
-import { runPlan } from "../run.ts";
 import { drawPlan } from "../swarm.ts";
 import { bundleReleased } from "./bundle.ts";
 

@@ -1,8 +1,8 @@
-import { decode } from "../../proto/codec.ts";
-import { Entry } from "../../proto/generated/raftpb.ts";
-import { CRC, ENTRY, parseFrame } from "../../storage/wal/wal-record.ts";
-import type { Machine } from "./machine.ts";
-import type { Random } from "./random.ts";
+import { decode } from "../../../proto/codec.ts";
+import { Entry } from "../../../proto/generated/raftpb.ts";
+import { CRC, ENTRY, parseFrame } from "../../../storage/wal/wal-record.ts";
+import type { Machine } from "../machine.ts";
+import type { Random } from "../random.ts";
 
 export interface Flip {
   readonly description: string;
@@ -28,7 +28,7 @@ const LATE_WRITES = 8;
  * Flips one bit in the log of a machine. If its member runs, the bit is in a part that is certainly synced. Returns
  * undefined if there is no such place.
  */
-export function flipBit(machine: Machine, random: Random, entries?: Entries): Flip | undefined {
+export function flipLogBit(machine: Machine, random: Random, entries?: Entries): Flip | undefined {
   if (entries !== undefined) return flipEntry(machine, random, entries);
   const { disk } = machine;
   const all = disk.paths().filter(isSegment);
@@ -39,7 +39,7 @@ export function flipBit(machine: Machine, random: Random, entries?: Entries): Fl
   const content = disk.peek(path);
   const marks = marksOf(content);
   const lastMark = marks.at(-1) ?? 0;
-  const used = machine.life !== undefined && path === last ? lastMark : usedBytes(content);
+  const used = machine.life !== undefined && path === last ? lastMark : content.findLastIndex((byte) => byte !== 0) + 1;
   const [start, end] = place(where, used, marks, random);
   if (start >= end) return undefined;
   const offset = start + random.below(end - start);
@@ -57,12 +57,8 @@ function flipEntry({ disk }: Machine, random: Random, { from, through }: Entries
   for (const path of paths) {
     const content = disk.peek(path);
     const limit = path === paths.at(-1) ? (marksOf(content).at(-1) ?? 0) : content.length;
-    for (let at = 0; ; ) {
-      const frame = parseFrame(content, at, limit);
-      if (frame.kind !== "record") break;
-      at = frame.end;
-      if (frame.type !== ENTRY) continue;
-      const { dataStart: start, dataEnd: end } = frame;
+    for (const { type, dataStart: start, dataEnd: end } of recordsOf(content, limit)) {
+      if (type !== ENTRY) continue;
       const { index } = decode(Entry, content.subarray(start, end));
       if (index >= from && index <= through) places.push({ path, start, end, index });
     }
@@ -92,19 +88,16 @@ export function flipStoreBit({ disk, life }: Machine, random: Random): string | 
  * The positions of the marks (storage/wal/wal-tail.ts). A mark shows that everything before the previous one is synced.
  */
 function marksOf(segment: Buffer): number[] {
-  const marks: number[] = [];
-  for (let at = 0; ; ) {
-    const frame = parseFrame(segment, at, segment.length);
-    if (frame.kind !== "record") return marks;
-    if (frame.type === CRC) marks.push(at);
-    at = frame.end;
-  }
+  return [...recordsOf(segment, segment.length)].flatMap(({ type, at }) => (type === CRC ? at : []));
 }
 
-function usedBytes(content: Buffer): number {
-  let used = content.length;
-  while (used > 0 && content[used - 1] === 0) used--;
-  return used;
+function* recordsOf(segment: Buffer, limit: number) {
+  for (let at = 0; ; ) {
+    const frame = parseFrame(segment, at, limit);
+    if (frame.kind !== "record") return;
+    yield { ...frame, at };
+    at = frame.end;
+  }
 }
 
 /** The first byte, and the byte after the last one. */

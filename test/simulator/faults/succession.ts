@@ -1,23 +1,9 @@
-import type { Message } from "../../raft/types.ts";
-import type { Cluster } from "./cluster.ts";
-import type { FaultCounts } from "./fault-counts.ts";
-import type { Probe } from "./history.ts";
-import type { Machine } from "./machine.ts";
-import type { Random } from "./random.ts";
-import { stallsApply } from "./sim-limits.ts";
-import type { Network } from "./sim-network.ts";
-import type { Plan } from "./swarm.ts";
-import type { World } from "./world.ts";
-
-export interface SuccessionDeps {
-  readonly world: World;
-  readonly cluster: Cluster;
-  readonly network: Network;
-  readonly counts: FaultCounts;
-  readonly onChange: () => void;
-  /** Calls `undo` after this time, or when all faults end. */
-  readonly lasts: (undo: () => void, milliseconds: number) => void;
-}
+import type { Message } from "../../../raft/types.ts";
+import type { Probe } from "../history.ts";
+import type { Machine } from "../machine.ts";
+import type { Random } from "../random.ts";
+import { stallsApply } from "../sim-limits.ts";
+import type { FaultDeps } from "./scene.ts";
 
 /**
  * How a member is disabled.
@@ -72,8 +58,7 @@ const LONG_MS = 1_000_000;
  * Only a minority is disabled at a time. A member that has returned may receive nothing for a little longer.
  */
 export class Succession {
-  readonly #plan: Plan;
-  readonly #deps: SuccessionDeps;
+  readonly #deps: FaultDeps;
   readonly #random: Random;
   /** The member that has been disabled the longest is the first. */
   readonly #outs: Out[] = [];
@@ -87,8 +72,8 @@ export class Succession {
   #unhang: (() => void) | undefined;
   isOver = false;
 
-  constructor(plan: Plan, deps: SuccessionDeps, random: Random) {
-    this.#plan = plan;
+  constructor(deps: FaultDeps) {
+    const { plan, random } = deps;
     this.#deps = deps;
     this.#random = random;
     this.#room = Math.floor((plan.members - 1) / 2);
@@ -131,12 +116,8 @@ export class Succession {
   sent(message: Message): void {
     if (this.isOver || message.type !== "MsgAppResp" || message.reject || message.index === 0) return;
     const leader = this.#leader;
-    if (
-      leader !== undefined &&
-      this.#deps.cluster.roster.numberOf(message.to) === leader.number &&
-      message.term === leader.term
-    )
-      this.#reached("acknowledged");
+    if (message.term !== leader?.term) return;
+    if (this.#deps.cluster.roster.numberOf(message.to) === leader.number) this.#reached("acknowledged");
   }
 
   /** For a leader that is already elected. */
@@ -162,17 +143,11 @@ export class Succession {
 
   #drawStrike(isNew: boolean): Strike {
     const random = this.#random;
-    const { electionMs, meanLatencyMs, membership } = this.#plan;
-    const mayStall = membership !== undefined && stallsApply(this.#plan);
+    const { electionMs, meanLatencyMs, membership } = this.#deps.plan;
+    const mayStall = membership !== undefined && stallsApply(this.#deps.plan);
     const { now } = this.#deps.world;
-    const moment = random.pick([
-      "elected",
-      "acknowledged",
-      "commits",
-      "commits",
-      "confirms",
-      mayStall ? "changes" : "confirms",
-    ] as const);
+    const last = mayStall ? "changes" : "confirms";
+    const moment = random.pick(["elected", "acknowledged", "commits", "commits", "confirms", last] as const);
     const dueMs = isNew && moment === "confirms" ? this.#leaseIsDueIn() : undefined;
     if (dueMs !== undefined) return { moment, left: 1, delayMs: 0, from: now + dueMs };
     const [longest] = this.#outs;
@@ -195,13 +170,13 @@ export class Succession {
     const ids = leases?.ids() ?? [];
     if (machine === undefined || ids.length === 0) return undefined;
     const seconds = leases?.get(this.#random.pick(ids))?.ttlSeconds ?? 0;
-    return (seconds * 1000 + this.#plan.electionMs) / machine.clock.rate - 1;
+    return (seconds * 1000 + this.#deps.plan.electionMs) / machine.clock.rate - 1;
   }
 
   /** Delays after which the outdated knowledge of the longest disabled member is interesting. */
   #delaysFor(way: Way | undefined): readonly number[] {
     const random = this.#random;
-    const { electionMs, meanLatencyMs } = this.#plan;
+    const { electionMs, meanLatencyMs } = this.#deps.plan;
     switch (way) {
       case "held":
         // It still believes that it leads, and its clients have already seen writes of its successor.
@@ -219,7 +194,7 @@ export class Succession {
     if (strike.moment !== moment || strike.left <= 0 || this.#deps.world.now < strike.from) return;
     strike.left = moment === "elected" || moment === "changes" ? 0 : strike.left - 1;
     if (strike.left > 0) return;
-    if (moment === "confirms" && this.#leader !== undefined) this.#takeOut(this.#leader.number);
+    if (moment === "confirms" && this.#leader !== undefined) this.#strikeNow(this.#leader.number);
     else this.#strikeLater(strike.delayMs);
   }
 
@@ -227,11 +202,11 @@ export class Succession {
   #strikeLater(delayMs: number): void {
     const target = this.#leader;
     this.#deps.world.schedule(undefined, delayMs, "succession", () => {
-      if (!this.isOver && target !== undefined && this.#leader === target) this.#takeOut(target.number);
+      if (!this.isOver && target !== undefined && this.#leader === target) this.#strikeNow(target.number);
     });
   }
 
-  #takeOut(number: number): void {
+  #strikeNow(number: number): void {
     const { cluster, onChange } = this.#deps;
     const machine = cluster.machines[number - 1];
     if (machine?.life === undefined || this.#outs.some((out) => out.machine === machine)) return;
@@ -255,7 +230,7 @@ export class Succession {
     const way = moment === "confirms" ? "pause" : this.#random.pick(WAYS);
     this.#outs.push({ machine, way, comeBack: this.#disable(machine, way) });
     const unhang = this.#unhang;
-    if (unhang !== undefined) this.#deps.lasts(unhang, this.#plan.electionMs * this.#random.real(2, 6));
+    if (unhang !== undefined) this.#deps.lasts(unhang, this.#deps.plan.electionMs * this.#random.real(2, 6));
     this.#waitPatiently();
     onChange();
   }
@@ -265,13 +240,13 @@ export class Succession {
     const random = this.#random;
     const { life } = machine;
     counts.add(`succession: ${way}`);
-    world.trace.note(world.now, "fault", "succession", `member ${machine.number} ${way}`);
+    world.note("fault", "succession", `member ${machine.number} ${way}`);
     const goOn = random.chance(0.3) ? this.#stall(machine) : undefined;
     const mend = way === "pause" ? this.#hearLate(machine.number) : this.#cut(machine.number, way);
     if (way === "crash") life?.end({ kind: random.pick(["powerLoss", "kill"]) });
     if (way === "pause" && life !== undefined) world.hold(life, LONG_MS);
     return () => {
-      world.trace.note(world.now, "fault", "succession", `member ${machine.number} comes back`);
+      world.note("fault", "succession", `member ${machine.number} comes back`);
       mend?.();
       goOn?.();
       if (way === "pause" && life !== undefined && !life.dead) world.release(life);
@@ -286,7 +261,7 @@ export class Succession {
       .filter((other) => other.number !== number && (isAlone || !this.#outs.some(({ machine }) => machine === other)))
       .map((other) => other.number);
     const holds = way === "held";
-    const { electionMs, heartbeatMs } = this.#plan;
+    const { electionMs, heartbeatMs } = this.#deps.plan;
     const random = this.#random;
     const lagMs = way === "lag" ? electionMs * random.real(1.5, 4) : 0;
     for (const other of others) {
@@ -320,7 +295,7 @@ export class Succession {
     if (this.#strike.moment === "confirms" || this.#random.chance(0.5)) return undefined;
     const { network, cluster, lasts } = this.#deps;
     const others = cluster.machines.filter((other) => other.number !== number).map((other) => other.number);
-    const lateMs = this.#random.real(0, 1.2 * this.#plan.electionMs);
+    const lateMs = this.#random.real(0, 1.2 * this.#deps.plan.electionMs);
     for (const other of others) network.cut(other, number, true);
     return () => {
       const mend = (): void => {
@@ -349,7 +324,7 @@ export class Succession {
   /** The data that it writes meanwhile is on disk only some time after its return. */
   #stall({ diskState }: Machine): () => void {
     const { world, onChange } = this.#deps;
-    const lateMs = this.#random.real(0, this.#plan.electionMs * this.#random.pick([0.2, 1, 4]));
+    const lateMs = this.#random.real(0, this.#deps.plan.electionMs * this.#random.pick([0.2, 1, 4]));
     diskState.stalledUntil = world.now + LONG_MS;
     return () => {
       diskState.stalledUntil = world.now + lateMs;
@@ -360,7 +335,7 @@ export class Succession {
   #waitPatiently(): void {
     const { world } = this.#deps;
     const mine = ++this.#patience;
-    const { electionMs, drift } = this.#plan;
+    const { electionMs, drift } = this.#deps.plan;
     const { delayMs, from } = this.#strike;
     const patienceMs = (PATIENCE_ELECTIONS * electionMs) / (1 - drift) + delayMs + Math.max(0, from - world.now);
     world.schedule(undefined, patienceMs, "succession", () => {

@@ -1,0 +1,12 @@
+import { createRequire } from "node:module";
+import { join } from "node:path";
+import { withFolder } from "../harness.ts";
+import { bundle } from "./mutants/bundle.ts";
+
+/** `runPlan` for tests. It is faster in a bundle, because Vitest turns each use of an imported name into a call. */
+export const { runPlan }: typeof import("./run.ts") = await withFolder(async (folder) => {
+  const file = join(folder, "run.cjs");
+  await bundle("test/simulator/run.ts", undefined, file);
+  process.setSourceMapsEnabled(true);
+  return createRequire(import.meta.url)(file);
+});
