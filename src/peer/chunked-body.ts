@@ -50,7 +50,7 @@ export class ChunkedBody {
     let at = 0;
     while (at < bytes.length && this.#place !== "none") {
       if (this.#place !== "data") {
-        this.#take(bytes[at++] as number);
+        this.#parseByte(bytes[at++] as number);
         continue;
       }
       const end = Math.min(bytes.length, at + this.#left);
@@ -62,7 +62,7 @@ export class ChunkedBody {
   }
 
   /** Processes a byte that is not data. */
-  #take(byte: number): void {
+  #parseByte(byte: number): void {
     switch (this.#place) {
       case "first digit":
       case "digit":

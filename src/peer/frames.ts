@@ -27,7 +27,7 @@ export interface FrameLayout {
    * `available`, it is the exact length of the frame. Called again with more data for the same frame, until `reset`.
    */
   needed(bytes: Buffer, start: number, available: number): number;
-  reset(): void;
+  reset?(): void;
 }
 
 /** Allocated at once for an announced length. Beyond that, the buffer grows with the data that arrives. */
@@ -51,7 +51,7 @@ export class FrameAssembler {
       if (this.#partial === undefined) {
         const needed = this.#layout.needed(chunk, at, rest);
         if (needed <= rest) {
-          this.#layout.reset();
+          this.#layout.reset?.();
           onFrame(copy(chunk, at, needed));
           at += needed;
           continue;
@@ -66,16 +66,16 @@ export class FrameAssembler {
         this.#partial.copy(grown, 0, 0, this.#have);
         this.#partial = grown;
       }
-      const taken = chunk.copy(this.#partial, this.#have, at);
-      this.#have += taken;
-      at += taken;
+      const copied = chunk.copy(this.#partial, this.#have, at);
+      this.#have += copied;
+      at += copied;
       const needed = this.#layout.needed(this.#partial, 0, this.#have);
       if (needed > this.#have) continue;
       // The frame was incomplete before this chunk, so the surplus bytes are all from this chunk.
       at -= this.#have - needed;
       const partial = this.#partial;
       this.#partial = undefined;
-      this.#layout.reset();
+      this.#layout.reset?.();
       onFrame(partial.length - needed > needed / 8 ? copy(partial, 0, needed) : partial.subarray(0, needed));
     }
   }

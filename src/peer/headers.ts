@@ -1,7 +1,7 @@
 /** HTTP headers in which members identify themselves, and the checks for them. */
 import type { NodeId } from "../../raft/types.ts";
 import { parseAddress } from "../platform/address.ts";
-import type { HttpHeaders, PeerIdentity } from "./transport.ts";
+import type { HttpHeaders, PeerIdentity, PeerResponse } from "./transport.ts";
 
 /** Ids are lower-case hexadecimal without padding in URLs, headers and logs. */
 export function formatId(id: bigint): string {
@@ -32,17 +32,13 @@ function inAscii(url: string): string {
   return parseAddress(url)?.kind === "tcp" ? new URL(url).origin : encodeURI(url);
 }
 
-export function streamHeaders(identity: PeerIdentity, to: NodeId): Record<string, string> {
-  return { ...requestHeaders(identity), "X-Raft-To": formatId(to) };
-}
-
 export function header(headers: HttpHeaders, name: string): string | undefined {
   const value = headers[name];
   return typeof value === "string" ? value : value?.[0];
 }
 
-export const INCOMPATIBLE_VERSION = "incompatible version";
-export const CLUSTER_ID_MISMATCH = "cluster ID mismatch";
+const INCOMPATIBLE_VERSION = "incompatible version";
+const CLUSTER_ID_MISMATCH = "cluster ID mismatch";
 
 /** Returns why a request must be refused with status 412, or undefined. */
 export function senderMismatch(identity: PeerIdentity, headers: HttpHeaders): string | undefined {
@@ -70,7 +66,11 @@ export function answerMismatch(identity: PeerIdentity, headers: HttpHeaders): st
  * cluster. A member also responds with 403 to a message for another member, so for 403 the text must mention the
  * removal.
  */
-export function provesRemoval(identity: PeerIdentity, status: number, headers: HttpHeaders, text: string): boolean {
+export function provesRemoval(
+  identity: PeerIdentity,
+  { status, headers }: Omit<PeerResponse, "body">,
+  text: string,
+): boolean {
   if (header(headers, "x-etcd-cluster-id") !== formatId(identity.clusterId)) return false;
   return status === 410 || (status === 403 && text.includes("removed member"));
 }

@@ -1,8 +1,7 @@
 import * as http from "node:http";
-import type { Env, Timer } from "../platform/env.ts";
+import type { Env } from "../platform/env.ts";
 import { DialerAgent, type PeerDialer, requestPlace } from "./dialer.ts";
-import type { PeerRequest, PeerResponse } from "./transport.ts";
-import { PeerCallError } from "./transport.ts";
+import { PeerCallError, type PeerRequest, type PeerResponse } from "./transport.ts";
 
 export interface CallOptions extends PeerRequest {
   /** The receiver may get the request twice. It is then repeated if a reused connection turns out to be closed. */
@@ -54,6 +53,24 @@ export class PeerHttpClient {
     }
   }
 
+  /** Tries the URLs in turn, by the rules of `PeerTransport.request`. */
+  async callAny(urls: readonly string[], request: PeerRequest): Promise<PeerResponse> {
+    const deadline = this.#env.now() + request.timeoutMs;
+    let failure = new PeerCallError("the member has no peer URLs", false);
+    for (const url of urls) {
+      const timeoutMs = Math.max(1, deadline - this.#env.now());
+      try {
+        return await this.call(url, { ...request, timeoutMs });
+      } catch (error) {
+        if (!(error instanceof PeerCallError)) throw error;
+        failure = error;
+        const mayHaveActed = error.connected && request.method !== "GET";
+        if (mayHaveActed || this.#env.now() >= deadline || request.signal?.aborted === true) break;
+      }
+    }
+    throw failure;
+  }
+
   /** Rejects all calls, including those in flight. */
   close(): void {
     this.#closed = true;
@@ -66,7 +83,6 @@ export class PeerHttpClient {
       if (this.#closed) throw new PeerCallError("the peer transport is closed", false);
       if (options.signal?.aborted === true) throw new PeerCallError("the call was aborted", false);
       let connected = false;
-      let timer: Timer | undefined;
       const request = http.request({
         ...requestPlace(this.#dialer.addressOf(url)),
         agent: this.#agent,
@@ -79,7 +95,7 @@ export class PeerHttpClient {
       });
 
       const settled = (): void => {
-        timer?.cancel();
+        timer.cancel();
         this.#cancels.delete(fail);
         options.signal?.removeEventListener("abort", aborted);
       };
@@ -90,7 +106,7 @@ export class PeerHttpClient {
       };
       const aborted = (): void => fail(new PeerCallError("the call was aborted", connected));
 
-      timer = this.#env.setTimer(
+      const timer = this.#env.setTimer(
         () => fail(new PeerCallError(`${url}${options.path}: no answer in ${timeoutMs} ms`, connected)),
         timeoutMs,
       );
@@ -117,32 +133,6 @@ export class PeerHttpClient {
       request.end(options.body);
     });
   }
-}
-
-/**
- * Tries the URLs in turn, as `PeerTransport.request` does. Also used by a joining member, which does not know the ids
- * of the other members yet.
- */
-export async function callUrls(
-  env: Env,
-  client: PeerHttpClient,
-  urls: readonly string[],
-  request: PeerRequest,
-): Promise<PeerResponse> {
-  const deadline = env.now() + request.timeoutMs;
-  let failure = new PeerCallError("the member has no peer URLs", false);
-  for (const url of urls) {
-    const timeoutMs = Math.max(1, deadline - env.now());
-    try {
-      return await client.call(url, { ...request, timeoutMs });
-    } catch (error) {
-      if (!(error instanceof PeerCallError)) throw error;
-      failure = error;
-      const mayHaveActed = error.connected && request.method !== "GET";
-      if (mayHaveActed || env.now() >= deadline || request.signal?.aborted === true) break;
-    }
-  }
-  throw failure;
 }
 
 class StaleConnectionError extends PeerCallError {}

@@ -5,27 +5,25 @@ import { microtask } from "../platform/microtask.ts";
 import type { TlsFiles } from "../platform/tls/tls-files.ts";
 import { PeerDialer } from "./dialer.ts";
 import { formatId, header, requestHeaders } from "./headers.ts";
-import { callUrls, PeerHttpClient, type SocketLimits } from "./http-client.ts";
-import type { PeerLimits } from "./limits.ts";
-import { DEFAULT_PEER_LIMITS } from "./limits.ts";
+import { PeerHttpClient, type SocketLimits } from "./http-client.ts";
+import { DEFAULT_PEER_LIMITS, type PeerLimits } from "./limits.ts";
 import { NameLookup } from "./name-lookup.ts";
-import type { PeerContext } from "./peer.ts";
-import { Peer } from "./peer.ts";
-import type { PeerListener } from "./peer-listener.ts";
+import { Peer, type PeerContext } from "./peer.ts";
 import { listenForPeers } from "./peer-listener.ts";
 import { Pipeline } from "./pipeline.ts";
 import { releaseFile } from "./snapshot-upload.ts";
-import type {
-  OutgoingSnapshot,
-  PeerAddress,
-  PeerCallbacks,
-  PeerIdentity,
-  PeerRequest,
-  PeerResponse,
-  PeerTraffic,
-  PeerTransport,
+import {
+  type OutgoingSnapshot,
+  type PeerAddress,
+  type PeerCallbacks,
+  PeerCallError,
+  type PeerIdentity,
+  type PeerRequest,
+  type PeerResponse,
+  type PeerTraffic,
+  type PeerTransport,
+  SnapshotRefusedError,
 } from "./transport.ts";
-import { PeerCallError, SnapshotRefusedError } from "./transport.ts";
 import { UrlPicker } from "./url-picker.ts";
 
 export interface PeerTransportOptions {
@@ -62,8 +60,7 @@ class HttpPeerTransport implements PeerTransport {
   readonly #remoteClient: PeerHttpClient;
   readonly #lost = new Set<NodeId>();
   readonly #names: NameLookup;
-  readonly #tls: TlsFiles | undefined;
-  #listener: PeerListener | undefined;
+  #closeListener: (() => Promise<void>) | undefined;
   #removed = false;
   #closed = false;
 
@@ -71,7 +68,6 @@ class HttpPeerTransport implements PeerTransport {
     const { env, logger, identity, tls, ownAddress, callbacks } = options;
     const limits = { ...DEFAULT_PEER_LIMITS, ...options.limits };
     this.#names = new NameLookup(env);
-    this.#tls = tls;
     const dialer = new PeerDialer(this.#names, tls, ownAddress);
     const client = (sockets: SocketLimits): PeerHttpClient =>
       new PeerHttpClient(env, limits.responseBytes, dialer, sockets);
@@ -97,24 +93,20 @@ class HttpPeerTransport implements PeerTransport {
     };
   }
 
-  async listen({ listenUrls, sharesPorts = false }: PeerTransportOptions): Promise<void> {
-    const { env, limits, logger, identity } = this.#context;
-    this.#listener = await listenForPeers({
-      env,
-      limits,
-      logger,
-      identity,
+  async listen({ listenUrls, sharesPorts = false, tls }: PeerTransportOptions): Promise<void> {
+    this.#closeListener = await listenForPeers({
+      ...this.#context,
       listenUrls,
       sharesPorts,
       names: this.#names,
-      tls: this.#tls,
+      tls,
       hooks: {
         isRemoved: (id) => this.#callbacks.isRemoved(id),
         isPeer: (id) => this.#peers.has(id),
         acceptStream: (from, type, response) => this.#peers.get(from)?.acceptStream(type, response),
         addRemote: (from, urls) => this.#addRemote(from, urls),
-        receive: (message) => this.#receive(message),
-        receiveSnapshot: async (message, file) => {
+        onMessage: (message) => this.#receive(message),
+        onSnapshot: async (message, file) => {
           if (this.#closed) throw new SnapshotRefusedError(503, "the member is stopping");
           await this.#callbacks.onSnapshot(message, file);
         },
@@ -135,8 +127,10 @@ class HttpPeerTransport implements PeerTransport {
       const queued = peer?.send(message) ?? this.#remotes.get(message.to)?.enqueue(message);
       if (queued === false) this.#reportLost(message.to);
       if (queued !== undefined) continue;
-      const { logger } = this.#context;
-      logger.debug({ type: message.type, to: formatId(message.to) }, "dropped a message to an unknown member");
+      this.#context.logger.debug(
+        { type: message.type, to: formatId(message.to) },
+        "dropped a message to an unknown member",
+      );
     }
   }
 
@@ -159,17 +153,15 @@ class HttpPeerTransport implements PeerTransport {
     }
     for (const [id, urls] of wanted) {
       const peer = this.#peers.get(id);
-      if (peer !== undefined) {
-        peer.updateUrls(urls);
-        continue;
-      }
-      this.#removeRemote(id);
-      this.#peers.set(id, new Peer(this.#context, id, urls));
+      if (peer === undefined) {
+        this.#removeRemote(id);
+        this.#peers.set(id, new Peer(this.#context, id, urls));
+      } else peer.urls.update(urls);
     }
   }
 
   activeSince(id: NodeId): number | undefined {
-    return this.#peers.get(id)?.activeSince;
+    return this.#peers.get(id)?.reachability.activeSince;
   }
 
   roundTripMs(id: NodeId): number | undefined {
@@ -183,9 +175,9 @@ class HttpPeerTransport implements PeerTransport {
   async request(id: NodeId, request: PeerRequest): Promise<PeerResponse> {
     const peer = this.#peers.get(id);
     if (peer === undefined) throw new PeerCallError(`member ${formatId(id)} is not known`, false);
-    const { env, callClient, identity } = this.#context;
+    const { callClient, identity } = this.#context;
     const headers = { ...requestHeaders(identity), ...request.headers };
-    const answer = await callUrls(env, callClient, peer.urls, { ...request, headers });
+    const answer = await callClient.callAny(peer.urls.inOrder(), { ...request, headers });
     const cluster = header(answer.headers, "x-etcd-cluster-id");
     if (cluster === undefined || cluster === formatId(identity.clusterId)) return answer;
     throw new PeerCallError(`the URL of member ${formatId(id)} belongs to a member of cluster ${cluster}`, true);
@@ -201,7 +193,7 @@ class HttpPeerTransport implements PeerTransport {
     this.#context.callClient.close();
     this.#context.probeClient.close();
     this.#remoteClient.close();
-    await this.#listener?.close();
+    await this.#closeListener?.();
   }
 
   #receive(message: Message): void {
@@ -234,7 +226,7 @@ class HttpPeerTransport implements PeerTransport {
 
   #addRemote(from: NodeId, urls: readonly string[]): void {
     if (this.#closed || from === this.#context.identity.memberId || this.#remotes.has(from)) return;
-    const { limits, identity, logger } = this.#context;
+    const { limits, logger } = this.#context;
     const [oldest] = this.#remotes.keys();
     if (oldest !== undefined && this.#remotes.size >= limits.remotes) this.#removeRemote(oldest);
     logger.info(
@@ -243,10 +235,11 @@ class HttpPeerTransport implements PeerTransport {
     );
     this.#remotes.set(
       from,
-      new Pipeline(this.#remoteClient, limits, identity, new UrlPicker(urls), {
-        onSent: () => undefined,
+      new Pipeline({
+        ...this.#context,
+        client: this.#remoteClient,
+        urls: new UrlPicker(urls),
         onFailure: () => this.#reportLost(from),
-        onRemoved: () => this.#reportRemoved(),
       }),
     );
   }

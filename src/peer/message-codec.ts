@@ -124,10 +124,10 @@ export function isLinkHeartbeat(m: raftpb.Message): boolean {
 
 export function fromWire(m: raftpb.Message): Message {
   const { from, to, term } = m;
-  if (from === 0n || to === 0n) throw nonsense(m, "without sender or receiver");
+  if (from === 0n || to === 0n) throw invalid(m, "without sender or receiver");
   switch (m.type) {
     case raftpb.MessageType.MsgApp:
-      inTerm(m);
+      checkTerm(m);
       return checkedAppend({
         type: "MsgApp",
         from,
@@ -139,7 +139,7 @@ export function fromWire(m: raftpb.Message): Message {
         commit: m.commit,
       });
     case raftpb.MessageType.MsgAppResp:
-      inTerm(m);
+      checkTerm(m);
       return {
         type: "MsgAppResp",
         from,
@@ -151,43 +151,43 @@ export function fromWire(m: raftpb.Message): Message {
         logTerm: m.logTerm,
       };
     case raftpb.MessageType.MsgHeartbeat:
-      inTerm(m);
+      checkTerm(m);
       return { type: "MsgHeartbeat", from, to, term, commit: m.commit, context: shortContext(m, m.context) };
     case raftpb.MessageType.MsgHeartbeatResp:
-      inTerm(m);
+      checkTerm(m);
       return { type: "MsgHeartbeatResp", from, to, term, context: shortContext(m, m.context) };
     case raftpb.MessageType.MsgPreVote:
     case raftpb.MessageType.MsgVote: {
-      inTerm(m);
+      checkTerm(m);
       const type = m.type === raftpb.MessageType.MsgVote ? "MsgVote" : "MsgPreVote";
       const transfer = CAMPAIGN_TRANSFER.equals(m.context);
       return { type, from, to, term, index: m.index, logTerm: m.logTerm, transfer };
     }
     case raftpb.MessageType.MsgPreVoteResp:
     case raftpb.MessageType.MsgVoteResp: {
-      inTerm(m);
+      checkTerm(m);
       const type = m.type === raftpb.MessageType.MsgVoteResp ? "MsgVoteResp" : "MsgPreVoteResp";
       return { type, from, to, term, reject: m.reject, commit: m.commit, logTerm: m.logTerm };
     }
     case raftpb.MessageType.MsgProp:
-      if (m.entries.length === 0) throw nonsense(m, "without entries");
+      if (m.entries.length === 0) throw invalid(m, "without entries");
       return { type: "MsgProp", from, to, term: 0, entries: m.entries.map((entry) => proposal(m, entry)) };
     case raftpb.MessageType.MsgReadIndex:
       return { type: "MsgReadIndex", from, to, term: 0, id: requestId(m) };
     case raftpb.MessageType.MsgReadIndexResp:
-      inTerm(m);
+      checkTerm(m);
       return { type: "MsgReadIndexResp", from, to, term, id: requestId(m), index: m.index };
     case raftpb.MessageType.MsgSnap:
-      inTerm(m);
+      checkTerm(m);
       return { type: "MsgSnap", from, to, term, snapshot: snapshotOf(m) };
     case raftpb.MessageType.MsgTransferLeader:
       // etcd sets the forwarder's term. But the request does not belong to a term.
       return { type: "MsgTransferLeader", from, to, term: 0 };
     case raftpb.MessageType.MsgTimeoutNow:
-      inTerm(m);
+      checkTerm(m);
       return { type: "MsgTimeoutNow", from, to, term };
     default:
-      throw nonsense(m, "that no member sends");
+      throw invalid(m, "that no member sends");
   }
 }
 
@@ -222,19 +222,19 @@ export function isForwarded(m: Message): boolean {
 
 function proposal(m: raftpb.Message, entry: raftpb.Entry): Proposal {
   const fault = contentFault(entry);
-  if (fault !== undefined) throw nonsense(m, `with an entry ${fault}`);
+  if (fault !== undefined) throw invalid(m, `with an entry ${fault}`);
   return { type: entry.type as EntryType, data: entry.data };
 }
 
 function requestId(m: raftpb.Message): Uint8Array {
   const [entry] = m.entries;
-  if (entry === undefined) throw nonsense(m, "without a request id");
+  if (entry === undefined) throw invalid(m, "without a request id");
   return shortContext(m, entry.data);
 }
 
 /** Copies the context. A round of reads may keep it much longer than the message. */
 function shortContext(m: raftpb.Message, context: Uint8Array): Uint8Array {
-  if (context.length > MAX_CONTEXT_BYTES) throw nonsense(m, `with a context of ${context.length} bytes`);
+  if (context.length > MAX_CONTEXT_BYTES) throw invalid(m, `with a context of ${context.length} bytes`);
   return Buffer.from(context);
 }
 
@@ -242,18 +242,18 @@ function snapshotOf(m: raftpb.Message): Snapshot {
   const metadata = m.snapshot?.metadata;
   const confState = metadata?.confState;
   if (m.snapshot === undefined || metadata === undefined || confState === undefined || metadata.index === 0) {
-    throw nonsense(m, "without a snapshot");
+    throw invalid(m, "without a snapshot");
   }
   const { index, term } = metadata;
   if (term === 0 || term > m.term || index > MAX_TERM_OR_INDEX) {
-    throw nonsense(m, `with a snapshot of term ${term} and index ${index}`);
+    throw invalid(m, `with a snapshot of term ${term} and index ${index}`);
   }
   if (confState.votersOutgoing.length > 0 || confState.learnersNext.length > 0) {
-    throw nonsense(m, "in a joint configuration");
+    throw invalid(m, "in a joint configuration");
   }
   const ids = [...confState.voters, ...confState.learners];
   if (confState.voters.length === 0 || ids.includes(0n) || new Set(ids).size < ids.length) {
-    throw nonsense(m, "with a snapshot of no possible membership");
+    throw invalid(m, "with a snapshot of no possible membership");
   }
   return {
     metadata: {
@@ -269,11 +269,11 @@ function ascending(ids: readonly NodeId[]): readonly NodeId[] {
   return [...ids].sort((a, b) => (a < b ? -1 : a > b ? 1 : 0));
 }
 
-function inTerm(m: raftpb.Message): void {
-  if (m.term === 0) throw nonsense(m, "without a term");
-  if (m.term > MAX_TERM_OR_INDEX) throw nonsense(m, `of term ${m.term}`);
+function checkTerm(m: raftpb.Message): void {
+  if (m.term === 0) throw invalid(m, "without a term");
+  if (m.term > MAX_TERM_OR_INDEX) throw invalid(m, `of term ${m.term}`);
 }
 
-function nonsense(m: raftpb.Message, why: string): DecodeError {
+function invalid(m: raftpb.Message, why: string): DecodeError {
   return new DecodeError(`raft: message of type ${m.type} ${why}`);
 }

@@ -3,8 +3,7 @@
 import { decode } from "../../proto/codec.ts";
 import * as raftpb from "../../proto/generated/raftpb.ts";
 import type { Message } from "../../raft/types.ts";
-import type { FrameDecoder, FrameEncoder, FrameLayout } from "./frames.ts";
-import { FrameAssembler, readUint64, writeUint64 } from "./frames.ts";
+import { FrameAssembler, type FrameDecoder, type FrameEncoder, readUint64, writeUint64 } from "./frames.ts";
 import { fromWire, isLinkHeartbeat, toWire } from "./message-codec.ts";
 
 const LENGTH_BYTES = 8;
@@ -28,20 +27,15 @@ function encodeAll(messages: readonly raftpb.Message[], before: number, after: n
 }
 
 export function messageDecoder(maxBytes: number): FrameDecoder {
-  const assembler = new FrameAssembler(layout(maxBytes));
+  const assembler = new FrameAssembler({
+    needed: (bytes, start, available) =>
+      available < LENGTH_BYTES ? LENGTH_BYTES : LENGTH_BYTES + readUint64(bytes, start, maxBytes, "message length"),
+  });
   return {
     push: (chunk: Buffer, into: Message[]): void =>
       assembler.push(chunk, (frame) => {
         const message = decode(raftpb.Message, frame.subarray(LENGTH_BYTES));
         if (!isLinkHeartbeat(message)) into.push(fromWire(message));
       }),
-  };
-}
-
-function layout(maxBytes: number): FrameLayout {
-  return {
-    needed: (bytes, start, available) =>
-      available < LENGTH_BYTES ? LENGTH_BYTES : LENGTH_BYTES + readUint64(bytes, start, maxBytes, "message length"),
-    reset: () => undefined,
   };
 }

@@ -13,8 +13,14 @@ import { DecodeError, Reader } from "../../proto/codec.ts";
 import * as raftpb from "../../proto/generated/raftpb.ts";
 import { assert } from "../../raft/assert.ts";
 import type { Entry, Message, NodeId } from "../../raft/types.ts";
-import type { FrameDecoder, FrameEncoder, FrameLayout } from "./frames.ts";
-import { FrameAssembler, readUint64, writeUint64 } from "./frames.ts";
+import {
+  FrameAssembler,
+  type FrameDecoder,
+  type FrameEncoder,
+  type FrameLayout,
+  readUint64,
+  writeUint64,
+} from "./frames.ts";
 import { checkedAppend, decodeMessage, toWire } from "./message-codec.ts";
 
 const LINK_HEARTBEAT = 0;

@@ -9,7 +9,7 @@ export type ResolveName = (
 ) => void;
 
 /** Time to wait for the resolver if an address is known from an earlier lookup. */
-const PATIENCE_MS = 500;
+const FALLBACK_MS = 500;
 
 interface Waiting {
   readonly all: boolean;
@@ -45,16 +45,16 @@ export class NameLookup {
   /** The `lookup` option of a socket. */
   readonly lookup: LookupFunction = (hostname, options, callback) => {
     let pending = true;
-    let patience: Timer | undefined;
+    let fallback: Timer | undefined;
     const once: Waiting["callback"] = (...answer) => {
       if (!pending) return;
       pending = false;
-      patience?.cancel();
+      fallback?.cancel();
       callback(...answer);
     };
     const waiting = { all: options.all === true, family: Number(options.family ?? 0), callback: once };
     const known = this.#known.get(hostname);
-    if (known !== undefined) patience = this.#env.setTimer(() => give(waiting, known, hostname), PATIENCE_MS);
+    if (known !== undefined) fallback = this.#env.setTimer(() => deliver(waiting, known, hostname), FALLBACK_MS);
     this.#ask(hostname, waiting);
   };
 
@@ -78,17 +78,17 @@ export class NameLookup {
       const found = error === null && addresses.length > 0;
       if (found) this.#known.set(hostname, addresses);
       const usable = found ? addresses : this.#known.get(hostname);
-      const everybody = this.#waiting.get(hostname) ?? [];
+      const waiters = this.#waiting.get(hostname) ?? [];
       this.#waiting.delete(hostname);
-      for (const each of everybody) {
-        if (usable !== undefined) give(each, usable, hostname);
+      for (const each of waiters) {
+        if (usable !== undefined) deliver(each, usable, hostname);
         else each.callback(error ?? notFound(hostname), "", 0);
       }
     });
   }
 }
 
-function give({ all, family, callback }: Waiting, known: readonly LookupAddress[], hostname: string): void {
+function deliver({ all, family, callback }: Waiting, known: readonly LookupAddress[], hostname: string): void {
   const addresses = known.filter((one) => family === 0 || one.family === family);
   const [first] = addresses;
   if (first === undefined) callback(notFound(hostname), "", 0);

@@ -13,12 +13,8 @@ export interface PeerListenerOptions extends RouterOptions {
   readonly tls: TlsFiles | undefined;
 }
 
-export interface PeerListener {
-  close(): Promise<void>;
-}
-
-/** Rejects if one of the URLs cannot be listened on. No listener is left open then. */
-export async function listenForPeers(options: PeerListenerOptions): Promise<PeerListener> {
+/** Rejects if one of the URLs cannot be listened on. No listener is left open then. Returns a function that closes it. */
+export async function listenForPeers(options: PeerListenerOptions): Promise<() => Promise<void>> {
   const { limits, env, logger, listenUrls, sharesPorts, names, tls } = options;
   const router = new PeerRouter(options);
   const server = http.createServer({
@@ -42,11 +38,9 @@ export async function listenForPeers(options: PeerListenerOptions): Promise<Peer
   });
   server.on("request", ({ socket }) => listener.used(socket));
   await listener.listen(listenUrls, (socket) => server.emit("connection", socket));
-  return {
-    async close() {
-      server.close();
-      await listener.close();
-    },
+  return () => {
+    server.close();
+    return listener.close();
   };
 }
 

@@ -5,21 +5,19 @@ import type { Env, Timer } from "../platform/env.ts";
 import type { Logger } from "../platform/log.ts";
 import { QuietLog } from "../platform/quiet-log.ts";
 import type { PeerDialer } from "./dialer.ts";
-import type { FrameDecoder, StreamType } from "./frames.ts";
-import { formatId, provesRemoval, streamHeaders } from "./headers.ts";
-import type { PeerHttpClient } from "./http-client.ts";
-import { describe } from "./http-client.ts";
+import type { StreamType } from "./frames.ts";
+import { formatId, provesRemoval } from "./headers.ts";
+import { describe, type PeerHttpClient } from "./http-client.ts";
 import type { PeerLimits } from "./limits.ts";
 import { isForwarded } from "./message-codec.ts";
-import { messageDecoder, messageEncoder } from "./message-frames.ts";
-import { msgAppDecoder, msgAppEncoder } from "./msgapp-frames.ts";
+import { messageEncoder } from "./message-frames.ts";
+import { msgAppEncoder } from "./msgapp-frames.ts";
 import { Pipeline } from "./pipeline.ts";
 import { Reachability } from "./reachability.ts";
-import { releaseFile, SnapshotUpload } from "./snapshot-upload.ts";
+import { releaseFile, uploadSnapshot } from "./snapshot-upload.ts";
 import { StreamDialer } from "./stream-dialer.ts";
 import { StreamWriter } from "./stream-writer.ts";
-import type { OutgoingSnapshot, PeerIdentity, PeerTraffic } from "./transport.ts";
-import { PeerCallError } from "./transport.ts";
+import { type OutgoingSnapshot, PeerCallError, type PeerIdentity, type PeerTraffic } from "./transport.ts";
 import { UrlPicker } from "./url-picker.ts";
 
 /** What the peers of a transport share. */
@@ -47,109 +45,84 @@ const STREAM_TYPES: readonly StreamType[] = ["message", "msgapp"];
  * the pipeline, and a snapshot transfer.
  */
 export class Peer {
+  readonly urls: UrlPicker;
+  readonly reachability: Reachability;
+  /** Measured by the last probe. */
+  roundTripMs: number | undefined;
   readonly #context: PeerContext;
   readonly #id: NodeId;
-  readonly #urls: UrlPicker;
-  readonly #reachability: Reachability;
   readonly #quietLog: QuietLog;
   readonly #dialers: readonly StreamDialer[];
   readonly #writers = new Map<StreamType, StreamWriter>();
   readonly #pipeline: Pipeline;
-  #snapshot: SnapshotUpload | undefined;
+  #upload: AbortController | undefined;
   #probeTimer: Timer;
-  #roundTripMs: number | undefined;
+  readonly #counts = { sentBytes: 0, receivedBytes: 0, sentFailures: 0, receivedFailures: 0 };
   readonly #roundTrips = doubling(0.0001, 16);
-  #sentBytes = 0;
-  #receivedBytes = 0;
-  #sentFailures = 0;
-  #receivedFailures = 0;
   #closed = false;
 
   constructor(context: PeerContext, id: NodeId, urls: readonly string[]) {
     this.#context = context;
     this.#id = id;
-    this.#urls = new UrlPicker(urls);
-    this.#reachability = new Reachability(context.env, context.logger, formatId(id));
+    this.urls = new UrlPicker(urls);
+    this.reachability = new Reachability(context.env, context.logger, formatId(id));
     this.#quietLog = new QuietLog(context.env, context.logger);
-    this.#pipeline = new Pipeline(context.pipelineClient, context.limits, context.identity, this.#urls, {
+    this.#pipeline = new Pipeline({
+      ...context,
+      client: context.pipelineClient,
+      urls: this.urls,
       onSent: (bytes) => {
-        this.#sentBytes += bytes;
-        this.#reachability.succeeded();
+        this.#counts.sentBytes += bytes;
+        this.reachability.succeeded();
       },
       onFailure: (reason) => this.#sendFailed("pipeline", reason),
-      onRemoved: () => context.removed(),
     });
     this.#dialers = STREAM_TYPES.map((type) => this.#dialer(type));
     this.#probeTimer = this.#scheduleProbe();
   }
 
-  updateUrls(urls: readonly string[]): void {
-    this.#urls.update(urls);
-  }
-
-  get urls(): readonly string[] {
-    return this.#urls.inOrder();
-  }
-
-  get activeSince(): number | undefined {
-    return this.#reachability.activeSince;
-  }
-
-  get roundTripMs(): number | undefined {
-    return this.#roundTripMs;
-  }
-
   get traffic(): PeerTraffic {
-    return {
-      sentBytes: this.#sentBytes,
-      receivedBytes: this.#receivedBytes,
-      sentFailures: this.#sentFailures,
-      receivedFailures: this.#receivedFailures,
-      disconnections: this.#reachability.disconnections,
-      lostAt: this.#reachability.lostAt,
-      roundTrips: this.#roundTrips,
-    };
+    const { disconnections, lostAt } = this.reachability;
+    return { ...this.#counts, disconnections, lostAt, roundTrips: this.#roundTrips };
   }
 
   /**
    * Returns false if the message was dropped. MsgApp has its own stream, so that other messages do not wait behind it.
    */
   send(message: Message): boolean {
-    const lane = this.#writers.get(message.type === "MsgApp" ? "msgapp" : "message") ?? this.#pipeline;
-    const queued = lane.enqueue(message);
-    if (!queued) this.#sentFailures++;
+    const channel = this.#writers.get(message.type === "MsgApp" ? "msgapp" : "message") ?? this.#pipeline;
+    const queued = channel.enqueue(message);
+    if (!queued) this.#counts.sentFailures++;
     return queued;
   }
 
   /** A failure does not mark the peer as unreachable, because a snapshot can fail for other reasons. */
   async sendSnapshot(snapshot: OutgoingSnapshot, signal: AbortSignal): Promise<void> {
     const unwanted =
-      this.#snapshot !== undefined ? "a snapshot is already being sent" : signal.aborted ? ABORTED : undefined;
+      this.#upload !== undefined ? "a snapshot is already being sent" : signal.aborted ? ABORTED : undefined;
     if (unwanted !== undefined) {
       releaseFile(snapshot.file);
       throw new PeerCallError(unwanted, false);
     }
-    const upload = new SnapshotUpload(
-      { ...this.#context, urls: this.#urls, reachability: this.#reachability },
-      snapshot,
-    );
-    const aborted = (): void => upload.cancel(ABORTED);
+    const upload = new AbortController();
+    const aborted = (): void => upload.abort(ABORTED);
     signal.addEventListener("abort", aborted);
-    this.#snapshot = upload;
+    this.#upload = upload;
     try {
-      const { status, headers, text, sentBytes } = await upload.send();
-      this.#sentBytes += sentBytes;
+      const options = { ...this.#context, urls: this.urls, reachability: this.reachability, signal: upload.signal };
+      const { status, headers, text, sentBytes } = await uploadSnapshot(options, snapshot);
+      this.#counts.sentBytes += sentBytes;
       if (status !== 204) {
-        if (provesRemoval(this.#context.identity, status, headers, text)) this.#context.removed();
+        if (provesRemoval(this.#context.identity, { status, headers }, text)) this.#context.removed();
         throw new PeerCallError(`refused with ${status}${text === "" ? "" : `: ${text}`}`, true);
       }
-      if (!this.#closed) this.#reachability.succeeded();
+      if (!this.#closed) this.reachability.succeeded();
     } catch (error) {
-      this.#sentFailures++;
+      this.#counts.sentFailures++;
       throw error;
     } finally {
       signal.removeEventListener("abort", aborted);
-      this.#snapshot = undefined;
+      this.#upload = undefined;
     }
   }
 
@@ -160,7 +133,7 @@ export class Peer {
     const replaced = this.#writers.get(type);
     const writer = new StreamWriter(env, limits, encoder, response, {
       onWritten: (bytes) => {
-        this.#sentBytes += bytes;
+        this.#counts.sentBytes += bytes;
       },
       onClose: (reason) => {
         this.#writers.delete(type);
@@ -181,7 +154,7 @@ export class Peer {
       { "stream-writer-type": type, "remote-peer-id": formatId(this.#id) },
       "established TCP streaming connection with remote peer",
     );
-    this.#reachability.succeeded();
+    this.reachability.succeeded();
   }
 
   /**
@@ -189,90 +162,73 @@ export class Peer {
    * is received or reported.
    */
   retire(): void {
-    this.#closed = true;
-    this.#probeTimer.cancel();
-    for (const dialer of this.#dialers) dialer.close();
+    this.#stop("the member was removed from the peers");
     for (const writer of this.#writers.values()) writer.finish();
-    this.#snapshot?.cancel("the member was removed from the peers");
   }
 
   close(): void {
-    this.#closed = true;
-    this.#probeTimer.cancel();
-    for (const dialer of this.#dialers) dialer.close();
+    this.#stop("the peer transport is closed");
     for (const writer of this.#writers.values()) writer.close();
     this.#writers.clear();
     this.#pipeline.close();
-    this.#snapshot?.cancel("the peer transport is closed");
+  }
+
+  #stop(reason: string): void {
+    this.#closed = true;
+    this.#probeTimer.cancel();
+    for (const dialer of this.#dialers) dialer.close();
+    this.#upload?.abort(reason);
   }
 
   #sendFailed(channel: string, reason: string): void {
     if (this.#closed) return;
-    this.#sentFailures++;
-    this.#reachability.failed(channel, reason);
+    this.#counts.sentFailures++;
+    this.reachability.failed(channel, reason);
     this.#context.lost(this.#id);
   }
 
   #dialer(type: StreamType): StreamDialer {
-    const { env, limits, identity, dialer, logger } = this.#context;
+    const { logger } = this.#context;
     const fields = { "stream-reader-type": type, "remote-peer-id": formatId(this.#id) };
     return new StreamDialer({
-      env,
-      limits,
-      identity,
-      urls: this.#urls,
-      dialer,
-      path: `/raft/stream/${type}/${formatId(identity.memberId)}`,
-      headers: () => streamHeaders(identity, this.#id),
-      decoder: () => this.#decoder(type),
-      hooks: {
-        onMessage: (message) => this.#received(message),
-        onBytes: (count) => {
-          this.#receivedBytes += count;
-        },
-        onConnected: () => {
-          logger.info(fields, "established TCP streaming connection with remote peer");
-          this.#reachability.succeeded();
-        },
-        onFailure: (reason, established) => {
-          if (established) {
-            this.#receivedFailures++;
-            logger.warn({ ...fields, error: reason }, "lost TCP streaming connection with remote peer");
-          } else {
-            this.#quietLog.warn({ ...fields, error: reason }, "failed to dial a stream of remote peer; trying on");
-          }
-          this.#reachability.failed(type, reason);
-        },
-        onNobodyThere: () => {
-          if (this.#writers.size === 0) this.#context.gone(this.#id);
-        },
-        onRemoved: () => this.#context.removed(),
+      ...this.#context,
+      urls: this.urls,
+      type,
+      peerId: this.#id,
+      onMessage: (message) => this.#received(message),
+      onBytes: (count) => {
+        this.#counts.receivedBytes += count;
+      },
+      onConnected: () => {
+        logger.info(fields, "established TCP streaming connection with remote peer");
+        this.reachability.succeeded();
+      },
+      onFailure: (reason, established) => {
+        if (established) {
+          this.#counts.receivedFailures++;
+          logger.warn({ ...fields, error: reason }, "lost TCP streaming connection with remote peer");
+        } else {
+          this.#quietLog.warn({ ...fields, error: reason }, "failed to dial a stream of remote peer; trying on");
+        }
+        this.reachability.failed(type, reason);
+      },
+      onPortsClosed: () => {
+        if (this.#writers.size === 0) this.#context.gone(this.#id);
       },
     });
   }
 
-  #decoder(type: StreamType): FrameDecoder {
-    const { limits, identity } = this.#context;
-    return type === "message"
-      ? messageDecoder(limits.messageBytes)
-      : msgAppDecoder(limits.messageBytes, this.#id, identity.memberId);
-  }
-
   #received(message: Message): void {
     const { identity } = this.#context;
-    const astray = message.to !== identity.memberId || (message.from !== this.#id && !isForwarded(message));
-    if (!astray && message.type !== "MsgSnap") {
+    const isMisaddressed = message.to !== identity.memberId || (message.from !== this.#id && !isForwarded(message));
+    if (!isMisaddressed && message.type !== "MsgSnap") {
       this.#context.receive(message);
       return;
     }
-    this.#receivedFailures++;
+    this.#counts.receivedFailures++;
+    const { type, from, to } = message;
     this.#quietLog.warn(
-      {
-        "remote-peer-id": formatId(this.#id),
-        type: message.type,
-        from: formatId(message.from),
-        to: formatId(message.to),
-      },
+      { "remote-peer-id": formatId(this.#id), type, from: formatId(from), to: formatId(to) },
       "dropped a message that does not belong on this stream",
     );
   }
@@ -285,13 +241,16 @@ export class Peer {
     const { env, limits, probeClient, logger } = this.#context;
     const startedAt = env.now();
     try {
-      const url = this.#urls.current() ?? "";
       const timeoutMs = limits.answerTimeoutMs;
-      const { status } = await probeClient.call(url, { method: "GET", path: "/raft/probing", timeoutMs });
-      this.#roundTripMs = status === 200 ? env.now() - startedAt : undefined;
-      if (this.#roundTripMs !== undefined) this.#roundTrips.observe(this.#roundTripMs / 1_000);
+      const { status } = await probeClient.call(this.urls.current(), {
+        method: "GET",
+        path: "/raft/probing",
+        timeoutMs,
+      });
+      this.roundTripMs = status === 200 ? env.now() - startedAt : undefined;
+      if (this.roundTripMs !== undefined) this.#roundTrips.observe(this.roundTripMs / 1_000);
     } catch (error) {
-      this.#roundTripMs = undefined;
+      this.roundTripMs = undefined;
       logger.debug({ "remote-peer-id": formatId(this.#id), error: describe(error) }, "a probe of a peer failed");
     }
     if (!this.#closed) this.#probeTimer = this.#scheduleProbe();

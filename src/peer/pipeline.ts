@@ -2,18 +2,22 @@ import { encode } from "../../proto/codec.ts";
 import * as raftpb from "../../proto/generated/raftpb.ts";
 import type { Message } from "../../raft/types.ts";
 import { provesRemoval, requestHeaders } from "./headers.ts";
-import type { PeerHttpClient } from "./http-client.ts";
-import { describe } from "./http-client.ts";
+import { describe, type PeerHttpClient } from "./http-client.ts";
 import type { PeerLimits } from "./limits.ts";
 import { toWire } from "./message-codec.ts";
 import type { PeerIdentity } from "./transport.ts";
 import type { UrlPicker } from "./url-picker.ts";
 
-export interface PipelineHooks {
-  onSent(bytes: number): void;
+export interface PipelineOptions {
+  readonly client: PeerHttpClient;
+  readonly limits: PeerLimits;
+  readonly identity: PeerIdentity;
+  readonly urls: UrlPicker;
+  onSent?(bytes: number): void;
   /** A message was lost. */
   onFailure(reason: string): void;
-  onRemoved(): void;
+  /** The peer responded that this member was removed. */
+  removed(): void;
 }
 
 /**
@@ -21,38 +25,24 @@ export interface PipelineHooks {
  * kept.
  */
 export class Pipeline {
-  readonly #client: PeerHttpClient;
-  readonly #limits: PeerLimits;
-  readonly #identity: PeerIdentity;
-  readonly #urls: UrlPicker;
-  readonly #hooks: PipelineHooks;
+  readonly #options: PipelineOptions;
   readonly #queue: Message[] = [];
   #inFlight = 0;
   #closed = false;
 
-  constructor(
-    client: PeerHttpClient,
-    limits: PeerLimits,
-    identity: PeerIdentity,
-    urls: UrlPicker,
-    hooks: PipelineHooks,
-  ) {
-    this.#client = client;
-    this.#limits = limits;
-    this.#identity = identity;
-    this.#urls = urls;
-    this.#hooks = hooks;
+  constructor(options: PipelineOptions) {
+    this.#options = options;
   }
 
   /** Returns false if the message was dropped. */
   enqueue(message: Message): boolean {
     if (this.#closed) return false;
-    if (this.#inFlight < this.#limits.pipelineInFlight) {
+    if (this.#inFlight < this.#options.limits.pipelineInFlight) {
       this.#inFlight++;
       void this.#sendFrom(message);
       return true;
     }
-    if (this.#queue.length >= this.#limits.pipelineQueueMessages) return false;
+    if (this.#queue.length >= this.#options.limits.pipelineQueueMessages) return false;
     this.#queue.push(message);
     return true;
   }
@@ -64,43 +54,41 @@ export class Pipeline {
   }
 
   async #sendFrom(first: Message): Promise<void> {
+    const { urls, onFailure } = this.#options;
     for (let message: Message | undefined = first; message !== undefined; message = this.#queue.shift()) {
-      const url = this.#urls.current() ?? "";
+      const url = urls.current();
       const failure = await this.#post(url, message);
       if (this.#closed) return;
       if (failure === undefined) continue;
-      this.#urls.failed(url);
-      this.#hooks.onFailure(failure);
+      urls.failed(url);
+      onFailure(failure);
     }
     this.#inFlight--;
   }
 
   async #post(url: string, message: Message): Promise<string | undefined> {
+    const { client, limits, identity, onSent, removed } = this.#options;
     const body = encode(raftpb.Message, toWire(message));
     // A long message gets more time, enough for 1 MB/s.
-    const timeoutMs = this.#limits.writeTimeoutMs + body.length / 1000;
+    const timeoutMs = limits.writeTimeoutMs + body.length / 1000;
     try {
-      const {
-        status,
-        headers,
-        body: answer,
-      } = await this.#client.call(url, {
+      const answer = await client.call(url, {
         method: "POST",
         path: "/raft",
-        headers: { ...requestHeaders(this.#identity), "Content-Type": "application/protobuf" },
+        headers: { ...requestHeaders(identity), "Content-Type": "application/protobuf" },
         body,
         timeoutMs,
         // The leader may have appended a proposal before the connection broke, and would append it again (G-7).
         repeatable: message.type !== "MsgProp",
       });
       if (this.#closed) return undefined;
-      if (status === 204) {
-        this.#hooks.onSent(body.length);
+      if (answer.status === 204) {
+        onSent?.(body.length);
         return undefined;
       }
-      const reason = answer.toString("utf8", 0, 256).trim();
-      if (provesRemoval(this.#identity, status, headers, reason)) this.#hooks.onRemoved();
-      return `refused with ${status}: ${reason}`;
+      const reason = answer.body.toString("utf8", 0, 256).trim();
+      if (provesRemoval(identity, answer, reason)) removed();
+      return `refused with ${answer.status}: ${reason}`;
     } catch (error) {
       return describe(error);
     }

@@ -10,7 +10,7 @@ export class Reachability {
   disconnections = 0;
   /** When the peer was lost, in milliseconds since 1970. 0 while it is active, and if it has never been. */
   lostAt = 0;
-  #activeSince: number | undefined;
+  activeSince: number | undefined;
   /** When the peer last became inactive, or when it was added. */
   #inactiveAt: number;
 
@@ -21,28 +21,24 @@ export class Reachability {
     this.#inactiveAt = env.now();
   }
 
-  get activeSince(): number | undefined {
-    return this.#activeSince;
-  }
-
   /** Undefined while the peer is active. */
   get inactiveSince(): number | undefined {
-    return this.#activeSince === undefined ? this.#inactiveAt : undefined;
+    return this.activeSince === undefined ? this.#inactiveAt : undefined;
   }
 
   succeeded(): void {
-    if (this.#activeSince !== undefined) return;
-    this.#activeSince = this.#env.now();
+    if (this.activeSince !== undefined) return;
+    this.activeSince = this.#env.now();
     this.lostAt = 0;
     this.#logger.info({ "peer-id": this.#peerId }, "peer became active");
   }
 
   failed(channel: string, error: string): void {
-    if (this.#activeSince === undefined) {
+    if (this.activeSince === undefined) {
       this.#logger.debug({ "peer-id": this.#peerId, channel, error }, "peer is still inactive");
       return;
     }
-    this.#activeSince = undefined;
+    this.activeSince = undefined;
     this.disconnections++;
     this.lostAt = this.#env.wallClock();
     this.#inactiveAt = this.#env.now();

@@ -1,63 +1,56 @@
 import type { IncomingMessage } from "node:http";
 import type { Env } from "../platform/env.ts";
+import type { PeerLimits } from "./limits.ts";
 
-export type BodyResult =
-  | { readonly kind: "body"; readonly bytes: Buffer }
-  | { readonly kind: "tooLarge" }
-  | { readonly kind: "late" }
-  /** Too much data of other bodies is being received. */
-  | { readonly kind: "busy" }
-  /** The sender has disconnected, so it cannot get a response. */
-  | { readonly kind: "brokeOff" };
+export interface Refusal {
+  readonly status: number;
+  readonly text: string;
+  /** Logged, but not sent. */
+  readonly detail?: string;
+}
 
-/**
- * Receives request bodies. Limits the size and time of each body, and the total size of all that are being received.
- */
+const TOO_LARGE: Refusal = { status: 413, text: "Request Entity Too Large" };
+
+/** Receives request bodies. Limits the size and time of each body, and the total size of all that are being received. */
 export class BodyReceiver {
   readonly #env: Env;
-  readonly #maxReceivingBytes: number;
-  readonly #timeoutMs: number;
+  readonly #limits: PeerLimits;
   #receivingBytes = 0;
 
-  constructor(env: Env, maxReceivingBytes: number, timeoutMs: number) {
+  constructor(env: Env, limits: PeerLimits) {
     this.#env = env;
-    this.#timeoutMs = timeoutMs;
-    this.#maxReceivingBytes = maxReceivingBytes;
+    this.#limits = limits;
   }
 
-  /** The result has its own buffer. If the request is refused, the rest of its body stays unread. */
-  receive(request: IncomingMessage, maxBytes: number): Promise<BodyResult> {
-    if (Number(request.headers["content-length"] ?? 0) > maxBytes) return Promise.resolve({ kind: "tooLarge" });
+  /** Returns undefined if the sender has disconnected. After a refusal, the rest of the body stays unread. */
+  receive(request: IncomingMessage, maxBytes: number): Promise<Buffer | Refusal | undefined> {
+    if (Number(request.headers["content-length"] ?? 0) > maxBytes) return Promise.resolve(TOO_LARGE);
+    const { bodyTimeoutMs, receivingBytes } = this.#limits;
     return new Promise((resolve) => {
       const chunks: Buffer[] = [];
       let size = 0;
-      const timer = this.#env.setTimer(() => {
-        request.pause();
-        settle({ kind: "late" });
-      }, this.#timeoutMs);
-      const settle = (result: BodyResult): void => {
+      const timer = this.#env.setTimer(() => refuse({ status: 408, text: "Request Timeout" }), bodyTimeoutMs);
+      const settle = (result?: Buffer | Refusal): void => {
         timer.cancel();
         this.#receivingBytes -= size;
-        size = 0;
-        request.off("data", take);
-        request.off("end", end);
-        request.off("close", broke);
+        request.off("data", onData).off("end", onEnd).off("close", onClose);
         resolve(result);
       };
-      const take = (chunk: Buffer): void => {
+      const refuse = (refusal: Refusal): void => {
+        request.pause();
+        settle(refusal);
+      };
+      const onData = (chunk: Buffer): void => {
         size += chunk.length;
         this.#receivingBytes += chunk.length;
         chunks.push(chunk);
-        const kind = size > maxBytes ? "tooLarge" : this.#receivingBytes > this.#maxReceivingBytes ? "busy" : undefined;
-        if (kind === undefined) return;
-        request.pause();
-        settle({ kind });
+        if (size > maxBytes) refuse(TOO_LARGE);
+        else if (this.#receivingBytes > receivingBytes)
+          refuse({ status: 503, text: "too many bytes are being received" });
       };
-      const end = (): void => settle({ kind: "body", bytes: Buffer.concat(chunks) });
-      const broke = (): void => settle({ kind: "brokeOff" });
-      request.on("data", take);
-      request.on("end", end);
-      request.on("close", broke);
+      const onEnd = (): void => settle(Buffer.concat(chunks));
+      const onClose = (): void => settle();
+      request.on("data", onData).on("end", onEnd).on("close", onClose);
     });
   }
 }

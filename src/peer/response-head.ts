@@ -2,16 +2,12 @@
 import { DecodeError } from "../../proto/codec.ts";
 import type { HttpHeaders } from "./transport.ts";
 
-export type BodyKind =
-  | { readonly kind: "chunked" }
-  | { readonly kind: "length"; readonly bytes: number }
-  | { readonly kind: "toTheEnd" };
-
 export interface ResponseHead {
   readonly status: number;
   /** The names are in lower case. */
   readonly headers: HttpHeaders;
-  readonly body: BodyKind;
+  /** How the body ends. A number is its length, which is Infinity if the body ends with the connection. */
+  readonly body: "chunked" | number;
 }
 
 /** Includes the headers of informational responses (1xx) before it. */
@@ -70,16 +66,16 @@ function bodyKind(
   http11: boolean,
   transferEncoding: string | undefined,
   contentLength: string | undefined,
-): BodyKind {
-  if (status < 200 || status === 204 || status === 304) return { kind: "length", bytes: 0 };
+): ResponseHead["body"] {
+  if (status < 200 || status === 204 || status === 304) return 0;
   if (transferEncoding !== undefined) {
     if (!http11 || transferEncoding.toLowerCase() !== "chunked") refuse("its body has an unknown coding");
     if (contentLength !== undefined) refuse("its body is both chunked and of a length");
-    return { kind: "chunked" };
+    return "chunked";
   }
-  if (contentLength === undefined) return { kind: "toTheEnd" };
+  if (contentLength === undefined) return Number.POSITIVE_INFINITY;
   if (!/^\d{1,15}$/.test(contentLength)) refuse("its body's length is no number");
-  return { kind: "length", bytes: Number(contentLength) };
+  return Number(contentLength);
 }
 
 function refuse(message: string): never {

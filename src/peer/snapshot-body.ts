@@ -27,13 +27,13 @@ export class SnapshotBody {
   #rest: Buffer | undefined;
   #failure: BrokenBodyError | undefined;
   #wake: () => void = () => undefined;
-  readonly #stirred = (): void => this.#wake();
+  readonly #onEvent = (): void => this.#wake();
 
   constructor(env: Env, request: IncomingMessage, idleMs: number) {
     this.#env = env;
     this.#request = request;
     this.#idleMs = idleMs;
-    for (const event of EVENTS) request.on(event, this.#stirred);
+    for (const event of EVENTS) request.on(event, this.#onEvent);
   }
 
   /** Whether all data has arrived. Some of it may not have been read yet. */
@@ -58,7 +58,7 @@ export class SnapshotBody {
   release(): void {
     this.#failure ??= new BrokenBodyError("the snapshot is no longer read");
     this.#wake();
-    for (const event of EVENTS) this.#request.off(event, this.#stirred);
+    for (const event of EVENTS) this.#request.off(event, this.#onEvent);
     // Discard data that has already arrived, so that the next request on the connection is not blocked.
     if (this.#request.complete) this.#request.resume();
   }
@@ -100,7 +100,7 @@ export class SnapshotBody {
   /** Returns undefined at the end of a complete body. */
   async #pull(): Promise<Buffer | undefined> {
     const request = this.#request;
-    let silence: Timer | undefined;
+    let idleTimer: Timer | undefined;
     try {
       for (;;) {
         if (this.#failure !== undefined) throw this.#failure;
@@ -116,17 +116,17 @@ export class SnapshotBody {
           this.#failure = new BrokenBodyError("the connection broke off");
           continue;
         }
-        silence ??= this.#listenForSilence();
+        idleTimer ??= this.#startIdleTimer();
         await new Promise<void>((resolve) => {
           this.#wake = resolve;
         });
       }
     } finally {
-      silence?.cancel();
+      idleTimer?.cancel();
     }
   }
 
-  #listenForSilence(): Timer {
+  #startIdleTimer(): Timer {
     let waiting = true;
     const timer = this.#env.setTimer(
       // If the event loop was blocked, data of the sender may be waiting in the socket. So read it first.

@@ -5,27 +5,20 @@ import type { Env } from "../platform/env.ts";
 import { describe } from "./http-client.ts";
 import type { PeerLimits } from "./limits.ts";
 import { decodeMessage } from "./message-codec.ts";
-import { SnapshotBody } from "./snapshot-body.ts";
-import type { SnapshotMessage } from "./transport.ts";
-import { SnapshotRefusedError } from "./transport.ts";
-
-export type SnapshotOutcome =
-  | { readonly kind: "taken" }
-  | { readonly kind: "refused"; readonly status: number; readonly text: string; readonly detail?: string }
-  /** The sender has disconnected or was disconnected during the transfer, so it gets no response. */
-  | { readonly kind: "brokeOff"; readonly reason: string };
+import { BrokenBodyError, SnapshotBody } from "./snapshot-body.ts";
+import { type PeerCallbacks, type SnapshotMessage, SnapshotRefusedError } from "./transport.ts";
 
 export interface SnapshotIntakeOptions {
   readonly env: Env;
   readonly limits: PeerLimits;
   readonly memberId: NodeId;
-  take(message: SnapshotMessage, file: AsyncIterable<Buffer>): Promise<void>;
+  readonly onSnapshot: PeerCallbacks["onSnapshot"];
 }
 
 interface Reception {
   readonly from: NodeId;
   readonly body: SnapshotBody;
-  readonly over: Promise<void>;
+  readonly done: Promise<void>;
 }
 
 /**
@@ -43,59 +36,46 @@ export class SnapshotIntake {
     this.#options = options;
   }
 
-  async receive(from: NodeId, request: IncomingMessage): Promise<SnapshotOutcome> {
+  /** Rejects with BrokenBodyError if the connection has ended, so that the sender cannot get a response. */
+  async receive(from: NodeId, request: IncomingMessage): Promise<void> {
     const { env, limits } = this.#options;
     const earlier = this.#current;
     if (earlier !== undefined && (earlier.from !== from || earlier.body.isWhole)) {
-      return refused(503, "another snapshot is being received");
+      throw new SnapshotRefusedError(503, "another snapshot is being received");
     }
-    const body = new SnapshotBody(env, request, limits.snapshotIdleMs);
-    let finish = (): void => undefined;
-    const over = new Promise<void>((resolve) => {
-      finish = resolve;
-    });
-    const current: Reception = { from, body, over };
-    this.#current = current;
     earlier?.body.abandon("its sender has started another snapshot");
+    const body = new SnapshotBody(env, request, limits.snapshotIdleMs);
+    this.#current = { from, body, done: this.#receiveAfter(earlier, from, body) };
+    await this.#current.done;
+  }
+
+  async #receiveAfter(earlier: Reception | undefined, from: NodeId, body: SnapshotBody): Promise<void> {
+    // `onSnapshot` must not be called while the previous call is in progress.
+    await Promise.allSettled([earlier?.done]);
     try {
-      // `take` must not be called while the previous call is in progress.
-      await earlier?.over;
-      const message = await this.#message(from, body);
-      if ("kind" in message) return message;
-      await this.#options.take(message, body.file());
-      return { kind: "taken" };
+      await this.#options.onSnapshot(await this.#message(from, body), body.file());
     } catch (error) {
-      return outcomeOf(error, body);
+      throw body.isBroken ? new BrokenBodyError(describe(error)) : error;
     } finally {
       body.release();
-      if (this.#current === current) this.#current = undefined;
-      finish();
+      if (this.#current?.body === body) this.#current = undefined;
     }
   }
 
-  async #message(from: NodeId, body: SnapshotBody): Promise<SnapshotMessage | SnapshotOutcome> {
+  async #message(from: NodeId, body: SnapshotBody): Promise<SnapshotMessage> {
     const { limits, memberId } = this.#options;
     let message: Message;
     try {
       message = decodeMessage(await body.message(limits.snapshotMessageBytes, limits.bodyTimeoutMs));
     } catch (error) {
       if (!(error instanceof DecodeError)) throw error;
-      return refused(400, `failed to decode raft message (${error.message})`);
+      throw new SnapshotRefusedError(400, `failed to decode raft message (${error.message})`);
     }
-    if (message.type !== "MsgSnap")
-      return refused(400, `unexpected raft message type ${message.type} on snapshot path`);
-    if (message.to !== memberId) return refused(412, "to field mismatch");
-    if (message.from !== from) return refused(400, "from field mismatch");
+    if (message.type !== "MsgSnap") {
+      throw new SnapshotRefusedError(400, `unexpected raft message type ${message.type} on snapshot path`);
+    }
+    if (message.to !== memberId) throw new SnapshotRefusedError(412, "to field mismatch");
+    if (message.from !== from) throw new SnapshotRefusedError(400, "from field mismatch");
     return message;
   }
-}
-
-function outcomeOf(error: unknown, body: SnapshotBody): SnapshotOutcome {
-  if (body.isBroken) return { kind: "brokeOff", reason: describe(error) };
-  if (error instanceof SnapshotRefusedError) return refused(error.status, error.message);
-  return refused(500, "failed to take the snapshot", describe(error));
-}
-
-function refused(status: number, text: string, detail?: string): SnapshotOutcome {
-  return { kind: "refused", status, text, ...(detail === undefined ? {} : { detail }) };
 }

@@ -6,8 +6,7 @@ import { collect, describe } from "./http-client.ts";
 import type { PeerLimits } from "./limits.ts";
 import { messageEncoder } from "./message-frames.ts";
 import type { Reachability } from "./reachability.ts";
-import type { HttpHeaders, OutgoingSnapshot, PeerIdentity } from "./transport.ts";
-import { PeerCallError } from "./transport.ts";
+import { type HttpHeaders, type OutgoingSnapshot, PeerCallError, type PeerIdentity } from "./transport.ts";
 import type { UrlPicker } from "./url-picker.ts";
 
 export interface SnapshotUploadOptions {
@@ -17,6 +16,8 @@ export interface SnapshotUploadOptions {
   readonly dialer: PeerDialer;
   readonly urls: UrlPicker;
   readonly reachability: Reachability;
+  /** Its reason is the text of the error. */
+  readonly signal: AbortSignal;
 }
 
 /** The response of the receiver. */
@@ -32,47 +33,29 @@ const REFUSAL_BYTES = 4 * 1024;
 /** The size of one write to the socket. */
 const PIECE_BYTES = 256 * 1024;
 
-/** Sends one snapshot to a peer over its own connection. */
-export class SnapshotUpload {
-  readonly #options: SnapshotUploadOptions;
-  readonly #snapshot: OutgoingSnapshot;
-  #attempt: Attempt | undefined;
-  #cancelled: string | undefined;
-
-  constructor(options: SnapshotUploadOptions, snapshot: OutgoingSnapshot) {
-    this.#options = options;
-    this.#snapshot = snapshot;
-  }
-
-  /** Resolves with any HTTP status. Rejects with PeerCallError if there is no response. */
-  async send(): Promise<SnapshotAnswer> {
-    const { urls } = this.#options;
-    const file = new Source(this.#snapshot.file);
-    try {
-      const message = messageEncoder().encode([this.#snapshot.message]);
-      let failure = new PeerCallError("the member has no peer URLs", false);
-      for (const url of urls.inOrder()) {
-        if (this.#cancelled !== undefined) throw new PeerCallError(this.#cancelled, false);
-        try {
-          this.#attempt = new Attempt(this.#options, url, message, file);
-          return await this.#attempt.answer;
-        } catch (error) {
-          if (!(error instanceof PeerCallError)) throw error;
-          if (file.hasFailed || this.#cancelled !== undefined) throw error;
-          urls.failed(url);
-          if (file.wasAsked) throw error;
-          failure = error;
-        }
+/** Sends a snapshot over its own connection. Resolves with any HTTP status, or rejects with PeerCallError. */
+export async function uploadSnapshot(
+  options: SnapshotUploadOptions,
+  snapshot: OutgoingSnapshot,
+): Promise<SnapshotAnswer> {
+  const { urls, signal } = options;
+  const file = new Source(snapshot.file);
+  try {
+    const message = messageEncoder().encode([snapshot.message]);
+    let failure = new PeerCallError("the member has no peer URLs", false);
+    for (const url of urls.inOrder()) {
+      try {
+        return await new Promise((resolve, reject) => new Attempt(options, url, message, file, { resolve, reject }));
+      } catch (error) {
+        if (!(error instanceof PeerCallError) || file.hasFailed || signal.aborted) throw error;
+        urls.failed(url);
+        if (file.wasAsked) throw error;
+        failure = error;
       }
-      throw failure;
-    } finally {
-      file.release();
     }
-  }
-
-  cancel(reason: string): void {
-    this.#cancelled ??= reason;
-    this.#attempt?.fail(reason);
+    throw failure;
+  } finally {
+    file.release();
   }
 }
 
@@ -107,6 +90,11 @@ class Source {
   }
 }
 
+interface Settle {
+  resolve(answer: SnapshotAnswer): void;
+  reject(error: PeerCallError): void;
+}
+
 type Phase = "dialling" | "uploading" | "waiting" | "answered";
 
 /**
@@ -114,7 +102,6 @@ type Phase = "dialling" | "uploading" | "waiting" | "answered";
  * it broke off.
  */
 class Attempt {
-  readonly answer: Promise<SnapshotAnswer>;
   readonly #options: SnapshotUploadOptions;
   readonly #what: string;
   readonly #request: http.ClientRequest;
@@ -125,18 +112,15 @@ class Attempt {
   #timer: Timer | undefined;
   #over = false;
   #drained: () => void = () => undefined;
-  #settle: { resolve(answer: SnapshotAnswer): void; reject(error: PeerCallError): void };
+  readonly #settle: Settle;
 
   /** Throws PeerCallError if the URL cannot be dialled. */
-  constructor(options: SnapshotUploadOptions, url: string, message: Buffer, file: Source) {
-    const { env, identity, dialer } = options;
+  constructor(options: SnapshotUploadOptions, url: string, message: Buffer, file: Source, settle: Settle) {
+    const { env, identity, dialer, signal } = options;
     this.#options = options;
     this.#what = `${url}${PATH}`;
     this.#movedAt = env.now();
-    this.#settle = { resolve: () => undefined, reject: () => undefined };
-    this.answer = new Promise((resolve, reject) => {
-      this.#settle = { resolve, reject };
-    });
+    this.#settle = settle;
     const headers = { ...requestHeaders(identity), "Content-Type": "application/octet-stream" };
     const address = dialer.addressOf(url);
     const request = http.request({
@@ -160,11 +144,12 @@ class Attempt {
     request.on("finish", () => {
       if (this.#phase === "uploading") this.#enter("waiting");
     });
+    signal.onabort = () => this.#fail(signal.reason);
     request.flushHeaders();
-    this.#watch();
+    this.#scheduleCheck();
   }
 
-  fail(reason: string, cause?: unknown): void {
+  #fail(reason: string, cause?: unknown): void {
     if (this.#over) return;
     this.#end();
     this.#settle.reject(new PeerCallError(`${this.#what}: ${reason}`, this.#phase !== "dialling", cause));
@@ -172,7 +157,7 @@ class Attempt {
 
   /** After the response has begun, the connection may close at any time. */
   #broke(reason: string, cause?: unknown): void {
-    if (this.#phase !== "answered") this.fail(reason, cause);
+    if (this.#phase !== "answered") this.#fail(reason, cause);
   }
 
   #end(): void {
@@ -193,7 +178,7 @@ class Attempt {
       try {
         next = await file.next();
       } catch (error) {
-        if (this.#isWanted) this.fail(`the file could not be read: ${describe(error)}`, error);
+        if (this.#isWanted) this.#fail(`the file could not be read: ${describe(error)}`, error);
         return;
       }
       if (!this.#isWanted) return;
@@ -235,23 +220,26 @@ class Attempt {
     if (this.#over) return;
     this.#phase = phase;
     this.#movedAt = this.#options.env.now();
-    this.#watch();
+    this.#scheduleCheck();
   }
 
-  #watch(): void {
+  #scheduleCheck(): void {
     const { env } = this.#options;
     this.#timer?.cancel();
     // If the event loop was blocked, data of the peer may be waiting in the socket. So read it first.
-    this.#timer = env.setTimer(() => env.nextTurn(() => this.#judge()), Math.max(1, this.#deadline() - env.now()));
+    this.#timer = env.setTimer(
+      () => env.nextTurn(() => this.#checkDeadline()),
+      Math.max(1, this.#deadline() - env.now()),
+    );
   }
 
-  #judge(): void {
+  #checkDeadline(): void {
     if (this.#over) return;
-    if (this.#options.env.now() < this.#deadline()) this.#watch();
-    else if (this.#phase === "dialling") this.fail("dial timed out");
-    else if (this.#phase === "uploading") this.fail("no data was transferred");
-    else if (this.#phase === "answered") this.fail("the response was not completed");
-    else this.fail("no response, and the peer is inactive");
+    if (this.#options.env.now() < this.#deadline()) this.#scheduleCheck();
+    else if (this.#phase === "dialling") this.#fail("dial timed out");
+    else if (this.#phase === "uploading") this.#fail("no data was transferred");
+    else if (this.#phase === "answered") this.#fail("the response was not completed");
+    else this.#fail("no response, and the peer is inactive");
   }
 
   #deadline(): number {

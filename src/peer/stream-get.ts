@@ -4,18 +4,9 @@ import { assert, must } from "../../raft/assert.ts";
 import type { Address } from "../platform/address.ts";
 import { ChunkedBody } from "./chunked-body.ts";
 import type { PeerDialer } from "./dialer.ts";
-import type { ResponseHead } from "./response-head.ts";
-import { HeadReader } from "./response-head.ts";
+import { HeadReader, type ResponseHead } from "./response-head.ts";
 
-export interface GetHooks {
-  onConnect(): void;
-  /** Returns the receiver of the body. */
-  onHead(head: ResponseHead): BodyTaker;
-  /** The request has failed without a response. */
-  onFailure(error: Error): void;
-}
-
-export interface BodyTaker {
+export interface BodyHooks {
   /** `data` is only valid during the call. */
   onData(data: Buffer): void;
   /** Called once, as the last call. `error` is undefined if the body is complete. */
@@ -27,7 +18,11 @@ export interface GetOptions {
   readonly dialer: PeerDialer;
   readonly path: string;
   readonly headers: Readonly<Record<string, string>>;
-  readonly hooks: GetHooks;
+  onConnect(): void;
+  /** Returns undefined if it has destroyed the request. */
+  onHead(head: ResponseHead): BodyHooks | undefined;
+  /** The request has failed without a response. */
+  onFailure(error: Error): void;
 }
 
 const READ_BYTES = 64 * 1024;
@@ -41,15 +36,16 @@ const READ_BYTES = 64 * 1024;
  * All data is read into the same buffer. The receiver of the body must copy what it keeps.
  */
 export class StreamGet {
-  readonly #hooks: GetHooks;
+  readonly #options: GetOptions;
   readonly #socket: Socket;
   readonly #headReader = new HeadReader();
   #body: BodyReader | undefined;
-  #taker: BodyTaker | undefined;
+  #bodyHooks: BodyHooks | undefined;
   #over = false;
 
-  constructor({ address, dialer, path, headers, hooks }: GetOptions) {
-    this.#hooks = hooks;
+  constructor(options: GetOptions) {
+    const { address, dialer, path, headers, onConnect } = options;
+    this.#options = options;
     const head = requestHead(address, path, headers);
     const buffer = Buffer.allocUnsafeSlow(READ_BYTES);
     const callback = (length: number): boolean => {
@@ -58,7 +54,7 @@ export class StreamGet {
     };
     this.#socket = dialer.dial(address, { buffer, callback });
     this.#socket.on("connect", () => {
-      if (!this.#over) hooks.onConnect();
+      if (!this.#over) onConnect();
     });
     this.#socket.on("error", (error) => this.#ended(error));
     this.#socket.on("end", () => this.#ended(this.#endOfConnection()));
@@ -76,11 +72,11 @@ export class StreamGet {
     if (this.#over) return;
     let rest = bytes;
     if (this.#body === undefined) {
-      const found = refusing(() => this.#headReader.push(bytes));
+      const found = catchDecodeError(() => this.#headReader.push(bytes));
       if (found instanceof DecodeError) this.#ended(found);
       if (found === undefined || found instanceof DecodeError) return;
       this.#body = new BodyReader(found.head);
-      this.#taker = this.#hooks.onHead(found.head);
+      this.#bodyHooks = this.#options.onHead(found.head);
       rest = found.rest;
     }
     this.#receivedBody(this.#body, rest);
@@ -88,9 +84,9 @@ export class StreamGet {
 
   #receivedBody(body: BodyReader, bytes: Buffer): void {
     const pieces: Buffer[] = [];
-    const error = refusing(() => body.push(bytes, pieces));
+    const error = catchDecodeError(() => body.push(bytes, pieces));
     for (const piece of pieces) {
-      if (!this.#over) this.#taker?.onData(piece);
+      if (!this.#over) this.#bodyHooks?.onData(piece);
     }
     if (error !== undefined) this.#ended(error);
     else if (body.ended) this.#ended(undefined);
@@ -105,8 +101,8 @@ export class StreamGet {
   #ended(error: Error | undefined): void {
     if (this.#over) return;
     this.destroy();
-    if (this.#taker !== undefined) this.#taker.onEnd(error);
-    else this.#hooks.onFailure(must(error, "only a body can end as it should"));
+    if (this.#bodyHooks !== undefined) this.#bodyHooks.onEnd(error);
+    else this.#options.onFailure(must(error, "a response without a head cannot be complete"));
   }
 }
 
@@ -117,9 +113,9 @@ class BodyReader {
   readonly mayEnd: boolean;
 
   constructor({ body }: ResponseHead) {
-    this.#chunks = body.kind === "chunked" ? new ChunkedBody() : undefined;
-    this.#left = body.kind === "length" ? body.bytes : Number.POSITIVE_INFINITY;
-    this.mayEnd = body.kind === "toTheEnd";
+    this.#chunks = body === "chunked" ? new ChunkedBody() : undefined;
+    this.#left = body === "chunked" ? 0 : body;
+    this.mayEnd = body === Number.POSITIVE_INFINITY;
   }
 
   get ended(): boolean {
@@ -138,7 +134,7 @@ class BodyReader {
   }
 }
 
-function refusing<T>(read: () => T): T | DecodeError {
+function catchDecodeError<T>(read: () => T): T | DecodeError {
   try {
     return read();
   } catch (error) {

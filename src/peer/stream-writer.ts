@@ -181,7 +181,7 @@ const MESSAGE_BYTES = 64;
 const ENTRY_BYTES = 32;
 
 /** An estimate for the limits. Not below the encoded size of a typical message. */
-export function roughBytes(message: Message): number {
+function roughBytes(message: Message): number {
   switch (message.type) {
     case "MsgApp":
     case "MsgProp": {

@@ -61,7 +61,7 @@ export type SnapshotMessage = Message & { readonly type: "MsgSnap" };
 export interface OutgoingSnapshot {
   readonly message: SnapshotMessage;
   /**
-   * The database file. The transport asks for the next piece when the receiver has taken the previous one. A piece must
+   * The database file. The transport asks for the next piece when the receiver has read the previous one. A piece must
    * not change after it was returned. `return` is called however the transfer ends, and not awaited.
    */
   readonly file: AsyncIterable<Uint8Array>;
@@ -87,13 +87,13 @@ export interface PeerCallbacks {
    * referenced, and keeps a socket's buffer in memory as long.
    *
    * The next call starts only after the promise has settled. If it resolves, the sender is told that the snapshot was
-   * taken. If it rejects with SnapshotRefusedError, the sender gets this status and text. With any other error it gets
+   * accepted. If it rejects with SnapshotRefusedError, the sender gets this status and text. With any other error it gets
    * status 500.
    */
   onSnapshot(message: SnapshotMessage, file: AsyncIterable<Buffer>): Promise<void>;
   /** A peer has responded that this member was removed from the cluster. */
   onRemoved(): void;
-  /** Whether this member was removed from the cluster. Called for each sender. */
+  /** Whether the member with this id was removed from the cluster. Called for each sender. */
   isRemoved(id: NodeId): boolean;
   handle: PeerHttpHandler;
 }
@@ -119,7 +119,7 @@ export interface PeerTransport {
    */
   send(messages: readonly Message[]): void;
   /**
-   * Resolves when the receiver has taken the snapshot. Rejects with PeerCallError if the member is unreachable, refuses
+   * Resolves when the receiver has accepted the snapshot. Rejects with PeerCallError if the member is unreachable, refuses
    * (the error has its text), stops responding or is removed from the peers, and if `file` fails or the signal is
    * aborted. Only one snapshot at a time can be sent to a peer; a second one is rejected. Another URL is tried only if
    * nothing was read from `file` yet.

@@ -13,8 +13,9 @@ export class UrlPicker {
     this.#at = 0;
   }
 
-  current(): string | undefined {
-    return this.#urls[this.#at];
+  /** Returns "" if the member has no URL. */
+  current(): string {
+    return this.#urls[this.#at] ?? "";
   }
 
   /** Returns all URLs, beginning with the current one. */

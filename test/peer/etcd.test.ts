@@ -6,13 +6,14 @@ import { type ChildProcess, execFileSync, spawn } from "node:child_process";
 import { accessSync, constants, mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { delimiter, join } from "node:path";
+import { Readable } from "node:stream";
+import { buffer } from "node:stream/consumers";
 import { afterAll, beforeAll, describe, expect, it } from "vitest";
 import type { Entry, Message } from "../../raft/types.ts";
 import type { SnapshotMessage } from "../../src/peer/transport.ts";
 import { SnapshotRefusedError } from "../../src/peer/transport.ts";
 import { freePort } from "../ports.ts";
-import type { Member } from "./harness.ts";
-import { call, closeMembers, openMember, sleep, until } from "./harness.ts";
+import { call, closeMembers, type Member, type MemberOptions, openMember, sleep, until } from "./harness.ts";
 import { unknownSenderRefusals } from "./refusals.ts";
 
 function findEtcd(): string | undefined {
@@ -38,27 +39,20 @@ function catchUpFlag(path: string): string {
 }
 
 /** The responses of a follower that the leader needs to send its log. */
-function follow(member: () => Member, log: Entry[]): (message: Message) => void {
-  return (message) => {
-    const reply = { from: message.to, to: message.from, term: message.term };
-    if (message.type === "MsgHeartbeat") {
-      member().transport.send([{ ...reply, type: "MsgHeartbeatResp", context: message.context }]);
-    }
-    if (message.type !== "MsgApp") return;
-    member().received.push(message);
-    const known = message.index === 0 || log[message.index - 1]?.term === message.logTerm;
-    if (!known) {
-      const rejectHint = Math.min(log.length, message.index - 1);
-      const logTerm = log[rejectHint - 1]?.term ?? 0;
-      const { index } = message;
-      member().transport.send([{ ...reply, type: "MsgAppResp", index, reject: true, rejectHint, logTerm }]);
-      return;
-    }
-    log.length = message.index;
-    log.push(...message.entries);
-    const index = log.length;
-    member().transport.send([{ ...reply, type: "MsgAppResp", index, reject: false, rejectHint: 0, logTerm: 0 }]);
-  };
+function follow({ transport }: Member, log: Entry[], message: Message): void {
+  const reply = { from: message.to, to: message.from, term: message.term };
+  if (message.type === "MsgHeartbeat")
+    transport.send([{ ...reply, type: "MsgHeartbeatResp", context: message.context }]);
+  if (message.type !== "MsgApp") return;
+  const { index } = message;
+  if (index > 0 && log[index - 1]?.term !== message.logTerm) {
+    const rejectHint = Math.min(log.length, index - 1);
+    const logTerm = log[rejectHint - 1]?.term ?? 0;
+    transport.send([{ ...reply, type: "MsgAppResp", index, reject: true, rejectHint, logTerm }]);
+    return;
+  }
+  log.splice(index, log.length, ...message.entries);
+  transport.send([{ ...reply, type: "MsgAppResp", index: log.length, reject: false, rejectHint: 0, logTerm: 0 }]);
 }
 
 describe.skipIf(binary === undefined)("a real etcd", () => {
@@ -122,31 +116,26 @@ describe.skipIf(binary === undefined)("a real etcd", () => {
     return JSON.parse(text);
   }
 
+  async function addLearner(options: MemberOptions): Promise<Member> {
+    const port = await freePort();
+    const added = await gateway("cluster/member/add", { peerURLs: [`http://127.0.0.1:${port}`], isLearner: true });
+    const id = BigInt((added as { member: { ID: string } }).member.ID);
+    const member = await openMember(id, { port, identity: { clusterId: cluster, serverVersion: version }, ...options });
+    member.transport.setPeers([{ id: leader, urls: [`http://127.0.0.1:${peerPort}`] }]);
+    return member;
+  }
+
   it("refuses unknown senders with the same texts", async () => {
-    for (const { name, method, path, headers, status, text } of unknownSenderRefusals(leader, cluster)) {
+    for (const [name, method, path, headers, status, text] of unknownSenderRefusals(leader, cluster)) {
       const answer = await call(peerPort, method, path, headers);
-      expect([name, answer.status, answer.text]).toEqual([name, status, text]);
+      expect([name, path, answer.status, answer.text]).toEqual([name, path, status, text]);
     }
   });
 
   it("sends its log to a learner of Quorate over streams in both directions, and reports its removal", async () => {
-    const port = await freePort();
     const log: Entry[] = [];
-    const url = `http://127.0.0.1:${port}`;
-    const added = (await gateway("cluster/member/add", { peerURLs: [url], isLearner: true })) as {
-      member: { ID: string };
-    };
-    const id = BigInt(added.member.ID);
-    let member: Member | undefined;
-    const self = (): Member => member as Member;
-    member = await openMember(id, {
-      port,
-      identity: { clusterId: cluster, serverVersion: version },
-      limits: { probeIntervalMs: 50 },
-      onMessage: follow(self, log),
-    });
-    member.transport.setPeers([{ id: leader, urls: [`http://127.0.0.1:${peerPort}`] }]);
-
+    const onMessage = (message: Message): void => follow(member, log, message);
+    const member = await addLearner({ limits: { probeIntervalMs: 50 }, onMessage });
     await until(() => log.length > 0, "the log so far");
     const before = log.length;
     const puts = 50;
@@ -162,62 +151,48 @@ describe.skipIf(binary === undefined)("a real etcd", () => {
       expect(Buffer.from(entry.data).includes(Buffer.alloc(5_000, i))).toBe(true);
     }
 
-    const established = self()
-      .lines.filter(({ msg }) => msg === "established TCP streaming connection with remote peer")
+    const established = member.lines
+      .filter(({ msg }) => msg === "established TCP streaming connection with remote peer")
       .map(({ fields }) => fields["stream-reader-type"] ?? `to ${fields["stream-writer-type"]}`);
     expect(new Set(established)).toEqual(new Set(["message", "msgapp", "to message", "to msgapp"]));
-    expect(self().transport.activeSince(leader)).toBeDefined();
-    await until(() => self().transport.roundTripMs(leader) !== undefined, "a probe");
-    const members = await self().transport.request(leader, { method: "GET", path: "/members", timeoutMs: 1_000 });
+    expect(member.transport.activeSince(leader)).toBeDefined();
+    await until(() => member.transport.roundTripMs(leader) !== undefined, "a probe");
+    const members = await member.transport.request(leader, { method: "GET", path: "/members", timeoutMs: 1_000 });
     expect(members.headers["x-etcd-cluster-id"]).toBe(cluster.toString(16));
-    expect(members.body.toString()).toContain(`"id":${id}`);
+    expect(members.body.toString()).toContain(`"id":${member.id}`);
 
-    await gateway("cluster/member/remove", { ID: added.member.ID });
-    await until(() => self().removals.length > 0, "the news of its removal");
+    await gateway("cluster/member/remove", { ID: String(member.id) });
+    await until(() => member.removals.length > 0, "the news of its removal");
   });
 
   it("sends a snapshot to a learner of Quorate that is too far behind the log", async () => {
     for (let i = 0; i < 220; i++) {
       await gateway("kv/put", { key: Buffer.from(`more-${i}`).toString("base64"), value: "eA==" });
     }
-    const port = await freePort();
-    const added = (await gateway("cluster/member/add", {
-      peerURLs: [`http://127.0.0.1:${port}`],
-      isLearner: true,
-    })) as {
-      member: { ID: string };
-    };
-    const id = BigInt(added.member.ID);
     const snapshots: { readonly message: SnapshotMessage; readonly file: Buffer }[] = [];
-    let member: Member | undefined;
-    const self = (): Member => member as Member;
     let offered = 0;
-    const followed = follow(self, []);
+    const log: Entry[] = [];
     const appends: Message[] = [];
-    member = await openMember(id, {
-      port,
-      identity: { clusterId: cluster, serverVersion: version },
+    const member: Member = await addLearner({
       onMessage: (message) => {
-        if (snapshots.length === 0 || message.type === "MsgHeartbeat") followed(message);
+        if (snapshots.length === 0 || message.type === "MsgHeartbeat") follow(member, log, message);
         else if (message.type === "MsgApp") appends.push(message);
       },
       onSnapshot: async (message, file) => {
         if (++offered === 1) throw new SnapshotRefusedError(503, "try again");
-        const pieces: Buffer[] = [];
-        for await (const piece of file) pieces.push(piece);
-        snapshots.push({ message, file: Buffer.concat(pieces) });
+        snapshots.push({ message, file: await buffer(Readable.from(file)) });
       },
     });
-    member.transport.setPeers([{ id: leader, urls: [`http://127.0.0.1:${peerPort}`] }]);
+    const { id } = member;
     await until(() => snapshots.length === 1, "the snapshot");
 
-    const [{ message, file } = { message: undefined, file: Buffer.alloc(0) }] = snapshots;
-    const { index, term, confState } = (message as SnapshotMessage).snapshot.metadata;
-    expect([message?.from, message?.to]).toEqual([leader, id]);
+    const { message, file } = snapshots[0] as (typeof snapshots)[number];
+    const { index, term, confState } = message.snapshot.metadata;
+    expect([message.from, message.to]).toEqual([leader, id]);
     expect(index).toBeGreaterThan(200);
     expect(term).toBeGreaterThan(0);
     expect(confState).toEqual({ voters: [leader], learners: [id] });
-    const store = JSON.parse(Buffer.from((message as SnapshotMessage).snapshot.data).toString()) as object;
+    const store = JSON.parse(Buffer.from(message.snapshot.data).toString()) as object;
     expect(store).toMatchObject({ Root: { Path: "/" } });
     // The file is a bbolt database: it has the magic number of the first meta page, and its size is a multiple of a
     // page.
@@ -225,22 +200,23 @@ describe.skipIf(binary === undefined)("a real etcd", () => {
     expect([file.length > 0, file.length % 4096]).toEqual([true, 0]);
     expect(file.includes("more-219")).toBe(true);
 
-    const reply = { from: id, to: leader, term: (message as SnapshotMessage).term };
+    const reply = { from: id, to: leader, term: message.term };
     const ack: Message = { ...reply, type: "MsgAppResp", index, reject: false, rejectHint: 0, logTerm: 0 };
-    self().transport.send([ack]);
+    member.transport.send([ack]);
     await gateway("kv/put", { key: "eA==", value: "eA==" });
     await until(() => appends.length > 0, "the log goes on behind it");
     expect(appends[0]).toMatchObject({ index });
 
     // The leader also accepts a snapshot. It ignores the content and confirms it.
-    async function* pieces(): AsyncGenerator<Uint8Array> {
-      for (let at = 0; at < file.length; at += 10_000) yield file.subarray(at, at + 10_000);
-    }
-    const back = { ...(message as SnapshotMessage), from: id, to: leader };
-    await self().transport.sendSnapshot(leader, { message: back, file: pieces() }, new AbortController().signal);
-    await gateway("cluster/member/remove", { ID: added.member.ID });
-    await expect(
-      self().transport.sendSnapshot(leader, { message: back, file: pieces() }, new AbortController().signal),
-    ).rejects.toThrow("cannot process message from removed member");
+    const back = { ...message, from: id, to: leader };
+    const sendBack = () =>
+      member.transport.sendSnapshot(
+        leader,
+        { message: back, file: Readable.from([file]) },
+        new AbortController().signal,
+      );
+    await sendBack();
+    await gateway("cluster/member/remove", { ID: String(id) });
+    await expect(sendBack()).rejects.toThrow("cannot process message from removed member");
   });
 });

@@ -4,6 +4,7 @@ import type { Message } from "../../raft/types.ts";
 import type { FrameDecoder } from "../../src/peer/frames.ts";
 import { messageDecoder, messageEncoder } from "../../src/peer/message-frames.ts";
 import { msgAppDecoder, msgAppEncoder } from "../../src/peer/msgapp-frames.ts";
+import { createRandom } from "../storage/random.ts";
 import { append, heartbeat } from "./harness.ts";
 
 const MAX = 512 * 1024 * 1024;
@@ -153,11 +154,7 @@ describe("the msgapp codec", () => {
   });
 
   it("decodes what it has encoded, for random messages in random pieces", () => {
-    let seed = 12_345;
-    const random = (n: number): number => {
-      seed = (Math.imul(seed, 1_103_515_245) + 12_345) >>> 0;
-      return seed % n;
-    };
+    const random = createRandom(12_345).below;
     const sent: Message[] = [];
     let index = 0;
     for (let i = 0; i < 400; i++) {

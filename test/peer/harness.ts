@@ -1,4 +1,5 @@
 import * as http from "node:http";
+import { buffer } from "node:stream/consumers";
 import type { Message, NodeId } from "../../raft/types.ts";
 import { openPeerTransport } from "../../src/peer/http-transport.ts";
 import type { PeerLimits } from "../../src/peer/limits.ts";
@@ -19,7 +20,7 @@ export interface LogLine {
   readonly msg: string;
 }
 
-export function captureLog(): { readonly logger: Logger; readonly lines: LogLine[] } {
+function captureLog(): { readonly logger: Logger; readonly lines: LogLine[] } {
   const lines: LogLine[] = [];
   const at = (level: string) => (fields: object, msg: string) => {
     lines.push({ level, fields: { ...fields }, msg });
@@ -28,7 +29,7 @@ export function captureLog(): { readonly logger: Logger; readonly lines: LogLine
 }
 
 /** The real clock, and the set of pending timers. */
-export function countingEnv(): { readonly env: Env; readonly pending: Set<object> } {
+function countingEnv(): { readonly env: Env; readonly pending: Set<object> } {
   const node = createNodeEnv();
   const pending = new Set<object>();
   const setTimer: Env["setTimer"] = (callback, delayMs) => {
@@ -79,7 +80,7 @@ const open: Member[] = [];
 
 export async function openMember(id: NodeId, options: MemberOptions = {}): Promise<Member> {
   const { logger, lines } = captureLog();
-  const { env, pending } = countingEnv();
+  const { env, pending: timers } = countingEnv();
   const received: Message[] = [];
   const unreachable: NodeId[] = [];
   const gone: NodeId[] = [];
@@ -106,20 +107,8 @@ export async function openMember(id: NodeId, options: MemberOptions = {}): Promi
       handle: options.handle ?? (async () => undefined),
     },
   });
-  const member: Member = {
-    id,
-    url,
-    port,
-    transport,
-    received,
-    unreachable,
-    gone,
-    removedIds,
-    removals,
-    lines,
-    timers: pending,
-    logged: (msg) => lines.some((line) => line.msg === msg),
-  };
+  const logged = (msg: string): boolean => lines.some((line) => line.msg === msg);
+  const member = { id, url, port, transport, received, unreachable, gone, removedIds, removals, lines, timers, logged };
   open.push(member);
   return member;
 }
@@ -127,6 +116,26 @@ export async function openMember(id: NodeId, options: MemberOptions = {}): Promi
 /** Closes all members. Tests call it in `afterEach`, so that a failed test leaves nothing open. */
 export async function closeMembers(): Promise<void> {
   await Promise.all(open.splice(0).map((member) => member.transport.close()));
+}
+
+/** Members 1 and 2, with all streams established. */
+export async function pair(one: MemberOptions = {}, two: MemberOptions = {}): Promise<[Member, Member]> {
+  const members: [Member, Member] = [await openMember(1n, one), await openMember(2n, two)];
+  introduce(...members);
+  await connected(...members);
+  return members;
+}
+
+/** Member 1, which knows member 2 at this URL. Without a URL, member 2 is down. */
+export async function dialling(url?: string, options: MemberOptions = {}): Promise<Member> {
+  const member = await openMember(1n, options);
+  member.transport.setPeers([{ id: 2n, urls: [url ?? (await deadUrl())] }]);
+  return member;
+}
+
+/** A URL at which nothing listens. */
+export async function deadUrl(): Promise<string> {
+  return `http://127.0.0.1:${await freePort()}`;
 }
 
 export function introduce(...members: readonly Member[]): void {
@@ -160,30 +169,20 @@ export interface Answer {
   readonly text: string;
 }
 
-export function call(
+export async function call(
   port: number,
   method: string,
   path: string,
   headers: Readonly<Record<string, string>> = {},
   body?: Uint8Array,
 ): Promise<Answer> {
-  return new Promise((resolve, reject) => {
-    const request = http.request({ host: "127.0.0.1", port, method, path, headers, agent: false });
-    request.on("error", reject);
-    request.on("response", (response) => {
-      const chunks: Buffer[] = [];
-      response.on("data", (chunk: Buffer) => chunks.push(chunk));
-      response.on("error", reject);
-      response.on("end", () =>
-        resolve({
-          status: response.statusCode ?? 0,
-          headers: response.headers,
-          text: Buffer.concat(chunks).toString("utf8"),
-        }),
-      );
-    });
-    request.end(body);
+  const response = await new Promise<http.IncomingMessage>((resolve, reject) => {
+    http
+      .request({ host: "127.0.0.1", port, method, path, headers, agent: false }, resolve)
+      .on("error", reject)
+      .end(body);
   });
+  return { status: response.statusCode ?? 0, headers: response.headers, text: (await buffer(response)).toString() };
 }
 
 export function senderHeaders(from: NodeId, to: NodeId, cluster = CLUSTER): Record<string, string> {

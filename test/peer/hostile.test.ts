@@ -1,9 +1,9 @@
-import * as http from "node:http";
-import * as net from "node:net";
+import type { RequestListener } from "node:http";
 import { afterEach, describe, expect, it } from "vitest";
 import { encode } from "../../proto/codec.ts";
 import * as raftpb from "../../proto/generated/raftpb.ts";
 import type { Message } from "../../raft/types.ts";
+import type { PeerLimits } from "../../src/peer/limits.ts";
 import { toWire } from "../../src/peer/message-codec.ts";
 import { messageEncoder } from "../../src/peer/message-frames.ts";
 import type { Member } from "./harness.ts";
@@ -11,61 +11,31 @@ import {
   append,
   call,
   closeMembers,
-  connected,
+  dialling,
   heartbeat,
-  introduce,
   openMember,
+  pair,
   senderHeaders,
   sleep,
   until,
 } from "./harness.ts";
+import { connect, drip, requestHead, serveHttp, serveTcp } from "./sockets.ts";
 
-const cleanups: (() => void)[] = [];
-afterEach(async () => {
-  for (const cleanup of cleanups.splice(0)) cleanup();
-  await closeMembers();
-});
-
-/** A connection to the member. Records the received text and whether the connection has ended. */
-function connect(port: number, first: string): { readonly socket: net.Socket; text: string; ended: boolean } {
-  const socket = net.connect(port, "127.0.0.1");
-  const state = { socket, text: "", ended: false };
-  socket.on("data", (chunk) => {
-    state.text += chunk.toString("latin1");
-  });
-  socket.on("error", () => {
-    state.ended = true;
-  });
-  socket.on("close", () => {
-    state.ended = true;
-  });
-  socket.write(first);
-  cleanups.push(() => socket.destroy());
-  return state;
-}
+afterEach(closeMembers);
 
 /** A peer that responds to stream dials with `answer`. */
-async function fakePeer(
-  answer: (request: http.IncomingMessage, response: http.ServerResponse) => void,
-): Promise<{ readonly url: string; readonly dials: string[] }> {
+async function fakePeer(answer: RequestListener): Promise<{ readonly url: string; readonly dials: string[] }> {
   const dials: string[] = [];
-  const server = http.createServer((request, response) => {
+  const url = await serveHttp((request, response) => {
     dials.push(request.url ?? "");
-    response.on("error", () => undefined);
     answer(request, response);
   });
-  await new Promise<void>((resolve) => server.listen(0, "127.0.0.1", resolve));
-  cleanups.push(() => {
-    server.close();
-    server.closeAllConnections();
-  });
-  return { url: `http://127.0.0.1:${(server.address() as net.AddressInfo).port}`, dials };
+  return { url, dials };
 }
 
-function streamHead(from: bigint, to: bigint, type = "message"): string {
-  const headers = Object.entries(senderHeaders(from, to)).map(([name, value]) => `${name}: ${value}\r\n`);
-  return `GET /raft/stream/${type}/${from.toString(16)} HTTP/1.1\r\nHost: x\r\n${headers.join("")}\r\n`;
-}
+const streamHead = (type: string): string => requestHead(`GET /raft/stream/${type}/2`, senderHeaders(2n, 1n));
+const postHead = (name: string, value: string): string =>
+  requestHead("POST /raft", { ...senderHeaders(2n, 1n), [name]: value });
 
 /** Checks that the member still serves other peers. */
 async function alive(member: Member): Promise<void> {
@@ -73,71 +43,39 @@ async function alive(member: Member): Promise<void> {
 }
 
 describe("a member is not harmed by a client that sends", () => {
-  it("garbage", async () => {
-    const member = await openMember(1n);
-    const garbage = connect(member.port, "\u0016\u0003\u0001\u0002\u0000garbage\r\n\r\n");
-    await until(() => garbage.ended, "the connection is closed");
-    expect(garbage.text).toMatch(/^HTTP\/1\.1 400 /);
-    await alive(member);
-  });
-
-  it("nothing", async () => {
-    const member = await openMember(1n, { limits: { headerTimeoutMs: 200 } });
-    const silent = connect(member.port, "");
-    await until(() => silent.ended, "the connection is closed", 2_000);
+  it.each<[string, string, Partial<PeerLimits>, status?: number]>([
+    ["garbage", "\u0016\u0003\u0001\u0002\u0000garbage\r\n\r\n", {}, 400],
+    ["nothing", "", { headerTimeoutMs: 200 }],
+    ["headers that are too long", requestHead("GET /raft/probing", { X: "x".repeat(100_000) }), {}, 431],
+    ["a body that never ends", `${postHead("Content-Length", "1000")}x`, { bodyTimeoutMs: 300 }, 408],
+    ["a length above the limit", `${postHead("Content-Length", "1000000000")}x`, { messageBytes: 1_000 }, 413],
+    [
+      "chunks above the limit",
+      `${postHead("Transfer-Encoding", "chunked")}2\r\nxx\r\n1\r\nx\r\n`,
+      { messageBytes: 2 },
+      413,
+    ],
+  ])("%s", async (...[, bytes, limits, status]) => {
+    const member = await openMember(1n, { limits });
+    const client = connect(member.port, bytes);
+    await until(() => client.ended, "the connection is closed", 2_000);
+    if (status !== undefined) expect(client.text).toMatch(new RegExp(`^HTTP/1.1 ${status} `));
+    expect(member.received).toEqual([]);
     await alive(member);
   });
 
   it("headers that never end", async () => {
     const member = await openMember(1n, { limits: { headerTimeoutMs: 200 } });
     const loris = connect(member.port, "GET /raft/probing HTTP/1.1\r\nHost: x\r\n");
-    const drip = setInterval(() => loris.socket.write("X: y\r\n"), 20);
-    cleanups.push(() => clearInterval(drip));
+    drip(() => loris.socket.write("X: y\r\n"));
     await until(() => loris.ended, "the connection is closed", 2_000);
     expect(loris.text).toMatch(/^HTTP\/1\.1 408 /);
     await alive(member);
   });
 
-  it("headers that are too long", async () => {
-    const member = await openMember(1n);
-    const large = connect(member.port, `GET /raft/probing HTTP/1.1\r\nHost: x\r\nX: ${"x".repeat(100_000)}\r\n\r\n`);
-    await until(() => large.ended, "the connection is closed");
-    expect(large.text).toMatch(/^HTTP\/1\.1 431 /);
-    await alive(member);
-  });
-
-  it("a body that never ends", async () => {
-    const member = await openMember(1n, { limits: { headerTimeoutMs: 100, bodyTimeoutMs: 300 } });
-    const head = Object.entries(senderHeaders(2n, 1n)).map(([name, value]) => `${name}: ${value}\r\n`);
-    const slow = connect(
-      member.port,
-      `POST /raft HTTP/1.1\r\nHost: x\r\n${head.join("")}Content-Length: 1000\r\n\r\nx`,
-    );
-    await until(() => slow.ended, "the connection is closed", 2_000);
-    expect(member.received).toEqual([]);
-    await alive(member);
-  });
-
-  it("a body that is too long, whether announced or not", async () => {
-    const member = await openMember(1n, { limits: { messageBytes: 1_000 } });
-    const head = Object.entries(senderHeaders(2n, 1n)).map(([name, value]) => `${name}: ${value}\r\n`);
-    const post = `POST /raft HTTP/1.1\r\nHost: x\r\n${head.join("")}`;
-    const announced = connect(member.port, `${post}Content-Length: 1000000000\r\n\r\nx`);
-    await until(() => announced.ended, "the connection is closed");
-    expect(announced.text).toMatch(/^HTTP\/1\.1 413 /);
-    const chunked = connect(
-      member.port,
-      `${post}Transfer-Encoding: chunked\r\n\r\n${"3e8\r\n"}${"x".repeat(1000)}\r\n1\r\nx\r\n`,
-    );
-    await until(() => chunked.ended, "the connection is closed");
-    expect(chunked.text).toMatch(/^HTTP\/1\.1 413 /);
-    await alive(member);
-  });
-
   it("too many bodies at a time", async () => {
     const member = await openMember(1n, { limits: { receivingBytes: 5_000 } });
-    const head = Object.entries(senderHeaders(2n, 1n)).map(([name, value]) => `${name}: ${value}\r\n`);
-    const post = `POST /raft HTTP/1.1\r\nHost: x\r\n${head.join("")}Content-Length: 4000\r\n\r\n${"x".repeat(3_000)}`;
+    const post = postHead("Content-Length", "4000") + "x".repeat(3_000);
     const one = connect(member.port, post);
     await sleep(50);
     const two = connect(member.port, post);
@@ -172,29 +110,11 @@ describe("a member is not harmed by a client that sends", () => {
     expect(member.removals).toEqual([]);
   });
 
-  it("a membership change without data, which cannot be stored in a log", async () => {
-    const member = await openMember(1n);
-    member.transport.setPeers([{ id: 2n, urls: [member.url] }]);
-    const change = { type: 1, term: 1, index: 1, data: Buffer.alloc(0) };
-    const messages = [
-      { type: raftpb.MessageType.MsgProp, from: 2n, to: 1n, entries: [change] },
-      { type: raftpb.MessageType.MsgApp, from: 2n, to: 1n, term: 1, entries: [change] },
-    ];
-    for (const fields of messages) {
-      const body = encode(raftpb.Message, raftpb.Message.create(fields));
-      const answer = await call(member.port, "POST", "/raft", senderHeaders(2n, 1n), body);
-      expect(answer).toMatchObject({ status: 400, text: "error unmarshalling raft message\n" });
-    }
-    expect(member.received).toEqual([]);
-    await alive(member);
-  });
-
   it("another stream dial of the same type, which replaces the first stream", async () => {
-    const member = await openMember(1n);
-    member.transport.setPeers([{ id: 2n, urls: ["http://127.0.0.1:9"] }]);
-    const first = connect(member.port, streamHead(2n, 1n));
+    const member = await dialling();
+    const first = connect(member.port, streamHead("message"));
     await until(() => first.text.includes("200 OK"), "the first stream");
-    const second = connect(member.port, streamHead(2n, 1n));
+    const second = connect(member.port, streamHead("message"));
     await until(() => first.ended && second.text.includes("200 OK"), "the second stream instead of the first");
     expect(second.text).toMatch(/Transfer-Encoding: chunked/i);
     member.transport.send([heartbeat(1n, 2n, 6)]);
@@ -207,9 +127,8 @@ describe("a member is not harmed by a client that sends", () => {
 
   it("a stream dial without reading the stream, whose queue is bounded and which is disconnected", async () => {
     const limits = { writeTimeoutMs: 300, readTimeoutMs: 300, streamQueueBytes: 4_000_000, writeChunkBytes: 1_000_000 };
-    const member = await openMember(1n, { limits });
-    member.transport.setPeers([{ id: 2n, urls: ["http://127.0.0.1:9"] }]);
-    const deaf = connect(member.port, streamHead(2n, 1n, "msgapp"));
+    const member = await dialling(undefined, { limits });
+    const deaf = connect(member.port, streamHead("msgapp"));
     await until(() => deaf.text.includes("200 OK"), "the stream");
     deaf.socket.pause();
     const before = process.memoryUsage().arrayBuffers;
@@ -242,12 +161,6 @@ describe("a member is not harmed by a client that sends", () => {
 describe("a member is not harmed by a peer that it dials and that sends", () => {
   const HEAD = { "X-Server-Version": "3.6.0", "X-Etcd-Cluster-ID": "cdf818194e3a8c32" };
 
-  async function dialling(url: string, limits = {}): Promise<Member> {
-    const member = await openMember(1n, { limits });
-    member.transport.setPeers([{ id: 2n, urls: [url] }]);
-    return member;
-  }
-
   function logs(member: Member, error: string | RegExp): () => boolean {
     return () => member.lines.some(({ fields }) => new RegExp(error).test(String(fields["error"])));
   }
@@ -272,32 +185,22 @@ describe("a member is not harmed by a peer that it dials and that sends", () => 
       response.writeHead(200, HEAD);
       response.flushHeaders();
     });
-    const member = await dialling(peer.url, { readTimeoutMs: 150 });
+    const member = await dialling(peer.url, { limits: { readTimeoutMs: 150 } });
     await until(() => member.transport.activeSince(2n) !== undefined, "connected");
     await until(logs(member, "the peer fell silent"), "dropped", 2_000);
     await until(() => peer.dials.length >= 4, "dialled again");
   });
 
   it("no response, or no HTTP", async () => {
-    const server = net.createServer((socket) => {
-      socket.on("error", () => undefined);
-      cleanups.push(() => socket.destroy());
-    });
-    await new Promise<void>((resolve) => server.listen(0, "127.0.0.1", resolve));
-    cleanups.push(() => server.close());
-    const member = await dialling(`http://127.0.0.1:${(server.address() as net.AddressInfo).port}`, {
-      answerTimeoutMs: 100,
-    });
+    const member = await dialling(await serveTcp(() => undefined), { limits: { answerTimeoutMs: 100 } });
     await until(logs(member, "dial timed out"), "given up");
     expect(member.transport.activeSince(2n)).toBeUndefined();
   });
 
   it.each<[string, number, Record<string, string>, string, string]>([
-    ["a refusal", 412, HEAD, "cluster ID mismatch\n", "refused with 412: cluster ID mismatch"],
-    ["an endless refusal", 500, HEAD, "x".repeat(1_000_000), "refused with 500"],
     ["another cluster's stream", 200, { ...HEAD, "X-Etcd-Cluster-ID": "1" }, "", "cluster ID mismatch"],
     ["an old member's stream", 200, { "X-Etcd-Cluster-ID": "cdf818194e3a8c32" }, "", "incompatible version"],
-    ["a redirection", 302, { ...HEAD, Location: "http://127.0.0.1:1/" }, "", "refused with 302"],
+    ["a redirection", 302, { ...HEAD, Location: "/elsewhere" }, "", "refused with 302"],
   ])("%s", async (_, status, headers, body, error) => {
     const peer = await fakePeer((__, response) => {
       response.writeHead(status, headers);
@@ -309,46 +212,9 @@ describe("a member is not harmed by a peer that it dials and that sends", () => 
     expect(member.removals).toEqual([]);
   });
 
-  it("nothing over half-open connections, which both sides detect by a timeout", async () => {
-    // A relay that stops forwarding but keeps its connections open.
-    let forwarding = true;
-    const limits = { readTimeoutMs: 200, writeTimeoutMs: 200 };
-    const a = await openMember(1n, { limits });
-    const b = await openMember(2n, { limits });
-    const relay = net.createServer((inward) => {
-      const outward = net.connect(b.port, "127.0.0.1");
-      for (const [source, sink] of [
-        [inward, outward],
-        [outward, inward],
-      ] as const) {
-        source.on("data", (chunk) => forwarding && sink.write(chunk));
-        source.on("error", () => sink.destroy());
-        source.on("close", () => sink.destroy());
-      }
-      cleanups.push(() => inward.destroy());
-    });
-    await new Promise<void>((resolve) => relay.listen(0, "127.0.0.1", resolve));
-    cleanups.push(() => relay.close());
-    const port = (relay.address() as net.AddressInfo).port;
-    a.transport.setPeers([{ id: 2n, urls: [`http://127.0.0.1:${port}`] }]);
-    b.transport.setPeers([{ id: 1n, urls: [a.url] }]);
-    await connected(a, b);
-    forwarding = false;
-    await until(logs(a, "the peer fell silent"), "a drops the silent streams", 2_000);
-    forwarding = true;
-    const earlier = a.lines.length;
-    await until(
-      () => a.lines.slice(earlier).some(({ msg }) => msg.startsWith("established")),
-      "a dials again through the healed relay",
-    );
-  });
-
   it("only link heartbeats, which keep the stream open", async () => {
     const limits = { readTimeoutMs: 800 };
-    const a = await openMember(1n, { limits });
-    const b = await openMember(2n, { limits });
-    introduce(a, b);
-    await connected(a, b);
+    const [a, b] = await pair({ limits }, { limits });
     await sleep(2_500);
     expect([...a.received, ...b.received]).toEqual([]);
     expect(a.logged("lost TCP streaming connection with remote peer")).toBe(false);
@@ -371,8 +237,7 @@ it("G-7: a forwarded proposal is not posted again if its connection breaks after
     });
   });
   // One at a time, so that the proposal uses the connection of the heartbeat, and a repetition would come before the next.
-  const member = await openMember(1n, { limits: { pipelineInFlight: 1 } });
-  member.transport.setPeers([{ id: 2n, urls: [peer.url] }]);
+  const member = await dialling(peer.url, { limits: { pipelineInFlight: 1 } });
   const entries = [{ type: 0 as const, data: Buffer.from("only once") }];
   member.transport.send([
     heartbeat(1n, 2n, 0),

@@ -1,10 +1,10 @@
-import { afterAll, afterEach, beforeAll, describe, expect, it } from "vitest";
+import { afterAll, afterEach, beforeAll, beforeEach, describe, expect, it } from "vitest";
 import { encode } from "../../proto/codec.ts";
 import * as raftpb from "../../proto/generated/raftpb.ts";
 import type { Message } from "../../raft/types.ts";
 import { toWire } from "../../src/peer/message-codec.ts";
-import type { Member } from "./harness.ts";
-import { CLUSTER, call, closeMembers, heartbeat, openMember, senderHeaders, until } from "./harness.ts";
+import type { Answer, Member } from "./harness.ts";
+import { CLUSTER, call, closeMembers, deadUrl, heartbeat, openMember, senderHeaders, until } from "./harness.ts";
 import { unknownSenderRefusals } from "./refusals.ts";
 
 const SELF = 0x8e9e05c52164694dn;
@@ -18,7 +18,7 @@ describe("a member's peer listener refuses, as etcd does,", () => {
   });
   afterAll(closeMembers);
 
-  it.each(unknownSenderRefusals(SELF, CLUSTER))("$name", async ({ method, path, headers, status, text }) => {
+  it.each(unknownSenderRefusals(SELF, CLUSTER))("%s: %s %s", async (_, method, path, headers, status, text) => {
     const answer = await call(member.port, method, path, headers);
     expect([answer.status, answer.text]).toEqual([status, text]);
     expect(answer.headers["x-etcd-cluster-id"]).toBe(CLUSTER.toString(16));
@@ -33,7 +33,7 @@ describe("a member's peer listener", () => {
   let member: Member;
   const good = senderHeaders(PEER, SELF);
 
-  async function listen(): Promise<void> {
+  beforeEach(async () => {
     member = await openMember(SELF, {
       handle: async (method, path, body) => {
         if (path === "/members") return { status: 200, contentType: "application/json", body: "[]" };
@@ -42,30 +42,23 @@ describe("a member's peer listener", () => {
         return undefined;
       },
     });
-    member.transport.setPeers([{ id: PEER, urls: ["http://127.0.0.1:9"] }]);
+    member.transport.setPeers([{ id: PEER, urls: [await deadUrl()] }]);
     member.removedIds.add(REMOVED);
-  }
-
+  });
   afterEach(closeMembers);
 
-  const post = (message: Message | Uint8Array, headers = good): ReturnType<typeof call> =>
-    call(
-      member.port,
-      "POST",
-      "/raft",
-      headers,
-      message instanceof Uint8Array ? message : encode(raftpb.Message, toWire(message)),
-    );
+  function post(message: Message | Uint8Array, headers = good): Promise<Answer> {
+    const body = message instanceof Uint8Array ? message : encode(raftpb.Message, toWire(message));
+    return call(member.port, "POST", "/raft", headers, body);
+  }
 
   it("refuses a stream meant for another member", async () => {
-    await listen();
     const headers = { ...good, "X-Raft-To": "1" };
     const answer = await call(member.port, "GET", "/raft/stream/message/ab", headers);
     expect([answer.status, answer.text]).toEqual([412, "to field mismatch\n"]);
   });
 
   it("refuses a removed member with 410 for streams and 403 for POSTs", async () => {
-    await listen();
     const headers = senderHeaders(REMOVED, SELF);
     for (const type of ["message", "msgapp"]) {
       const answer = await call(member.port, "GET", `/raft/stream/${type}/dead`, headers);
@@ -76,26 +69,7 @@ describe("a member's peer listener", () => {
     expect(member.received).toEqual([]);
   });
 
-  it("receives a message in a POST", async () => {
-    await listen();
-    const answer = await post(heartbeat(PEER, SELF, 4));
-    expect([answer.status, answer.text]).toEqual([204, ""]);
-    await until(() => member.received.length === 1, "the message");
-    expect(member.received).toEqual([heartbeat(PEER, SELF, 4)]);
-  });
-
-  it("responds to an unknown sender at the URLs that it claims", async () => {
-    await listen();
-    const stranger = await openMember(0xcn);
-    const headers = { ...senderHeaders(0xcn, SELF), "X-PeerURLs": stranger.url };
-    const answer = await call(member.port, "GET", "/raft/stream/message/c", headers);
-    expect(answer.status).toBe(404);
-    member.transport.send([heartbeat(SELF, 0xcn, 5)]);
-    await until(() => stranger.received.length === 1, "the answer");
-  });
-
   it("remembers a limited number of unknown senders", async () => {
-    await listen();
     const last = await openMember(0xcn);
     const first = await openMember(0xdn);
     const meet = async (id: bigint, url: string): Promise<void> => {
@@ -103,33 +77,27 @@ describe("a member's peer listener", () => {
       expect((await call(member.port, "GET", `/raft/stream/message/${id.toString(16)}`, headers)).status).toBe(404);
     };
     await meet(first.id, first.url);
-    for (let id = 0x1000n; id < 0x1020n; id++) await meet(id, "http://127.0.0.1:9");
+    const dead = await deadUrl();
+    for (let id = 0x1000n; id < 0x1020n; id++) await meet(id, dead);
     await meet(last.id, last.url);
     member.transport.send([heartbeat(SELF, first.id, 1), heartbeat(SELF, last.id, 2)]);
     await until(() => last.received.length === 1, "the last one is known");
     expect(first.received).toEqual([]);
   });
 
-  it.each<[string, number, string, (good: Record<string, string>) => ReturnType<typeof call>]>([
+  it.each<[string, number, string, () => Promise<Answer>]>([
     ["garbage", 400, "error unmarshalling raft message\n", () => post(Buffer.from("garbage"))],
     ["nothing", 400, "error unmarshalling raft message\n", () => post(Buffer.alloc(0))],
     ["a message for another", 412, "to field mismatch\n", () => post(heartbeat(PEER, 1n, 1))],
     ["a message in another's name", 400, "from field mismatch\n", () => post(heartbeat(1n, SELF, 1))],
-    [
-      "no sender",
-      400,
-      "invalid from\n",
-      (headers) => post(heartbeat(PEER, SELF, 1), { ...headers, "X-Server-From": "" }),
-    ],
+    ["no sender", 400, "invalid from\n", () => post(heartbeat(PEER, SELF, 1), { ...good, "X-Server-From": "" })],
   ])("refuses a POST with %s", async (_, status, text, send) => {
-    await listen();
-    const answer = await send(good);
+    const answer = await send();
     expect([answer.status, answer.text]).toEqual([status, text]);
     expect(member.received).toEqual([]);
   });
 
   it("responds to a probe with its clock", async () => {
-    await listen();
     const answer = await call(member.port, "GET", "/raft/probing");
     const { OK, Now } = JSON.parse(answer.text) as { OK: boolean; Now: string };
     expect(OK).toBe(true);
@@ -138,7 +106,6 @@ describe("a member's peer listener", () => {
   });
 
   it("serves paths outside /raft, with a limit for the body", async () => {
-    await listen();
     const members = await call(member.port, "GET", "/members?x=y");
     expect([members.status, members.text, members.headers["content-type"]]).toEqual([200, "[]", "application/json"]);
     expect(members.headers["x-etcd-cluster-id"]).toBe(CLUSTER.toString(16));

@@ -41,7 +41,7 @@ describe("the head of a response", () => {
             date: "Thu, 26 Nov 2026 16:00:00 GMT",
             "transfer-encoding": "chunked",
           },
-          body: { kind: "chunked" },
+          body: "chunked",
         },
         rest: "5\r\nhello\r\n\r\n\r\n",
       });
@@ -49,20 +49,15 @@ describe("the head of a response", () => {
   });
 
   it.each<[string, string, ResponseHead["body"], number]>([
-    [
-      "a length",
-      "HTTP/1.1 412 Precondition Failed\r\nContent-Length:  24 \r\n\r\n",
-      { kind: "length", bytes: 24 },
-      412,
-    ],
-    ["no length", "HTTP/1.1 500 Internal Server Error\r\nConnection: close\r\n\r\n", { kind: "toTheEnd" }, 500],
-    ["HTTP/1.0 and no reason", "HTTP/1.0 410 \r\n\r\n", { kind: "toTheEnd" }, 410],
-    ["no reason at all", "HTTP/1.1 410\r\ntransfer-encoding:CHUNKED\r\n\r\n", { kind: "chunked" }, 410],
-    ["no body", "HTTP/1.1 204 No Content\r\n\r\n", { kind: "length", bytes: 0 }, 204],
+    ["a length", "HTTP/1.1 412 Precondition Failed\r\nContent-Length:  24 \r\n\r\n", 24, 412],
+    ["no length", "HTTP/1.1 500 Internal Server Error\r\nConnection: close\r\n\r\n", Number.POSITIVE_INFINITY, 500],
+    ["HTTP/1.0 and no reason", "HTTP/1.0 410 \r\n\r\n", Number.POSITIVE_INFINITY, 410],
+    ["no reason at all", "HTTP/1.1 410\r\ntransfer-encoding:CHUNKED\r\n\r\n", "chunked", 410],
+    ["no body", "HTTP/1.1 204 No Content\r\n\r\n", 0, 204],
     [
       "another head before it",
       "HTTP/1.1 100 Continue\r\n\r\nHTTP/1.1 103 Early Hints\r\nLink: x\r\n\r\nHTTP/1.1 200 OK\r\nContent-Length: 0\r\n\r\n",
-      { kind: "length", bytes: 0 },
+      0,
       200,
     ],
   ])("marks the end of the body by %s", (_, bytes, body, status) => {

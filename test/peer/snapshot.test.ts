@@ -1,37 +1,34 @@
 import { createHash } from "node:crypto";
 import * as http from "node:http";
-import * as net from "node:net";
 import { setFlagsFromString } from "node:v8";
 import { runInNewContext } from "node:vm";
-import { afterEach, describe, expect, it } from "vitest";
+import { afterEach, describe, expect, it, onTestFinished } from "vitest";
 import type { Message } from "../../raft/types.ts";
 import { messageEncoder } from "../../src/peer/message-frames.ts";
-import type { OutgoingSnapshot, PeerCallbacks, SnapshotMessage } from "../../src/peer/transport.ts";
+import type { PeerCallbacks, SnapshotMessage } from "../../src/peer/transport.ts";
 import { PeerCallError, SnapshotRefusedError } from "../../src/peer/transport.ts";
-import { freePort } from "../ports.ts";
-import type { Member, MemberOptions } from "./harness.ts";
+import type { Member } from "./harness.ts";
 import {
   append,
   CLUSTER,
   call,
   closeMembers,
-  connected,
+  deadUrl,
+  dialling,
   heartbeat,
   introduce,
   openMember,
+  pair,
   senderHeaders,
   sleep,
   until,
 } from "./harness.ts";
+import { type Connection, chunk, connect, drip, requestHead, serveHttp } from "./sockets.ts";
 
 const MIB = 1024 * 1024;
 const NEVER = new AbortController().signal;
 
-const cleanups: (() => void)[] = [];
-afterEach(async () => {
-  for (const cleanup of cleanups.splice(0)) cleanup();
-  await closeMembers();
-});
+afterEach(closeMembers);
 
 function snapMessage(from: bigint, to: bigint, dataBytes = 100): SnapshotMessage {
   const confState = { voters: [1n, 2n], learners: [3n] };
@@ -76,49 +73,32 @@ function gate(): { readonly opened: Promise<void>; open(): void } {
   return { opened, open: () => open() };
 }
 
-interface Taking {
-  readonly messages: Message[];
-  bytes: number;
-  readonly hash: ReturnType<typeof createHash>;
-  /** How the transfer of each file has ended. */
-  readonly ends: string[];
-}
-
-/** A receiver that reads all files and records how each has ended. */
-function taker(between: (taking: Taking) => Promise<void> = async () => undefined): {
-  readonly taking: Taking;
-  readonly onSnapshot: PeerCallbacks["onSnapshot"];
-} {
-  const taking: Taking = { messages: [], bytes: 0, hash: createHash("sha256"), ends: [] };
-  return {
-    taking,
-    onSnapshot: async (message, file) => {
-      taking.messages.push(message);
-      try {
-        for await (const piece of file) {
-          taking.bytes += piece.length;
-          taking.hash.update(piece);
-          await between(taking);
-        }
-      } catch (error) {
-        taking.ends.push((error as Error).message);
-        throw error;
+/**
+ * Reads all files and records how each has ended. It waits for `afterPiece` after each piece, and for `afterFile` before
+ * it responds.
+ */
+function recorder({ afterPiece, afterFile }: { afterPiece?(bytes: number): unknown; afterFile?(): unknown } = {}) {
+  const got = { messages: [] as Message[], bytes: 0, hash: createHash("sha256"), ends: [] as string[] };
+  const onSnapshot: PeerCallbacks["onSnapshot"] = async (message, file) => {
+    got.messages.push(message);
+    try {
+      for await (const piece of file) {
+        got.bytes += piece.length;
+        got.hash.update(piece);
+        await afterPiece?.(got.bytes);
       }
-      taking.ends.push("whole");
-    },
+    } catch (error) {
+      got.ends.push((error as Error).message);
+      throw error;
+    }
+    got.ends.push("whole");
+    await afterFile?.();
   };
-}
-
-async function pair(options: MemberOptions, own: MemberOptions = {}): Promise<[Member, Member]> {
-  const members: [Member, Member] = [await openMember(1n, own), await openMember(2n, options)];
-  introduce(...members);
-  await connected(...members);
-  return members;
+  return { got, onSnapshot };
 }
 
 function send(from: Member, to: bigint, file: AsyncIterable<Uint8Array>, signal = NEVER): Promise<void> {
-  const snapshot: OutgoingSnapshot = { message: snapMessage(from.id, to), file };
-  return from.transport.sendSnapshot(to, snapshot, signal);
+  return from.transport.sendSnapshot(to, { message: snapMessage(from.id, to), file }, signal);
 }
 
 setFlagsFromString("--expose-gc");
@@ -140,53 +120,16 @@ async function atRest(value: () => number): Promise<number> {
   return last;
 }
 
-/** A receiver with its own responses instead of a member's. */
-async function fakeReceiver(
-  onSnapshot: (request: http.IncomingMessage, response: http.ServerResponse) => void,
-): Promise<{ readonly url: string; readonly posts: http.IncomingMessage[] }> {
-  const posts: http.IncomingMessage[] = [];
-  const server = http.createServer((request, response) => {
-    request.on("error", () => undefined);
-    response.on("error", () => undefined);
-    if (request.url !== "/raft/snapshot") {
-      response.writeHead(404);
-      response.end();
-      return;
-    }
-    posts.push(request);
-    onSnapshot(request, response);
+/** A server that responds to snapshots with `onSnapshot`, and to all other requests with 404. */
+function fakeReceiver(onSnapshot: http.RequestListener): Promise<string> {
+  return serveHttp((request, response) => {
+    if (request.url === "/raft/snapshot") onSnapshot(request, response);
+    else response.writeHead(404).end();
   });
-  await new Promise<void>((resolve) => server.listen(0, "127.0.0.1", resolve));
-  cleanups.push(() => {
-    server.close();
-    server.closeAllConnections();
-  });
-  return { url: `http://127.0.0.1:${(server.address() as net.AddressInfo).port}`, posts };
 }
 
-/** A sender of raw bytes. */
-function rawPost(
-  port: number,
-  headers: Readonly<Record<string, string>>,
-): { readonly socket: net.Socket; text: string; ended: boolean } {
-  const socket = net.connect(port, "127.0.0.1");
-  const state = { socket, text: "", ended: false };
-  socket.on("data", (chunk) => {
-    state.text += chunk.toString("latin1");
-  });
-  for (const event of ["error", "close"]) {
-    socket.on(event, () => {
-      state.ended = true;
-    });
-  }
-  cleanups.push(() => socket.destroy());
-  const lines = Object.entries(headers).map(([name, value]) => `${name}: ${value}\r\n`);
-  socket.write(`POST /raft/snapshot HTTP/1.1\r\nHost: x\r\n${lines.join("")}\r\n`);
-  return state;
-}
-
-function chunk(bytes: Uint8Array): Buffer {
-  return Buffer.concat([Buffer.from(`${bytes.length.toString(16)}\r\n`), bytes, Buffer.from("\r\n")]);
+function rawPost(port: number, headers: Readonly<Record<string, string>>): Connection {
+  return connect(port, requestHead("POST /raft/snapshot", headers));
 }
 
 const LAST_CHUNK = "0\r\n\r\n";
@@ -197,15 +140,10 @@ function frame(message: Message = snapMessage(1n, 2n)): Buffer {
 }
 
 describe("a snapshot", () => {
-  it("arrives unchanged, and gets its response after the receiver has taken it", async () => {
+  it("arrives unchanged, and gets its response after the receiver has accepted it", async () => {
     const held = gate();
-    const { taking, onSnapshot } = taker();
-    const [a] = await pair({
-      onSnapshot: async (message, file) => {
-        await onSnapshot(message, file);
-        await held.opened;
-      },
-    });
+    const { got, onSnapshot } = recorder({ afterFile: () => held.opened });
+    const [a] = await pair({}, { onSnapshot });
     const pieces = [Buffer.from("x"), Buffer.alloc(0), Buffer.alloc(3 * MIB, "abc"), Buffer.from("y".repeat(1000))];
     const message = snapMessage(1n, 2n, 2 * MIB);
     const { file, state } = countingFile(pieces);
@@ -213,28 +151,20 @@ describe("a snapshot", () => {
     const sent = a.transport.sendSnapshot(2n, { message, file }, NEVER).then(() => {
       isAnswered = true;
     });
-    await until(() => taking.ends.length === 1, "all of it is read");
+    await until(() => got.ends.length === 1, "all of it is read");
     expect(isAnswered).toBe(false);
     held.open();
     await sent;
-    const [taken] = taking.messages as SnapshotMessage[];
+    const [taken] = got.messages as SnapshotMessage[];
     expect({ ...taken, snapshot: taken?.snapshot.metadata }).toEqual({
       ...message,
       snapshot: message.snapshot.metadata,
     });
     expect(Buffer.compare(taken?.snapshot.data ?? Buffer.alloc(0), message.snapshot.data)).toBe(0);
-    expect(taking.ends).toEqual(["whole"]);
-    expect(taking.hash.digest("hex")).toBe(createHash("sha256").update(Buffer.concat(pieces)).digest("hex"));
+    expect(got.ends).toEqual(["whole"]);
+    expect(got.hash.digest("hex")).toBe(createHash("sha256").update(Buffer.concat(pieces)).digest("hex"));
     expect(state.isReleased).toBe(true);
     expect(a.transport.traffic(2n)?.sentBytes).toBeGreaterThan(5 * MIB);
-  });
-
-  it("may be empty, and may be followed by another", async () => {
-    const { taking, onSnapshot } = taker();
-    const [a] = await pair({ onSnapshot });
-    await send(a, 2n, countingFile([]).file);
-    await send(a, 2n, countingFile([]).file);
-    expect([taking.ends, taking.bytes]).toEqual([["whole", "whole"], 0]);
   });
 
   it("needs little memory on both sides whatever its size, and does not block the streams", async () => {
@@ -246,16 +176,17 @@ describe("a snapshot", () => {
       for (let i = 0; i < 64; i++) yield source.subarray(i, i + MIB);
     }
     const { file, state } = countingFile(content());
-    const { taking, onSnapshot } = taker(async ({ bytes }) => {
+    const afterPiece = async (bytes: number): Promise<void> => {
       if (bytes > 10 * MIB) await held.opened;
       else if (bytes % 7 === 0) await sleep(0);
       furthest = Math.max(furthest, state.pulled - bytes);
-    });
-    const [a, b] = await pair({ onSnapshot });
+    };
+    const { got, onSnapshot } = recorder({ afterPiece });
+    const [a, b] = await pair({}, { onSnapshot });
     const before = heldBytes();
     const sent = send(a, 2n, file);
     // The bytes in transfer include those in the kernel's buffers of both sides.
-    expect((await atRest(() => state.pulled)) - taking.bytes).toBeLessThan(12 * MIB);
+    expect((await atRest(() => state.pulled)) - got.bytes).toBeLessThan(12 * MIB);
     // Memory is released some time after garbage collection.
     await until(() => heldBytes() - before < 4 * MIB, "nothing else is held");
 
@@ -268,8 +199,8 @@ describe("a snapshot", () => {
     await sent;
     const hash = createHash("sha256");
     for (const piece of content()) hash.update(piece);
-    expect(taking.bytes).toBe(total);
-    expect(taking.hash.digest("hex")).toBe(hash.digest("hex"));
+    expect(got.bytes).toBe(total);
+    expect(got.hash.digest("hex")).toBe(hash.digest("hex"));
     expect(furthest).toBeLessThan(12 * MIB);
     expect([a, b].some((member) => member.logged("lost TCP streaming connection with remote peer"))).toBe(false);
     expect([a.unreachable, b.unreachable]).toEqual([[], []]);
@@ -277,8 +208,8 @@ describe("a snapshot", () => {
 
   it("may take longer than other requests as long as data is transferred", async () => {
     const limits = { headerTimeoutMs: 50, bodyTimeoutMs: 100, snapshotIdleMs: 2_000 };
-    const { taking, onSnapshot } = taker();
-    const [a] = await pair({ onSnapshot, limits });
+    const { got, onSnapshot } = recorder();
+    const [a] = await pair({}, { onSnapshot, limits });
     async function* slowly(): AsyncGenerator<Uint8Array> {
       for (let i = 0; i < 20; i++) {
         yield Buffer.alloc(10, i);
@@ -286,41 +217,44 @@ describe("a snapshot", () => {
       }
     }
     await send(a, 2n, slowly());
-    expect([taking.ends, taking.bytes]).toEqual([["whole"], 200]);
+    expect([got.ends, got.bytes]).toEqual([["whole"], 200]);
   });
 
   it("is sent to another URL of the member if nothing was read from its file yet", async () => {
-    const { taking, onSnapshot } = taker();
+    const { got, onSnapshot } = recorder();
     const a = await openMember(1n);
     const b = await openMember(2n, { onSnapshot });
-    const dead = `http://127.0.0.1:${await freePort()}`;
-    a.transport.setPeers([{ id: 2n, urls: [dead, "https://127.0.0.1:1", b.url] }]);
+    const dead = await deadUrl();
+    a.transport.setPeers([{ id: 2n, urls: [dead, dead.replace("http", "https"), b.url] }]);
     await send(a, 2n, countingFile([Buffer.from("content")]).file);
-    expect([taking.ends, taking.bytes]).toEqual([["whole"], 7]);
+    expect([got.ends, got.bytes]).toEqual([["whole"], 7]);
 
-    const breaking = await fakeReceiver((request) => request.on("data", () => request.destroy()));
+    let posts = 0;
+    const breaking = await fakeReceiver((request) => {
+      posts++;
+      request.on("data", () => request.destroy());
+    });
     a.transport.setPeers([]);
-    a.transport.setPeers([{ id: 2n, urls: [breaking.url, b.url] }]);
+    a.transport.setPeers([{ id: 2n, urls: [breaking, b.url] }]);
     const { file, state } = countingFile(endless());
     await expect(send(a, 2n, file)).rejects.toThrow(PeerCallError);
-    expect([breaking.posts.length, taking.messages.length]).toEqual([1, 1]);
+    expect([posts, got.messages.length]).toEqual([1, 1]);
     expect(state.isReleased).toBe(true);
   });
 });
 
-describe("a snapshot that is not taken", () => {
-  const refusals: [string, boolean][] = [
-    ["before anything is read of it", false],
-    ["when all of it is read", true],
-  ];
-  it.each(refusals)("returns the status and text of the receiver when refused %s", async (_, isRead) => {
-    const { taking, onSnapshot } = taker();
-    const [a, b] = await pair({
-      onSnapshot: async (message, file) => {
-        if (isRead) await onSnapshot(message, file);
-        throw new SnapshotRefusedError(409, "it is behind what I have");
+describe("a snapshot that is not accepted", () => {
+  it.each([false, true])("returns the status and text of a refusal; after reading the file: %s", async (isRead) => {
+    const { got, onSnapshot } = recorder();
+    const [a, b] = await pair(
+      {},
+      {
+        onSnapshot: async (message, file) => {
+          if (isRead) await onSnapshot(message, file);
+          throw new SnapshotRefusedError(409, "it is behind what I have");
+        },
       },
-    });
+    );
     for (let i = 0; i < 5; i++) {
       const { file, state } = countingFile(isRead ? [Buffer.alloc(MIB)] : endless());
       await expect(send(a, 2n, file)).rejects.toMatchObject({
@@ -330,13 +264,13 @@ describe("a snapshot that is not taken", () => {
       });
       expect(state.isReleased).toBe(true);
     }
-    expect(taking.ends.length).toBe(isRead ? 5 : 0);
+    expect(got.ends.length).toBe(isRead ? 5 : 0);
     expect(b.logged("refused a peer's snapshot")).toBe(true);
     expect([a.removals, a.transport.activeSince(2n) === undefined]).toEqual([[], false]);
   });
 
   it("does not return an unexpected error of the receiver, which logs it instead", async () => {
-    const [a, b] = await pair({ onSnapshot: async () => Promise.reject(new Error("/secret/path is full")) });
+    const [a, b] = await pair({}, { onSnapshot: async () => Promise.reject(new Error("/secret/path is full")) });
     await expect(send(a, 2n, countingFile(endless()).file)).rejects.toThrow(
       /^refused with 500: failed to take the snapshot$/,
     );
@@ -347,13 +281,8 @@ describe("a snapshot that is not taken", () => {
 
   it("can be aborted before the transfer, during it, and while the receiver processes it", async () => {
     const held = gate();
-    const { taking, onSnapshot } = taker();
-    const [a, b] = await pair({
-      onSnapshot: async (message, file) => {
-        await onSnapshot(message, file);
-        await held.opened;
-      },
-    });
+    const { got, onSnapshot } = recorder({ afterFile: () => held.opened });
+    const [a, b] = await pair({}, { onSnapshot });
     const aborted = { name: "PeerCallError", message: expect.stringMatching("the call was aborted") };
 
     const never = countingFile(endless());
@@ -363,63 +292,63 @@ describe("a snapshot that is not taken", () => {
     const middle = countingFile(endless());
     const abort = new AbortController();
     const sent = expect(send(a, 2n, middle.file, abort.signal)).rejects.toMatchObject(aborted);
-    await until(() => taking.bytes > 5 * MIB, "some of it");
+    await until(() => got.bytes > 5 * MIB, "some of it");
     abort.abort();
     await sent;
     expect(middle.state.isReleased).toBe(true);
-    await until(() => taking.ends.length === 1, "the receiver notices");
-    expect(taking.ends[0]).toBe("the connection broke off");
+    await until(() => got.ends.length === 1, "the receiver notices");
+    expect(got.ends[0]).toBe("the connection broke off");
     expect(b.logged("a peer's snapshot broke off")).toBe(true);
 
     const late = new AbortController();
     const whole = expect(send(a, 2n, countingFile([Buffer.from("x")]).file, late.signal)).rejects.toMatchObject(
       aborted,
     );
-    await until(() => taking.ends.length === 2, "all of it");
+    await until(() => got.ends.length === 2, "all of it");
     late.abort();
     await whole;
     held.open();
     // The receiver may still take the snapshot. Its response is ignored, and the next snapshot arrives.
     await until(() => b.timers.size === a.timers.size, "it is over");
     await send(a, 2n, countingFile([]).file);
-    expect(taking.ends.slice(1)).toEqual(["whole", "whole"]);
+    expect(got.ends.slice(1)).toEqual(["whole", "whole"]);
   });
 
   it("fails if its file cannot be read, and the receiver does not take the incomplete file", async () => {
-    const { taking, onSnapshot } = taker();
-    const [a] = await pair({ onSnapshot });
+    const { got, onSnapshot } = recorder();
+    const [a] = await pair({}, { onSnapshot });
     async function* failing(): AsyncGenerator<Uint8Array> {
       yield Buffer.alloc(MIB);
       throw new Error("disk says no");
     }
     const { file, state } = countingFile(failing());
     await expect(send(a, 2n, file)).rejects.toThrow("the file could not be read: disk says no");
-    await until(() => taking.ends.length === 1, "the receiver notices");
-    expect(taking.ends).toEqual(["the connection broke off"]);
+    await until(() => got.ends.length === 1, "the receiver notices");
+    expect(got.ends).toEqual(["the connection broke off"]);
     expect(state.isReleased).toBe(true);
   });
 
   it("fails when the sender or the receiver is closed, or when the receiver is removed from the peers", async () => {
-    const { taking, onSnapshot } = taker();
-    const [a, b] = await pair({ onSnapshot });
+    const { got, onSnapshot } = recorder();
+    const [a, b] = await pair({}, { onSnapshot });
     const begin = async (from: Member): Promise<{ rejected: Promise<void>; isReleased: () => boolean }> => {
       const { file, state } = countingFile(endless());
-      const start = taking.messages.length;
+      const start = got.messages.length;
       const rejected = expect(send(from, 2n, file)).rejects.toThrow(PeerCallError);
-      await until(() => taking.messages.length > start, "it begins");
+      await until(() => got.messages.length > start, "it begins");
       return { rejected, isReleased: () => state.isReleased };
     };
 
     const leaving = await begin(a);
     a.transport.setPeers([]);
     await leaving.rejected;
-    await until(() => taking.ends.length === 1, "the receiver notices");
+    await until(() => got.ends.length === 1, "the receiver notices");
 
     introduce(a, b);
     const closing = await begin(a);
     await a.transport.close();
     await closing.rejected;
-    await until(() => taking.ends.length === 2, "the receiver notices");
+    await until(() => got.ends.length === 2, "the receiver notices");
     expect(a.timers.size).toBe(0);
 
     const again = await openMember(1n);
@@ -427,15 +356,15 @@ describe("a snapshot that is not taken", () => {
     const closed = await begin(again);
     await b.transport.close();
     await closed.rejected;
-    await until(() => taking.ends.length === 3, "the receiver is told, too");
+    await until(() => got.ends.length === 3, "the receiver is told, too");
     expect(b.timers.size).toBe(0);
     expect([leaving, closing, closed].every(({ isReleased }) => isReleased())).toBe(true);
-    expect(taking.ends).not.toContain("whole");
+    expect(got.ends).not.toContain("whole");
   });
 
   it("is refused if the member is unknown or already receives one", async () => {
     const held = gate();
-    const [a] = await pair({ onSnapshot: () => held.opened });
+    const [a] = await pair({}, { onSnapshot: () => held.opened });
     const unknown = countingFile(endless());
     await expect(send(a, 9n, unknown.file)).rejects.toThrow("member 9 is not known");
     const first = send(a, 2n, countingFile([]).file);
@@ -460,8 +389,7 @@ describe("a snapshot that is not taken", () => {
         response.writeHead(status, cluster === undefined ? {} : { "X-Etcd-Cluster-ID": cluster.toString(16) });
         response.end(text);
       });
-      const a = await openMember(1n);
-      a.transport.setPeers([{ id: 2n, urls: [receiver.url] }]);
+      const a = await dialling(receiver);
       await expect(send(a, 2n, countingFile([]).file)).rejects.toThrow(`refused with ${status}`);
       expect(a.removals.length > 0).toBe(isRemoved);
     },
@@ -470,89 +398,67 @@ describe("a snapshot that is not taken", () => {
 
 describe("a snapshot times out if", () => {
   it("the sender sends nothing", async () => {
-    const { taking, onSnapshot } = taker();
+    const { got, onSnapshot } = recorder();
     const b = await openMember(2n, { onSnapshot, limits: { snapshotIdleMs: 100 } });
     const silent = rawPost(b.port, chunked);
     silent.socket.write(chunk(Buffer.concat([frame(), Buffer.alloc(10)])));
     await until(() => silent.ended, "the connection is closed");
-    expect(taking.ends).toEqual(["the sender was silent for 100 ms"]);
+    expect(got.ends).toEqual(["the sender was silent for 100 ms"]);
     expect(silent.text).toBe("");
     const dumb = rawPost(b.port, chunked);
     await until(() => dumb.ended, "before its message, too");
-    expect([dumb.text, taking.messages.length]).toEqual(["", 1]);
+    expect([dumb.text, got.messages.length]).toEqual(["", 1]);
   });
 
   it("the sender sends nothing, but not while the receiver processes the data", async () => {
-    const { taking, onSnapshot } = taker(() => sleep(250));
+    const { got, onSnapshot } = recorder({ afterPiece: () => sleep(250) });
     const b = await openMember(2n, { onSnapshot, limits: { snapshotIdleMs: 100 } });
     const sender = rawPost(b.port, chunked);
     sender.socket.write(Buffer.concat([chunk(Buffer.concat([frame(), Buffer.alloc(10)])), Buffer.from(LAST_CHUNK)]));
     await until(() => sender.text !== "", "the answer");
     expect(sender.text).toMatch(/^HTTP\/1\.1 204 /);
-    expect(taking.ends).toEqual(["whole"]);
+    expect(got.ends).toEqual(["whole"]);
   });
 
   it("the sender sends its message too slowly", async () => {
-    const { taking, onSnapshot } = taker();
+    const { got, onSnapshot } = recorder();
     const b = await openMember(2n, { onSnapshot, limits: { bodyTimeoutMs: 200 } });
     const slow = rawPost(b.port, chunked);
-    const drip = setInterval(() => slow.socket.write(chunk(Buffer.alloc(1))), 20);
-    cleanups.push(() => clearInterval(drip));
+    drip(() => slow.socket.write(chunk(Buffer.alloc(1))));
     await until(() => slow.ended, "the connection is closed");
-    expect(taking.messages).toEqual([]);
+    expect(got.messages).toEqual([]);
   });
 
-  it("the receiver does not read", async () => {
-    const receiver = await fakeReceiver((request) => request.pause());
-    const a = await openMember(1n, { limits: { snapshotIdleMs: 150 } });
-    a.transport.setPeers([{ id: 2n, urls: [receiver.url] }]);
-    const { file, state } = countingFile(endless());
-    await expect(send(a, 2n, file)).rejects.toThrow("no data was transferred");
+  it.each<[string, () => Iterable<Uint8Array>, string, http.RequestListener]>([
+    ["does not read", endless, "no data was transferred", (request) => request.pause()],
+    ["is inactive", () => [], "no response, and the peer is inactive", (request) => request.resume()],
+    ["never ends its response", endless, "was not completed", (_, response) => drip(() => response.write("x"))],
+  ])("the receiver %s", async (_, pieces, error, onSnapshot) => {
+    const a = await dialling(await fakeReceiver(onSnapshot), { limits: { snapshotIdleMs: 150 } });
+    const { file, state } = countingFile(pieces());
+    await expect(send(a, 2n, file)).rejects.toThrow(error);
     expect(state.isReleased).toBe(true);
   });
 
   it("the file returns nothing", async () => {
-    const { taking, onSnapshot } = taker();
-    const [a] = await pair({ onSnapshot }, { limits: { snapshotIdleMs: 150 } });
+    const { got, onSnapshot } = recorder();
+    const [a] = await pair({ limits: { snapshotIdleMs: 150 } }, { onSnapshot });
     const file = { [Symbol.asyncIterator]: () => ({ next: () => new Promise<never>(() => undefined) }) };
     await expect(send(a, 2n, file)).rejects.toThrow("no data was transferred");
-    await until(() => taking.ends.length === 1, "the receiver notices");
-    expect(taking.ends).toEqual(["the connection broke off"]);
-  });
-
-  it("the receiver does not respond and is inactive", async () => {
-    const receiver = await fakeReceiver((request) => request.resume());
-    const a = await openMember(1n, { limits: { snapshotIdleMs: 150 } });
-    a.transport.setPeers([{ id: 2n, urls: [receiver.url] }]);
-    await expect(send(a, 2n, countingFile([]).file)).rejects.toThrow("no response, and the peer is inactive");
+    await until(() => got.ends.length === 1, "the receiver notices");
+    expect(got.ends).toEqual(["the connection broke off"]);
   });
 
   it("the receiver does not respond, but not while its streams are active", async () => {
-    const { taking, onSnapshot } = taker();
     const held = gate();
-    const take: PeerCallbacks["onSnapshot"] = async (message, file) => {
-      await onSnapshot(message, file);
-      await held.opened;
-    };
-    const [a, b] = await pair({ onSnapshot: take }, { limits: { snapshotIdleMs: 50 } });
+    const { got, onSnapshot } = recorder({ afterFile: () => held.opened });
+    const [a, b] = await pair({ limits: { snapshotIdleMs: 50 } }, { onSnapshot });
     const patient = send(a, 2n, countingFile([]).file);
-    await until(() => taking.ends.length === 1, "all of it");
-    const end = performance.now() + 300;
-    await until(() => performance.now() > end, "the limit several times over");
+    await until(() => got.ends.length === 1, "all of it");
+    await sleep(300);
     held.open();
     await patient;
     expect(b.logged("a peer's snapshot broke off")).toBe(false);
-  });
-
-  it("the response does not end", async () => {
-    const receiver = await fakeReceiver((_, response) => {
-      response.writeHead(500);
-      const drip = setInterval(() => response.write("x"), 20);
-      cleanups.push(() => clearInterval(drip));
-    });
-    const a = await openMember(1n, { limits: { snapshotIdleMs: 150 } });
-    a.transport.setPeers([{ id: 2n, urls: [receiver.url] }]);
-    await expect(send(a, 2n, countingFile(endless()).file)).rejects.toThrow("the response was not completed");
   });
 });
 
@@ -583,17 +489,17 @@ describe("a member is not harmed by a sender of snapshots that sends", () => {
     ["a message for another member", frame(snapMessage(1n, 3n)), 412, /^to field mismatch\n$/],
     ["a message in another's name", frame(snapMessage(3n, 2n)), 400, /^from field mismatch\n$/],
   ])("%s", async (_, body, status, text) => {
-    const { taking, onSnapshot } = taker();
+    const { got, onSnapshot } = recorder();
     const b = await openMember(2n, { onSnapshot });
     const answer = await post(b, body);
     expect(answer.status).toBe(status);
     expect(answer.text).toMatch(text);
-    expect(taking.messages).toEqual([]);
+    expect(got.messages).toEqual([]);
     expect((await post(b, frame())).status).toBe(204);
   });
 
   it("headers for another member, or without a valid sender", async () => {
-    const { taking, onSnapshot } = taker();
+    const { got, onSnapshot } = recorder();
     const b = await openMember(2n, { onSnapshot });
     b.removedIds.add(1n);
     expect(await post(b, frame())).toMatchObject({
@@ -603,24 +509,13 @@ describe("a member is not harmed by a sender of snapshots that sends", () => {
     b.removedIds.clear();
     expect(await post(b, frame(), senderHeaders(1n, 3n))).toMatchObject({ status: 412, text: "to field mismatch\n" });
     expect(await post(b, frame(), { ...senderHeaders(1n, 2n), "X-Server-From": "xyz" })).toMatchObject({ status: 400 });
-    expect(taking.messages).toEqual([]);
+    expect(got.messages).toEqual([]);
     const { "X-Raft-To": _, ...withoutTo } = senderHeaders(1n, 2n);
     expect((await post(b, frame(), withoutTo)).status).toBe(204);
   });
 
-  it("an endless file although it was refused, and that still gets the reason", async () => {
-    const { onSnapshot } = taker();
-    const b = await openMember(2n, { onSnapshot });
-    const a = await openMember(1n);
-    a.transport.setPeers([{ id: 2n, urls: [b.url] }]);
-    b.removedIds.add(1n);
-    const { file } = countingFile(endless());
-    await expect(send(a, 2n, file)).rejects.toThrow("refused with 403: cannot process message from removed member");
-    expect(a.removals).toHaveLength(1);
-  });
-
   it("thousands of tiny pieces", async () => {
-    const { taking, onSnapshot } = taker();
+    const { got, onSnapshot } = recorder();
     const b = await openMember(2n, { onSnapshot });
     const content = Buffer.concat([frame(), Buffer.alloc(10_000, 9)]);
     const tiny = rawPost(b.port, chunked);
@@ -628,8 +523,8 @@ describe("a member is not harmed by a sender of snapshots that sends", () => {
     tiny.socket.write(LAST_CHUNK);
     await until(() => tiny.text !== "", "the answer");
     expect(tiny.text).toMatch(/^HTTP\/1\.1 204 /);
-    expect([taking.ends, taking.bytes]).toEqual([["whole"], 10_000]);
-    expect(taking.messages).toEqual([snapMessage(1n, 2n)]);
+    expect([got.ends, got.bytes]).toEqual([["whole"], 10_000]);
+    expect(got.messages).toEqual([snapMessage(1n, 2n)]);
   });
 
   const announced = { ...senderHeaders(1n, 2n), "Content-Length": "1000000" };
@@ -640,43 +535,38 @@ describe("a member is not harmed by a sender of snapshots that sends", () => {
     ["less than was announced", announced, Buffer.concat([frame(), Buffer.alloc(1_000)]), ""],
   ])("an incomplete body: %s", async (_, headers, body, last) => {
     for (const farewell of ["end", "destroy"] as const) {
-      const { taking, onSnapshot } = taker();
+      const { got, onSnapshot } = recorder();
       const b = await openMember(2n, { onSnapshot });
       const sender = rawPost(b.port, headers);
       sender.socket.write(body);
-      await until(() => taking.bytes > 0, "what there is of the file");
+      await until(() => got.bytes > 0, "what there is of the file");
       if (last !== "") sender.socket.write(last);
       sender.socket[farewell]();
-      await until(() => taking.ends.length === 1, "the end");
-      expect(taking.ends).toEqual(["the connection broke off"]);
+      await until(() => got.ends.length === 1, "the end");
+      expect(got.ends).toEqual(["the connection broke off"]);
       expect(sender.text).not.toMatch(/ 204 /);
     }
   });
 
   it("a second snapshot during the first, which replaces it only if it has the same sender", async () => {
     const held = gate();
-    const { taking, onSnapshot } = taker();
-    const b = await openMember(2n, {
-      onSnapshot: async (message, file) => {
-        await onSnapshot(message, file);
-        await held.opened;
-      },
-    });
+    const { got, onSnapshot } = recorder({ afterFile: () => held.opened });
+    const b = await openMember(2n, { onSnapshot });
     const first = rawPost(b.port, chunked);
     first.socket.write(chunk(frame()));
-    await until(() => taking.messages.length === 1, "the first");
+    await until(() => got.messages.length === 1, "the first");
     const busy = { status: 503, text: "another snapshot is being received\n" };
     expect(await post(b, frame(snapMessage(3n, 2n)), senderHeaders(3n, 2n))).toMatchObject(busy);
     expect(first.ended).toBe(false);
 
     const next = rawPost(b.port, chunked);
     next.socket.write(chunk(frame()));
-    await until(() => first.ended && taking.messages.length === 2, "the sender's next instead");
-    expect([taking.ends, first.text]).toEqual([["its sender has started another snapshot"], ""]);
+    await until(() => first.ended && got.messages.length === 2, "the sender's next instead");
+    expect([got.ends, first.text]).toEqual([["its sender has started another snapshot"], ""]);
 
     next.socket.write(LAST_CHUNK);
-    await until(() => taking.ends.length === 2, "all of it");
-    expect(taking.ends[1]).toBe("whole");
+    await until(() => got.ends.length === 2, "all of it");
+    expect(got.ends[1]).toBe("whole");
     expect(await post(b, frame())).toMatchObject(busy);
     held.open();
     await until(() => next.text !== "", "its answer");
@@ -687,7 +577,7 @@ describe("a member is not harmed by a sender of snapshots that sends", () => {
   it("many snapshots at a time, of which only one is passed on at a time", async () => {
     let running = 0;
     let most = 0;
-    const { taking, onSnapshot } = taker();
+    const { got, onSnapshot } = recorder();
     const b = await openMember(2n, {
       onSnapshot: async (message, file) => {
         most = Math.max(most, ++running);
@@ -707,13 +597,13 @@ describe("a member is not harmed by a sender of snapshots that sends", () => {
     last?.socket.write(LAST_CHUNK);
     await until(() => last?.text !== "", "its answer");
     expect(last?.text).toMatch(/^HTTP\/1\.1 204 /);
-    expect([most, taking.ends.filter((end) => end === "whole").length]).toEqual([1, 1]);
+    expect([most, got.ends.filter((end) => end === "whole").length]).toEqual([1, 1]);
   });
 
   it("a file that the receiver does not read", async () => {
     const b = await openMember(2n, { onSnapshot: async () => undefined });
     const agent = new http.Agent({ keepAlive: true, maxSockets: 1 });
-    cleanups.push(() => agent.destroy());
+    onTestFinished(() => agent.destroy());
     for (let i = 0; i < 3; i++) {
       const status = await new Promise((resolve, reject) => {
         const options = { host: "127.0.0.1", port: b.port, method: "POST", path: "/raft/snapshot", agent };

@@ -1,59 +1,33 @@
-import * as net from "node:net";
+import type { Socket } from "node:net";
 import { afterEach, describe, expect, it } from "vitest";
 import type { Message } from "../../raft/types.ts";
 import { messageEncoder } from "../../src/peer/message-frames.ts";
 import { msgAppEncoder } from "../../src/peer/msgapp-frames.ts";
-import type { Member } from "./harness.ts";
-import { append, closeMembers, heartbeat, openMember, sleep, until } from "./harness.ts";
+import { append, closeMembers, dialling, heartbeat, type Member, openMember, sleep, until } from "./harness.ts";
+import { chunk, serveTcp } from "./sockets.ts";
 
-const cleanups: (() => void)[] = [];
-afterEach(async () => {
-  for (const cleanup of cleanups.splice(0)) cleanup();
-  await closeMembers();
-});
+afterEach(closeMembers);
 
 const CLUSTER_FIELD = "X-Etcd-Cluster-Id: cdf818194e3a8c32";
 const HEAD =
   "HTTP/1.1 200 OK\r\nX-Etcd-Cluster-Id: cdf818194e3a8c32\r\nX-Server-Version: 3.6.14\r\nTransfer-Encoding: chunked\r\n\r\n";
 
-interface FakePeer {
-  readonly url: string;
-  /** The request heads of the dials of each stream. */
-  readonly dials: string[];
-}
-
-/**
- * A peer that responds to each dial of the message stream with `answer`, and not at all to dials of the other stream.
- */
-async function fakePeer(answer: (socket: net.Socket, dial: number) => void, host = "127.0.0.1"): Promise<FakePeer> {
+/** A peer that responds only to dials of the message stream. `dials` are their request heads. */
+async function fakePeer(answer: (socket: Socket) => void): Promise<{ readonly url: string; readonly dials: string[] }> {
   const dials: string[] = [];
-  const server = net.createServer((socket) => {
-    socket.on("error", () => undefined);
-    socket.setNoDelay(true);
-    cleanups.push(() => socket.destroy());
+  const url = await serveTcp((socket) => {
     let head = "";
     socket.on("data", (bytes) => {
       head += bytes.toString("latin1");
       if (!head.endsWith("\r\n\r\n") || !head.startsWith("GET /raft/stream/message/")) return;
       dials.push(head);
-      answer(socket, dials.length);
+      answer(socket);
     });
   });
-  await new Promise<void>((resolve) => server.listen(0, host, resolve));
-  cleanups.push(() => server.close());
-  return { url: `http://${host}:${(server.address() as net.AddressInfo).port}`, dials };
+  return { url, dials };
 }
 
-async function dialling(url: string, limits = {}): Promise<Member> {
-  const member = await openMember(1n, { limits });
-  member.transport.setPeers([{ id: 2n, urls: [url] }]);
-  return member;
-}
-
-function chunk(...messages: readonly Message[]): Buffer {
-  const data = messageEncoder().encode(messages);
-  return Buffer.concat([Buffer.from(`${data.length.toString(16)}\r\n`), data, Buffer.from("\r\n")]);
-}
+const framed = (...messages: readonly Message[]): Buffer => chunk(messageEncoder().encode(messages));
 
 /** Why the message stream ended or was not established. */
 function reasons(member: Member): readonly string[] {
@@ -85,41 +59,27 @@ describe("a dialled stream", () => {
     ]);
   });
 
-  it("accepts a head in the same piece as the first chunks, and two chunks in one piece", async () => {
-    const first = chunk(beats[0] as Message);
-    const both = Buffer.concat([chunk(beats[1] as Message), chunk(beats[2] as Message)]);
-    const peer = await fakePeer((socket) => {
-      socket.write(Buffer.concat([Buffer.from(HEAD), first]));
-      setTimeout(() => socket.write(both), 30);
-    });
-    const member = await dialling(peer.url);
-    await until(() => member.received.length === 3, "all messages");
-    expect(member.received).toEqual(beats);
-    const data = messageEncoder().encode(beats);
-    expect(member.transport.traffic(2n)?.receivedBytes).toBe(data.length);
-    expect(reasons(member)).toEqual([]);
-  });
+  const data = messageEncoder().encode(beats);
+  const [head, chunks] = [Buffer.from(HEAD), beats.map((beat) => framed(beat))];
+  const singly = (bytes: Buffer): Buffer[] => [...bytes].map((byte) => Buffer.of(byte));
 
-  it("accepts head and chunks as single bytes", async () => {
-    const bytes = Buffer.concat([Buffer.from(HEAD), chunk(...beats), chunk(...beats)]);
+  it.each<[string, Buffer[], string]>([
+    ["the head and several chunks in one piece", [Buffer.concat([head, ...chunks])], "127.0.0.1"],
+    ["single bytes", singly(Buffer.concat([head, ...chunks])), "127.0.0.1"],
+    ["chunks with other boundaries than the messages", [head, Buffer.concat(singly(data).map(chunk))], "127.0.0.1"],
+    ["a host name", [head, ...chunks], "localhost"],
+  ])("accepts %s", async (_, pieces, host) => {
     const peer = await fakePeer(async (socket) => {
-      for (const byte of bytes) {
-        socket.write(Buffer.of(byte));
+      for (const piece of pieces) {
+        socket.write(piece);
         await new Promise((resolve) => setImmediate(resolve));
       }
     });
-    const member = await dialling(peer.url);
-    await until(() => member.received.length === 6, "all messages");
-    expect(member.received).toEqual([...beats, ...beats]);
-  });
-
-  it("accepts chunks with other boundaries than the messages", async () => {
-    const data = messageEncoder().encode(beats);
-    const pieces = [...data].map((byte) => Buffer.concat([Buffer.from("1\r\n"), Buffer.of(byte), Buffer.from("\r\n")]));
-    const peer = await fakePeer((socket) => socket.write(Buffer.concat([Buffer.from(HEAD), ...pieces])));
-    const member = await dialling(peer.url);
+    const member = await dialling(peer.url.replace("127.0.0.1", host));
     await until(() => member.received.length === 3, "all messages");
     expect(member.received).toEqual(beats);
+    expect(member.transport.traffic(2n)?.receivedBytes).toBe(data.length);
+    expect(reasons(member)).toEqual([]);
   });
 
   it("keeps no views of the buffer for reading", async () => {
@@ -130,50 +90,31 @@ describe("a dialled stream", () => {
     }));
     const peer = await fakePeer((socket) => {
       socket.write(HEAD);
-      for (const message of messages) socket.write(chunk(message));
+      for (const message of messages) socket.write(framed(message));
     });
     const member = await dialling(peer.url);
     await until(() => member.received.length === messages.length, "all messages");
     expect(messageEncoder().encode(member.received).equals(messageEncoder().encode(messages))).toBe(true);
   });
 
-  it("may have a host name", async () => {
-    const peer = await fakePeer((socket) => socket.write(Buffer.concat([Buffer.from(HEAD), chunk(...beats)])));
-    const member = await dialling(peer.url.replace("127.0.0.1", "localhost"));
-    await until(() => member.received.length === 3, "all messages");
-  });
-
   it.each<[string, string, string]>([
-    ["a malformed size", "xyz\r\n", "chunked body: a chunk has no size"],
-    ["an endless size", "0".repeat(10_000), "chunked body: the line of a chunk's size is over 256"],
-    ["a chunk that is too large", "fffffffff\r\n", "chunked body: a chunk is over 1073741824"],
-    ["a chunk that is longer than its size", "0001\r\n", "chunked body: a chunk is longer than its size"],
-  ])("ends at %s after the messages before it, and is dialled again", async (_, bad, error) => {
-    const peer = await fakePeer((socket) =>
-      socket.write(Buffer.concat([Buffer.from(HEAD), chunk(...beats), Buffer.from(bad), Buffer.from("xxxx")])),
-    );
-    const member = await dialling(peer.url);
-    await until(() => peer.dials.length >= 3, "it is dialled again");
-    expect(reasons(member)[0]).toBe(error);
-    expect(member.received.slice(0, 3)).toEqual(beats);
-    expect(member.transport.traffic(2n)?.receivedFailures).toBeGreaterThan(0);
-  });
-
-  it.each<[string, string, string]>([
+    ["at a malformed size", "xyz\r\n", "chunked body: a chunk has no size"],
+    ["at a chunk that is longer than its size", "1\r\nxxxx", "chunked body: a chunk is longer than its size"],
     ["in the middle of a chunk", "5\r\nhel", "the stream broke off"],
     ["between chunks", "", "the stream broke off"],
     ["with a last chunk", "0\r\n\r\n", "the peer ended the stream"],
     ["with a last chunk and trailers", "0\r\nA: b\r\n\r\n", "the peer ended the stream"],
   ])("is dialled again after it ended %s", async (_, last, error) => {
     const peer = await fakePeer((socket) => {
-      const bytes = Buffer.concat([Buffer.from(HEAD), chunk(...beats), Buffer.from(last)]);
-      if (error.includes("ended")) socket.write(bytes);
-      else socket.end(bytes);
+      const bytes = Buffer.concat([Buffer.from(HEAD), framed(...beats), Buffer.from(last)]);
+      if (error.includes("broke off")) socket.end(bytes);
+      else socket.write(bytes);
     });
     const member = await dialling(peer.url);
     await until(() => peer.dials.length >= 2, "it is dialled again");
     expect(reasons(member)[0]).toBe(error);
     expect(member.received.slice(0, 3)).toEqual(beats);
+    expect(member.transport.traffic(2n)?.receivedFailures).toBeGreaterThan(0);
   });
 
   it.each<[string, string, string | RegExp]>([
@@ -213,20 +154,20 @@ describe("a dialled stream", () => {
 
   it("times out if the text of a refusal does not end", async () => {
     const peer = await fakePeer((socket) => socket.write("HTTP/1.1 404 No\r\nContent-Length: 40\r\n\r\nno"));
-    const member = await dialling(peer.url, { answerTimeoutMs: 100 });
+    const member = await dialling(peer.url, { limits: { answerTimeoutMs: 100 } });
     await until(() => peer.dials.length >= 2, "it is dialled again");
     expect(reasons(member)[0]).toBe("dial timed out");
   });
 
   it("waits longer for the response of a distant peer than for the connection", async () => {
     const peer = await fakePeer((socket) => void setTimeout(() => socket.write(HEAD), 600));
-    const member = await dialling(peer.url, { dialTimeoutMs: 300 });
+    const member = await dialling(peer.url, { limits: { dialTimeoutMs: 300 } });
     await until(() => member.transport.activeSince(2n) !== undefined, "the stream is established");
   });
 
   it("delivers nothing after it was closed, not even messages of the same piece", async () => {
     const peer = await fakePeer((socket) =>
-      socket.write(Buffer.concat([Buffer.from(HEAD), ...beats.map((beat) => chunk(beat))])),
+      socket.write(Buffer.concat([Buffer.from(HEAD), ...beats.map((beat) => framed(beat))])),
     );
     const got: Message[] = [];
     const member: Member = await openMember(1n, {

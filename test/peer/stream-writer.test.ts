@@ -1,62 +1,22 @@
-import * as net from "node:net";
 import { afterEach, describe, expect, it } from "vitest";
 import { asChunk, CHUNK_HEAD_BYTES, CHUNK_TAIL_BYTES } from "../../src/peer/chunk-writing.ts";
 import { messageEncoder } from "../../src/peer/message-frames.ts";
 import { msgAppEncoder } from "../../src/peer/msgapp-frames.ts";
 import type { Member, MemberOptions } from "./harness.ts";
-import { append, closeMembers, heartbeat, openMember, senderHeaders, sleep, until } from "./harness.ts";
+import { append, closeMembers, dialling, heartbeat, senderHeaders, sleep, until } from "./harness.ts";
+import { type Connection, chunk, connect, requestHead } from "./sockets.ts";
 
-const cleanups: (() => void)[] = [];
-afterEach(async () => {
-  for (const cleanup of cleanups.splice(0)) cleanup();
-  await closeMembers();
-});
+afterEach(closeMembers);
 
-/** A peer that only records the received bytes. */
-interface Reader {
-  readonly socket: net.Socket;
-  text: string;
-  ended: boolean;
-}
+const head = (path: string, version?: string): string => requestHead(`GET ${path}`, senderHeaders(2n, 1n), version);
+const writer = (options?: MemberOptions): Promise<Member> => dialling(undefined, options);
+const body = ({ text }: Connection): string => text.slice(text.indexOf("\r\n\r\n") + 4);
+const chunkText = (data: Buffer): string => chunk(data).toString("latin1");
 
-function connect(member: Member, first: string): Reader {
-  const socket = net.connect(member.port, "127.0.0.1");
-  const reader = { socket, text: "", ended: false };
-  socket.on("data", (bytes) => {
-    reader.text += bytes.toString("latin1");
-  });
-  socket.on("error", () => undefined);
-  socket.on("close", () => {
-    reader.ended = true;
-  });
-  socket.write(first);
-  cleanups.push(() => socket.destroy());
-  return reader;
-}
-
-function head(path: string, version = "1.1"): string {
-  const headers = Object.entries(senderHeaders(2n, 1n)).map(([name, value]) => `${name}: ${value}\r\n`);
-  return `GET ${path} HTTP/${version}\r\nHost: x\r\n${headers.join("")}\r\n`;
-}
-
-async function writer(options: MemberOptions = {}): Promise<Member> {
-  const member = await openMember(1n, options);
-  member.transport.setPeers([{ id: 2n, urls: ["http://127.0.0.1:9"] }]);
-  return member;
-}
-
-async function stream(member: Member, type: "message" | "msgapp"): Promise<Reader> {
-  const reader = connect(member, head(`/raft/stream/${type}/2`));
+async function stream(member: Member, type: "message" | "msgapp"): Promise<Connection> {
+  const reader = connect(member.port, head(`/raft/stream/${type}/2`));
   await until(() => reader.text.endsWith("\r\n\r\n"), "the stream");
   return reader;
-}
-
-function body(reader: Reader): string {
-  return reader.text.slice(reader.text.indexOf("\r\n\r\n") + 4);
-}
-
-function chunk(data: Buffer): string {
-  return `${data.length.toString(16)}\r\n${data.toString("latin1")}\r\n`;
 }
 
 const LOST = "lost TCP streaming connection with remote peer";
@@ -68,7 +28,7 @@ function losses(member: Member): readonly unknown[] {
 describe("a chunk", () => {
   it.each([1, 9, 10, 15, 16, 255, 256, 65_535, 1_048_576, 0xabcdef])("contains %i bytes", (size) => {
     const buffer = Buffer.alloc(CHUNK_HEAD_BYTES + size + CHUNK_TAIL_BYTES, 0x78);
-    expect(asChunk(buffer).equals(Buffer.from(chunk(Buffer.alloc(size, 0x78)), "latin1"))).toBe(true);
+    expect(asChunk(buffer).equals(chunk(Buffer.alloc(size, 0x78)))).toBe(true);
   });
 
   it("must not be empty, because that would end the body", () => {
@@ -90,8 +50,8 @@ describe("a stream that a peer dialled", () => {
     await until(() => body(appends) !== "" && body(messages) !== "", "the chunks");
     member.transport.send([second]);
     await until(() => body(appends).length >= whole.length + goesOn.length + 10, "the other one");
-    expect(body(messages)).toBe(chunk(both));
-    expect(body(appends)).toBe(chunk(whole) + chunk(goesOn));
+    expect(body(messages)).toBe(chunkText(both));
+    expect(body(appends)).toBe(chunkText(whole) + chunkText(goesOn));
     expect(messages.text).toMatch(/^HTTP\/1\.1 200 OK\r\n/);
     expect(messages.text.match(/^transfer-encoding: chunked\r$/gim)).toHaveLength(1);
     expect(member.transport.traffic(2n)?.sentBytes).toBe(both.length + whole.length + goesOn.length);
@@ -105,7 +65,7 @@ describe("a stream that a peer dialled", () => {
   });
 
   it("is refused in HTTP/1.0, which has no chunks", async () => {
-    const reader = connect(await writer(), head("/raft/stream/message/2", "1.0"));
+    const reader = connect((await writer()).port, head("/raft/stream/message/2", "1.0"));
     await until(() => reader.ended, "the answer");
     expect(reader.text).toMatch(/^HTTP\/1\.1 505 /);
   });
@@ -118,7 +78,7 @@ describe("a stream that a peer dialled", () => {
           answer = () => resolve({ status: 200, body: "first" });
         }),
     });
-    const reader = connect(member, head("/members") + head("/raft/stream/message/2"));
+    const reader = connect(member.port, head("/members") + head("/raft/stream/message/2"));
     await until(() => answer !== undefined, "the first request");
     member.transport.send([heartbeat(1n, 2n, 1)]);
     await sleep(50);
@@ -131,14 +91,14 @@ describe("a stream that a peer dialled", () => {
 
   it("may follow a completed request on the same connection", async () => {
     const member = await writer({ handle: async () => ({ status: 200, body: "first" }) });
-    const reader = connect(member, head("/members"));
+    const reader = connect(member.port, head("/members"));
     await until(() => reader.text.includes("first"), "the first answer");
     reader.text = "";
     reader.socket.write(head("/raft/stream/message/2"));
     await until(() => reader.text.endsWith("\r\n\r\n"), "the stream");
     member.transport.send([heartbeat(1n, 2n, 1)]);
     await until(() => body(reader) !== "", "the message");
-    expect(body(reader)).toBe(chunk(messageEncoder().encode([heartbeat(1n, 2n, 1)])));
+    expect(body(reader)).toBe(chunkText(messageEncoder().encode([heartbeat(1n, 2n, 1)])));
   });
 
   it("is not subject to the timeouts of idle connections and of headers", async () => {
@@ -197,7 +157,7 @@ describe("a stream that a peer dialled", () => {
     reader.socket.resume();
     await until(() => body(reader).endsWith("\r\n0\r\n\r\n"), "the end");
     const encoder = msgAppEncoder();
-    const wanted = `${sent.map((message) => chunk(encoder.encode([message]))).join("")}0\r\n\r\n`;
+    const wanted = `${sent.map((message) => chunkText(encoder.encode([message]))).join("")}0\r\n\r\n`;
     expect(body(reader) === wanted).toBe(true);
     expect(losses(member)).toEqual([]);
   });

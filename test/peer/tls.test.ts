@@ -1,10 +1,13 @@
 import { type ConnectionOptions, connect } from "node:tls";
-import { afterAll, afterEach, describe, expect, it } from "vitest";
+import { afterAll, afterEach, describe, expect, it, vi } from "vitest";
 import type { TlsConfig } from "../../src/platform/tls/tls-config.ts";
 import { type Certificate, CertificateFiles, createAuthority } from "../tls/certificates.ts";
 import { memberTls, memberTlsConfig } from "../tls/member-tls.ts";
 import type { Member } from "./harness.ts";
-import { append, closeMembers, connected, heartbeat, introduce, openMember, until } from "./harness.ts";
+import { append, closeMembers, connected, heartbeat, introduce, openMember, pair, until } from "./harness.ts";
+
+// The result must not depend on the DNS server of the machine.
+vi.mock("node:dns/promises", () => ({ reverse: async () => [] }));
 
 const REJECTED = "rejected connection on peer endpoint";
 const authority = createAuthority();
@@ -118,10 +121,7 @@ describe("a peer port that requires certificates", () => {
     const middle = createAuthority("unknown root").createIntermediate("middle");
     own.write("one", middle.issue("one", "both"));
     own.text("ca.crt", middle.cert);
-    const a = await openMember(1n, { tls: memberTls(own, "one") });
-    const b = await openMember(2n, { tls: memberTls(own, "one") });
-    introduce(a, b);
-    await connected(a, b);
+    await pair({ tls: memberTls(own, "one") }, { tls: memberTls(own, "one") });
     own.remove();
   });
 
@@ -190,10 +190,10 @@ describe("a member that dials with TLS", () => {
     const next = createAuthority("next");
     for (const name of ["one", "two"]) own.write(name, authority.issue(name, "both"));
     own.text("ca.crt", authority.cert);
-    const a = await openMember(1n, { tls: memberTls(own, "one") });
-    const b = await openMember(2n, { tls: memberTls(own, "two"), handle: async () => ({ status: 200, body: "ok" }) });
-    introduce(a, b);
-    await connected(a, b);
+    const [a, b] = await pair(
+      { tls: memberTls(own, "one") },
+      { tls: memberTls(own, "two"), handle: async () => ({ status: 200, body: "ok" }) },
+    );
     const call = (): Promise<unknown> => a.transport.request(2n, { method: "GET", path: "/x", timeoutMs: 30_000 });
     await call();
     // As an operator does it: both authorities first, then the certificates, then only the new authority.

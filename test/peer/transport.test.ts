@@ -1,11 +1,21 @@
-import * as http from "node:http";
-import { type AddressInfo, createServer } from "node:net";
 import { afterEach, describe, expect, it } from "vitest";
 import type { Message, NodeId } from "../../raft/types.ts";
 import { PeerCallError } from "../../src/peer/transport.ts";
-import { freePort } from "../ports.ts";
 import type { Member } from "./harness.ts";
-import { append, closeMembers, connected, heartbeat, introduce, openMember, sleep, until } from "./harness.ts";
+import {
+  append,
+  closeMembers,
+  connected,
+  deadUrl,
+  dialling,
+  heartbeat,
+  introduce,
+  openMember,
+  pair,
+  sleep,
+  until,
+} from "./harness.ts";
+import { serveHttp, serveTcp } from "./sockets.ts";
 
 afterEach(closeMembers);
 
@@ -17,15 +27,8 @@ function indexes(messages: readonly Message[]): number[] {
   return messages.flatMap((message) => (message.type === "MsgApp" ? [message.index] : []));
 }
 
-function countdown(count: number): number[] {
+function range(count: number): number[] {
   return Array.from({ length: count }, (_, i) => i);
-}
-
-async function pair(): Promise<[Member, Member]> {
-  const members: [Member, Member] = [await openMember(1n), await openMember(2n)];
-  introduce(...members);
-  await connected(...members);
-  return members;
 }
 
 describe("two members", () => {
@@ -41,8 +44,8 @@ describe("two members", () => {
     }
     await until(() => [a, b].every(({ received }) => received.length === rounds * 2), "all messages");
     for (const { received } of [a, b]) {
-      expect(commits(received)).toEqual(countdown(rounds));
-      expect(indexes(received)).toEqual(countdown(rounds).map((i) => i * 2));
+      expect(commits(received)).toEqual(range(rounds));
+      expect(indexes(received)).toEqual(range(rounds).map((i) => i * 2));
     }
     expect(b.received.find((m) => m.type === "MsgApp" && m.index === 4)).toEqual(append(1n, 2n, 4, 2));
     expect(a.unreachable).toEqual([]);
@@ -72,31 +75,16 @@ describe("two members", () => {
 
   it("come from the member's own address, if it has one", async () => {
     const from = new Set<string | undefined>();
-    const server = createServer((socket) => {
-      from.add(socket.remoteAddress);
-      socket.destroy();
-    });
-    const port = await freePort();
-    await new Promise<void>((resolve) => server.listen(port, "127.0.0.1", resolve));
-    const member = await openMember(1n, { ownAddress: "127.0.0.2" });
-    member.transport.setPeers([{ id: 2n, urls: [`http://127.0.0.1:${port}`] }]);
+    const url = await serveTcp((socket) => from.add(socket.remoteAddress));
+    await dialling(url, { ownAddress: "127.0.0.2" });
     await until(() => from.size > 0, "a connection");
-    await new Promise((resolve) => server.close(resolve));
     expect([...from]).toEqual(["127.0.0.2"]);
   });
 
   it("drop acknowledgements that a later one implies", async () => {
     const [a, b] = await pair();
-    const ack = (index: number, reject = false, term = 5): Message => ({
-      type: "MsgAppResp",
-      from: 2n,
-      to: 1n,
-      term,
-      index,
-      reject,
-      rejectHint: 0,
-      logTerm: 0,
-    });
+    const reply = { type: "MsgAppResp", from: 2n, to: 1n, rejectHint: 0, logTerm: 0 } as const;
+    const ack = (index: number, reject = false, term = 5): Message => ({ ...reply, term, index, reject });
     b.transport.send([ack(1), heartbeat(2n, 1n, 1), ack(2, false, 4), ack(9, true), ack(3), ack(4), ack(2)]);
     await until(() => a.received.length === 5, "what is left");
     await sleep(20);
@@ -133,10 +121,9 @@ describe("two members", () => {
   });
 
   it("use POSTs while there is no stream", async () => {
-    const a = await openMember(1n);
     const b = await openMember(2n);
     // Only a knows b. So b refuses a's streams and does not dial, but it accepts a's POSTs and can respond to them.
-    a.transport.setPeers([{ id: 2n, urls: [b.url] }]);
+    const a = await dialling(b.url);
     a.transport.send([heartbeat(1n, 2n, 1), append(1n, 2n, 0, 2)]);
     await until(() => b.received.length === 2, "two POSTs");
     expect([...b.received].sort((x, y) => x.type.localeCompare(y.type))).toEqual([
@@ -149,10 +136,9 @@ describe("two members", () => {
   });
 
   it("try the other URLs of a member", async () => {
-    const dead = await freePort();
     const a = await openMember(1n);
     const b = await openMember(2n, { handle: async () => ({ status: 200, body: "b" }) });
-    a.transport.setPeers([{ id: 2n, urls: [`http://127.0.0.1:${dead}`, b.url] }]);
+    a.transport.setPeers([{ id: 2n, urls: [await deadUrl(), b.url] }]);
     b.transport.setPeers([{ id: 1n, urls: [a.url] }]);
     const { body } = await a.transport.request(2n, { method: "POST", path: "/leases", timeoutMs: 1_000 });
     expect(body.toString()).toBe("b");
@@ -163,20 +149,17 @@ describe("two members", () => {
 describe("a message that cannot be sent", () => {
   it("is dropped if the queue is full, which is reported once per turn", async () => {
     const [a, b] = await pair();
-    const messages = countdown(4_096 + 10).map((i) => heartbeat(1n, 2n, i));
+    const messages = range(4_096 + 10).map((i) => heartbeat(1n, 2n, i));
     a.transport.send(messages);
     expect(a.unreachable).toEqual([]);
     await until(() => b.received.length === 4_096, "as many as the queue holds");
-    expect(commits(b.received)).toEqual(countdown(4_096));
+    expect(commits(b.received)).toEqual(range(4_096));
     expect(a.unreachable).toEqual([2n]);
     expect(a.transport.traffic(2n)?.sentFailures).toBe(10);
   });
 
   it("is dropped if the queue has too many bytes, but an empty queue accepts any message", async () => {
-    const a = await openMember(1n, { limits: { streamQueueBytes: 10_000 } });
-    const b = await openMember(2n);
-    introduce(a, b);
-    await connected(a, b);
+    const [a, b] = await pair({ limits: { streamQueueBytes: 10_000 } });
     a.transport.send([append(1n, 2n, 0, 1, 50_000), append(1n, 2n, 1, 1, 100), heartbeat(1n, 2n, 3)]);
     await until(() => b.received.length === 2, "the large one and the other lane's");
     await until(() => a.unreachable.length === 1, "the report");
@@ -184,9 +167,8 @@ describe("a message that cannot be sent", () => {
   });
 
   it("is dropped if the member is down, without blocking", async () => {
-    const a = await openMember(1n);
-    a.transport.setPeers([{ id: 2n, urls: [`http://127.0.0.1:${await freePort()}`] }]);
-    a.transport.send(countdown(200).map((i) => heartbeat(1n, 2n, i)));
+    const a = await dialling();
+    a.transport.send(range(200).map((i) => heartbeat(1n, 2n, i)));
     // 4 are in flight and 64 in the queue. The others are dropped at once. Then each failed POST is reported.
     expect(a.transport.traffic(2n)?.sentFailures).toBe(200 - 68);
     await until(() => a.unreachable.length > 1, "reports of failed POSTs");
@@ -218,10 +200,7 @@ describe("a message that cannot be sent", () => {
 describe("a large append", () => {
   it("does not delay heartbeats", async () => {
     const order: string[] = [];
-    const a = await openMember(1n);
-    const b = await openMember(2n, { onMessage: (message) => void order.push(message.type) });
-    introduce(a, b);
-    await connected(a, b);
+    const [a] = await pair({}, { onMessage: (message) => void order.push(message.type) });
     a.transport.send([append(1n, 2n, 0, 1, 20_000_000), heartbeat(1n, 2n, 1)]);
     await until(() => order.length === 2, "both");
     expect(order).toEqual(["MsgHeartbeat", "MsgApp"]);
@@ -252,10 +231,9 @@ describe("membership", () => {
   });
 
   it("a removed member learns of its removal through streams and POSTs, and reports it once", async () => {
-    const a = await openMember(1n);
     const b = await openMember(2n);
     b.removedIds.add(1n);
-    a.transport.setPeers([{ id: 2n, urls: [b.url] }]);
+    const a = await dialling(b.url);
     a.transport.send([heartbeat(1n, 2n, 1)]);
     await until(() => a.removals.length > 0, "the news");
     await sleep(100);
@@ -266,24 +244,16 @@ describe("membership", () => {
 
   it.each([403, 410])("a proxy that responds to everything with %i does not count as a removal", async (status) => {
     const refused = new Set<string>();
-    const proxy = http.createServer((request, response) => {
+    const proxy = await serveHttp((request, response) => {
       refused.add(request.method ?? "");
       request.resume();
       response.writeHead(status).end("blocked: removed member\n");
     });
-    await new Promise<void>((resolve) => proxy.listen(0, "127.0.0.1", resolve));
-    try {
-      const { port } = proxy.address() as AddressInfo;
-      const a = await openMember(1n);
-      a.transport.setPeers([{ id: 2n, urls: [`http://127.0.0.1:${port}`] }]);
-      a.transport.send([heartbeat(1n, 2n, 1)]);
-      await until(() => refused.size === 2 && a.unreachable.length > 0, "streams and pipeline are refused");
-      await a.transport.close();
-      expect(a.removals).toEqual([]);
-    } finally {
-      proxy.close();
-      proxy.closeAllConnections();
-    }
+    const a = await dialling(proxy);
+    a.transport.send([heartbeat(1n, 2n, 1)]);
+    await until(() => refused.size === 2 && a.unreachable.length > 0, "streams and pipeline are refused");
+    await a.transport.close();
+    expect(a.removals).toEqual([]);
   });
 
   it("messages for another member or of another sender are dropped", async () => {
@@ -309,7 +279,6 @@ describe("membership", () => {
 
 describe("request", () => {
   it("is served by the handler of the other member", async () => {
-    const a = await openMember(1n);
     const b = await openMember(2n, {
       handle: async (method, path, body, headers) => ({
         status: 200,
@@ -317,7 +286,7 @@ describe("request", () => {
         body: Buffer.from(`${method} ${path} ${body} ${headers["x-extra"]} ${headers["x-server-from"]}`),
       }),
     });
-    a.transport.setPeers([{ id: 2n, urls: [b.url] }]);
+    const a = await dialling(b.url);
     const answer = await a.transport.request(2n, {
       method: "POST",
       path: "/leases?x=1",
@@ -332,7 +301,6 @@ describe("request", () => {
   });
 
   it("share a few connections, while probes have their own", async () => {
-    const a = await openMember(1n, { limits: { callSockets: 4, probeIntervalMs: 100 } });
     let underWay = 0;
     let most = 0;
     const waiting: (() => void)[] = [];
@@ -344,7 +312,7 @@ describe("request", () => {
         return { status: 200, body: "" };
       },
     });
-    a.transport.setPeers([{ id: 2n, urls: [b.url] }]);
+    const a = await dialling(b.url, { limits: { callSockets: 4, probeIntervalMs: 100 } });
     // One controller per call, as in the product: Node warns when many calls listen to the same signal.
     const callers = Array.from({ length: 20 }, () => new AbortController());
     const call = (signal?: AbortSignal): Promise<number> =>
@@ -370,12 +338,11 @@ describe("request", () => {
   });
 
   it("rejects if a member of another cluster responds", async () => {
-    const a = await openMember(1n);
     const foreign = await openMember(2n, {
       identity: { clusterId: 0xabcn },
       handle: async () => ({ status: 200, body: "[]" }),
     });
-    a.transport.setPeers([{ id: 2n, urls: [foreign.url] }]);
+    const a = await dialling(foreign.url);
     const asked = a.transport.request(2n, { method: "GET", path: "/members", timeoutMs: 5_000 });
     await expect(asked).rejects.toThrow("the URL of member 2 belongs to a member of cluster abc");
   });
@@ -385,16 +352,11 @@ describe("request", () => {
     const b = await openMember(2n, { handle: () => new Promise(() => undefined) });
     a.transport.setPeers([
       { id: 2n, urls: [b.url] },
-      { id: 3n, urls: [`http://127.0.0.1:${await freePort()}`] },
-      { id: 4n, urls: ["https://127.0.0.1:1"] },
+      { id: 3n, urls: [await deadUrl()] },
+      { id: 4n, urls: [b.url.replace("http", "https")] },
     ]);
     const get = (id: NodeId, signal?: AbortSignal): Promise<unknown> =>
-      a.transport.request(id, {
-        method: "GET",
-        path: "/version",
-        timeoutMs: 100,
-        ...(signal === undefined ? {} : { signal }),
-      });
+      a.transport.request(id, { method: "GET", path: "/version", timeoutMs: 100, ...(signal && { signal }) });
     await expect(get(2n)).rejects.toThrow("no answer in");
     await expect(get(2n, AbortSignal.timeout(20))).rejects.toThrow("aborted");
     await expect(get(3n)).rejects.toThrow("ECONNREFUSED");
@@ -409,10 +371,10 @@ describe("request", () => {
 
 describe("a blocked event loop", () => {
   it("is not mistaken for a silent peer", async () => {
-    const a = await openMember(1n, { limits: { readTimeoutMs: 300, writeTimeoutMs: 300 } });
-    const b = await openMember(2n, { limits: { readTimeoutMs: 300, writeTimeoutMs: 300 } });
-    introduce(a, b);
-    await connected(a, b);
+    const [a, b] = await pair(
+      { limits: { readTimeoutMs: 300, writeTimeoutMs: 300 } },
+      { limits: { readTimeoutMs: 300, writeTimeoutMs: 300 } },
+    );
     a.transport.send([append(1n, 2n, 0, 1), heartbeat(1n, 2n, 1)]);
     b.transport.send([append(2n, 1n, 0, 1), heartbeat(2n, 1n, 1)]);
     // All data reaches the sockets. Then the event loop blocks for longer than the read timeout.
@@ -433,12 +395,12 @@ describe("close", () => {
     await until(() => handles().length === 0, "earlier tests' sockets are closed");
     const [a, b] = await pair();
     a.transport.send([append(1n, 2n, 0, 1, 1_000_000), heartbeat(1n, 2n, 1)]);
-    const dead = `http://127.0.0.1:${await freePort()}`;
+    const dead = await deadUrl();
     a.transport.setPeers([
       { id: 2n, urls: [b.url] },
       { id: 3n, urls: [dead] },
     ]);
-    a.transport.send(countdown(100).map((i) => heartbeat(1n, 3n, i)));
+    a.transport.send(range(100).map((i) => heartbeat(1n, 3n, i)));
     expect(handles().length).toBeGreaterThan(0);
     await Promise.all([a.transport.close(), b.transport.close()]);
     const reports = a.unreachable.length;
