@@ -3,7 +3,6 @@ import {
   AlarmMember,
   type AlarmRequest,
   AlarmRequestAlarmAction,
-  AlarmResponse,
   AlarmType,
 } from "../../proto/generated/etcdserverpb.ts";
 import type { Backend } from "../../storage/backend.ts";
@@ -35,31 +34,25 @@ export class AlarmList implements Alarms {
     return false;
   }
 
-  /**
-   * Carries out an alarm request. The response lists the alarms that a GET selects, or the alarm that was raised or
-   * cleared.
-   */
-  apply({ action, alarm, memberID }: AlarmRequest): AlarmResponse | ApiError {
+  /** Returns the alarms that a GET selects, or the alarm that was raised or cleared. */
+  apply({ action, alarm, memberID }: AlarmRequest): readonly AlarmMember[] | ApiError {
     const key = alarmKey(memberID, alarm);
     const known = this.#alarms.get(key);
     switch (action) {
       case AlarmRequestAlarmAction.GET:
-        return AlarmResponse.create({ alarms: this.list(alarm) });
-      case AlarmRequestAlarmAction.ACTIVATE: {
-        if (alarm === AlarmType.NONE) return AlarmResponse.create();
-        const active = known ?? { memberID, alarm };
+        return this.list(alarm);
+      case AlarmRequestAlarmAction.ACTIVATE:
+        if (alarm === AlarmType.NONE) return [];
         if (known === undefined) {
-          this.#alarms.set(key, active);
+          this.#alarms.set(key, { memberID, alarm });
           this.#backend.put("alarm", key, ALARM_VALUE);
         }
-        return AlarmResponse.create({ alarms: [active] });
-      }
-      case AlarmRequestAlarmAction.DEACTIVATE: {
-        if (known === undefined) return AlarmResponse.create();
+        return [{ memberID, alarm }];
+      case AlarmRequestAlarmAction.DEACTIVATE:
+        if (known === undefined) return [];
         this.#alarms.delete(key);
         this.#backend.delete("alarm", key);
-        return AlarmResponse.create({ alarms: [known] });
-      }
+        return [known];
       default:
         return errors.unknownAlarmAction;
     }

@@ -1,13 +1,4 @@
-import {
-  AlarmType,
-  type InternalRaftRequest,
-  Member,
-  type MemberAddResponse,
-  type MemberPromoteResponse,
-  type MemberRemoveResponse,
-  type MemberUpdateResponse,
-  ResponseHeader,
-} from "../../proto/generated/etcdserverpb.ts";
+import { AlarmType, type InternalRaftRequest, Member, ResponseHeader } from "../../proto/generated/etcdserverpb.ts";
 import { fail, unreachable } from "../../raft/assert.ts";
 import {
   type ConfChange,
@@ -26,19 +17,10 @@ import { type ApiError, errors } from "../api/errors.ts";
 import type { AlarmList } from "./alarms.ts";
 import type { AuthState } from "./auth/auth-state.ts";
 import type { ClusterState, MemberChange } from "./cluster.ts";
-import {
-  type CommandDefinition,
-  type Effect,
-  effectOf,
-  failed,
-  NO_EVENTS,
-  NO_LEASES,
-  NO_RESULT,
-  type State,
-} from "./command.ts";
+import { type CommandDefinition, done, type Effect, effectOf, failed, NO_RESULT, type State } from "./command.ts";
 import { decodeCommand, decodeConfChange, type EntryCommand } from "./entry.ts";
 import type { Lessor } from "./lessor.ts";
-import type { Applied, ApplyResult, StateMachine } from "./machine.ts";
+import type { Applied, StateMachine } from "./machine.ts";
 import { UnknownCommandError } from "./unknown-command.ts";
 
 export interface AppliedPoint {
@@ -92,7 +74,9 @@ export class Machine implements StateMachine {
    * leaves a gap is a bug of this member.
    */
   apply(entry: Entry, wanted: (requestId: bigint) => boolean): Applied {
-    if (entry.index <= this.#point.index) return this.#replayed(entry);
+    if (entry.index <= this.#point.index) {
+      return this.#applied(entry, 0n, NO_EFFECT, undefined, entry.type === ENTRY_NORMAL ? undefined : NO_CHANGE);
+    }
     if (entry.index !== this.#point.index + 1) {
       fail(`entry ${entry.index} was applied on top of entry ${this.#point.index}`);
     }
@@ -113,39 +97,23 @@ export class Machine implements StateMachine {
     }
   }
 
-  #replayed({ index, type }: Entry): Applied {
-    return {
-      index,
-      command: undefined,
-      requestId: 0n,
-      result: NO_RESULT,
-      revision: this.mvcc.currentRevision,
-      events: NO_EVENTS,
-      confChange: type === ENTRY_NORMAL ? undefined : NO_CHANGE,
-      leaderEntry: false,
-      leases: NO_LEASES,
-      auth: undefined,
-    };
+  #applied(
+    { index }: Entry,
+    requestId: bigint,
+    { result, events, leases, auth }: Effect,
+    command?: string,
+    confChange?: ConfChange,
+  ): Applied {
+    const revision = this.mvcc.currentRevision;
+    return { index, command, requestId, result, revision, events, confChange, leaderEntry: false, leases, auth };
   }
 
-  #applyNormal({ index, data }: Entry, wanted: (requestId: bigint) => boolean): Applied {
-    const command = decodeCommand(data);
-    if (command.kind === "unknown") throw new UnknownCommandError(command.what);
-    const isEmpty = command.kind === "empty";
-    const requestId = isEmpty ? 0n : command.requestId;
-    const { result, events, leases, auth } = isEmpty ? NO_EFFECT : this.#execute(command, wanted(requestId));
-    return {
-      index,
-      command: isEmpty ? undefined : command.command.name,
-      requestId,
-      result,
-      revision: this.mvcc.currentRevision,
-      events,
-      confChange: undefined,
-      leaderEntry: isEmpty,
-      leases,
-      auth,
-    };
+  #applyNormal(entry: Entry, wanted: (requestId: bigint) => boolean): Applied {
+    const decoded = decodeCommand(entry.data);
+    if (decoded.kind === "unknown") throw new UnknownCommandError(decoded.what);
+    if (decoded.kind === "empty") return { ...this.#applied(entry, 0n, NO_EFFECT), leaderEntry: true };
+    const { requestId, command } = decoded;
+    return this.#applied(entry, requestId, this.#execute(decoded, wanted(requestId)), command.name);
   }
 
   #execute({ request, command }: Extract<EntryCommand, { kind: "command" }>, wanted: boolean): Effect {
@@ -155,7 +123,7 @@ export class Machine implements StateMachine {
     return refusal === undefined ? definition.apply(this.#state, payload, wanted) : failed(refusal);
   }
 
-  /** The permissions count that the user has now, which can be fewer than when the request was proposed. */
+  /** Checks the user's current permissions, which can be fewer than when the request was proposed. */
   #permissionRefusal(
     definition: CommandDefinition<unknown>,
     { header }: InternalRaftRequest,
@@ -177,56 +145,36 @@ export class Machine implements StateMachine {
     return cost.quotaBytes(payload) > 0 ? errors.noSpace : undefined;
   }
 
-  /** An invalid change of the membership changes nothing, in raft neither. Its proposer gets the error. */
-  #applyConf({ index, type, data }: Entry, wanted: (requestId: bigint) => boolean): Applied {
+  /** An invalid membership change has no effect here or in raft. Its proposer gets the error. */
+  #applyConf(entry: Entry, wanted: (requestId: bigint) => boolean): Applied {
+    const { type, data } = entry;
     const change = type === ENTRY_CONF_CHANGE ? decodeConfChange(data) : undefined;
     if (change === undefined) {
       throw new UnknownCommandError(`a membership change in an unknown format (entry type ${type})`);
     }
     const plan = this.cluster.plan(change);
     if (plan.kind === "unknown") throw new UnknownCommandError(plan.what);
-    let confChange: ConfChange = NO_CHANGE;
-    let result: ApplyResult;
+    let confChange = NO_CHANGE;
+    let effect: Effect;
     if (plan.kind === "error") {
-      result = plan;
+      effect = failed(plan.error);
     } else {
       this.cluster.perform(plan.change);
       confChange = raftChange(plan.change);
       const confState = nextConfState(this.#point.confState, confChange);
       this.#point = { ...this.#point, confState };
       this.#backend.put("meta", CONF_STATE, Buffer.from(confStateJson(confState)));
-      result = wanted(change.id) ? { kind: "response", response: this.#memberResponse(plan.change) } : NO_RESULT;
+      effect = done(this.#memberResponse(plan.change), wanted(change.id));
     }
-    return {
-      index,
-      command: undefined,
-      requestId: change.id,
-      result,
-      revision: this.mvcc.currentRevision,
-      events: NO_EVENTS,
-      confChange,
-      leaderEntry: false,
-      leases: NO_LEASES,
-      auth: undefined,
-    };
+    return this.#applied(entry, change.id, effect, undefined, confChange);
   }
 
   /** Returns all members after the change. The header has no revision, as in etcd. */
-  #memberResponse(
-    change: MemberChange,
-  ): MemberAddResponse | MemberPromoteResponse | MemberUpdateResponse | MemberRemoveResponse {
+  #memberResponse(change: MemberChange): object {
     const header = ResponseHeader.create();
     const members = this.cluster.members().map(({ id, ...member }) => Member.create({ ID: id, ...member }));
-    switch (change.kind) {
-      case "add":
-        return { header, member: members.find(({ ID }) => ID === change.member.id), members };
-      case "promote":
-      case "update":
-      case "remove":
-        return { header, members };
-      default:
-        return unreachable(change);
-    }
+    if (change.kind !== "add") return { header, members };
+    return { header, member: members.find(({ ID }) => ID === change.member.id), members };
   }
 }
 
@@ -246,24 +194,13 @@ function raftChange(change: MemberChange): ConfChange {
 }
 
 function nextConfState({ voters, learners }: ConfState, change: ConfChange): ConfState {
-  switch (change.kind) {
-    case "none":
-      return { voters, learners };
-    case "addVoter":
-      return { voters: withNode(voters, change.node), learners: withoutNode(learners, change.node) };
-    case "addLearner":
-      return { voters: withoutNode(voters, change.node), learners: withNode(learners, change.node) };
-    case "remove":
-      return { voters: withoutNode(voters, change.node), learners: withoutNode(learners, change.node) };
-    default:
-      return unreachable(change);
-  }
-}
-
-function withNode(nodes: readonly NodeId[], node: NodeId): readonly NodeId[] {
-  return [...withoutNode(nodes, node), node].sort((a, b) => (a < b ? -1 : 1));
-}
-
-function withoutNode(nodes: readonly NodeId[], node: NodeId): readonly NodeId[] {
-  return nodes.filter((other) => other !== node);
+  if (change.kind === "none") return { voters, learners };
+  const update = (nodes: readonly NodeId[], includesNode: boolean): NodeId[] => {
+    const others = nodes.filter((node) => node !== change.node);
+    return includesNode ? [...others, change.node].sort((a, b) => (a < b ? -1 : 1)) : others;
+  };
+  return {
+    voters: update(voters, change.kind === "addVoter"),
+    learners: update(learners, change.kind === "addLearner"),
+  };
 }

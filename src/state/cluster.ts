@@ -59,8 +59,8 @@ export class ClusterState implements Cluster {
   readonly #members = new Map<bigint, ClusterMember>();
   readonly #removed = new Set<bigint>();
   #sorted: readonly ClusterMember[] | undefined;
-  #version: string | undefined;
-  #downgrade: Cluster["downgrade"];
+  version: string | undefined;
+  downgrade: Cluster["downgrade"];
 
   constructor(
     backend: Backend,
@@ -75,9 +75,9 @@ export class ClusterState implements Cluster {
     }
     for (const [key] of removed) this.#removed.add(parseMemberKey(key));
     const version = backend.get("cluster", CLUSTER_VERSION);
-    this.#version = version && text(version);
+    this.version = version && text(version);
     const downgrade = backend.get("cluster", DOWNGRADE);
-    this.#downgrade =
+    this.downgrade =
       downgrade === undefined ? { enabled: false, targetVersion: "" } : parseDowngradeJson(text(downgrade));
   }
 
@@ -98,18 +98,10 @@ export class ClusterState implements Cluster {
     return this.#removed.has(id);
   }
 
-  get version(): string | undefined {
-    return this.#version;
-  }
-
-  get downgrade(): Cluster["downgrade"] {
-    return this.#downgrade;
-  }
-
   /** Whether the cluster has agreed on at least this version. */
   isAtLeast(major: number, minor: number): boolean {
-    if (this.#version === undefined) return false;
-    const [ownMajor = 0, ownMinor = 0] = this.#version.split(".").map(Number);
+    if (this.version === undefined) return false;
+    const [ownMajor = 0, ownMinor = 0] = this.version.split(".").map(Number);
     return ownMajor > major || (ownMajor === major && ownMinor >= minor);
   }
 
@@ -191,8 +183,8 @@ export class ClusterState implements Cluster {
     if (!isVersion(version) || compareVersions(version, NEWEST_ETCD_VERSION) > 0) {
       throw new UnknownCommandError(`the cluster version "${version}"`);
     }
-    if (this.#version === version) return undefined;
-    this.#version = version;
+    if (this.version === version) return undefined;
+    this.version = version;
     this.#backend.put("cluster", CLUSTER_VERSION, Buffer.from(version));
     if (this.isAtLeast(...FIRST_VERSION_WITH_STORAGE_VERSION)) {
       this.#backend.put("meta", STORAGE_VERSION, Buffer.from(version));
@@ -206,8 +198,8 @@ export class ClusterState implements Cluster {
     if (enabled && !isVersion(targetVersion)) {
       throw new UnknownCommandError(`a downgrade to the version "${targetVersion}"`);
     }
-    this.#downgrade = { enabled, targetVersion: enabled ? targetVersion : "" };
-    this.#backend.put("cluster", DOWNGRADE, Buffer.from(downgradeJson(this.#downgrade)));
+    this.downgrade = { enabled, targetVersion: enabled ? targetVersion : "" };
+    this.#backend.put("cluster", DOWNGRADE, Buffer.from(downgradeJson(this.downgrade)));
     return undefined;
   }
 
@@ -222,10 +214,7 @@ export class ClusterState implements Cluster {
   }
 
   #isPeerUrlOfOther(id: bigint, urls: readonly string[]): boolean {
-    for (const member of this.#members.values()) {
-      if (member.id !== id && member.peerURLs.some((url) => urls.includes(url))) return true;
-    }
-    return false;
+    return this.members().some((member) => member.id !== id && member.peerURLs.some((url) => urls.includes(url)));
   }
 
   #learnerCount(): number {
@@ -274,5 +263,5 @@ function isVersion(version: string): boolean {
 }
 
 function text(bytes: Uint8Array): string {
-  return Buffer.from(bytes.buffer, bytes.byteOffset, bytes.byteLength).toString("utf8");
+  return Buffer.from(bytes).toString();
 }

@@ -7,54 +7,41 @@ import {
   ResponseHeader,
 } from "../../proto/generated/etcdserverpb.ts";
 import { KeyValue } from "../../proto/generated/mvccpb.ts";
-import type { KeyEvent, Mvcc } from "../../storage/mvcc/mvcc.ts";
-import { type ApiError, errors } from "../api/errors.ts";
-import type { AnswerBytes } from "./answer.ts";
-import type { Lessor } from "./lessor.ts";
+import { errors } from "../api/errors.ts";
+import { type AnswerBytes, answerTooLarge } from "./answer.ts";
+import { type Effect, failed, NO_EVENTS, NO_LEASES, NO_RESULT, type State } from "./command.ts";
 
 /** The state that commands on keys read and change: the keys, and the leases that they are attached to. */
-export interface Keyspace {
-  readonly mvcc: Mvcc;
-  readonly lessor: Lessor;
-}
+export type Keyspace = Pick<State, "mvcc" | "lessor">;
 
 /**
- * The outcome of one command: the response and the events, or the reason why the command had no effect. The response is
- * undefined if the caller passed no `answer`, or if the response grew too large. The effect on the state is the same in
- * all cases.
+ * The effect of a command on keys. `response` is undefined if there is no `answer` because no client waits, or if the
+ * response grew too large. The effect on the state is the same in all cases.
  */
-export type Outcome<Response> =
-  | { readonly kind: "done"; readonly response: Response | undefined; readonly events: readonly KeyEvent[] }
-  | { readonly kind: "error"; readonly error: ApiError };
+export function keyEffect(response: unknown, answer: AnswerBytes | undefined, events = NO_EVENTS): Effect {
+  if (answer?.isTooLarge) return { result: { kind: "error", error: answerTooLarge }, events, leases: NO_LEASES };
+  return { result: response === undefined ? NO_RESULT : { kind: "response", response }, events, leases: NO_LEASES };
+}
 
-export function applyPut(
-  keyspace: Keyspace,
-  request: PutRequest,
-  answer: AnswerBytes | undefined,
-): Outcome<PutResponse> {
+export function applyPut(keyspace: Keyspace, request: PutRequest, answer: AnswerBytes | undefined): Effect {
   const { mvcc, lessor } = keyspace;
-  if (request.lease !== 0n && lessor.get(request.lease) === undefined) {
-    return { kind: "error", error: errors.leaseNotFound };
-  }
+  if (request.lease !== 0n && lessor.get(request.lease) === undefined) return failed(errors.leaseNotFound);
   if (needsPrevious(request) && mvcc.get(request.key, mvcc.currentRevision) === undefined) {
-    return { kind: "error", error: errors.keyNotFound };
+    return failed(errors.keyNotFound);
   }
   mvcc.beginChange();
   const response = putInChange(keyspace, request, answer);
-  const { events } = mvcc.endChange();
-  return { kind: "done", response, events };
+  return keyEffect(response, answer, mvcc.endChange().events);
 }
 
 export function applyDeleteRange(
   keyspace: Keyspace,
   request: DeleteRangeRequest,
   answer: AnswerBytes | undefined,
-): Outcome<DeleteRangeResponse> {
-  const { mvcc } = keyspace;
-  mvcc.beginChange();
+): Effect {
+  keyspace.mvcc.beginChange();
   const response = deleteRangeInChange(keyspace, request, answer, false);
-  const { events } = mvcc.endChange();
-  return { kind: "done", response, events };
+  return keyEffect(response, answer, keyspace.mvcc.endChange().events);
 }
 
 /** Whether a client waits for the response and the response is not too large yet. */

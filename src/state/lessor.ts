@@ -28,7 +28,7 @@ export class Lessor implements Leases {
   readonly #leases = new Map<bigint, LeaseRecord>();
   readonly #leaseOfKey = new Map<string, LeaseRecord>();
   #ids: readonly bigint[] | undefined;
-  #knowsEveryKey = true;
+  knowsEveryKey = true;
 
   constructor(
     backend: Backend,
@@ -69,10 +69,6 @@ export class Lessor implements Leases {
     return this.#leaseOfKey.get(key)?.id ?? 0n;
   }
 
-  get knowsEveryKey(): boolean {
-    return this.#knowsEveryKey;
-  }
-
   /**
    * Returns the reason why a grant is refused, if it is. A member replaces the id 0 before it proposes a grant, so an
    * entry with the id 0 is invalid.
@@ -85,7 +81,7 @@ export class Lessor implements Leases {
 
   /** The caller has checked with `refusal` that the grant is allowed. */
   grant(id: bigint, ttlSeconds: number): Lease {
-    assert(this.refusal(id, ttlSeconds) === undefined, `lease ${id} was granted against a refusal`);
+    assert(this.refusal(id, ttlSeconds) === undefined, `lease ${id} was granted although it must be refused`);
     const record: LeaseRecord = { id, ttlSeconds, remainingSeconds: 0, keys: new Set() };
     this.#leases.set(id, record);
     this.#ids = undefined;
@@ -96,7 +92,7 @@ export class Lessor implements Leases {
   /** The caller has deleted and detached all keys of the lease. */
   remove(id: bigint): void {
     const record = this.#leases.get(id);
-    assert(record !== undefined && record.keys.size === 0, `lease ${id} was removed while keys hung on it`);
+    assert(record !== undefined && record.keys.size === 0, `lease ${id} was removed with attached keys`);
     this.#leases.delete(id);
     this.#ids = undefined;
     this.#backend.delete("lease", leaseKey(id));
@@ -125,7 +121,7 @@ export class Lessor implements Leases {
     before?.keys.delete(key);
     const record = this.#leases.get(id);
     if (record === undefined) {
-      if (id !== 0n) this.#knowsEveryKey = false;
+      if (id !== 0n) this.knowsEveryKey = false;
       if (before !== undefined) this.#leaseOfKey.delete(key);
       return;
     }

@@ -54,5 +54,5 @@ export function storedPoint(backend: Backend): { readonly index: number; readonl
 function storedConfState(backend: Backend): ConfState {
   const value = backend.get("meta", CONF_STATE);
   if (value === undefined) return { voters: [], learners: [] };
-  return parseConfStateJson(Buffer.from(value.buffer, value.byteOffset, value.byteLength).toString("utf8"));
+  return parseConfStateJson(Buffer.from(value).toString());
 }

@@ -91,7 +91,7 @@ export class RangeSelection {
     const limit = request.limit > 0 ? request.limit : Number.POSITIVE_INFINITY;
     this.#most = this.#inOrder
       ? limit
-      : sortsTheFirst(request) && !this.#filtered
+      : sortsOnlyFirstPairs(request) && !this.#filtered
         ? limit + 1
         : Number.POSITIVE_INFINITY;
     this.#from = request.key;
@@ -106,7 +106,7 @@ export class RangeSelection {
   /** Visits about `maxEntries` more keys of the index. Returns undefined if the range has more keys. */
   advance(maxEntries: number): RangeResult | undefined {
     if (!this.#isCounting && !this.#select(maxEntries)) return undefined;
-    if (this.#isCounting && !this.#countOn(maxEntries)) return undefined;
+    if (this.#isCounting && !this.#countRest(maxEntries)) return undefined;
     return this.#result();
   }
 
@@ -143,7 +143,7 @@ export class RangeSelection {
     return true;
   }
 
-  #countOn(maxEntries: number): boolean {
+  #countRest(maxEntries: number): boolean {
     const { count, next } = this.#mvcc.countSlice(this.#from, this.request.rangeEnd, this.revision, maxEntries);
     this.#count += count;
     if (next === undefined) return true;
@@ -165,29 +165,27 @@ export class RangeSelection {
   }
 }
 
-/** Builds the whole response of a range. The response is undefined if it grew too large. */
+/** Builds the whole response of a range. Returns undefined if it grew too large. */
 export function rangeResponse(
   mvcc: Mvcc,
   request: RangeRequest,
   currentRevision: number,
   answer: AnswerBytes,
-):
-  | { readonly kind: "response"; readonly response: RangeResponse | undefined }
-  | { readonly kind: "error"; readonly error: ApiError } {
+): RangeResponse | ApiError | undefined {
   const outcome = rangeVersions(mvcc, request, currentRevision);
-  if (outcome.kind === "error") return outcome;
+  if (outcome.kind === "error") return outcome.error;
   const { count, revision } = outcome;
-  if (!answer.addVisits(count)) return { kind: "response", response: undefined };
+  if (!answer.addVisits(count)) return undefined;
   const found = outcome.byValue ? sortedByValue(mvcc, request, outcome.versions, answer) : outcome;
-  if (found === undefined) return { kind: "response", response: undefined };
+  if (found === undefined) return undefined;
   const kvs: Uint8Array[] = [];
   for (const version of found.versions) {
     const kv = rangeValue(mvcc, request, version);
-    if (!answer.addPair(kv)) return { kind: "response", response: undefined };
+    if (!answer.addPair(kv)) return undefined;
     kvs.push(kv);
   }
   const header = ResponseHeader.create({ revision });
-  return { kind: "response", response: RangeResponse.create({ header, kvs, more: found.more, count }) };
+  return RangeResponse.create({ header, kvs, more: found.more, count });
 }
 
 function sortedByValue(
@@ -259,7 +257,7 @@ function passes(request: RangeRequest, { mod, createRevision }: KeyVersion): boo
  * Whether the request has a sort target but no sort order. etcd then sorts only the first pairs, one more than the
  * limit, unless there is a filter. Clients of etcd expect the same result here.
  */
-function sortsTheFirst({ sortOrder }: RangeRequest): boolean {
+function sortsOnlyFirstPairs({ sortOrder }: RangeRequest): boolean {
   return sortOrder === RangeRequestSortOrder.NONE;
 }
 

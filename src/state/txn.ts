@@ -14,10 +14,12 @@ import {
 import { KeyValue } from "../../proto/generated/mvccpb.ts";
 import { AssertionError, must, unreachable } from "../../raft/assert.ts";
 import type { KeyVersion, Mvcc } from "../../storage/mvcc/mvcc.ts";
-import { type ApiError, errors } from "../api/errors.ts";
+import { ApiError, errors } from "../api/errors.ts";
 import { KeyIntervals } from "../api/key-intervals.ts";
 import type { AnswerBytes } from "./answer.ts";
-import { deleteRangeInChange, isWanted, type Keyspace, needsPrevious, type Outcome, putInChange } from "./kv.ts";
+import { type Effect, failed } from "./command.ts";
+import { deleteRangeInChange, isWanted, type Keyspace, keyEffect, needsPrevious, putInChange } from "./kv.ts";
+import type { Leases } from "./machine.ts";
 import { type RangeResult, rangeResponse, rangeVersions } from "./range.ts";
 
 /**
@@ -28,28 +30,24 @@ import { type RangeResult, rangeResponse, rangeVersions } from "./range.ts";
  *
  * A transaction whose chosen branches contain no writes opens no change.
  */
-export function applyTxn(
-  keyspace: Keyspace,
-  request: TxnRequest,
-  answer: AnswerBytes | undefined,
-): Outcome<TxnResponse> {
+export function applyTxn(keyspace: Keyspace, request: TxnRequest, answer: AnswerBytes | undefined): Effect {
   const { mvcc } = keyspace;
   const { ranges } = mvcc.operations;
   const chosen = choose(mvcc, request);
   const checks = new Checks(mvcc, keyspace.lessor);
   const error = checks.puts(chosen) ?? checkRanges(mvcc, chosen);
-  if (error !== undefined) return { kind: "error", error };
+  if (error !== undefined) return failed(error);
 
   if (!checks.writes) {
-    const response = answer && carryOut(keyspace, chosen, answer, { changed: false });
+    const response = answer && execute(keyspace, chosen, answer, { changed: false });
     countReads(mvcc, ranges);
-    return { kind: "done", response: withRevision(response, mvcc.currentRevision), events: [] };
+    return keyEffect(withRevision(response, mvcc.currentRevision), answer);
   }
   countReads(mvcc, ranges);
   mvcc.beginChange();
-  const response = carryOut(keyspace, chosen, answer, { changed: false });
+  const response = execute(keyspace, chosen, answer, { changed: false });
   const { revision, events } = mvcc.endChange();
-  return { kind: "done", response: withRevision(response, revision), events };
+  return keyEffect(withRevision(response, revision), answer, events);
 }
 
 /** Whether a range in the transaction, on any level, reads at a certain revision. */
@@ -66,7 +64,7 @@ export function readsAtRevision({ success, failure }: TxnRequest): boolean {
  * get into the log if it writes: members of etcd that did not receive it from the client skip its ranges, and carry out
  * its writes.
  */
-export function refusalOfRanges(mvcc: Mvcc, leases: LeaseTable, request: TxnRequest): ApiError | undefined {
+export function refusalOfRanges(mvcc: Mvcc, leases: Leases, request: TxnRequest): ApiError | undefined {
   const rangesBefore = mvcc.operations.ranges;
   const chosen = choose(mvcc, request);
   mvcc.operations.ranges = rangesBefore;
@@ -118,10 +116,6 @@ function withRevision(response: TxnResponse | undefined, revision: number): TxnR
   return response && { ...response, header: ResponseHeader.create({ revision }) };
 }
 
-interface LeaseTable {
-  get(id: bigint): object | undefined;
-}
-
 /** A transaction with its chosen branch, and with those of the transactions inside that branch. */
 interface Chosen {
   readonly succeeded: boolean;
@@ -153,51 +147,32 @@ function holds(mvcc: Mvcc, compare: Compare): boolean {
     all = holdsFor(mvcc, compare, version);
     return all;
   });
-  if (found) return all;
-  // A comparison with the value of a missing key never holds, not even NOT_EQUAL.
-  return compare.target !== CompareCompareTarget.VALUE && resultIs(compare, missingOrder(compare));
+  return found ? all : holdsFor(mvcc, compare, undefined);
 }
 
-function holdsFor(mvcc: Mvcc, compare: Compare, version: KeyVersion): boolean {
+/** `version` is undefined for a missing key. */
+function holdsFor(mvcc: Mvcc, compare: Compare, version: KeyVersion | undefined): boolean {
   const { target, targetUnion: union } = compare;
   switch (target) {
     case CompareCompareTarget.VERSION:
-      return resultIs(compare, version.version - (union?.kind === "version" ? union.value : 0));
+      return resultIs(compare, (version?.version ?? 0) - (union?.kind === "version" ? union.value : 0));
     case CompareCompareTarget.CREATE:
-      return resultIs(compare, version.createRevision - (union?.kind === "createRevision" ? union.value : 0));
+      return resultIs(compare, (version?.createRevision ?? 0) - (union?.kind === "createRevision" ? union.value : 0));
     case CompareCompareTarget.MOD:
-      return resultIs(compare, version.mod.main - (union?.kind === "modRevision" ? union.value : 0));
+      return resultIs(compare, (version?.mod.main ?? 0) - (union?.kind === "modRevision" ? union.value : 0));
     case CompareCompareTarget.VALUE: {
+      // A comparison with the value of a missing key never holds, not even NOT_EQUAL.
+      if (version === undefined) return false;
       const { value } = decode(KeyValue, mvcc.value(version));
       return resultIs(compare, Buffer.compare(value, union?.kind === "value" ? union.value : EMPTY));
     }
     case CompareCompareTarget.LEASE: {
-      const { lease } = decode(KeyValue, mvcc.value(version));
-      return resultIs(compare, order(lease, union?.kind === "lease" ? union.value : 0n));
+      const lease = version === undefined ? 0n : decode(KeyValue, mvcc.value(version)).lease;
+      return resultIs(compare, Number(lease - (union?.kind === "lease" ? union.value : 0n)));
     }
     default:
       return resultIs(compare, 0);
   }
-}
-
-/** The order of 0 relative to the requested number. */
-function missingOrder({ target, targetUnion: union }: Compare): number {
-  switch (target) {
-    case CompareCompareTarget.VERSION:
-      return union?.kind === "version" ? -union.value : 0;
-    case CompareCompareTarget.CREATE:
-      return union?.kind === "createRevision" ? -union.value : 0;
-    case CompareCompareTarget.MOD:
-      return union?.kind === "modRevision" ? -union.value : 0;
-    case CompareCompareTarget.LEASE:
-      return union?.kind === "lease" ? order(0n, union.value) : 0;
-    default:
-      return 0;
-  }
-}
-
-function order(a: bigint, b: bigint): number {
-  return a < b ? -1 : a > b ? 1 : 0;
 }
 
 /** An unknown comparison operator always holds, as in etcd. */
@@ -227,14 +202,14 @@ function resultIs({ result }: Compare, compared: number): boolean {
  */
 class Checks {
   readonly #mvcc: Mvcc;
-  readonly #leases: LeaseTable;
+  readonly #leases: Leases;
   readonly #deleted = new KeyIntervals();
   readonly #deletes: DeleteRangeRequest[] = [];
   /** The number of deletes before the last put of a key. */
   readonly #deletesBefore = new Map<string, number>();
   writes = false;
 
-  constructor(mvcc: Mvcc, leases: LeaseTable) {
+  constructor(mvcc: Mvcc, leases: Leases) {
     this.#mvcc = mvcc;
     this.#leases = leases;
   }
@@ -311,7 +286,7 @@ interface Progress {
   changed: boolean;
 }
 
-function carryOut(
+function execute(
   keyspace: Keyspace,
   chosen: Chosen,
   answer: AnswerBytes | undefined,
@@ -321,14 +296,14 @@ function carryOut(
   let nested = 0;
   for (const op of chosen.ops) {
     const inner = op.request?.kind === "requestTxn" ? chosen.inner[nested++] : undefined;
-    const response = carryOutOp(keyspace, op, inner, answer, progress);
+    const response = executeOp(keyspace, op, inner, answer, progress);
     if (isWanted(answer)) responses.push(ResponseOp.create({ response }));
   }
   if (!isWanted(answer)) return undefined;
   return TxnResponse.create({ header: ResponseHeader.create(), succeeded: chosen.succeeded, responses });
 }
 
-function carryOutOp(
+function executeOp(
   keyspace: Keyspace,
   { request }: RequestOp,
   inner: Chosen | undefined,
@@ -339,9 +314,9 @@ function carryOutOp(
   switch (request?.kind) {
     case "requestRange": {
       if (!isWanted(answer)) return undefined;
-      const outcome = rangeResponse(mvcc, request.value, mvcc.currentRevision + (progress.changed ? 1 : 0), answer);
-      if (outcome.kind === "error") throw new AssertionError(`a checked range failed: ${outcome.error.message}`);
-      return outcome.response && { kind: "responseRange", value: outcome.response };
+      const value = rangeResponse(mvcc, request.value, mvcc.currentRevision + (progress.changed ? 1 : 0), answer);
+      if (value instanceof ApiError) throw new AssertionError(`a checked range failed: ${value.message}`);
+      return value && { kind: "responseRange", value };
     }
     case "requestPut": {
       const value = putInChange(keyspace, request.value, answer);
@@ -354,7 +329,7 @@ function carryOutOp(
       return value && { kind: "responseDeleteRange", value };
     }
     case "requestTxn": {
-      const value = carryOut(keyspace, must(inner, "an inner transaction has no chosen branch"), answer, progress);
+      const value = execute(keyspace, must(inner, "an inner transaction has no chosen branch"), answer, progress);
       return value && { kind: "responseTxn", value };
     }
     case undefined:

@@ -1,6 +1,5 @@
 import { expect, test, vi } from "vitest";
 import {
-  DeleteRangeRequest,
   RangeRequestSortOrder as Order,
   RangeRequest,
   RangeRequestSortTarget as Target,
@@ -20,6 +19,7 @@ import { dump, op, pairs, putRequest, Session } from "./harness.ts";
 const VALUE = "x".repeat(1 << 20);
 /** So many whole values are too much for one answer. */
 const TOO_MANY = ANSWER_BYTES / VALUE.length;
+const TOO_LARGE = { kind: "error", error: answerTooLarge };
 
 async function store(count: number): Promise<Session> {
   const session = await Session.open();
@@ -53,7 +53,7 @@ test("a txn whose answer is too large is carried out; its client hears so, and n
   const txn = TxnRequest.create({ success: [op.put("a", "1"), ...Array(126).fill(all), op.put("b"), op.del("k0")] });
   const value = vi.spyOn(session.machine.mvcc, "value");
   const applied = session.command({ txn });
-  expect(applied.result).toEqual({ kind: "error", error: answerTooLarge });
+  expect(applied.result).toEqual(TOO_LARGE);
   expect(value).toHaveBeenCalledTimes(TOO_MANY);
   expect(applied.events.map(({ type, key }) => `${type} ${key}`)).toEqual(["put a", "put b", "delete k0"]);
   expect(applied.revision).toBe(10);
@@ -69,28 +69,18 @@ test("a txn whose answer is too large is carried out; its client hears so, and n
   expect(session.put("c").header?.revision).toBe(11);
 });
 
+const nestedPuts = Array.from({ length: TOO_MANY + 1 }, (_, i) =>
+  op.txn({ success: [op.put(`k${i}`, "", { prevKv: true })] }),
+);
+
 test.each<[string, Command, string]>([
-  [
-    "DeleteRange with the pairs it deletes",
-    { deleteRange: DeleteRangeRequest.create({ key: "k", rangeEnd: "l", prevKv: true }) },
-    "",
-  ],
+  ["DeleteRange with prev_kv", { deleteRange: { key: "k", rangeEnd: "l", prevKv: true } }, ""],
   ["the same in a txn", { txn: TxnRequest.create({ success: [op.del("k", "l", true), op.put("a", "1")] }) }, "a=1"],
-  [
-    "a nested txn of puts with what was before",
-    {
-      txn: TxnRequest.create({
-        success: Array.from({ length: TOO_MANY + 1 }, (_, i) =>
-          op.txn({ success: [op.put(`k${i}`, "", { prevKv: true })] }),
-        ).concat(op.del("k", "l")),
-      }),
-    },
-    "",
-  ],
+  ["nested puts with prev_kv", { txn: TxnRequest.create({ success: [...nestedPuts, op.del("k", "l")] }) }, ""],
 ])("%s: carried out without its answer", async (_, command, left) => {
   const session = await store(TOO_MANY + 1);
   const { result, events } = session.command(command);
-  expect(result).toEqual({ kind: "error", error: answerTooLarge });
+  expect(result).toEqual(TOO_LARGE);
   expect(events.length).toBeGreaterThan(TOO_MANY);
   expect(session.all().join()).toBe(left);
 });
@@ -99,41 +89,23 @@ test("a range of the log, plain or sorted by value, is bounded too, also when it
   const session = await store(TOO_MANY + 1);
   const range = (options: Partial<RangeRequest>) =>
     session.command({ range: RangeRequest.create({ key: "k", rangeEnd: "l", ...options }) }).result;
-  expect(range({})).toEqual({ kind: "error", error: answerTooLarge });
-  expect(range({ sortTarget: Target.VALUE, sortOrder: Order.ASCEND, limit: 1 })).toEqual({
-    kind: "error",
-    error: answerTooLarge,
-  });
+  expect(range({})).toEqual(TOO_LARGE);
+  expect(range({ sortTarget: Target.VALUE, sortOrder: Order.ASCEND, limit: 1 })).toEqual(TOO_LARGE);
   expect(range({ sortTarget: Target.MOD, limit: 1 })).toMatchObject({ kind: "response", response: { more: true } });
   expect(range({ countOnly: true })).toMatchObject({ response: { count: TOO_MANY + 1 } });
 });
 
-test("the bound is exact, and small pairs are charged for more than their bytes", async () => {
-  const session = await Session.open();
-  session.put("a", "1");
-  const [kv] = session.range("a").kvs;
-  const { mvcc, leases } = session.machine;
-  const keyspace = { mvcc, lessor: leases as Parameters<typeof applyTxn>[0]["lessor"] };
-  const request = TxnRequest.create({ success: [op.range("a"), op.range("a")] });
-  const bytes = 2 * ((kv as Uint8Array).length + PAIR_CHARGE_BYTES + VISIT_CHARGE_BYTES);
-  const enough = new AnswerBytes(bytes);
-  expect(applyTxn(keyspace, request, enough)).toMatchObject({ response: { responses: [{}, {}] } });
-  expect(enough.isTooLarge).toBe(false);
-  const short = new AnswerBytes(bytes - 1);
-  expect(applyTxn(keyspace, request, short)).toMatchObject({ kind: "done", response: undefined });
-  expect(short.isTooLarge).toBe(true);
-});
-
-test("keys that are only counted or looked at count as well: many whole ranges in one transaction are given up", async () => {
+test("the limit is exact, and counts pairs and visited keys besides their bytes", async () => {
   const session = await Session.open();
   for (let n = 0; n < 100; n++) session.put(`k${n}`, "1");
-  const { mvcc, leases } = session.machine;
-  const keyspace = { mvcc, lessor: leases as Parameters<typeof applyTxn>[0]["lessor"] };
-  const count = RangeRequest.create({ key: "k", rangeEnd: "l", countOnly: true });
-  const success = Array.from({ length: 10 }, () => ({ request: { kind: "requestRange" as const, value: count } }));
-  const request = TxnRequest.create({ success });
-  const enough = new AnswerBytes(10 * 100 * VISIT_CHARGE_BYTES);
-  expect(applyTxn(keyspace, request, enough)).toMatchObject({ response: { succeeded: true } });
-  const short = new AnswerBytes(9 * 100 * VISIT_CHARGE_BYTES);
-  expect(applyTxn(keyspace, request, short)).toMatchObject({ kind: "done", response: undefined });
+  const pairBytes = (session.range("k0").kvs[0] as Uint8Array).length;
+  for (const [range, bytes] of [
+    [op.range("k0"), pairBytes + PAIR_CHARGE_BYTES + VISIT_CHARGE_BYTES],
+    [op.range("k", { rangeEnd: "l", countOnly: true }), 100 * VISIT_CHARGE_BYTES],
+  ] as const) {
+    const request = TxnRequest.create({ success: [range, range] });
+    const within = (limit: number) => applyTxn(session.keyspace, request, new AnswerBytes(limit)).result;
+    expect(within(2 * bytes)).toMatchObject({ response: { succeeded: true, responses: [{}, {}] } });
+    expect(within(2 * bytes - 1)).toEqual(TOO_LARGE);
+  }
 });

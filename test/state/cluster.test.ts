@@ -2,6 +2,7 @@ import { beforeEach, describe, expect, test } from "vitest";
 import { ConfChangeType as Type } from "../../proto/generated/raftpb.ts";
 import type { ConfChange } from "../../raft/types.ts";
 import { errors } from "../../src/api/errors.ts";
+import type { Applied } from "../../src/state/machine.ts";
 import { learnerJson } from "../../storage/stored-json.ts";
 import { bucketRows, Session, text, unknownCommand } from "./harness.ts";
 
@@ -12,33 +13,21 @@ beforeEach(async () => {
 
 const BIG = 0xe988c1f577480cd9n;
 
-function context(id: bigint, url: string | undefined, more = ""): Buffer {
-  return Buffer.from(`{"id":${id},"peerURLs":${url === undefined ? "null" : `["${url}"]`}${more}}`);
+function change(type: number, nodeId: bigint, url: string | undefined, more = ""): Applied {
+  const context = Buffer.from(`{"id":${nodeId},"peerURLs":${url === undefined ? "null" : `["${url}"]`}${more}}`);
+  return session.confChange({ type, nodeId, context });
 }
 
-function add(id: bigint, url = `http://m${id}:1`, more = ""): ReturnType<Session["confChange"]> {
-  return session.confChange({ type: Type.ConfChangeAddNode, nodeId: id, context: context(id, url, more) });
-}
+const add = (id: bigint, url = `http://m${id}:1`, more = "") => change(Type.ConfChangeAddNode, id, url, more);
+const addLearner = (id: bigint, url = `http://m${id}:1`) =>
+  change(Type.ConfChangeAddLearnerNode, id, url, ',"isLearner":true,"isPromote":false');
+const promote = (id: bigint) => change(Type.ConfChangeAddNode, id, undefined, ',"isPromote":true');
+const update = (id: bigint, url = "http://new:1") => change(Type.ConfChangeUpdateNode, id, url);
+const remove = (nodeId: bigint) => session.confChange({ type: Type.ConfChangeRemoveNode, nodeId });
+const publish = (memberID: bigint, name: string, ...clientUrls: string[]) =>
+  session.answer({ clusterMemberAttrSet: { memberID, memberAttributes: { name, clientUrls } } });
 
-function addLearner(id: bigint, url = `http://m${id}:1`): ReturnType<Session["confChange"]> {
-  const more = ',"isLearner":true,"isPromote":false';
-  return session.confChange({ type: Type.ConfChangeAddLearnerNode, nodeId: id, context: context(id, url, more) });
-}
-
-function promote(id: bigint): ReturnType<Session["confChange"]> {
-  const more = ',"isPromote":true';
-  return session.confChange({ type: Type.ConfChangeAddNode, nodeId: id, context: context(id, undefined, more) });
-}
-
-function update(id: bigint, url: string): ReturnType<Session["confChange"]> {
-  return session.confChange({ type: Type.ConfChangeUpdateNode, nodeId: id, context: context(id, url) });
-}
-
-function remove(id: bigint): ReturnType<Session["confChange"]> {
-  return session.confChange({ type: Type.ConfChangeRemoveNode, nodeId: id });
-}
-
-function expectRefused(applied: ReturnType<Session["confChange"]>, error: unknown): void {
+function expectRefused(applied: Applied, error: unknown): void {
   expect(applied.result).toEqual({ kind: "error", error });
   expect(applied.confChange).toEqual({ kind: "none" });
 }
@@ -108,9 +97,7 @@ describe("membership changes", () => {
   test("an update changes the peer URLs and nothing else, of a learner too", () => {
     add(1n);
     addLearner(2n);
-    session.answer({
-      clusterMemberAttrSet: { memberID: 2n, memberAttributes: { name: "l", clientUrls: ["http://c:1"] } },
-    });
+    publish(2n, "l", "http://c:1");
     update(2n, "http://new:1");
     expect(session.machine.cluster.member(2n)).toEqual({
       id: 2n,
@@ -125,15 +112,7 @@ describe("membership changes", () => {
     add(1n);
     add(2n);
     remove(2n);
-    for (const again of [
-      () => add(2n),
-      () => addLearner(2n),
-      () => promote(2n),
-      () => update(2n, "u"),
-      () => remove(2n),
-    ]) {
-      expectRefused(again(), errors.memberNotFound);
-    }
+    for (const again of [add, addLearner, promote, update, remove]) expectRefused(again(2n), errors.memberNotFound);
     await session.reopen();
     expect([session.machine.cluster.isRemoved(2n), session.machine.cluster.isRemoved(1n)]).toEqual([true, false]);
     expectRefused(add(2n), errors.memberNotFound);
@@ -240,12 +219,7 @@ describe("attributes of members, and the cluster version", () => {
   });
 
   test("cluster_member_attr_set", async () => {
-    session.answer({
-      clusterMemberAttrSet: {
-        memberID: BIG,
-        memberAttributes: { name: "n<1>", clientUrls: ["http://c:1", "http://d:1"] },
-      },
-    });
+    publish(BIG, "n<1>", "http://c:1", "http://d:1");
     expect(session.machine.cluster.member(BIG)).toMatchObject({
       name: "n<1>",
       clientURLs: ["http://c:1", "http://d:1"],
@@ -293,9 +267,7 @@ test("a restart finds members, versions and confState again", async () => {
   add(BIG, "http://a:1", ',"name":"n1"');
   add(5n);
   addLearner(6n);
-  session.answer({
-    clusterMemberAttrSet: { memberID: 5n, memberAttributes: { name: "ü\u2028", clientUrls: ["http://c:1"] } },
-  });
+  publish(5n, "ü\u2028", "http://c:1");
   const before = [session.machine.cluster.members(), session.machine.confState, session.machine.appliedIndex];
   await session.reopen();
   expect([session.machine.cluster.members(), session.machine.confState, session.machine.appliedIndex]).toEqual(before);

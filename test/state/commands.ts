@@ -3,11 +3,8 @@ import {
   AlarmRequest,
   CompactionRequest,
   Compare,
-  DeleteRangeRequest,
+  type DeleteRangeRequest,
   InternalRaftRequest,
-  LeaseCheckpointRequest,
-  LeaseGrantRequest,
-  LeaseRevokeRequest,
   PutRequest,
   RangeRequest,
   RequestHeader,
@@ -55,12 +52,8 @@ export function drawPut(random: Random): PutRequest {
   });
 }
 
-export function drawDeleteRange(random: Random): DeleteRangeRequest {
-  return DeleteRangeRequest.create({
-    key: random.pick(KEYS),
-    rangeEnd: random.pick(ENDS),
-    prevKv: random.chance(0.3),
-  });
+function drawDeleteRange(random: Random): DeleteRangeRequest {
+  return { key: random.pick(KEYS), rangeEnd: random.pick(ENDS), prevKv: random.chance(0.3) };
 }
 
 function drawCompare(random: Random, revision: number): Compare {
@@ -112,11 +105,11 @@ function drawCommand(random: Random, revision: number): Command {
   const draw = random.below(40);
   if (draw < 26) return drawKvCommand(random, revision);
   const ID = BigInt(random.below(6));
-  if (draw < 29) return { leaseGrant: LeaseGrantRequest.create({ ID, TTL: random.below(100) - 5 }) };
-  if (draw < 31) return { leaseRevoke: LeaseRevokeRequest.create({ ID }) };
+  if (draw < 29) return { leaseGrant: { ID, TTL: random.below(100) - 5 } };
+  if (draw < 31) return { leaseRevoke: { ID } };
   if (draw < 32) {
     const checkpoints = [{ ID, remainingTTL: random.below(50) }];
-    return { leaseCheckpoint: LeaseCheckpointRequest.create({ checkpoints }) };
+    return { leaseCheckpoint: { checkpoints } };
   }
   if (draw < 34) {
     return { compaction: CompactionRequest.create({ revision: Math.max(0, revision - random.below(6) + 1) }) };

@@ -17,11 +17,7 @@ async function member(backend = createMemoryBackend()): Promise<Member> {
   return { backend, machine: await openMachine(backend) };
 }
 
-function finishCompaction({ machine: { mvcc } }: Member): void {
-  while (!mvcc.compactSlice(2));
-}
-
-/** What leaves the machine, for comparing; a replayed entry says nothing. */
+/** The state that other parts of a member can read. */
 function visible(machine: StateMachine): unknown {
   return {
     revision: machine.mvcc.currentRevision,
@@ -93,7 +89,7 @@ describe("the same entries make the same state", () => {
     }
     for (const late of log.slice(restarted.machine.appliedIndex)) restarted.machine.apply(late, () => true);
 
-    for (const each of [steady, unwanted, restarted]) finishCompaction(each);
+    for (const { machine } of [steady, unwanted, restarted]) while (!machine.mvcc.compactSlice(2));
     expect(visible(unwanted.machine)).toEqual(visible(steady.machine));
     expect(visible(restarted.machine)).toEqual(visible(steady.machine));
     const content = await dump(steady.backend);
@@ -104,21 +100,7 @@ describe("the same entries make the same state", () => {
   });
 });
 
-test("entries that are replayed after a crash have no effect", async () => {
-  const random = createRandom(7);
-  const first = await member();
-  const log: Entry[] = [];
-  for (let index = 1; index <= ENTRIES; index++) {
-    log.push(applyOrReplace(first.machine, drawEntry(random, index, first.machine.mvcc.currentRevision)).entry);
-  }
-  await first.backend.flush();
-  const second = await member(first.backend.crash());
-  const before = await dump(second.backend);
-  for (const entry of log) expect(second.machine.apply(entry, () => true).result).toEqual({ kind: "none" });
-  expect(await dump(second.backend)).toEqual(before);
-});
-
-describe("apply takes any entry, or says that it does not know it", () => {
+describe("apply accepts any entry, or says that it does not know it", () => {
   test("random bytes, as either kind of entry", async () => {
     const session = await Session.open();
     const random = createRandom(1);

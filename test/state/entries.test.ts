@@ -1,20 +1,6 @@
 import { beforeEach, describe, expect, test } from "vitest";
 import { encode } from "../../proto/codec.ts";
 import * as pb from "../../proto/generated/etcdserverpb.ts";
-import {
-  type AlarmMember,
-  AlarmRequest,
-  type AlarmResponse,
-  AuthRoleAddRequest,
-  CompactionRequest,
-  DeleteRangeRequest,
-  InternalRaftRequest,
-  PutRequest,
-  RangeRequest,
-  Request,
-  RequestHeader,
-  TxnRequest,
-} from "../../proto/generated/etcdserverpb.ts";
 import { ConfChange, ConfChangeType } from "../../proto/generated/raftpb.ts";
 import { AssertionError } from "../../raft/assert.ts";
 import { errors } from "../../src/api/errors.ts";
@@ -26,15 +12,15 @@ import { compare, dump, op, putRequest, Session, unknownCommand } from "./harnes
 const AUTH_READS = ["authStatus", "authUserGet", "authUserList", "authRoleGet", "authRoleList"];
 
 const everyPayload: Required<Command> = {
-  range: RangeRequest.create({ key: "a" }),
+  range: pb.RangeRequest.create({ key: "a" }),
   put: putRequest("a"),
-  deleteRange: DeleteRangeRequest.create({ key: "a" }),
-  txn: TxnRequest.create(),
-  compaction: CompactionRequest.create(),
+  deleteRange: pb.DeleteRangeRequest.create({ key: "a" }),
+  txn: pb.TxnRequest.create(),
+  compaction: pb.CompactionRequest.create(),
   leaseGrant: pb.LeaseGrantRequest.create({ ID: 1n, TTL: 9 }),
   leaseRevoke: pb.LeaseRevokeRequest.create({ ID: 1n }),
   leaseCheckpoint: pb.LeaseCheckpointRequest.create(),
-  alarm: AlarmRequest.create(),
+  alarm: pb.AlarmRequest.create(),
   authEnable: pb.AuthEnableRequest.create(),
   authDisable: pb.AuthDisableRequest.create(),
   authStatus: pb.AuthStatusRequest.create(),
@@ -47,7 +33,7 @@ const everyPayload: Required<Command> = {
   authUserRevokeRole: pb.AuthUserRevokeRoleRequest.create(),
   authUserList: pb.AuthUserListRequest.create(),
   authRoleList: pb.AuthRoleListRequest.create(),
-  authRoleAdd: AuthRoleAddRequest.create(),
+  authRoleAdd: pb.AuthRoleAddRequest.create(),
   authRoleDelete: pb.AuthRoleDeleteRequest.create(),
   authRoleGet: pb.AuthRoleGetRequest.create(),
   authRoleGrantPermission: pb.AuthRoleGrantPermissionRequest.create(),
@@ -63,6 +49,9 @@ beforeEach(async () => {
   session = await Session.open();
 });
 
+const encoded = (request: pb.InternalRaftRequest): Buffer => encode(pb.InternalRaftRequest, request);
+const NO_EFFECT = { index: 1, requestId: 0n, result: { kind: "none" }, events: [], confChange: undefined, leases: [] };
+
 function addMember(id: bigint): void {
   const context = Buffer.from(`{"id":${id},"peerURLs":["http://m${id}:1"]}`);
   session.confChange({ type: ConfChangeType.ConfChangeAddNode, nodeId: id, context });
@@ -77,16 +66,7 @@ function storedPoint(): (number | undefined)[] {
 
 describe("every entry", () => {
   test("an empty entry is the first of a new leader", () => {
-    expect(session.apply(new Uint8Array())).toEqual({
-      index: 1,
-      requestId: 0n,
-      result: { kind: "none" },
-      revision: 1,
-      events: [],
-      confChange: undefined,
-      leaderEntry: true,
-      leases: [],
-    });
+    expect(session.apply(new Uint8Array())).toEqual({ ...NO_EFFECT, revision: 1, leaderEntry: true });
     expect(session.command({ put: putRequest("a") }).leaderEntry).toBe(false);
   });
 
@@ -98,15 +78,14 @@ describe("every entry", () => {
       expect([session.machine.appliedIndex, session.machine.appliedTerm]).toEqual([index, term]);
     };
     apply(new Uint8Array(), 0, 1);
-    apply(encode(InternalRaftRequest, InternalRaftRequest.create({ put: putRequest("a") })), 0, 2);
+    apply(encoded({ put: putRequest("a") }), 0, 2);
     apply(encode(ConfChange, ConfChange.create({ type: 1, nodeId: 5n })), 1, 3);
   });
 
   test("the request id is ID if it is set, otherwise header.ID, and the id of a ConfChange", () => {
     const put = putRequest("a");
-    const header = RequestHeader.create({ ID: 2n ** 64n - 1n });
-    const id = (request: Partial<InternalRaftRequest>) =>
-      session.apply(encode(InternalRaftRequest, InternalRaftRequest.create({ put, ...request }))).requestId;
+    const header = pb.RequestHeader.create({ ID: 2n ** 64n - 1n });
+    const id = (request: Partial<pb.InternalRaftRequest>) => session.apply(encoded({ put, ...request })).requestId;
     expect(id({ header })).toBe(2n ** 64n - 1n);
     expect(id({ header, ID: 5n })).toBe(5n);
     expect(id({})).toBe(0n);
@@ -114,20 +93,11 @@ describe("every entry", () => {
   });
 
   test("an entry that was applied has no effect when it comes again", async () => {
-    const first = session.entry(encode(InternalRaftRequest, InternalRaftRequest.create({ put: putRequest("a") })));
+    const first = session.entry(encoded({ put: putRequest("a") }));
     session.machine.apply(first, () => true);
     addMember(1n);
     const before = await dump(session.backend);
-    expect(session.machine.apply(first, () => true)).toEqual({
-      index: 1,
-      requestId: 0n,
-      result: { kind: "none" },
-      revision: 2,
-      events: [],
-      confChange: undefined,
-      leaderEntry: false,
-      leases: [],
-    });
+    expect(session.machine.apply(first, () => true)).toEqual({ ...NO_EFFECT, revision: 2, leaderEntry: false });
     const again = session.machine.apply({ ...first, index: 2, type: 1 }, () => true);
     expect([again.confChange, again.result]).toEqual([{ kind: "none" }, { kind: "none" }]);
     expect(session.machine.apply({ ...first, data: new Uint8Array() }, () => true).leaderEntry).toBe(false);
@@ -147,13 +117,13 @@ describe("every entry", () => {
 });
 
 describe("the formats of an entry", () => {
-  const v2 = (method: string, path: string, val: string) => Request.create({ ID: 55n, method, path, val });
+  const v2 = (method: string, path: string, val: string) => pb.Request.create({ ID: 55n, method, path, val });
 
   beforeEach(() => addMember(0xabcn));
 
   test.each([
-    ["bare", (request: Request) => encode(Request, request)],
-    ["wrapped", (request: Request) => encode(InternalRaftRequest, InternalRaftRequest.create({ v2: request }))],
+    ["bare", (request: pb.Request) => encode(pb.Request, request)],
+    ["wrapped", (request: pb.Request) => encoded({ v2: request })],
   ])("v2 requests, %s: attributes and version", async (_, bytes) => {
     const attributes = '{"name":"n1","clientURLs":["http://c:1"]}';
     const applied = session.apply(bytes(v2("PUT", "/0/members/abc/attributes", attributes)));
@@ -198,7 +168,7 @@ describe("the formats of an entry", () => {
     expect(await unknownCommand(session, () => session.command({}))).toBe("a request without a command");
     // Field 1400, which no version has, alone and behind a header.
     const later = Buffer.from([0xc2, 0x57, 0x00]);
-    const header = encode(InternalRaftRequest, { header: RequestHeader.create({ ID: 7n }) });
+    const header = encoded({ header: pb.RequestHeader.create({ ID: 7n }) });
     for (const data of [later, Buffer.concat([header, later])]) {
       const what = "a command of a newer version (field 1400)";
       expect(await unknownCommand(session, () => session.apply(data))).toBe(what);
@@ -213,7 +183,7 @@ describe("the formats of an entry", () => {
   test("every payload is executed", () => {
     const payloads = Object.entries(everyPayload);
     for (const [name, payload] of payloads) {
-      const data = encode(InternalRaftRequest, { [name]: payload });
+      const data = encoded({ [name]: payload });
       expect([name, isKnownCommand(session.entry(data))]).toEqual([name, true]);
       session.apply(data);
     }
@@ -224,28 +194,22 @@ describe("the formats of an entry", () => {
     const content = async () => (await dump(session.backend)).filter((line) => !line.startsWith("meta"));
     const before = await content();
     for (const name of AUTH_READS) {
-      const data = encode(InternalRaftRequest, { [name]: everyPayload[name as keyof typeof everyPayload] });
+      const data = encoded({ [name]: everyPayload[name as keyof typeof everyPayload] });
       expect(session.apply(data)).toMatchObject({ revision: 1, events: [], auth: undefined });
     }
     expect(await content()).toEqual(before);
   });
 
   test("unknown fields in a known command are ignored, as in etcd: a client of an etcd member can send them", () => {
-    const put = encode(PutRequest, putRequest("a", "1"));
+    const put = encode(pb.PutRequest, putRequest("a", "1"));
     const withMore = Buffer.concat([put, Buffer.from([0xc2, 0x57, 0x00])]);
     session.apply(Buffer.concat([Buffer.from([0x22, withMore.length]), withMore, Buffer.from([0xc2, 0x57, 0x00])]));
     expect(session.all()).toEqual(["a=1"]);
   });
-
-  test("a range that came through the log is answered", () => {
-    session.put("a", "1");
-    expect(session.answer({ range: RangeRequest.create({ key: "a" }) })).toMatchObject({ count: 1 });
-    expect(session.error({ range: RangeRequest.create({ key: "a", revision: 9 }) })).toBe(errors.futureRevision);
-  });
 });
 
 describe("Compact", () => {
-  const compact = (revision: number) => ({ compaction: CompactionRequest.create({ revision }) });
+  const compact = (revision: number) => ({ compaction: pb.CompactionRequest.create({ revision }) });
 
   test("C-1, C-5: above the compact revision, up to the current one; the first may be 0", () => {
     expect(session.error(compact(-1))).toBe(errors.compacted);
@@ -275,8 +239,8 @@ describe("alarms", () => {
   const [GET, ACTIVATE, DEACTIVATE] = [0, 1, 2];
   const [NONE, NOSPACE, CORRUPT] = [0, 1, 2];
   const alarm = (action: number, memberID: bigint, type: number) =>
-    session.answer<AlarmResponse>({ alarm: AlarmRequest.create({ action, memberID, alarm: type }) });
-  const list = (alarms: readonly AlarmMember[]) => alarms.map(({ memberID, alarm: type }) => `${memberID}:${type}`);
+    session.answer<pb.AlarmResponse>({ alarm: pb.AlarmRequest.create({ action, memberID, alarm: type }) });
+  const list = (alarms: readonly pb.AlarmMember[]) => alarms.map(({ memberID, alarm: type }) => `${memberID}:${type}`);
 
   test("N-10: activate, get by type or all, deactivate exactly; each survives a restart", async () => {
     expect(list(alarm(ACTIVATE, 2n ** 64n - 1n, NOSPACE).alarms)).toEqual([`${2n ** 64n - 1n}:1`]);
@@ -292,7 +256,7 @@ describe("alarms", () => {
     expect(list(alarm(DEACTIVATE, 1n, NOSPACE).alarms)).toEqual(["1:1"]);
     await session.reopen();
     expect(list(session.machine.alarms.list(NONE))).toEqual([`${2n ** 64n - 1n}:1`, "1:2"]);
-    expect(session.error({ alarm: AlarmRequest.create({ action: 3 }) })).toBe(errors.unknownAlarmAction);
+    expect(session.error({ alarm: pb.AlarmRequest.create({ action: 3 }) })).toBe(errors.unknownAlarmAction);
   });
 
   test("H-2: the header has the current revision", () => {
@@ -304,7 +268,7 @@ describe("alarms", () => {
     session.put("a", "1");
     alarm(ACTIVATE, 1n, NOSPACE);
     expect(session.error({ put: putRequest("a") })).toBe(errors.noSpace);
-    expect(session.error({ txn: TxnRequest.create({ success: [op.range("a")], failure: [op.put("a")] }) })).toBe(
+    expect(session.error({ txn: pb.TxnRequest.create({ success: [op.range("a")], failure: [op.put("a")] }) })).toBe(
       errors.noSpace,
     );
     session.txn({ success: [op.range("a")] });
@@ -312,7 +276,7 @@ describe("alarms", () => {
     session.txn({ success: [op.txn({ success: [op.put("inner")] })] });
     session.txn({ success: [op.del("a")], compare: [compare("a", 0, 1, undefined)] });
     session.delete("inner");
-    session.answer({ compaction: CompactionRequest.create({ revision: 3 }) });
+    session.answer({ compaction: pb.CompactionRequest.create({ revision: 3 }) });
     alarm(DEACTIVATE, 1n, NOSPACE);
     session.put("a");
   });
@@ -321,10 +285,10 @@ describe("alarms", () => {
     alarm(ACTIVATE, 1n, NOSPACE);
     alarm(ACTIVATE, 1n, CORRUPT);
     expect(session.error({ put: putRequest("a") })).toBe(errors.corrupt);
-    expect(session.error({ deleteRange: DeleteRangeRequest.create({ key: "a" }) })).toBe(errors.corrupt);
-    expect(session.error({ txn: TxnRequest.create() })).toBe(errors.corrupt);
-    expect(session.error({ range: RangeRequest.create({ key: "a" }) })).toBe(errors.corrupt);
-    expect(session.error({ compaction: CompactionRequest.create({ revision: 1 }) })).toBe(errors.corrupt);
+    expect(session.error({ deleteRange: pb.DeleteRangeRequest.create({ key: "a" }) })).toBe(errors.corrupt);
+    expect(session.error({ txn: pb.TxnRequest.create() })).toBe(errors.corrupt);
+    expect(session.error({ range: pb.RangeRequest.create({ key: "a" }) })).toBe(errors.corrupt);
+    expect(session.error({ compaction: pb.CompactionRequest.create({ revision: 1 }) })).toBe(errors.corrupt);
     session.answer({ clusterVersionSet: { ver: "3.6.0" } });
     addMember(3n);
     expect(session.machine.cluster.member(3n)).toBeDefined();

@@ -18,9 +18,10 @@ import {
 import { KeyValue } from "../../proto/generated/mvccpb.ts";
 import { ConfChange } from "../../proto/generated/raftpb.ts";
 import { ENTRY_CONF_CHANGE, ENTRY_NORMAL, type Entry } from "../../raft/types.ts";
-import type { ApiError } from "../../src/api/errors.ts";
+import { ApiError } from "../../src/api/errors.ts";
 import { AnswerBytes } from "../../src/state/answer.ts";
 import type { Command } from "../../src/state/command.ts";
+import type { Keyspace } from "../../src/state/kv.ts";
 import type { Applied, StateMachine } from "../../src/state/machine.ts";
 import { type BucketRows, openStateMachine } from "../../src/state/open-machine.ts";
 import { rangeResponse } from "../../src/state/range.ts";
@@ -56,14 +57,10 @@ export async function dump(backend: Backend): Promise<string[]> {
   const lines: string[] = [];
   for (const bucket of BUCKETS) {
     for (const [key, value] of await bucketRows(backend, bucket)) {
-      lines.push(`${bucket} ${hex(key)} ${Buffer.from(value).toString("hex")}`);
+      lines.push(`${bucket} ${Buffer.from(key, "latin1").toString("hex")} ${Buffer.from(value).toString("hex")}`);
     }
   }
   return lines;
-}
-
-function hex(key: string): string {
-  return Buffer.from(key, "latin1").toString("hex");
 }
 
 export function text(bytes: Uint8Array): string {
@@ -95,6 +92,10 @@ export class Session {
 
   get revision(): number {
     return this.machine.mvcc.currentRevision;
+  }
+
+  get keyspace(): Keyspace {
+    return { mvcc: this.machine.mvcc, lessor: this.machine.leases as Keyspace["lessor"] };
   }
 
   entry(data: Uint8Array, type: Entry["type"] = ENTRY_NORMAL): Entry {
@@ -152,15 +153,10 @@ export class Session {
   }
 
   range(key: string, options: Partial<RangeRequest> = {}): RangeResponse {
-    const outcome = rangeResponse(
-      this.machine.mvcc,
-      RangeRequest.create({ key, ...options }),
-      this.revision,
-      new AnswerBytes(),
-    );
-    if (outcome.kind === "error") throw outcome.error;
-    if (outcome.response === undefined) throw new Error("the answer is too large");
-    return outcome.response;
+    const request = RangeRequest.create({ key, ...options });
+    const response = rangeResponse(this.machine.mvcc, request, this.revision, new AnswerBytes());
+    if (response === undefined || response instanceof ApiError) throw response ?? new Error("the answer is too large");
+    return response;
   }
 
   /** "key=value" of everything live. */
@@ -191,6 +187,11 @@ export async function unknownCommand(session: Session, apply: () => unknown): Pr
 
 function describe(result: Applied["result"]): string {
   return result.kind === "error" ? result.error.message : result.kind;
+}
+
+/** Returns "put a 4.0" for each event. */
+export function eventsOf({ events }: Applied): string[] {
+  return events.map(({ type, key, revision: { main, sub } }) => `${type} ${key} ${main}.${sub}`);
 }
 
 export function pairs(kvs: readonly Uint8Array[]): string[] {

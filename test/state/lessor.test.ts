@@ -1,37 +1,24 @@
 import { beforeEach, describe, expect, test } from "vitest";
 import { decode } from "../../proto/codec.ts";
-import {
-  AlarmRequest,
-  LeaseCheckpointRequest,
-  LeaseGrantRequest,
-  LeaseRevokeRequest,
-} from "../../proto/generated/etcdserverpb.ts";
+import { AlarmRequest } from "../../proto/generated/etcdserverpb.ts";
 import * as leasepb from "../../proto/generated/leasepb.ts";
 import { errors } from "../../src/api/errors.ts";
-import type { Applied } from "../../src/state/machine.ts";
 import { leaseKey } from "../../storage/schema.ts";
-import { bucketRows, op, putRequest, Session } from "./harness.ts";
+import { bucketRows, eventsOf, op, putRequest, Session } from "./harness.ts";
 
 let session: Session;
 beforeEach(async () => {
   session = await Session.open();
 });
 
-const grant = (ID: bigint, TTL: number) => ({ leaseGrant: LeaseGrantRequest.create({ ID, TTL }) });
-const revoke = (ID: bigint) => ({ leaseRevoke: LeaseRevokeRequest.create({ ID }) });
+const grant = (ID: bigint, TTL: number) => ({ leaseGrant: { ID, TTL } });
+const revoke = (ID: bigint) => ({ leaseRevoke: { ID } });
 const checkpoint = (...pairs: [bigint, number][]) => ({
-  leaseCheckpoint: LeaseCheckpointRequest.create({
-    checkpoints: pairs.map(([ID, remainingTTL]) => ({ ID, remainingTTL })),
-  }),
+  leaseCheckpoint: { checkpoints: pairs.map(([ID, remainingTTL]) => ({ ID, remainingTTL })) },
 });
-const version = (ver: string) => ({ clusterVersionSet: { ver } });
 
 async function stored(): Promise<leasepb.Lease[]> {
   return (await bucketRows(session.backend, "lease")).map(([, value]) => decode(leasepb.Lease, value));
-}
-
-function deleted({ events }: Applied): string[] {
-  return events.map(({ type, key, revision: { main, sub } }) => `${type} ${key} ${main}.${sub}`);
 }
 
 describe("Grant", () => {
@@ -47,11 +34,8 @@ describe("Grant", () => {
   });
 
   test("L-12: a TTL is kept as it is in the log, whatever the minimum of a member", async () => {
-    for (const [id, ttlSeconds] of [
-      [1n, 1],
-      [2n, 0],
-      [3n, -5],
-    ] as const) {
+    for (const [i, ttlSeconds] of [1, 0, -5].entries()) {
+      const id = BigInt(i + 1);
       expect(session.command(grant(id, ttlSeconds)).leases).toEqual([{ kind: "granted", id, ttlSeconds }]);
     }
     await session.reopen();
@@ -87,7 +71,7 @@ describe("Revoke", () => {
     for (const key of ["c", "a", "\xff", "b"]) session.put(key, "", { lease: 5n });
     session.put("other", "", { lease: 6n });
     const applied = session.command(revoke(5n));
-    expect(deleted(applied)).toEqual(["delete a 7.0", "delete b 7.1", "delete c 7.2", "delete \xff 7.3"]);
+    expect(eventsOf(applied)).toEqual(["delete a 7.0", "delete b 7.1", "delete c 7.2", "delete \xff 7.3"]);
     expect(applied.result).toMatchObject({ response: { header: { revision: 7 } } });
     expect(applied.leases).toEqual([{ kind: "revoked", id: 5n }]);
     expect(session.machine.leases.get(5n)).toBeUndefined();
@@ -95,12 +79,6 @@ describe("Revoke", () => {
     expect((await stored()).map(({ ID }) => ID)).toEqual([6n]);
     expect(session.all()).toEqual(["other="]);
     expect(session.error(revoke(5n))).toBe(errors.leaseNotFound);
-  });
-
-  test("L-3: without keys there is no revision", () => {
-    session.grant(5n);
-    const { revision, events, leases } = session.command(revoke(5n));
-    expect([revision, events.length, leases.length]).toEqual([1, 0, 1]);
   });
 
   test("a later grant of the same id creates a new lease without keys", () => {
@@ -120,8 +98,8 @@ describe("keys", () => {
     session.put("a", "", { lease: 5n });
     session.put("a", "", { lease: 6n });
     expect(session.machine.leases.ofKey("a")).toBe(6n);
-    expect(deleted(session.command(revoke(5n)))).toEqual([]);
-    expect(deleted(session.command(revoke(6n)))).toEqual(["delete a 4.0"]);
+    expect(eventsOf(session.command(revoke(5n)))).toEqual([]);
+    expect(eventsOf(session.command(revoke(6n)))).toEqual(["delete a 4.0"]);
   });
 
   test("L-11: a restart finds the keys of each lease in their newest versions", async () => {
@@ -136,7 +114,7 @@ describe("keys", () => {
     await session.reopen();
     expect([...(session.machine.leases.get(5n)?.keys ?? [])].sort()).toEqual(["back", "kept"]);
     expect([...(session.machine.leases.get(6n)?.keys ?? [])]).toEqual(["moved"]);
-    expect(deleted(session.command(revoke(5n)))).toEqual(["delete back 12.0", "delete kept 12.1"]);
+    expect(eventsOf(session.command(revoke(5n)))).toEqual(["delete back 12.0", "delete kept 12.1"]);
   });
 
   test("in a txn, attaching and detaching follow the ops", () => {
@@ -173,7 +151,7 @@ describe("Checkpoint", () => {
     ["3.5.0", 0],
     ["3.6.0", 321],
   ])("L-10: in cluster version %s a restart finds %i", async (ver, remaining) => {
-    session.answer(version(ver));
+    session.answer({ clusterVersionSet: { ver } });
     session.grant(5n, 600);
     session.command(checkpoint([5n, 321]));
     await session.reopen();

@@ -1,6 +1,6 @@
 import { expect, test } from "vitest";
 import { decode } from "../../proto/codec.ts";
-import { CompactionRequest, LeaseGrantRequest } from "../../proto/generated/etcdserverpb.ts";
+import { CompactionRequest } from "../../proto/generated/etcdserverpb.ts";
 import { KeyValue } from "../../proto/generated/mvccpb.ts";
 import { createRandom } from "../storage/random.ts";
 import { drawKvCommand } from "./commands.ts";
@@ -10,12 +10,14 @@ import { KvModel } from "./model.ts";
 /** How often each way of ending was seen: a test that never meets an error or a success would prove little. */
 const seen = new Map<string, number>();
 
-test.each(Array.from({ length: 40 }, (_, seed) => seed))("every answer is the model's, seed %i", async (seed) => {
+const seeds = Array.from({ length: 40 }, (_, seed) => seed);
+
+test.each(seeds)("G-4, G-5, H-2, P-2, P-3, D-1, R-1, TX-1, TX-6, TX-12: as in the model, seed %i", async (seed) => {
   const random = createRandom(1000 + seed);
   const session = await Session.open();
   const model = new KvModel();
   for (const id of [1n, 2n]) {
-    session.answer({ leaseGrant: LeaseGrantRequest.create({ ID: id, TTL: 60 }) });
+    session.grant(id);
     model.leases.add(id);
   }
   for (let step = 0; step < 150; step++) {
@@ -35,17 +37,17 @@ test.each(Array.from({ length: 40 }, (_, seed) => seed))("every answer is the mo
       if (range !== undefined) return model.range(scratch, range);
       return txn && model.txn(scratch, txn);
     });
+    const before = session.revision;
     const { result, events, revision } = session.command(command);
     const name = Object.keys(command)[0] as string;
     if ("error" in expected) {
       expect(result, `step ${step}`).toEqual({ kind: "error", error: expected.error });
-      expect(events).toEqual([]);
     } else {
       expect(result, `step ${step} ${name}`).toEqual({ kind: "response", response: expected.response });
     }
     const end = `${name} ${"error" in expected ? expected.error.message : "ok"}`;
     seen.set(end, (seen.get(end) ?? 0) + 1);
-    expect(revision).toBe(model.revision);
+    expect([revision, events.length > 0]).toEqual([model.revision, model.revision > before]);
   }
   const live = session.range("", { rangeEnd: "\0" }).kvs.map((kv) => decode(KeyValue, kv));
   expect(live.length).toBe(model.now.size);

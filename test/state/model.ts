@@ -14,21 +14,13 @@ import {
   TxnResponse,
 } from "../../proto/generated/etcdserverpb.ts";
 import { KeyValue } from "../../proto/generated/mvccpb.ts";
-import { type ApiError, errors } from "../../src/api/errors.ts";
+import { ApiError, errors } from "../../src/api/errors.ts";
 
 /**
  * The contract's KV semantics in the plainest form: every revision is a whole copy of the map, a transaction is tried
  * on a copy, and whatever goes wrong throws. Slow, and with nothing of the product's structure in it.
  */
 type Pairs = Map<string, KeyValue>;
-
-class Refused extends Error {
-  readonly error: ApiError;
-  constructor(error: ApiError) {
-    super(error.message);
-    this.error = error;
-  }
-}
 
 interface Scratch {
   readonly pairs: Pairs;
@@ -55,33 +47,29 @@ export class KvModel {
       if (scratch.changed) this.#history.push(scratch.pairs);
       return { response };
     } catch (error) {
-      if (error instanceof Refused) return { error: error.error };
+      if (error instanceof ApiError) return { error };
       throw error;
     }
   }
 
   range(scratch: Scratch, request: RangeRequest): RangeResponse {
     const current = this.#header(scratch).revision;
-    if (request.revision > current) throw new Refused(errors.futureRevision);
+    if (request.revision > current) throw errors.futureRevision;
     const revision = request.revision > 0 ? request.revision : current;
-    if (revision < this.compacted) throw new Refused(errors.compacted);
+    if (revision < this.compacted) throw errors.compacted;
     const pairs =
       revision > this.revision || request.revision <= 0 ? scratch.pairs : (this.#history[revision] as Pairs);
     const inside = within(pairs, request.key, request.rangeEnd);
+    const { minModRevision, maxModRevision, minCreateRevision, maxCreateRevision } = request;
     let found = inside.filter(
       (kv) =>
-        (request.minModRevision === 0 || kv.modRevision >= request.minModRevision) &&
-        (request.maxModRevision === 0 || kv.modRevision <= request.maxModRevision) &&
-        (request.minCreateRevision === 0 || kv.createRevision >= request.minCreateRevision) &&
-        (request.maxCreateRevision === 0 || kv.createRevision <= request.maxCreateRevision),
+        (minModRevision === 0 || kv.modRevision >= minModRevision) &&
+        (maxModRevision === 0 || kv.modRevision <= maxModRevision) &&
+        (minCreateRevision === 0 || kv.createRevision >= minCreateRevision) &&
+        (maxCreateRevision === 0 || kv.createRevision <= maxCreateRevision),
     );
     const { sortOrder, sortTarget } = request;
-    const isFiltered = [
-      request.minModRevision,
-      request.maxModRevision,
-      request.minCreateRevision,
-      request.maxCreateRevision,
-    ].some((bound) => bound !== 0);
+    const isFiltered = minModRevision || maxModRevision || minCreateRevision || maxCreateRevision;
     if (sortOrder === 0 && !isFiltered && request.limit > 0) found = found.slice(0, request.limit + 1);
     if (sortOrder <= 2 && sortTarget <= 4) {
       const rank = (a: KeyValue, b: KeyValue): number =>
@@ -128,9 +116,9 @@ export class KvModel {
       (request.ignoreValue || request.ignoreLease) && !(pairs.has(request.key) && this.now.has(request.key));
     const noLease = request.lease !== 0n && !this.leases.has(request.lease);
     // Alone a put is refused for its lease first, in a txn for its key first.
-    if (inTxn && missing) throw new Refused(errors.keyNotFound);
-    if (noLease) throw new Refused(errors.leaseNotFound);
-    if (missing) throw new Refused(errors.keyNotFound);
+    if (inTxn && missing) throw errors.keyNotFound;
+    if (noLease) throw errors.leaseNotFound;
+    if (missing) throw errors.keyNotFound;
   }
 
   delete(scratch: Scratch, request: DeleteRangeRequest): DeleteRangeResponse {
@@ -170,8 +158,8 @@ export class KvModel {
     for (const { request: op } of this.#branch(request).ops) {
       if (op?.kind === "requestTxn") this.#checkRanges(op.value);
       if (op?.kind !== "requestRange" || op.value.revision === 0) continue;
-      if (op.value.revision > this.revision) throw new Refused(errors.futureRevision);
-      if (op.value.revision < this.compacted) throw new Refused(errors.compacted);
+      if (op.value.revision > this.revision) throw errors.futureRevision;
+      if (op.value.revision < this.compacted) throw errors.compacted;
     }
   }
 

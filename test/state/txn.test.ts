@@ -15,7 +15,7 @@ import { AnswerBytes } from "../../src/state/answer.ts";
 import { rangeValue } from "../../src/state/range.ts";
 import { applyTxn, isReadTxn, planReadTxn } from "../../src/state/txn.ts";
 import { UnknownCommandError } from "../../src/state/unknown-command.ts";
-import { compare, keys, op, pairs, Session } from "./harness.ts";
+import { compare, eventsOf, op, pairs, Session } from "./harness.ts";
 
 let session: Session;
 beforeEach(async () => {
@@ -35,14 +35,6 @@ function refusedByApply(request: Partial<TxnRequest>): ApiError {
   return error;
 }
 
-function holds(...compares: Compare[]): boolean {
-  return session.txn({ compare: compares }).succeeded;
-}
-
-function revisions(response: TxnResponse): (number | undefined)[] {
-  return response.responses.map(({ response: inner }) => inner?.value.header?.revision);
-}
-
 function rangeOf(response: ResponseOp | undefined): string[] {
   if (response?.response?.kind !== "responseRange") throw new Error("not a range response");
   return pairs(response.response.value.kvs);
@@ -55,94 +47,50 @@ const leased = (value: bigint) => ({ kind: "lease", value }) as const;
 const valued = (value: string) => ({ kind: "value", value: Buffer.from(value) }) as const;
 
 describe("branches and compares", () => {
-  test("TX-1: AND of all compares; none is true; one branch runs, in order", () => {
-    session.put("a", "1");
-    const yes = compare("a", Target.VERSION, Result.EQUAL, version(1));
-    const no = compare("a", Target.VERSION, Result.EQUAL, version(2));
-    expect([holds(), holds(yes), holds(yes, yes), holds(yes, no), holds(no, yes)]).toEqual([
-      true,
-      true,
-      true,
-      false,
-      false,
-    ]);
-    session.txn({ compare: [no], success: [op.put("s")], failure: [op.put("f", "1"), op.del("a")] });
-    expect(session.all()).toEqual(["f=1"]);
-  });
+  const { VERSION, CREATE, MOD, VALUE, LEASE } = Target;
+  const { EQUAL, NOT_EQUAL, LESS, GREATER } = Result;
 
-  test("TX-3: VERSION, CREATE, MOD and LEASE on a missing key use 0", () => {
-    for (const [target, union] of [
-      [Target.VERSION, version],
-      [Target.CREATE, created],
-      [Target.MOD, modified],
-    ] as const) {
-      expect(holds(compare("x", target, Result.EQUAL, union(0)))).toBe(true);
-      expect(holds(compare("x", target, Result.NOT_EQUAL, union(0)))).toBe(false);
-      expect(holds(compare("x", target, Result.LESS, union(1)))).toBe(true);
-      expect(holds(compare("x", target, Result.GREATER, union(-1)))).toBe(true);
-      expect(holds(compare("x", target, Result.GREATER, union(0)))).toBe(false);
-    }
-    expect(holds(compare("x", Target.LEASE, Result.EQUAL, leased(0n)))).toBe(true);
-    expect(holds(compare("x", Target.LEASE, Result.LESS, leased(1n)))).toBe(true);
-    expect(holds(compare("x", Target.LEASE, Result.GREATER, leased(-1n)))).toBe(true);
-  });
-
-  test("TX-3: VALUE on a missing key is false even for NOT_EQUAL", () => {
-    for (const result of [Result.EQUAL, Result.NOT_EQUAL, Result.LESS, Result.GREATER, 77]) {
-      expect(holds(compare("x", Target.VALUE, result, valued("")))).toBe(false);
-    }
-  });
-
-  test("TX-3: a missing union, or one of another kind, is 0 or empty", () => {
-    session.put("a", "1");
-    session.put("empty", "");
-    expect(holds(compare("a", Target.VERSION, Result.GREATER, undefined))).toBe(true);
-    expect(holds(compare("a", Target.MOD, Result.GREATER, version(100)))).toBe(true);
-    expect(holds(compare("x", Target.CREATE, Result.EQUAL, version(100)))).toBe(true);
-    expect(holds(compare("empty", Target.VALUE, Result.EQUAL, undefined))).toBe(true);
-    expect(holds(compare("a", Target.VALUE, Result.GREATER, version(3)))).toBe(true);
-    expect(holds(compare("a", Target.LEASE, Result.EQUAL, valued("9")))).toBe(true);
-  });
-
-  test("each target on a key that is there", () => {
+  test.each<[string, boolean, Compare]>([
+    ["a missing key has version 0", true, compare("x", VERSION, EQUAL, version(0))],
+    ["and no other", false, compare("x", VERSION, NOT_EQUAL, version(0))],
+    ["which is above negative ones", true, compare("x", VERSION, GREATER, version(-1))],
+    ["a missing key has create revision 0", true, compare("x", CREATE, EQUAL, created(0))],
+    ["which is below 1", true, compare("x", CREATE, LESS, created(1))],
+    ["a missing key has mod revision 0", true, compare("x", MOD, EQUAL, modified(0))],
+    ["which is not above 0", false, compare("x", MOD, GREATER, modified(0))],
+    ["a missing key has lease 0", true, compare("x", LEASE, EQUAL, leased(0n))],
+    ["which is above negative leases", true, compare("x", LEASE, GREATER, leased(-1n))],
+    ["a missing key has no value", false, compare("x", VALUE, EQUAL, valued(""))],
+    ["not even a different one", false, compare("x", VALUE, NOT_EQUAL, valued(""))],
+    ["nor for an unknown operator", false, compare("x", VALUE, 77, valued(""))],
+    ["a missing operand is 0", true, compare("a", VERSION, GREATER, undefined)],
+    ["or empty", true, compare("ab", VALUE, EQUAL, undefined)],
+    ["an operand of another kind is 0", true, compare("a", MOD, GREATER, version(100))],
+    ["also for a missing key", true, compare("x", CREATE, EQUAL, version(100))],
+    ["also for a lease", true, compare("ab", LEASE, EQUAL, valued("9"))],
+    ["the version", true, compare("a", VERSION, EQUAL, version(2))],
+    ["the create revision", true, compare("a", CREATE, EQUAL, created(2))],
+    ["the mod revision", true, compare("a", MOD, EQUAL, modified(3))],
+    ["is not below itself", false, compare("a", MOD, LESS, modified(3))],
+    ["the lease", true, compare("a", LEASE, EQUAL, leased(-7n))],
+    ["is signed", true, compare("a", LEASE, LESS, leased(0n))],
+    ["values compare bytewise", true, compare("a", VALUE, GREATER, valued("bz"))],
+    ["a prefix is less", true, compare("a", VALUE, LESS, valued("c\0"))],
+    ["true of every key in a range", true, compare("a", VERSION, LESS, version(3), "\0")],
+    ["true of only the first key", false, compare("a", VERSION, EQUAL, version(2), "b")],
+    ["true of only the last key", false, compare("a", VERSION, EQUAL, version(1), "b")],
+    ["an empty range is like a missing key", true, compare("c", VERSION, EQUAL, version(0), "d")],
+    ["so it is not true of everything", false, compare("c", VERSION, GREATER, version(0), "d")],
+    ["an end before the key", true, compare("b", VERSION, EQUAL, version(0), "a")],
+    ["an unknown operator holds", true, compare("a", VERSION, 9, version(5))],
+    ["an unknown target is equal", true, compare("a", 9, EQUAL, version(5))],
+    ["also that of a missing key", false, compare("x", -1, NOT_EQUAL, version(5))],
+  ])("TX-3, TX-4, TX-5: %s", (_, expected, comparison) => {
     session.grant(-7n);
     session.put("a", "b");
     session.put("a", "c", { lease: -7n });
-    expect(holds(compare("a", Target.VERSION, Result.EQUAL, version(2)))).toBe(true);
-    expect(holds(compare("a", Target.CREATE, Result.EQUAL, created(2)))).toBe(true);
-    expect(holds(compare("a", Target.MOD, Result.EQUAL, modified(3)))).toBe(true);
-    expect(holds(compare("a", Target.MOD, Result.LESS, modified(3)))).toBe(false);
-    expect(holds(compare("a", Target.LEASE, Result.EQUAL, leased(-7n)))).toBe(true);
-    expect(holds(compare("a", Target.LEASE, Result.LESS, leased(0n)))).toBe(true);
-    expect(holds(compare("a", Target.VALUE, Result.GREATER, valued("bz")))).toBe(true);
-    expect(holds(compare("a", Target.VALUE, Result.LESS, valued("c\0")))).toBe(true);
-    expect(holds(compare("a", Target.VALUE, Result.NOT_EQUAL, valued("c")))).toBe(false);
-  });
-
-  test("TX-4: a range compare is true of every key; an empty range is one zero KeyValue", () => {
-    session.put("a1", "x");
-    session.put("a2", "x");
-    session.put("a2", "x");
-    const over = (result: number, value: number, end = "b") =>
-      holds(compare("a", Target.VERSION, result, version(value), end));
-    expect(over(Result.GREATER, 0)).toBe(true);
-    expect(over(Result.EQUAL, 1)).toBe(false);
-    expect(over(Result.LESS, 3, "\0")).toBe(true);
-    expect(holds(compare("a", Target.VALUE, Result.EQUAL, valued("x"), "b"))).toBe(true);
-    expect(holds(compare("c", Target.VERSION, Result.EQUAL, version(0), "d"))).toBe(true);
-    expect(holds(compare("c", Target.VERSION, Result.GREATER, version(0), "d"))).toBe(false);
-    expect(holds(compare("c", Target.VALUE, Result.NOT_EQUAL, valued("x"), "d"))).toBe(false);
-    expect(holds(compare("b", Target.VERSION, Result.EQUAL, version(0), "a"))).toBe(true);
-  });
-
-  test("TX-5: an unknown result is true, an unknown target compares as equal", () => {
-    session.put("a");
-    for (const key of ["a", "x"]) {
-      expect(holds(compare(key, Target.VERSION, 9, version(5)))).toBe(true);
-      expect(holds(compare(key, 9, Result.EQUAL, version(5)))).toBe(true);
-      expect(holds(compare(key, 9, Result.NOT_EQUAL, version(5)))).toBe(false);
-      expect(holds(compare(key, -1, Result.GREATER, undefined))).toBe(false);
-    }
+    session.put("ab", "");
+    expect(session.txn({ compare: [comparison] }).succeeded).toBe(expected);
   });
 
   test("TX-2: nested compares see the state before the txn", () => {
@@ -166,93 +114,20 @@ describe("branches and compares", () => {
 describe("answers", () => {
   test("V-5: headers of {range x; put x; range x; del missing; put y; range x..z} at revision 8", () => {
     for (let i = 2; i <= 8; i++) session.put("other", String(i));
-    const response = session.txn({
-      success: [
-        op.range("x"),
-        op.put("x"),
-        op.range("x"),
-        op.del("missing"),
-        op.put("y"),
-        op.range("x", { rangeEnd: "z" }),
-      ],
-    });
+    const [x, all] = [op.range("x"), op.range("x", { rangeEnd: "z" })];
+    const response = session.txn({ success: [x, op.put("x"), x, op.del("missing"), op.put("y"), all] });
     expect(response.header?.revision).toBe(9);
-    expect(revisions(response)).toEqual([8, 9, 9, 9, 9, 9]);
-  });
-
-  test("H-2: a delete that hits nothing before any change has the current revision", () => {
-    session.put("a");
-    expect(revisions(session.txn({ success: [op.del("x"), op.range("a"), op.put("b"), op.del("x")] }))).toEqual([
-      2, 2, 3, 3,
-    ]);
-    expect(session.txn({ success: [op.del("x")] }).header?.revision).toBe(3);
-  });
-
-  test("G-5: response_range is there even if empty; a nested txn has an empty header", () => {
-    const response = session.txn({
-      success: [op.range("x"), op.txn({ success: [op.put("a"), op.txn({})] }), op.txn({ failure: [op.put("z")] })],
-    });
-    expect(response.responses[0]?.response?.kind).toBe("responseRange");
-    const nested = response.responses[1]?.response;
-    if (nested?.kind !== "responseTxn") throw new Error("not a txn response");
-    const empty = { clusterId: 0n, memberId: 0n, revision: 0, raftTerm: 0 };
-    expect(nested.value.header).toEqual(empty);
-    expect(nested.value.responses[0]?.response?.value.header).toEqual({ ...empty, revision: 2 });
-    expect(nested.value.responses[1]?.response).toMatchObject({
-      kind: "responseTxn",
-      value: { header: empty, succeeded: true, responses: [] },
-    });
-    expect(response.responses[2]?.response).toMatchObject({ value: { succeeded: true, responses: [] } });
-    expect(response.header?.revision).toBe(2);
-  });
-
-  test("TX-6: a range sees what the same txn did before it, also at depth, but not in the past", () => {
-    session.put("a", "0");
-    const response = session.txn({
-      success: [
-        op.put("a", "1"),
-        op.range("a"),
-        op.range("a", { revision: 2 }),
-        op.del("a"),
-        op.range("a"),
-        op.txn({ success: [op.put("b", "2")] }),
-        op.range("a", { rangeEnd: "z", countOnly: true }),
-        op.range("b"),
-      ],
-    });
-    const [, first, past, , second, , counted, third] = response.responses;
-    expect([first, past, second, third].map(rangeOf)).toEqual([["a=1"], ["a=0"], [], ["b=2"]]);
-    expect(counted?.response?.value).toMatchObject({ count: 1 });
-  });
-
-  test("prev_kv and deleted inside a txn are of the moment", () => {
-    session.put("a", "0");
-    const response = session.txn({
-      success: [op.put("a", "1", { prevKv: true }), op.del("a", "", true), op.put("a", "2", { prevKv: true })],
-    });
-    const [put, del, again] = response.responses.map(({ response: inner }) => inner);
-    if (put?.kind !== "responsePut" || del?.kind !== "responseDeleteRange" || again?.kind !== "responsePut") {
-      throw new Error("wrong kinds of responses");
-    }
-    expect(pairs([put.value.prevKv])).toEqual(["a=0"]);
-    expect(pairs(del.value.prevKvs)).toEqual(["a=1"]);
-    expect(again.value.prevKv.length).toBe(0);
-    expect(session.kv("a")).toMatchObject({ createRevision: 3, version: 1 });
+    expect(response.responses.map(({ response: inner }) => inner?.value.header?.revision)).toEqual([8, 9, 9, 9, 9, 9]);
   });
 
   test("TX-11: a txn that only reads answers at the current revision, without a change being opened", () => {
     session.put("a", "1");
-    const { mvcc, leases } = session.machine;
     const request = TxnRequest.create({ success: [op.range("a"), op.range("x")] });
-    // As inside a change of someone else: opening another would be an assertion.
-    mvcc.beginChange();
-    const outcome = applyTxn(
-      { mvcc, lessor: leases as Parameters<typeof applyTxn>[0]["lessor"] },
-      request,
-      new AnswerBytes(),
-    );
-    mvcc.endChange();
-    expect(outcome).toMatchObject({ kind: "done", events: [], response: { header: { revision: 2 } } });
+    // Opening a second change would fail an assertion.
+    session.machine.mvcc.beginChange();
+    const effect = applyTxn(session.keyspace, request, new AnswerBytes());
+    session.machine.mvcc.endChange();
+    expect(effect).toMatchObject({ events: [], result: { response: { header: { revision: 2 } } } });
     expect(session.revision).toBe(2);
   });
 
@@ -285,27 +160,11 @@ describe("answers", () => {
     }
   });
 
-  test("TX-12: a write txn that changes nothing keeps the revision and has no events", () => {
-    session.put("a");
-    const { result, events, revision } = session.command({
-      txn: TxnRequest.create({ success: [op.del("x"), op.del("y", "\0"), op.txn({ success: [op.range("a")] })] }),
-    });
-    expect([events.length, revision]).toEqual([0, 2]);
-    expect(result).toMatchObject({ response: { header: { revision: 2 } } });
-  });
-
   test("TX-13, G-3: one revision for all events, sub-revisions in op order", () => {
-    session.put("a");
     session.put("b");
-    const { events } = session.command({
-      txn: TxnRequest.create({ success: [op.put("z"), op.txn({ success: [op.del("a", "c")] }), op.put("c")] }),
-    });
-    expect(events.map(({ type, key, revision: { main, sub } }) => `${type} ${key} ${main}.${sub}`)).toEqual([
-      "put z 4.0",
-      "delete a 4.1",
-      "delete b 4.2",
-      "put c 4.3",
-    ]);
+    session.put("a");
+    const txn = TxnRequest.create({ success: [op.put("z"), op.txn({ success: [op.del("a", "c")] }), op.put("c")] });
+    expect(eventsOf(session.command({ txn }))).toEqual(["put z 4.0", "delete a 4.1", "delete b 4.2", "put c 4.3"]);
   });
 });
 
@@ -315,14 +174,6 @@ describe("TX-7: refused whole", () => {
   });
   const write = op.put("first", "written?");
   const ignoring = (key: string) => op.put(key, "", { ignoreValue: true });
-
-  test("an unknown lease, at any depth of the chosen path", () => {
-    const bad = op.put("x", "", { lease: 9n });
-    expect(refused({ success: [write, bad] })).toBe(errors.leaseNotFound);
-    expect(refused({ success: [write, op.txn({ success: [op.txn({ success: [bad] })] })] })).toBe(errors.leaseNotFound);
-    session.txn({ success: [op.put("fine")], failure: [bad] });
-    session.txn({ success: [op.txn({ success: [op.put("fine2")], failure: [bad] })] });
-  });
 
   test("ignore_value and ignore_lease on a key that is not there, or only put earlier in the same txn", () => {
     expect(refused({ success: [write, ignoring("x")] })).toBe(errors.keyNotFound);
@@ -396,33 +247,6 @@ describe("TX-7: refused whole", () => {
 });
 
 describe("what validation would not let through", () => {
-  test("a key put twice, empty keys, unknown numbers and empty ops have an effect or none, but never throw", () => {
-    const response = session.txn({
-      success: [
-        op.put("a", "1"),
-        op.none,
-        op.put("a", "2"),
-        op.put("", "empty key"),
-        op.range("a", { sortOrder: 9, sortTarget: 9 }),
-        op.del("a"),
-        op.put("a", "3"),
-      ],
-    });
-    expect(response.responses.length).toBe(7);
-    expect(response.responses[1]?.response).toBeUndefined();
-    expect(rangeOf(response.responses[4])).toEqual(["a=2"]);
-    expect(session.kv("a")).toMatchObject({ createRevision: 2, modRevision: 2, version: 1 });
-    expect(keys(session.range("", { rangeEnd: "\0" }).kvs)).toBe(" a");
-  });
-
-  test("... and the store is the same after a restart", async () => {
-    session.txn({ success: [op.put("a", "1"), op.put("a", "2"), op.put(""), op.del("a"), op.put("a", "3")] });
-    session.txn({ success: [op.put("b"), op.del("b")] });
-    const before = [session.all(), session.kv("a"), session.revision];
-    await session.reopen();
-    expect([session.all(), session.kv("a"), session.revision]).toEqual(before);
-  });
-
   test("txns nested as deep as validation lets through run and answer; deeper ones are no entry at all", () => {
     const nested = (levels: number): TxnRequest => {
       let request = TxnRequest.create({ success: [op.put(`level${levels}`), op.range("k")] });

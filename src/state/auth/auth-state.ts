@@ -38,24 +38,19 @@ export class AuthState implements Auth {
   readonly #roles = new Map<string, authpb.Role>();
   /** By the name of the user. `all` for those with the role root. Emptied whenever a user or role changes. */
   readonly #permissions = new Map<string, KeyPermissions | "all">();
-  #isEnabled = false;
-  /** Counts the changes of users and roles. */
+  isEnabled = false;
   #revision = 0;
 
   constructor(backend: Backend, settings: Rows, users: Rows, roles: Rows) {
     this.#backend = backend;
     for (const [key, value] of settings) {
-      if (key === AUTH_ENABLED) this.#isEnabled = value[0] === 1;
+      if (key === AUTH_ENABLED) this.isEnabled = value[0] === 1;
       if (key === AUTH_REVISION) this.#revision = decodeUint64(value);
     }
     for (const [key, value] of users) this.#users.set(key, decode(authpb.User, value));
     for (const [key, value] of roles) this.#roles.set(key, decode(authpb.Role, value));
     // A new store begins with revision 1, which it must contain: a member of etcd that receives it would count from 0.
     if (this.#revision === 0) this.#changed();
-  }
-
-  get isEnabled(): boolean {
-    return this.#isEnabled;
   }
 
   get revision(): number {
@@ -79,9 +74,8 @@ export class AuthState implements Auth {
     return found && (role === ROOT ? [ROOT_PERMISSION] : found.keyPermission);
   }
 
-  /** Returns the reason why the caller may not do this, or undefined if it is allowed. */
   refusal(caller: Caller, access: Access): ApiError | undefined {
-    if (!this.#isEnabled) return undefined;
+    if (!this.isEnabled) return undefined;
     switch (access.kind) {
       case "anyone":
         return caller.revision === 0 ? undefined : this.#revisionRefusal(caller);
@@ -141,24 +135,24 @@ export class AuthState implements Auth {
   }
 
   enable(): ApiError | undefined {
-    if (this.#isEnabled) return undefined;
+    if (this.isEnabled) return undefined;
     if (this.user(ROOT) === undefined) return errors.rootUserMissing;
     if (!this.#hasRole(ROOT, ROOT)) return errors.rootRoleMissing;
-    this.#isEnabled = true;
+    this.isEnabled = true;
     this.#backend.put("auth", AUTH_ENABLED, Buffer.of(1));
     return undefined;
   }
 
-  disable(): void {
-    if (!this.#isEnabled) return;
-    this.#isEnabled = false;
+  disable(): undefined {
+    if (!this.isEnabled) return;
+    this.isEnabled = false;
     this.#backend.put("auth", AUTH_ENABLED, Buffer.of(0));
     this.#changed();
   }
 
   /** Whether the user may log in now. The member that received the password has checked it. */
   loginRefusal(name: string): ApiError | undefined {
-    if (!this.#isEnabled) return errors.authNotEnabled;
+    if (!this.isEnabled) return errors.authNotEnabled;
     const user = this.user(name);
     return user === undefined || user.options?.noPassword === true ? errors.authFailed : undefined;
   }
@@ -187,7 +181,7 @@ export class AuthState implements Auth {
   }
 
   deleteUser(name: string): ApiError | undefined {
-    if (this.#isEnabled && name === ROOT) return errors.invalidAuthManagement;
+    if (this.isEnabled && name === ROOT) return errors.invalidAuthManagement;
     if (!this.#users.delete(userKey(name))) return errors.userNotFound;
     this.#backend.delete("authUsers", userKey(name));
     this.#changed();
@@ -204,7 +198,7 @@ export class AuthState implements Auth {
   }
 
   revokeRole({ name, role }: AuthUserRevokeRoleRequest): ApiError | undefined {
-    if (this.#isEnabled && name === ROOT && role === ROOT) return errors.invalidAuthManagement;
+    if (this.isEnabled && name === ROOT && role === ROOT) return errors.invalidAuthManagement;
     const user = this.user(name);
     if (user === undefined) return errors.userNotFound;
     if (!user.roles.includes(role)) return errors.roleNotGranted;
@@ -221,7 +215,7 @@ export class AuthState implements Auth {
 
   /** Also revokes the role from all of its users. */
   deleteRole(name: string): ApiError | undefined {
-    if (this.#isEnabled && name === ROOT) return errors.invalidAuthManagement;
+    if (this.isEnabled && name === ROOT) return errors.invalidAuthManagement;
     if (!this.#roles.delete(roleKey(name))) return errors.roleNotFound;
     this.#backend.delete("authRoles", roleKey(name));
     for (const [key, user] of this.#users) {

@@ -1,24 +1,13 @@
 import {
-  AuthDisableResponse,
-  AuthEnableResponse,
   AuthenticateResponse,
-  AuthRoleAddResponse,
-  AuthRoleDeleteResponse,
   type AuthRoleGetRequest,
   AuthRoleGetResponse,
-  AuthRoleGrantPermissionResponse,
   AuthRoleListResponse,
-  AuthRoleRevokePermissionResponse,
   AuthStatusResponse,
-  AuthUserAddResponse,
   type AuthUserChangePasswordRequest,
-  AuthUserChangePasswordResponse,
-  AuthUserDeleteResponse,
   type AuthUserGetRequest,
   AuthUserGetResponse,
-  AuthUserGrantRoleResponse,
   AuthUserListResponse,
-  AuthUserRevokeRoleResponse,
   ResponseHeader,
 } from "../../../proto/generated/etcdserverpb.ts";
 import { ApiError, errors } from "../../api/errors.ts";
@@ -29,9 +18,8 @@ import type { AuthFact } from "../machine.ts";
 
 const asRoot = (): readonly Access[] => [AS_ROOT];
 
-/** A command that changes users, roles or settings. `change` returns the reason if it refuses. */
+/** A command that changes users, roles or settings. Its response has only a header. `change` returns the reason if it refuses. */
 function changing<Request>(
-  response: { create(init: { header: ResponseHeader }): unknown },
   change: (auth: AuthState, request: Request) => ApiError | undefined,
   factOf: (request: Request) => AuthFact = () => ({ kind: "changed" }),
 ): CommandDefinition<Request> {
@@ -39,7 +27,7 @@ function changing<Request>(
     apply(state, request, wanted) {
       const refusal = change(state.auth, request);
       if (refusal !== undefined) return failed(refusal);
-      return { ...done(response.create({ header: headerOf(state) }), wanted), auth: factOf(request) };
+      return { ...done({ header: headerOf(state) }, wanted), auth: factOf(request) };
     },
     accesses: asRoot,
     isRefusedWhenCorrupt: false,
@@ -72,13 +60,9 @@ const signedOut = ({ name }: { readonly name: string }): AuthFact => ({ kind: "s
 
 /** The commands on users, roles and permissions. */
 export const authCommands = {
-  authEnable: changing(AuthEnableResponse, (auth) => auth.enable()),
+  authEnable: changing((auth) => auth.enable()),
   authDisable: changing(
-    AuthDisableResponse,
-    (auth) => {
-      auth.disable();
-      return undefined;
-    },
+    (auth) => auth.disable(),
     () => ({ kind: "disabled" }),
   ),
 
@@ -96,21 +80,18 @@ export const authCommands = {
     isRefusedWhenCorrupt: false,
   },
 
-  authUserAdd: changing(AuthUserAddResponse, (auth, request) => auth.addUser(request)),
-  authUserDelete: changing(AuthUserDeleteResponse, (auth, { name }) => auth.deleteUser(name), signedOut),
+  authUserAdd: changing((auth, request) => auth.addUser(request)),
+  authUserDelete: changing((auth, { name }) => auth.deleteUser(name), signedOut),
   authUserChangePassword: changing(
-    AuthUserChangePasswordResponse,
     (auth, request: AuthUserChangePasswordRequest) => auth.changePassword(request),
     signedOut,
   ),
-  authUserGrantRole: changing(AuthUserGrantRoleResponse, (auth, request) => auth.grantRole(request)),
-  authUserRevokeRole: changing(AuthUserRevokeRoleResponse, (auth, request) => auth.revokeRole(request)),
-  authRoleAdd: changing(AuthRoleAddResponse, (auth, { name }) => auth.addRole(name)),
-  authRoleDelete: changing(AuthRoleDeleteResponse, (auth, { role }) => auth.deleteRole(role)),
-  authRoleGrantPermission: changing(AuthRoleGrantPermissionResponse, (auth, request) => auth.grantPermission(request)),
-  authRoleRevokePermission: changing(AuthRoleRevokePermissionResponse, (auth, request) =>
-    auth.revokePermission(request),
-  ),
+  authUserGrantRole: changing((auth, request) => auth.grantRole(request)),
+  authUserRevokeRole: changing((auth, request) => auth.revokeRole(request)),
+  authRoleAdd: changing((auth, { name }) => auth.addRole(name)),
+  authRoleDelete: changing((auth, { role }) => auth.deleteRole(role)),
+  authRoleGrantPermission: changing((auth, request) => auth.grantPermission(request)),
+  authRoleRevokePermission: changing((auth, request) => auth.revokePermission(request)),
 
   authStatus: reading(({ isEnabled: enabled, revision: authRevision }, _request, header) =>
     AuthStatusResponse.create({ header, enabled, authRevision }),

@@ -1,4 +1,4 @@
-import { EmptyResponse, ResponseHeader } from "../../../proto/generated/etcdserverpb.ts";
+import { AlarmResponse, EmptyResponse, ResponseHeader } from "../../../proto/generated/etcdserverpb.ts";
 import { ApiError } from "../../api/errors.ts";
 import { type CommandDefinitions, done, type Effect, failed } from "../command.ts";
 
@@ -32,9 +32,10 @@ export const clusterCommands = {
 export const alarmCommands = {
   alarm: {
     apply({ mvcc, alarms }, request, wanted) {
-      const response = alarms.apply(request);
-      if (response instanceof ApiError) return failed(response);
-      return done({ ...response, header: ResponseHeader.create({ revision: mvcc.currentRevision }) }, wanted);
+      const found = alarms.apply(request);
+      if (found instanceof ApiError) return failed(found);
+      const header = ResponseHeader.create({ revision: mvcc.currentRevision });
+      return done(AlarmResponse.create({ header, alarms: found }), wanted);
     },
     isRefusedWhenCorrupt: false,
   },

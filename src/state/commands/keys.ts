@@ -4,12 +4,11 @@ import {
   type RequestOp,
   ResponseHeader,
 } from "../../../proto/generated/etcdserverpb.ts";
-import { errors } from "../../api/errors.ts";
-import { AnswerBytes, answerTooLarge } from "../answer.ts";
+import { ApiError, errors } from "../../api/errors.ts";
+import { AnswerBytes } from "../answer.ts";
 import { deleteRangeAccesses, putAccesses, rangeAccess, txnAccesses } from "../auth/access.ts";
-import { type CommandDefinitions, done, type Effect, effectOf, failed, NO_LEASES, NO_RESULT } from "../command.ts";
-import { applyDeleteRange, applyPut, type Outcome } from "../kv.ts";
-import type { ApplyResult } from "../machine.ts";
+import { type CommandDefinitions, done, effectOf, failed, NO_RESULT } from "../command.ts";
+import { applyDeleteRange, applyPut, keyEffect } from "../kv.ts";
 import { rangeResponse } from "../range.ts";
 import { applyTxn } from "../txn.ts";
 
@@ -25,37 +24,28 @@ export const keyCommands = {
       if (!wanted) return effectOf(NO_RESULT);
       const answer = new AnswerBytes();
       const found = rangeResponse(mvcc, request, mvcc.currentRevision, answer);
-      return found.kind === "error" ? failed(found.error) : effectOf(resultOf(found.response, answer));
+      return found instanceof ApiError ? failed(found) : keyEffect(found, answer);
     },
     accesses: (_state, request) => [rangeAccess(request)],
     isRefusedWhenCorrupt: true,
   },
 
   put: {
-    apply(state, request, wanted) {
-      const answer = wanted ? new AnswerBytes() : undefined;
-      return ofOutcome(applyPut(state, request, answer), answer);
-    },
+    apply: (state, request, wanted) => applyPut(state, request, wanted ? new AnswerBytes() : undefined),
     accesses: ({ lessor }, request) => putAccesses(lessor, request),
     isRefusedWhenCorrupt: true,
     cost: { quotaBytes: putQuotaBytes, heapBytes: putHeapBytes },
   },
 
   deleteRange: {
-    apply(state, request, wanted) {
-      const answer = wanted ? new AnswerBytes() : undefined;
-      return ofOutcome(applyDeleteRange(state, request, answer), answer);
-    },
+    apply: (state, request, wanted) => applyDeleteRange(state, request, wanted ? new AnswerBytes() : undefined),
     accesses: (_state, request) => deleteRangeAccesses(request),
     isRefusedWhenCorrupt: true,
   },
 
   // The branch that adds more counts. As in etcd, the puts of inner transactions do not count.
   txn: {
-    apply(state, request, wanted) {
-      const answer = wanted ? new AnswerBytes() : undefined;
-      return ofOutcome(applyTxn(state, request, answer), answer);
-    },
+    apply: (state, request, wanted) => applyTxn(state, request, wanted ? new AnswerBytes() : undefined),
     accesses: ({ lessor }, request) => txnAccesses(lessor, request),
     isRefusedWhenCorrupt: true,
     cost: {
@@ -91,14 +81,4 @@ function sumOfPuts(ops: readonly RequestOp[], bytesOf: (request: PutRequest) => 
     if (request?.kind === "requestPut") bytes += bytesOf(request.value);
   }
   return bytes;
-}
-
-function ofOutcome<Response>(outcome: Outcome<Response>, answer: AnswerBytes | undefined): Effect {
-  if (outcome.kind === "error") return failed(outcome.error);
-  return { result: resultOf(outcome.response, answer), events: outcome.events, leases: NO_LEASES };
-}
-
-function resultOf(response: unknown, answer: AnswerBytes | undefined): ApplyResult {
-  if (answer?.isTooLarge) return { kind: "error", error: answerTooLarge };
-  return response === undefined ? NO_RESULT : { kind: "response", response };
 }

@@ -1,21 +1,14 @@
 import { Random } from "../../simulator/random.ts";
 import { drawChange, drawOvertaking, drawRequest, LEASES, USERS } from "./draw.ts";
-import { Member, type OpenWatch } from "./member.ts";
+import { Member, type WatchCall } from "./member.ts";
 import { type Change, type Credentials, KEYS, type Keys, type Request, Rules } from "./rules.ts";
 
-/** A decision of the member that the rules do not give. */
-export interface Difference {
-  /** Draws the same requests again. */
-  readonly seed: string;
-  readonly credentials: Credentials;
-  readonly request: Request;
-  readonly expected: string;
-  readonly found: string;
-}
-
-export interface Outcome {
-  readonly decisions: number;
-  readonly difference: Difference | undefined;
+/** A decision of the member that the rules do not give. Its seed draws the same requests again. */
+export class Difference extends Error {
+  constructor(seed: string, request: Request, credentials: Credentials, expected: string, found: string) {
+    const asked = `${JSON.stringify(request)} by ${JSON.stringify(credentials)}`;
+    super(`seed ${seed}: ${asked}\n  expected ${expected}\n  found    ${found}`);
+  }
 }
 
 /** How many requests of each kind got which answer. */
@@ -45,7 +38,7 @@ const FIRST: readonly Change[] = [
 ];
 
 interface RunningWatch {
-  readonly watch: OpenWatch;
+  readonly watch: WatchCall;
   readonly credentials: Credentials;
   /** Undefined if users have been disabled since the watch was created. */
   readonly user: string | undefined;
@@ -74,33 +67,18 @@ export class Comparison {
     this.#member = member;
   }
 
-  /** Makes `requests` decisions, or ends at the first difference. */
-  static async run(seed: string, requests: number, counts: Counts): Promise<Outcome> {
+  /** Makes at least `requests` decisions and returns their number. Rejects with the first Difference. */
+  static async run(seed: string, requests: number, counts: Counts): Promise<number> {
     const random = new Random(seed);
     const areTokensSigned = random.chance(0.3);
-    const member = await Member.open(areTokensSigned);
-    const comparison = new Comparison(seed, counts, random, areTokensSigned, member);
-    const difference = await comparison.#run(requests);
-    return { decisions: comparison.#decisions, difference };
+    const comparison = new Comparison(seed, counts, random, areTokensSigned, await Member.open(areTokensSigned));
+    for (const change of FIRST) await comparison.#change(change, { kind: "none" });
+    for (let change = 0; change < EARLY_CHANGES; change++) await comparison.#changeAsRoot();
+    while (comparison.#decisions < requests) await comparison.#step();
+    return comparison.#decisions;
   }
 
-  async #run(requests: number): Promise<Difference | undefined> {
-    for (const change of FIRST) {
-      const difference = await this.#change(change, { kind: "none" });
-      if (difference !== undefined) return difference;
-    }
-    for (let change = 0; change < EARLY_CHANGES; change++) {
-      const difference = await this.#changeAsRoot();
-      if (difference !== undefined) return difference;
-    }
-    while (this.#decisions < requests) {
-      const difference = await this.#step();
-      if (difference !== undefined) return difference;
-    }
-    return undefined;
-  }
-
-  async #step(): Promise<Difference | undefined> {
+  async #step(): Promise<void> {
     const random = this.#random;
     if (random.chance(0.03)) this.#member.attach(random.pick(LEASES), random.pick(KEYS));
     if (random.chance(0.06)) return this.#changeAsRoot();
@@ -112,7 +90,7 @@ export class Comparison {
     return this.#compare(request, credentials);
   }
 
-  async #changeAsRoot(): Promise<Difference | undefined> {
+  async #changeAsRoot(): Promise<void> {
     return this.#change(drawChange(this.#random, this.#rules), await this.#login("root"));
   }
 
@@ -141,7 +119,7 @@ export class Comparison {
     return { kind: "token", token };
   }
 
-  async #compare(request: Request, credentials: Credentials): Promise<Difference | undefined> {
+  async #compare(request: Request, credentials: Credentials): Promise<void> {
     const random = this.#random;
     const rules = this.#rules;
     const caller = rules.identify(credentials);
@@ -151,55 +129,51 @@ export class Comparison {
     const { error, wasOvertaken } = await this.#member.ask(request, credentials, overtaking);
     if (overtaking !== undefined && wasOvertaken) {
       rules.apply(overtaking);
-      const difference = await this.#checkWatches(overtaking);
-      if (difference !== undefined) return difference;
+      await this.#checkWatches(overtaking);
     }
-    return this.#judge(request, credentials, rules.refusal(caller, request, leases), error);
+    this.#judge(request, credentials, rules.refusal(caller, request, leases), error);
   }
 
-  async #watch(
-    request: Extract<Request, { kind: "watch" }>,
-    credentials: Credentials,
-  ): Promise<Difference | undefined> {
+  async #watch(request: Extract<Request, { kind: "watch" }>, credentials: Credentials): Promise<void> {
     const caller = this.#rules.identify(credentials);
     const watch = await this.#member.watch(request, credentials);
     if (typeof watch !== "string") {
       const user = this.#userOf(credentials);
       this.#watches.push({ watch, credentials, user, watched: request });
-      if (this.#watches.length > MAX_WATCHES) this.#watches.shift()?.watch.close();
+      if (this.#watches.length > MAX_WATCHES) this.#watches.shift()?.watch.cancel();
     }
     const expected = this.#rules.refusal(caller, request, NO_LEASES);
-    return this.#judge(request, credentials, expected, typeof watch === "string" ? watch : undefined);
+    this.#judge(request, credentials, expected, typeof watch === "string" ? watch : undefined);
   }
 
-  async #change(change: Change, credentials: Credentials): Promise<Difference | undefined> {
+  async #change(change: Change, credentials: Credentials): Promise<void> {
     const request = { kind: "change", change } as const;
     const expected = this.#rules.refusal(this.#rules.identify(credentials), request, NO_LEASES);
     const { error } = await this.#member.ask(request, credentials);
-    const difference = this.#judge(request, credentials, expected, error);
-    if (difference !== undefined || error !== undefined) return difference;
+    this.#judge(request, credentials, expected, error);
+    if (error !== undefined) return;
     this.#rules.apply(change);
     return this.#checkWatches(change);
   }
 
   /** A watch ends when its user may no longer read the keys. */
-  async #checkWatches(change: Change): Promise<Difference | undefined> {
+  async #checkWatches(change: Change): Promise<void> {
     await this.#member.settle();
     const running: RunningWatch[] = [];
     for (const { watch, credentials, user: known, watched } of this.#watches) {
       const user = known ?? this.#userOf(credentials);
       const mayGoOn = this.#rules.mayGoOn(user, watched);
       this.#count("running watch", mayGoOn ? ALLOWED : "ended");
-      if (watch.isEnded === mayGoOn) {
-        const found = watch.isEnded ? "the watch has ended" : "the watch goes on";
+      const isEnded = watch.received.some(({ canceled }) => canceled);
+      if (isEnded === mayGoOn) {
+        const found = isEnded ? "the watch has ended" : "the watch goes on";
         const expected = `the watch of ${user ?? "nobody"} ${mayGoOn ? "goes on" : "ends"} after ${JSON.stringify(change)}`;
-        return { seed: this.#seed, credentials, request: { kind: "watch", ...watched }, expected, found };
+        throw new Difference(this.#seed, { kind: "watch", ...watched }, credentials, expected, found);
       }
       if (mayGoOn) running.push({ watch, credentials, user, watched });
-      else watch.close();
+      else watch.cancel();
     }
     this.#watches = running;
-    return undefined;
   }
 
   /** The user whom the credentials prove now. */
@@ -210,25 +184,16 @@ export class Comparison {
       : undefined;
   }
 
-  #judge(
-    request: Request,
-    credentials: Credentials,
-    refusal: string | undefined,
-    error: string | undefined,
-  ): Difference | undefined {
+  #judge(request: Request, credentials: Credentials, refusal?: string, error?: string): void {
     this.#decisions++;
     const expected = refusal ?? ALLOWED;
     const found = error === undefined || AFTER_THE_CHECK.has(error) ? ALLOWED : error;
     this.#count(request.kind, expected);
-    return found === expected ? undefined : { seed: this.#seed, credentials, request, expected, found };
+    if (found !== expected) throw new Difference(this.#seed, request, credentials, expected, found);
   }
 
   #count(kind: string, answer: string): void {
     const name = `${kind}: ${answer}`;
     this.#counts.set(name, (this.#counts.get(name) ?? 0) + 1);
   }
-}
-
-export function describe({ seed, credentials, request, expected, found }: Difference): string {
-  return `seed ${seed}: ${JSON.stringify(request)} by ${JSON.stringify(credentials)}\n  expected ${expected}\n  found    ${found}`;
 }

@@ -1,4 +1,5 @@
 import type { Random } from "../../simulator/random.ts";
+import { methods } from "./messages.ts";
 import {
   ANY_USER,
   BOUNDS,
@@ -9,7 +10,6 @@ import {
   type Keys,
   prefixEnd,
   type Request,
-  ROOT_ONLY,
   type Rules,
 } from "./rules.ts";
 
@@ -17,6 +17,7 @@ export const USERS = ["ann", "bob", "cid"] as const;
 const ROLES = ["one", "two", "three"] as const;
 export const LEASES = [1, 2, 3] as const;
 const MAX_NESTING = 3;
+const ROOT_ONLY = [...methods.keys()].filter((method) => !ANY_USER.includes(method));
 
 /** A range of any form: one key, a prefix, an open end, an end right behind a key, or an end before the start. */
 function drawKeys(random: Random): Keys {

@@ -1,6 +1,6 @@
 import { randomInt } from "node:crypto";
 import { parseArgs } from "node:util";
-import { Comparison, type Counts, describe } from "./compare.ts";
+import { Comparison, type Counts, Difference } from "./compare.ts";
 
 const DECISIONS_PER_SEED = 500;
 
@@ -34,12 +34,7 @@ async function main(words: readonly string[], signal: AbortSignal): Promise<numb
   const start = performance.now();
   let decisions = 0;
   for (let seed = first; decisions < wanted && !signal.aborted; seed++) {
-    const outcome = await Comparison.run(String(seed), Math.min(DECISIONS_PER_SEED, wanted - decisions), counts);
-    decisions += outcome.decisions;
-    if (outcome.difference !== undefined) {
-      process.stdout.write(`${describe(outcome.difference)}\n`);
-      return 1;
-    }
+    decisions += await Comparison.run(String(seed), Math.min(DECISIONS_PER_SEED, wanted - decisions), counts);
     // Lets signals in.
     await new Promise((resolve) => setImmediate(resolve));
   }
@@ -58,7 +53,8 @@ main(process.argv.slice(2), interrupted.signal).then(
     process.exitCode = code;
   },
   (error: unknown) => {
-    process.stderr.write(`${error instanceof Error ? error.message : String(error)}\n\n${USAGE}`);
-    process.exitCode = 2;
+    if (error instanceof Difference) process.stdout.write(`${error.message}\n`);
+    else process.stderr.write(`${error instanceof Error ? error.message : String(error)}\n\n${USAGE}`);
+    process.exitCode = error instanceof Difference ? 1 : 2;
   },
 );

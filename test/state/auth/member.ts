@@ -24,11 +24,9 @@ import { fakePasswords } from "../../member/auth/fake-passwords.ts";
 import { FakeEnv } from "../../platform/fake-env.ts";
 import { FakeServer } from "../../services/fake-server.ts";
 import { FakeCall } from "../../services/stream-harness.ts";
+import { silent as log } from "../../silent-logger.ts";
 import { callOf, PASSWORD } from "./messages.ts";
 import type { Change, Credentials, Keys, LeaseKeys, Request } from "./rules.ts";
-
-const ignore = () => undefined;
-const log = { debug: ignore, info: ignore, warn: ignore, error: ignore };
 
 /** Instead of a signature, for speed. */
 const signer: TokenSigner = {
@@ -43,24 +41,7 @@ const signer: TokenSigner = {
 const MAX_TURNS = 100;
 const SETTLED_TURNS = 3;
 
-type WatchCall = FakeCall<unknown, WatchResponse>;
-
-/** A watch that the member has accepted. */
-export class OpenWatch {
-  readonly #call: WatchCall;
-
-  constructor(call: WatchCall) {
-    this.#call = call;
-  }
-
-  get isEnded(): boolean {
-    return this.#call.received.some(({ canceled }) => canceled);
-  }
-
-  close(): void {
-    this.#call.cancel();
-  }
-}
+export type WatchCall = FakeCall<unknown, WatchResponse>;
 
 /**
  * The services, the access control and the state machine of a member. Only the log is missing: a command is applied as soon
@@ -89,15 +70,10 @@ export class Member {
       areCertificatesUsers: true,
       requestTimeoutMs: 7_000,
     });
-    const fail = (error: unknown): never => {
+    const onFatal = (error: unknown): never => {
       throw error;
     };
-    this.#watches = new Watches({
-      env,
-      mvcc: machine.mvcc,
-      limits: watchLimits(DEFAULT_LIMITS, 1_572_864),
-      onFatal: fail,
-    });
+    this.#watches = new Watches({ env, mvcc: machine.mvcc, limits: watchLimits(DEFAULT_LIMITS, 1_572_864), onFatal });
     const handlers = clientServices(this.#server(fake.server, env), {
       env,
       electionMs: 1_000,
@@ -158,9 +134,8 @@ export class Member {
   /** Puts a key with the lease, and grants the lease if it does not exist. */
   attach(lease: number, key: string): void {
     const ID = BigInt(lease);
-    const root = { user: "root", revision: this.#machine.auth.revision };
-    if (this.#machine.leases.get(ID) === undefined) this.#apply({ leaseGrant: { ID, TTL: 60 } }, root);
-    this.#apply({ put: PutRequest.create({ key, lease: ID }) }, root);
+    if (this.#machine.leases.get(ID) === undefined) this.#apply({ leaseGrant: { ID, TTL: 60 } });
+    this.#apply({ put: PutRequest.create({ key, lease: ID }) });
   }
 
   /** Resolves when running watches have sent what they had to. */
@@ -199,14 +174,14 @@ export class Member {
   }
 
   /** Returns the watch, or the reason why there is none. */
-  async watch(watched: Keys, credentials: Credentials): Promise<OpenWatch | string> {
+  async watch(watched: Keys, credentials: Credentials): Promise<WatchCall | string> {
     const { rpc, request } = callOf({ kind: "watch", ...watched });
     const call: WatchCall = new FakeCall([this.#handlerOf(rpc.path)], rpc.path, contextOf(credentials));
     call.send(request);
     await Promise.resolve();
     const [response] = call.received;
     if (response === undefined) throw new Error("the watch got no answer");
-    if (!response.canceled) return new OpenWatch(call);
+    if (!response.canceled) return call;
     call.cancel();
     return response.cancelReason.replace(/^rpc error: code = \w+ desc = /, "");
   }
@@ -222,16 +197,13 @@ export class Member {
     this.#overtaking = undefined;
     if (change !== undefined) {
       const { rpc, request } = callOf({ kind: "change", change });
-      const { result } = this.#apply(
-        { [`auth${rpc.method}`]: request },
-        { user: "root", revision: this.#machine.auth.revision },
-      );
+      const { result } = this.#apply({ [`auth${rpc.method}`]: request });
       if (result.kind === "error") throw new Error(`${JSON.stringify(change)}: ${result.error.message}`);
     }
     return this.#apply(command, caller);
   }
 
-  #apply(command: Command, caller: Caller): Applied {
+  #apply(command: Command, caller: Caller = { user: "root", revision: this.#machine.auth.revision }): Applied {
     const data = encodeCommand(command, ++this.#requestId, Number.POSITIVE_INFINITY, caller);
     if (data === undefined) throw new Error("the command is too large");
     const index = this.#machine.appliedIndex + 1;

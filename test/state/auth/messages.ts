@@ -57,7 +57,7 @@ export function callOf(request: Request): Call {
 }
 
 /** None of them changes what later requests may do. */
-const methods: ReadonlyMap<string, Call> = new Map([
+export const methods: ReadonlyMap<string, Call> = new Map([
   // There is no such revision, so no key is compacted.
   ["KV.Compact", call(rpcs.KVCompact, { revision: -1 })],
   ["Cluster.MemberAdd", call(rpcs.ClusterMemberAdd, { peerURLs: ["http://127.0.0.1:1"] })],

@@ -71,24 +71,7 @@ export const REFUSALS = {
   unknownUser: "etcdserver: user name not found",
 } as const;
 
-export const ROOT_ONLY: readonly string[] = [
-  "KV.Compact",
-  "Cluster.MemberAdd",
-  "Cluster.MemberRemove",
-  "Cluster.MemberUpdate",
-  "Cluster.MemberPromote",
-  "Maintenance.Defragment",
-  "Maintenance.Hash",
-  "Maintenance.HashKV",
-  "Maintenance.Snapshot",
-  "Maintenance.MoveLeader",
-  "Maintenance.Downgrade",
-  "Maintenance.Alarm activate",
-  "Maintenance.Alarm deactivate",
-  "Auth.AuthStatus",
-  "Auth.UserList",
-  "Auth.RoleList",
-];
+/** All other methods without keys need the role root. */
 export const ANY_USER: readonly string[] = [
   "Cluster.MemberList",
   "Maintenance.Status",
