@@ -15,7 +15,7 @@ export class Budget {
     this.#left = rate.burst;
   }
 
-  /** Takes one token. Returns false if the bucket is empty. `nowMs` must not decrease between calls. */
+  /** Spends one token. Returns false if the bucket is empty. `nowMs` must not decrease between calls. */
   spend(nowMs: number): boolean {
     if (!this.hasAny(nowMs)) return false;
     this.#left--;
@@ -32,7 +32,7 @@ export class Budget {
     return this.#left >= 1;
   }
 
-  /** Takes tokens for an operation whose cost is known only afterwards. The bucket can become negative. */
+  /** Spends tokens for an operation whose cost is known only afterwards. The bucket can become negative. */
   charge(amount: number): void {
     this.#left -= amount;
   }

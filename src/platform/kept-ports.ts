@@ -26,7 +26,7 @@ export class KeptPorts {
   readonly #maxWaiting: number;
   readonly #ports = new Map<string, KeptPort>();
 
-  /** `maxConnections`: that may be open on a port. */
+  /** `maxConnections` is the limit of the listener. */
   constructor(env: Env, maxConnections: number) {
     this.#env = env;
     this.#maxWaiting = Math.min(MAX_WAITING, maxConnections);
@@ -36,7 +36,7 @@ export class KeptPorts {
     return [...this.#ports.values()].reduce((sum, { waiting }) => sum + waiting.size, 0);
   }
 
-  /** Takes over a server that listens. `name` is that of its address. */
+  /** Keeps a listening server under the name of its address. */
   keep(name: string, server: Server): void {
     const waiting = new Set<Socket>();
     const timer = this.#env.setTimer(() => void this.#close(name), KEPT_MS);

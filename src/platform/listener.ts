@@ -12,7 +12,7 @@ import { HandshakeQueue } from "./tls/handshake-queue.ts";
 import { TlsGate, type TlsGateOptions } from "./tls/tls-gate.ts";
 
 export interface ListenerOptions {
-  /** In log messages: who connects. */
+  /** Names the other side in log messages. */
   readonly endpoint: "client" | "peer";
   /** For all URLs together. Above it, a new connection replaces the oldest one without a request. */
   readonly maxConnections: number;
@@ -151,7 +151,7 @@ export class Listener {
       : [{ ...actual, isSecure: schemes === "tls" }];
   }
 
-  /** Returns a function that says what happens to accepted connections of an address. */
+  /** Returns a function that gives the handler for the accepted connections of an address. */
   #starter(serve: Serve): (place: Place) => Serve {
     const { tls, handshakeTimeoutMs, env, logger } = this.#options;
     const start: Serve = (socket) => {

@@ -21,7 +21,7 @@ export interface LogOutput {
 /** Logs a problem of an output, so that the other outputs have it. */
 export type LogReport = (fields: object, msg: string) => void;
 
-/** Takes whole lines. May write only a part of them. */
+/** Gets whole lines. May write only a part of them. */
 export interface LogTarget {
   /** In reports. */
   readonly name: string;
@@ -90,7 +90,7 @@ export class LogWriter implements LogOutput {
   }
 
   #writeNext(): void {
-    const chunk = this.#rest ?? this.#take();
+    const chunk = this.#rest ?? this.#takeChunk();
     this.#isWriting = chunk !== undefined;
     if (chunk === undefined) {
       for (const waiter of this.#waiters.splice(0)) waiter();
@@ -112,7 +112,7 @@ export class LogWriter implements LogOutput {
     });
   }
 
-  #take(): Buffer | undefined {
+  #takeChunk(): Buffer | undefined {
     if (this.#lines.length === 0) return undefined;
     let count = 0;
     let length = 0;
@@ -151,7 +151,7 @@ export class LogWriter implements LogOutput {
   #flushAtExit(): void {
     let tries = 0;
     for (;;) {
-      const chunk = this.#take();
+      const chunk = this.#takeChunk();
       if (chunk === undefined) return;
       for (let at = 0; at < chunk.length; ) {
         try {

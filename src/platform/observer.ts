@@ -34,12 +34,6 @@ export class TransferCounts {
   readonly seconds = doubling(0.1, 10);
 }
 
-/** How long it took to apply the commands of one name, in seconds. */
-export class ApplyTimes {
-  readonly succeeded = doubling(0.0001, 20);
-  readonly failed = doubling(0.0001, 20);
-}
-
 /** The results of one check of /livez or /readyz. */
 export interface CheckCounts {
   readonly type: "livez" | "readyz";
@@ -56,7 +50,8 @@ export interface CheckCounts {
  * as the size of the store, is in `Server.measure` instead.
  */
 export class Observer {
-  readonly #calls = new Map<string, CallCounts>();
+  /** By the path of the gRPC method. */
+  readonly calls = new Labelled(() => new CallCounts(this.hasCallSeconds));
   readonly hasCallSeconds: boolean;
   /** The messages of gRPC clients, in bytes. */
   receivedBytes = 0;
@@ -101,8 +96,8 @@ export class Observer {
   /** Times are those of env.now(). */
   readonly steps = new SlowSteps();
 
-  /** By the name of the command. */
-  readonly applyTimes = new Labelled(() => new ApplyTimes());
+  /** How long it took to apply commands, by their name, in seconds. */
+  readonly applyTimes = new Labelled(() => ({ succeeded: doubling(0.0001, 20), failed: doubling(0.0001, 20) }));
   /** Writes and reads that took longer than --warning-apply-duration. */
   slowApplies = 0;
   /** Heartbeats that this member sent too late as the leader, counted for each receiver. */
@@ -134,14 +129,8 @@ export class Observer {
     this.hasCallSeconds = hasCallSeconds;
   }
 
-  /** Returns the counts of a gRPC method, which is given by its path. */
   callsOf(path: string): CallCounts {
-    let counts = this.#calls.get(path);
-    if (counts === undefined) {
-      counts = new CallCounts(this.hasCallSeconds);
-      this.#calls.set(path, counts);
-    }
-    return counts;
+    return this.calls.of(path);
   }
 
   checkOf(type: CheckCounts["type"], name: string): CheckCounts {
@@ -150,9 +139,5 @@ export class Observer {
     const check: CheckCounts = { type, name, succeeded: 0, failed: 0, isPassing: true };
     this.healthChecks.push(check);
     return check;
-  }
-
-  get calls(): ReadonlyMap<string, CallCounts> {
-    return this.#calls;
   }
 }

@@ -20,15 +20,7 @@ function encodingOf([first, second]: Uint8Array): "utf-8" | "utf-16le" | "utf-16
 }
 
 function firstInvalid(bytes: Uint8Array): string {
-  let line = 1;
-  let start = 0;
-  for (let at = 0; at <= bytes.length; at++) {
-    if (at < bytes.length && bytes[at] !== 0x0a) continue;
-    const text = new TextDecoder().decode(bytes.subarray(start, at));
-    if (text.includes("\ufffd"))
-      return `line ${line} has a character of another encoding (${text.trim().slice(0, 60)})`;
-    line++;
-    start = at + 1;
-  }
-  return "it has a character of another encoding";
+  const lines = new TextDecoder().decode(bytes).split("\n");
+  const at = lines.findIndex((line) => line.includes("\ufffd"));
+  return `line ${at + 1} has a character of another encoding (${lines[at]?.trim().slice(0, 60)})`;
 }

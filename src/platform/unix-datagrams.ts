@@ -44,9 +44,8 @@ function addressOf(path: string): Buffer {
   }
   const name = Buffer.from(isAbstract ? `\0${path.slice(1)}` : `${path}\0`);
   if (name.length > MAX_PATH_BYTES) throw new Error(`the path of a Unix socket has fewer than 108 bytes: ${path}`);
-  const family = Buffer.alloc(2);
-  if (new Uint8Array(new Uint16Array([AF_UNIX]).buffer)[0] === AF_UNIX) family.writeUInt16LE(AF_UNIX);
-  else family.writeUInt16BE(AF_UNIX);
+  // In the byte order of this machine.
+  const family = Buffer.from(Uint16Array.of(AF_UNIX).buffer);
   return Buffer.concat([family, name]);
 }
 

@@ -1,4 +1,4 @@
-import { encode, sizeDelimited } from "../../proto/codec.ts";
+import { EMPTY, encode, sizeDelimited } from "../../proto/codec.ts";
 import { Event, EventEventType } from "../../proto/generated/mvccpb.ts";
 import type { KeyEvent, Mvcc } from "../../storage/mvcc/mvcc.ts";
 import type { KeyRange, RangeSet } from "./range-set.ts";
@@ -8,11 +8,6 @@ export interface EventBatch {
   readonly events: readonly Uint8Array[];
   /** The size of the events as fields of a response. */
   readonly bytes: number;
-}
-
-interface OpenBatch extends EventBatch {
-  readonly events: Uint8Array[];
-  bytes: number;
 }
 
 /** The part of a watcher that decides which events it gets, and in which form. */
@@ -35,8 +30,6 @@ export interface Collected<Watcher> {
   readonly stoppedBefore: number | undefined;
 }
 
-const NOTHING: Uint8Array = new Uint8Array(0);
-
 /**
  * Collects the events for each watcher in the set: events in its range, from its `next` revision on, that no filter
  * drops.
@@ -52,11 +45,9 @@ export function collect<Watcher extends Selection>(
   watchers: RangeSet<Watcher>,
   maxBytes: number,
 ): Collected<Watcher> {
-  const batches = new Map<Watcher, OpenBatch>();
-  const first = events[0];
-  if (first === undefined) return { batches, givenBytes: 0, stoppedBefore: undefined };
+  const batches = new Map<Watcher, { events: Uint8Array[]; bytes: number }>();
   let givenBytes = 0;
-  let shared = new SharedEvent(source, first);
+  let shared: SharedEvent;
   const give = (watcher: Watcher): void => {
     if (!wants(watcher, shared.event)) return;
     const encoded = watcher.prevKv ? shared.withPrevious() : shared.plain();
@@ -69,7 +60,7 @@ export function collect<Watcher extends Selection>(
       batch.bytes += bytes;
     }
   };
-  let revision = first.revision.main;
+  let revision = events[0]?.revision.main;
   for (const event of events) {
     if (event.revision.main !== revision) {
       revision = event.revision.main;
@@ -144,7 +135,7 @@ class SharedEvent {
     return encode(Event, {
       type: type === "put" ? EventEventType.PUT : EventEventType.DELETE,
       kv,
-      prevKv: previous ?? NOTHING,
+      prevKv: previous ?? EMPTY,
     });
   }
 }

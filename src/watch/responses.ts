@@ -3,7 +3,7 @@ import type { ResponseHeader, WatchResponse } from "../../proto/generated/etcdse
 import { type EventBatch, eventFieldBytes } from "./batches.ts";
 
 /** The watch_id of responses that belong to no watch: refused creates, and progress responses. */
-const NO_WATCH = -1n;
+export const NO_WATCH = -1n;
 
 /**
  * Maximum size of an encoded header: tag and length, two ids of ten bytes, revision and term of eight bytes, and their
@@ -18,20 +18,21 @@ export function headerOf(revision: number): ResponseHeader {
   return { clusterId: 0n, memberId: 0n, revision, raftTerm: 0 };
 }
 
-function empty(id: bigint, revision: number): WatchResponse {
+/** A response without events or flags reports progress. */
+export function progressResponse(id: bigint, revision: number): WatchResponse {
   return eventResponse(id, headerOf(revision), NO_EVENTS, false);
 }
 
 export function createdResponse(id: bigint, revision: number): WatchResponse {
-  return { ...empty(id, revision), created: true };
+  return { ...progressResponse(id, revision), created: true };
 }
 
 export function refusedResponse(reason: string, revision: number): WatchResponse {
-  return { ...empty(NO_WATCH, revision), created: true, canceled: true, cancelReason: reason };
+  return { ...progressResponse(NO_WATCH, revision), created: true, canceled: true, cancelReason: reason };
 }
 
 export function canceledResponse(id: bigint, revision: number): WatchResponse {
-  return { ...empty(id, revision), canceled: true };
+  return { ...progressResponse(id, revision), canceled: true };
 }
 
 /** Ends a watch that the client did not cancel. */
@@ -41,15 +42,7 @@ export function endedResponse(id: bigint, reason: string, revision: number): Wat
 
 /** Has no reason and revision 0, as in etcd. Clients read compact_revision. */
 export function compactedResponse(id: bigint, compactRevision: number): WatchResponse {
-  return { ...empty(id, 0), canceled: true, compactRevision };
-}
-
-export function progressReply(revision: number): WatchResponse {
-  return empty(NO_WATCH, revision);
-}
-
-export function progressNotice(id: bigint, revision: number): WatchResponse {
-  return empty(id, revision);
+  return { ...progressResponse(id, 0), canceled: true, compactRevision };
 }
 
 /** Returns one response with these events. All responses of one revision may share the header. */

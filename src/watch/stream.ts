@@ -27,7 +27,6 @@ export interface Watcher extends Selection {
   /** As requested. 0 means the revision after the current one. */
   readonly startRevision: number;
   readonly fragment: boolean;
-  readonly progressNotify: boolean;
   next: number;
   state: "synced" | "unsynced" | "dead";
   /** Whether no event was queued since the last round of progress notifications. */
@@ -114,6 +113,7 @@ export class StreamState {
   readonly parked = new Set<Watcher>();
   blocked = false;
   closed = false;
+  queuedReplies = 0;
   readonly refusal: WatchRefusal;
   readonly #limits: StreamLimits;
   readonly #budget: QueueBudget;
@@ -121,7 +121,6 @@ export class StreamState {
   #queue: Queued[] = [];
   #bytes = 0;
   #events = 0;
-  #replies = 0;
   /**
    * Increases with every response that is not just events: replies, progress, and the end of a watch. Events are not
    * merged across such a response.
@@ -153,13 +152,9 @@ export class StreamState {
     return this.#bytes < this.#byteLimit() && this.#queue.length < this.#limits.maxStreamResponses;
   }
 
-  get queuedReplies(): number {
-    return this.#replies;
-  }
-
   /** Queues the response to a create or cancel request. */
   reply(response: WatchResponse): void {
-    this.#replies++;
+    this.queuedReplies++;
     this.#era++;
     this.#push(response, 0, { isReply: true });
   }
@@ -167,7 +162,7 @@ export class StreamState {
   /**
    * Queues a response that reports progress or ends a watch. `notice` is the watcher whose progress notification it is.
    */
-  tell(response: WatchResponse, notice?: Watcher): void {
+  notify(response: WatchResponse, notice?: Watcher): void {
     this.#era++;
     this.#push(response, 0, { notice });
   }
@@ -237,7 +232,7 @@ export class StreamState {
       bytes += queued.bytes;
       events += queued.response.events.length;
       taken.push(queued.response);
-      if (queued.isReply) this.#replies--;
+      if (queued.isReply) this.queuedReplies--;
       if (queued.notice !== undefined) queued.notice.notified = false;
       if (queued.watcher?.waiting === queued) queued.watcher.waiting = undefined;
     }
@@ -264,7 +259,7 @@ export class StreamState {
   close(): void {
     this.closed = true;
     this.#change(-this.#bytes, -this.#events);
-    this.#replies = 0;
+    this.queuedReplies = 0;
     this.#queue = [];
     this.watchers.clear();
     this.parked.clear();

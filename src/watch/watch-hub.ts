@@ -12,8 +12,8 @@ import {
   eventResponse,
   headerOf,
   isSplit,
-  progressNotice,
-  progressReply,
+  NO_WATCH,
+  progressResponse,
   refusedResponse,
   split,
 } from "./responses.ts";
@@ -30,7 +30,7 @@ import {
 } from "./stream.ts";
 
 /** The part of the store that the hub needs. After a snapshot was installed, it must read the new store. */
-export type WatchSource = Pick<Mvcc, "currentRevision" | "compactRevision" | "history" | "historyOf" | "previous">;
+type WatchSource = Pick<Mvcc, "currentRevision" | "compactRevision" | "history" | "historyOf" | "previous">;
 
 export interface WatchLimits extends StreamLimits {
   /** Limit for the queued bytes of all streams together. Above it, each stream may hold only its equal share. */
@@ -80,11 +80,6 @@ interface SliceBudget {
   bytes: number;
   watchers: number;
 }
-
-/** The outcome of a create request. */
-type Admission =
-  | { readonly kind: "admitted"; readonly id: bigint; readonly range: KeyRange }
-  | { readonly kind: "refused"; readonly reason: string };
 
 /**
  * All watchers of this member. The code is pure and synchronous. The driver passes the events of applied entries to
@@ -230,7 +225,7 @@ export class WatchHub {
         const reason = stream.refusal(watcher.range.start, rangeEndOf(watcher.range), true);
         if (reason === undefined) continue;
         this.#remove(watcher);
-        stream.tell(endedResponse(watcher.id, reason, this.#current));
+        stream.notify(endedResponse(watcher.id, reason, this.#current));
       }
     }
   }
@@ -240,7 +235,7 @@ export class WatchHub {
     for (const watcher of this.#progressWatchers) {
       if (watcher.quiet && !watcher.notified && this.#isCurrent(watcher)) {
         watcher.notified = true;
-        watcher.stream.tell(progressNotice(watcher.id, this.#current), watcher);
+        watcher.stream.notify(progressResponse(watcher.id, this.#current), watcher);
       }
       watcher.quiet = true;
     }
@@ -249,8 +244,8 @@ export class WatchHub {
   #create(stream: StreamState, request: WatchCreateRequest): void {
     if (stream.closed) return;
     const admission = this.#admit(stream, request);
-    if (admission.kind === "refused") {
-      stream.reply(refusedResponse(admission.reason, this.#current));
+    if (typeof admission === "string") {
+      stream.reply(refusedResponse(admission, this.#current));
       return;
     }
     const { id, range } = admission;
@@ -264,7 +259,6 @@ export class WatchHub {
       noDelete: request.filters.includes(NO_DELETE),
       prevKv: request.prevKv,
       fragment: request.fragment,
-      progressNotify: request.progressNotify,
       next: startRevision === 0 ? this.#current + 1 : startRevision,
       state: "synced",
       quiet: true,
@@ -273,7 +267,7 @@ export class WatchHub {
       backlog: undefined,
     };
     stream.watchers.set(id, watcher);
-    if (watcher.progressNotify) this.#progressWatchers.add(watcher);
+    if (request.progressNotify) this.#progressWatchers.add(watcher);
     this.#live++;
     this.#held++;
     this.#heldKeyBytes += keyBytes(watcher);
@@ -284,19 +278,19 @@ export class WatchHub {
     this.#arm();
   }
 
-  #admit(stream: StreamState, request: WatchCreateRequest): Admission {
+  /** Returns the id and the range of the new watch, or the reason for a refusal. */
+  #admit(stream: StreamState, request: WatchCreateRequest): { id: bigint; range: KeyRange } | string {
     // Like etcd, check this before the permission.
-    if (request.startRevision < 0) return { kind: "refused", reason: errors.compacted.message };
+    if (request.startRevision < 0) return errors.compacted.message;
     const range = watchedRange(request.key, request.rangeEnd);
     const refusal = stream.refusal(range?.start ?? request.key, range === undefined ? "" : rangeEndOf(range), false);
-    if (refusal !== undefined) return { kind: "refused", reason: refusal };
-    if (range === undefined) return { kind: "refused", reason: "mvcc: watcher range is empty" };
+    if (refusal !== undefined) return refusal;
+    if (range === undefined) return "mvcc: watcher range is empty";
     if (this.#held >= this.#limits.maxWatchers || this.#heldKeyBytes >= this.#limits.maxWatcherKeyBytes) {
-      return { kind: "refused", reason: errors.tooManyRequests.message };
+      return errors.tooManyRequests.message;
     }
     const id = stream.allocateId(request.watchId);
-    if (id === undefined) return { kind: "refused", reason: "mvcc: duplicate watch ID provided on the WatchStream" };
-    return { kind: "admitted", id, range };
+    return id === undefined ? "mvcc: duplicate watch ID provided on the WatchStream" : { id, range };
   }
 
   #cancel(stream: StreamState, watchId: bigint): void {
@@ -317,7 +311,7 @@ export class WatchHub {
       if (!this.#isCurrent(watcher)) return;
       live++;
     }
-    if (live > 0 && stream.accepts) stream.tell(progressReply(this.#current));
+    if (live > 0 && stream.accepts) stream.notify(progressResponse(NO_WATCH, this.#current));
   }
 
   #take(stream: StreamState, maxBytes: number): readonly WatchResponse[] {
@@ -427,7 +421,7 @@ export class WatchHub {
   #kill(watcher: Watcher): void {
     this.#detach(watcher);
     watcher.state = "dead";
-    watcher.stream.tell(compactedResponse(watcher.id, this.#source.compactRevision));
+    watcher.stream.notify(compactedResponse(watcher.id, this.#source.compactRevision));
   }
 
   #remove(watcher: Watcher): void {

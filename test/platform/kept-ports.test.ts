@@ -9,11 +9,11 @@ import { createNodeEnv } from "../../src/platform/node-env.ts";
 import { until } from "../clients/rpc/harness.ts";
 import { collectGarbage } from "../garbage.ts";
 import { freePort, freePorts } from "../ports.ts";
+import { silent as logger } from "../silent-logger.ts";
 import { FakeEnv } from "./fake-env.ts";
 
 const nothing = (): void => undefined;
-const logger = { debug: nothing, info: nothing, warn: nothing, error: nothing };
-const env = createNodeEnv();
+const options = { maxConnections: 3, handshakeTimeoutMs: 1_000, env: createNodeEnv(), logger };
 
 let clock: FakeEnv;
 let keptPorts: KeptPorts;
@@ -36,14 +36,7 @@ async function connected(port: number): Promise<Socket> {
 
 /** Leaves these ports to the next listener. */
 async function leave(ports: readonly number[]): Promise<void> {
-  const listener = new Listener({
-    endpoint: "client",
-    maxConnections: 3,
-    handshakeTimeoutMs: 1_000,
-    env,
-    logger,
-    keptPorts,
-  });
+  const listener = new Listener({ endpoint: "client", ...options, keptPorts });
   for (const port of ports) await listener.listen([`http://127.0.0.1:${port}`], nothing);
   listener.stopAccepting(true);
   await listener.close();
@@ -78,8 +71,7 @@ test("a kept port does not hold the member that opened it in memory", async () =
   const live = async (): Promise<WeakRef<object>> => {
     const state = { keys: new Array(1_000_000).fill(0) };
     const rpc = { accept: () => void state.keys.push(1), close: async () => undefined } as unknown as RpcServer;
-    const options = { maxConnections: 3, handshakeTimeoutMs: 1_000, env, logger, keptPorts };
-    const port = await listenClient([{ urls: [url], rpc }], options);
+    const port = await listenClient([{ urls: [url], rpc }], { ...options, keptPorts });
     await port.close(0, true);
     return new WeakRef(state);
   };

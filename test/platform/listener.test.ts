@@ -11,6 +11,7 @@ import { peek } from "../../src/platform/peek.ts";
 import { canSharePorts } from "../../src/platform/shared-ports.ts";
 import { until } from "../clients/rpc/harness.ts";
 import { freePort } from "../ports.ts";
+import { silent as logger } from "../silent-logger.ts";
 import { createSecured } from "../tls/secured.ts";
 
 const secured = createSecured();
@@ -21,8 +22,6 @@ afterEach(async () => {
   for (const listener of listeners.splice(0)) await listener.close();
 });
 afterAll(() => secured.files.remove());
-
-const logger = { debug: () => undefined, info: () => undefined, warn: () => undefined, error: () => undefined };
 
 const plainOptions: ListenerOptions = {
   endpoint: "client",

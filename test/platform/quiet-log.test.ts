@@ -1,17 +1,12 @@
 import { expect, test } from "vitest";
 import { QuietLog } from "../../src/platform/quiet-log.ts";
+import { silent } from "../silent-logger.ts";
 import { FakeEnv } from "./fake-env.ts";
 
 test("a text is logged up to a rate, with the number of lines that were left out", async () => {
   const env = new FakeEnv();
   const lines: (readonly [object, string])[] = [];
-  const nothing = (): void => undefined;
-  const logger = {
-    debug: nothing,
-    info: nothing,
-    error: nothing,
-    warn: (fields: object, msg: string) => void lines.push([fields, msg]),
-  };
+  const logger = { ...silent, warn: (fields: object, msg: string) => void lines.push([fields, msg]) };
   const log = new QuietLog(env, logger, { burst: 2, perSecond: 1 });
   for (let n = 0; n < 5; n++) log.warn({ n }, "refused");
   log.warn({}, "another text");

@@ -5,16 +5,14 @@ import { afterEach, beforeEach, expect, test } from "vitest";
 import type { Logger } from "../../src/platform/log.ts";
 import { ServiceManager } from "../../src/platform/service-manager.ts";
 import { until } from "../e2e/until.ts";
+import { silent } from "../silent-logger.ts";
 import { DatagramReceiver } from "./datagram-receiver.ts";
 
 let directory: string;
 let receiver: DatagramReceiver | undefined;
 let errors: string[];
-const ignore = (): undefined => undefined;
 const log: Logger = {
-  debug: ignore,
-  info: ignore,
-  warn: ignore,
+  ...silent,
   error: (fields, msg) => errors.push(`${msg}: ${(fields as { error: Error }).error.message}`),
 };
 beforeEach(() => {

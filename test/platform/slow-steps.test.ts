@@ -12,11 +12,6 @@ test("a slow request gets the parts of the steps that fall into its time, and no
 });
 
 test("durations are in Go's notation", () => {
-  expect([0.0125, 350.2, 999.9999, 1_500, 61_000].map(durationText)).toEqual([
-    "0.013ms",
-    "350.2ms",
-    "1000ms",
-    "1.5s",
-    "61s",
-  ]);
+  const texts = [0.0125, 350.2, 999.9999, 1_500, 61_000].map(durationText);
+  expect(texts).toEqual(["0.013ms", "350.2ms", "1000ms", "1.5s", "61s"]);
 });

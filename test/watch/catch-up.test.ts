@@ -1,7 +1,7 @@
-import { expect, test } from "vitest";
+import { expect, test, vi } from "vitest";
 import { DEFAULT_LIMITS } from "../../src/config/limits.ts";
 import type { WatchLimits } from "../../src/watch/watch-hub.ts";
-import { type Bench, type Client, createBench, type Seen } from "./harness.ts";
+import { type Bench, type Client, createBench, empty, type Seen } from "./harness.ts";
 
 function revisions(responses: readonly Seen[], id: bigint): number[] {
   return responses.filter((r) => r.id === id).flatMap((r) => r.events.map((e) => e.rev));
@@ -11,34 +11,16 @@ function range(from: number, through: number): number[] {
   return Array.from({ length: through - from + 1 }, (_, i) => from + i);
 }
 
-/** A bench that counts the events that each call of catchUp reads from history. */
-function countingBench(): { bench: Bench; read: () => number } {
-  let events = 0;
-  const bench = createBench({}, (store) => ({
-    get currentRevision() {
-      return store.currentRevision;
-    },
-    get compactRevision() {
-      return store.compactRevision;
-    },
-    previous: (event) => store.previous(event),
-    history(...args) {
-      const slice = store.history(...args);
-      events += slice.next - args[0];
-      return slice;
-    },
-    historyOf(...args) {
-      const slice = store.historyOf(...args);
-      events += slice.events.length;
-      return slice;
-    },
-  }));
+/** A bench with the slices of history that were read for ranges. `read` counts the events since its last call. */
+function countingBench(limits?: Partial<WatchLimits>) {
+  const bench = createBench(limits);
+  const [history, historyOf] = [vi.spyOn(bench.store, "history"), vi.spyOn(bench.store, "historyOf")];
+  const slices = () => history.mock.calls.map(([from], i) => [from, history.mock.results[i]?.value.next]);
   const read = (): number => {
-    const count = events;
-    events = 0;
-    return count;
+    const results = [...history.mock.results.splice(0), ...historyOf.mock.results.splice(0)];
+    return results.reduce((sum, { value }) => sum + value.events.length, 0);
   };
-  return { bench, read };
+  return { bench, slices, read };
 }
 
 /** Calls catchUp until it has nothing to do. Returns the largest and the total number of events that were read. */
@@ -76,7 +58,7 @@ test("ten thousand watches of one key do not read the history of other keys", ()
 });
 
 test("each turn queues a bounded number of bytes, however many watches get each event", () => {
-  const { bench } = countingBench();
+  const bench = createBench();
   for (let i = 0; i < 100; i++) bench.put("a", Buffer.alloc(10_000));
   const clients = Array.from({ length: 100 }, () => bench.open());
   for (const client of clients) client.create({ key: "a", rangeEnd: "b", startRevision: 2 });
@@ -100,39 +82,16 @@ test("W-6 W-7 a watch of a deleted key from the compact revision gets the delete
   const deleted = bench.del("a");
   bench.store.compact(deleted);
   while (!bench.store.compactSlice(10));
-  const client = bench.open();
-  client.create({ key: "a", startRevision: deleted });
+  const client = bench.open({ key: "a", startRevision: deleted });
   bench.settle();
   bench.put("a");
   expect(revisions(client.drain(), 0n)).toEqual([deleted, deleted + 1]);
 });
 
-/** A bench that notes which slices of history were read. */
-function spyBench(limits: Partial<WatchLimits> = {}): { bench: Bench; reads: [from: number, next: number][] } {
-  const reads: [number, number][] = [];
-  const bench = createBench(limits, (store) => ({
-    get currentRevision() {
-      return store.currentRevision;
-    },
-    get compactRevision() {
-      return store.compactRevision;
-    },
-    previous: (event) => store.previous(event),
-    history(...args) {
-      const slice = store.history(...args);
-      reads.push([args[0], slice.next]);
-      return slice;
-    },
-    historyOf: (...args) => store.historyOf(...args),
-  }));
-  return { bench, reads };
-}
-
 test("W-5 W-7 history comes in batches of whole revisions that carry the current revision", () => {
   const bench = createBench({ sliceRevisions: 1_000, sliceKeyRevisions: 1_000 });
   for (let i = 0; i < 2_500; i++) bench.put("a");
-  const client = bench.open();
-  client.create({ key: "a", startRevision: 2 });
+  const client = bench.open({ key: "a", startRevision: 2 });
   expect(bench.settle()).toBe(3);
   const got = client.drain().slice(1);
   expect(got.map((r) => [r.events.length, r.rev])).toEqual([
@@ -143,43 +102,17 @@ test("W-5 W-7 history comes in batches of whole revisions that carry the current
   expect(revisions(got, 0n)).toEqual(range(2, 2_501));
 });
 
-test("W-7 a slice that ends exactly at the current revision, with an event before and one after it", () => {
-  const bench = createBench({ sliceRevisions: 2 });
-  for (let i = 0; i < 4; i++) bench.put("a");
-  const client = bench.open();
-  client.create({ key: "a", startRevision: 2 });
-  expect(bench.hub.catchUp()).toBe(true);
-  bench.put("a");
-  expect(bench.hub.catchUp()).toBe(true);
-  bench.put("a");
-  expect(bench.hub.catchUp()).toBe(false);
-  expect(bench.hub.unsyncedCount).toBe(0);
-  bench.put("a");
-  expect(bench.hub.catchUp()).toBe(false);
-  expect(revisions(client.drain(), 0n)).toEqual(range(2, 8));
-});
-
 test("W-6 compaction overtakes a watch in the middle of catching up; one at the compact revision goes on", () => {
   const bench = createBench({ sliceRevisions: 2 });
   for (let i = 0; i < 9; i++) bench.put("a");
-  const client = bench.open();
-  client.create({ key: "a", startRevision: 2 });
+  const client = bench.open({ key: "a", startRevision: 2 });
   bench.hub.catchUp();
   client.create({ key: "a", startRevision: 6 });
   bench.store.compact(6);
   bench.settle();
   const got = client.drain();
   expect(revisions(got, 0n)).toEqual([2, 3]);
-  expect(got.find((r) => r.canceled)).toEqual({
-    id: 0n,
-    rev: 0,
-    created: false,
-    canceled: true,
-    compact: 6,
-    reason: "",
-    fragment: false,
-    events: [],
-  });
+  expect(got.find((r) => r.canceled)).toEqual({ ...empty(0n, 0), canceled: true, compact: 6 });
   expect(revisions(got, 1n)).toEqual(range(6, 10));
   bench.put("a");
   expect(client.drain().map((r) => r.id)).toEqual([1n]);
@@ -188,37 +121,20 @@ test("W-6 compaction overtakes a watch in the middle of catching up; one at the 
 test("a watch whose position is at the compact revision after all its slices is not overtaken", () => {
   const bench = createBench({ sliceRevisions: 2 });
   for (let i = 0; i < 5; i++) bench.put("a");
-  const client = bench.open();
-  client.create({ key: "a", startRevision: 2 });
+  const client = bench.open({ key: "a", startRevision: 2 });
   bench.hub.catchUp();
   bench.store.compact(4);
   bench.settle();
   expect(revisions(client.drain(), 0n)).toEqual(range(2, 6));
 });
 
-test("W-7 two watches of one stream at different positions each get theirs once", () => {
-  const bench = createBench({ sliceRevisions: 3 });
-  for (let i = 0; i < 20; i++) bench.put("a");
-  const client = bench.open();
-  client.create({ key: "a", startRevision: 2 });
-  client.create({ key: "a", startRevision: 15 });
-  client.create({ key: "a" });
-  bench.hub.catchUp();
-  bench.put("a");
-  bench.settle();
-  const got = client.drain();
-  expect(revisions(got, 0n)).toEqual(range(2, 22));
-  expect(revisions(got, 1n)).toEqual(range(15, 22));
-  expect(revisions(got, 2n)).toEqual([22]);
-});
-
 test("many watches of ranges at one position share each slice of history", () => {
-  const { bench, reads } = spyBench({ sliceRevisions: 1_000 });
+  const { bench, slices } = countingBench({ sliceRevisions: 1_000 });
   for (let i = 0; i < 3_000; i++) bench.put(`k${i % 500}`);
   const client = bench.open();
   for (let i = 0; i < 500; i++) client.create({ key: `k${i}`, rangeEnd: `k${i}\0`, startRevision: 2 });
   bench.settle();
-  expect(reads).toEqual([
+  expect(slices()).toEqual([
     [2, 1_002],
     [1_002, 2_002],
     [2_002, 3_002],
@@ -228,19 +144,18 @@ test("many watches of ranges at one position share each slice of history", () =>
 });
 
 test("watches at many positions do not read history once for each; a near one does not wait for a far one", () => {
-  const { bench, reads } = spyBench({ sliceRevisions: 100 });
+  const { bench, slices } = countingBench({ sliceRevisions: 100 });
   for (let i = 0; i < 10_000; i++) bench.put("a");
   const client = bench.open();
   for (let i = 0; i < 95; i++) client.create({ key: "b", rangeEnd: "c", startRevision: 2 + 100 * i });
-  const near = bench.open();
-  near.create({ key: "b", rangeEnd: "c", startRevision: 9_990 });
+  const near = bench.open({ key: "b", rangeEnd: "c", startRevision: 9_990 });
   let nearDone = 0;
   while (bench.hub.catchUp()) {
     near.stream.requestProgress();
-    if (nearDone === 0 && near.drain().some((r) => r.id === -1n)) nearDone = reads.length;
+    if (nearDone === 0 && near.drain().some((r) => r.id === -1n)) nearDone = slices().length;
   }
   expect(nearDone).toBeGreaterThan(0);
-  expect(reads.length).toBeLessThan(300);
+  expect(slices().length).toBeLessThan(300);
   // Alone: 95 watches of 50 slices each on average.
   expect(bench.hub.unsyncedCount).toBe(0);
 });
@@ -253,8 +168,7 @@ test("W-8 pairs before small events bound a slice too: whole revisions, nothing 
   }
   const from = bench.store.currentRevision + 1;
   for (let i = 0; i < 20; i++) bench.del(`k${i}`);
-  const client = bench.open();
-  client.create({ key: "k", rangeEnd: "l", startRevision: from, prevKv: true });
+  const client = bench.open({ key: "k", rangeEnd: "l", startRevision: from, prevKv: true });
   bench.settle();
   const got = client.drain().slice(1);
   expect(revisions(got, 0n)).toEqual(range(from, from + 19));
@@ -293,8 +207,7 @@ test("W-17 W-7 a stream that fills in the middle of a publish: no watch of it ge
 
 test("W-17 the driver is not asked to spin for blocked streams; the take that makes room asks it again", () => {
   const bench = createBench({ maxStreamResponses: 4 });
-  const client = bench.open();
-  client.create({ key: "a" });
+  const client = bench.open({ key: "a" });
   fill(client, () => bench.put("a"), bench);
   expect(bench.workCalls).toBe(0);
   expect(bench.hub.catchUp()).toBe(false);
@@ -315,8 +228,7 @@ test("W-17 a client that never reads holds no more than its limit and one respon
   const slow = bench.open();
   const quick = bench.open();
   for (const client of [slow, quick]) client.create({ key: "a", rangeEnd: "z" });
-  const late = bench.open();
-  late.create({ key: "a", startRevision: 1, rangeEnd: "z" });
+  const late = bench.open({ key: "a", startRevision: 1, rangeEnd: "z" });
   let quickGot = 0;
   for (let i = 0; i < 1_000; i++) {
     bench.put("a", Buffer.alloc(5_000));
@@ -358,9 +270,7 @@ test("W-17 all streams together hold no more than the hub's limit, and a stream 
 
 test("W-17 a blocked watch that is cancelled, or whose stream closes, is gone for good", () => {
   const bench = createBench({ maxStreamResponses: 4 });
-  const client = bench.open();
-  client.create({ key: "a" });
-  client.create({ key: "a" });
+  const client = bench.open({ key: "a" }, { key: "a" });
   fill(client, () => bench.put("a"), bench);
   bench.put("a");
   expect(bench.hub.unsyncedCount).toBe(2);

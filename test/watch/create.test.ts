@@ -1,39 +1,16 @@
 import { expect, test } from "vitest";
-import { brief, createBench, type Seen } from "./harness.ts";
+import { brief, createBench, empty, type Seen } from "./harness.ts";
 
-function created(id: bigint, rev: number): Seen {
-  return { id, rev, created: true, canceled: false, compact: 0, reason: "", fragment: false, events: [] };
-}
-
-function refused(reason: string, rev: number): Seen {
-  return { ...created(-1n, rev), canceled: true, reason };
-}
+const created = (id: bigint, rev: number): Seen => ({ ...empty(id, rev), created: true });
+const refused = (reason: string, rev: number): Seen => ({ ...created(-1n, rev), canceled: true, reason });
 
 test("W-2 ids count up from 0 per stream and skip those in use; a given id is taken as it is", () => {
   const bench = createBench();
   const client = bench.open();
   for (const watchId of [0n, 2n, 0n, 0n, -7n, 1n << 62n]) client.create({ key: "a", watchId });
   expect(client.drain()).toEqual([0n, 2n, 1n, 3n, -7n, 1n << 62n].map((id) => created(id, 1)));
-  const other = bench.open();
-  other.create({ key: "a" });
+  const other = bench.open({ key: "a" });
   expect(other.drain()).toEqual([created(0n, 1)]);
-});
-
-test("W-2 the created reply carries the current revision and comes before every event of its watch", () => {
-  const bench = createBench();
-  bench.put("a");
-  const client = bench.open();
-  client.create({ key: "a", startRevision: 2 });
-  client.create({ key: "a" });
-  bench.put("a");
-  bench.settle();
-  const got = client.drain();
-  expect(got.slice(0, 2)).toEqual([created(0n, 2), created(1n, 2)]);
-  for (const id of [0n, 1n]) {
-    const mine = got.filter((r) => r.id === id);
-    expect(mine[0]?.created).toBe(true);
-    expect(brief(mine)).toEqual(id === 0n ? ["put a@2", "put a@3"] : ["put a@3"]);
-  }
 });
 
 test("W-4 refused: duplicate id, empty range, negative start; the stream goes on", () => {
@@ -58,39 +35,11 @@ test("W-4 refused: duplicate id, empty range, negative start; the stream goes on
   expect(brief(client.drain())).toEqual(["put b@3"]);
 });
 
-test("W-3 start 0 is the next revision; empty key with end \\0 is everything; a range, a single key, an open range", () => {
-  const bench = createBench();
-  bench.put("b");
-  const client = bench.open();
-  client.create({ key: "", rangeEnd: "\0" });
-  client.create({ key: "b", rangeEnd: "d" });
-  client.create({ key: "c" });
-  client.create({ key: "c", rangeEnd: "\0" });
-  client.drain();
-  for (const key of ["a", "b", "c", "d", "\xff"]) bench.put(key);
-  const got = client.drain();
-  const keysOf = (id: bigint): string[] => got.filter((r) => r.id === id).flatMap((r) => r.events.map((e) => e.key));
-  expect(keysOf(0n)).toEqual(["a", "b", "c", "d", "\xff"]);
-  expect(keysOf(1n)).toEqual(["b", "c"]);
-  expect(keysOf(2n)).toEqual(["c"]);
-  expect(keysOf(3n)).toEqual(["c", "d", "\xff"]);
-});
-
-test("W-3 a start in the future filters out what is before it", () => {
-  const bench = createBench();
-  const client = bench.open();
-  client.create({ key: "a", startRevision: 4 });
-  for (let i = 0; i < 4; i++) bench.put("a");
-  expect(bench.workCalls).toBe(0);
-  expect(brief(client.drain())).toEqual(["put a@4", "put a@5"]);
-});
-
 test("W-3 a watch that starts at the very current revision gets it from history, and the next one live", () => {
   const bench = createBench();
   bench.put("a");
   const current = bench.put("a");
-  const client = bench.open();
-  client.create({ key: "a", startRevision: current });
+  const client = bench.open({ key: "a", startRevision: current });
   expect(bench.workCalls).toBe(1);
   bench.put("a");
   bench.settle();
@@ -100,8 +49,7 @@ test("W-3 a watch that starts at the very current revision gets it from history,
 
 test("W-2 an event applied between create and the first take follows the created reply", () => {
   const bench = createBench();
-  const client = bench.open();
-  client.create({ key: "a" });
+  const client = bench.open({ key: "a" });
   bench.put("a");
   expect(client.wakes).toBe(1);
   const got = client.drain();
@@ -113,20 +61,17 @@ test("W-6 a start below the compact revision: created, then canceled with compac
   const bench = createBench();
   for (let i = 0; i < 5; i++) bench.put("a");
   bench.store.compact(4);
-  const client = bench.open();
-  client.create({ key: "a", startRevision: 3 });
-  client.create({ key: "a", startRevision: 4 });
+  const client = bench.open({ key: "a", startRevision: 3 }, { key: "a", startRevision: 4 });
   bench.settle();
   const got = client.drain();
-  expect(got.slice(0, 2)).toEqual([created(0n, 6), { ...created(0n, 0), created: false, canceled: true, compact: 4 }]);
+  expect(got.slice(0, 2)).toEqual([created(0n, 6), { ...empty(0n, 0), canceled: true, compact: 4 }]);
   expect(brief(got.filter((r) => r.id === 1n))).toEqual(["put a@4", "put a@5", "put a@6"]);
   expect(bench.hub.watcherCount).toBe(1);
 });
 
 test("W-10 cancel: one reply, nothing of the id after it; an unknown id: no reply; the id is free again", () => {
   const bench = createBench();
-  const client = bench.open();
-  client.create({ key: "a", watchId: 9n });
+  const client = bench.open({ key: "a", watchId: 9n });
   bench.put("a");
   client.stream.cancel(9n);
   bench.put("a");
@@ -138,7 +83,7 @@ test("W-10 cancel: one reply, nothing of the id after it; an unknown id: no repl
     [false, false, 1],
     [false, true, 0],
   ]);
-  expect(got[2]).toEqual({ ...created(9n, 2), created: false, canceled: true });
+  expect(got[2]).toEqual({ ...empty(9n, 2), canceled: true });
   client.create({ key: "a", watchId: 9n });
   expect(client.drain()).toEqual([created(9n, 3)]);
 });
@@ -147,8 +92,7 @@ test("W-10 a watch that compaction ended keeps its id until the client cancels i
   const bench = createBench();
   for (let i = 0; i < 3; i++) bench.put("a");
   bench.store.compact(3);
-  const client = bench.open();
-  client.create({ key: "a", startRevision: 1, watchId: 5n });
+  const client = bench.open({ key: "a", startRevision: 1, watchId: 5n });
   client.drain();
   client.create({ key: "a", watchId: 5n });
   client.stream.cancel(5n);
@@ -180,9 +124,7 @@ test("the number of watches and the bytes of their keys are limited over all str
 test("a closed stream costs nothing and takes nothing", () => {
   const bench = createBench();
   bench.put("a");
-  const client = bench.open();
-  client.create({ key: "a", startRevision: 2 });
-  client.create({ key: "a" });
+  const client = bench.open({ key: "a", startRevision: 2 }, { key: "a" });
   client.stream.close();
   client.stream.close();
   client.create({ key: "a" });

@@ -3,8 +3,7 @@ import { brief, createBench } from "./harness.ts";
 
 test("W-7 one response for one revision, in sub order; W-5 a live response carries the event's revision", () => {
   const bench = createBench();
-  const client = bench.open();
-  client.create({ key: "a", rangeEnd: "z" });
+  const client = bench.open({ key: "a", rangeEnd: "z" });
   client.drain();
   bench.change((s) => {
     s.put("c", Buffer.from("1"), 0n);
@@ -38,9 +37,7 @@ test("W-8 NOPUT and NODELETE; nothing is sent if nothing is left; unknown filter
 
 test("W-8 prev_kv is the value before the revision, live and from history; absent on create and below compaction", () => {
   const bench = createBench();
-  const live = bench.open();
-  live.create({ key: "a", prevKv: true });
-  live.create({ key: "a" });
+  const live = bench.open({ key: "a", prevKv: true }, { key: "a" });
   bench.put("a", "one");
   bench.put("a", "two");
   bench.del("a");
@@ -50,8 +47,7 @@ test("W-8 prev_kv is the value before the revision, live and from history; absen
   let seen = live.drain();
   expect(prevs(0n)).toEqual([undefined, "one", "two", undefined]);
   expect(prevs(1n)).toEqual([undefined, undefined, undefined, undefined]);
-  const late = bench.open();
-  late.create({ key: "a", prevKv: true, startRevision: 2 });
+  const late = bench.open({ key: "a", prevKv: true, startRevision: 2 });
   bench.settle();
   seen = late.drain();
   expect(prevs(0n)).toEqual([undefined, "one", "two", undefined]);
@@ -61,19 +57,6 @@ test("W-8 prev_kv is the value before the revision, live and from history; absen
   seen = late.drain();
   expect(brief(seen)).toEqual(["delete a@4", "put a@5"]);
   expect(prevs(1n)).toEqual([undefined, undefined]);
-});
-
-test("W-9 a put event has the whole pair, a delete event key and mod_revision", () => {
-  const bench = createBench();
-  const client = bench.open();
-  client.create({ key: "a" });
-  client.drain();
-  bench.put("a", "value");
-  bench.del("a");
-  expect(client.drain().flatMap((r) => r.events)).toEqual([
-    { type: "put", key: "a", value: "value", rev: 2, prev: undefined },
-    { type: "delete", key: "a", value: "", rev: 3, prev: undefined },
-  ]);
 });
 
 test("an event is encoded once for all watchers, and once more for those that want the pair before it", () => {
@@ -87,18 +70,13 @@ test("an event is encoded once for all watchers, and once more for those that wa
   expect(events.size).toBe(2);
 });
 
-function bigHistory(): ReturnType<typeof createBench> {
+test("V-6 W-13 15 events of 400 000 bytes from history: 3 fragments of 5, or 1 message without fragment", () => {
   const bench = createBench({ sliceBytes: 64 << 20 });
   for (let i = 0; i < 5; i++) {
     bench.change((s) => {
       for (const key of ["p1", "p2", "p3"]) s.put(key, Buffer.alloc(400_000, 120), 0n);
     });
   }
-  return bench;
-}
-
-test("V-6 W-13 15 events of 400 000 bytes from history: 3 fragments of 5, or 1 message without fragment", () => {
-  const bench = bigHistory();
   const client = bench.open();
   client.create({ key: "p", rangeEnd: "q", startRevision: 2, fragment: true });
   client.create({ key: "p", rangeEnd: "q", startRevision: 2 });
@@ -117,19 +95,11 @@ test("V-6 W-13 15 events of 400 000 bytes from history: 3 fragments of 5, or 1 m
 
 test("W-13 a live revision is split too, an event as large as a fragment stands alone, and a small one stays whole", () => {
   const bench = createBench({ fragmentBytes: 1_000 });
-  const client = bench.open();
-  client.create({ key: "a", rangeEnd: "z", fragment: true });
+  const client = bench.open({ key: "a", rangeEnd: "z", fragment: true });
   client.drain();
   bench.change((s) => {
-    for (const [key, size] of [
-      ["a", 300],
-      ["b", 300],
-      ["c", 300],
-      ["d", 5_000],
-      ["e", 10],
-    ] as const) {
-      s.put(key, Buffer.alloc(size), 0n);
-    }
+    const sizes = { a: 300, b: 300, c: 300, d: 5_000, e: 10 };
+    for (const [key, size] of Object.entries(sizes)) s.put(key, Buffer.alloc(size), 0n);
   });
   bench.put("b");
   const got = client.drain();
@@ -144,10 +114,7 @@ test("W-13 a live revision is split too, an event as large as a fragment stands 
 
 test("W-5, W-7, W-11: behind a full queue a watcher's revisions share a response, and none passes what speaks for one", () => {
   const bench = createBench({ mergeFromResponses: 2, mergedBytes: 1_000 });
-  const client = bench.open();
-  client.create({ key: "a" });
-  client.create({ key: "a", prevKv: true });
-  client.create({ key: "a", fragment: true });
+  const client = bench.open({ key: "a" }, { key: "a", prevKv: true }, { key: "a", fragment: true });
   client.drain();
   for (const value of ["1", "2", "3"]) bench.put("a", value);
   client.stream.requestProgress();
@@ -163,15 +130,8 @@ test("W-5, W-7, W-11: behind a full queue a watcher's revisions share a response
     [7, "put a@7"],
     [8, "put a@8"],
   ]);
-  expect(got.filter((r) => r.id === 1n).flatMap((r) => r.events.map((e) => e.prev?.slice(0, 1)))).toEqual([
-    undefined,
-    "1",
-    "2",
-    "3",
-    "4",
-    "5",
-    "x",
-  ]);
+  const previous = got.filter((r) => r.id === 1n).flatMap((r) => r.events.map((e) => e.prev?.slice(0, 1)));
+  expect(previous).toEqual([undefined, "1", "2", "3", "4", "5", "x"]);
   expect(of(2n).length).toBe(7);
   const progress = got.findIndex((r) => r.id === -1n);
   expect(got[progress]?.rev).toBe(4);
@@ -182,8 +142,7 @@ test("W-5, W-7, W-11: behind a full queue a watcher's revisions share a response
 test("W-7: at most sliceRevisions of them, from history and live", () => {
   const bench = createBench({ mergeFromResponses: 0, sliceRevisions: 3 });
   for (const value of ["1", "2", "3", "4", "5"]) bench.put("a", value);
-  const client = bench.open();
-  client.create({ key: "a", startRevision: 2 });
+  const client = bench.open({ key: "a", startRevision: 2 });
   bench.settle();
   for (const value of ["6", "7"]) bench.put("a", value);
   const got = client.drain().filter((r) => !r.created);

@@ -3,7 +3,7 @@ import { WatchCreateRequest, WatchResponse } from "../../proto/generated/etcdser
 import { Event, KeyValue } from "../../proto/generated/mvccpb.ts";
 import { DEFAULT_LIMITS } from "../../src/config/limits.ts";
 import { watchLimits } from "../../src/member/watch-limits.ts";
-import { WatchHub, type WatchLimits, type WatchSource, type WatchStream } from "../../src/watch/watch-hub.ts";
+import { WatchHub, type WatchLimits, type WatchStream } from "../../src/watch/watch-hub.ts";
 import type { Mvcc } from "../../storage/mvcc/mvcc.ts";
 import { createMvccRestore } from "../../storage/mvcc/restore.ts";
 import { createMemoryBackend } from "../storage/memory-backend.ts";
@@ -20,19 +20,13 @@ export interface Bench {
   del(key: string, end?: string): number;
   /** Calls catchUp until it has nothing to do; returns the number of calls. */
   settle(): number;
-  open(): Client;
+  /** Opens a stream and creates these watches. */
+  open(...requests: Partial<WatchCreateRequest>[]): Client;
 }
 
-export function createBench(
-  changed: Partial<WatchLimits> = {},
-  watched: (store: Mvcc) => WatchSource = (store) => store,
-): Bench {
+export function createBench(changed: Partial<WatchLimits> = {}): Bench {
   const store = createMvccRestore(createMemoryBackend()).finish().mvcc;
-  const hub = new WatchHub(
-    watched(store),
-    { ...watchLimits(DEFAULT_LIMITS, 1_572_864), ...changed },
-    () => bench.workCalls++,
-  );
+  const hub = new WatchHub(store, { ...watchLimits(DEFAULT_LIMITS, 1_572_864), ...changed }, () => bench.workCalls++);
   const bench: Bench = {
     store,
     hub,
@@ -55,7 +49,7 @@ export function createBench(
       }
       return calls;
     },
-    open: () => createClient(hub),
+    open: (...requests) => createClient(hub, requests),
   };
   return bench;
 }
@@ -90,7 +84,7 @@ export interface Client {
   drain(): Seen[];
 }
 
-function createClient(hub: WatchHub): Client {
+function createClient(hub: WatchHub, requests: readonly Partial<WatchCreateRequest>[]): Client {
   const client: Client = {
     stream: hub.openStream(() => client.wakes++),
     wakes: 0,
@@ -102,6 +96,7 @@ function createClient(hub: WatchHub): Client {
       return all;
     },
   };
+  for (const request of requests) client.create(request);
   return client;
 }
 
@@ -129,6 +124,11 @@ function seenEvent(bytes: Uint8Array): SeenEvent {
     rev: kv.modRevision,
     prev: event.prevKv.length === 0 ? undefined : Buffer.from(decode(KeyValue, event.prevKv).value).toString(),
   };
+}
+
+/** A response without events or flags. */
+export function empty(id: bigint, rev: number): Seen {
+  return { id, rev, created: false, canceled: false, compact: 0, reason: "", fragment: false, events: [] };
 }
 
 /** "put a@2" for every event. */

@@ -237,7 +237,7 @@ function run(seed: number, steps: number): { events: number; compactedWatches: n
   return tally;
 }
 
-test("W-2, W-3, W-6, W-7, W-8, W-10, W-11, W-12, W-13: every watch gets exactly its events, in order, once, whole revisions, and progress never lies", () => {
+test("W-2, W-3, W-6, W-7, W-8, W-9, W-10, W-11, W-12, W-13: every watch gets exactly its events, in order, once, whole revisions, and progress never lies", () => {
   const sum = { events: 0, compactedWatches: 0, progress: 0 };
   for (let seed = 1; seed <= 300; seed++) {
     try {

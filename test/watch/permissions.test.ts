@@ -1,4 +1,5 @@
 import { expect, test } from "vitest";
+import { WatchCreateRequest } from "../../proto/generated/etcdserverpb.ts";
 import { createBench } from "./harness.ts";
 
 test("a watch that its client may not have is refused, and one that it may no longer have ends before the next event", () => {
@@ -12,13 +13,9 @@ test("a watch that its client may not have is refused, and one that it may no lo
       return allowed.has(key) ? undefined : `no ${key}`;
     },
   );
-  const request = { startRevision: 0, filters: [], prevKv: false, fragment: false, progressNotify: false, watchId: 0n };
-  for (const [key, rangeEnd] of [
-    ["a", ""],
-    ["b", "\0"],
-    ["c", "d"],
-  ] as const)
-    stream.create({ ...request, key, rangeEnd });
+  for (const [key, rangeEnd] of Object.entries({ a: "", b: "\0", c: "d" })) {
+    stream.create(WatchCreateRequest.create({ key, rangeEnd }));
+  }
   expect(stream.take(10_000).map(({ watchId, cancelReason }) => [watchId, cancelReason])).toEqual([
     [0n, ""],
     [1n, ""],

@@ -1,7 +1,4 @@
-import { SEQUENCE } from "./der-reader.ts";
-
-const UTC_TIME = 0x17;
-const GENERALIZED_TIME = 0x18;
+import { GENERALIZED_TIME, SEQUENCE, UTC_TIME } from "./der-reader.ts";
 
 /** Encodes one DER element. A string in `content` is hexadecimal. */
 export function element(tag: number, ...content: readonly (Buffer | string)[]): Buffer {

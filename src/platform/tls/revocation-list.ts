@@ -1,9 +1,6 @@
 /** Reads the serial numbers in certificate revocation lists (RFC 5280, section 5). */
 
-import { DerReader, INTEGER, SEQUENCE } from "./der-reader.ts";
-
-const UTC_TIME = 0x17;
-const GENERALIZED_TIME = 0x18;
+import { DerReader, GENERALIZED_TIME, INTEGER, SEQUENCE, UTC_TIME } from "./der-reader.ts";
 
 /**
  * Returns the serial numbers in hexadecimal (see `serialOf`). `file` is a list in DER, or one or more in PEM: each authority

@@ -68,10 +68,6 @@ export class ShownCertificate {
 
 /** Parses Node's list of alternative names. A name with special characters is in quotes. No host has such a name. */
 function alternativesIn(text: string): { readonly kind: string; readonly value: string }[] {
-  const entry = /([^:,]+):("(?:[^"\\]|\\.)*"|[^,]*)(?:, |$)/y;
-  const found: { kind: string; value: string }[] = [];
-  for (let match = entry.exec(text); match !== null; match = entry.exec(text)) {
-    found.push({ kind: match[1] as string, value: match[2] as string });
-  }
-  return found;
+  const entries = text.matchAll(/([^:,]+):("(?:[^"\\]|\\.)*"|[^,]*)(?:, |$)/gy);
+  return Array.from(entries, ([, kind = "", value = ""]) => ({ kind, value }));
 }

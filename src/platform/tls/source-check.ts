@@ -12,12 +12,11 @@ export interface HostLookup {
  */
 export async function sourceRefusal(
   certificate: ShownCertificate,
-  remoteAddress: string | undefined,
+  source: string | undefined,
   lookup: HostLookup,
 ): Promise<string | undefined> {
   const { addresses, hostnames } = certificate;
-  // A socket that listens on IPv6 shows IPv4 addresses in this form. Unix sockets have no address.
-  const source = remoteAddress?.replace(/^::ffff:(?=[\d.]+$)/, "");
+  // Unix sockets have no address.
   if (source === undefined || (addresses.length === 0 && hostnames.length === 0)) return undefined;
   if (certificate.isFor(source) || (await isAddressOf(source, hostnames, lookup))) return undefined;
   return `${source} is none of the addresses and host names of the certificate`;

@@ -10,13 +10,13 @@ import { TlsContext } from "./tls-context.ts";
 const { SSL_OP_NO_TICKET, SSL_OP_NO_RENEGOTIATION } = constants;
 
 type FileKind = keyof TlsFileNames;
-type Contents = Readonly<Record<FileKind, Buffer | undefined>>;
+type Contents = { readonly [Kind in FileKind]?: Buffer };
 
 /** Files that belong together. */
 interface Part {
   readonly kinds: readonly FileKind[];
   /** The contents that were read last and cannot be used. */
-  refused: Partial<Contents> | undefined;
+  refused: Contents | undefined;
   failure: string;
 }
 
@@ -54,7 +54,7 @@ export class TlsFiles {
   constructor(config: TlsConfig, logger: Logger) {
     this.config = config;
     this.#logger = logger;
-    this.#used = { ...NO_CONTENTS, ...contentsOf(config.files, PARTS.flat()) };
+    this.#used = contentsOf(config.files, PARTS.flat());
     this.#material = materialOf(config, this.#used);
   }
 
@@ -96,22 +96,13 @@ export class TlsFiles {
   }
 }
 
-const NOBODY = Buffer.alloc(0);
-
-const NO_CONTENTS: Contents = {
-  cert: undefined,
-  key: undefined,
-  clientCert: undefined,
-  clientKey: undefined,
-  trustedCa: undefined,
-  crl: undefined,
-};
+const NO_AUTHORITIES = Buffer.alloc(0);
 
 function pathsOf(names: TlsFileNames, { kinds }: Part): object {
   return Object.fromEntries(kinds.flatMap((kind) => (names[kind] ? [[names[kind].flag, names[kind].path]] : [])));
 }
 
-function contentsOf(names: TlsFileNames, kinds: readonly FileKind[]): Partial<Contents> {
+function contentsOf(names: TlsFileNames, kinds: readonly FileKind[]): Contents {
   const contents: { [Kind in FileKind]?: Buffer } = {};
   for (const kind of kinds) {
     const file = names[kind];
@@ -128,7 +119,7 @@ function readNamed({ flag, path }: NamedFile): Buffer {
   }
 }
 
-function isSame({ kinds }: Part, a: Partial<Contents>, b: Partial<Contents>): boolean {
+function isSame({ kinds }: Part, a: Contents, b: Contents): boolean {
   return kinds.every((kind) => {
     const [one, other] = [a[kind], b[kind]];
     return one === undefined || other === undefined ? one === other : one.equals(other);
@@ -146,7 +137,7 @@ function materialOf({ files: names, protocols, clientCertRequired }: TlsConfig, 
     // A server that asks for no certificates needs no authorities.
     server: contextOf(
       contextOptions(protocols, cert, key),
-      ca ?? (clientCertRequired ? undefined : NOBODY),
+      ca ?? (clientCertRequired ? undefined : NO_AUTHORITIES),
       names.cert,
     ),
     client: contextOf(clientOptions, ca, names.clientCert ?? names.cert),

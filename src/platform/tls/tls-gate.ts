@@ -1,6 +1,6 @@
 import { Socket } from "node:net";
 import { createServer, type Server, type TLSSocket } from "node:tls";
-import { remoteOf } from "../address.ts";
+import { remoteOf, sourceOf } from "../address.ts";
 import type { Env } from "../env.ts";
 import type { Logger } from "../log.ts";
 import { QuietLog } from "../quiet-log.ts";
@@ -27,7 +27,7 @@ const LOGGED_REFUSALS = { burst: 100, perSecond: 1 };
 type TlsError = Error & { readonly code?: string; readonly reason?: string };
 
 /**
- * Takes accepted connections through the TLS handshake. `secured` is called with the TLS socket after a successful
+ * Performs the TLS handshake of accepted connections. `secured` is called with the TLS socket after a successful
  * handshake, if the certificate of the other side is allowed. Otherwise the connection is closed, also if the handshake
  * takes too long. The log says why.
  */
@@ -107,7 +107,7 @@ export class TlsGate {
       () => this.#refuse(socket, certificate, "looking up its host names took too long"),
       handshakeTimeoutMs,
     );
-    const refusal = await sourceRefusal(certificate, socket.remoteAddress, hosts);
+    const refusal = await sourceRefusal(certificate, sourceOf(socket), hosts);
     timer.cancel();
     if (socket.destroyed) return;
     if (refusal === undefined) this.#secured(socket);

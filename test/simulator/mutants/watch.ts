@@ -121,8 +121,8 @@ export const watchMutants: readonly Mutant[] = [
   {
     name: "progress-request-never-answered",
     file: "src/watch/watch-hub.ts",
-    from: `if (live > 0 && stream.accepts) stream.tell(progressReply(this.#current));`,
-    to: `if (live < 0 && stream.accepts) stream.tell(progressReply(this.#current));`,
+    from: `if (live > 0 && stream.accepts) stream.notify(progressResponse(NO_WATCH, this.#current));`,
+    to: `if (live < 0 && stream.accepts) stream.notify(progressResponse(NO_WATCH, this.#current));`,
     why: "A client that waits until it has received everything waits forever (W-11).",
     seenBy: ["watch"],
   },
