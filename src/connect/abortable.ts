@@ -2,9 +2,9 @@ import { setMaxListeners } from "node:events";
 import { clearTimeout, setTimeout } from "./timers.ts";
 
 /**
- * Calls `abort` when the signal is aborted, also if that has happened already. Returns a function that ends this.
+ * Calls `abort` when the signal is aborted, also if that has happened already. Returns a function that removes the listener.
  *
- * A program may use one signal for thousands of requests. Node would warn of a leak.
+ * Lifts the limit of listeners: a program may use one signal for thousands of requests, and Node would warn of a leak.
  */
 export function onAbort(signal: AbortSignal | undefined, abort: () => void): () => void {
   if (signal === undefined) return nothing;
@@ -17,31 +17,29 @@ export function onAbort(signal: AbortSignal | undefined, abort: () => void): () 
   return () => signal.removeEventListener("abort", abort);
 }
 
-/** Node calls the function of a longer timer at once. */
+/** Node fires a timer with a longer delay at once. */
 export const LONGEST_TIMER_MS = 2 ** 31 - 1;
 
-function nothing(): void {
-  // Without a signal, there is nothing to end.
-}
+const nothing = (): void => undefined;
 
 /** Resolves or rejects as the promise does, or rejects with the reason of the signal if that is aborted first. */
 export async function abortable<T>(promise: Promise<T>, signal: AbortSignal | undefined): Promise<T> {
-  let end = nothing;
+  let removeListener = nothing;
   const aborted = new Promise<never>((_, reject) => {
-    end = onAbort(signal, () => reject(signal?.reason));
+    removeListener = onAbort(signal, () => reject(signal?.reason));
   });
   try {
     return await Promise.race([promise, aborted]);
   } finally {
-    end();
+    removeListener();
   }
 }
 
 /** Resolves when the promise is settled, or after the given time. Never rejects. */
 export async function settledWithin(ms: number, promise: Promise<unknown>): Promise<void> {
-  const enough = new AbortController();
-  const settled = promise.catch(nothing).then(() => enough.abort());
-  await Promise.race([settled, pause(ms, enough.signal).catch(nothing)]);
+  const cancelPause = new AbortController();
+  const settled = promise.catch(nothing).then(() => cancelPause.abort());
+  await Promise.race([settled, pause(ms, cancelPause.signal).catch(nothing)]);
 }
 
 /** Resolves after the given time. Rejects with the reason of the signal if that is aborted first. */
@@ -49,12 +47,12 @@ export function pause(ms: number, signal?: AbortSignal): Promise<void> {
   return new Promise((resolve, reject) => {
     const timer = setTimeout(
       () => {
-        end();
+        removeListener();
         resolve();
       },
       Math.min(ms, LONGEST_TIMER_MS),
     );
-    const end = onAbort(signal, () => {
+    const removeListener = onAbort(signal, () => {
       clearTimeout(timer);
       reject(signal?.reason);
     });

@@ -13,7 +13,7 @@ export interface Permission {
   readonly range: Key | KeyRange;
 }
 
-/** Users, their roles, and whether the cluster asks for them. Each method that changes something needs the user root. */
+/** Manages users, roles and authentication. Each method that changes something needs the user root. */
 export class Access {
   readonly #connection: Connection;
   readonly #prefix: KeyPrefix;
@@ -23,7 +23,7 @@ export class Access {
     this.#connection = connection;
   }
 
-  /** From then on, each request needs a user. There must be a user `root` with the role `root`. */
+  /** Enables authentication: each request then needs a user. There must be a user `root` with the role `root`. */
   async enable(options?: CallOptions): Promise<void> {
     await this.#connection.call(rpcs.AuthAuthEnable, {}, options);
   }

@@ -1,10 +1,10 @@
 import { decode } from "../../proto/codec.ts";
 import type { WatchResponse } from "../../proto/generated/etcdserverpb.ts";
 import { Event, KeyValue } from "../../proto/generated/mvccpb.ts";
-import type { Format } from "./format.ts";
 import { keyBytes, keyText } from "./key-range.ts";
 import { type Pair, pairOf } from "./pair.ts";
 import { CompactedError, errorOfStatusText } from "./request-error.ts";
+import type { Scope } from "./scope.ts";
 
 export type Change<Value> = PutChange<Value> | DeleteChange<Value>;
 
@@ -26,12 +26,12 @@ export interface DeleteChange<Value> {
 
 const DELETE = 1;
 
-export function changeOf<Value>(encoded: Uint8Array, format: Format<Value>): Change<Value> {
+export function changeOf<Value>(encoded: Uint8Array, scope: Scope<Value>): Change<Value> {
   const { type, kv, prevKv } = decode(Event, encoded);
-  const before = prevKv.length > 0 && { previous: pairOf(prevKv, format) };
-  if (type !== DELETE) return { type: "put", ...pairOf(kv, format), ...before };
+  const before = prevKv.length > 0 && { previous: pairOf(prevKv, scope) };
+  if (type !== DELETE) return { type: "put", ...pairOf(kv, scope), ...before };
   const { key: stored, modRevision } = decode(KeyValue, kv);
-  const wire = format.prefix.strip(stored);
+  const wire = scope.prefix.strip(stored);
   const key = keyText(wire);
   return { type: "delete", key, ...(key.includes("\ufffd") && { keyBytes: keyBytes(wire) }), modRevision, ...before };
 }

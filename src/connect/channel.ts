@@ -1,4 +1,4 @@
-/** What a client needs of gRPC. The library gets it from grpc-js, and commands from a channel that loads more quickly. */
+/** The client's interface to gRPC. The library implements it with grpc-js. Commands use a channel that loads faster. */
 import type { Codec } from "../../proto/codec.ts";
 import type { TlsContext } from "../platform/tls/tls-context.ts";
 
@@ -7,7 +7,7 @@ export interface ChannelSettings {
   readonly secureContext?: TlsContext | undefined;
   /** False accepts any certificate of the server. */
   readonly verifiesServer?: boolean;
-  /** Silence after which the connection is checked during a call, and the time that the server has to respond. */
+  /** The idle time during a call after which the client sends a ping, and the timeout of that ping. */
   readonly keepaliveMs: number;
   readonly keepaliveTimeoutMs: number;
   /** The longest time between two attempts to connect. Default: two minutes. */
@@ -29,7 +29,7 @@ export interface CallHead {
   readonly deadline?: number;
 }
 
-/** How a call has failed. Channels use the codes and texts of grpc-js, from which `request-error.ts` draws conclusions. */
+/** The error of a call. All channels use the codes and texts of grpc-js, because `request-error.ts` matches them. */
 export interface CallError extends Error {
   readonly code: number;
   readonly details: string;

@@ -10,6 +10,7 @@ import type { Key } from "./key-range.ts";
 import { Login, type User } from "./login.ts";
 import { memberAddresses } from "./member-addresses.ts";
 import { Namespace } from "./namespace.ts";
+import { text } from "./value-codec.ts";
 
 export interface ConnectOptions {
   /** Client URLs of members, or host:port. One is enough; with all of them, the client survives the loss of each. */
@@ -34,8 +35,8 @@ export interface TlsOptions {
 
 const TIMEOUT_MS = 10_000;
 /**
- * A member that hangs is noticed after the sum of both, so that another one can answer within the timeout. etcd closes
- * connections that ask more often than every 5 s.
+ * The client detects a hung member after the sum of both, so that another member can answer within the timeout. etcd
+ * closes connections that ping more often than every 5 s.
  */
 const KEEPALIVE_MS = 6_000;
 const KEEPALIVE_TIMEOUT_MS = 2_000;
@@ -48,7 +49,7 @@ export class Client extends Namespace implements AsyncDisposable {
   readonly #connection: Connection;
 
   constructor(connection: Connection, prefix: KeyPrefix) {
-    super(connection, prefix);
+    super({ connection, prefix, codec: text });
     this.#connection = connection;
     this.cluster = new Cluster(connection);
     this.access = new Access(connection, prefix);

@@ -24,7 +24,7 @@ export interface MemberStatus {
   readonly dbSizeBytes: number;
   readonly raftTerm: number;
   readonly raftIndex: number;
-  /** Reasons why the member does not serve everything, such as alarms. */
+  /** Problems that restrict the member, such as alarms. */
   readonly errors: readonly string[];
 }
 
@@ -37,7 +37,7 @@ const ALARM_KINDS = ["noSpace", "corrupt"] as const;
 const LIST = 0;
 const DISARM = 2;
 
-/** The members of a cluster, and what operators do with them. */
+/** Manages the members of a cluster, and their maintenance. */
 export class Cluster {
   readonly #connection: Connection;
 
@@ -46,11 +46,8 @@ export class Cluster {
   }
 
   async members(options?: CallOptions): Promise<readonly Member[]> {
-    const request = { linearizable: true };
-    const { members } = await this.#connection.call(rpcs.ClusterMemberList, request, {
-      ...options,
-      isRepeatable: true,
-    });
+    const kind = { ...options, isRepeatable: true };
+    const { members } = await this.#connection.call(rpcs.ClusterMemberList, { linearizable: true }, kind);
     return members.map(memberOf);
   }
 
@@ -136,7 +133,7 @@ export class Cluster {
   async *snapshot({ signal }: { readonly signal?: AbortSignal } = {}): AsyncGenerator<Uint8Array, void, undefined> {
     for (let attempt = 0, hasBegun = false; ; attempt++) {
       const { call, credentials } = await this.#connection.read(rpcs.MaintenanceSnapshot, {}, signal);
-      const forget = onAbort(signal, () => call.cancel());
+      const removeListener = onAbort(signal, () => call.cancel());
       try {
         for await (const { blob } of call) {
           hasBegun = true;
@@ -148,7 +145,7 @@ export class Cluster {
         const error = requestErrorOf(thrown);
         if (hasBegun || attempt > 0 || !this.#connection.renewsLogin(error, credentials)) throw error;
       } finally {
-        forget();
+        removeListener();
         call.cancel();
       }
     }

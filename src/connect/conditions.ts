@@ -1,6 +1,6 @@
 import type { Compare } from "../../proto/generated/etcdserverpb.ts";
-import type { Format } from "./format.ts";
 import type { Key, KeyRange } from "./key-range.ts";
+import type { Scope } from "./scope.ts";
 
 const OPERATORS = { "=": 0, ">": 1, "<": 2, "!=": 3 } as const;
 const NUMBERS = { version: 0, createRevision: 1, modRevision: 2 } as const;
@@ -52,12 +52,12 @@ export function compareLease(range: Key | KeyRange, operator: Operator, value: b
   return { range, operator, operand: { kind: "lease", value } };
 }
 
-export function compareOf<Value>(condition: Condition<Value>, format: Format<Value>): Compare {
+export function compareOf<Value>(condition: Condition<Value>, scope: Scope<Value>): Compare {
   const { range, operator, operand } = condition;
-  const shared = { ...format.prefix.range(range), result: OPERATORS[operator] };
+  const shared = { ...scope.prefix.range(range), result: OPERATORS[operator] };
   switch (operand.kind) {
     case "value":
-      return { ...shared, target: VALUE, targetUnion: { kind: "value", value: format.codec.encode(operand.value) } };
+      return { ...shared, target: VALUE, targetUnion: { kind: "value", value: scope.codec.encode(operand.value) } };
     case "lease":
       return { ...shared, target: LEASE, targetUnion: operand };
     default:

@@ -7,11 +7,11 @@ import { isReadOnly } from "./read-only.ts";
 import {
   clientClosed,
   mayBeCarriedOut,
-  namingMember,
   type Reason,
   RequestError,
   requestErrorOf,
   UnknownHostsError,
+  withMemberAddress,
 } from "./request-error.ts";
 import { type Queued, RequestQueue, shortestAttemptMs } from "./request-queue.ts";
 import { wallNow } from "./timers.ts";
@@ -23,7 +23,7 @@ export interface CallOptions {
   readonly timeoutMs?: number | undefined;
 }
 
-interface CallKind extends CallOptions {
+export interface CallKind extends CallOptions {
   /** The request may be sent again although a member may have carried it out. */
   readonly isRepeatable?: boolean;
   /** Members without a leader can answer. */
@@ -34,7 +34,7 @@ interface CallKind extends CallOptions {
   readonly onStart?: () => void;
 }
 
-/** A request on its way to any member. */
+/** A request that any member may answer. */
 interface Outgoing extends Queued {
   readonly rpc: Omit<UnaryRpc<unknown, unknown>, "request">;
   readonly writes: boolean;
@@ -43,13 +43,13 @@ interface Outgoing extends Queued {
   readonly onStart: (() => void) | undefined;
 }
 
-/** Where a request was sent, and as whom. */
+/** The member and the credentials with which a request was sent. */
 export interface Origin {
   readonly endpoint: Endpoint;
   readonly credentials: Credentials;
 }
 
-/** An open stream in both directions. */
+/** An open bidirectional stream. */
 export interface OpenStream<Request, Response> extends Origin {
   readonly call: StreamCall<Request, Response>;
 }
@@ -131,14 +131,10 @@ export class Connection {
     endpoint: Endpoint,
     rpc: UnaryRpc<Request, Response>,
     request: Partial<Request>,
-    {
-      signal,
-      timeoutMs = this.timeoutMs,
-      needsNoLeader = true,
-    }: Omit<CallKind, "isRepeatable" | "isUrgent" | "onStart"> = {},
+    { signal, timeoutMs = this.timeoutMs, needsNoLeader = true }: CallOptions & Pick<CallKind, "needsNoLeader"> = {},
   ): Promise<Response> {
     const bytes = encodeRequest(rpc, request);
-    return await this.#untilLeader(checkedTimeout(timeoutMs), signal, async (deadline) => {
+    return await this.#retryWithoutLeader(checkedTimeout(timeoutMs), signal, async (deadline) => {
       for (let attempt = 0; ; attempt++) {
         signal?.throwIfAborted();
         if (this.#closed.signal.aborted) throw clientClosed();
@@ -151,7 +147,7 @@ export class Connection {
           const error = this.#errorOf(thrown);
           if (attempt === 0 && this.renewsLogin(error, credentials)) continue;
           const mayBeApplied = !isReadOnly(rpc.path, request) && mayBeCarriedOut(thrown);
-          throw namingMember(error, endpoint.address, timeoutMs).with({ mayBeApplied });
+          throw withMemberAddress(error, endpoint.address, timeoutMs).with({ mayBeApplied });
         }
       }
     });
@@ -161,11 +157,11 @@ export class Connection {
   async ready(signal?: AbortSignal): Promise<Origin> {
     return (
       this.#connected() ??
-      (await this.#untilLeader(this.timeoutMs, signal, (deadline) => this.#connect(deadline, signal)))
+      (await this.#retryWithoutLeader(this.timeoutMs, signal, (deadline) => this.#connect(deadline, signal)))
     );
   }
 
-  /** Opens a stream in both directions at a member that has a leader. It ends when the member loses its leader. */
+  /** Opens a bidirectional stream at a member that has a leader. It ends when the member loses its leader. */
   async open<Request, Response>(
     rpc: UnaryRpc<Request, Response>,
     signal?: AbortSignal,
@@ -189,16 +185,16 @@ export class Connection {
   }
 
   /**
-   * Waits before a broken stream is opened again, longer after each attempt, and uses another member for it. Rejects with
-   * the error if another stream would end in the same way. `origin`: of the stream, if it was opened.
+   * Waits, with backoff, before the caller reopens a broken stream, and switches to another member. Rejects with the error
+   * if a new stream would fail in the same way. `origin` is undefined if the stream was never opened.
    */
   async recover(thrown: unknown, origin: Origin | undefined, attempt: number, signal?: AbortSignal): Promise<void> {
     signal?.throwIfAborted();
     const error = this.#errorOf(thrown);
-    if (origin !== undefined) this.#learnFrom(error, origin);
+    if (origin !== undefined) this.#recordFailure(error, origin);
     if (this.#closed.signal.aborted || error instanceof UnknownHostsError) throw error;
-    if (!BROKEN_STREAM.has(error.code) && !this.#canPass(error)) throw error;
-    await pause(pauseAfter(attempt), signal);
+    if (!BROKEN_STREAM.has(error.code) && !this.#isRetryable(error)) throw error;
+    await pause(backoffMs(attempt), signal);
   }
 
   /** Whether the request failed only because of its token. The next request then logs in again. */
@@ -222,7 +218,7 @@ export class Connection {
     outgoing.onStart?.();
     /** Whether a member may have carried out one of the attempts. */
     let mayBeApplied = false;
-    /** The error of the attempt before, if it explains a timeout of this one. */
+    /** The error of the previous attempt, if it explains a timeout of this one. */
     let noLeader: RequestError | undefined;
     for (let attempt = 0; ; attempt++) {
       let origin: Origin | undefined;
@@ -237,13 +233,13 @@ export class Connection {
         let error = this.#errorOf(thrown);
         if (origin !== undefined) {
           mayBeApplied ||= writes && mayBeCarriedOut(thrown);
-          error = namingMember(error, origin.endpoint.address, timeoutMs);
-          this.#learnFrom(error, origin);
+          error = withMemberAddress(error, origin.endpoint.address, timeoutMs);
+          this.#recordFailure(error, origin);
         }
         if (error.code === "DeadlineExceeded")
           throw (mayBeApplied ? error : (noLeader ?? error)).with({ mayBeApplied });
-        const canRepeat = (isRepeatable || !mayBeApplied) && this.#canPass(error);
-        if (!canRepeat || !(await pauseToRepeat(attempt, deadline, timeoutMs, signal)))
+        const canRepeat = (isRepeatable || !mayBeApplied) && this.#isRetryable(error);
+        if (!canRepeat || !(await waitForRetry(attempt, deadline, timeoutMs, signal)))
           throw error.with({ mayBeApplied });
         noLeader = error.reason === "noLeader" ? error : undefined;
       }
@@ -275,12 +271,12 @@ export class Connection {
         throw new RequestError("DeadlineExceeded", `no answer from ${endpoint.address} to the login`);
       const error = this.#errorOf(thrown);
       if (error.code === "Unavailable") this.#endpoints.avoid(endpoint);
-      throw namingMember(error, endpoint.address, this.timeoutMs);
+      throw withMemberAddress(error, endpoint.address, this.timeoutMs);
     }
   }
 
   /** Repeats `run` while it fails because there is no leader. */
-  async #untilLeader<Result>(
+  async #retryWithoutLeader<Result>(
     timeoutMs: number,
     signal: AbortSignal | undefined,
     run: (deadline: number) => Promise<Result>,
@@ -291,7 +287,7 @@ export class Connection {
         return await run(deadline);
       } catch (error) {
         const hasNoLeader = error instanceof RequestError && error.reason === "noLeader";
-        if (!hasNoLeader || !(await pauseToRepeat(attempt, deadline, timeoutMs, signal))) throw error;
+        if (!hasNoLeader || !(await waitForRetry(attempt, deadline, timeoutMs, signal))) throw error;
       }
     }
   }
@@ -300,14 +296,14 @@ export class Connection {
     return this.#closed.signal.aborted ? clientClosed() : requestErrorOf(thrown);
   }
 
-  /** Later requests use another login or another member. */
-  #learnFrom(error: RequestError, { endpoint, credentials }: Origin): void {
+  /** Makes later requests log in again or use another member, if the error calls for it. */
+  #recordFailure(error: RequestError, { endpoint, credentials }: Origin): void {
     if (this.renewsLogin(error, credentials)) return;
     if (BROKEN_STREAM.has(error.code) || error.reason === "notSupportedForLearner") this.#endpoints.avoid(endpoint);
   }
 
   /** Whether the same request can succeed with a new login, at another member or later. */
-  #canPass(error: RequestError): boolean {
+  #isRetryable(error: RequestError): boolean {
     const { code, reason } = error;
     if (this.#closed.signal.aborted || error instanceof UnknownHostsError) return false;
     if (OLD_TOKEN.has(reason)) return this.#login.hasUser;
@@ -323,21 +319,21 @@ function checkedTimeout(timeoutMs: number): number {
 }
 
 /**
- * Waits for the next attempt. Returns false, at the deadline, if too little time is left for one: its timeout would replace
- * the reason for which the earlier ones failed.
+ * Waits for the next attempt. If too little time is left for it, waits for the deadline and returns false: the
+ * attempt would time out, and hide the error of the earlier ones.
  */
-async function pauseToRepeat(
+async function waitForRetry(
   attempt: number,
   deadline: number,
   timeoutMs: number,
   signal?: AbortSignal,
 ): Promise<boolean> {
   const spareMs = deadline - shortestAttemptMs(timeoutMs) - wallNow();
-  await pause(spareMs > 0 ? Math.min(pauseAfter(attempt), spareMs) : Math.max(0, deadline - wallNow()), signal);
+  await pause(spareMs > 0 ? Math.min(backoffMs(attempt), spareMs) : Math.max(0, deadline - wallNow()), signal);
   return spareMs > 0;
 }
 
-/** Random, so that clients that failed together do not return together. */
-function pauseAfter(attempt: number): number {
+/** Has jitter, so that clients that failed together do not retry together. */
+function backoffMs(attempt: number): number {
   return Math.min(FIRST_PAUSE_MS * 2 ** attempt, LONGEST_PAUSE_MS) * (0.5 + Math.random() / 2);
 }

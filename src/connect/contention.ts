@@ -12,7 +12,7 @@ export interface Ticket {
 }
 
 /**
- * If a transaction stays first for so long, all behind it run at once. Its callback may hang or wait for one of them, or the
+ * If a transaction stays first for this long, all behind it start at once. Its callback may hang or wait for one of them, or the
  * cluster may be out of reach.
  */
 const STALLED_MS = 3_000;

@@ -1,16 +1,15 @@
 import { rpcs } from "../../proto/generated/services.ts";
 import { type Condition, compare } from "./conditions.ts";
-import type { CallOptions, Connection } from "./connection.ts";
-import type { Format } from "./format.ts";
+import type { CallOptions } from "./connection.ts";
 import { type Key, keyBytes, wireKey } from "./key-range.ts";
 import { type Operation, put, remove } from "./operations.ts";
 import { pairOf } from "./pair.ts";
 import { RequestError } from "./request-error.ts";
+import type { Scope } from "./scope.ts";
 
-/** The reads and writes of a function that changes several keys together. Nothing is written before it ends. */
+/** The reads and writes of a function passed to `transact`. The writes are buffered until the function returns. */
 export class Draft<Value> {
-  readonly #connection: Connection;
-  readonly #format: Format<Value>;
+  readonly #scope: Scope<Value>;
   readonly #options: CallOptions;
   /** Can delay the first read. */
   readonly #beforeReading: (key: string) => Promise<void>;
@@ -21,15 +20,9 @@ export class Draft<Value> {
   readonly #read = new Map<string, { readonly value: Value | undefined; readonly modRevision: number }>();
   readonly #written = new Map<string, { readonly value: Value } | undefined>();
 
-  constructor(
-    connection: Connection,
-    format: Format<Value>,
-    options: CallOptions,
-    beforeReading: (key: string) => Promise<void>,
-  ) {
+  constructor(scope: Scope<Value>, options: CallOptions, beforeReading: (key: string) => Promise<void>) {
     this.#beforeReading = beforeReading;
-    this.#connection = connection;
-    this.#format = format;
+    this.#scope = scope;
     this.#options = options;
   }
 
@@ -39,8 +32,8 @@ export class Draft<Value> {
     if (this.#written.has(wire)) return this.#written.get(wire)?.value;
     const known = this.#read.get(wire);
     if (known !== undefined) return known.value;
-    const encoded = await this.#fetch(this.#format.prefix.key(key));
-    const pair = encoded && pairOf(encoded, this.#format);
+    const encoded = await this.#fetch(this.#scope.prefix.key(key));
+    const pair = encoded && pairOf(encoded, this.#scope);
     this.#read.set(wire, { value: pair?.value, modRevision: pair?.modRevision ?? 0 });
     return pair?.value;
   }
@@ -58,7 +51,7 @@ export class Draft<Value> {
     return this.#isOutdated;
   }
 
-  /** That no key that was read has changed since. */
+  /** The conditions that hold if no key has changed since it was read. */
   get conditions(): readonly Condition<Value>[] {
     return Array.from(this.#read, ([wire, { modRevision }]) =>
       compare(keyBytes(wire), "modRevision", "=", modRevision),
@@ -74,10 +67,10 @@ export class Draft<Value> {
   /** The keys that were both read and written, as the cluster stores them. */
   get updatedKeys(): readonly string[] {
     const updated = [...this.#written.keys()].filter((wire) => this.#read.has(wire));
-    return updated.map((wire) => this.#format.prefix.key(keyBytes(wire)));
+    return updated.map((wire) => this.#scope.prefix.key(keyBytes(wire)));
   }
 
-  /** Reads that begin together wait for the revision of the first, and fail with it. */
+  /** Concurrent reads wait for the first, which sets the revision. They fail if it fails. */
   #fetch(key: string): Promise<Uint8Array | undefined> {
     if (this.#revision !== 0) return this.#range(key);
     if (this.#firstRead !== undefined) return this.#firstRead.then(() => this.#range(key));
@@ -90,7 +83,7 @@ export class Draft<Value> {
   }
 
   async #range(key: string): Promise<Uint8Array | undefined> {
-    const { header, kvs } = await this.#connection
+    const { header, kvs } = await this.#scope.connection
       .call(rpcs.KVRange, { key, revision: this.#revision }, { ...this.#options, isRepeatable: true })
       .catch((error: unknown) => {
         this.#isOutdated ||= error instanceof RequestError && error.reason === "compacted";

@@ -20,9 +20,8 @@ export interface CallPlan extends CallHead {
 export class Endpoint {
   readonly address: string;
   readonly #channel: Channel;
-  /** A channel does not end them when it is closed. */
+  /** The running calls. Closing a channel does not cancel them. */
   readonly #open = new Set<Cancelable>();
-  readonly #hostName: string | undefined;
   readonly #listeners = new Set<() => void>();
   #isWatching = false;
   #lookup: Promise<boolean> | undefined;
@@ -30,7 +29,6 @@ export class Endpoint {
 
   constructor(address: string, channel: Channel) {
     this.address = address;
-    this.#hostName = channel.hostName;
     this.#channel = channel;
   }
 
@@ -44,19 +42,19 @@ export class Endpoint {
     return this.#channel.state(false) === "failed";
   }
 
-  /** Calls the listener whenever the state of the connection changes. Returns a function that ends this. */
+  /** Calls the listener whenever the state of the connection changes. Returns a function that removes the listener. */
   onChange(listener: () => void): () => void {
     this.#listeners.add(listener);
     this.#watch();
     return () => this.#listeners.delete(listener);
   }
 
-  /** Whether the resolver says that the name does not exist. A channel does not tell that from a resolver that is down. */
+  /** Whether the resolver says that the name does not exist. A channel reports a resolver that is down in the same way. */
   async isHostUnknown(): Promise<boolean> {
-    if (this.#hostName === undefined) return false;
+    if (this.#channel.hostName === undefined) return false;
     const { promises: dns } = await import("node:dns");
     this.#lookup ??= dns
-      .lookup(this.#hostName, { all: true })
+      .lookup(this.#channel.hostName, { all: true })
       .then(
         () => false,
         (error: NodeJS.ErrnoException) => error.code === "ENOTFOUND",
@@ -68,7 +66,7 @@ export class Endpoint {
   }
 
   get unknownHostText(): string {
-    return `the host ${this.#hostName} is unknown`;
+    return `the host ${this.#channel.hostName} is unknown`;
   }
 
   async whyDisconnected(): Promise<string> {
@@ -78,7 +76,8 @@ export class Endpoint {
       return "connected just now";
     } catch (error) {
       const text = grpcErrorText(error);
-      if (text.startsWith("Name resolution failed")) return `the lookup of ${this.#hostName ?? "its name"} failed`;
+      if (text.startsWith("Name resolution failed"))
+        return `the lookup of ${this.#channel.hostName ?? "its name"} failed`;
       return /Last error: (?:Error: )?(.+?)\.?(?: Resolution note.*)?$/.exec(text)?.[1] ?? "no answer";
     }
   }
@@ -92,13 +91,13 @@ export class Endpoint {
     const { signal } = plan;
     return new Promise((resolve, reject) => {
       const call = this.#channel.call(rpc, request, plan, (error, answer) => {
-        end();
+        removeListener();
         this.#open.delete(call);
         if (error === null) resolve(answer as Response);
         else reject(signal?.aborted ? signal.reason : error);
       });
       this.#open.add(call);
-      const end = onAbort(signal, () => call.cancel());
+      const removeListener = onAbort(signal, () => call.cancel());
     });
   }
 

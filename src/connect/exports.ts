@@ -8,7 +8,7 @@ export type { CallOptions } from "./connection.ts";
 export type { Draft } from "./draft.ts";
 export type { Election, Leader, Leadership } from "./election.ts";
 export type { Key, KeyRange } from "./key-range.ts";
-export type { Keys, ReadOptions } from "./keys.ts";
+export type { Keys } from "./keys.ts";
 export { type Lease, LeaseLostError, type LeaseOptions } from "./lease.ts";
 export type { User } from "./login.ts";
 export type { Namespace } from "./namespace.ts";
@@ -23,7 +23,7 @@ export {
   put,
   remove,
 } from "./operations.ts";
-export type { PageOptions } from "./pages.ts";
+export type { PageOptions, ReadOptions } from "./pages.ts";
 export { type Pair, ValueError } from "./pair.ts";
 export { type CodeName, CompactedError, type Reason, RequestError } from "./request-error.ts";
 export type { Outcome, Transaction, WriteOptions } from "./transaction.ts";

@@ -5,7 +5,7 @@ const LEAST_GROWTH_BYTES = 32 << 20;
 const PRESSURE_BYTES = 65 << 20;
 
 /**
- * Keeps the heap small while a long queue is worked off. Each call of grpc-js leaves 12 kB of garbage that only a full
+ * Keeps the heap small while a long queue drains. Each call of grpc-js leaves 12 kB of garbage that only a full
  * collection frees. V8 starts one when the heap has four times its live size, and the waiting requests count as live. So
  * 100,000 small requests would take more than 600 MB.
  */

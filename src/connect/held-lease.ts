@@ -7,11 +7,11 @@ export interface HeldLease {
   readonly addresses: readonly string[];
   /** Aborted when the client no longer renews it. */
   readonly ended: AbortSignal;
-  /** Tells the client that the cluster is renewing the lease on its behalf. */
+  /** Notifies the client that the cluster is renewing the lease on its behalf. */
   renewed(): void;
-  /** Tells the client that the clock of the cluster has jumped, without a renewal. */
+  /** Notifies the client that the clock of the cluster has jumped, without a renewal. */
   aged(ms: number): void;
-  /** Tells the client that the lease is gone. */
+  /** Notifies the client that the lease is gone. */
   lost(reason: string): void;
 }
 

@@ -6,7 +6,7 @@ export type KeyRange =
   | { readonly prefix: Key; readonly from?: never; readonly to?: never }
   | { readonly from: Key; readonly to?: Key; readonly prefix?: never };
 
-/** Keys in the form of the messages: one character for each byte. */
+/** Keys as the codecs represent them: latin1 strings, with one character for each byte. */
 export interface WireRange {
   readonly key: string;
   /** Empty for a single key. */
@@ -16,16 +16,16 @@ export interface WireRange {
 /** As `rangeEnd`: no end. As `key`: the smallest key. */
 export const OPEN = "\0";
 
-const HAS_OTHERS = /[^\0-\x7f]/;
+const NON_ASCII = /[^\0-\x7f]/;
 
 export function wireKey(key: Key): string {
   if (typeof key !== "string") return Buffer.from(key).toString("latin1");
-  return HAS_OTHERS.test(key) ? Buffer.from(key).toString("latin1") : key;
+  return NON_ASCII.test(key) ? Buffer.from(key).toString("latin1") : key;
 }
 
 /** Returns the text of a key. Bytes that are no UTF-8 become U+FFFD. */
 export function keyText(wire: string): string {
-  return HAS_OTHERS.test(wire) ? Buffer.from(wire, "latin1").toString() : wire;
+  return NON_ASCII.test(wire) ? Buffer.from(wire, "latin1").toString() : wire;
 }
 
 export function keyBytes(wire: string): Buffer {

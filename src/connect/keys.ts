@@ -2,9 +2,7 @@ import { decode } from "../../proto/codec.ts";
 import type { PutResponse } from "../../proto/generated/etcdserverpb.ts";
 import { KeyValue } from "../../proto/generated/mvccpb.ts";
 import { rpcs } from "../../proto/generated/services.ts";
-import type { CallOptions, Connection } from "./connection.ts";
 import type { Draft } from "./draft.ts";
-import type { Format } from "./format.ts";
 import { type Key, type KeyRange, keyText } from "./key-range.ts";
 import {
   type DeleteOptions,
@@ -16,39 +14,31 @@ import {
   putRequest,
   putResult,
 } from "./operations.ts";
-import { type PageOptions, Pages } from "./pages.ts";
+import { type PageOptions, Pages, type ReadOptions } from "./pages.ts";
 import { type Pair, pairOf } from "./pair.ts";
+import type { Scope } from "./scope.ts";
 import { transact } from "./transact.ts";
 import { Transaction, type WriteOptions } from "./transaction.ts";
 import type { ValueCodec } from "./value-codec.ts";
 import { Watch, type WatchOptions } from "./watch.ts";
 
-export interface ReadOptions extends CallOptions {
-  /** Read the keys as they were at this revision. */
-  readonly revision?: number;
-  /** Any member may answer from its own data, which can be old. This works without a majority of members. */
-  readonly mayBeStale?: boolean;
-}
-
 /** The keys of a cluster, with values of one type. */
 export class Keys<Value> {
-  readonly #connection: Connection;
-  readonly #format: Format<Value>;
-  readonly #putResult = (response: PutResponse): PutResult<Value> => putResult(response, this.#format);
+  readonly #scope: Scope<Value>;
+  readonly #putResult = (response: PutResponse): PutResult<Value> => putResult(response, this.#scope);
 
-  constructor(connection: Connection, format: Format<Value>) {
-    this.#connection = connection;
-    this.#format = format;
+  constructor(scope: Scope<Value>) {
+    this.#scope = scope;
   }
 
   /** The same keys with values of another type. */
   as<Other>(codec: ValueCodec<Other>): Keys<Other> {
-    return new Keys(this.#connection, { ...this.#format, codec });
+    return new Keys({ ...this.#scope, codec });
   }
 
   /** The keys that begin with this prefix. Requests add the prefix to every key, and results come without it. */
   namespace(prefix: Key): Keys<Value> {
-    return new Keys(this.#connection, { ...this.#format, prefix: this.#format.prefix.nested(prefix) });
+    return new Keys({ ...this.#scope, prefix: this.#scope.prefix.nested(prefix) });
   }
 
   /** Returns undefined if the key does not exist. */
@@ -56,23 +46,23 @@ export class Keys<Value> {
     key: Key,
     { revision = 0, mayBeStale = false, ...options }: ReadOptions = {},
   ): Promise<Pair<Value> | undefined> {
-    const { kvs } = await this.#connection.call(
+    const { kvs } = await this.#scope.connection.call(
       rpcs.KVRange,
-      { key: this.#format.prefix.key(key), revision, serializable: mayBeStale },
+      { key: this.#scope.prefix.key(key), revision, serializable: mayBeStale },
       { ...options, isRepeatable: true, needsNoLeader: mayBeStale },
     );
-    return kvs[0] && pairOf(kvs[0], this.#format);
+    return kvs[0] && pairOf(kvs[0], this.#scope);
   }
 
   /** Returns the pairs one after the other, in the order of their keys, as they were at one revision. */
   list(range: KeyRange, options: PageOptions = {}): AsyncIterable<Pair<Value>> {
-    return this.#pages(range, options).items((encoded) => pairOf(encoded, this.#format));
+    return this.#pages(range, options).items((encoded) => pairOf(encoded, this.#scope));
   }
 
   /** Like `list`, without the values. */
   names(range: KeyRange, options: PageOptions = {}): AsyncIterable<string> {
     return this.#pages(range, options, true).items((encoded) =>
-      keyText(this.#format.prefix.strip(decode(KeyValue, encoded).key)),
+      keyText(this.#scope.prefix.strip(decode(KeyValue, encoded).key)),
     );
   }
 
@@ -80,14 +70,14 @@ export class Keys<Value> {
   async getAll(range: KeyRange, options: PageOptions = {}): Promise<{ revision: number; pairs: Pair<Value>[] }> {
     const pages = this.#pages(range, options);
     const pairs: Pair<Value>[] = [];
-    for await (const pair of pages.items((encoded) => pairOf(encoded, this.#format))) pairs.push(pair);
+    for await (const pair of pages.items((encoded) => pairOf(encoded, this.#scope))) pairs.push(pair);
     return { revision: pages.revision, pairs };
   }
 
   async count(range: KeyRange, { revision = 0, mayBeStale = false, ...options }: ReadOptions = {}): Promise<number> {
-    const { count } = await this.#connection.call(
+    const { count } = await this.#scope.connection.call(
       rpcs.KVRange,
-      { ...this.#format.prefix.range(range), revision, serializable: mayBeStale, countOnly: true },
+      { ...this.#scope.prefix.range(range), revision, serializable: mayBeStale, countOnly: true },
       { ...options, isRepeatable: true, needsNoLeader: mayBeStale },
     );
     return count;
@@ -96,9 +86,9 @@ export class Keys<Value> {
   put(key: Key, value: Value, options: PutOptions & WriteOptions = {}): Promise<PutResult<Value>> {
     // Not an async function, whose frame would double the memory of each put that waits in the queue.
     try {
-      const request = putRequest({ key, value, options }, this.#format);
+      const request = putRequest({ key, value, options }, this.#scope);
       const kind = { signal: options.signal, timeoutMs: options.timeoutMs, isRepeatable: options.repeat === true };
-      return this.#connection.call(rpcs.KVPut, request, kind).then(this.#putResult);
+      return this.#scope.connection.call(rpcs.KVPut, request, kind).then(this.#putResult);
     } catch (error) {
       return Promise.reject(error);
     }
@@ -106,17 +96,14 @@ export class Keys<Value> {
 
   /** Deletes a key, or all keys of a range. */
   async delete(range: Key | KeyRange, options: DeleteOptions & WriteOptions = {}): Promise<DeleteResult<Value>> {
-    const response = await this.#connection.call(rpcs.KVDeleteRange, deleteRequest({ range, options }, this.#format), {
-      signal: options.signal,
-      timeoutMs: options.timeoutMs,
-      isRepeatable: options.repeat === true,
-    });
-    return deleteResult(response, this.#format);
+    const request = deleteRequest({ range, options }, this.#scope);
+    const kind = { signal: options.signal, timeoutMs: options.timeoutMs, isRepeatable: options.repeat === true };
+    return deleteResult(await this.#scope.connection.call(rpcs.KVDeleteRange, request, kind), this.#scope);
   }
 
   /** Begins a transaction: `db.transaction().if(isMissing("a")).do(put("a", "1")).commit()`. */
   transaction(): Transaction<Value> {
-    return new Transaction(this.#connection, this.#format, { conditions: [], onSuccess: [], onFailure: [] });
+    return new Transaction(this.#scope, { conditions: [], onSuccess: [], onFailure: [] });
   }
 
   /**
@@ -125,15 +112,15 @@ export class Keys<Value> {
    * function can also run again after its writes were applied. The signal ends the call even while the function is pending.
    */
   transact<Result>(run: (draft: Draft<Value>) => Promise<Result>, options: WriteOptions = {}): Promise<Result> {
-    return transact(this.#connection, this.#format, run, options);
+    return transact(this.#scope, run, options);
   }
 
   /** Watches a key or a range. Resolves when no later change can be missed. */
   watch(range: Key | KeyRange, options: WatchOptions = {}): Promise<Watch<Value>> {
-    return Watch.open(this.#connection, this.#format, range, options);
+    return Watch.open(this.#scope, range, options);
   }
 
   #pages(range: KeyRange, options: PageOptions, keysOnly = false): Pages {
-    return new Pages(this.#connection, this.#format.prefix.range(range), { ...options, keysOnly });
+    return new Pages(this.#scope.connection, this.#scope.prefix.range(range), { ...options, keysOnly });
   }
 }

@@ -2,7 +2,7 @@ import "./dispose-symbols.ts";
 import { randomBytes } from "node:crypto";
 import { rpcs } from "../../proto/generated/services.ts";
 import { LONGEST_TIMER_MS, onAbort, pause, settledWithin } from "./abortable.ts";
-import type { CallOptions, Connection, OpenStream } from "./connection.ts";
+import type { CallKind, CallOptions, Connection, OpenStream } from "./connection.ts";
 import { type HeldLease, heldLeases } from "./held-lease.ts";
 import { RequestError } from "./request-error.ts";
 import { clearTimeout, setTimeout, steadyNow, wallNow } from "./timers.ts";
@@ -13,7 +13,7 @@ export class LeaseLostError extends Error {
 }
 
 export interface LeaseOptions extends CallOptions {
-  /** After this time without a sign of life from this program, the cluster deletes the keys of the lease. Default: 30. */
+  /** After this time without a renewal, the cluster deletes the keys of the lease. Default: 30. */
   readonly ttlSeconds?: number;
 }
 
@@ -29,7 +29,7 @@ export class Lease implements AsyncDisposable {
   readonly ttlSeconds: number;
   readonly #connection: Connection;
   readonly #ended: AbortController;
-  /** The cluster counts from a later moment, so it ends the lease later. */
+  /** When the last successful renewal was sent. The cluster received it later, so the lease expires later there. */
   #renewed: Moment;
   #expiry: NodeJS.Timeout | undefined;
 
@@ -40,10 +40,10 @@ export class Lease implements AsyncDisposable {
     this.#renewed = granted;
     this.#ended = ended;
     this.#watchExpiry();
-    const forget = onAbort(connection.closed, () => this.#end("the client was closed"));
+    const removeListener = onAbort(connection.closed, () => this.#end("the client was closed"));
     onAbort(ended.signal, () => {
       clearTimeout(this.#expiry);
-      forget();
+      removeListener();
     });
     void this.#renew();
   }
@@ -67,10 +67,11 @@ export class Lease implements AsyncDisposable {
         lost: (reason) => ended.abort(new LeaseLostError(reason)),
       } satisfies HeldLease);
     }
+    const onStart = (): void => {
+      granted = now();
+    };
     try {
-      const grantedTtl = await request(connection, id, Math.ceil(ttlSeconds), options, () => {
-        granted = now();
-      });
+      const grantedTtl = await requestLease(connection, id, Math.ceil(ttlSeconds), { ...options, onStart });
       lease = new Lease(connection, id, grantedTtl, granted, ended);
       return lease;
     } catch (error) {
@@ -80,8 +81,8 @@ export class Lease implements AsyncDisposable {
   }
 
   /**
-   * Aborted when the lease may have expired, or was revoked. Pass it on to everything that relies on the lease. After work
-   * that has blocked the program, read it again: this checks the clock.
+   * Aborted when the lease may have expired, or was revoked. Pass it on to everything that relies on the lease. Read it
+   * again after work that blocked the event loop: the getter checks the clock.
    */
   get signal(): AbortSignal {
     if (this.#leftMs() <= 0) this.#end(LATE);
@@ -142,7 +143,7 @@ export class Lease implements AsyncDisposable {
       } catch (error) {
         if (signal.aborted) return;
         if (this.#renewed !== before) attempt = 0;
-        // If the error does not pass, the lease ends at its time.
+        // If the error persists, the lease expires.
         const retry = (): Promise<void> => pause(RETRY_MS, signal);
         await this.#connection
           .recover(error, stream, attempt, signal)
@@ -152,18 +153,18 @@ export class Lease implements AsyncDisposable {
     }
   }
 
-  /** Renews the lease at one member. Rejects when another one should continue. */
+  /** Renews the lease at one member. Rejects if the stream fails. */
   async #renewAt({ call }: OpenStream<{ readonly ID: bigint }, { readonly TTL: number }>): Promise<void> {
     const { signal } = this.#ended;
-    const end = onAbort(signal, () => call.cancel());
+    const removeListener = onAbort(signal, () => call.cancel());
     const intervalMs = this.#intervalMs;
     try {
       const responses = call[Symbol.asyncIterator]();
       for (;;) {
         const sent = now();
         call.write({ ID: this.id });
-        const patience = setTimeout(() => call.cancel(), Math.min(intervalMs, LONGEST_TIMER_MS));
-        const { done, value } = await responses.next().finally(() => clearTimeout(patience));
+        const timeout = setTimeout(() => call.cancel(), Math.min(intervalMs, LONGEST_TIMER_MS));
+        const { done, value } = await responses.next().finally(() => clearTimeout(timeout));
         if (done === true) throw new RequestError("Unavailable", "the member ended the renewals");
         if (value.TTL <= 0) return this.#end("the lease has expired");
         if (signal.aborted) return;
@@ -172,29 +173,18 @@ export class Lease implements AsyncDisposable {
         await pause(intervalMs, signal);
       }
     } finally {
-      end();
+      removeListener();
       call.cancel();
     }
   }
 }
 
 /** Returns the time-to-live that the cluster has granted. */
-async function request(
-  connection: Connection,
-  ID: bigint,
-  TTL: number,
-  options: CallOptions,
-  onStart: () => void,
-): Promise<number> {
+async function requestLease(connection: Connection, ID: bigint, TTL: number, options: CallKind): Promise<number> {
   try {
     // The id is random, so a repeated request can only find its own lease.
-    return (
-      await connection.call(
-        rpcs.LeaseLeaseGrant,
-        { ID, TTL },
-        { ...options, isRepeatable: true, isUrgent: true, onStart },
-      )
-    ).TTL;
+    const kind = { ...options, isRepeatable: true, isUrgent: true };
+    return (await connection.call(rpcs.LeaseLeaseGrant, { ID, TTL }, kind)).TTL;
   } catch (error) {
     if (error instanceof RequestError && error.reason === "leaseExists") return TTL;
     throw error;
@@ -203,7 +193,7 @@ async function request(
 
 const LATE = "the lease was not renewed in time";
 
-/** The steady clock stands still while the machine sleeps. The other one may be set. */
+/** The steady clock stands still while the machine sleeps. The wall clock can be set back. So both are read. */
 interface Moment {
   readonly steady: number;
   readonly wall: number;

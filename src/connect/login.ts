@@ -47,7 +47,7 @@ export class Login {
     return this.#current;
   }
 
-  /** Makes the next request log in again. Returns false if that would change nothing. */
+  /** Makes the next request log in again. Returns false if the client has no user. */
   forget(refused: Credentials): boolean {
     if (this.#user === undefined) return false;
     if (this.#current === refused) this.#current = undefined;
@@ -57,7 +57,7 @@ export class Login {
   async #authenticate(endpoint: Endpoint, deadline: number): Promise<Credentials> {
     if (this.#user === undefined) return ANONYMOUS;
     try {
-      // A login needs a leader. A member without one says so instead of letting the time run out.
+      // A login needs a leader. With this metadata, a member without one fails the request at once.
       const plan = { metadata: ANONYMOUS.withLeader, deadline };
       const { token } = await endpoint.call(
         rpcs.AuthAuthenticate,
@@ -66,7 +66,7 @@ export class Login {
       );
       return credentialsOf(token);
     } catch (error) {
-      // As with etcd's own clients, a user is no mistake before authentication is enabled.
+      // As with etcd's own clients, credentials are not an error while authentication is disabled.
       if (requestErrorOf(error).reason === "authNotEnabled") return ANONYMOUS;
       throw error;
     }

@@ -1,44 +1,40 @@
 import { rpcs } from "../../proto/generated/services.ts";
-import type { CallOptions, Connection } from "./connection.ts";
+import type { CallOptions } from "./connection.ts";
 import { Election } from "./election.ts";
-import type { KeyPrefix } from "./key-prefix.ts";
 import { exactKey, type Key } from "./key-range.ts";
 import { Keys } from "./keys.ts";
 import { Lease, type LeaseOptions } from "./lease.ts";
+import type { Scope } from "./scope.ts";
 import { Turn, type TurnOptions } from "./turn.ts";
 import { bytes, text, type ValueCodec } from "./value-codec.ts";
 
 /** The keys, locks and elections under one prefix. A namespace uses the connection of its client, and ends with it. */
 export class Namespace extends Keys<string> {
-  readonly #connection: Connection;
-  readonly #prefix: KeyPrefix;
+  readonly #scope: Scope<string>;
 
-  constructor(connection: Connection, prefix: KeyPrefix) {
-    super(connection, { prefix, codec: text });
-    this.#connection = connection;
-    this.#prefix = prefix;
+  constructor(scope: Scope<string>) {
+    super(scope);
+    this.#scope = scope;
   }
 
   override namespace(prefix: Key): Namespace {
-    return new Namespace(this.#connection, this.#prefix.nested(prefix));
+    return new Namespace({ ...this.#scope, prefix: this.#scope.prefix.nested(prefix) });
   }
 
   /** Grants a lease and renews it until it is revoked or the client is closed. */
   lease(options: LeaseOptions = {}): Promise<Lease> {
-    return Lease.grant(this.#connection, options);
+    return Lease.grant(this.#scope.connection, options);
   }
 
   /** Returns the keys of this namespace that have the lease, in order. A key that is no UTF-8 comes as bytes. */
   async keysOfLease(id: bigint, options: CallOptions = {}): Promise<Key[]> {
+    const { connection, prefix } = this.#scope;
     const request = { ID: id, keys: true };
-    const { keys } = await this.#connection.call(rpcs.LeaseLeaseTimeToLive, request, {
-      ...options,
-      isRepeatable: true,
-    });
+    const { keys } = await connection.call(rpcs.LeaseLeaseTimeToLive, request, { ...options, isRepeatable: true });
     return keys
-      .filter((key) => this.#prefix.contains(key))
+      .filter((key) => prefix.contains(key))
       .sort()
-      .map((key) => exactKey(this.#prefix.strip(key)));
+      .map((key) => exactKey(prefix.strip(key)));
   }
 
   /**
@@ -46,17 +42,17 @@ export class Namespace extends Keys<string> {
    * begins with this one and a slash.
    */
   lock(name: string, options: TurnOptions = {}): Promise<Turn> {
-    return Turn.wait(this.#connection, { prefix: this.#prefix, codec: bytes }, name, new Uint8Array(), options);
+    return Turn.wait({ ...this.#scope, codec: bytes }, name, new Uint8Array(), options);
   }
 
   /** Returns undefined if another program has the lock or waits for it. */
   tryLock(name: string, options: TurnOptions = {}): Promise<Turn | undefined> {
-    return Turn.attempt(this.#connection, { prefix: this.#prefix, codec: bytes }, name, options);
+    return Turn.acquire({ ...this.#scope, codec: bytes }, name, new Uint8Array(), options, false);
   }
 
   election(name: string): Election<string>;
   election<Value>(name: string, codec: ValueCodec<Value>): Election<Value>;
   election(name: string, codec: ValueCodec<unknown> = text as ValueCodec<unknown>): Election<unknown> {
-    return new Election(this.#connection, { prefix: this.#prefix, codec }, name);
+    return new Election({ ...this.#scope, codec }, name);
   }
 }

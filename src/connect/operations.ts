@@ -1,7 +1,7 @@
 import * as pb from "../../proto/generated/etcdserverpb.ts";
-import type { Format } from "./format.ts";
 import type { Key, KeyRange } from "./key-range.ts";
 import { type Pair, pairOf } from "./pair.ts";
+import type { Scope } from "./scope.ts";
 
 export interface PutOptions {
   /** The key expires with this lease. Default: none, also if the key had one. */
@@ -85,12 +85,12 @@ export function remove(range: Key | KeyRange, options: DeleteOptions = {}): Dele
 
 export function putRequest<Value>(
   { key, value, options }: Omit<PutOperation<Value>, "kind">,
-  format: Format<Value>,
+  scope: Scope<Value>,
 ): Partial<pb.PutRequest> {
   const { lease = 0n, keepLease = false, withPrevious = false } = options;
   return {
-    key: format.prefix.key(key),
-    value: format.codec.encode(value),
+    key: scope.prefix.key(key),
+    value: scope.codec.encode(value),
     lease,
     ignoreLease: keepLease,
     prevKv: withPrevious,
@@ -99,40 +99,40 @@ export function putRequest<Value>(
 
 export function deleteRequest<Value>(
   { range, options }: Omit<DeleteOperation, "kind">,
-  format: Format<Value>,
+  scope: Scope<Value>,
 ): Partial<pb.DeleteRangeRequest> {
-  return { ...format.prefix.range(range), prevKv: options.withPrevious ?? false };
+  return { ...scope.prefix.range(range), prevKv: options.withPrevious ?? false };
 }
 
-export function putResult<Value>({ header, prevKv }: pb.PutResponse, format: Format<Value>): PutResult<Value> {
+export function putResult<Value>({ header, prevKv }: pb.PutResponse, scope: Scope<Value>): PutResult<Value> {
   const revision = header?.revision ?? 0;
-  return prevKv.length === 0 ? { revision } : { revision, previous: pairOf(prevKv, format) };
+  return prevKv.length === 0 ? { revision } : { revision, previous: pairOf(prevKv, scope) };
 }
 
 export function deleteResult<Value>(
   { header, deleted, prevKvs }: pb.DeleteRangeResponse,
-  format: Format<Value>,
+  scope: Scope<Value>,
 ): DeleteResult<Value> {
-  return { revision: header?.revision ?? 0, deleted, previous: prevKvs.map((encoded) => pairOf(encoded, format)) };
+  return { revision: header?.revision ?? 0, deleted, previous: prevKvs.map((encoded) => pairOf(encoded, scope)) };
 }
 
-export function requestOf<Value>(operation: Operation<Value>, format: Format<Value>): pb.RequestOp {
+export function requestOf<Value>(operation: Operation<Value>, scope: Scope<Value>): pb.RequestOp {
   switch (operation.kind) {
     case "put":
-      return { request: { kind: "requestPut", value: pb.PutRequest.create(putRequest(operation, format)) } };
+      return { request: { kind: "requestPut", value: pb.PutRequest.create(putRequest(operation, scope)) } };
     case "get":
       return {
-        request: { kind: "requestRange", value: pb.RangeRequest.create({ key: format.prefix.key(operation.key) }) },
+        request: { kind: "requestRange", value: pb.RangeRequest.create({ key: scope.prefix.key(operation.key) }) },
       };
     case "list": {
       const { range, limit } = operation;
       return {
-        request: { kind: "requestRange", value: pb.RangeRequest.create({ ...format.prefix.range(range), limit }) },
+        request: { kind: "requestRange", value: pb.RangeRequest.create({ ...scope.prefix.range(range), limit }) },
       };
     }
     case "delete":
       return {
-        request: { kind: "requestDeleteRange", value: pb.DeleteRangeRequest.create(deleteRequest(operation, format)) },
+        request: { kind: "requestDeleteRange", value: pb.DeleteRangeRequest.create(deleteRequest(operation, scope)) },
       };
   }
 }
@@ -142,15 +142,15 @@ export function resultOf<Value>(
   operation: Operation<Value>,
   { response }: pb.ResponseOp,
   revision: number,
-  format: Format<Value>,
+  scope: Scope<Value>,
 ): ResultOf<Value, Operation<Value>> {
   switch (response?.kind) {
     case "responsePut":
-      return { ...putResult(response.value, format), revision };
+      return { ...putResult(response.value, scope), revision };
     case "responseDeleteRange":
-      return { ...deleteResult(response.value, format), revision };
+      return { ...deleteResult(response.value, scope), revision };
     case "responseRange": {
-      const pairs = response.value.kvs.map((encoded) => pairOf(encoded, format));
+      const pairs = response.value.kvs.map((encoded) => pairOf(encoded, scope));
       return operation.kind === "get" ? pairs[0] : pairs;
     }
     default:

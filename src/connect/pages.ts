@@ -4,14 +4,17 @@ import { rpcs } from "../../proto/generated/services.ts";
 import type { CallOptions, Connection } from "./connection.ts";
 import type { WireRange } from "./key-range.ts";
 
-export interface PageOptions extends CallOptions {
+export interface ReadOptions extends CallOptions {
   /** Read the keys as they were at this revision. */
   readonly revision?: number;
-  /** Any member may answer from its own data, which can be old. */
+  /** Any member may answer from its own data, which can be old. This works without a majority of members. */
   readonly mayBeStale?: boolean;
+}
+
+export interface PageOptions extends ReadOptions {
   /** The most pairs to return. */
   readonly limit?: number;
-  /** Pairs of one request. Default: 1,000. */
+  /** The most pairs to read in one request. Default: 1,000. */
   readonly pageSize?: number;
   /** Begin with the last key. */
   readonly reverse?: boolean;
@@ -25,18 +28,14 @@ export class Pages {
   readonly #connection: Connection;
   readonly #range: WireRange;
   readonly #options: PageOptions & { readonly keysOnly: boolean };
-  #revision: number;
+  /** 0 before the first page, unless it was given. */
+  revision: number;
 
   constructor(connection: Connection, range: WireRange, options: PageOptions & { readonly keysOnly: boolean }) {
     this.#connection = connection;
     this.#range = range;
     this.#options = options;
-    this.#revision = options.revision ?? 0;
-  }
-
-  /** 0 before the first page, unless it was given. */
-  get revision(): number {
-    return this.#revision;
+    this.revision = options.revision ?? 0;
   }
 
   async *items<Item>(itemOf: (encoded: Uint8Array) => Item): AsyncGenerator<Item, void, undefined> {
@@ -51,14 +50,14 @@ export class Pages {
           key,
           rangeEnd,
           keysOnly,
-          revision: this.#revision,
+          revision: this.revision,
           serializable: mayBeStale,
           limit: Math.min(left, pageSize),
           sortOrder: reverse ? DESCENDING : 0,
         },
         { signal, timeoutMs, isRepeatable: true, needsNoLeader: mayBeStale },
       );
-      if (this.#revision === 0) this.#revision = header?.revision ?? 0;
+      if (this.revision === 0) this.revision = header?.revision ?? 0;
       for (const encoded of kvs) yield itemOf(encoded);
       const last = kvs.at(-1);
       if (!more || last === undefined) return;

@@ -1,7 +1,7 @@
 import { decode } from "../../proto/codec.ts";
 import { KeyValue } from "../../proto/generated/mvccpb.ts";
-import type { Format } from "./format.ts";
 import { keyBytes, keyText } from "./key-range.ts";
+import type { Scope } from "./scope.ts";
 
 /** A key with its value. */
 export interface Pair<Value> {
@@ -19,13 +19,13 @@ export interface Pair<Value> {
 }
 
 /** A pair of a response. */
-export function pairOf<Value>(encoded: Uint8Array, format: Format<Value>): Pair<Value> {
+export function pairOf<Value>(encoded: Uint8Array, scope: Scope<Value>): Pair<Value> {
   const { key: stored, value, createRevision, modRevision, version, lease } = decode(KeyValue, encoded);
-  const wire = format.prefix.strip(stored);
+  const wire = scope.prefix.strip(stored);
   const key = keyText(wire);
   return {
     key,
-    value: decodedValue(key, modRevision, value, format),
+    value: decodedValue(key, modRevision, value, scope),
     createRevision,
     modRevision,
     version,
@@ -34,9 +34,9 @@ export function pairOf<Value>(encoded: Uint8Array, format: Format<Value>): Pair<
   };
 }
 
-function decodedValue<Value>(key: string, modRevision: number, value: Uint8Array, format: Format<Value>): Value {
+function decodedValue<Value>(key: string, modRevision: number, value: Uint8Array, scope: Scope<Value>): Value {
   try {
-    return format.codec.decode(value);
+    return scope.codec.decode(value);
   } catch (error) {
     throw new ValueError(key, modRevision, error);
   }

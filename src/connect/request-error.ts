@@ -46,11 +46,11 @@ export class CompactedError extends RequestError {
   }
 }
 
-export function clientClosed(mayBeApplied = false): RequestError {
-  return new RequestError("Canceled", "the client is closed", mayBeApplied);
+export function clientClosed(): RequestError {
+  return new RequestError("Canceled", "the client is closed");
 }
 
-/** No name of a member exists, and the client has never been connected. Waiting would only hide the mistake. */
+/** None of the host names exists, and the client has never been connected. Not retried, because it is probably a typo. */
 export class UnknownHostsError extends RequestError {}
 
 /** Codes of errors after which a member may have carried out a request, or still may. */
@@ -102,7 +102,7 @@ export function mayBeCarriedOut(error: unknown): boolean {
 const BROKEN_CONNECTION = /^(Connection dropped|Call cancelled|Received RST_STREAM|Write error|(read|write) E[A-Z]+)/;
 
 /** Names the member in the error of a request that it did not answer. Returns other errors as they are. */
-export function namingMember(error: RequestError, address: string, timeoutMs: number): RequestError {
+export function withMemberAddress(error: RequestError, address: string, timeoutMs: number): RequestError {
   const { code, reason, message, mayBeApplied } = error;
   // etcd reports the deadline of a request with the code Unknown if it notices it before the client.
   if (code === "DeadlineExceeded" || reason === "deadlineExceeded") {

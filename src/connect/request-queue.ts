@@ -18,7 +18,7 @@ const QUEUE_LIMITS: QueueLimits = {
   waitingBytes: 256 << 20,
 };
 
-/** So many waiting requests start, and so many are rejected, in one turn of the event loop. */
+/** The most waiting requests that start, and that are rejected, in one turn of the event loop. */
 const STARTS_PER_TURN = 64;
 const REJECTIONS_PER_TURN = 500;
 
@@ -46,7 +46,7 @@ interface Waiting<Request> {
   readonly resolve: (result: Promise<unknown>) => void;
 }
 
-/** The least time that is worth an attempt. With less, a write would only end with an unknown outcome. */
+/** The minimum time for an attempt. With less, a write would probably time out with an unknown outcome. */
 export function shortestAttemptMs(timeoutMs: number): number {
   return Math.min(500, timeoutMs / 5);
 }
@@ -58,15 +58,15 @@ export class RequestQueue<Request extends Queued> {
   readonly #heapGrowth = new HeapGrowth();
   #running = 0;
   #runningBytes = 0;
-  /** The requests before `#first` have left. */
+  /** The slots before `#first` are empty. */
   #waiting: (Waiting<Request> | undefined)[] = [];
   #first = 0;
   #waitingBytes = 0;
-  /** These have left the queue unsent, and are rejected in the next turns. */
+  /** Requests that were removed from the queue unsent. They are rejected in the next turns. */
   readonly #dropped: Waiting<Request>[] = [];
   #answeredAt = 0;
   #check: NodeJS.Timeout | undefined;
-  #isTurnPlanned = false;
+  #isTurnScheduled = false;
   #closeReason: RequestError | undefined;
 
   constructor(send: (request: Request, deadline: number) => Promise<unknown>, limits = QUEUE_LIMITS) {
@@ -81,7 +81,7 @@ export class RequestQueue<Request extends Queued> {
     if (this.#length >= waitingRequests) throw queueFull(`${waitingRequests} requests`);
     if (this.#waitingBytes + request.bytes.length > waitingBytes) throw queueFull(`${waitingBytes} bytes`);
     this.#waitingBytes += request.bytes.length;
-    this.#check ??= setInterval(() => this.#dropOverdue(), CHECK_MS);
+    this.#check ??= setInterval(() => this.#dropExpired(), CHECK_MS);
     return new Promise((resolve) => {
       this.#waiting.push({ request, queuedAt: wallNow(), resolve });
     });
@@ -90,7 +90,7 @@ export class RequestQueue<Request extends Queued> {
   /** Rejects the waiting requests. */
   close(reason: RequestError): void {
     this.#closeReason = reason;
-    this.#dropOverdue();
+    this.#dropExpired();
   }
 
   get #length(): number {
@@ -114,15 +114,15 @@ export class RequestQueue<Request extends Queued> {
     } finally {
       this.#running--;
       this.#runningBytes -= request.bytes.length;
-      if (this.#length > 0) this.#planTurn();
+      if (this.#length > 0) this.#scheduleTurn();
     }
   }
 
-  #planTurn(): void {
-    if (this.#isTurnPlanned) return;
-    this.#isTurnPlanned = true;
+  #scheduleTurn(): void {
+    if (this.#isTurnScheduled) return;
+    this.#isTurnScheduled = true;
     setImmediate(() => {
-      this.#isTurnPlanned = false;
+      this.#isTurnScheduled = false;
       if (this.#length >= LONG_QUEUE) this.#heapGrowth.limit();
       this.#startSome();
       for (const { request, resolve } of this.#dropped.splice(-REJECTIONS_PER_TURN)) {
@@ -130,13 +130,13 @@ export class RequestQueue<Request extends Queued> {
           Promise.reject(request.signal?.aborted ? request.signal.reason : (this.#closeReason ?? waitedTooLong())),
         );
       }
-      if (this.#dropped.length > 0 || (this.#length > 0 && this.#hasRoom)) this.#planTurn();
+      if (this.#dropped.length > 0 || (this.#length > 0 && this.#hasRoom)) this.#scheduleTurn();
     });
   }
 
   #startSome(): void {
     const now = wallNow();
-    for (let taken = 0; taken < STARTS_PER_TURN && this.#length > 0 && this.#hasRoom; taken++) {
+    for (let count = 0; count < STARTS_PER_TURN && this.#length > 0 && this.#hasRoom; count++) {
       const next = this.#waiting[this.#first] as Waiting<Request>;
       this.#waiting[this.#first++] = undefined;
       const { request } = next;
@@ -148,7 +148,7 @@ export class RequestQueue<Request extends Queued> {
     if (this.#length === 0) this.#keep([]);
   }
 
-  #dropOverdue(): void {
+  #dropExpired(): void {
     const now = wallNow();
     const kept: Waiting<Request>[] = [];
     for (const each of this.#waiting) {
@@ -161,7 +161,7 @@ export class RequestQueue<Request extends Queued> {
       }
     }
     this.#keep(kept);
-    if (this.#dropped.length > 0) this.#planTurn();
+    if (this.#dropped.length > 0) this.#scheduleTurn();
   }
 
   #keep(waiting: Waiting<Request>[]): void {

@@ -1,6 +1,6 @@
 /**
  * The real timers and clocks. Test runners can replace the global ones, also before this module is loaded, and a client must
- * go on. Import these in place of the globals.
+ * keep working. Import these in place of the globals.
  */
 import * as timers from "node:timers";
 import { runInNewContext, runInThisContext } from "node:vm";

@@ -1,14 +1,13 @@
 import { abortable, onAbort, pause } from "./abortable.ts";
-import type { Connection } from "./connection.ts";
 import { Contention, type Ticket } from "./contention.ts";
 import { Draft } from "./draft.ts";
-import type { Format } from "./format.ts";
 import { clientClosed } from "./request-error.ts";
+import type { Scope } from "./scope.ts";
 import { steadyNow } from "./timers.ts";
 import { Transaction, type WriteOptions } from "./transaction.ts";
 
 const LONGEST_PAUSE_MS = 500;
-/** A transaction that other clients keep defeating goes to the end of the queue after so many attempts. */
+/** After this many conflicts with other clients, a transaction moves to the end of its queue. */
 const ATTEMPTS_PER_TICKET = 4;
 
 /**
@@ -16,8 +15,7 @@ const ATTEMPTS_PER_TICKET = 4;
  * client that compete for the same keys. Against other clients, it pauses for a random time that grows with each attempt.
  */
 export async function transact<Value, Result>(
-  connection: Connection,
-  format: Format<Value>,
+  scope: Scope<Value>,
   run: (draft: Draft<Value>) => Promise<Result>,
   options: WriteOptions,
 ): Promise<Result> {
@@ -25,14 +23,14 @@ export async function transact<Value, Result>(
   const { signal } = stopped;
   const listeners = [
     onAbort(options.signal, () => stopped.abort(options.signal?.reason)),
-    onAbort(connection.closed, () => stopped.abort(clientClosed())),
+    onAbort(scope.connection.closed, () => stopped.abort(clientClosed())),
   ];
-  const contention = Contention.of(connection);
-  const empty = new Transaction(connection, format, { conditions: [], onSuccess: [], onFailure: [] });
+  const contention = Contention.of(scope.connection);
+  const empty = new Transaction(scope, { conditions: [], onSuccess: [], onFailure: [] });
   let ticket: Ticket | undefined;
   let isOver = false;
   let began = 0;
-  /** A new transaction that overtook a queue would make the first in it fail. */
+  /** Joins the queue of the key, if it has one. Overtaking the queue would cause a conflict for the transaction at its head. */
   const beforeReading = async (key: string): Promise<void> => {
     if (isOver || ticket !== undefined || !contention.hasQueue(key)) return;
     ticket = contention.enqueue([key]);
@@ -43,7 +41,7 @@ export async function transact<Value, Result>(
     for (let attempt = 0; ; attempt++) {
       signal.throwIfAborted();
       began = steadyNow();
-      const draft = new Draft(connection, format, options, beforeReading);
+      const draft = new Draft(scope, options, beforeReading);
       let outcome: { readonly result: Result } | undefined;
       try {
         outcome = { result: await abortable(run(draft), signal) };
@@ -70,6 +68,6 @@ export async function transact<Value, Result>(
   } finally {
     isOver = true;
     ticket?.leave();
-    for (const forget of listeners) forget();
+    for (const removeListener of listeners) removeListener();
   }
 }

@@ -1,9 +1,9 @@
 import type * as pb from "../../proto/generated/etcdserverpb.ts";
 import { rpcs } from "../../proto/generated/services.ts";
 import { type Condition, compareOf } from "./conditions.ts";
-import type { CallOptions, Connection } from "./connection.ts";
-import type { Format } from "./format.ts";
+import type { CallOptions } from "./connection.ts";
 import { type Operation, type ResultOf, requestOf, resultOf } from "./operations.ts";
+import type { Scope } from "./scope.ts";
 
 export interface WriteOptions extends CallOptions {
   /**
@@ -28,41 +28,39 @@ interface Plan<Value, Then extends Operations<Value>, Else extends Operations<Va
   readonly onFailure: Else;
 }
 
-/** Operations that are carried out all together or not at all. Each method returns a new transaction. */
+/** Operations that are applied atomically. Each method returns a new transaction. */
 export class Transaction<Value, Then extends Operations<Value> = [], Else extends Operations<Value> = []> {
-  readonly #connection: Connection;
-  readonly #format: Format<Value>;
+  readonly #scope: Scope<Value>;
   readonly #plan: Plan<Value, Then, Else>;
 
-  constructor(connection: Connection, format: Format<Value>, plan: Plan<Value, Then, Else>) {
-    this.#connection = connection;
-    this.#format = format;
+  constructor(scope: Scope<Value>, plan: Plan<Value, Then, Else>) {
+    this.#scope = scope;
     this.#plan = plan;
   }
 
   /** Adds conditions. Without any, the operations of `do` are carried out. */
   if(...conditions: readonly Condition<Value>[]): Transaction<Value, Then, Else> {
-    return this.#with({ ...this.#plan, conditions: [...this.#plan.conditions, ...conditions] });
+    return new Transaction(this.#scope, { ...this.#plan, conditions: [...this.#plan.conditions, ...conditions] });
   }
 
   /** Adds operations for the case that all conditions hold. */
   do<Added extends Operations<Value>>(...operations: Added): Transaction<Value, [...Then, ...Added], Else> {
-    return this.#with({ ...this.#plan, onSuccess: [...this.#plan.onSuccess, ...operations] });
+    return new Transaction(this.#scope, { ...this.#plan, onSuccess: [...this.#plan.onSuccess, ...operations] });
   }
 
   /** Adds operations for the case that a condition does not hold. */
   else<Added extends Operations<Value>>(...operations: Added): Transaction<Value, Then, [...Else, ...Added]> {
-    return this.#with({ ...this.#plan, onFailure: [...this.#plan.onFailure, ...operations] });
+    return new Transaction(this.#scope, { ...this.#plan, onFailure: [...this.#plan.onFailure, ...operations] });
   }
 
   async commit({ repeat = false, ...options }: WriteOptions = {}): Promise<Outcome<Value, Then, Else>> {
     const { conditions, onSuccess, onFailure } = this.#plan;
     const requests = (operations: Operations<Value>): pb.RequestOp[] =>
-      operations.map((operation) => requestOf(operation, this.#format));
-    const response = await this.#connection.call(
+      operations.map((operation) => requestOf(operation, this.#scope));
+    const response = await this.#scope.connection.call(
       rpcs.KVTxn,
       {
-        compare: conditions.map((condition) => compareOf(condition, this.#format)),
+        compare: conditions.map((condition) => compareOf(condition, this.#scope)),
         success: requests(onSuccess),
         failure: requests(onFailure),
       },
@@ -71,14 +69,8 @@ export class Transaction<Value, Then extends Operations<Value> = [], Else extend
     const { succeeded, header } = response;
     const revision = header?.revision ?? 0;
     const results = (succeeded ? onSuccess : onFailure).map((operation, at) =>
-      resultOf(operation, response.responses[at] ?? { response: undefined }, revision, this.#format),
+      resultOf(operation, response.responses[at] ?? { response: undefined }, revision, this.#scope),
     );
     return { succeeded, revision, results } as Outcome<Value, Then, Else>;
-  }
-
-  #with<NewThen extends Operations<Value>, NewElse extends Operations<Value>>(
-    plan: Plan<Value, NewThen, NewElse>,
-  ): Transaction<Value, NewThen, NewElse> {
-    return new Transaction(this.#connection, this.#format, plan);
   }
 }

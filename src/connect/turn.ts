@@ -1,32 +1,31 @@
 import { settledWithin } from "./abortable.ts";
-import type { Connection } from "./connection.ts";
-import type { Format } from "./format.ts";
 import { Lease, LeaseLostError } from "./lease.ts";
-import { deletedError, LEAVING_MS, Line, type Place } from "./line.ts";
+import type { Scope } from "./scope.ts";
+import { deletedError, LEAVE_TIMEOUT_MS, type Place, WaitQueue } from "./wait-queue.ts";
 
 export type TurnOptions = {
   /** Stop waiting. For a limit of time, use AbortSignal.timeout(). */
   readonly signal?: AbortSignal;
 } & (
   | {
-      /** If this program fails, the next in line has its turn after this time. Default: 30. */
+      /** If this program fails, the next one in the queue acquires the lock after this time. Default: 30. */
       readonly ttlSeconds?: number;
       readonly lease?: never;
     }
   | {
-      /** Use this lease, which stays when the turn ends. */
+      /** Use this lease. Releasing the turn does not revoke it. */
       readonly lease: Lease;
       readonly ttlSeconds?: never;
     }
 );
 
-/** What a program has as long as it is the first in line: a lock, or the leadership. */
+/** A held lock or leadership. It lasts as long as this program is the first in the queue of its name. */
 export class Turn implements AsyncDisposable {
-  /** The key of this program in the line. It exists as long as the turn, so transactions can require that. */
+  /** The key of this program in the queue. It exists as long as the turn, so transactions can require that. */
   readonly key: string;
   /**
-   * Higher than that of every turn before. A store that remembers the highest token it has seen can refuse the late writes
-   * of a program that does not know yet that its turn is over.
+   * A fencing token, higher than that of every earlier turn. A store that remembers the highest token it has seen can reject
+   * late writes of a former holder.
    */
   readonly token: number;
   readonly #lease: Lease;
@@ -42,86 +41,68 @@ export class Turn implements AsyncDisposable {
     this.#release = release;
   }
 
-  /** Waits in the line of this name. */
-  static async wait<Value>(
-    connection: Connection,
-    format: Format<Value>,
+  /** Joins the queue of this name, and resolves when this program is first. */
+  static async wait<Value>(scope: Scope<Value>, name: string, value: Value, options: TurnOptions): Promise<Turn> {
+    return (await Turn.acquire(scope, name, value, options, true)) as Turn;
+  }
+
+  /** Like `wait`. Without `mayWait`, returns undefined if another program is in the queue. */
+  static async acquire<Value>(
+    scope: Scope<Value>,
     name: string,
     value: Value,
-    options: TurnOptions,
-  ): Promise<Turn> {
-    return (await Turn.#take({ connection, format, name, value, options, mayWait: true })) as Turn;
-  }
-
-  /** Returns undefined if another program is in the line of this name. */
-  static attempt(
-    connection: Connection,
-    format: Format<Uint8Array>,
-    name: string,
-    options: TurnOptions,
+    { signal, ttlSeconds, lease: given }: TurnOptions,
+    mayWait: boolean,
   ): Promise<Turn | undefined> {
-    return Turn.#take({ connection, format, name, value: new Uint8Array(), options, mayWait: false });
-  }
-
-  static async #take<Value>(wanted: {
-    readonly connection: Connection;
-    readonly format: Format<Value>;
-    readonly name: string;
-    readonly value: Value;
-    readonly options: TurnOptions;
-    readonly mayWait: boolean;
-  }): Promise<Turn | undefined> {
-    const { connection, format, name, value, mayWait } = wanted;
-    const { signal, ttlSeconds, lease: given } = wanted.options;
-    const line = new Line(connection, format, name);
+    const queue = new WaitQueue(scope, name);
     const ownOptions = { signal, ...(ttlSeconds !== undefined && { ttlSeconds }) };
-    const lease = given ?? (await Lease.grant(connection, ownOptions));
+    const lease = given ?? (await Lease.grant(scope.connection, ownOptions));
     const leave = (key?: string): Promise<void> => {
       if (given === undefined) return lease.revoke();
-      return key === undefined ? Promise.resolve() : line.leave(key, lease);
+      return key === undefined ? Promise.resolve() : queue.leave(key, lease);
     };
     let key: string | undefined;
     try {
       const whileWaiting = signal === undefined ? lease.signal : AbortSignal.any([signal, lease.signal]);
-      const place = await line.join(value, lease, given !== undefined, whileWaiting);
+      const place = await queue.join(value, lease, given !== undefined, whileWaiting);
       key = place.key;
-      if (!mayWait && !(await line.isFirst(place, whileWaiting))) {
+      if (!mayWait && !(await queue.isFirst(place, whileWaiting))) {
         await leave(key);
         return undefined;
       }
-      await line.wait(place, whileWaiting);
+      await queue.wait(place, whileWaiting);
       const turn = new Turn(place, lease, () => leave(place.key));
-      turn.#watch(line, place);
+      turn.#watch(queue, place);
       return turn;
     } catch (error) {
-      await settledWithin(LEAVING_MS, leave(key));
+      await settledWithin(LEAVE_TIMEOUT_MS, leave(key));
       throw error;
     }
   }
 
   /**
    * Aborted when the turn may have ended, always with a LeaseLostError. Pass it on to everything that only one program
-   * may do. After work that has blocked the program, read it again: this checks the clock.
+   * may do. Read it again after work that blocked the event loop: the getter checks the clock.
    */
   get signal(): AbortSignal {
     // Reading the signal of the lease aborts both if the time is up.
     return this.#lease.signal.aborted && !this.#signal.aborted ? this.#lease.signal : this.#signal;
   }
 
-  /** Lets the next in line have its turn. Never rejects if the turn has ended before, because that would hide the reason. */
+  /** Releases the lock or leadership. Never rejects if the turn has already ended, because that would hide the reason. */
   async release(): Promise<void> {
     const hasEnded = this.signal.aborted;
     this.#ended.abort(new LeaseLostError("the turn was released"));
-    await (hasEnded ? settledWithin(LEAVING_MS, this.#release()) : this.#release());
+    await (hasEnded ? settledWithin(LEAVE_TIMEOUT_MS, this.#release()) : this.#release());
   }
 
   async [Symbol.asyncDispose](): Promise<void> {
     await this.release();
   }
 
-  /** Others can delete the key. Then the next in line has its turn, too. */
-  #watch(line: Line<unknown>, place: Place): void {
-    line.untilGone(place, this.#signal).then(
+  /** Ends the turn if another client deletes its key, because the next program in the queue then acquires it. */
+  #watch(queue: WaitQueue<unknown>, place: Place): void {
+    queue.untilDeleted(place, this.#signal).then(
       () => this.#ended.abort(deletedError(place.key)),
       (cause: unknown) => {
         const reason = cause instanceof Error ? cause.message : String(cause);

@@ -4,13 +4,13 @@ import { WatchCreateRequest, type WatchRequest, type WatchResponse } from "../..
 import { rpcs } from "../../proto/generated/services.ts";
 import { onAbort } from "./abortable.ts";
 import { type Change, changeOf, checkedResponse, reachedRevision, revisionOf } from "./change.ts";
-import type { Connection, OpenStream } from "./connection.ts";
-import type { Format } from "./format.ts";
+import type { OpenStream } from "./connection.ts";
 import type { Key, KeyRange } from "./key-range.ts";
 import { clientClosed, RequestError, requestErrorOf } from "./request-error.ts";
+import type { Scope } from "./scope.ts";
 import { steadyNow } from "./timers.ts";
 
-/** How far a watch has come. A program can store it as JSON. It is valid for watches with the same keys and the same `only`. */
+/** The progress of a watch. A program can store it as JSON. It is valid for watches with the same keys and the same `only`. */
 export interface WatchPosition {
   /** The watch has returned all changes up to this revision. */
   readonly revision: number;
@@ -45,8 +45,7 @@ const NO_DELETE = 1;
  * because the history was compacted in the meantime.
  */
 export class Watch<Value> implements AsyncIterable<Change<Value>>, AsyncDisposable {
-  readonly #connection: Connection;
-  readonly #format: Format<Value>;
+  readonly #scope: Scope<Value>;
   readonly #request: Partial<WatchCreateRequest>;
   readonly #signal: AbortSignal | undefined;
   readonly #closed = new AbortController();
@@ -56,42 +55,35 @@ export class Watch<Value> implements AsyncIterable<Change<Value>>, AsyncDisposab
   #returned: number;
 
   private constructor(
-    connection: Connection,
-    format: Format<Value>,
+    scope: Scope<Value>,
     range: Key | KeyRange,
     { after, withPrevious = false, only, signal }: WatchOptions,
   ) {
-    this.#connection = connection;
-    this.#format = format;
+    this.#scope = scope;
     this.#signal = signal;
     const { revision, changes } = positionOf(after);
     this.#next = revision + 1;
     this.#returned = changes;
     this.#request = {
-      ...format.prefix.range(range),
+      ...scope.prefix.range(range),
       prevKv: withPrevious,
       filters: only === undefined ? [] : [only === "put" ? NO_DELETE : NO_PUT],
-      // Without them, a watch of keys that never change would want to resume at a revision that was compacted long ago.
+      // Without progress notifications, a watch of keys that never change would resume at a compacted revision.
       progressNotify: true,
     };
-    for (const reason of [signal, connection.closed]) {
-      const forget = onAbort(reason, () => this.close());
-      onAbort(this.#closed.signal, forget);
+    for (const reason of [signal, scope.connection.closed]) {
+      const removeListener = onAbort(reason, () => this.close());
+      onAbort(this.#closed.signal, removeListener);
     }
   }
 
-  /** Resolves when a member watches. Changes from then on are not missed. Rejects if the client is closed. */
-  static async open<Value>(
-    connection: Connection,
-    format: Format<Value>,
-    range: Key | KeyRange,
-    options: WatchOptions,
-  ): Promise<Watch<Value>> {
-    const watch = new Watch(connection, format, range, options);
+  /** Resolves when a member has created the watch. No later change is missed. Rejects if the client is closed. */
+  static async open<Value>(scope: Scope<Value>, range: Key | KeyRange, options: WatchOptions): Promise<Watch<Value>> {
+    const watch = new Watch(scope, range, options);
     try {
       await watch.#connect();
       watch.#signal?.throwIfAborted();
-      if (connection.closed.aborted) throw clientClosed();
+      if (scope.connection.closed.aborted) throw clientClosed();
     } catch (error) {
       watch.close();
       throw error;
@@ -116,7 +108,7 @@ export class Watch<Value> implements AsyncIterable<Change<Value>>, AsyncDisposab
   /** Closing the client ends a running loop without an error. A loop that begins later throws. */
   async *[Symbol.asyncIterator](): AsyncGenerator<Change<Value>, void, undefined> {
     this.#signal?.throwIfAborted();
-    if (this.#connection.closed.aborted) throw clientClosed();
+    if (this.#scope.connection.closed.aborted) throw clientClosed();
     try {
       while (!this.#closed.signal.aborted) {
         const response = await this.#read();
@@ -150,7 +142,7 @@ export class Watch<Value> implements AsyncIterable<Change<Value>>, AsyncDisposab
       this.#returned++;
       if (revisions[at + 1] !== revision) this.#advance(revision + 1);
       // If the value cannot be read, the position is already past it.
-      yield changeOf(event, this.#format);
+      yield changeOf(event, this.#scope);
     }
     this.#advance(reachedRevision(response) + 1);
   }
@@ -173,21 +165,21 @@ export class Watch<Value> implements AsyncIterable<Change<Value>>, AsyncDisposab
     }
   }
 
-  /** `failure`: of the stream before. Without one, the watch is new, and gives up after the client's timeout. */
+  /** `failure` describes the previous stream. Without it, the watch is new, and fails after the client's timeout. */
   async #connect(failure?: { readonly error: unknown; readonly stream: Opened | undefined }): Promise<void> {
     const { signal } = this.#closed;
-    const deadline = failure === undefined ? steadyNow() + this.#connection.timeoutMs : Number.POSITIVE_INFINITY;
+    const deadline = failure === undefined ? steadyNow() + this.#scope.connection.timeoutMs : Number.POSITIVE_INFINITY;
     let last = failure;
     for (let attempt = 0; ; attempt++) {
       if (last !== undefined) {
-        await this.#connection.recover(last.error, last.stream, attempt, signal).catch((error: unknown) => {
+        await this.#scope.connection.recover(last.error, last.stream, attempt, signal).catch((error: unknown) => {
           if (!signal.aborted) throw error;
         });
       }
       if (signal.aborted) return;
       let stream: Opened | undefined;
       try {
-        const opened = await this.#connection.open(rpcs.WatchWatch, signal);
+        const opened = await this.#scope.connection.open(rpcs.WatchWatch, signal);
         stream = { ...opened, responses: opened.call[Symbol.asyncIterator]() };
         return await this.#create(stream);
       } catch (error) {

@@ -61,7 +61,7 @@ function bytesOf(asset: string): Buffer {
   return Buffer.from(getRawAsset(asset) as ArrayBuffer);
 }
 
-/** Whoever may create a directory may write to the nearest one above it that exists. */
+/** Returns the nearest ancestor that exists. A user who may create `path` may also write there. */
 function existingPart(path: string): string {
   const whole = resolve(path);
   return existsSync(whole) ? whole : existingPart(dirname(whole));

@@ -36,7 +36,7 @@ function setUpEngine(): void {
   for (const flag of tuningFlags(engine)) setFlagsFromString(flag);
 }
 
-/** Answers for the member if its flags ask for help or are wrong: that needs no native module. */
+/** Prints the help or the error and exits if the flags ask for help or are wrong. That needs no native module. */
 async function dataDirectoryOf(words: readonly string[]): Promise<string[]> {
   const { configOf } = await import("../config/command-line.ts");
   // A pipe can be read only once, and that is for the member.

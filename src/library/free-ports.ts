@@ -8,16 +8,16 @@ export const MOST_PORTS = BLOCK - 1;
 const TRIES = 1_000;
 
 /** Ports that no other test cluster uses, in any process, until `release` is called. */
-export interface OwnPorts {
+export interface ReservedPorts {
   readonly ports: readonly number[];
   release(): Promise<void>;
 }
 
 /**
- * Returns up to seven free ports. A listener on the port before them marks them as taken. So another test cluster does not
- * take the port of a member that was killed for a while.
+ * Returns up to seven free ports. A listener on the port before them reserves them. So another test cluster does not
+ * use the port of a member that was killed for a while.
  */
-export async function ownPorts(count: number): Promise<OwnPorts> {
+export async function reservePorts(count: number): Promise<ReservedPorts> {
   for (let tries = 0; tries < TRIES; tries++) {
     const first = PORTS.from + BLOCK * randomInt((PORTS.to - PORTS.from) / BLOCK);
     const mark = await listen(first);

@@ -2,7 +2,7 @@ import type { Member } from "../member/member.ts";
 import type { Env, Timer } from "../platform/env.ts";
 
 /** A third of the shortest time-to-live. */
-const LOOK_MS = 333;
+const CHECK_MS = 333;
 
 /**
  * Renews leases at the leader while the clock jumps, which leaves their clients no time for that. `holderOf` returns
@@ -13,24 +13,24 @@ export function renewWhileMoving(
   members: readonly Member[],
   holderOf: (id: bigint) => { renewed(): void } | undefined,
 ): Timer {
-  /** By the clock, for each lease that was looked at. */
+  /** When each lease that was checked is due again, by `clock`. */
   const dueAt = new Map<bigint, number>();
   const renewDue = (): void => {
     const now = clock.now();
     const leases = members[0]?.server.state.leases;
     for (const id of leases?.unsortedIds() ?? []) {
       if (now < (dueAt.get(id) ?? 0)) continue;
-      dueAt.set(id, now + LOOK_MS * (leases?.get(id)?.ttlSeconds ?? 0));
+      dueAt.set(id, now + CHECK_MS * (leases?.get(id)?.ttlSeconds ?? 0));
       const holder = holderOf(id);
       if (holder !== undefined && members.some((member) => member.extendLease(id))) holder.renewed();
     }
   };
   let timer: Timer;
-  const look = (): void => {
+  const check = (): void => {
     renewDue();
-    timer = clock.setTimer(look, LOOK_MS);
+    timer = clock.setTimer(check, CHECK_MS);
   };
-  look();
+  check();
   return {
     cancel() {
       timer.cancel();

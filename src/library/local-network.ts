@@ -22,7 +22,7 @@ const POLL_MS = 1;
 export class LocalNetwork {
   readonly #env: Env;
   /** By the first URL of the member. */
-  readonly #stations = new Map<string, Station>();
+  readonly #transports = new Map<string, LocalTransport>();
   readonly #isolated = new Set<string>();
   /** The members that have not started yet. */
   readonly #awaited: Set<string>;
@@ -34,11 +34,11 @@ export class LocalNetwork {
   }
 
   open(identity: PeerIdentity, callbacks: PeerCallbacks): PeerTransport {
-    const station = new Station(this, this.#env, identity, callbacks);
-    this.#stations.set(station.url, station);
+    const transport = new LocalTransport(this, this.#env, identity, callbacks);
+    this.#transports.set(transport.url, transport);
     // In the next turn, the member is ready for requests.
-    this.#env.nextTurn(() => this.#awaited.delete(station.url));
-    return station;
+    this.#env.nextTurn(() => this.#awaited.delete(transport.url));
+    return transport;
   }
 
   hasStarted(url: string | undefined): boolean {
@@ -52,37 +52,37 @@ export class LocalNetwork {
 
   rejoin(url: string): void {
     this.#isolated.delete(url);
-    const station = this.#stations.get(url);
-    if (station !== undefined) station.since = this.#env.now();
+    const transport = this.#transports.get(url);
+    if (transport !== undefined) transport.since = this.#env.now();
   }
 
   /** Returns undefined if no member runs there, or if no message would arrive. */
-  find(url: string | undefined, from?: Station): Station | undefined {
-    const station = url === undefined ? undefined : this.#stations.get(url);
-    const isCut = (end: Station): boolean => this.#isolated.has(end.url);
-    return station === undefined || isCut(station) || (from !== undefined && isCut(from)) ? undefined : station;
+  find(url: string | undefined, from?: LocalTransport): LocalTransport | undefined {
+    const transport = url === undefined ? undefined : this.#transports.get(url);
+    const isCut = (end: LocalTransport): boolean => this.#isolated.has(end.url);
+    return transport === undefined || isCut(transport) || (from !== undefined && isCut(from)) ? undefined : transport;
   }
 
   /** The member has ended. The others notice that, as they would from its closed connections. */
-  leave(station: Station): void {
-    if (this.#stations.get(station.url) !== station) return;
-    const others = [...this.#stations.values()].filter((other) => this.find(station.url, other) !== undefined);
-    this.#stations.delete(station.url);
+  leave(transport: LocalTransport): void {
+    if (this.#transports.get(transport.url) !== transport) return;
+    const others = [...this.#transports.values()].filter((other) => this.find(transport.url, other) !== undefined);
+    this.#transports.delete(transport.url);
     microtask(() => {
-      for (const other of others) other.peerGone(station.identity.memberId);
+      for (const other of others) other.peerGone(transport.identity.memberId);
     });
   }
 
   /** Calls the member at this URL. Rejects with PeerCallError. */
-  async call(url: string | undefined, request: PeerRequest, from?: Station): Promise<PeerResponse> {
-    const station = this.find(url, from);
-    if (station === undefined) throw new PeerCallError(`no member answers at ${url}`, false);
-    return await station.answer(request);
+  async call(url: string | undefined, request: PeerRequest, from?: LocalTransport): Promise<PeerResponse> {
+    const transport = this.find(url, from);
+    if (transport === undefined) throw new PeerCallError(`no member answers at ${url}`, false);
+    return await transport.answer(request);
   }
 }
 
 /** The connections of one member. */
-class Station implements PeerTransport {
+class LocalTransport implements PeerTransport {
   readonly url: string;
   readonly identity: PeerIdentity;
   /** When the member could last be reached again (env.now()). */
@@ -92,9 +92,9 @@ class Station implements PeerTransport {
   readonly #callbacks: PeerCallbacks;
   #peers = new Map<NodeId, string | undefined>();
   /** Senders that this member does not know as members. They get responses. */
-  readonly #met = new Map<NodeId, string>();
+  readonly #unknownSenders = new Map<NodeId, string>();
   readonly #lost = new Set<NodeId>();
-  #takesSnapshot = false;
+  #isReceivingSnapshot = false;
   #isClosed = false;
 
   constructor(network: LocalNetwork, env: Env, identity: PeerIdentity, callbacks: PeerCallbacks) {
@@ -121,7 +121,7 @@ class Station implements PeerTransport {
 
   async sendSnapshot(to: NodeId, { message, file }: OutgoingSnapshot, signal: AbortSignal): Promise<void> {
     const receiver = this.#find(to);
-    if (receiver === undefined || receiver.#takesSnapshot) {
+    if (receiver === undefined || receiver.#isReceivingSnapshot) {
       releaseFile(file);
       throw new PeerCallError("the member cannot be reached, or receives another snapshot", false);
     }
@@ -130,20 +130,20 @@ class Station implements PeerTransport {
     const check = (): void => {
       if (signal.aborted || this.#find(to) !== receiver) throw new PeerCallError("the connection broke", true);
     };
-    receiver.#takesSnapshot = true;
+    receiver.#isReceivingSnapshot = true;
     try {
       await receiver.#callbacks.onSnapshot(copy, copied(file, check));
     } catch (error) {
       throw error instanceof PeerCallError ? error : new PeerCallError(String(error), true, error);
     } finally {
-      receiver.#takesSnapshot = false;
+      receiver.#isReceivingSnapshot = false;
     }
   }
 
   setPeers(peers: readonly PeerAddress[]): void {
     this.#peers = new Map(peers.map(({ id, urls }) => [id, urls[0]]));
     this.#peers.delete(this.identity.memberId);
-    for (const id of this.#peers.keys()) this.#met.delete(id);
+    for (const id of this.#peers.keys()) this.#unknownSenders.delete(id);
   }
 
   activeSince(id: NodeId): number | undefined {
@@ -178,14 +178,8 @@ class Station implements PeerTransport {
   }
 
   /** Answers a request of another member. */
-  answer({
-    method,
-    path,
-    headers = {},
-    body = new Uint8Array(),
-    timeoutMs,
-    signal,
-  }: PeerRequest): Promise<PeerResponse> {
+  answer(request: PeerRequest): Promise<PeerResponse> {
+    const { method, path, headers = {}, body = new Uint8Array(), timeoutMs, signal } = request;
     return new Promise((resolve, reject) => {
       const fail = (reason: string): void => reject(new PeerCallError(reason, true));
       const abort = (): void => fail("the request was aborted");
@@ -209,12 +203,14 @@ class Station implements PeerTransport {
     });
   }
 
-  #find(id: NodeId): Station | undefined {
-    const found = this.#isClosed ? undefined : this.#network.find(this.#peers.get(id) ?? this.#met.get(id), this);
+  #find(id: NodeId): LocalTransport | undefined {
+    const found = this.#isClosed
+      ? undefined
+      : this.#network.find(this.#peers.get(id) ?? this.#unknownSenders.get(id), this);
     return found?.identity.memberId === id ? found : undefined;
   }
 
-  #receive(from: Station, bytes: Uint8Array): void {
+  #receive(from: LocalTransport, bytes: Uint8Array): void {
     const { memberId } = from.identity;
     if (this.#isClosed) return;
     if (this.#callbacks.isRemoved(memberId)) {
@@ -224,7 +220,7 @@ class Station implements PeerTransport {
     const message = decodeMessage(bytes);
     if (!this.#peers.has(memberId)) {
       if (isForwarded(message)) return;
-      this.#met.set(memberId, from.url);
+      this.#unknownSenders.set(memberId, from.url);
     }
     this.#callbacks.onMessage(message);
   }

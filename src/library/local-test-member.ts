@@ -7,7 +7,7 @@ import { createNodeHost, type NodeHost } from "../node-host.ts";
 import type { Env } from "../platform/env.ts";
 import type { Logger } from "../platform/log.ts";
 import type { LocalNetwork } from "./local-network.ts";
-import type { Fellow, Majority } from "./majority.ts";
+import type { Majority, MemberState } from "./majority.ts";
 import { RunningMember } from "./running-member.ts";
 import { readProcessMetrics } from "./shared-metrics.ts";
 import type { TestMember } from "./test-member.ts";
@@ -26,7 +26,7 @@ interface Start {
   isPending: boolean;
 }
 
-export class LocalTestMember implements TestMember, Fellow {
+export class LocalTestMember implements TestMember, MemberState {
   readonly name: string;
   readonly endpoint: string;
   readonly #config: Config;
@@ -34,7 +34,7 @@ export class LocalTestMember implements TestMember, Fellow {
   readonly #peerUrl: string;
   #disk = new MemoryDisk();
   #running: RunningMember | undefined;
-  /** Defined while the member should run. It does so a little later. */
+  /** Defined from `revive` until the member ends, so also before `#running` is set. */
   #start: Start | undefined;
   /** Resolves when the former lives have released their port and files. */
   #released: Promise<unknown> = Promise.resolve();

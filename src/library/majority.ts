@@ -5,7 +5,7 @@ import type { Env } from "../platform/env.ts";
 const POLL_MS = 2;
 
 /** What the other members of a test cluster know about a member. */
-export interface Fellow {
+export interface MemberState {
   /** Whether it runs or starts, and is not isolated. */
   readonly isPresent: boolean;
   /** Whether it has begun to start, and does not serve clients yet. */
@@ -14,16 +14,16 @@ export interface Fellow {
   readonly connected: Member | undefined;
 }
 
-/** Waits for the majority of a test cluster, unless the test has taken it away. */
+/** Waits for the majority of a test cluster, unless the test has killed or isolated too many members. */
 export class Majority {
   readonly #env: Env;
-  readonly #all: Fellow[] = [];
+  readonly #all: MemberState[] = [];
 
   constructor(env: Env) {
     this.#env = env;
   }
 
-  add(member: Fellow): void {
+  add(member: MemberState): void {
     this.#all.push(member);
   }
 

@@ -1,4 +1,3 @@
-import type { Config } from "../config/config.ts";
 import { type Client, type ConnectOptions, connect } from "../connect/client.ts";
 import { logStart } from "../member/runner.ts";
 import { createNodeHost } from "../node-host.ts";
@@ -28,13 +27,22 @@ export async function startMember({ logger, ...flags }: MemberOptions = {}): Pro
   const host = await createNodeHost(config, log, readProcessMetrics);
   const running = new RunningMember(config, host);
   await running.start();
-  return embedded(config, running);
+  const { name, advertiseClientUrls: clientUrls } = config;
+  const stop = (): Promise<void> => running.stop();
+  return {
+    name,
+    clientUrls,
+    ended: running.ended,
+    connect: (options = {}) => connect({ ...options, endpoints: clientUrls }),
+    stop,
+    [Symbol.asyncDispose]: stop,
+  };
 }
 
 /** A member in this process. */
 export interface EmbeddedMember extends AsyncDisposable {
   readonly name: string;
-  /** The addresses for clients, as the member tells them to the cluster. */
+  /** The addresses for clients, as the member advertises them. */
   readonly clientUrls: readonly string[];
   /** Returns a client of this member. The program closes it. */
   connect(options?: Omit<ConnectOptions, "endpoints">): Client;
@@ -48,16 +56,4 @@ export interface EmbeddedMember extends AsyncDisposable {
    * member has no open file, connection or timer.
    */
   stop(): Promise<void>;
-}
-
-function embedded({ name, advertiseClientUrls: clientUrls }: Config, running: RunningMember): EmbeddedMember {
-  const stop = (): Promise<void> => running.stop();
-  return {
-    name,
-    clientUrls,
-    ended: running.ended,
-    connect: (options = {}) => connect({ ...options, endpoints: clientUrls }),
-    stop,
-    [Symbol.asyncDispose]: stop,
-  };
 }

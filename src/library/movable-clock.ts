@@ -12,7 +12,7 @@ export class MovableClock implements Env {
   readonly #waiting = new Set<Waiting>();
   /** By how much this clock is ahead of the real one. */
   #aheadMs = 0;
-  /** Meanwhile, timers need no real ones. */
+  /** While this is set, `advance` runs the timers, so no real timers are armed. */
   #isAdvancing = false;
 
   constructor(env: Env) {

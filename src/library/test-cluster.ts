@@ -1,3 +1,6 @@
+import { mkdtemp, rm } from "node:fs/promises";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
 import { inspect } from "node:util";
 import { errors } from "../api/errors.ts";
 import { parseDurationMs } from "../config/flag-values.ts";
@@ -7,7 +10,7 @@ import type { Logger } from "../platform/log.ts";
 import { createNodeEnv } from "../platform/node-env.ts";
 import type { Command } from "../state/command.ts";
 import { ClientLeases } from "./client-leases.ts";
-import { MOST_PORTS, ownPorts } from "./free-ports.ts";
+import { MOST_PORTS, reservePorts } from "./free-ports.ts";
 import { renewWhileMoving } from "./lease-renewals.ts";
 import { LocalNetwork } from "./local-network.ts";
 import { LocalTestMember } from "./local-test-member.ts";
@@ -16,7 +19,6 @@ import type { MemberFlags } from "./member-flags.ts";
 import { configOf } from "./member-options.ts";
 import { MovableClock } from "./movable-clock.ts";
 import { programLog } from "./program-log.ts";
-import { testDirectory } from "./test-directory.ts";
 import type { TestMember } from "./test-member.ts";
 
 export type { Logger, MemberFlags, TestMember };
@@ -96,9 +98,13 @@ export async function testCluster(options: TestClusterOptions = {}): Promise<Tes
   }
   if (options.dataDir === "") throw new TypeError("dataDir is empty: name a directory, or leave it out to use memory");
   configOf({ ...TIMING, ...flags });
-  const { ports, release: releasePorts } = await ownPorts(size);
-  const { path: dataDir, release: releaseDirectory } = await testDirectory(options.dataDir, flags);
-  const release = (): Promise<void> => releasePorts().finally(releaseDirectory);
+  const { ports, release: releasePorts } = await reservePorts(size);
+  // Members write the certificates that they generate into their data directory, which then cannot be in memory.
+  const needsFiles = options.dataDir === undefined && (flags.autoTls === true || flags.peerAutoTls === true);
+  const temporary = needsFiles ? await mkdtemp(join(tmpdir(), "quorate-test-cluster-")) : undefined;
+  const dataDir = options.dataDir ?? temporary;
+  const release = (): Promise<void> =>
+    releasePorts().finally(() => temporary && rm(temporary, { recursive: true, force: true }));
   const env = createNodeEnv();
   const clock = new MovableClock(env);
   const majority = new Majority(env);
@@ -212,7 +218,7 @@ class LocalTestCluster implements TestCluster {
       renewals?.cancel();
     }
     await Promise.all(members.map((member) => member.expireLeases()));
-    await this.#tellLost(before, "the lease has expired");
+    await this.#notifyLost(before, "the lease has expired");
     // The others may expire soon by the real clock. Their clients must not rely on them for longer.
     for (const id of before) if (kept === undefined || !this.#holderOf(id, kept)) this.#leases.get(id)?.aged(ms);
   }
@@ -228,7 +234,7 @@ class LocalTestCluster implements TestCluster {
   }
 
   /** Waits until all members are up to date, and aborts the signals of those leases that are gone. */
-  async #tellLost(ids: readonly bigint[], reason: string): Promise<void> {
+  async #notifyLost(ids: readonly bigint[], reason: string): Promise<void> {
     const [member] = await this.#majority.current();
     if (member === undefined) return;
     for (const id of ids) if (member.server.state.leases.get(id) === undefined) this.#leases.get(id)?.lost(reason);
@@ -257,7 +263,7 @@ class LocalTestCluster implements TestCluster {
         }
       }),
     );
-    await this.#tellLost(leases, "the lease was revoked");
+    await this.#notifyLost(leases, "the lease was revoked");
   }
 
   async stop(): Promise<void> {

@@ -1,4 +1,4 @@
-import { afterAll, describe, type TestContext } from "vitest";
+import { afterAll, describe, onTestFinished, type TestAPI, test } from "vitest";
 import { type Client, type ConnectOptions, connect } from "../../src/connect/exports.ts";
 import { type Cluster, quorate, startCluster } from "../e2e/cluster.ts";
 import { etcdBinary } from "../e2e/etcdctl.ts";
@@ -45,7 +45,38 @@ export class Site {
   }
 }
 
-/** A prefix that no other test uses. */
-export function prefixOf({ task }: TestContext): string {
-  return `${task.name.replace(/\W+/g, "-")}/`;
+interface Fixtures {
+  readonly cluster: Cluster;
+  /** Returns another client of all members. It is closed after the test. */
+  readonly client: Site["client"];
+  /** A client of all members. The cluster has no keys when the test begins. */
+  readonly db: Client;
+}
+
+/** Like `describeClusters`, with fixtures. */
+export function describeClients(name: string, tests: (test: TestAPI<Fixtures>) => void): void {
+  describeClusters(name, (site) => {
+    const withFixtures = test.extend<Fixtures>({
+      cluster: async ({ task: _ }, use) => use(await site.cluster()),
+      client: async ({ onTestFinished }, use) =>
+        use(async (options) => {
+          const client = await site.client(options);
+          onTestFinished(() => client.close());
+          return client;
+        }),
+      db: async ({ client }, use) => {
+        const db = await client();
+        await db.delete({ prefix: "" }, { repeat: true });
+        await use(db);
+      },
+    });
+    tests(withFixtures);
+  });
+}
+
+/** Starts members that only the current test uses. */
+export async function ownCluster(size: number): Promise<Cluster> {
+  const cluster = await startCluster(size);
+  onTestFinished(() => cluster.destroy());
+  return cluster;
 }

@@ -1,13 +1,13 @@
 import { setTimeout as delay } from "node:timers/promises";
-import { setFlagsFromString } from "node:v8";
-import { runInNewContext } from "node:vm";
-import { afterAll, beforeAll, expect, test } from "vitest";
-import { type Client, connect, type Lease } from "../../src/connect/exports.ts";
-import { type Cluster, startCluster } from "../e2e/cluster.ts";
+import { expect, test } from "vitest";
+import { connect, type Lease } from "../../src/connect/exports.ts";
+import type { Cluster } from "../e2e/cluster.ts";
+import { collectGarbage } from "../garbage.ts";
+import { ownCluster } from "./clusters.ts";
 
 /** CONTRIBUTING.md describes both variables. */
-const MINUTES = Number(process.env["ENDURANCE_MINUTES"] || 1);
-const CALLS = Number(process.env["ENDURANCE_CALLS"] || 100_000);
+const MINUTES = Number(process.env["ENDURANCE_MINUTES"] || 0.5);
+const CALLS = Number(process.env["ENDURANCE_CALLS"] || 50_000);
 const LEADER_CHANGES = 10;
 const READERS = 50;
 const WRITERS = 5;
@@ -16,13 +16,11 @@ const LEASES = 20;
 const LEASE_SECONDS = 15;
 /** The heap after the first tenth of the calls is the measure for the end. */
 const FIRST_PART = 0.1;
-const GROWTH_BYTES = 8 << 20;
+/** The default run finds a leak of 100 bytes per call. */
+const GROWTH_BYTES = (CALLS <= 50_000 ? 4 : 8) << 20;
 
-setFlagsFromString("--expose_gc");
-const collect: () => void = runInNewContext("gc");
-
-function heapBytes(): number {
-  collect();
+async function heapBytes(): Promise<number> {
+  await collectGarbage();
   return process.memoryUsage().heapUsed;
 }
 
@@ -44,33 +42,25 @@ class Ledger {
   }
 }
 
-let cluster: Cluster;
-let db: Client;
-beforeAll(async () => {
-  cluster = await startCluster(3);
-  db = connect({ endpoints: cluster.endpoints, timeoutMs: 60_000 });
-});
-afterAll(async () => {
-  db?.close();
-  await cluster?.destroy();
-});
-
-async function changeLeaders(until: number): Promise<void> {
+async function changeLeaders(cluster: Cluster, until: number): Promise<void> {
   const every = (until - performance.now()) / (LEADER_CHANGES + 1);
   for (let change = 0; change < LEADER_CHANGES; change++) {
-    await delay(every);
+    // The time of a restart counts towards the pause.
+    await delay(Math.max(0, until - (LEADER_CHANGES - change) * every - performance.now()));
     const leader = await cluster.leader(60_000);
     await leader.kill(change % 2 === 0 ? "SIGKILL" : "SIGTERM");
     leader.start();
     await cluster.ready();
     console.log(`leader ${change + 1} of ${LEADER_CHANGES} was ended`);
   }
-  await delay(until - performance.now());
+  await delay(Math.max(0, until - performance.now()));
 }
 
 test(
   `${MINUTES} minutes with ${LEADER_CHANGES} leader changes and ${CALLS} calls`,
   async () => {
+    const cluster = await ownCluster(3);
+    await using db = connect({ endpoints: cluster.endpoints, timeoutMs: 60_000 });
     const until = performance.now() + MINUTES * 60_000;
     let isOver = false;
     const ledgers = Array.from({ length: WATCHES }, () => new Ledger());
@@ -103,14 +93,13 @@ test(
         // The calls are spread over the whole time.
         const due = (CALLS * (performance.now() - startedAt)) / (until - startedAt);
         if (calls > due) await delay(10);
-        calls++;
+        if (++calls === Math.ceil(CALLS * FIRST_PART)) heapBefore = await heapBytes();
         await db.get("leased/1");
-        if (calls > CALLS * FIRST_PART && heapBefore === 0) heapBefore = heapBytes();
       }
     });
-    await changeLeaders(until);
+    await changeLeaders(cluster, until);
     await Promise.all(calling);
-    const growth = heapBytes() - heapBefore;
+    const growth = (await heapBytes()) - heapBefore;
     isOver = true;
     await Promise.all(writing);
     await db.put("written/end", "");

@@ -7,6 +7,7 @@ import {
   LeaseLostError,
   put,
   type Turn,
+  ValueError,
   type WatchOptions,
 } from "../../src/connect/exports.ts";
 import { type TestCluster, testCluster } from "../../src/library/test-cluster.ts";
@@ -56,6 +57,54 @@ describe("a turn ends with a LeaseLostError", () => {
   });
 });
 
+describe("a lease", () => {
+  test("knows that its time is up after work that has blocked the program", async () => {
+    const lease = await db.lease({ ttlSeconds: 2 });
+    const end = performance.now() + 2_500;
+    while (performance.now() < end);
+    expect(lease.signal.aborted).toBe(true);
+  });
+
+  test("does not hide the error of a closed client when it is disposed of", async () => {
+    const work = async (): Promise<void> => {
+      await using lease = await db.lease();
+      db.close();
+      lease.signal.throwIfAborted();
+    };
+    await expect(work()).rejects.toMatchObject({ name: "LeaseLostError" });
+  });
+});
+
+describe("while the queue of a client is long", () => {
+  const BACKLOG = 4_000;
+
+  test("the release of a lock does not overtake the writes of its holder", async () => {
+    const other = client();
+    const lock = await db.lock("order");
+    const next = other.lock("order");
+    const puts = Array.from({ length: BACKLOG }, (_, i) => db.put(`order-${i}`, ""));
+    await lock.release();
+    await next;
+    // Requests that run at the same time can take effect in any order.
+    expect(await other.count({ prefix: "order-" })).toBeGreaterThanOrEqual(BACKLOG - 256);
+    await Promise.all(puts);
+  });
+
+  test("the holder of a lock notices its loss", async () => {
+    const other = client();
+    const holder = await other.lock("loss");
+    const waiting = db.lock("loss");
+    await holder.release();
+    const lock = await waiting;
+    let done = 0;
+    const puts = Array.from({ length: BACKLOG }, (_, i) => db.put(`loss-${i}`, "").then(() => done++));
+    await other.delete(lock.key);
+    await reasonOf(lock);
+    expect(done).toBeLessThan(BACKLOG);
+    await Promise.all(puts);
+  });
+});
+
 describe("a watch", () => {
   /** Revisions with one, three and two changes. Returns the revision before them. */
   async function write(): Promise<number> {
@@ -66,7 +115,7 @@ describe("a watch", () => {
     return revision - 1;
   }
 
-  async function take(count: number, options: WatchOptions) {
+  async function readChanges(count: number, options: WatchOptions) {
     const watch = await db.watch({ prefix: "w/" }, options);
     const seen: string[] = [];
     for await (const { key } of watch) if (seen.push(key.slice(2)) === count || key === "w/end") break;
@@ -76,7 +125,8 @@ describe("a watch", () => {
   test("counts a revision as soon as it has returned its last change", async () => {
     const after = await write();
     const revisions = [];
-    for (let count = 1; count <= 7; count++) revisions.push((await take(count, { after })).watch.revision - after);
+    for (let count = 1; count <= 7; count++)
+      revisions.push((await readChanges(count, { after })).watch.revision - after);
     expect(revisions).toEqual([1, 1, 1, 2, 2, 3, 4]);
   });
 
@@ -84,7 +134,7 @@ describe("a watch", () => {
     let after: NonNullable<WatchOptions["after"]> = await write();
     const all: string[] = [];
     while (all.at(-1) !== "end" && all.length < 20) {
-      const { seen, watch } = await take(count, { after });
+      const { seen, watch } = await readChanges(count, { after });
       all.push(...seen);
       after = JSON.parse(JSON.stringify(watch.position));
     }
@@ -100,6 +150,22 @@ describe("a watch", () => {
     };
     await expect(loop()).rejects.toThrow("enough");
     expect(watch.position).toEqual({ revision: after, changes: 1 });
+  });
+
+  test("returns nothing after close()", async () => {
+    const watch = await db.watch({ prefix: "w/" }, { after: await write() });
+    watch.close();
+    expect(await watch[Symbol.asyncIterator]().next()).toMatchObject({ done: true });
+  });
+
+  test("continues after a value that it cannot read, within the same revision", async () => {
+    const numbers = db.as(json<number>());
+    const watch = await numbers.watch({ prefix: "w/" });
+    await db.transaction().do(put("w/a", "1"), put("w/b", "{"), put("w/c", "3")).commit();
+    const changes = watch[Symbol.asyncIterator]();
+    expect((await changes.next()).value).toMatchObject({ key: "w/a" });
+    await expect(changes.next()).rejects.toBeInstanceOf(ValueError);
+    expect((await readChanges(1, { after: watch.position })).seen).toEqual(["c"]);
   });
 
   test.for(["5", 1.5, Number.NaN, -2, null, { revision: 1 }])("refuses to begin after %o", async (after) => {

@@ -14,7 +14,7 @@ import {
   put,
   remove,
 } from "../../src/connect/exports.ts";
-import { describeClusters, prefixOf } from "./clusters.ts";
+import { describeClients } from "./clusters.ts";
 
 const raw = (wire: string): Buffer => Buffer.from(wire, "latin1");
 
@@ -29,13 +29,12 @@ test("a prefix that is no key is refused", () => {
   );
 });
 
-describeClusters("namespaces", (site) => {
+describeClients("namespaces", (test) => {
   test.for([
     { name: "text", prefix: "m/", neighbors: ["m", "m.\xff", "m0"] },
     { name: "half a character", prefix: "m\xc3", neighbors: ["m\xc2\xff", "m\xc4"] },
     { name: "the last byte", prefix: "m\xff", neighbors: ["m\xfe\xff", "n"] },
-  ])("ranges stop at the borders of a prefix that ends with $name", async ({ prefix, neighbors }, context) => {
-    const db = await site.client({ namespace: prefixOf(context) });
+  ])("ranges stop at the borders of a prefix that ends with $name", async ({ prefix, neighbors }, { db }) => {
     for (const key of neighbors) await db.put(raw(key), "outside");
     const inner = db.namespace(raw(prefix));
     const all = ["", "\0", "a", "ab", "b", "\xa4", "\xff", "\xff\xff"];
@@ -59,18 +58,18 @@ describeClusters("namespaces", (site) => {
     expect(await keysOf(db, { prefix: "" })).toEqual(neighbors);
   });
 
-  test("a namespace at the end of all keys has no end", async () => {
-    const last = (await site.client()).namespace(raw("\xff\xff"));
+  test("a namespace at the end of all keys has no end", async ({ db }) => {
+    const last = db.namespace(raw("\xff\xff"));
     await last.put(raw("\xff"), "");
     expect(await keysOf(last, { from: "" })).toEqual(["\xff"]);
   });
 
-  test("namespaces nest, and combine with codecs in any order", async (context) => {
-    const db = await site.client({ namespace: prefixOf(context) });
+  test("namespaces nest, and combine with codecs in any order", async ({ db: whole, client }) => {
+    const db = await client({ namespace: "outer/" });
     const numbers = db.namespace("ä/").as(json<number>()).namespace("b/");
     await numbers.put("k", 1);
     expect(await numbers.put("k", 2, { withPrevious: true })).toMatchObject({ previous: { key: "k", value: 1 } });
-    expect(await (await site.client()).get(`${prefixOf(context)}ä/b/k`)).toMatchObject({ value: "2" });
+    expect(await whole.get("outer/ä/b/k")).toMatchObject({ value: "2" });
     expect(await db.namespace("").namespace("ä/b/").get("k")).toMatchObject({ key: "k", value: "2" });
     const names = [];
     for await (const name of numbers.names({ prefix: "" })) names.push(name);
@@ -80,8 +79,7 @@ describeClusters("namespaces", (site) => {
     expect(await numbers.delete("k", { withPrevious: true })).toMatchObject({ previous: [{ key: "k" }] });
   });
 
-  test("transactions and watches stay in the namespace", async (context) => {
-    const db = await site.client({ namespace: prefixOf(context) });
+  test("transactions and watches stay in the namespace", async ({ db }) => {
     const inner = db.namespace("m/");
     await using watch = await inner.watch({ from: "" }, { withPrevious: true });
     await db.put("z", "outside");
@@ -110,8 +108,7 @@ describeClusters("namespaces", (site) => {
     expect(await keysOf(db, { prefix: "" })).toEqual(["m/a", "z"]);
   });
 
-  test("locks and elections belong to their namespace", async (context) => {
-    const db = await site.client({ namespace: prefixOf(context) });
+  test("locks and elections belong to their namespace", async ({ db }) => {
     const [a, b] = [db.namespace(raw("\xff/")), db.namespace("b/")];
     const held = await a.lock("job");
     expect(held.key).toMatch(/^job\//);
@@ -136,8 +133,7 @@ describeClusters("namespaces", (site) => {
     expect(await a.election("boss").leader()).toBeUndefined();
   });
 
-  test("a namespace sees only its own keys of a lease", async (context) => {
-    const db = await site.client({ namespace: prefixOf(context) });
+  test("a namespace sees only its own keys of a lease", async ({ db }) => {
     const inner = db.namespace("m/");
     const lease = await inner.lease();
     for (const key of ["z", "m/b", raw("m/\xff"), "m/a"]) await db.put(key, "", { lease: lease.id });
@@ -147,8 +143,8 @@ describeClusters("namespaces", (site) => {
     expect(await db.keysOfLease(lease.id)).toEqual([]);
   });
 
-  test("permissions are given and shown within the namespace", async () => {
-    const [{ access: whole }, { access: inner }] = [await site.client(), await site.client({ namespace: "m/" })];
+  test("permissions are given and shown within the namespace", async ({ client }) => {
+    const [{ access: whole }, { access: inner }] = [await client(), await client({ namespace: "m/" })];
     await whole.addRole("r");
     await inner.allow("r", { level: "write", range: { prefix: "" } });
     expect(await whole.permissionsOf("r")).toEqual([{ level: "write", range: { prefix: "m/" } }]);

@@ -2,7 +2,7 @@ import { expect, test } from "vitest";
 import { Code, errors } from "../../src/api/errors.ts";
 import { connect, get, isMissing, put } from "../../src/connect/exports.ts";
 import { mayBeCarriedOut } from "../../src/connect/request-error.ts";
-import { startCluster } from "../e2e/cluster.ts";
+import { ownCluster } from "./clusters.ts";
 import { type Reaction, scriptedMember } from "./scripted-member.ts";
 
 const { code, message } = errors.stopped;
@@ -61,34 +61,25 @@ test("a timeout names the member, and only writes may be applied", async () => {
   await expect(db.get("a", { timeoutMs: Number.NaN })).rejects.toThrow("timeoutMs must be a number");
 });
 
-test("a timeout after a refusal for lack of a leader says so", async () => {
-  await using member = await scriptedMember((earlier) => (earlier === 0 ? errors.noLeader : "silence"));
-  await using db = connect({ endpoints: member.address, timeoutMs: 2_000 });
+test("a timeout after a refusal for lack of a leader says so, unless a write may be applied", async () => {
+  await using member = await scriptedMember((earlier) => (earlier % 2 === 0 ? errors.noLeader : "silence"));
+  await using db = connect({ endpoints: member.address, timeoutMs: 3_000 });
   await expect(db.get("a")).rejects.toMatchObject({ reason: "noLeader", mayBeApplied: false });
+  await expect(db.put("a", "1")).rejects.toMatchObject({ code: "DeadlineExceeded", mayBeApplied: true });
 });
 
 test("a stopping member refuses a put that waits for a leader", async () => {
-  const cluster = await startCluster(2);
-  try {
-    const [member] = await cluster.followers();
-    if (member === undefined) throw new Error("no follower");
-    await using db = connect({ endpoints: member.endpoint, timeoutMs: 60_000 });
-    await (await cluster.leader()).kill();
-    await expect.poll(() => db.cluster.status(), { timeout: 30_000 }).toMatchObject([{ leader: 0n }]);
-    const putting = db.put("a", "1", { timeoutMs: 2_500 }).catch((error: unknown) => error);
-    // The member answers in order, so it has the put now.
-    await db.get("a", { mayBeStale: true });
-    await member.kill("SIGTERM");
-    expect(await putting).toMatchObject({ name: "RequestError", mayBeApplied: false });
-  } finally {
-    await cluster.destroy();
-  }
-});
-
-test("a write that a member may have taken is not reported with the missing leader of an earlier attempt", async () => {
-  await using member = await scriptedMember((earlier) => (earlier === 0 ? errors.noLeader : "silence"));
-  await using db = connect({ endpoints: member.address, timeoutMs: 3_000 });
-  await expect(db.put("a", "1")).rejects.toMatchObject({ code: "DeadlineExceeded", mayBeApplied: true });
+  const cluster = await ownCluster(2);
+  const [member] = await cluster.followers();
+  if (member === undefined) throw new Error("no follower");
+  await using db = connect({ endpoints: member.endpoint, timeoutMs: 60_000 });
+  await (await cluster.leader()).kill();
+  await expect.poll(() => db.cluster.status(), { timeout: 30_000 }).toMatchObject([{ leader: 0n }]);
+  const putting = db.put("a", "1", { timeoutMs: 2_500 }).catch((error: unknown) => error);
+  // The member answers in order, so it has the put now.
+  await db.get("a", { mayBeStale: true });
+  await member.kill("SIGTERM");
+  expect(await putting).toMatchObject({ name: "RequestError", mayBeApplied: false });
 });
 
 test("transact commits only once if its function has caught the error of an outdated read", async () => {

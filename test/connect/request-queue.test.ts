@@ -2,7 +2,7 @@ import { expect, test } from "vitest";
 import { rpcs } from "../../proto/generated/services.ts";
 import { bytes, connect } from "../../src/connect/exports.ts";
 import { type Queued, RequestQueue } from "../../src/connect/request-queue.ts";
-import { startCluster } from "../e2e/cluster.ts";
+import { testCluster } from "../../src/library/test-cluster.ts";
 import { scriptedMember } from "./scripted-member.ts";
 
 const LIMITS = { runningRequests: 2, runningBytes: 100, waitingRequests: 3, waitingBytes: 100 };
@@ -66,18 +66,14 @@ test("waiting requests end unsent, and leases and stale reads pass them", async 
 });
 
 test("a caller may reuse its buffer while the request waits", async () => {
-  const cluster = await startCluster(1);
-  try {
-    await using db = connect({ endpoints: cluster.endpoints, timeoutMs: 60_000 });
-    const value = Buffer.alloc(2);
-    const puts = Array.from({ length: 600 }, (_, at) => {
-      value.writeUInt16BE(at);
-      return db.as(bytes).put(`${at}`, value);
-    });
-    await Promise.all(puts);
-    const { pairs } = await db.as(bytes).getAll({ prefix: "" });
-    expect(pairs.filter(({ key, value }) => Buffer.from(value).readUInt16BE() === Number(key))).toHaveLength(600);
-  } finally {
-    await cluster.destroy();
-  }
+  await using cluster = await testCluster();
+  const db = cluster.connect({ timeoutMs: 60_000 });
+  const value = Buffer.alloc(2);
+  const puts = Array.from({ length: 600 }, (_, at) => {
+    value.writeUInt16BE(at);
+    return db.as(bytes).put(`${at}`, value);
+  });
+  await Promise.all(puts);
+  const { pairs } = await db.as(bytes).getAll({ prefix: "" });
+  expect(pairs.filter(({ key, value }) => Buffer.from(value).readUInt16BE() === Number(key))).toHaveLength(600);
 });

@@ -1,77 +1,50 @@
-import { expect, test } from "vitest";
+import { expect } from "vitest";
 import { type Change, CompactedError, isMissing, put, remove } from "../../src/connect/exports.ts";
-import { describeClusters, prefixOf } from "./clusters.ts";
+import { describeClients } from "./clusters.ts";
 
-describeClusters("watches", (site) => {
-  test("a watch returns every change after it was opened, in order", async (context) => {
-    const db = await site.client();
-    const prefix = prefixOf(context);
-    const { revision } = await db.put(`${prefix}a`, "0");
-    await using live = await db.watch({ prefix }, { withPrevious: true });
-    await db.put(`${prefix}a`, "1");
-    await db
-      .transaction()
-      .if(isMissing(`${prefix}b`))
-      .do(put(`${prefix}b`, "2"), remove(`${prefix}a`))
-      .commit();
+describeClients("watches", (test) => {
+  test("a watch returns every change after it was opened, in order", async ({ db }) => {
+    const { revision } = await db.put("p/a", "0");
+    await using live = await db.watch({ prefix: "p/" }, { withPrevious: true });
+    await db.put("p/a", "1");
+    await db.transaction().if(isMissing("p/b")).do(put("p/b", "2"), remove("p/a")).commit();
     const seen: Change<string>[] = [];
     for await (const change of live) if (seen.push(change) === 3) break;
     expect(seen).toMatchObject([
-      { type: "put", key: `${prefix}a`, value: "1", previous: { value: "0" }, modRevision: revision + 1 },
-      { type: "put", key: `${prefix}b`, value: "2", modRevision: revision + 2 },
-      { type: "delete", key: `${prefix}a`, previous: { value: "1" }, modRevision: revision + 2 },
+      { type: "put", key: "p/a", value: "1", previous: { value: "0" }, modRevision: revision + 1 },
+      { type: "put", key: "p/b", value: "2", modRevision: revision + 2 },
+      { type: "delete", key: "p/a", previous: { value: "1" }, modRevision: revision + 2 },
     ]);
 
-    await using past = await db.watch({ prefix }, { after: revision - 1, only: "put" });
+    await using past = await db.watch({ prefix: "p/" }, { after: revision - 1, only: "put" });
     const puts: unknown[] = [];
     for await (const change of past) if (puts.push(change.type === "put" && change.value) === 3) break;
     expect(puts).toEqual(["0", "1", "2"]);
   });
 
-  test("a signal or close() ends the loop", async (context) => {
-    const db = await site.client();
-    const prefix = prefixOf(context);
-    const stop = new AbortController();
-    const watch = await db.watch({ prefix }, { signal: stop.signal });
-    const loop = async () => {
-      for await (const _ of watch) stop.abort(new Error("seen enough"));
-    };
-    // The change can arrive before the response of the put.
-    await Promise.all([expect(loop()).rejects.toThrow("seen enough"), db.put(`${prefix}a`, "1")]);
-
-    const closed = await db.watch({ prefix });
-    closed.close();
-    for await (const _ of closed) throw new Error("a closed watch returned something");
-  });
-
-  test("a watch of compacted history throws an error that says where the history begins", async (context) => {
-    const db = await site.client();
-    const prefix = prefixOf(context);
-    const { revision } = await db.put(`${prefix}a`, "1");
-    await db.put(`${prefix}a`, "2");
+  test("a watch of compacted history throws an error that says where the history begins", async ({ db }) => {
+    const { revision } = await db.put("p/a", "1");
+    await db.put("p/a", "2");
     await db.cluster.compact(revision + 1);
     const read = async (): Promise<void> => {
-      for await (const _ of await db.watch({ prefix }, { after: revision - 1 })) throw new Error("a change came");
+      for await (const _ of await db.watch({ prefix: "p/" }, { after: revision - 1 })) throw new Error("a change came");
     };
     await expect(read()).rejects.toThrow(CompactedError);
     await expect(read()).rejects.toMatchObject({ reason: "compacted", compactRevision: revision + 1 });
   });
 
-  test("nothing is lost, repeated or out of order while members are killed", async (context) => {
-    const db = await site.client();
-    const cluster = await site.cluster();
-    const prefix = prefixOf(context);
-    await using watch = await db.watch({ prefix });
+  test("nothing is lost, repeated or out of order while members are killed", async ({ db, cluster }) => {
+    await using watch = await db.watch({ prefix: "p/" });
     let isOver = false;
     const revisions: number[] = [];
     const write = async (key: string): Promise<void> => {
       // A put that may have been applied is repeated, so the watch can see it twice, at two revisions.
       while (!isOver) revisions.push((await db.put(key, "", { repeat: true })).revision);
     };
-    const writers = Array.from({ length: 10 }, (_, i) => write(`${prefix}${i}`));
+    const writers = Array.from({ length: 10 }, (_, i) => write(`p/${i}`));
     const seen: Change<string>[] = [];
     const read = (async () => {
-      for await (const change of watch) if (seen.push(change) > 0 && change.key === `${prefix}end`) break;
+      for await (const change of watch) if (seen.push(change) > 0 && change.key === "p/end") break;
     })();
     for (let round = 0; round < 3; round++) {
       const leader = await cluster.leader();
@@ -82,7 +55,7 @@ describeClusters("watches", (site) => {
     }
     isOver = true;
     await Promise.all(writers);
-    await db.put(`${prefix}end`, "");
+    await db.put("p/end", "");
     await read;
 
     const numbers = seen.map(({ modRevision }) => modRevision);

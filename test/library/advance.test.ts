@@ -23,6 +23,16 @@ describe.each([1, 3] as const)("the clock of a cluster of %i", (size) => {
 
   const keys = async (): Promise<string[]> => (await db.getAll({ prefix: "" })).pairs.map(({ key }) => key);
 
+  test("lets leases expire, but not before their time", async () => {
+    await Promise.all([register(db, "30", 30), register(db, "60", 60), db.put("stays", "")]);
+    await cluster.advance("29s");
+    expect(await keys()).toEqual(["30", "60", "stays"]);
+    await cluster.advance(1_000);
+    expect(await keys()).toEqual(["60", "stays"]);
+    await cluster.advance("10h");
+    expect(await keys()).toEqual(["stays"]);
+  });
+
   test("with keepAlive, the dead instance disappears at its time, and the living ones stay", async () => {
     const dead = cluster.connect();
     await using own = connect(cluster.endpoints);

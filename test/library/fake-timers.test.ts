@@ -1,8 +1,6 @@
-import { mkdtemp, rm } from "node:fs/promises";
 import { createRequire } from "node:module";
-import { tmpdir } from "node:os";
-import { join } from "node:path";
-import { afterEach, expect, onTestFinished, test, vi } from "vitest";
+import { afterEach, expect, test, vi } from "vitest";
+import { temporaryDirectory } from "./fixtures.ts";
 
 afterEach(() => {
   vi.useRealTimers();
@@ -12,8 +10,7 @@ afterEach(() => {
 test.each(["in memory", "on the disk"])(
   "members %s run with the globals of jest, which replaces the timers before the import",
   async (where) => {
-    const dataDir = await mkdtemp(join(tmpdir(), "quorate-timers-"));
-    onTestFinished(() => rm(dataDir, { recursive: true, force: true }));
+    const dataDir = temporaryDirectory();
     // Jest replaces all of these by default.
     vi.useFakeTimers({
       now: 0,
@@ -51,5 +48,6 @@ test.each(["in memory", "on the disk"])(
     await cluster.advance("2m");
     expect([lease.signal.aborted, await db.get("k")]).toEqual([true, undefined]);
     await cluster.members[0]?.revive();
+    await cluster.reset();
   },
 );

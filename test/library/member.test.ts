@@ -1,46 +1,13 @@
-import { mkdtemp, rm } from "node:fs/promises";
-import { tmpdir } from "node:os";
-import { join } from "node:path";
-import { afterEach, beforeEach, describe, expect, onTestFinished, test, vi } from "vitest";
+import { describe, expect, onTestFinished, test, vi } from "vitest";
 import { parseConfig } from "../../src/config/config.ts";
 import { type EmbeddedMember, type MemberOptions, startMember } from "../../src/library/member.ts";
 import { configOf } from "../../src/library/member-options.ts";
-import { freePorts } from "../ports.ts";
-
-let directory: string;
-let members: EmbeddedMember[];
-
-beforeEach(async () => {
-  directory = await mkdtemp(join(tmpdir(), "quorate-library-"));
-  members = [];
-});
-afterEach(async () => {
-  await Promise.all(members.map((member) => member.stop()));
-  await rm(directory, { recursive: true, force: true });
-});
+import { memberOptions } from "./fixtures.ts";
 
 async function start(options: MemberOptions): Promise<EmbeddedMember> {
   const member = await startMember(options);
-  members.push(member);
+  onTestFinished(() => member.stop());
   return member;
-}
-
-/** The options of a cluster, in the directory of this test. */
-async function optionsOf(names: readonly string[]): Promise<MemberOptions[]> {
-  const ports = await freePorts(2 * names.length);
-  const peerUrls = names.map((_, i) => `http://127.0.0.1:${ports[2 * i]}`);
-  return names.map((name, i) => ({
-    name,
-    dataDir: join(directory, name),
-    listenPeerUrls: peerUrls[i],
-    initialAdvertisePeerUrls: peerUrls[i],
-    listenClientUrls: `http://127.0.0.1:${ports[2 * i + 1]}`,
-    advertiseClientUrls: `http://127.0.0.1:${ports[2 * i + 1]}`,
-    initialCluster: names.map((other, j) => `${other}=${peerUrls[j]}`).join(),
-    walSegmentBytes: 1_000_000,
-    // Otherwise no member can be removed in the first five seconds.
-    strictReconfigCheck: false,
-  }));
 }
 
 describe("the options of a member", () => {
@@ -92,17 +59,14 @@ describe("the options of a member", () => {
   });
 
   test("do not depend on the environment", () => {
-    process.env["ETCD_NAME"] = "other";
-    try {
-      expect(configOf({}).name).toBe("default");
-    } finally {
-      delete process.env["ETCD_NAME"];
-    }
+    vi.stubEnv("ETCD_NAME", "other");
+    onTestFinished(() => void vi.unstubAllEnvs());
+    expect(configOf({}).name).toBe("default");
   });
 });
 
 test("one member serves its program, and starts again with its data", async () => {
-  const [options = {}] = await optionsOf(["solo"]);
+  const options = await memberOptions("solo");
   const listeners = process.eventNames().map((name) => [name, process.listenerCount(name)]);
   const lines: string[] = [];
   const log = (fields: object, msg: string): void => void lines.push(`${msg} ${JSON.stringify(fields)}`);
@@ -122,8 +86,11 @@ test("one member serves its program, and starts again with its data", async () =
 });
 
 test("three members in one process form a cluster, from which one can be removed", async () => {
-  const options = await optionsOf(["a", "b", "c"]);
-  const [a, b, c] = (await Promise.all(options.map(start))) as [EmbeddedMember, EmbeddedMember, EmbeddedMember];
+  const options = await Promise.all(["a", "b", "c"].map(memberOptions));
+  // With the strict check, no member can be removed in the first five seconds.
+  const shared = { initialCluster: options.map((each) => each.initialCluster).join(), strictReconfigCheck: false };
+  const started = await Promise.all(options.map((each) => start({ ...each, ...shared })));
+  const [a, b, c] = started as [EmbeddedMember, EmbeddedMember, EmbeddedMember];
   await using db = a.connect();
   await db.put("k", "v");
   await using other = b.connect();
@@ -135,30 +102,24 @@ test("three members in one process form a cluster, from which one can be removed
 });
 
 test("a start that fails releases everything, and the program continues", async () => {
-  const [first = {}, second = {}] = await optionsOf(["x", "y"]);
-  await start({ ...first, initialCluster: `x=${first.initialAdvertisePeerUrls}` });
-  const sameDirectory = { ...second, name: "x", dataDir: first.dataDir };
-  await expect(
-    startMember({ ...sameDirectory, initialCluster: `x=${second.initialAdvertisePeerUrls}` }),
-  ).rejects.toThrow("already holds the lock");
-  const samePort = { ...second, listenClientUrls: first.listenClientUrls };
-  const alone = { initialCluster: `y=${second.initialAdvertisePeerUrls}` };
-  await expect(startMember({ ...samePort, ...alone })).rejects.toThrow("EADDRINUSE");
-  await start({ ...second, ...alone });
+  const [first, second] = [await memberOptions("x"), await memberOptions("x")];
+  await start(first);
+  await expect(startMember({ ...second, dataDir: first.dataDir })).rejects.toThrow("already holds the lock");
+  await expect(startMember({ ...second, listenClientUrls: first.listenClientUrls })).rejects.toThrow("EADDRINUSE");
+  await start(second);
 });
 
+function fail(): never {
+  throw new Error("the log is full");
+}
+
 test.each([
-  [
-    "throws",
-    (): never => {
-      throw new Error("the log is full");
-    },
-  ],
-  ["rejects", () => Promise.reject(new Error("the log is full"))],
+  ["throws", fail],
+  ["rejects", async () => fail()],
 ])("a member whose logger %s serves and stops as usual, with one warning", async (_, write) => {
   const warn = vi.spyOn(process, "emitWarning").mockReturnValue();
   onTestFinished(() => warn.mockRestore());
-  const [options] = await optionsOf(["a"]);
+  const options = await memberOptions("a");
   const member = await start({ ...options, logger: { debug: write, info: write, warn: write, error: write } });
   await using db = member.connect();
   await db.put("k", "v");

@@ -1,10 +1,9 @@
 import { spawnSync } from "node:child_process";
-import { mkdtempSync, readdirSync, rmSync, writeFileSync } from "node:fs";
+import { readdirSync, writeFileSync } from "node:fs";
 import * as files from "node:fs/promises";
 import { Server } from "node:net";
-import { tmpdir } from "node:os";
 import { join, win32 } from "node:path";
-import { afterEach, beforeEach, describe, expect, onTestFinished, test, vi } from "vitest";
+import { afterEach, beforeEach, describe, expect, test, vi } from "vitest";
 import { startMember } from "../../src/library/member.ts";
 import { configOf } from "../../src/library/member-options.ts";
 import { testCluster } from "../../src/library/test-cluster.ts";
@@ -13,7 +12,7 @@ import { nodeDisk } from "../../storage/disk/node-disk.ts";
 import { openLevelBackend } from "../../storage/store/level-backend.ts";
 import { segmentPath } from "../../storage/wal/wal-segment.ts";
 import { until } from "../e2e/until.ts";
-import { freePorts } from "../ports.ts";
+import { memberOptions, temporaryDirectory } from "./fixtures.ts";
 import { refusal } from "./other-system.ts";
 
 vi.mock("node:fs/promises", async (original) => {
@@ -26,13 +25,12 @@ const SHORT_LOG = { maxWals: 1, walSegmentBytes: 65_536, snapshotCatchupEntries:
 
 let directory: string;
 beforeEach(() => {
-  directory = mkdtempSync(join(tmpdir(), "quorate-other-system-"));
+  directory = temporaryDirectory();
 });
 afterEach(() => {
   vi.restoreAllMocks();
   vi.unstubAllEnvs();
   pretend(REAL);
-  rmSync(directory, { recursive: true, force: true });
 });
 
 function pretend(platform: NodeJS.Platform): void {
@@ -43,27 +41,14 @@ describe.each(["darwin", "win32"] as const)("with the limits of %s", (platform) 
   beforeEach(() => pretend(platform));
 
   test("a member keeps its data over a restart, and its directory to itself", async () => {
-    const [client, peer] = (await freePorts(2)).map((port) => `http://127.0.0.1:${port}`);
-    const options = {
-      dataDir: join(directory, "data"),
-      listenClientUrls: client,
-      advertiseClientUrls: client,
-      listenPeerUrls: peer,
-      initialAdvertisePeerUrls: peer,
-      initialCluster: `default=${peer}`,
-    };
+    const options = await memberOptions("a");
     for (const life of ["first", "second"]) {
-      const member = await startMember(options);
-      const store = member.connect();
-      try {
-        await store.put(life, "value");
-        await store.cluster.defragment();
-        expect((await store.get("first"))?.value).toBe("value");
-        await expect(nodeDisk.lock(join(options.dataDir, "member", "lock"))).rejects.toThrow("already holds the lock");
-      } finally {
-        store.close();
-        await member.stop();
-      }
+      await using member = await startMember(options);
+      await using store = member.connect();
+      await store.put(life, "value");
+      await store.cluster.defragment();
+      expect((await store.get("first"))?.value).toBe("value");
+      await expect(nodeDisk.lock(join(options.dataDir, "member", "lock"))).rejects.toThrow("already holds the lock");
     }
   });
 
@@ -72,22 +57,23 @@ describe.each(["darwin", "win32"] as const)("with the limits of %s", (platform) 
     const record = (_: object, message: string): void => void lines.push(message);
     const logger: Logger = { debug: record, info: record, warn: record, error: record };
     const flags = { ...SHORT_LOG, unsafeNoFsync: false };
-    const cluster = await testCluster({ size: 3, flags, logger, ...(place === "disk" && { dataDir: directory }) });
-    try {
-      const store = cluster.connect();
-      const behind = cluster.members[2];
-      await behind?.kill();
-      for (let round = 0; round < 10; round++) {
-        await Promise.all(Array.from({ length: 50 }, (_, i) => store.put(`k${i}`, `${round}`.repeat(2_000))));
-      }
-      await behind?.revive();
-      await until("the member has a snapshot", () => lines.includes("restarting from a database snapshot"));
-      await cluster.members[1]?.kill();
-      await until("the member counts for the majority", () => store.put("last", "").then(Boolean, () => false));
-      expect((await store.get("k0"))?.value).toBe("9".repeat(2_000));
-    } finally {
-      await cluster.stop();
+    await using cluster = await testCluster({
+      size: 3,
+      flags,
+      logger,
+      ...(place === "disk" && { dataDir: directory }),
+    });
+    const store = cluster.connect();
+    const behind = cluster.members[2];
+    await behind?.kill();
+    for (let round = 0; round < 10; round++) {
+      await Promise.all(Array.from({ length: 50 }, (_, i) => store.put(`k${i}`, `${round}`.repeat(2_000))));
     }
+    await behind?.revive();
+    await until("the member has a snapshot", () => lines.includes("restarting from a database snapshot"));
+    await cluster.members[1]?.kill();
+    await until("the member counts for the majority", () => store.put("last", "").then(Boolean, () => false));
+    expect((await store.get("k0"))?.value).toBe("9".repeat(2_000));
   });
 
   test("the claim of an ended process is removed, and that of a running process counts", async () => {
@@ -130,8 +116,7 @@ describe("on Windows", () => {
       process.nextTick(() => this.emit("error", refusal("EACCES", "listen")));
       return this;
     });
-    const cluster = await testCluster();
-    onTestFinished(() => cluster.stop());
+    await using cluster = await testCluster();
     expect(cluster.members.map((member) => member.isRunning)).toEqual([true]);
   });
 

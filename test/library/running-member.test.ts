@@ -1,25 +1,13 @@
-import { mkdtemp, rm } from "node:fs/promises";
-import { tmpdir } from "node:os";
-import { join } from "node:path";
 import { expect, test } from "vitest";
 import { connect } from "../../src/connect/client.ts";
 import { configOf } from "../../src/library/member-options.ts";
 import { programLog } from "../../src/library/program-log.ts";
 import { RunningMember } from "../../src/library/running-member.ts";
 import { createNodeHost } from "../../src/node-host.ts";
-import { freePorts } from "../ports.ts";
+import { memberOptions } from "./fixtures.ts";
 
 test("a member whose store fails ends alone, and releases its addresses and files", async () => {
-  const dataDir = await mkdtemp(join(tmpdir(), "quorate-failing-"));
-  const [client, peer] = (await freePorts(2)).map((port) => `http://127.0.0.1:${port}`) as [string, string];
-  const config = configOf({
-    dataDir,
-    listenClientUrls: client,
-    advertiseClientUrls: client,
-    listenPeerUrls: peer,
-    initialAdvertisePeerUrls: peer,
-    walSegmentBytes: 1_000_000,
-  });
+  const config = configOf(await memberOptions("a"));
   let fail: ((error: unknown) => void) | undefined;
   const start = async (): Promise<RunningMember> => {
     const host = await createNodeHost(config, programLog(undefined, "info"), async () => "");
@@ -33,17 +21,13 @@ test("a member whose store fails ends alone, and releases its addresses and file
     await member.start();
     return member;
   };
-  try {
-    const member = await start();
-    await using db = connect(client);
-    await db.put("k", "v");
-    const error = new Error("the disk is full");
-    fail?.(error);
-    expect(await member.ended).toEqual({ reason: "failed", error });
-    const next = await start();
-    expect((await db.get("k"))?.value).toBe("v");
-    await next.stop();
-  } finally {
-    await rm(dataDir, { recursive: true, force: true });
-  }
+  const member = await start();
+  await using db = connect(config.advertiseClientUrls);
+  await db.put("k", "v");
+  const error = new Error("the disk is full");
+  fail?.(error);
+  expect(await member.ended).toEqual({ reason: "failed", error });
+  const next = await start();
+  expect((await db.get("k"))?.value).toBe("v");
+  await next.stop();
 });

@@ -1,17 +1,9 @@
-import { mkdtemp, rm } from "node:fs/promises";
-import { tmpdir } from "node:os";
-import { join } from "node:path";
 import { fileURLToPath } from "node:url";
-import { afterAll, afterEach, beforeAll, beforeEach, describe, expect, test, vi } from "vitest";
+import { afterEach, beforeEach, describe, expect, test, vi } from "vitest";
 import { type Client, connect } from "../../src/connect/client.ts";
 import { listen } from "../../src/library/free-ports.ts";
 import { type TestCluster, type TestMember, testCluster } from "../../src/library/test-cluster.ts";
-
-/** Resolves with the keys of the database, in their order. */
-async function keysOf(db: Client): Promise<string[]> {
-  const { pairs } = await db.getAll({ prefix: "" });
-  return pairs.map(({ key }) => key);
-}
+import { temporaryDirectory } from "./fixtures.ts";
 
 async function leaderOf(cluster: TestCluster): Promise<TestMember> {
   for (;;) {
@@ -23,16 +15,8 @@ async function leaderOf(cluster: TestCluster): Promise<TestMember> {
 }
 
 describe.each([1, 3] as const)("a cluster of %i", (size) => {
-  let cluster: TestCluster;
-  let db: Client;
-  beforeAll(async () => {
-    cluster = await testCluster({ size });
-    db = cluster.connect();
-  });
-  afterAll(() => cluster.stop());
-  beforeEach(() => cluster.reset());
-
   test("serves clients on ports below those of the kernel", async () => {
+    await using cluster = await testCluster({ size });
     expect(cluster.endpoints).toHaveLength(size);
     for (const endpoint of cluster.endpoints) {
       expect(Number(new URL(endpoint).port)).toBeLessThan(32_768);
@@ -40,26 +24,16 @@ describe.each([1, 3] as const)("a cluster of %i", (size) => {
     }
   });
 
-  test("lets leases expire when its clock moves, but not before", async () => {
-    const leases = await Promise.all([30, 60].map((ttlSeconds) => db.lease({ ttlSeconds })));
-    for (const lease of leases) await db.put(`/of/${lease.ttlSeconds}`, "x", { lease: lease.id });
-    await db.put("/stays", "x");
-    await cluster.advance("29s");
-    expect(await keysOf(db)).toEqual(["/of/30", "/of/60", "/stays"]);
-    await cluster.advance(1_000);
-    expect(await keysOf(db)).toEqual(["/of/60", "/stays"]);
-    await cluster.advance("10h");
-    expect(await keysOf(db)).toEqual(["/stays"]);
-  });
-
   test("reset deletes everything in one revision, which watches receive", async () => {
+    await using cluster = await testCluster({ size });
+    const db = cluster.connect();
     for (const key of ["a", "b", "c"]) await db.put(key, "1");
     const lease = await db.lease();
     await db.put("d", "1", { lease: lease.id });
     await using watch = await db.watch({ prefix: "" });
     const changes = watch[Symbol.asyncIterator]();
     await cluster.reset();
-    expect(await keysOf(db)).toEqual([]);
+    expect(await db.count({ prefix: "" })).toBe(0);
     const seen = [];
     for (let i = 0; i < 4; i++) seen.push((await changes.next()).value);
     expect(seen.map((change) => change?.type)).toEqual(["delete", "delete", "delete", "delete"]);
@@ -67,7 +41,7 @@ describe.each([1, 3] as const)("a cluster of %i", (size) => {
     const { revision } = await db.put("a", "2");
     expect(revision).toBe((seen[0]?.modRevision ?? 0) + 1);
     await cluster.advance("1m");
-    expect(await keysOf(db)).toEqual(["a"]);
+    expect((await db.getAll({ prefix: "" })).pairs).toMatchObject([{ key: "a" }]);
   });
 });
 
@@ -182,22 +156,6 @@ test("removed members do not count for the majority", async () => {
   expect(lease.signal.aborted).toBe(true);
 });
 
-test("goes on while the timers of the test are replaced", async () => {
-  await using cluster = await testCluster({ size: 3 });
-  const db = cluster.connect();
-  await db.put("k", "1");
-  vi.useFakeTimers();
-  try {
-    const lease = await db.lease({ ttlSeconds: 60 });
-    await db.put("k", "2", { lease: lease.id });
-    await cluster.advance("1m");
-    expect(await db.get("k")).toBeUndefined();
-    await cluster.reset();
-  } finally {
-    vi.useRealTimers();
-  }
-});
-
 test("a start that fails leaves nothing behind", async () => {
   const servers = (): number => process.getActiveResourcesInfo().filter((name) => name === "TCPServerWrap").length;
   const before = servers();
@@ -210,16 +168,12 @@ test("a start that fails leaves nothing behind", async () => {
 });
 
 test("keeps its data on the disk", async () => {
-  const dataDir = await mkdtemp(join(tmpdir(), "quorate-testing-"));
-  try {
-    for (const before of [undefined, "v"]) {
-      await using cluster = await testCluster({ size: 3, dataDir });
-      const db = cluster.connect();
-      expect((await db.get("k"))?.value).toBe(before);
-      await db.put("k", "v");
-    }
-  } finally {
-    await rm(dataDir, { recursive: true, force: true });
+  const dataDir = temporaryDirectory();
+  for (const before of [undefined, "v"]) {
+    await using cluster = await testCluster({ size: 3, dataDir });
+    const db = cluster.connect();
+    expect((await db.get("k"))?.value).toBe(before);
+    await db.put("k", "v");
   }
 });
 

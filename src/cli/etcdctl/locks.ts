@@ -18,7 +18,7 @@ import { WatchStream } from "./watch-stream.ts";
 
 /** The time to live of a session in Go's client. */
 const ELECTION_TTL_SECONDS = 60;
-const RAW = { prefix: KeyPrefix.none, codec: bytes };
+const allKeys = (connection: Connection) => ({ connection, prefix: KeyPrefix.none, codec: bytes });
 
 export const lock: Action = async (call) => {
   const { args, flags, session, deps } = call;
@@ -27,7 +27,7 @@ export const lock: Action = async (call) => {
   const connection = await session.connection;
   const signal = deps.interruption(true);
   const ttlSeconds = clamped(flags.number("ttl"));
-  await using turn = await Turn.wait(connection, RAW, name, new Uint8Array(), { signal, ttlSeconds });
+  await using turn = await Turn.wait(allKeys(connection), name, new Uint8Array(), { signal, ttlSeconds });
   if (program.length > 0) return await runWith(turn, program);
   await hold(call, connection, turn, signal, "session expired");
 };
@@ -45,7 +45,7 @@ export const elect: Action = async (call) => {
   const signal = deps.interruption(true);
   if (proposal === undefined) return await observe(connection, name, call.printer, signal);
   const options = { signal, ttlSeconds: ELECTION_TTL_SECONDS };
-  await using turn = await Turn.wait(connection, RAW, name, Buffer.from(proposal), options);
+  await using turn = await Turn.wait(allKeys(connection), name, Buffer.from(proposal), options);
   await hold(call, connection, turn, signal, "elect: session expired");
 };
 

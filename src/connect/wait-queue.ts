@@ -1,22 +1,21 @@
 import { randomBytes } from "node:crypto";
 import { decode } from "../../proto/codec.ts";
+import type { RangeRequest, RangeResponse } from "../../proto/generated/etcdserverpb.ts";
 import { KeyValue } from "../../proto/generated/mvccpb.ts";
 import { rpcs } from "../../proto/generated/services.ts";
 import { abortable, pause, settledWithin } from "./abortable.ts";
 import { isMissing } from "./conditions.ts";
-import type { Connection } from "./connection.ts";
-import type { Format } from "./format.ts";
-import type { KeyPrefix } from "./key-prefix.ts";
 import { type Key, keyBytes } from "./key-range.ts";
 import { Keys } from "./keys.ts";
 import { type Lease, LeaseLostError } from "./lease.ts";
 import { get, put } from "./operations.ts";
 import { CompactedError, RequestError } from "./request-error.ts";
+import type { Scope } from "./scope.ts";
 
-/** A place in the line for a name. The first in line has the lock, or leads. */
+/** A program's place in the queue for a name. The first program holds the lock, or leads. */
 export interface Place<Name extends Key = string> {
   readonly key: Name;
-  /** The revision in which the place was taken. Those who come later have higher ones. */
+  /** The revision in which the key was created. It orders the queue. */
   readonly revision: number;
 }
 
@@ -24,32 +23,30 @@ const BY_CREATION = 2;
 const DESCENDING = 2;
 const RETRY_MS = 500;
 /**
- * Whoever gives up waits so long for the end of its place. Otherwise a program that ends at once would leave it to those who
- * come later. During an outage, the place is deleted in the background, or ends with its lease.
+ * How long a caller that cancels waits for the deletion of its key. Without the wait, a program that exits at once would
+ * leave a key that blocks the queue. After this time, the key is deleted in the background, or expires with its lease.
  */
-export const LEAVING_MS = 1_000;
+export const LEAVE_TIMEOUT_MS = 1_000;
 
 /**
- * The programs that wait for a name. Each has a key, and the one that was created first has its turn. The keys are like those
- * of etcd's own clients and of its lock and election services, so all of them can wait in the same line.
+ * The programs that wait for a lock or an election. Each has a key, and the key that was created first wins. The keys have
+ * the layout of etcd's own clients and of its lock and election services, so all of them can share one queue.
  */
-export class Line<Value> {
-  readonly #connection: Connection;
+export class WaitQueue<Value> {
   readonly #keys: Keys<Value>;
-  readonly #prefix: KeyPrefix;
+  readonly #scope: Scope<Value>;
   readonly #name: string;
 
-  constructor(connection: Connection, format: Format<Value>, name: string) {
-    this.#connection = connection;
-    this.#keys = new Keys(connection, format);
-    this.#prefix = format.prefix;
+  constructor(scope: Scope<Value>, name: string) {
+    this.#keys = new Keys(scope);
+    this.#scope = scope;
     this.#name = name;
   }
 
-  /** Takes the last place. If the signal is aborted, the place is given up. `isShared`: whether the lease has other uses. */
+  /** Creates a key at the end of the queue, and deletes it if the signal is aborted. `isShared`: whether the lease has other uses. */
   async join(value: Value, lease: Lease, isShared: boolean, signal: AbortSignal): Promise<Place> {
     signal.throwIfAborted();
-    // Only this call knows the key, so a repeated request finds its own place.
+    // Only this call knows the key, so a repeated request finds its own key.
     const key = `${this.#name}/${lease.id.toString(16)}${isShared ? `-${randomBytes(4).toString("hex")}` : ""}`;
     const joining = this.#keys
       .transaction()
@@ -62,62 +59,64 @@ export class Line<Value> {
       return { key, revision: succeeded ? revision : (results[0]?.createRevision ?? 0) };
     } catch (error) {
       const leaving = joining.catch(() => undefined).then(() => this.leave(key, lease));
-      await settledWithin(LEAVING_MS, leaving);
+      await settledWithin(LEAVE_TIMEOUT_MS, leaving);
       throw error;
     }
   }
 
-  /** Resolves when all who came before have left, unless the place is lost meanwhile. */
+  /** Resolves when all earlier keys are deleted. Rejects if the key of this place was deleted meanwhile. */
   async wait({ key, revision }: Place, signal: AbortSignal): Promise<void> {
     for (;;) {
-      const before = await this.#placeBefore(revision, signal);
+      const before = await this.#predecessor(revision, signal);
       if (before === undefined) break;
-      await this.untilGone(before, signal);
+      await this.untilDeleted(before, signal);
     }
-    const own = await persist(() => this.#keys.get(key, { signal }), signal);
+    const own = await retryWhileUnavailable(() => this.#keys.get(key, { signal }), signal);
     if (own?.createRevision !== revision) throw deletedError(key);
   }
 
   async isFirst({ revision }: Place, signal: AbortSignal): Promise<boolean> {
-    return (await this.#placeBefore(revision, signal)) === undefined;
+    return (await this.#predecessor(revision, signal)) === undefined;
   }
 
   /** Resolves when the key of a place was deleted. */
-  async untilGone({ key, revision }: Place<Key>, signal: AbortSignal): Promise<void> {
+  async untilDeleted({ key, revision }: Place<Key>, signal: AbortSignal): Promise<void> {
     for (;;) {
-      const request = { key: this.#prefix.key(key), keysOnly: true };
-      const read = () => this.#connection.call(rpcs.KVRange, request, { signal, isRepeatable: true, isUrgent: true });
-      const { kvs, header } = await persist(read, signal);
+      const { kvs, header } = await this.#read({ key: this.#scope.prefix.key(key) }, signal);
       if (kvs[0] === undefined || decode(KeyValue, kvs[0]).createRevision !== revision) return;
       try {
         await using watch = await this.#keys.watch(key, { after: header?.revision ?? 0, only: "delete", signal });
         for await (const _ of watch) return;
       } catch (error) {
         signal.throwIfAborted();
-        if (!(error instanceof CompactedError) && !isPassing(error)) throw error;
+        if (!(error instanceof CompactedError) && !isTransient(error)) throw error;
       }
     }
   }
 
-  /** Never rejects. If the cluster cannot be reached, the place ends with its lease. */
+  /** Never rejects. If the cluster cannot be reached, the key expires with its lease. */
   async leave(key: string, lease: Lease): Promise<void> {
-    await persist(() => this.#keys.delete(key, { repeat: true }), lease.signal).catch(() => undefined);
+    await retryWhileUnavailable(() => this.#keys.delete(key, { repeat: true }), lease.signal).catch(() => undefined);
   }
 
-  async #placeBefore(revision: number, signal: AbortSignal): Promise<Place<Key> | undefined> {
+  async #predecessor(revision: number, signal: AbortSignal): Promise<Place<Key> | undefined> {
     const request = {
-      ...this.#prefix.range({ prefix: `${this.#name}/` }),
+      ...this.#scope.prefix.range({ prefix: `${this.#name}/` }),
       maxCreateRevision: revision - 1,
       sortTarget: BY_CREATION,
       sortOrder: DESCENDING,
       limit: 1,
-      keysOnly: true,
     };
-    const read = () => this.#connection.call(rpcs.KVRange, request, { signal, isRepeatable: true, isUrgent: true });
-    const { kvs } = await persist(read, signal);
+    const { kvs } = await this.#read(request, signal);
     if (kvs[0] === undefined) return undefined;
     const { key, createRevision } = decode(KeyValue, kvs[0]);
-    return { key: keyBytes(this.#prefix.strip(key)), revision: createRevision };
+    return { key: keyBytes(this.#scope.prefix.strip(key)), revision: createRevision };
+  }
+
+  #read(request: Partial<RangeRequest>, signal: AbortSignal): Promise<RangeResponse> {
+    const options = { signal, isRepeatable: true, isUrgent: true };
+    const read = () => this.#scope.connection.call(rpcs.KVRange, { ...request, keysOnly: true }, options);
+    return retryWhileUnavailable(read, signal);
   }
 }
 
@@ -125,8 +124,8 @@ export function deletedError(key: string): LeaseLostError {
   return new LeaseLostError(`the key ${key} was deleted, by another client or with its lease`);
 }
 
-/** Repeats a request as long as the cluster cannot be reached. */
-export async function persist<Result>(
+/** Retries a request as long as the cluster cannot be reached. */
+export async function retryWhileUnavailable<Result>(
   request: () => Promise<Result>,
   signal: AbortSignal | undefined,
 ): Promise<Result> {
@@ -135,12 +134,12 @@ export async function persist<Result>(
       return await request();
     } catch (error) {
       signal?.throwIfAborted();
-      if (!isPassing(error)) throw error;
+      if (!isTransient(error)) throw error;
     }
     await pause(RETRY_MS, signal);
   }
 }
 
-function isPassing(error: unknown): boolean {
+function isTransient(error: unknown): boolean {
   return error instanceof RequestError && (error.code === "Unavailable" || error.code === "DeadlineExceeded");
 }

@@ -1,0 +1,10 @@
+import type { Connection } from "./connection.ts";
+import type { KeyPrefix } from "./key-prefix.ts";
+import type { ValueCodec } from "./value-codec.ts";
+
+/** Where and how the keys and values of a program are stored. */
+export interface Scope<Value> {
+  readonly connection: Connection;
+  readonly prefix: KeyPrefix;
+  readonly codec: ValueCodec<Value>;
+}
