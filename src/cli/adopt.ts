@@ -2,18 +2,15 @@ import { stat } from "node:fs/promises";
 import { parseArgs } from "node:util";
 import { nodeDiskUsage } from "../../storage/disk/disk-usage.ts";
 import { hexId } from "../api/ids.ts";
-import { type Config, parseConfig } from "../config/config.ts";
-import { ConfigError } from "../config/flag-values.ts";
+import type { Config } from "../config/config.ts";
 import { ReturnError, type Returned, returnToEtcd } from "../datadir/etcd/return-to-etcd.ts";
 import { memberDirOf } from "../datadir/state-files.ts";
 import { createNodeEnv } from "../platform/node-env.ts";
-import { outgoingTls } from "../platform/tls/outgoing.ts";
-import type { TlsConfig } from "../platform/tls/tls-config.ts";
 import { TlsFiles } from "../platform/tls/tls-files.ts";
 import { reportAdoption } from "./adoption-report.ts";
-import type { ClusterAccess } from "./cluster-hashes.ts";
+import { ACCESS_FLAGS, accessOf } from "./cluster-access.ts";
+import { configOf, HELP, ownCommand, TEXT } from "./command-line.ts";
 import { refuseRunning } from "./etcd-directory.ts";
-import { loginOf } from "./login.ts";
 import { createProgress } from "./progress.ts";
 import type { SubcommandDeps } from "./subcommand.ts";
 
@@ -38,28 +35,9 @@ const USAGE = `Usage: quorate adopt --check DATA-DIR [--endpoints URL[,URL]]
   --help              print this and exit
 `;
 
-interface Parsed {
-  readonly action: "check" | "back";
-  readonly config: Config;
-  readonly access: Omit<ClusterAccess, "secureContext"> & { readonly tls: TlsConfig };
-}
-
-/** Resolves with the exit code. */
-export async function adopt(words: readonly string[], deps: SubcommandDeps): Promise<number> {
-  let parsed: Parsed | "help";
+export const adopt = ownCommand(USAGE, parse, async ({ isBack, config, access }, deps) => {
   try {
-    parsed = parse(words);
-  } catch (error) {
-    deps.err(`${messageOf(error)}\n\n${USAGE}`);
-    return 2;
-  }
-  if (parsed === "help") {
-    deps.out(USAGE);
-    return 0;
-  }
-  const { action, config, access } = parsed;
-  try {
-    if (action === "back") {
+    if (isBack) {
       await goBack(config, deps);
       return 0;
     }
@@ -67,10 +45,10 @@ export async function adopt(words: readonly string[], deps: SubcommandDeps): Pro
     const cluster = access.endpoints.length === 0 ? undefined : { ...access, secureContext };
     return (await reportAdoption(config, cluster, deps)) ? 0 : 1;
   } catch (error) {
-    deps.err(`${action === "back" ? "Not returned" : "Error"}: ${messageOf(error)}\n`);
+    deps.err(`${isBack ? "Not returned" : "Error"}: ${messageOf(error)}\n`);
     return 1;
   }
-}
+});
 
 function messageOf(error: unknown): string {
   if (!(error instanceof Error)) return String(error);
@@ -78,45 +56,18 @@ function messageOf(error: unknown): string {
   return isForeign ? `${error.message}: run this command as the user of the member` : error.message;
 }
 
-function parse(words: readonly string[]): Parsed | "help" {
-  const text = { type: "string" } as const;
-  const { values } = parseArgs({
-    args: [...words],
-    options: {
-      check: text,
-      back: text,
-      "wal-dir": text,
-      "wal-segment-bytes": text,
-      "max-learners": text,
-      endpoints: text,
-      user: text,
-      cacert: text,
-      cert: text,
-      key: text,
-      help: { type: "boolean", short: "h" },
-    },
-  });
-  const { help, check, back, endpoints, user, cacert, cert, key, ...places } = values;
+function parse(args: string[]) {
+  const memberFlags = { "wal-dir": TEXT, "wal-segment-bytes": TEXT, "max-learners": TEXT };
+  const options = { check: TEXT, back: TEXT, ...memberFlags, ...ACCESS_FLAGS, help: HELP };
+  const { help, check, back, endpoints, user, cacert, cert, key, ...flags } = parseArgs({ args, options }).values;
   if (help === true) return "help";
   const dataDir = check ?? back;
   if (!dataDir || (check !== undefined && back !== undefined)) {
     throw new Error("either --check DATA-DIR or --back DATA-DIR is required");
   }
-  const flags = Object.entries({ ...places, "data-dir": dataDir }).map(([name, value]) => `--${name}=${value}`);
-  const parsed = parseConfig(flags, {}, () => "");
-  if (parsed.kind !== "run") throw new ConfigError(`no directories in ${flags.join(" ")}`);
+  const config = configOf({ ...flags, "data-dir": dataDir });
   if (back !== undefined && endpoints !== undefined) throw new Error("--endpoints is only useful with --check");
-  if ((cert === undefined) !== (key === undefined)) throw new Error("--cert and --key are only useful together");
-  const file = (flag: string, path: string | undefined) => (path === undefined ? undefined : { flag, path });
-  return {
-    action: back === undefined ? "check" : "back",
-    config: parsed.config,
-    access: {
-      endpoints: endpoints?.split(",").map((endpoint) => endpoint.trim()) ?? [],
-      user: loginOf(user),
-      tls: outgoingTls({ trustedCa: file("cacert", cacert), cert: file("cert", cert), key: file("key", key) }),
-    },
-  };
+  return { isBack: back !== undefined, config, access: accessOf({ endpoints, user, cacert, cert, key }) };
 }
 
 async function goBack(config: Config, deps: SubcommandDeps): Promise<void> {

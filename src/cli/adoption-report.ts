@@ -83,11 +83,8 @@ async function compare(
   return { lines, obstacles };
 }
 
-async function hashOfDirectory(
-  { dataDir, walDir }: EtcdPlace,
-  revision: number,
-  deps: SubcommandDeps,
-): Promise<KeyHash> {
+async function hashOfDirectory(place: EtcdPlace, revision: number, deps: SubcommandDeps): Promise<KeyHash> {
+  const { dataDir, walDir } = place;
   const progress = createProgress(deps.err, deps.now);
   const { signal } = new AbortController();
   const stored = { disk: deps.readOnlyDisk, progress, signal };

@@ -4,13 +4,14 @@ import type { Client } from "@grpc/grpc-js";
 import { rpcs } from "../../proto/generated/services.ts";
 import { grpcErrorText } from "../connect/channel.ts";
 import { callUnary, openGrpcClient } from "../connect/grpc-client.ts";
+import type { User } from "../connect/login.ts";
 import type { TlsContext } from "../platform/tls/tls-context.ts";
-import { type Login, loginAdvice } from "./login.ts";
+import { loginAdvice } from "./cluster-access.ts";
 
 const ANSWER_MS = 10_000;
 /** Hashing a large store takes long. */
 const HASH_MS = 120_000;
-const KEEPALIVE_MS = 10_000;
+const KEEPALIVE = { keepaliveMs: 10_000, keepaliveTimeoutMs: 10_000 };
 
 export interface KeyHash {
   /** Names the member in messages. */
@@ -32,13 +33,12 @@ export interface ClusterAccess {
   readonly endpoints: readonly string[];
   readonly secureContext: TlsContext;
   /** Only needed while authentication is enabled. */
-  readonly user: Login | undefined;
+  readonly user: User | undefined;
 }
 
-interface Running {
+interface Target {
   readonly member: string;
   readonly client: Client;
-  readonly revision: number;
 }
 
 /**
@@ -48,45 +48,34 @@ interface Running {
 export async function hashesOfCluster(access: ClusterAccess, latest: number): Promise<ClusterHashes> {
   const clients: Client[] = [];
   const open = (endpoint: string): Client => {
-    const { secureContext } = access;
-    const client = openGrpcClient(endpoint, {
-      secureContext,
-      keepaliveMs: KEEPALIVE_MS,
-      keepaliveTimeoutMs: KEEPALIVE_MS,
-    });
+    const client = openGrpcClient(endpoint, { secureContext: access.secureContext, ...KEEPALIVE });
     clients.push(client);
     return client;
   };
   try {
     const { clusterId, token, members } = await firstAnswer(access, open);
     const failures: string[] = [];
-    const orFailure = async <T>(member: string, work: Promise<T>): Promise<T[]> =>
-      await work.then(
-        (result) => [result],
-        (error: unknown) => {
+    /** Leaves out the members that fail. */
+    const askEach = async <Answer>(targets: readonly Target[], ask: (client: Client) => Promise<Answer>) => {
+      const answers = targets.map(async ({ member, client }) => {
+        try {
+          return [{ member, client, ...(await ask(client)) }];
+        } catch (error) {
           failures.push(`${member}: ${grpcErrorText(error)}`);
           return [];
-        },
-      );
-    const asked = members.map(({ name, url }) => {
-      const member = `${name} (${url})`;
-      const client = open(url);
-      const status = callUnary(client, rpcs.MaintenanceStatus, {}, { timeoutMs: ANSWER_MS, token });
-      return orFailure(
-        member,
-        status.then(({ header }): Running => ({ member, client, revision: header?.revision ?? 0 })),
-      );
-    });
-    const running = (await Promise.all(asked)).flat();
-    const revision = Math.min(latest, ...running.map((each) => each.revision));
-    const hashes = running.map(({ member, client }) => {
-      const answer = callUnary(client, rpcs.MaintenanceHashKV, { revision }, { timeoutMs: HASH_MS, token });
-      return orFailure(
-        member,
-        answer.then(({ hash, compactRevision }): KeyHash => ({ member, hash, compactRevision })),
-      );
-    });
-    return { clusterId, revision, hashes: (await Promise.all(hashes)).flat(), failures };
+        }
+      });
+      return (await Promise.all(answers)).flat();
+    };
+    const started = members.map(({ name, url }) => ({ member: `${name} (${url})`, client: open(url) }));
+    const running = await askEach(started, (client) =>
+      callUnary(client, rpcs.MaintenanceStatus, {}, { timeoutMs: ANSWER_MS, token }),
+    );
+    const revision = Math.min(latest, ...running.map(({ header }) => header?.revision ?? 0));
+    const hashes = await askEach(running, (client) =>
+      callUnary(client, rpcs.MaintenanceHashKV, { revision }, { timeoutMs: HASH_MS, token }),
+    );
+    return { clusterId, revision, hashes, failures };
   } finally {
     for (const client of clients) client.close();
   }

@@ -22,19 +22,12 @@ const USAGE = `Usage: quorate defrag [flags] DATA-DIR
 
 export const defrag = dataCommand({
   usage: USAGE,
-  hasRevision: false,
-  hasDataDir: true,
+  ownFlag: "data-dir",
   run: async (args, deps, { disk }) => {
     const { before, after } = await defragment(args, deps, disk);
     return [
-      {
-        json: "sizeBefore",
-        label: "Size before",
-        heading: "size before",
-        value: before,
-        text: `${sizeText(before)} before`,
-      },
-      { json: "sizeAfter", label: "Size after", heading: "size after", value: after, text: `${sizeText(after)} after` },
+      { json: "sizeBefore", label: "Size before", value: before, text: `${sizeText(before)} before` },
+      { json: "sizeAfter", label: "Size after", value: after, text: `${sizeText(after)} after` },
     ];
   },
 });

@@ -4,7 +4,7 @@
  * Node cannot ask for the kernel locks that a running etcd holds. So the caller checks the list of locks that Linux
  * provides (disk-usage.ts), and whether the files change while they are read.
  */
-import { lstat, readdir, stat } from "node:fs/promises";
+import { readdir, stat } from "node:fs/promises";
 import { basename, dirname, join } from "node:path";
 import type { Disk } from "../../storage/disk/disk.ts";
 import { nodeDiskUsage } from "../../storage/disk/disk-usage.ts";
@@ -58,13 +58,13 @@ export async function refuseRunning({ path, database, walDir }: Omit<EtcdDirecto
 }
 
 /** Returns the metadata of the files. It must be the same before and after reading them. */
-export async function lookOf({ database, walDir }: EtcdDirectory): Promise<string> {
-  const looks: string[] = [];
+export async function fingerprintOf({ database, walDir }: EtcdDirectory): Promise<string> {
+  const lines: string[] = [];
   for (const file of await filesOf(database, walDir)) {
     const { ino, size, mtimeNs } = await stat(file, { bigint: true });
-    looks.push(`${file} ${ino} ${size} ${mtimeNs}`);
+    lines.push(`${file} ${ino} ${size} ${mtimeNs}`);
   }
-  return looks.join("\n");
+  return lines.join("\n");
 }
 
 async function filesOf(database: string, walDir: string): Promise<string[]> {
@@ -75,7 +75,6 @@ async function filesOf(database: string, walDir: string): Promise<string[]> {
 
 async function namesIn(directory: string): Promise<string[]> {
   try {
-    if (!(await lstat(directory)).isDirectory() && !(await stat(directory)).isDirectory()) return [];
     return await readdir(directory);
   } catch (error) {
     if (error instanceof Error && "code" in error && (error.code === "ENOENT" || error.code === "ENOTDIR")) return [];

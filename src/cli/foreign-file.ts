@@ -1,7 +1,7 @@
-/** Recognizes files that are taken for a snapshot by mistake: compressed ones, archives and texts. */
+/** Recognizes files that users mistake for a snapshot: compressed ones, archives and texts. */
 import { quoted } from "../datadir/etcd/etcd-refusal.ts";
 
-/** The number of bytes at the start of a file that `whatElse` needs. */
+/** The number of bytes at the start of a file that `describeForeignFile` needs. */
 export const START_BYTES = 512;
 const EXCERPT_CHARACTERS = 60;
 
@@ -30,7 +30,7 @@ const BYTE_ORDER_MARKS = ["\xff\xfe", "\xfe\xff", "\xef\xbb\xbf"];
  * Returns what the file is and what to do, as the end of a sentence that begins with its path. Returns undefined if the
  * file may be a snapshot.
  */
-export function whatElse(start: Buffer, path: string): string | undefined {
+export function describeForeignFile(start: Buffer, path: string): string | undefined {
   const bytes = start.toString("latin1");
   const begins = (marks: readonly string[]): boolean => marks.some((mark) => bytes.startsWith(mark));
   const compression = COMPRESSIONS.find(({ starts }) => begins(starts));

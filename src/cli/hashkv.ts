@@ -17,16 +17,15 @@ const USAGE = `Usage: quorate hashkv [flags] PATH
 
 export const hashKv = dataCommand({
   usage: USAGE,
-  hasRevision: true,
-  hasDataDir: false,
+  ownFlag: "rev",
   run: async ({ path, walDir, revision }, deps) => {
     const { hash, hashRevision, compactRevision } = await readStored(path, walDir, deps, ({ rows }) =>
       hashOfKeys(rows, revision, deps),
     );
     return [
-      { json: "hash", label: "Hash", heading: "hash", value: hash },
-      { json: "hashRevision", label: "Hash revision", heading: "hash revision", value: hashRevision },
-      { json: "compactRevision", label: "Compact revision", heading: "compact revision", value: compactRevision },
+      { json: "hash", label: "Hash", value: hash },
+      { json: "hashRevision", label: "Hash revision", value: hashRevision },
+      { json: "compactRevision", label: "Compact revision", value: compactRevision },
     ];
   },
 });

@@ -1,4 +1,3 @@
-import type { Entry } from "../../raft/types.ts";
 import type { Backend } from "../../storage/backend.ts";
 import { BoltError } from "../../storage/bbolt/format.ts";
 import type { LogPoint, WalReplay } from "../../storage/wal/wal.ts";
@@ -7,15 +6,12 @@ import type { Config } from "../config/config.ts";
 import { restoreMachine } from "../datadir/restored-machine.ts";
 import { storedPoint } from "../state/open-machine.ts";
 import { UnknownCommandError } from "../state/unknown-command.ts";
-import type { Arguments, SubcommandName } from "./command-line.ts";
-import { type EtcdDirectory, findEtcd, lookOf, refuseRunning } from "./etcd-directory.ts";
-import { makerCommand, type SourceDeps } from "./make.ts";
-import { type Made, makeMember, RestoreError, refuseTaken } from "./new-member.ts";
-import { warnIfRemoved } from "./removed-member.ts";
-import { fillFrom } from "./restore.ts";
+import { type EtcdDirectory, findEtcd, fingerprintOf, refuseRunning } from "./etcd-directory.ts";
+import { type Arguments, makerCommand, type SourceDeps } from "./make.ts";
+import { type Made, makeMember, RestoreError } from "./new-member.ts";
+import { fillFrom, warnIfRemoved } from "./restore.ts";
 
-const NAME: SubcommandName = {
-  name: "import",
+export const importEtcd = makerCommand({
   usage: "import ETCD-DATA-DIR",
   about: [
     "  Creates the data directory of a member of a new cluster from that of a stopped etcd (3.5 to 3.7), which is not",
@@ -24,35 +20,30 @@ const NAME: SubcommandName = {
     "  in etcdctl endpoint status before they are stopped.",
   ],
   noSource: "import requires exactly one argument, the data directory of an etcd",
-};
+  ownOption: ["etcd-wal-dir", "", "etcd's --wal-dir (default: ETCD-DATA-DIR/member/wal)"],
+  make: importDirectory,
+});
 
 const START_IT_ONCE =
   "start that etcd again and stop it with SIGTERM, so that its db is complete, or use etcdctl snapshot save and quorate " +
   "restore";
 
-export const importEtcd = makerCommand(NAME, importDirectory);
-
 async function importDirectory(args: Arguments, deps: SourceDeps): Promise<Made> {
   const { source, config, etcdWalDir, bumpRevision } = args;
-  const { sourceDisk, progress, signal } = deps;
-  await refuseTaken(config, deps.disk);
+  const { sourceDisk } = deps;
   const etcd = await findEtcd(sourceDisk, source, etcdWalDir);
   await refuseRunning(etcd);
-  const before = await lookOf(etcd);
+  const before = await fingerprintOf(etcd);
   const refuseChanged = async (): Promise<void> => {
     await refuseRunning(etcd);
-    if ((await lookOf(etcd)) === before) return;
+    if ((await fingerprintOf(etcd)) === before) return;
     throw new RestoreError(`an etcd runs on ${source} (its files changed while they were read): stop it first`);
   };
   return await makeMember(config, deps, bumpRevision, async (backend) => {
     try {
       const file = await sourceDisk.open(etcd.database);
       if (file === undefined) throw new RestoreError(`open ${etcd.database}: no such file or directory`);
-      try {
-        await fillFrom(file, backend, progress, signal);
-      } finally {
-        await file.close();
-      }
+      await fillFrom(file, backend, deps).finally(() => file.close());
       await applyLog(etcd, backend, config, deps);
       await warnIfRemoved(backend, etcd.walDir, deps);
     } catch (error) {
@@ -84,7 +75,11 @@ async function applyLog(etcd: EtcdDirectory, backend: Backend, config: Config, d
     try {
       machine.apply(entry, () => false);
     } catch (error) {
-      throw error instanceof UnknownCommandError ? cannotApply(entry, `it holds ${error.what}`, etcd) : error;
+      if (!(error instanceof UnknownCommandError)) throw error;
+      throw new RestoreError(
+        "the log has entries that are missing in the db, and this version of Quorate cannot apply entry " +
+          `${entry.index} (it holds ${error.what}): ${adviceWithoutLog(etcd)}`,
+      );
     }
     if (backend.stagedBytes >= flushAtBytes) await backend.flush();
   }
@@ -111,14 +106,6 @@ async function readLogAfter(
   throw new RestoreError(
     `the log in ${etcd.walDir} begins with a snapshot at entry ${log.start.index}, but ${etcd.database} is at entry ` +
       `${at.index}: ${adviceWithoutLog(etcd)}`,
-  );
-}
-
-/** For an entry that would not have the same effect as in etcd. */
-function cannotApply({ index }: Entry, why: string, etcd: EtcdDirectory): RestoreError {
-  return new RestoreError(
-    `the log has entries that are missing in the db, and this version of Quorate cannot apply entry ${index} (${why}): ` +
-      adviceWithoutLog(etcd),
   );
 }
 

@@ -3,8 +3,9 @@ import { inspectLevelBackend } from "../../storage/store/level-backend.ts";
 import { hexId } from "../api/ids.ts";
 import type { EtcdData } from "../datadir/etcd/etcd-data.ts";
 import { type Inspected, inspectMember, type Judgement, judge } from "../datadir/inspection.ts";
+import { HELP, ownCommand } from "./command-line.ts";
+import { messageOf } from "./etcdctl/failure.ts";
 import { processOf, userOf } from "./stopped-member.ts";
-import type { SubcommandDeps } from "./subcommand.ts";
 
 const USAGE = `Usage: quorate inspect [--json] DATA-DIR[,WAL-DIR]...
 
@@ -17,27 +18,16 @@ const USAGE = `Usage: quorate inspect [--json] DATA-DIR[,WAL-DIR]...
 const WIDTH = 80;
 const LABEL = 14;
 
-/** Resolves with the exit code. It is 1 if no member can be started with the data. */
-export async function inspect(words: readonly string[], deps: SubcommandDeps): Promise<number> {
-  let places: readonly string[];
-  let json: boolean;
-  try {
-    const { values, positionals } = parseArgs({
-      args: [...words],
-      options: { json: { type: "boolean" }, help: { type: "boolean", short: "h" } },
-      allowPositionals: true,
-    });
-    if (values.help === true) {
-      deps.out(USAGE);
-      return 0;
-    }
-    places = positionals;
-    json = values.json === true;
-    if (places.length === 0) throw new Error("at least one data directory is required");
-  } catch (error) {
-    deps.err(`${error instanceof Error ? error.message : error}\n\n${USAGE}`);
-    return 2;
-  }
+function parse(args: string[]) {
+  const options = { json: { type: "boolean" }, help: HELP } as const;
+  const { values, positionals } = parseArgs({ args, options, allowPositionals: true });
+  if (values.help === true) return "help";
+  if (positionals.length === 0) throw new Error("at least one data directory is required");
+  return { places: positionals, json: values.json === true };
+}
+
+/** The exit code is 1 if no member can be started with the data. */
+export const inspect = ownCommand(USAGE, parse, async ({ places, json }, deps) => {
   const inspected: Inspected[] = [];
   const { readOnlyDisk: disk } = deps;
   try {
@@ -52,13 +42,13 @@ export async function inspect(words: readonly string[], deps: SubcommandDeps): P
     }
   } catch (error) {
     // For example, the path is a file, or this user may not read it.
-    deps.err(`Error: ${error instanceof Error ? error.message : error}\n`);
+    deps.err(`Error: ${messageOf(error)}\n`);
     return 1;
   }
   const verdict = judge(inspected);
   deps.out(json ? `${jsonOf(inspected, verdict)}\n` : textOf(inspected, verdict));
   return verdict.best === undefined ? 1 : 0;
-}
+});
 
 function jsonOf(inspected: readonly Inspected[], { best, hasQuorum, remarks }: Judgement): string {
   const members = inspected.map(({ log, ...member }) => ({ ...member, log: log && { ...log } }));
@@ -66,7 +56,7 @@ function jsonOf(inspected: readonly Inspected[], { best, hasQuorum, remarks }: J
   return JSON.stringify(plain, (_, value) => (typeof value === "bigint" ? hexId(value) : value), 2);
 }
 
-export function textOf(inspected: readonly Inspected[], verdict: Judgement): string {
+function textOf(inspected: readonly Inspected[], verdict: Judgement): string {
   const lines = inspected.flatMap((member) => [...linesOf(member), ""]);
   // The data of a running member may be more recent.
   if (!inspected.some(({ isRunning }) => isRunning)) lines.push(...wrapped("", verdictOf(verdict)));
@@ -131,9 +121,7 @@ function verdictOf({ best, hasQuorum }: Judgement): string {
   return `${most} If no other members can be recovered, start this one with --force-new-cluster, and add new members to it.`;
 }
 
-/**
- * Splits the text into lines of at most WIDTH characters, with the label before the first. Longer words are not split.
- */
+/** Splits the text into lines of at most WIDTH characters, with the label before the first. Words are not split. */
 function wrapped(label: string, text: string, indent = label === "" ? 0 : LABEL): string[] {
   const lines: string[] = [];
   let line = label.padEnd(indent);

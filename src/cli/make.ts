@@ -1,34 +1,128 @@
+/** The command line of the subcommands that create the data directory of a member: `restore` and `import`. */
+import { parseArgs } from "node:util";
 import type { Disk } from "../../storage/disk/disk.ts";
-import { ConfigError } from "../config/flag-values.ts";
-import { type Arguments, parseArguments, type SubcommandName, UsageError } from "./command-line.ts";
-import { type Made, type MakeDeps, resultOf } from "./new-member.ts";
+import { type Config, checkInitialCluster } from "../config/config.ts";
+import { boolOf } from "../config/flag-values.ts";
+import { configOf, etcdutlCommand, HELP, UsageError, wholeNumber } from "./command-line.ts";
+import { type Made, type MakeDeps, refuseNonEmpty, resultOf } from "./new-member.ts";
 import { createProgress } from "./progress.ts";
 import type { Run } from "./subcommand.ts";
 
-/** The disk with the data to read. It is not changed. */
+/** A flag whose default is "false" is a boolean. */
+type Option = readonly [name: string, fallback: string, help: string];
+
+/** The flags of `etcdutl snapshot restore`, with the same defaults. A member has those of the first list, too. */
+const MEMBER_OPTIONS: readonly Option[] = [
+  ["data-dir", "", "the directory to create (required); it must be missing or empty"],
+  ["wal-dir", "", "where this member keeps its log (default: DATA-DIR/member/wal)"],
+  ["name", "default", "name of this member"],
+  ["initial-cluster", "default=http://localhost:2380", "all members of the new cluster: n1=url,n2=url"],
+  ["initial-cluster-token", "etcd-cluster", "must differ between clusters, so that their ids differ"],
+  ["initial-advertise-peer-urls", "http://localhost:2380", "peer URLs of this member, as in --initial-cluster"],
+];
+const BUMP_OPTIONS: readonly Option[] = [
+  ["bump-revision", "0", "raise the latest revision by this, for clients that know revisions from after the backup"],
+  [
+    "mark-compacted",
+    "false",
+    "compact up to the raised revision, so that those clients notice (required with --bump-revision)",
+  ],
+];
+
+export interface Arguments {
+  /** The path of the data to create the member from. */
+  readonly source: string;
+  /** The configuration of the new member. */
+  readonly config: Config;
+  /** The amount by which the latest revision is raised. 0 leaves it unchanged. */
+  readonly bumpRevision: number;
+  readonly skipHashCheck: boolean;
+  readonly etcdWalDir: string | undefined;
+}
+
 export interface SourceDeps extends MakeDeps {
+  /** The disk with the data to read. It is not changed. */
   readonly sourceDisk: Disk;
 }
 
-/** Returns a subcommand that creates the data directory of a member with `make`. */
-export function makerCommand(name: SubcommandName, make: (args: Arguments, deps: SourceDeps) => Promise<Made>): Run {
-  return async (words, deps) => {
-    try {
-      const parsed = parseArguments(name, words);
-      if (parsed.kind === "help") {
-        deps.out(`${parsed.text}\n`);
-        return 0;
-      }
-      const { disk, readOnlyDisk: sourceDisk, openBackend } = deps;
-      const progress = createProgress(deps.err, deps.now);
-      const made = await make(parsed.args, { disk, sourceDisk, openBackend, progress, signal: deps.interruption() });
-      const [result = "", ...warnings] = resultOf(made, parsed.args.config);
-      for (const warning of warnings) deps.err(`${warning}\n`);
-      deps.out(`${result}\n`);
-      return 0;
-    } catch (error) {
-      deps.err(`Error: ${error instanceof Error ? error.message : String(error)}\n`);
-      return error instanceof UsageError || error instanceof ConfigError ? error.exitCode : 1;
-    }
-  };
+interface Maker {
+  readonly usage: string;
+  readonly about: readonly string[];
+  readonly ownOption: Option;
+  /** The error if the command line does not name exactly one source. */
+  readonly noSource: string;
+  readonly make: (args: Arguments, deps: SourceDeps) => Promise<Made>;
+}
+
+export function makerCommand(maker: Maker): Run {
+  const options = [...MEMBER_OPTIONS, ...BUMP_OPTIONS, maker.ownOption];
+  return etcdutlCommand(async (words, deps) => {
+    const parsed = parse(options, words);
+    if (parsed === "help") return deps.out(usageOf(maker, options));
+    const args = argumentsOf(parsed.values, parsed.sources, maker.noSource);
+    const { disk, readOnlyDisk: sourceDisk, openBackend } = deps;
+    const progress = createProgress(deps.err, deps.now);
+    const signal = deps.interruption();
+    // Checked early, because reading the source can take long.
+    await refuseNonEmpty(args.config, disk);
+    const made = await maker.make(args, { disk, sourceDisk, openBackend, progress, signal });
+    const [result = "", ...warnings] = resultOf(made, args.config);
+    for (const warning of warnings) deps.err(`${warning}\n`);
+    deps.out(`${result}\n`);
+  });
+}
+
+function usageOf({ usage, about }: Maker, options: readonly Option[]): string {
+  const lines = [`Usage: quorate ${usage} --data-dir DIR [flags]`, "", ...about, ""];
+  for (const [name, fallback, help] of options) {
+    lines.push(`  --${name}${fallback === "false" || fallback === "" ? "" : ` '${fallback}'`}`, `        ${help}`);
+  }
+  return [...lines, "  --help", "        print this and exit", ""].join("\n");
+}
+
+/** Returns the value of each flag, and the other words. Throws UsageError. */
+function parse(options: readonly Option[], words: readonly string[]) {
+  const types = new Map(
+    options.map(([name, fallback]) => [name, fallback === "false" ? "boolean" : "string"] as const),
+  );
+  const { tokens, positionals } = parseArgs({
+    args: [...words],
+    options: { ...Object.fromEntries([...types].map(([name, type]) => [name, { type }])), help: HELP },
+    strict: false,
+    tokens: true,
+  });
+  const values = new Map(options.map(([name, fallback]) => [name, fallback]));
+  for (const token of tokens) {
+    if (token.kind !== "option") continue;
+    const { name, value } = token;
+    if (name === "help") return "help";
+    if (!types.has(name)) throw new UsageError(`unknown flag: ${token.rawName} (see --help)`);
+    if (types.get(name) === "string" && value === undefined) throw new UsageError(`flag needs an argument: --${name}`);
+    values.set(name, value ?? "true");
+  }
+  return { values, sources: positionals };
+}
+
+/** Throws UsageError and ConfigError. */
+function argumentsOf(values: ReadonlyMap<string, string>, sources: readonly string[], noSource: string): Arguments {
+  const value = (name: string): string => values.get(name) ?? "";
+  if (value("data-dir") === "") throw new UsageError('required flag(s) "data-dir" not set');
+  const [source] = sources;
+  if (source === undefined || sources.length !== 1) throw new UsageError(noSource, 128);
+  const bumpRevision = wholeNumber("bump-revision", value("bump-revision"));
+  const isMarked = checkedBool("mark-compacted", value("mark-compacted"));
+  if (bumpRevision > 0 && !isMarked) throw new UsageError("--mark-compacted required if --bump-revision > 0", 128);
+  if (bumpRevision === 0 && isMarked) {
+    throw new UsageError("--mark-compacted has a meaning only with --bump-revision > 0", 128);
+  }
+  const config = configOf(Object.fromEntries(MEMBER_OPTIONS.map(([name]) => [name, value(name)])));
+  checkInitialCluster(config);
+  const skipHashCheck = checkedBool("skip-hash-check", value("skip-hash-check") || "false");
+  return { source, config, bumpRevision, skipHashCheck, etcdWalDir: value("etcd-wal-dir") || undefined };
+}
+
+function checkedBool(flag: string, text: string): boolean {
+  const parsed = boolOf(text);
+  if (parsed !== undefined) return parsed;
+  throw new UsageError(`invalid argument "${text}" for "--${flag}" flag: not true or false`);
 }

@@ -1,7 +1,7 @@
 /**
  * Creates the data directory of a member of a new cluster, with the content of an old one.
  *
- * It takes the steps of state-files.ts. The log is created last, with a single write. So an incomplete directory has a
+ * It follows the steps of state-files.ts. The log is created last, with a single write. So an incomplete directory has a
  * state but no log, and no member starts with it.
  *
  * The log starts after a snapshot at the last founding entry, and the founding entries are already applied to the
@@ -61,7 +61,7 @@ export class RestoreError extends Error {
 }
 
 /** Throws RestoreError if the target directories are not empty. */
-export async function refuseTaken(config: Config, disk: Disk): Promise<void> {
+export async function refuseNonEmpty(config: Config, disk: Disk): Promise<void> {
   const { dataDir, walDir } = config;
   const memberDir = memberDirOf(config);
   const names = await disk.list(dataDir);
@@ -74,18 +74,13 @@ export async function refuseTaken(config: Config, disk: Disk): Promise<void> {
   if ((await disk.list(walDir)).length > 0) throw new RestoreError(`wal-dir "${walDir}" not empty: choose another one`);
 }
 
-/**
- * `fill` puts the rows into an empty store. They may include those of the old cluster. If a step fails, everything that
- * was created is removed.
- */
-export async function makeMember(
-  config: Config,
-  deps: MakeDeps,
-  bumpRevision: number,
-  fill: (backend: Backend) => Promise<void>,
-): Promise<Made> {
+/** Puts the rows into an empty store. They may include those of the old cluster. */
+type Fill = (backend: Backend) => Promise<void>;
+
+/** If a step fails, everything that was created is removed. */
+export async function makeMember(config: Config, deps: MakeDeps, bumpRevision: number, fill: Fill): Promise<Made> {
   const { disk } = deps;
-  await refuseTaken(config, disk);
+  await refuseNonEmpty(config, disk);
   const memberDir = memberDirOf(config);
   const top = await firstMissing(disk, memberDir);
   const walTop = await firstMissing(disk, config.walDir);
@@ -122,12 +117,7 @@ async function firstMissing(disk: Disk, path: string): Promise<string | undefine
   return (await firstMissing(disk, parent)) ?? path;
 }
 
-async function build(
-  config: Config,
-  deps: MakeDeps,
-  bumpRevision: number,
-  fill: (backend: Backend) => Promise<void>,
-): Promise<Made> {
+async function build(config: Config, deps: MakeDeps, bumpRevision: number, fill: Fill): Promise<Made> {
   const { disk, openBackend, progress, signal } = deps;
   const memberDir = memberDirOf(config);
   const { memberId, memberIds, entries } = foundingOf(config);
@@ -141,7 +131,8 @@ async function build(
     await stripCluster(backend);
     if (bumpRevision > 0) await bump(backend, bumpRevision, progress);
     await backend.flush();
-    clusterId = clusterIdOf(memberIds, await hashOf(backend, signal));
+    // The id depends on the content, before the rows of the new cluster are added.
+    clusterId = clusterIdOf(memberIds, await withSnapshot(backend, (snapshot) => hashStore(snapshot, signal)));
     machine = await restoreMachine(backend, config, progress.log);
     for (const entry of entries) machine.apply(entry, () => false);
     isAuthEnabled = backend.get("auth", AUTH_ENABLED)?.[0] === 1;
@@ -220,12 +211,7 @@ async function lastRevision(snapshot: BackendSnapshot): Promise<number> {
   return row === undefined ? 1 : mainOf(row[0]);
 }
 
-/** Returns the hash of the content, before the rows of the new cluster are added. */
-function hashOf(backend: Backend, signal: AbortSignal): Promise<number> {
-  return withSnapshot(backend, (snapshot) => hashStore(snapshot, signal));
-}
-
-async function withSnapshot<T>(backend: Backend, work: (snapshot: BackendSnapshot) => Promise<T>): Promise<T> {
+export async function withSnapshot<T>(backend: Backend, work: (snapshot: BackendSnapshot) => Promise<T>): Promise<T> {
   const snapshot = backend.snapshot();
   try {
     return await work(snapshot);

@@ -2,17 +2,14 @@ import { parseArgs } from "node:util";
 import { inspectLevelBackend } from "../../storage/store/level-backend.ts";
 import { WalDamagedError } from "../../storage/wal/wal.ts";
 import { hexId } from "../api/ids.ts";
-import { type Config, parseConfig } from "../config/config.ts";
-import { ConfigError } from "../config/flag-values.ts";
 import { refuseEtcdData } from "../datadir/etcd/etcd-refusal.ts";
 import { type Rebuilt, rebuildState, type StateSource } from "../datadir/rebuild.ts";
 import { memberDirOf } from "../datadir/state-files.ts";
-import { outgoingTls } from "../platform/tls/outgoing.ts";
-import type { TlsConfig } from "../platform/tls/tls-config.ts";
 import { TlsFiles } from "../platform/tls/tls-files.ts";
-import { type Login, loginAdvice, loginOf } from "./login.ts";
+import { ACCESS_FLAGS, accessOf, loginAdvice } from "./cluster-access.ts";
+import { configOf, HELP, ownCommand, TEXT } from "./command-line.ts";
+import { messageOf } from "./etcdctl/failure.ts";
 import { createProgress } from "./progress.ts";
-import type { SubcommandDeps } from "./subcommand.ts";
 
 const USAGE = `Usage: quorate rebuild --data-dir DIR --endpoints URL[,URL]
 
@@ -32,24 +29,11 @@ const USAGE = `Usage: quorate rebuild --data-dir DIR --endpoints URL[,URL]
   --help              print this and exit
 `;
 
-/** Resolves with the exit code. */
-export async function rebuild(words: readonly string[], deps: SubcommandDeps): Promise<number> {
-  let parsed: Parsed | "help";
-  try {
-    parsed = parse(words);
-  } catch (error) {
-    deps.err(`${error instanceof Error ? error.message : error}\n\n${USAGE}`);
-    return 2;
-  }
-  if (parsed === "help") {
-    deps.out(USAGE);
-    return 0;
-  }
-  const { endpoints, tls, login, discardsOwnData, flags } = parsed;
+export const rebuild = ownCommand(USAGE, parse, async ({ endpoints, tls, user, discardsOwnData, flags }, deps) => {
   const sources: StateSource[] = [];
   try {
     const { client } = new TlsFiles(tls, createProgress(deps.err, deps.now).log).current();
-    sources.push(...endpoints.split(",").map((endpoint) => deps.openSource(endpoint.trim(), client, login)));
+    sources.push(...endpoints.map((endpoint) => deps.openSource(endpoint, client, user)));
     const config = configOf(flags);
     await refuseEtcdData(deps.readOnlyDisk, config);
     const walOptions = { segmentBytes: config.walSegmentBytes };
@@ -65,63 +49,25 @@ export async function rebuild(words: readonly string[], deps: SubcommandDeps): P
     deps.out(resultOf(rebuilt));
     return 0;
   } catch (error) {
-    const message = error instanceof Error ? error.message : String(error);
+    const message = messageOf(error);
     const what = error instanceof WalDamagedError ? "the log is damaged, which rebuild cannot repair.  " : "";
     deps.err(`Not rebuilt: ${what}${message}${loginAdvice(message)}\n`);
     return 1;
   } finally {
     for (const source of sources) source.close();
   }
-}
+});
 
-interface Parsed {
-  readonly endpoints: string;
-  readonly tls: TlsConfig;
-  readonly login: Login | undefined;
-  readonly discardsOwnData: boolean;
-  /** The other flags. A member has them, too. */
-  readonly flags: readonly string[];
-}
-
-function parse(words: readonly string[]): Parsed | "help" {
-  const text = { type: "string" } as const;
-  const { values } = parseArgs({
-    args: [...words],
-    options: {
-      "data-dir": text,
-      "wal-dir": text,
-      "wal-segment-bytes": text,
-      endpoints: text,
-      cacert: text,
-      cert: text,
-      key: text,
-      user: text,
-      "discard-own-data": { type: "boolean" },
-      help: { type: "boolean", short: "h" },
-    },
-  });
-  const { help, endpoints, cacert, cert, key, user, "discard-own-data": discardsOwnData = false, ...places } = values;
+function parse(args: string[]) {
+  const memberFlags = { "data-dir": TEXT, "wal-dir": TEXT, "wal-segment-bytes": TEXT };
+  const options = { ...memberFlags, ...ACCESS_FLAGS, "discard-own-data": { type: "boolean" }, help: HELP } as const;
+  const { values } = parseArgs({ args, options });
+  const { help, endpoints, cacert, cert, key, user, "discard-own-data": discardsOwnData = false, ...flags } = values;
   if (help === true) return "help";
-  if (places["data-dir"] === undefined || endpoints === undefined) {
+  if (flags["data-dir"] === undefined || endpoints === undefined) {
     throw new Error("--data-dir and --endpoints are required");
   }
-  if ((cert === undefined) !== (key === undefined)) throw new Error("--cert and --key are only useful together");
-  const file = (flag: string, path: string | undefined) => (path === undefined ? undefined : { flag, path });
-  const tls = outgoingTls({ trustedCa: file("cacert", cacert), cert: file("cert", cert), key: file("key", key) });
-  const login = loginOf(user);
-  return {
-    endpoints,
-    tls,
-    login,
-    discardsOwnData,
-    flags: Object.entries(places).map(([name, value]) => `--${name}=${value}`),
-  };
-}
-
-function configOf(flags: readonly string[]): Config {
-  const parsed = parseConfig(flags, {}, () => "");
-  if (parsed.kind !== "run") throw new ConfigError(`no directories in ${flags.join(" ")}`);
-  return parsed.config;
+  return { ...accessOf({ endpoints, user, cacert, cert, key }), discardsOwnData, flags };
 }
 
 function resultOf({ memberId, from, point, startsAnew, aside }: Rebuilt): string {

@@ -3,15 +3,13 @@ import type { Backend, Bucket } from "../../storage/backend.ts";
 import { checkBolt } from "../../storage/bbolt/check.ts";
 import type { BoltFile } from "../../storage/bbolt/page-file.ts";
 import { openBolt } from "../../storage/bbolt/reader.ts";
-import type { Arguments, SubcommandName } from "./command-line.ts";
-import { makerCommand, type SourceDeps } from "./make.ts";
-import { type Made, makeMember, RestoreError, refuseTaken } from "./new-member.ts";
-import type { Progress } from "./progress.ts";
-import { warnIfRemoved } from "./removed-member.ts";
+import { memberKey } from "../../storage/schema.ts";
+import { lookAtWal } from "../../storage/wal/wal-look.ts";
+import { type Arguments, makerCommand, type SourceDeps } from "./make.ts";
+import { type Made, makeMember, RestoreError } from "./new-member.ts";
 import { openSnapshotFile } from "./snapshot-file.ts";
 
-const NAME: SubcommandName = {
-  name: "restore",
+export const restore = makerCommand({
   usage: "restore FILE",
   about: [
     "  Creates the data directory of a member of a new cluster from a file of `etcdctl snapshot save`. For a cluster of",
@@ -19,19 +17,18 @@ const NAME: SubcommandName = {
     "  start all of them.",
   ],
   noSource: "snapshot restore requires exactly one argument",
-};
-
-export const restore = makerCommand(NAME, restoreFile);
+  ownOption: ["skip-hash-check", "false", "accept a file without a checksum, such as the db of a data directory"],
+  make: restoreFile,
+});
 
 async function restoreFile(args: Arguments, deps: SourceDeps): Promise<Made> {
   const { source, config, skipHashCheck, bumpRevision } = args;
   const { sourceDisk, progress, signal } = deps;
-  await refuseTaken(config, deps.disk);
   const check = skipHashCheck ? "ignored" : "required";
   const file = await openSnapshotFile(source, check, { disk: sourceDisk, progress, signal });
   try {
     return await makeMember(config, deps, bumpRevision, async (backend) => {
-      await file.read((database) => fillFrom(database, backend, progress, signal));
+      await file.read((database) => fillFrom(database, backend, deps));
       const walDir = walDirBeside(source);
       if (walDir !== undefined) await warnIfRemoved(backend, walDir, deps);
     });
@@ -46,13 +43,22 @@ function walDirBeside(source: string): string | undefined {
   return basename(source) === "db" && basename(directory) === "snap" ? join(directory, "../wal") : undefined;
 }
 
+/**
+ * Warns if the state in `backend` is from a member that was removed from its cluster. Only the log says which member that
+ * is, so a snapshot file alone does not show it.
+ */
+export async function warnIfRemoved(backend: Backend, walDir: string, deps: SourceDeps): Promise<void> {
+  const log = await lookAtWal(deps.sourceDisk, walDir, Number.MAX_SAFE_INTEGER);
+  const id = log?.content?.metadata.nodeID;
+  if (id === undefined || backend.get("members_removed", memberKey(id)) === undefined) return;
+  deps.progress.say(
+    `warning: member ${memberKey(id)}, from which this data comes, was removed from its cluster. Changes after its removal ` +
+      "are missing: if another member of that cluster is left, use its data instead",
+  );
+}
+
 /** Checks the whole file, and then copies all buckets that a store has. */
-export async function fillFrom(
-  file: BoltFile,
-  backend: Backend,
-  progress: Progress,
-  signal: AbortSignal,
-): Promise<void> {
+export async function fillFrom(file: BoltFile, backend: Backend, { progress, signal }: SourceDeps): Promise<void> {
   const size = await file.size();
   progress.at("checking the pages", 0, size);
   const checked = await checkBolt(file, () => signal.throwIfAborted());

@@ -1,4 +1,5 @@
 /** Computes hashes and counts from the rows of a state that no member has opened. The results are those of etcdutl 3.6. */
+
 import type { Bucket, RowSource } from "../../storage/backend.ts";
 import { crc32c } from "../../storage/crc32c.ts";
 import { createHashKv } from "../../storage/mvcc/hash.ts";
@@ -6,14 +7,9 @@ import { startRestore } from "../../storage/mvcc-walk.ts";
 import { slices } from "../../storage/row-slices.ts";
 import { mainOf, revisionKey, STORAGE_VERSION } from "../../storage/schema.ts";
 import { RestoreError } from "./new-member.ts";
-import type { Progress } from "./progress.ts";
+import type { StoppedDeps } from "./stopped-member.ts";
 
 const SLICE_ROWS = 1_000;
-
-export interface SummaryDeps {
-  readonly progress: Progress;
-  readonly signal: AbortSignal;
-}
 
 export interface RowHash {
   readonly hash: number;
@@ -22,7 +18,7 @@ export interface RowHash {
 }
 
 /** Returns what a member answers to HashKV. Revision 0 is the latest one. Throws RestoreError if there is no such revision. */
-export async function hashOfKeys(rows: RowSource, asked: number, deps: SummaryDeps): Promise<RowHash> {
+export async function hashOfKeys(rows: RowSource, asked: number, deps: StoppedDeps): Promise<RowHash> {
   const index = await startRestore(rows);
   await walk(rows, "key", undefined, "reading the keys", deps, (key, value) => index.row(key, value));
   const { mvcc } = index.finish();
@@ -53,7 +49,7 @@ export interface RowStatus {
 }
 
 /** `buckets` are the names of all buckets, in ascending order. */
-export async function statusOfRows(rows: RowSource, buckets: readonly string[], deps: SummaryDeps): Promise<RowStatus> {
+export async function statusOfRows(rows: RowSource, buckets: readonly string[], deps: StoppedDeps): Promise<RowStatus> {
   const index = await startRestore(rows);
   let hash = 0;
   let revision = 0;
@@ -78,7 +74,7 @@ async function walk(
   bucket: Bucket,
   to: string | undefined,
   task: string,
-  { progress, signal }: SummaryDeps,
+  { progress, signal }: StoppedDeps,
   onRow: (key: string, value: Uint8Array) => void,
 ): Promise<void> {
   let done = 0;

@@ -7,13 +7,12 @@ import { stat } from "node:fs/promises";
 import { BoltError } from "../../storage/bbolt/format.ts";
 import type { BoltFile } from "../../storage/bbolt/page-file.ts";
 import { boltBytes } from "../../storage/bbolt/reader.ts";
-import type { Disk, DiskFile } from "../../storage/disk/disk.ts";
+import type { DiskFile } from "../../storage/disk/disk.ts";
 import { nodeDiskUsage } from "../../storage/disk/disk-usage.ts";
 import { FILE_HASH_BYTES } from "../datadir/store-file.ts";
-import { START_BYTES, whatElse } from "./foreign-file.ts";
+import { describeForeignFile, START_BYTES } from "./foreign-file.ts";
 import { RestoreError } from "./new-member.ts";
-import type { Progress } from "./progress.ts";
-import { processOf } from "./stopped-member.ts";
+import { processOf, type StoppedDeps } from "./stopped-member.ts";
 
 const SECTOR_BYTES = 512;
 const READ_BYTES = 1 << 20;
@@ -31,18 +30,14 @@ export interface SnapshotFile {
 }
 
 /** Rejects with RestoreError if the file is no complete snapshot, or if a running etcd uses it. */
-export async function openSnapshotFile(
-  path: string,
-  check: HashCheck,
-  deps: { readonly disk: Disk; readonly progress: Progress; readonly signal: AbortSignal },
-): Promise<SnapshotFile> {
-  const before = await lookAt(path);
+export async function openSnapshotFile(path: string, check: HashCheck, deps: StoppedDeps): Promise<SnapshotFile> {
+  const before = await fingerprintOf(path);
   const file = await deps.disk.open(path);
   if (file === undefined) throw missing(path);
   try {
     const { bytes, hasHash } = await measure(file, path);
     if (check === "required" && !hasHash) throw new RestoreError(noHash(path));
-    if (check !== "ignored" && hasHash) await checkHash(file, bytes, path, deps.progress, deps.signal);
+    if (check !== "ignored" && hasHash) await checkHash(file, bytes, path, deps);
     const database: BoltFile = { size: async () => bytes, read: (into, position) => file.read(into, position) };
     return {
       read: (work) => readUnchanged(path, before, hasHash, () => work(database)),
@@ -56,7 +51,7 @@ export async function openSnapshotFile(
 
 async function readUnchanged<T>(path: string, before: string, hasHash: boolean, work: () => Promise<T>): Promise<T> {
   const refuseChanged = async (): Promise<void> => {
-    if ((await lookAt(path)) === before) return;
+    if ((await fingerprintOf(path)) === before) return;
     throw new RestoreError(`${path} has changed while it was read: make sure that no program writes to it`);
   };
   try {
@@ -75,7 +70,7 @@ async function readUnchanged<T>(path: string, before: string, hasHash: boolean, 
 }
 
 /** Returns the metadata of the file, which change when it is written. Rejects with RestoreError if it cannot be a snapshot. */
-async function lookAt(path: string): Promise<string> {
+async function fingerprintOf(path: string): Promise<string> {
   const found = await stat(path, { bigint: true }).catch((error: unknown) => {
     throw error instanceof Error && "code" in error && error.code === "ENOENT" ? missing(path) : error;
   });
@@ -103,7 +98,7 @@ async function measure(file: DiskFile, path: string): Promise<{ readonly bytes: 
   const size = await file.size();
   if (size === 0) throw new RestoreError(`${path} is empty: use another copy`);
   const start = Buffer.alloc(START_BYTES);
-  const other = whatElse(start.subarray(0, await file.read(start, 0)), path);
+  const other = describeForeignFile(start.subarray(0, await file.read(start, 0)), path);
   if (other !== undefined) throw new RestoreError(`${path} ${other}`);
   const needed = await boltBytes(file).catch((error: unknown) => {
     throw error instanceof BoltError ? inFile(path, error) : error;
@@ -120,13 +115,8 @@ async function measure(file: DiskFile, path: string): Promise<{ readonly bytes: 
   return { bytes: hasHash ? size - FILE_HASH_BYTES : size, hasHash };
 }
 
-async function checkHash(
-  file: DiskFile,
-  bytes: number,
-  path: string,
-  progress: Progress,
-  signal: AbortSignal,
-): Promise<void> {
+async function checkHash(file: DiskFile, bytes: number, path: string, deps: StoppedDeps): Promise<void> {
+  const { progress, signal } = deps;
   const expected = Buffer.alloc(FILE_HASH_BYTES);
   await file.read(expected, bytes);
   const hash = createHash("sha256");

@@ -17,17 +17,15 @@ const USAGE = `Usage: quorate status [flags] PATH
 
 export const status = dataCommand({
   usage: USAGE,
-  hasRevision: false,
-  hasDataDir: false,
   run: async ({ path, walDir }, deps) =>
     readStored(path, walDir, deps, async ({ rows, buckets, bytes }) => {
       const { hash, revision, keys, version } = await statusOfRows(rows, buckets, deps);
       return [
-        { json: "hash", label: "Hash", heading: "hash", value: hash, text: hash.toString(16) },
-        { json: "revision", label: "Revision", heading: "revision", value: revision },
+        { json: "hash", label: "Hash", value: hash, text: hash.toString(16) },
+        { json: "revision", label: "Revision", value: revision },
         { json: "totalKey", label: "Keys", heading: "total keys", value: keys },
         { json: "totalSize", label: "Size", heading: "total size", value: bytes, text: sizeText(bytes) },
-        { json: "version", label: "Version", heading: "version", value: version },
+        { json: "version", label: "Version", value: version },
       ];
     }),
 });

@@ -1,4 +1,5 @@
 /** Reads the state of a stopped member. Changes nothing in its directories. */
+
 import type { Backend } from "../../storage/backend.ts";
 import type { Disk } from "../../storage/disk/disk.ts";
 import { nodeDiskUsage } from "../../storage/disk/disk-usage.ts";
@@ -6,11 +7,10 @@ import type { LockedFile } from "../../storage/disk/kernel-locks.ts";
 import { hasOpenFilesIn, lockHolder } from "../../storage/disk/node-lock.ts";
 import { inspectLevelBackend } from "../../storage/store/level-backend.ts";
 import { lookAtWal, readWal } from "../../storage/wal/wal-look.ts";
-import { parseConfig } from "../config/config.ts";
-import { ConfigError } from "../config/flag-values.ts";
 import { restoreMachine } from "../datadir/restored-machine.ts";
 import { stateToOpen } from "../datadir/state-files.ts";
 import { storedPoint } from "../state/open-machine.ts";
+import { configOf } from "./command-line.ts";
 import { RestoreError } from "./new-member.ts";
 import type { Progress } from "./progress.ts";
 
@@ -33,10 +33,8 @@ export async function refuseRunningMember(place: MemberPlace, disk: Disk): Promi
 }
 
 /** Returns the process that runs a member on this data, if there is one. Its id is unknown if it runs in a container. */
-export async function userOf(
-  { dataDir, walDir }: MemberPlace,
-  disk: Disk,
-): Promise<Pick<LockedFile, "pid"> | undefined> {
+export async function userOf(place: MemberPlace, disk: Disk): Promise<Pick<LockedFile, "pid"> | undefined> {
+  const { dataDir, walDir } = place;
   const memberDir = `${dataDir}/member`;
   for (const directory of [memberDir, walDir]) {
     const pid = await lockHolder(`${directory}/lock`);
@@ -101,7 +99,7 @@ export async function readStopped<T>(
 
 async function applyLog(place: MemberPlace, backend: Backend, { disk, progress, signal }: StoppedDeps): Promise<void> {
   const { dataDir, walDir } = place;
-  const config = configOf(place);
+  const config = configOf({ "data-dir": dataDir, "wal-dir": walDir });
   const log = await readWal(disk, walDir, storedPoint(backend), {
     segmentBytes: config.walSegmentBytes,
     onProgress: (done, total) => {
@@ -128,10 +126,4 @@ async function applyLog(place: MemberPlace, backend: Backend, { disk, progress, 
   progress.say(
     `note: the last ${left} entries in the log of ${dataDir} are not included, because the other members may not have them`,
   );
-}
-
-function configOf({ dataDir, walDir }: MemberPlace) {
-  const parsed = parseConfig([`--data-dir=${dataDir}`, `--wal-dir=${walDir}`], {}, () => "");
-  if (parsed.kind !== "run") throw new ConfigError(`no configuration for ${dataDir}`);
-  return parsed.config;
 }

@@ -1,4 +1,5 @@
 /** Opens data that no program uses: the data directory of a stopped member or etcd, or a snapshot file. */
+
 import { stat } from "node:fs/promises";
 import { join } from "node:path";
 import type { RowSource } from "../../storage/backend.ts";
@@ -6,6 +7,7 @@ import { checkBolt } from "../../storage/bbolt/check.ts";
 import { openBolt } from "../../storage/bbolt/reader.ts";
 import { BUCKETS } from "../../storage/schema.ts";
 import { findEtcdData } from "../datadir/etcd/etcd-data.ts";
+import { withSnapshot } from "./new-member.ts";
 import { openSnapshotFile } from "./snapshot-file.ts";
 import { readStopped, type StoppedDeps } from "./stopped-member.ts";
 
@@ -24,18 +26,15 @@ export async function readStored<T>(
   deps: StoppedDeps,
   work: (data: StoredData) => Promise<T>,
 ): Promise<T> {
-  if (!(await isDirectory(path))) return await readFile(path, deps, work);
+  // Errors are reported when the path is opened as a file.
+  const found = await stat(path).catch(() => undefined);
+  if (!found?.isDirectory()) return await readFile(path, deps, work);
   const place = { dataDir: path, walDir: givenWalDir ?? join(path, "member", "wal") };
   const etcd = await findEtcdData(deps.disk, place);
   if (etcd?.database !== undefined) return await readFile(etcd.database.path, deps, work);
-  return await readStopped(place, deps, async (backend) => {
-    const rows = backend.snapshot();
-    try {
-      return await work({ rows, buckets: BUCKETS, bytes: backend.size().total });
-    } finally {
-      await rows.close();
-    }
-  });
+  return await readStopped(place, deps, (backend) =>
+    withSnapshot(backend, (rows) => work({ rows, buckets: BUCKETS, bytes: backend.size().total })),
+  );
 }
 
 async function readFile<T>(path: string, deps: StoppedDeps, work: (data: StoredData) => Promise<T>): Promise<T> {
@@ -49,12 +48,4 @@ async function readFile<T>(path: string, deps: StoppedDeps, work: (data: StoredD
   } finally {
     await file.close();
   }
-}
-
-/** Other errors are reported when the file is opened. */
-async function isDirectory(path: string): Promise<boolean> {
-  return await stat(path).then(
-    (found) => found.isDirectory(),
-    () => false,
-  );
 }

@@ -1,8 +1,8 @@
 import type { Backend } from "../../storage/backend.ts";
 import type { Disk } from "../../storage/disk/disk.ts";
+import type { User } from "../connect/login.ts";
 import type { StateSource } from "../datadir/rebuild.ts";
 import type { TlsContext } from "../platform/tls/tls-context.ts";
-import type { Login } from "./login.ts";
 
 /** Where a subcommand prints, and what it knows of its process. */
 export interface Terminal {
@@ -26,7 +26,7 @@ export interface Stores {
   readonly readOnlyDisk: Disk;
   readonly openBackend: (path: string) => Promise<Backend>;
   /** Connects to a running member at its client URL. `secureContext` is for URLs that use TLS. */
-  readonly openSource: (endpoint: string, secureContext: TlsContext, login: Login | undefined) => StateSource;
+  readonly openSource: (endpoint: string, secureContext: TlsContext, user: User | undefined) => StateSource;
 }
 
 export interface SubcommandDeps extends Terminal, Stores {}

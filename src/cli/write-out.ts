@@ -1,5 +1,7 @@
 /** The output formats of etcdutl, so that programs that read its output also work with Quorate. */
+
 import { UsageError } from "./command-line.ts";
+import { tableText } from "./etcdctl/table.ts";
 
 export type OutputFormat = "simple" | "json" | "table" | "fields";
 
@@ -7,7 +9,8 @@ export type OutputFormat = "simple" | "json" | "table" | "fields";
 export interface OutputField {
   readonly json: string;
   readonly label: string;
-  readonly heading: string;
+  /** In a table. By default it is the label. */
+  readonly heading?: string;
   readonly value: number | string;
   /** For people, in the formats `simple` and `table`. By default it is the value. */
   readonly text?: string;
@@ -30,20 +33,6 @@ export function written(format: OutputFormat, fields: readonly OutputField[]): s
     case "fields":
       return fields.map(({ label, value }) => `"${label}" : ${value}\n`).join("");
     case "table":
-      return tableOf(
-        fields.map(({ heading }) => heading.toUpperCase()),
-        texts,
-      );
+      return tableText({ head: fields.map(({ label, heading = label }) => heading), rows: [texts] }, "ascii");
   }
-}
-
-function tableOf(headings: readonly string[], cells: readonly string[]): string {
-  const widths = headings.map((heading, i) => Math.max(heading.length, cells[i]?.length ?? 0));
-  const row = (texts: readonly string[]): string => `| ${texts.join(" | ")} |\n`;
-  const rule = `+${widths.map((width) => "-".repeat(width + 2)).join("+")}+\n`;
-  const centered = headings.map((heading, i) => {
-    const width = widths[i] as number;
-    return heading.padStart(heading.length + Math.floor((width - heading.length) / 2)).padEnd(width);
-  });
-  return rule + row(centered) + rule + row(cells.map((cell, i) => cell.padStart(widths[i] as number))) + rule;
 }

@@ -1,32 +1,37 @@
 /** The expected hashes are those that etcdutl 3.6.17 prints for the same file. */
+
 import { randomBytes } from "node:crypto";
-import { cp, mkdir, mkdtemp, open, readdir, readFile, rename, rm, writeFile } from "node:fs/promises";
-import { tmpdir } from "node:os";
+import { cp, mkdir, open, readdir, readFile, rename, writeFile } from "node:fs/promises";
 import { join } from "node:path";
-import { afterEach, beforeEach, describe, expect, test } from "vitest";
+import { beforeEach, describe, expect, test } from "vitest";
 import { lockPath } from "../../storage/disk/node-lock.ts";
 import { revisionKey } from "../../storage/schema.ts";
 import { openLevelBackend } from "../../storage/store/level-backend.ts";
-import { createMemoryBackend } from "../storage/memory-backend.ts";
-import { fillWithHistory, snapshotOf } from "./saved-state.ts";
-import { typed } from "./terminal.ts";
+import { temporaryDirectory } from "../library/fixtures.ts";
+import { fillWithHistory, flipped, snapshotOf } from "./saved-state.ts";
+import { failed, typed } from "./terminal.ts";
 
 const HASH = { hash: 1281210377, hashRevision: 41, compactRevision: 20 };
 const STATUS = { hash: 1221816389, revision: 41, totalKey: 11, totalSize: 24576, version: "3.6.0" };
 
+const bytes = await snapshotOf(fillWithHistory);
+
 let root: string;
 let file: string;
-let bytes: Buffer;
-
 beforeEach(async () => {
-  root = await mkdtemp(join(tmpdir(), "quorate-data-"));
+  root = temporaryDirectory();
   file = join(root, "saved.db");
-  const backend = createMemoryBackend();
-  fillWithHistory(backend);
-  bytes = await snapshotOf(backend);
   await writeFile(file, bytes);
 });
-afterEach(() => rm(root, { recursive: true, force: true }));
+
+const jsonOf = async (...words: string[]) => JSON.parse((await typed([...words, "-w", "json"])).out);
+
+async function etcdDirectory(): Promise<string> {
+  const dataDir = join(root, "etcd");
+  await mkdir(join(dataDir, "member", "snap"), { recursive: true });
+  await writeFile(join(dataDir, "member", "snap", "db"), bytes.subarray(0, -32));
+  return dataDir;
+}
 
 /** Creates the data directory of a member with the same keys. */
 async function memberDirectory(): Promise<string> {
@@ -38,17 +43,15 @@ async function memberDirectory(): Promise<string> {
 /** Flips a bit in the middle of the file. */
 async function damage(path: string): Promise<void> {
   const content = await readFile(path);
-  const at = content.length >> 1;
-  content[at] = (content[at] as number) ^ 1;
-  await writeFile(path, content);
+  await writeFile(path, flipped(content, content.length >> 1));
 }
 
 describe("quorate hashkv and quorate status", () => {
-  test("print the values of etcdutl for a snapshot file, with and without its hash", async () => {
+  test("print the values of etcdutl for a snapshot with and without its hash, and for the directory of an etcd", async () => {
     const raw = join(root, "raw.db");
     await writeFile(raw, bytes.subarray(0, -32));
-    for (const path of [file, raw]) {
-      expect(JSON.parse((await typed(["hashkv", path, "-w", "json"])).out)).toEqual(HASH);
+    for (const path of [file, raw, await etcdDirectory()]) {
+      expect(await jsonOf("hashkv", path)).toEqual(HASH);
       expect(JSON.parse((await typed(["status", path, "--write-out=json"])).out)).toEqual(STATUS);
     }
     expect(await readFile(file)).toEqual(bytes);
@@ -65,11 +68,9 @@ describe("quorate hashkv and quorate status", () => {
       expect(await typed(["hashkv", file, `--rev=${revision}`])).toEqual({ code: 0, out, err: "" });
     }
     const available = "the data has revisions 20 to 41";
-    expect(await typed(["hashkv", file, "--rev=19"])).toEqual({
-      code: 1,
-      out: "",
-      err: `Error: mvcc: required revision has been compacted: ${available}\n`,
-    });
+    expect(await typed(["hashkv", file, "--rev=19"])).toEqual(
+      failed(`mvcc: required revision has been compacted: ${available}`),
+    );
     expect((await typed(["hashkv", file, "--rev=42"])).err).toBe(
       `Error: mvcc: required revision is a future revision: ${available}\n`,
     );
@@ -94,15 +95,13 @@ describe("quorate hashkv and quorate status", () => {
     expect(await outOf("hashkv", file, "-w", "fields")).toBe(
       '"Hash" : 1281210377\n"Hash revision" : 41\n"Compact revision" : 20\n',
     );
-    expect(await typed(["hashkv", file, "-w", "protobuf"])).toEqual({
-      code: 4,
-      out: "",
-      err: 'Error: unsupported output format "protobuf": use simple, json, table or fields\n',
-    });
+    expect(await typed(["hashkv", file, "-w", "protobuf"])).toEqual(
+      failed('unsupported output format "protobuf": use simple, json, table or fields', 4),
+    );
   });
 
   test("an empty database has no revision", async () => {
-    await writeFile(file, await snapshotOf(createMemoryBackend()));
+    await writeFile(file, await snapshotOf(() => undefined));
     expect((await typed(["status", file])).out).toBe("418e1d58, 0, 0, 16 kB, \n");
     expect((await typed(["hashkv", file])).out).toBe("1084519789, 1, -1\n");
   });
@@ -113,20 +112,12 @@ describe("quorate hashkv and quorate status", () => {
     expect(await typed(["hashkv", dataDir])).toEqual({ code: 0, out: "1281210377, 41, 20\n", err: "" });
     const { hash, totalSize, ...status } = STATUS;
     // The rows of the cluster, and the size of the store, differ from those in the file.
-    expect(JSON.parse((await typed(["status", dataDir, "-w", "json"])).out)).toMatchObject({ ...status, version: "" });
+    expect(await jsonOf("status", dataDir)).toMatchObject({ ...status, version: "" });
     expect(await readdir(dataDir, { recursive: true })).toEqual(before);
     const moved = join(root, "wal");
     await rename(join(dataDir, "member", "wal"), moved);
     expect((await typed(["hashkv", dataDir])).err).toContain(`there is no log in ${dataDir}/member/wal`);
     expect((await typed(["hashkv", dataDir, "--wal-dir", moved])).out).toBe("1281210377, 41, 20\n");
-  });
-
-  test("read the data directory of an etcd", async () => {
-    const dataDir = join(root, "etcd");
-    await mkdir(join(dataDir, "member", "snap"), { recursive: true });
-    await writeFile(join(dataDir, "member", "snap", "db"), bytes.subarray(0, -32));
-    expect(JSON.parse((await typed(["hashkv", dataDir, "-w", "json"])).out)).toEqual(HASH);
-    expect(JSON.parse((await typed(["status", dataDir, "-w", "json"])).out)).toEqual(STATUS);
   });
 
   test("refuse damaged data", async () => {
@@ -136,11 +127,8 @@ describe("quorate hashkv and quorate status", () => {
     expect(segments).not.toEqual([]);
     for (const path of [file, ...segments.map((name) => join(state, name))]) await damage(path);
     for (const command of ["hashkv", "status"]) {
-      expect(await typed([command, file])).toEqual({
-        code: 1,
-        out: "",
-        err: expect.stringMatching(/^Error: expected sha256 /),
-      });
+      const err = expect.stringMatching(/^Error: expected sha256 /);
+      expect(await typed([command, file])).toEqual({ code: 1, out: "", err });
       expect(await typed([command, dataDir])).toEqual({ code: 1, out: "", err: expect.stringContaining(dataDir) });
     }
   });
@@ -154,7 +142,7 @@ describe("quorate hashkv and quorate status", () => {
       [["status", root], `there is no data of a member in ${root}: use the --data-dir of a member, or a snapshot file`],
     ];
     for (const [words, message] of cases) {
-      expect(await typed(words)).toEqual({ code: 1, out: "", err: `Error: ${message}\n` });
+      expect(await typed(words)).toEqual(failed(message));
     }
     expect((await typed(["status", "--help"])).out).toMatch(/^Usage: quorate status \[flags\] PATH\n/);
   });
@@ -176,25 +164,21 @@ describe("quorate defrag", () => {
     expect(code).toBe(0);
     expect(sizeBefore).toBeGreaterThan(200_000);
     expect(sizeAfter).toBeLessThan(50_000);
-    expect(JSON.parse((await typed(["hashkv", dataDir, "-w", "json"])).out)).toEqual(HASH);
+    expect(await jsonOf("hashkv", dataDir)).toEqual(HASH);
     expect((await typed(["defrag", "--data-dir", dataDir])).out).toMatch(/^([\d.]+ k?B) before, \1 after\n$/);
   });
 
   test("an interruption leaves the store intact", async () => {
     const dataDir = await memberDirectory();
     const interrupted = AbortSignal.abort(new Error("interrupted (SIGINT)"));
-    expect(await typed(["defrag", dataDir], { interruption: () => interrupted })).toEqual({
-      code: 1,
-      out: "",
-      err: "Error: interrupted (SIGINT)\n",
-    });
-    expect(JSON.parse((await typed(["hashkv", dataDir, "-w", "json"])).out)).toEqual(HASH);
+    expect(await typed(["defrag", dataDir], { interruption: () => interrupted })).toEqual(
+      failed("interrupted (SIGINT)"),
+    );
+    expect(await jsonOf("hashkv", dataDir)).toEqual(HASH);
   });
 
   test("refuses the data of an etcd, and a directory without data", async () => {
-    await mkdir(join(root, "etcd", "member", "snap"), { recursive: true });
-    await writeFile(join(root, "etcd", "member", "snap", "db"), bytes.subarray(0, -32));
-    expect((await typed(["defrag", join(root, "etcd")])).err).toContain("use etcdutl defrag --data-dir ");
+    expect((await typed(["defrag", await etcdDirectory()])).err).toContain("use etcdutl defrag --data-dir ");
     expect((await typed(["defrag", join(root, "none")])).err).toContain("there is no data of a member in ");
     expect(await readdir(root)).toEqual(["etcd", "saved.db"]);
   });
@@ -205,11 +189,9 @@ test("a running member is refused with its process id", async () => {
   const lock = await lockPath(join(dataDir, "member", "lock"));
   const file = await open(join(dataDir, "member", "state", "CURRENT"));
   for (const command of ["hashkv", "status", "defrag"]) {
-    expect(await typed([command, dataDir])).toEqual({
-      code: 1,
-      out: "",
-      err: `Error: ${dataDir} is in use by process ${process.pid}: stop this member first\n`,
-    });
+    expect(await typed([command, dataDir])).toEqual(
+      failed(`${dataDir} is in use by process ${process.pid}: stop this member first`),
+    );
   }
   const inspected = await typed(["inspect", dataDir]);
   expect([inspected.code, inspected.out.replaceAll(/\s+/g, " ")]).toEqual([

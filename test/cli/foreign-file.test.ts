@@ -1,24 +1,20 @@
 /** `quorate restore` with files that are no snapshots. Each test writes a file, because the name is part of the advice. */
+
 import { execFileSync } from "node:child_process";
-import { mkdir, mkdtemp, readdir, readFile, rm, writeFile } from "node:fs/promises";
-import { tmpdir } from "node:os";
+import { mkdir, readdir, readFile, writeFile } from "node:fs/promises";
 import { join } from "node:path";
 import { gzipSync } from "node:zlib";
-import { afterEach, beforeEach, expect, test } from "vitest";
-import { createMemoryBackend } from "../storage/memory-backend.ts";
+import { beforeEach, expect, test } from "vitest";
+import { temporaryDirectory } from "../library/fixtures.ts";
 import { fillWithHistory, snapshotOf } from "./saved-state.ts";
 import { typed } from "./terminal.ts";
 
-let root: string;
-let snapshot: Buffer;
+const snapshot = await snapshotOf(fillWithHistory);
 
-beforeEach(async () => {
-  root = await mkdtemp(join(tmpdir(), "quorate-foreign-"));
-  const backend = createMemoryBackend();
-  fillWithHistory(backend);
-  snapshot = await snapshotOf(backend);
+let root: string;
+beforeEach(() => {
+  root = temporaryDirectory();
 });
-afterEach(() => rm(root, { recursive: true, force: true }));
 
 /** Returns the error without the path of the directory. */
 async function refusal(name: string, content?: Buffer | string, ...flags: string[]): Promise<string> {
@@ -46,11 +42,7 @@ test("other compressions and archives are recognized by their first bytes", asyn
   tar.write("saved.db");
   tar.write("ustar", 257);
   const cases: readonly (readonly [string, Buffer, string])[] = [
-    [
-      "a.db.zst",
-      Buffer.from("28b52ffd", "hex"),
-      "is compressed with zstd: unpack it first with zstd -dc a.db.zst > a.db",
-    ],
+    ["a.zst", Buffer.from("28b52ffd", "hex"), "is compressed with zstd: unpack it first with zstd -dc a.zst > a"],
     ["a.xz", Buffer.from("fd377a585a00", "hex"), "is compressed with xz: unpack it first with xz -dc a.xz > a"],
     ["a.bz2", Buffer.from("BZh91AY&SY"), "is compressed with bzip2: unpack it first with bzip2 -dc a.bz2 > a"],
     ["a.lz4", Buffer.from("04224d18", "hex"), "is compressed with lz4: unpack it first with lz4 -dc a.lz4 > a"],

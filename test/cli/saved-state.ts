@@ -1,8 +1,16 @@
 import { createHash } from "node:crypto";
+import { configOf } from "../../src/cli/command-line.ts";
+import { bootstrap } from "../../src/datadir/bootstrap.ts";
+import { PeerCallError } from "../../src/peer/transport.ts";
 import type { Backend } from "../../storage/backend.ts";
 import { planBolt, writeBolt } from "../../storage/bbolt/writer.ts";
+import { nodeDisk } from "../../storage/disk/node-disk.ts";
 import { createMvccRestore } from "../../storage/mvcc/restore.ts";
 import { STORAGE_VERSION } from "../../storage/schema.ts";
+import { openLevelBackend } from "../../storage/store/level-backend.ts";
+import { FakeEnv } from "../platform/fake-env.ts";
+import { silent } from "../silent-logger.ts";
+import { createMemoryBackend } from "../storage/memory-backend.ts";
 
 /** Fills an empty backend with 41 revisions of 12 keys. Two are deleted, and revisions before 20 are compacted. */
 export function fillWithHistory(backend: Backend): void {
@@ -21,11 +29,30 @@ export function fillWithHistory(backend: Backend): void {
 }
 
 /** Returns the content of a snapshot file, as `etcdctl snapshot save` writes it. */
-export async function snapshotOf(backend: Backend): Promise<Buffer> {
+export async function snapshotOf(fill: (backend: Backend) => void): Promise<Buffer> {
+  const backend = createMemoryBackend();
+  fill(backend);
   const rows = backend.snapshot();
   const chunks: Buffer[] = [];
   for await (const chunk of writeBolt(await planBolt(rows), rows)) chunks.push(Buffer.from(chunk));
   await rows.close();
   const database = Buffer.concat(chunks);
   return Buffer.concat([database, createHash("sha256").update(database).digest()]);
+}
+
+/** Starts a member with these flags, up to the point where it needs its peers. */
+export function openMember(flags: Readonly<Record<string, string>>) {
+  return bootstrap(configOf(flags), {
+    env: new FakeEnv(),
+    disk: nodeDisk,
+    log: silent,
+    openBackend: (path) => openLevelBackend(path),
+    askPeer: () => Promise.reject(new PeerCallError("nobody there", false)),
+    resolveHost: async (host) => host,
+  });
+}
+
+/** Returns a copy with one bit flipped. */
+export function flipped(bytes: Buffer, at: number): Buffer {
+  return Buffer.from(bytes).fill((bytes[at] as number) ^ 1, at, at + 1);
 }

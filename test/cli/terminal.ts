@@ -9,26 +9,23 @@ export interface Typed {
   readonly err: string;
 }
 
+export type Changed = Partial<Omit<SubcommandDeps, "readOnlyDisk" | "openSource">>;
+
+/** The result of a subcommand that prints only this error. */
+export const failed = (message: string, code = 1): Typed => ({ code, out: "", err: `Error: ${message}\n` });
+
 /** Runs a subcommand in this process, and returns what it printed. */
-export async function typed(
-  words: readonly string[],
-  { disk, readOnlyDisk, openBackend, openSource, ...changed }: Partial<SubcommandDeps> = {},
-): Promise<Typed> {
-  const run = await subcommandOf("quorate", words);
+export async function typed(words: readonly string[], changed: Changed = {}, program = "quorate"): Promise<Typed> {
+  const run = await subcommandOf(program, words);
   if (run === undefined) throw new Error(`no subcommand in ${words.join(" ")}`);
+  const { disk = nodeDisk, openBackend = (path) => openLevelBackend(path), ...terminal } = changed;
+  const openSource = (endpoint: string): never => {
+    throw new Error(`asked ${endpoint}`);
+  };
   let out = "";
   let err = "";
   const code = await run({
-    loadStores: async () => ({
-      disk: disk ?? nodeDisk,
-      readOnlyDisk: readOnlyDisk ?? readOnlyNodeDisk,
-      openBackend: openBackend ?? ((path) => openLevelBackend(path)),
-      openSource:
-        openSource ??
-        ((endpoint) => {
-          throw new Error(`asked ${endpoint}`);
-        }),
-    }),
+    loadStores: async () => ({ disk, readOnlyDisk: readOnlyNodeDisk, openBackend, openSource }),
     // No time passes, so there are no progress messages.
     now: () => 0,
     wallTime: () => "2026-11-26T12:00:00.000Z",
@@ -39,7 +36,7 @@ export async function typed(
     err: (text) => {
       err += text;
     },
-    ...changed,
+    ...terminal,
   });
   return { code, out, err };
 }

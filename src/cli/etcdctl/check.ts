@@ -10,30 +10,14 @@ import { progressLine } from "./progress-line.ts";
 
 const SIZES: Readonly<Record<string, string>> = { small: "s", medium: "m", large: "l", xLarge: "xl" };
 
-interface PerfLoad {
-  readonly writesPerSecond: number;
-  readonly clients: number;
-}
-
-const PERF_LOADS: Readonly<Record<string, PerfLoad>> = {
-  s: { writesPerSecond: 150, clients: 50 },
-  m: { writesPerSecond: 1_000, clients: 200 },
-  l: { writesPerSecond: 8_000, clients: 500 },
-  xl: { writesPerSecond: 15_000, clients: 1_000 },
-};
+/** `writesPerSecond` is for `check perf`, and `keys` for `check datascale`. */
+const LOADS = new Map([
+  ["s", { clients: 50, writesPerSecond: 150, keys: 10_000 }],
+  ["m", { clients: 200, writesPerSecond: 1_000, keys: 100_000 }],
+  ["l", { clients: 500, writesPerSecond: 8_000, keys: 1_000_000 }],
+  ["xl", { clients: 1_000, writesPerSecond: 15_000, keys: 3_000_000 }],
+]);
 const PERF_SECONDS = 60;
-
-interface DataLoad {
-  readonly keys: number;
-  readonly clients: number;
-}
-
-const DATA_LOADS: Readonly<Record<string, DataLoad>> = {
-  s: { keys: 10_000, clients: 50 },
-  m: { keys: 100_000, clients: 200 },
-  l: { keys: 1_000_000, clients: 500 },
-  xl: { keys: 3_000_000, clients: 1_000 },
-};
 
 /** The limits of a cluster that passes, in seconds. */
 const SLOWEST = 0.5;
@@ -42,7 +26,7 @@ const CLEANUP_MS = 30_000;
 
 /** Writes at the rate of the load for a minute, and checks how long the writes take. */
 export const perf: Action = async (call) => {
-  const { writesPerSecond, clients } = loadOf(call, PERF_LOADS);
+  const { writesPerSecond, clients } = loadOf(call);
   const { connection, prefix } = await prepared(call);
   const progress = progressLine();
   const start = performance.now();
@@ -62,34 +46,25 @@ export const perf: Action = async (call) => {
   progress.end();
   await clean(call, connection, prefix);
   if (interrupted.aborted) throw interrupted.reason;
-  const isFine = [
-    report(call, times.errors === 0, "", `FAIL: too many errors: ${times.errors}, such as ${times.lastError}`),
-    report(
-      call,
-      perSecond > 0.9 * writesPerSecond,
-      `PASS: Throughput is ${Math.round(perSecond)} writes/s`,
-      `FAIL: Throughput too low: ${Math.round(perSecond)} writes/s`,
-    ),
-    report(
-      call,
-      times.slowest <= SLOWEST,
-      `PASS: Slowest request took ${times.slowest.toFixed(6)}s`,
-      `Slowest request took too long: ${times.slowest.toFixed(6)}s`,
-    ),
-    report(
-      call,
-      times.deviation <= DEVIATION,
-      `PASS: Stddev is ${times.deviation.toFixed(6)}s`,
-      `Stddev too high: ${times.deviation.toFixed(6)}s`,
-    ),
-  ].every(Boolean);
-  call.deps.out(isFine ? "PASS\n" : "FAIL\n");
+  const hasErrors = times.errors > 0;
+  const isFast = perSecond > 0.9 * writesPerSecond;
+  const isPrompt = times.slowest <= SLOWEST;
+  const isSteady = times.deviation <= DEVIATION;
+  const isFine = !hasErrors && isFast && isPrompt && isSteady;
+  const lines = [
+    ...(hasErrors ? [`FAIL: too many errors: ${times.errors}, such as ${times.lastError}`] : []),
+    `${isFast ? "PASS: Throughput is" : "FAIL: Throughput too low:"} ${Math.round(perSecond)} writes/s`,
+    `${isPrompt ? "PASS: Slowest request took" : "Slowest request took too long:"} ${times.slowest.toFixed(6)}s`,
+    `${isSteady ? "PASS: Stddev is" : "Stddev too high:"} ${times.deviation.toFixed(6)}s`,
+    isFine ? "PASS" : "FAIL",
+  ];
+  call.deps.out(`${lines.join("\n")}\n`);
   if (!isFine) throw new CommandFailure(Exit.failed, "");
 };
 
 /** Writes keys, and reports how much memory a member needs for them. */
 export const datascale: Action = async (call) => {
-  const { keys, clients } = loadOf(call, DATA_LOADS);
+  const { keys, clients } = loadOf(call);
   const { connection, prefix } = await prepared(call);
   const [address = ""] = await call.session.addresses;
   const memory = async (): Promise<number> => {
@@ -120,9 +95,9 @@ export const datascale: Action = async (call) => {
   call.deps.out(`PASS: Approximate system memory used : ${((after - before) / (1 << 20)).toFixed(2)} MB.\n`);
 };
 
-function loadOf<Load>({ flags }: Call, loads: Readonly<Record<string, Load>>): Load {
+function loadOf({ flags }: Call) {
   const name = flags.text("load");
-  const load = loads[SIZES[name] ?? name];
+  const load = LOADS.get(SIZES[name] ?? name);
   if (load === undefined) throw new CommandFailure(Exit.badFeature, `unknown load option ${name}`);
   return load;
 }
@@ -162,12 +137,6 @@ async function clean({ flags, deps, session }: Call, connection: Connection, pre
     await member.connection.callAt(member.endpoint, rpcs.MaintenanceDefragment, {}, { timeoutMs: CLEANUP_MS });
     deps.out(`Defragmented "${address}"\n`);
   }
-}
-
-function report({ deps }: Call, isFine: boolean, pass: string, fail: string): boolean {
-  const text = isFine ? pass : fail;
-  if (text !== "") deps.out(`${text}\n`);
-  return isFine;
 }
 
 /** The durations of requests in seconds. */

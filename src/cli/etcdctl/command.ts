@@ -35,7 +35,7 @@ export interface ClientCommand extends Description {
   /** Loads the file of the command. */
   readonly load: () => Promise<Action>;
   /** Another command with the same name, which needs no cluster. */
-  readonly local?: LocalCommand & { readonly isMeant: (parsed: ParsedWords) => boolean };
+  readonly local?: Pick<LocalCommand, "loadLocal"> & { readonly isMeant: (parsed: ParsedWords) => boolean };
 }
 
 /** A subcommand of Quorate that needs no cluster, and reads its own flags. */

@@ -8,13 +8,12 @@ import { clusterFlag } from "./global-flags.ts";
 const flag = (name: string, help: string, kind: Flag["kind"] = "bool", fallback?: string): Flag =>
   fallback === undefined ? { name, help, kind } : { name, help, kind, fallback };
 
-const consistency: Flag = {
-  name: "consistency",
-  kind: "text",
-  fallback: "l",
-  help: "linearizable (l), or serializable (s): from the member's own data, also without a leader",
-  values: ["l", "s"],
-};
+const consistency = flag(
+  "consistency",
+  "linearizable (l), or serializable (s): from the member's own data, also without a leader",
+  "text",
+  "l",
+);
 
 const prefix = flag("prefix", "all keys that begin with KEY");
 const fromKey = flag("from-key", "all keys from KEY on");
@@ -24,7 +23,7 @@ const peerUrls = flag("peer-urls", "peer URLs of the member, separated by commas
 const interactive = flag("interactive", "ask for the password; false: read it from the standard input", "bool", "true");
 
 const checkFlags = (name: string): readonly Flag[] => [
-  { name: "load", kind: "text", fallback: "s", help: "s, m, l or xl", values: ["s", "m", "l", "xl"] },
+  flag("load", "s, m, l or xl", "text", "s"),
   flag("prefix", "what the keys begin with", "text", `/etcdctl-check-${name}/`),
   flag("auto-compact", "compact the history afterwards"),
   flag("auto-defrag", "free the disk space afterwards"),
@@ -63,13 +62,6 @@ const offlineDefrag: LocalCommand = {
   args: "DATA-DIR",
   about: "free unused disk space of a stopped member",
   loadLocal: withStores(async () => (await import("../defrag.ts")).defrag),
-};
-
-const ownHealth: LocalCommand = {
-  name: "endpoint health",
-  args: "--local [PID]",
-  about: "check the member that runs on this machine",
-  loadLocal: async () => (await import("../health.ts")).ownHealth,
 };
 
 const snapshotFiles: readonly Command[] = [
@@ -113,13 +105,8 @@ export const commands: readonly Command[] = [
       prefix,
       fromKey,
       consistency,
-      { name: "order", kind: "text", help: "ASCEND or DESCEND", values: ["ASCEND", "DESCEND"] },
-      {
-        name: "sort-by",
-        kind: "text",
-        help: "CREATE, KEY, MODIFY, VALUE or VERSION",
-        values: ["CREATE", "KEY", "MODIFY", "VALUE", "VERSION"],
-      },
+      flag("order", "ASCEND or DESCEND", "text"),
+      flag("sort-by", "CREATE, KEY, MODIFY, VALUE or VERSION", "text"),
       flag("limit", "print at most this many keys", "number"),
       flag("rev", "read the keys as they were at this revision", "number"),
       flag("keys-only", "no values"),
@@ -218,7 +205,10 @@ export const commands: readonly Command[] = [
     about: "check whether the members serve their clients",
     flags: [flag("local", "the member that runs on this machine, with the addresses and certificates of its settings")],
     load: async () => (await import("./endpoints.ts")).health,
-    local: { ...ownHealth, isMeant: ({ flags }) => flags.bool("local") },
+    local: {
+      loadLocal: async () => (await import("../health.ts")).ownHealth,
+      isMeant: ({ flags }) => flags.bool("local"),
+    },
   },
   ...inGroup("endpoint", () => import("./endpoints.ts"), [
     ["status", "", "print the state of the members", "status"],

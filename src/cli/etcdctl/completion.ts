@@ -1,7 +1,6 @@
 import type { Action, Command } from "./command.ts";
 import { badArguments } from "./failure.ts";
-import type { Flag } from "./flags.ts";
-import { globalFlags, groupFlags } from "./global-flags.ts";
+import { globalFlags, groupFlagsOf } from "./global-flags.ts";
 
 export const completion: Action = async ({ args, program, commands, deps }) => {
   const [shell = "", ...more] = args;
@@ -30,19 +29,12 @@ function choicesIn(commands: readonly Command[]): Choices {
       if (!top.some(({ word }) => word === first)) top.push({ word: first, about: `commands for ${first}` });
       found.set(first, [...(found.get(first) ?? []), { word: second, about: command.about }]);
     }
-    found.set(
-      command.name,
-      flagsOf(command).map(({ name, help }) => ({ word: `--${name}`, about: help })),
-    );
+    const flags = [...(command.flags ?? []), ...groupFlagsOf(command.name), ...globalFlags];
+    const choices = flags.map(({ name, help }) => ({ word: `--${name}`, about: help }));
+    found.set(command.name, choices);
   }
   return found;
 }
-
-const flagsOf = ({ name, flags = [] }: Command): readonly Flag[] => [
-  ...flags,
-  ...(groupFlags.get(name.split(" ")[0] as string) ?? []),
-  ...globalFlags,
-];
 
 /** The shell sees the words before the cursor without flags. More words than those of the command are its arguments. */
 const pattern = (words: string, [next]: readonly Choice[]): string =>

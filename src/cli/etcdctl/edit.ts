@@ -8,14 +8,13 @@ import { rpcs } from "../../../proto/generated/services.ts";
 import type { Connection } from "../../connect/connection.ts";
 import { wireKey } from "../../connect/key-range.ts";
 import type { Action } from "./command.ts";
-import { badArguments, CommandFailure, Exit, requestMessage } from "./failure.ts";
+import { CommandFailure, Exit, onlyArgument, requestMessage } from "./failure.ts";
 import { isStillAt, readPair } from "./revisions.ts";
 
 const LINE_BREAK = 0x0a;
 
 export const edit: Action = async ({ args, session, deps }) => {
-  const [name, ...more] = args;
-  if (name === undefined || more.length > 0) throw badArguments("edit needs one key");
+  const name = onlyArgument(args, "edit needs one key");
   const connection = await session.connection;
   const key = wireKey(name);
   const { pair: before } = await readPair(connection, { key });
@@ -35,7 +34,7 @@ export const edit: Action = async ({ args, session, deps }) => {
     return;
   }
   try {
-    await replace(connection, { key, value: edited, seen: before?.modRevision ?? 0 });
+    await replace(connection, key, edited, before?.modRevision ?? 0);
   } catch (error) {
     const message = `${name} was not written: ${requestMessage(error)}`;
     throw new CommandFailure(Exit.failed, message, `Your text is in ${path}`);
@@ -60,10 +59,7 @@ function withoutAddedLineBreak(edited: Buffer, old: Buffer): Buffer {
 }
 
 /** Rejects if the key has changed since the revision `seen`. The key keeps its lease. */
-async function replace(
-  connection: Connection,
-  { key, value, seen }: { readonly key: string; readonly value: Uint8Array; readonly seen: number },
-): Promise<void> {
+async function replace(connection: Connection, key: string, value: Uint8Array, seen: number): Promise<void> {
   const put = PutRequest.create({ key, value, ignoreLease: seen > 0 });
   const { succeeded } = await connection.call(rpcs.KVTxn, {
     compare: [isStillAt(key, seen)],

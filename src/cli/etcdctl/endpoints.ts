@@ -1,11 +1,12 @@
-import { AlarmType, type StatusResponse } from "../../../proto/generated/etcdserverpb.ts";
+import { AlarmType, type ResponseHeader, type StatusResponse } from "../../../proto/generated/etcdserverpb.ts";
 import { rpcs } from "../../../proto/generated/services.ts";
+import type { UnaryRpc } from "../../connect/channel.ts";
 import { RequestError } from "../../connect/request-error.ts";
 import { sizeText } from "../size-text.ts";
 import type { Action, Call } from "./command.ts";
 import { CommandFailure, Exit, exitCodeAfter, requestMessage } from "./failure.ts";
 import { clamped, durationText, quotedText } from "./go-text.ts";
-import { messageValue } from "./json.ts";
+import { type JsonValue, messageValue } from "./json.ts";
 import type { Session } from "./session.ts";
 
 interface Health {
@@ -69,104 +70,87 @@ async function healthOf(session: Session, address: string): Promise<Health> {
 const alarmName = (type: number): string =>
   Object.entries(AlarmType).find(([, number]) => number === type && number !== AlarmType.NONE)?.[0] ?? "UNKNOWN";
 
-interface Answered<Response> {
-  readonly address: string;
-  readonly response: Response;
+/** How the response of one member is printed. */
+interface Report<Response> {
+  /** Names the response in errors. */
+  readonly what: string;
+  readonly head: readonly string[];
+  readonly cells: (response: Response) => readonly string[];
+  readonly fields: (response: Response, endpointField: string) => readonly string[];
+  readonly json: (response: Response) => { readonly [name: string]: JsonValue };
 }
 
-/** Asks the members one after the other. Members that fail are reported. */
-async function askAll<Response>(
-  { session, deps }: Call,
-  what: string,
-  ask: (member: Awaited<ReturnType<Session["openMember"]>>) => Promise<Response>,
-): Promise<{ readonly answers: readonly Answered<Response>[]; readonly failure: CommandFailure | undefined }> {
-  const answers: Answered<Response>[] = [];
+/** Asks the members one after the other, and prints their responses and errors. Returns the last error. */
+async function askAll<Request, Response extends { readonly header: ResponseHeader | undefined }>(
+  { session, printer, deps }: Call,
+  rpc: UnaryRpc<Request, Response>,
+  request: Partial<Request>,
+  { what, head, cells, fields, json }: Report<Response>,
+): Promise<CommandFailure | undefined> {
+  const answers: { readonly address: string; readonly response: Response }[] = [];
   let failure: CommandFailure | undefined;
   for (const address of await session.memberAddresses()) {
     try {
-      answers.push({ address, response: await ask(await session.openMember(address)) });
+      const { connection, endpoint } = await session.openMember(address);
+      answers.push({ address, response: await connection.callAt(endpoint, rpc, request) });
     } catch (error) {
       failure = new CommandFailure(exitCodeAfter(error), requestMessage(error));
       deps.err(`Failed to get the ${what} of endpoint ${address} (${failure.message})\n`);
     }
   }
-  return { answers, failure };
+  const rows = answers.map(({ address, response }) => [address, ...cells(response)]);
+  printer.show({
+    simple: () => rows.map((row) => row.join(", ")),
+    table: () => ({ head, rows }),
+    fields: () =>
+      answers.flatMap(({ address, response }) => [
+        ...printer.headerFields(response.header),
+        ...fields(response, `"Endpoint" : ${quotedText(address)}`),
+        "",
+      ]),
+    json: () => answers.map(({ address, response }) => ({ Endpoint: address, ...json(response) })),
+  });
+  return failure;
 }
 
 export const status: Action = async (call) => {
-  const { printer } = call;
-  const { answers, failure } = await askAll(call, "status", ({ connection, endpoint }) =>
-    connection.callAt(endpoint, rpcs.MaintenanceStatus, {}),
-  );
-  const rows = answers.map(({ address, response }) => [address, ...statusCells(response)]);
-  printer.show({
-    simple: () => rows.map((row) => row.join(", ")),
-    table: () => ({ head: STATUS_HEAD, rows }),
-    fields: () =>
-      answers.flatMap(({ address, response }) => [
-        ...printer.headerFields(response.header),
-        `"Version" : ${quotedText(response.version)}`,
-        `"DBSize" : ${response.dbSize}`,
-        `"Leader" : ${response.leader}`,
-        `"IsLearner" : ${response.isLearner}`,
-        `"RaftIndex" : ${response.raftIndex}`,
-        `"RaftTerm" : ${response.raftTerm}`,
-        `"RaftAppliedIndex" : ${response.raftAppliedIndex}`,
-        `"Errors" : [${response.errors.join(" ")}]`,
-        `"Endpoint" : ${quotedText(address)}`,
-        "",
-      ]),
-    json: () =>
-      answers.map(({ address, response }) => ({
-        Endpoint: address,
-        Status: messageValue("etcdserverpb.StatusResponse", response),
-      })),
-  });
+  const failure = await askAll(call, rpcs.MaintenanceStatus, {}, STATUS);
   if (failure !== undefined) throw new CommandFailure(failure.exitCode, "");
 };
 
-const STATUS_HEAD = [
-  ...["endpoint", "ID", "version", "db size", "is leader", "is learner"],
-  ...["raft term", "raft index", "raft applied index", "errors"],
-];
-
-function statusCells(response: StatusResponse): string[] {
-  const id = response.header?.memberId ?? 0n;
-  return [
-    id.toString(16),
-    response.version,
-    sizeText(response.dbSize),
-    String(response.leader === id),
-    String(response.isLearner),
-    String(response.raftTerm),
-    String(response.raftIndex),
-    String(response.raftAppliedIndex),
-    response.errors.join(", "),
-  ];
-}
+const STATUS: Report<StatusResponse> = {
+  what: "status",
+  head: [
+    ...["endpoint", "ID", "version", "db size", "is leader", "is learner"],
+    ...["raft term", "raft index", "raft applied index", "errors"],
+  ],
+  cells: ({ header, version, dbSize, leader, isLearner, raftTerm, raftIndex, raftAppliedIndex, errors }) => {
+    const id = header?.memberId ?? 0n;
+    const state = [leader === id, isLearner, raftTerm, raftIndex, raftAppliedIndex].map(String);
+    return [id.toString(16), version, sizeText(dbSize), ...state, errors.join(", ")];
+  },
+  fields: (response, endpointField) => [
+    `"Version" : ${quotedText(response.version)}`,
+    `"DBSize" : ${response.dbSize}`,
+    `"Leader" : ${response.leader}`,
+    `"IsLearner" : ${response.isLearner}`,
+    `"RaftIndex" : ${response.raftIndex}`,
+    `"RaftTerm" : ${response.raftTerm}`,
+    `"RaftAppliedIndex" : ${response.raftAppliedIndex}`,
+    `"Errors" : [${response.errors.join(" ")}]`,
+    endpointField,
+  ],
+  json: (response) => ({ Status: messageValue("etcdserverpb.StatusResponse", response) }),
+};
 
 export const hashKv: Action = async (call) => {
-  const { printer, flags } = call;
-  const revision = clamped(flags.number("rev"));
-  const { answers, failure } = await askAll(call, "hash", ({ connection, endpoint }) =>
-    connection.callAt(endpoint, rpcs.MaintenanceHashKV, { revision }),
-  );
-  const rows = answers.map(({ address, response }) => [address, String(response.hash)]);
-  printer.show({
-    simple: () => rows.map((row) => row.join(", ")),
-    table: () => ({ head: ["endpoint", "hash"], rows }),
-    fields: () =>
-      answers.flatMap(({ address, response }) => [
-        ...printer.headerFields(response.header),
-        `"Endpoint" : ${quotedText(address)}`,
-        `"Hash" : ${response.hash}`,
-        "",
-      ]),
-    json: () =>
-      answers.map(({ address, response }) => ({
-        Endpoint: address,
-        HashKV: messageValue("etcdserverpb.HashKVResponse", response),
-      })),
+  const request = { revision: clamped(call.flags.number("rev")) };
+  const failure = await askAll(call, rpcs.MaintenanceHashKV, request, {
+    what: "hash",
+    head: ["endpoint", "hash"],
+    cells: ({ hash }) => [String(hash)],
+    fields: ({ hash }, endpointField) => [endpointField, `"Hash" : ${hash}`],
+    json: (response) => ({ HashKV: messageValue("etcdserverpb.HashKVResponse", response) }),
   });
   if (failure !== undefined) throw failure;
 };

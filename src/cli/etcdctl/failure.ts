@@ -28,6 +28,21 @@ export const badArguments = (message: string): CommandFailure => new CommandFail
 
 export const messageOf = (error: unknown): string => (error instanceof Error ? error.message : String(error));
 
+/** Returns the only argument of a command. If there is none or more than one, fails with the message `usage`. */
+export function onlyArgument([first, ...more]: readonly string[], usage: string): string {
+  if (first === undefined || more.length > 0) throw badArguments(usage);
+  return first;
+}
+
+/** Returns the result of `parse`. If that throws, fails with the message that `describe` makes of the reason. */
+export function parsedArgument<Value>(parse: () => Value, describe = (why: string): string => why): Value {
+  try {
+    return parse();
+  } catch (error) {
+    throw badArguments(describe(messageOf(error)));
+  }
+}
+
 /** A check of the class would load the code for requests, which some commands do not need. */
 export const isRequestError = (error: unknown): error is RequestError =>
   error instanceof Error && "reason" in error && "mayBeApplied" in error;

@@ -10,8 +10,6 @@ export interface Flag {
   readonly kind: "bool" | "text" | "number" | "duration" | "list";
   readonly fallback?: string;
   readonly help: string;
-  /** The possible values, for the completion of the shell. */
-  readonly values?: readonly string[];
 }
 
 const DEFAULTS: Readonly<Record<Flag["kind"], string>> = {
@@ -137,24 +135,19 @@ export function checkValue(flag: Flag, value: string): void {
 }
 
 function wrongValue({ name, kind }: Flag, value: string): string | undefined {
+  if (kind === "bool" && boolOf(value) === undefined) {
+    return `strconv.ParseBool: parsing ${quotedText(value)}: invalid syntax`;
+  }
   try {
     if (kind === "number") parseInt64(value);
-    if (kind === "bool" && boolOf(value) === undefined) {
-      return `strconv.ParseBool: parsing ${quotedText(value)}: invalid syntax`;
-    }
-  } catch (error) {
-    return messageOf(error);
-  }
-  if (kind !== "duration") return undefined;
-  try {
-    parseDurationMs({ name }, value);
+    if (kind === "duration") parseDurationMs({ name }, value);
     return undefined;
-  } catch {
-    return `time: invalid duration ${quotedText(value)}`;
+  } catch (error) {
+    return kind === "duration" ? `time: invalid duration ${quotedText(value)}` : messageOf(error);
   }
 }
 
-/** The user is told where to find help. */
+/** Its message is followed by a hint at --help. */
 export class UsageFailure extends CommandFailure {}
 
 const usageError = (message: string): UsageFailure => new UsageFailure(Exit.failed, message);

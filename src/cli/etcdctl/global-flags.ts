@@ -6,8 +6,9 @@ export const clusterFlag: Flag = {
   help: "all members of the cluster, instead of --endpoints",
 };
 
-/** Flags of all commands in a group. */
-export const groupFlags: ReadonlyMap<string, readonly Flag[]> = new Map([["endpoint", [clusterFlag]]]);
+/** Returns the flags that a command shares with the others of its group. */
+export const groupFlagsOf = (command: string): readonly Flag[] =>
+  command.startsWith("endpoint ") ? [clusterFlag] : [];
 
 /** The flags of all commands. Each can also be set in the environment, as ETCDCTL_ENDPOINTS and so on. */
 export const globalFlags: readonly Flag[] = [
@@ -18,7 +19,6 @@ export const globalFlags: readonly Flag[] = [
     kind: "text",
     fallback: "simple",
     help: "format of the output: simple, json, fields, table or protobuf",
-    values: ["simple", "json", "fields", "table", "protobuf"],
   },
   { name: "hex", kind: "bool", help: "print keys, values and ids in hexadecimal digits" },
   { name: "user", kind: "text", help: "NAME or NAME:PASSWORD; asks for a missing password" },

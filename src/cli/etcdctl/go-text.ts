@@ -146,9 +146,7 @@ function parsed(text: string, base: 10 | 16, name: string, form: RegExp): bigint
   return sign === "-" ? -size : size;
 }
 
-/** A 64-bit number as the codecs take it. Numbers beyond the safe integers are clamped, and so is their meaning. */
+/** Converts a 64-bit number for the codecs, and clamps it to the safe integers. */
 export function clamped(number: bigint): number {
-  if (number > BigInt(Number.MAX_SAFE_INTEGER)) return Number.MAX_SAFE_INTEGER;
-  if (number < BigInt(Number.MIN_SAFE_INTEGER)) return Number.MIN_SAFE_INTEGER;
-  return Number(number);
+  return Math.max(Number.MIN_SAFE_INTEGER, Math.min(Number(number), Number.MAX_SAFE_INTEGER));
 }

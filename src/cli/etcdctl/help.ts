@@ -1,10 +1,10 @@
 import type { Command } from "./command.ts";
 import { type Flag, fallbackOf } from "./flags.ts";
-import { globalFlags, groupFlags } from "./global-flags.ts";
+import { globalFlags, groupFlagsOf } from "./global-flags.ts";
 
 /** Returns the help of one command. */
 export function helpOf(program: string, { name, args, about, notes = [], flags = [] }: Command): string {
-  const own = [...flags, ...(groupFlags.get(name.split(" ")[0] as string) ?? [])];
+  const own = [...flags, ...groupFlagsOf(name)];
   return [
     `Usage: ${[program, name, args].filter((part) => part !== "").join(" ")}${own.length > 0 ? " [flags]" : ""}`,
     "",

@@ -3,7 +3,7 @@ import { RangeRequestSortOrder, RangeRequestSortTarget } from "../../../proto/ge
 import { rpcs } from "../../../proto/generated/services.ts";
 import { type WireRange, wireKey, wireRange } from "../../connect/key-range.ts";
 import type { Action } from "./command.ts";
-import { badArguments, CommandFailure, Exit, messageOf } from "./failure.ts";
+import { badArguments, CommandFailure, Exit, parsedArgument } from "./failure.ts";
 import type { ParsedWords } from "./flags.ts";
 import { clamped, parseInt64 } from "./go-text.ts";
 import { deleteViews, putViews, rangeViews } from "./key-views.ts";
@@ -48,7 +48,10 @@ export async function putRequest(
   if (ignoreValue && given !== undefined) {
     throw badArguments("put command needs only 1 argument when 'ignore-value' is set");
   }
-  const lease = leaseOf(flags.text("lease"));
+  const lease = parsedArgument(
+    () => parseInt64(flags.text("lease"), 16),
+    (why) => `bad lease ID (${why}), expecting ID in Hex`,
+  );
   let value: Uint8Array = new Uint8Array();
   if (!ignoreValue) {
     value = given === undefined ? await readValue() : Buffer.from(given);
@@ -64,23 +67,9 @@ export async function putRequest(
   };
 }
 
-function leaseOf(text: string): bigint {
-  try {
-    return parseInt64(text, 16);
-  } catch (error) {
-    throw badArguments(`bad lease ID (${messageOf(error)}), expecting ID in Hex`);
-  }
-}
-
 const ORDERS: Readonly<Record<string, number>> = { "": 0, ...RangeRequestSortOrder };
-const TARGETS: Readonly<Record<string, number>> = {
-  "": RangeRequestSortTarget.KEY,
-  CREATE: RangeRequestSortTarget.CREATE,
-  KEY: RangeRequestSortTarget.KEY,
-  MODIFY: RangeRequestSortTarget.MOD,
-  VALUE: RangeRequestSortTarget.VALUE,
-  VERSION: RangeRequestSortTarget.VERSION,
-};
+const { MOD, ...SAME_NAMES } = RangeRequestSortTarget;
+const TARGETS: Readonly<Record<string, number>> = { "": RangeRequestSortTarget.KEY, MODIFY: MOD, ...SAME_NAMES };
 
 export function rangeRequest({ args, flags }: Words): Partial<RangeRequest> {
   if (args.length === 0) {

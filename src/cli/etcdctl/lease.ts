@@ -9,47 +9,49 @@ import { rpcs } from "../../../proto/generated/services.ts";
 import type { Connection } from "../../connect/connection.ts";
 import { RequestError, requestErrorOf } from "../../connect/request-error.ts";
 import type { Action } from "./command.ts";
-import { badArguments, CommandFailure, Exit, messageOf, requestMessage } from "./failure.ts";
+import { CommandFailure, Exit, onlyArgument, parsedArgument, requestMessage } from "./failure.ts";
 import { clamped, parseInt64, quoted } from "./go-text.ts";
 import { type JsonValue, messageValue } from "./json.ts";
-import { leaseText } from "./printer.ts";
+import { leaseText, type Printer } from "./printer.ts";
 
-/** In Go's client, the responses for leases contain the fields of the header. */
-const headerValue = (header: ResponseHeader | undefined): { readonly [name: string]: JsonValue } =>
-  messageValue("etcdserverpb.ResponseHeader", header ?? {});
+interface LeaseViews {
+  readonly simple: readonly string[];
+  readonly fields: readonly string[];
+  readonly json: { readonly [name: string]: JsonValue };
+}
 
-/** In protobuf, etcdctl prints only the header of these responses. */
-const headerBytes = (header: ResponseHeader | undefined): Uint8Array =>
-  encode(ResponseHeader, header ?? ResponseHeader.create());
+/** In Go's client, the responses for leases contain the fields of the header. In protobuf, etcdctl prints only these. */
+function show(printer: Printer, header = ResponseHeader.create(), { simple, fields, json }: LeaseViews): void {
+  printer.show({
+    simple: () => simple,
+    fields: () => [...printer.headerFields(header), ...fields],
+    json: () => ({ ...messageValue("etcdserverpb.ResponseHeader", header), ...json }),
+    protobuf: () => encode(ResponseHeader, header),
+  });
+}
 
 const NO_LIMIT = { timeoutMs: Number.POSITIVE_INFINITY, isRepeatable: true };
 
 export const grant: Action = async ({ args, session, printer }) => {
-  const [text, ...more] = args;
-  if (text === undefined || more.length > 0) throw badArguments("lease grant command needs TTL argument");
-  let ttl: bigint;
-  try {
-    ttl = parseInt64(text);
-  } catch (error) {
-    throw badArguments(`bad TTL (${messageOf(error)})`);
-  }
+  const text = onlyArgument(args, "lease grant command needs TTL argument");
+  const ttl = parsedArgument(
+    () => parseInt64(text),
+    (why) => `bad TTL (${why})`,
+  );
   const connection = await session.connection;
   const response = await connection.call(rpcs.LeaseLeaseGrant, { TTL: clamped(ttl) }).catch((error) => {
     throw new CommandFailure(Exit.failed, `failed to grant lease (${requestMessage(error)})`);
   });
   const { header, ID, TTL, error } = response;
-  printer.show({
-    simple: () => [`lease ${leaseText(ID)} granted with TTL(${TTL}s)`],
-    fields: () => [...printer.headerFields(header), `"ID" : ${ID}`, `"TTL" : ${TTL}`],
-    json: () => ({ ...headerValue(header), ID, TTL, Error: error }),
-    protobuf: () => headerBytes(header),
+  show(printer, header, {
+    simple: [`lease ${leaseText(ID)} granted with TTL(${TTL}s)`],
+    fields: [`"ID" : ${ID}`, `"TTL" : ${TTL}`],
+    json: { ID, TTL, Error: error },
   });
 };
 
 export const revoke: Action = async ({ args, session, printer }) => {
-  const [text, ...more] = args;
-  if (text === undefined || more.length > 0) throw badArguments("lease revoke command needs 1 argument");
-  const ID = leaseIdOf(text);
+  const ID = leaseIdOf(args, "lease revoke command needs 1 argument");
   const connection = await session.connection;
   const response = await connection.call(rpcs.LeaseLeaseRevoke, { ID }).catch((error) => {
     throw new CommandFailure(Exit.failed, `failed to revoke lease (${requestMessage(error)})`);
@@ -62,34 +64,20 @@ export const revoke: Action = async ({ args, session, printer }) => {
 };
 
 export const timeToLive: Action = async ({ args, flags, session, printer }) => {
-  const [text, ...more] = args;
-  if (text === undefined || more.length > 0) throw badArguments("lease timetolive command needs lease ID as argument");
-  const request = { ID: leaseIdOf(text), keys: flags.bool("keys") };
+  const id = leaseIdOf(args, "lease timetolive command needs lease ID as argument");
+  const request = { ID: id, keys: flags.bool("keys") };
   const { header, ID, TTL, grantedTTL, keys } = await (await session.connection)
     .call(rpcs.LeaseLeaseTimeToLive, request, NO_LIMIT)
     .catch(asNoConnection);
   const attached = keys.map((key) => Buffer.from(key, "latin1"));
-  printer.show({
-    simple: () => {
-      if (grantedTTL === 0 && TTL === -1) return [`lease ${leaseText(ID)} already expired`];
-      const line = `lease ${leaseText(ID)} granted with TTL(${grantedTTL}s), remaining(${TTL}s)`;
-      return [request.keys ? `${line}, attached keys([${attached.join(" ")}])` : line];
-    },
-    fields: () => [
-      ...printer.headerFields(header),
-      `"ID" : ${ID}`,
-      `"TTL" : ${TTL}`,
-      `"GrantedTTL" : ${grantedTTL}`,
-      ...attached.map((key) => `"Key" : ${quoted(key)}`),
-    ],
-    json: () => ({
-      ...headerValue(header),
-      id: ID,
-      ttl: TTL,
-      "granted-ttl": grantedTTL,
-      keys: attached.length > 0 ? attached : null,
-    }),
-    protobuf: () => headerBytes(header),
+  const isExpired = grantedTTL === 0 && TTL === -1;
+  const keysText = request.keys ? `, attached keys([${attached.join(" ")}])` : "";
+  const state = isExpired ? "already expired" : `granted with TTL(${grantedTTL}s), remaining(${TTL}s)${keysText}`;
+  const keyFields = attached.map((key) => `"Key" : ${quoted(key)}`);
+  show(printer, header, {
+    simple: [`lease ${leaseText(ID)} ${state}`],
+    fields: [`"ID" : ${ID}`, `"TTL" : ${TTL}`, `"GrantedTTL" : ${grantedTTL}`, ...keyFields],
+    json: { id: ID, ttl: TTL, "granted-ttl": grantedTTL, keys: attached.length > 0 ? attached : null },
   });
 };
 
@@ -97,35 +85,31 @@ export const list: Action = async ({ session, printer }) => {
   const { header, leases } = await (await session.connection)
     .call(rpcs.LeaseLeaseLeases, {}, NO_LIMIT)
     .catch(asNoConnection);
-  printer.show({
-    simple: () => [`found ${leases.length} leases`, ...leases.map(({ ID }) => leaseText(ID))],
-    fields: () => [...printer.headerFields(header), ...leases.map(({ ID }) => `"ID" : ${ID}`)],
-    json: () => ({ ...headerValue(header), leases: leases.map(({ ID }) => ({ id: ID })) }),
-    protobuf: () => headerBytes(header),
+  show(printer, header, {
+    simple: [`found ${leases.length} leases`, ...leases.map(({ ID }) => leaseText(ID))],
+    fields: leases.map(({ ID }) => `"ID" : ${ID}`),
+    json: { leases: leases.map(({ ID }) => ({ id: ID })) },
   });
 };
 
 export const keepAlive: Action = async ({ args, flags, session, printer }) => {
-  const [text, ...more] = args;
-  if (text === undefined || more.length > 0) throw badArguments("lease keep-alive command needs lease ID as argument");
-  const id = leaseIdOf(text);
-  const show = ({ header, ID, TTL }: LeaseKeepAliveResponse): void =>
-    printer.show({
-      simple: () => [`lease ${leaseText(ID)} keepalived with TTL(${TTL})`],
-      fields: () => [...printer.headerFields(header), `"ID" : ${ID}`, `"TTL" : ${TTL}`],
-      json: () => ({ ...headerValue(header), ID, TTL }),
-      protobuf: () => headerBytes(header),
+  const id = leaseIdOf(args, "lease keep-alive command needs lease ID as argument");
+  const showRenewal = ({ header, ID, TTL }: LeaseKeepAliveResponse): void =>
+    show(printer, header, {
+      simple: [`lease ${leaseText(ID)} keepalived with TTL(${TTL})`],
+      fields: [`"ID" : ${ID}`, `"TTL" : ${TTL}`],
+      json: { ID, TTL },
     });
   const connection = await session.connection;
   if (flags.bool("once")) {
     const response = await renewed(connection, id, Date.now() + session.timeoutMs);
     if (response.TTL <= 0) throw new CommandFailure(Exit.noConnection, "etcdserver: requested lease not found");
-    return show(response);
+    return showRenewal(response);
   }
   for (;;) {
     const response = await renewed(connection, id);
     if (response.TTL <= 0) break;
-    show(response);
+    showRenewal(response);
     await setTimeout((response.TTL * 1_000) / 3);
   }
   if (printer.format === "simple") printer.lines([`lease ${leaseText(id)} expired or revoked.`]);
@@ -154,10 +138,10 @@ function asNoConnection(error: unknown): never {
   throw new CommandFailure(Exit.noConnection, requestMessage(error));
 }
 
-function leaseIdOf(text: string): bigint {
-  try {
-    return parseInt64(text, 16);
-  } catch (error) {
-    throw badArguments(`bad lease ID arg (${messageOf(error)}), expecting ID in Hex`);
-  }
+function leaseIdOf(args: readonly string[], usage: string): bigint {
+  const text = onlyArgument(args, usage);
+  return parsedArgument(
+    () => parseInt64(text, 16),
+    (why) => `bad lease ID arg (${why}), expecting ID in Hex`,
+  );
 }

@@ -2,19 +2,22 @@ import { AlarmRequestAlarmAction, type AlarmResponse, AlarmType } from "../../..
 import { rpcs } from "../../../proto/generated/services.ts";
 import { hexId } from "../../api/ids.ts";
 import type { Action } from "./command.ts";
-import { badArguments, CommandFailure, exitCodeAfter, messageOf, requestMessage } from "./failure.ts";
+import {
+  badArguments,
+  CommandFailure,
+  exitCodeAfter,
+  onlyArgument,
+  parsedArgument,
+  requestMessage,
+} from "./failure.ts";
 import { clamped, durationText, parseInt64, parseUint64, quotedText } from "./go-text.ts";
 import type { Printer } from "./printer.ts";
 import { tableText } from "./table.ts";
 
 export const compaction: Action = async ({ args, flags, session, deps }) => {
-  const [text, ...more] = args;
-  if (text === undefined || more.length > 0) throw badArguments("compaction command needs 1 argument");
-  const revision = parseInt64(text);
-  await (await session.connection).call(rpcs.KVCompact, {
-    revision: clamped(revision),
-    physical: flags.bool("physical"),
-  });
+  const revision = parseInt64(onlyArgument(args, "compaction command needs 1 argument"));
+  const request = { revision: clamped(revision), physical: flags.bool("physical") };
+  await (await session.connection).call(rpcs.KVCompact, request);
   deps.out(`compacted revision ${revision}\n`);
 };
 
@@ -83,14 +86,8 @@ export const defragment: Action = async ({ session, deps }) => {
 };
 
 export const moveLeader: Action = async ({ args, session, printer }) => {
-  const [text, ...more] = args;
-  if (text === undefined || more.length > 0) throw badArguments("move-leader command needs 1 argument");
-  let targetID: bigint;
-  try {
-    targetID = parseUint64(text, 16);
-  } catch (error) {
-    throw badArguments(messageOf(error));
-  }
+  const text = onlyArgument(args, "move-leader command needs 1 argument");
+  const targetID = parsedArgument(() => parseUint64(text, 16));
   const addresses = await session.addresses;
   for (const address of addresses) {
     const { connection, endpoint } = await session.openMember(address);

@@ -1,8 +1,9 @@
-import type { Member } from "../../../proto/generated/etcdserverpb.ts";
+import type { Member, ResponseHeader } from "../../../proto/generated/etcdserverpb.ts";
 import { rpcs } from "../../../proto/generated/services.ts";
 import { hexId } from "../../api/ids.ts";
+import type { UnaryRpc } from "../../connect/channel.ts";
 import type { Action, Call } from "./command.ts";
-import { badArguments, CommandFailure, Exit, messageOf } from "./failure.ts";
+import { badArguments, CommandFailure, Exit, onlyArgument, parsedArgument } from "./failure.ts";
 import { parseUint64, quotedText } from "./go-text.ts";
 import { type JsonValue, messageValue } from "./json.ts";
 import { isSerializable } from "./keys.ts";
@@ -37,30 +38,27 @@ const initialCluster = (members: readonly Member[], added: bigint, name: string)
     .flatMap((member) => member.peerURLs.map((url) => `${member.ID === added ? name : member.name}=${url}`))
     .join(",");
 
-export const remove: Action = async ({ args, session, printer }) => {
-  const ID = memberIdOf(args);
-  const response = await (await session.connection).call(rpcs.ClusterMemberRemove, { ID });
-  printer.response(rpcs.ClusterMemberRemove, response, {
-    simple: () => [`Member ${padded(ID)} removed from cluster ${padded(response.header?.clusterId ?? 0n)}`],
-  });
+export const remove: Action = (call) =>
+  change(call, rpcs.ClusterMemberRemove, { ID: memberIdOf(call.args) }, "removed from");
+
+export const update: Action = (call) => {
+  const request = { ID: memberIdOf(call.args), peerURLs: peerUrlsOf(call.flags.text("peer-urls")) };
+  return change(call, rpcs.ClusterMemberUpdate, request, "updated in");
 };
 
-export const update: Action = async ({ args, flags, session, printer }) => {
-  const ID = memberIdOf(args);
-  const peerURLs = peerUrlsOf(flags.text("peer-urls"));
-  const response = await (await session.connection).call(rpcs.ClusterMemberUpdate, { ID, peerURLs });
-  printer.response(rpcs.ClusterMemberUpdate, response, {
-    simple: () => [`Member ${padded(ID)} updated in cluster ${padded(response.header?.clusterId ?? 0n)}`],
-  });
-};
+export const promote: Action = (call) =>
+  change(call, rpcs.ClusterMemberPromote, { ID: memberIdOf(call.args) }, "promoted in");
 
-export const promote: Action = async ({ args, session, printer }) => {
-  const ID = memberIdOf(args);
-  const response = await (await session.connection).call(rpcs.ClusterMemberPromote, { ID });
-  printer.response(rpcs.ClusterMemberPromote, response, {
-    simple: () => [`Member ${padded(ID)} promoted in cluster ${padded(response.header?.clusterId ?? 0n)}`],
-  });
-};
+async function change<Request extends { readonly ID: bigint }, Response extends { header: ResponseHeader | undefined }>(
+  { session, printer }: Call,
+  rpc: UnaryRpc<Request, Response>,
+  request: Request,
+  done: string,
+): Promise<void> {
+  const response = await (await session.connection).call(rpc, request);
+  const line = `Member ${padded(request.ID)} ${done} cluster ${padded(response.header?.clusterId ?? 0n)}`;
+  printer.response(rpc, response, { simple: () => [line] });
+}
 
 export const list: Action = async (call) => {
   const { flags, session, printer } = call;
@@ -122,13 +120,11 @@ function hexJson(
 const padded = (id: bigint): string => hexId(id).padStart(16);
 
 function memberIdOf(args: readonly string[]): bigint {
-  const [text, ...more] = args;
-  if (text === undefined || more.length > 0) throw badArguments("member ID is not provided");
-  try {
-    return parseUint64(text, 16);
-  } catch (error) {
-    throw badArguments(`bad member ID arg (${messageOf(error)}), expecting ID in Hex`);
-  }
+  const text = onlyArgument(args, "member ID is not provided");
+  return parsedArgument(
+    () => parseUint64(text, 16),
+    (why) => `bad member ID arg (${why}), expecting ID in Hex`,
+  );
 }
 
 function peerUrlsOf(text: string): string[] {

@@ -9,7 +9,6 @@ import { type JsonValue, jsonText, messageValue } from "./json.ts";
 import { type Table, tableText } from "./table.ts";
 
 const FORMATS = ["simple", "json", "fields", "table", "protobuf"] as const;
-export type Format = (typeof FORMATS)[number];
 
 /** Without the line break. Keys and values are bytes. */
 export type Line = string | Uint8Array;
@@ -23,26 +22,17 @@ export interface Views {
   readonly protobuf?: () => Uint8Array;
 }
 
-export interface PrinterOptions {
-  readonly format: Format;
-  /** Keys and values are printed in hexadecimal digits, and the ids of members in JSON. */
-  readonly isHex: boolean;
-  readonly write: (text: string | Uint8Array) => void;
-}
-
-/** Throws CommandFailure. */
-export function formatOf(name: string): Format {
-  const format = FORMATS.find((each) => each === name);
-  if (format !== undefined) return format;
-  throw new CommandFailure(Exit.badFeature, "unsupported output format", `Use one of ${FORMATS.join(", ")}`);
-}
-
 export class Printer {
-  readonly format: Format;
+  readonly format: (typeof FORMATS)[number];
+  /** Keys and values are printed in hexadecimal digits, and the ids of members in JSON. */
   readonly isHex: boolean;
   readonly #write: (text: string | Uint8Array) => void;
 
-  constructor({ format, isHex, write }: PrinterOptions) {
+  constructor(formatName: string, isHex: boolean, write: (text: string | Uint8Array) => void) {
+    const format = FORMATS.find((each) => each === formatName);
+    if (format === undefined) {
+      throw new CommandFailure(Exit.badFeature, "unsupported output format", `Use one of ${FORMATS.join(", ")}`);
+    }
     this.format = format;
     this.isHex = isHex;
     this.#write = write;

@@ -2,10 +2,10 @@
 import { styleText } from "node:util";
 import { createProgress } from "../progress.ts";
 import type { ClientDeps, Run } from "../subcommand.ts";
-import type { Command } from "./command.ts";
+import type { Call, Command } from "./command.ts";
 import { adviceFor, CommandFailure, Exit, isRequestError, requestMessage } from "./failure.ts";
 import { checkValue, type Flag, type Flags, parseFlags, UsageFailure } from "./flags.ts";
-import { globalFlags, groupFlags } from "./global-flags.ts";
+import { clusterFlag, globalFlags, groupFlagsOf } from "./global-flags.ts";
 import { quotedText } from "./go-text.ts";
 import { helpOf, listOf } from "./help.ts";
 import { Input } from "./input.ts";
@@ -18,7 +18,7 @@ export function programOf(program: string, commands: readonly Command[]): Run<Cl
       refuseOtherBytes(words);
       const isHelp = words[0] === "help";
       found = find(commands, isHelp ? [...words.slice(1), "--help"] : words);
-      if (found.command !== undefined) return await run({ program, commands, ...found, command: found.command }, deps);
+      if (found.command !== undefined) return await run({ program, commands, deps }, found.command, found.rest);
       deps.out(listOf(program, commands, found.group));
       return 0;
     } catch (error) {
@@ -57,16 +57,11 @@ interface Found {
   readonly rest: readonly string[];
 }
 
-interface Chosen extends Found {
-  readonly program: string;
-  readonly commands: readonly Command[];
-  readonly command: Command;
-}
-
-async function run({ program, commands, command, group, rest }: Chosen, deps: ClientDeps): Promise<number> {
+async function run(context: Pick<Call, "program" | "commands" | "deps">, command: Command, rest: readonly string[]) {
+  const { program, deps } = context;
   if ("loadLocal" in command) return await (await command.loadLocal())(withoutGlobalFlags(rest), deps);
   if ("loadProgram" in command) return await (await command.loadProgram(program))([command.name, ...rest], deps);
-  const inherited = [...(groupFlags.get(group) ?? []), ...globalFlags];
+  const inherited = [...groupFlagsOf(command.name), ...globalFlags];
   const parsed = parseFlags([...(command.flags ?? []), ...inherited], rest);
   if (parsed === undefined) {
     deps.out(helpOf(program, command));
@@ -75,14 +70,14 @@ async function run({ program, commands, command, group, rest }: Chosen, deps: Cl
   if (command.local?.isMeant(parsed)) return await (await command.local.loadLocal())(withoutGlobalFlags(rest), deps);
   const { flags } = parsed;
   readEnvironment(flags, inherited);
-  const [{ formatOf, Printer }, { Session }] = await Promise.all([import("./printer.ts"), import("./session.ts")]);
-  const printer = new Printer({ format: formatOf(flags.text("write-out")), isHex: flags.bool("hex"), write: deps.out });
+  const [{ Printer }, { Session }] = await Promise.all([import("./printer.ts"), import("./session.ts")]);
+  const printer = new Printer(flags.text("write-out"), flags.bool("hex"), deps.out);
   const input = new Input(() => process.stdin, deps.out);
   const { log } = createProgress(deps.err, deps.now);
   const session = new Session(flags, { input, log });
   try {
     const action = await command.load();
-    await action({ ...parsed, program, commands, session, printer, input, log, deps });
+    await action({ ...parsed, ...context, session, printer, input, log });
     return 0;
   } finally {
     session.close();
@@ -128,7 +123,7 @@ function find(commands: readonly Command[], words: readonly string[]): Found {
 
 /** Returns the position of the next word that is neither a flag nor the value of one. */
 function nameAt(words: readonly string[], from: number): number | undefined {
-  const flags = [...groupFlags.values()].flat().concat(globalFlags);
+  const flags = [clusterFlag, ...globalFlags];
   for (let at = from; at < words.length; at++) {
     const word = words[at] as string;
     if (word === "--") return undefined;

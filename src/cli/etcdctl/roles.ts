@@ -1,33 +1,37 @@
 import { type Permission, PermissionType } from "../../../proto/generated/authpb.ts";
-import type { AuthRoleGetResponse } from "../../../proto/generated/etcdserverpb.ts";
+import type { AuthRoleGetResponse, ResponseHeader } from "../../../proto/generated/etcdserverpb.ts";
 import { rpcs } from "../../../proto/generated/services.ts";
-import { keyBytes, type WireRange, wireKey, wireRange } from "../../connect/key-range.ts";
-import type { Action } from "./command.ts";
-import { badArguments } from "./failure.ts";
+import type { UnaryRpc } from "../../connect/channel.ts";
+import { keyBytes, OPEN, type WireRange, wireKey, wireRange } from "../../connect/key-range.ts";
+import type { Action, Call } from "./command.ts";
+import { badArguments, onlyArgument } from "./failure.ts";
 import type { Flags } from "./flags.ts";
 import { quoted } from "./go-text.ts";
 import type { Line, Printer, Views } from "./printer.ts";
 
+/** etcdctl sets no limit for requests about users and roles. */
 const NO_LIMIT = { timeoutMs: Number.POSITIVE_INFINITY };
-const READ = { ...NO_LIMIT, isRepeatable: true };
-const OPEN_END = "\0";
+export const READ = { ...NO_LIMIT, isRepeatable: true };
 
-export const add: Action = async ({ args, session, printer }) => {
-  const name = nameOf(args, "role add");
-  const response = await (await session.connection).call(rpcs.AuthRoleAdd, { name }, NO_LIMIT);
-  printer.response(rpcs.AuthRoleAdd, response, {
-    simple: () => [`Role ${name} created`],
-    fields: () => printer.headerFields(response.header),
-  });
+/** Sends a request that changes a user or a role. `done` is the line for the simple format. */
+export async function changeAuth<Request, Response extends { readonly header: ResponseHeader | undefined }>(
+  { session, printer }: Call,
+  rpc: UnaryRpc<Request, Response>,
+  request: Partial<Request>,
+  done: string,
+): Promise<void> {
+  const response = await (await session.connection).call(rpc, request, NO_LIMIT);
+  printer.response(rpc, response, { simple: () => [done], fields: () => printer.headerFields(response.header) });
+}
+
+export const add: Action = async (call) => {
+  const name = nameOf(call.args, "role add");
+  await changeAuth(call, rpcs.AuthRoleAdd, { name }, `Role ${name} created`);
 };
 
-export const remove: Action = async ({ args, session, printer }) => {
-  const role = nameOf(args, "role delete");
-  const response = await (await session.connection).call(rpcs.AuthRoleDelete, { role }, NO_LIMIT);
-  printer.response(rpcs.AuthRoleDelete, response, {
-    simple: () => [`Role ${role} deleted`],
-    fields: () => printer.headerFields(response.header),
-  });
+export const remove: Action = async (call) => {
+  const role = nameOf(call.args, "role delete");
+  await changeAuth(call, rpcs.AuthRoleDelete, { role }, `Role ${role} deleted`);
 };
 
 export const get: Action = async ({ args, session, printer }) => {
@@ -48,37 +52,27 @@ export const list: Action = async ({ args, session, printer }) => {
   });
 };
 
-export const grantPermission: Action = async ({ args, flags, session, printer }) => {
-  const [name, level, ...range] = args;
+export const grantPermission: Action = async (call) => {
+  const [name, level, ...range] = call.args;
   if (name === undefined || level === undefined || range.length === 0) {
     throw badArguments("role grant command requires role name, permission type, and key [endkey] as its argument");
   }
   const permType = (PermissionType as Readonly<Record<string, number>>)[level.toUpperCase()];
   if (permType === undefined) throw badArguments(`invalid permission type: ${level}`);
-  const perm = { permType, ...rangeOf(range, flags) };
-  const response = await (await session.connection).call(rpcs.AuthRoleGrantPermission, { name, perm }, NO_LIMIT);
-  printer.response(rpcs.AuthRoleGrantPermission, response, {
-    simple: () => [`Role ${name} updated`],
-    fields: () => printer.headerFields(response.header),
-  });
+  const perm = { permType, ...rangeOf(range, call.flags) };
+  await changeAuth(call, rpcs.AuthRoleGrantPermission, { name, perm }, `Role ${name} updated`);
 };
 
-export const revokePermission: Action = async ({ args, flags, session, printer }) => {
-  const [role, ...range] = args;
+export const revokePermission: Action = async (call) => {
+  const [role, ...range] = call.args;
   if (role === undefined || range.length === 0) {
     throw badArguments("role revoke-permission command requires role name and key [endkey] as its argument");
   }
-  const { key, rangeEnd } = rangeOf(range, flags);
-  const connection = await session.connection;
-  const response = await connection.call(rpcs.AuthRoleRevokePermission, { role, key, rangeEnd }, NO_LIMIT);
-  printer.response(rpcs.AuthRoleRevokePermission, response, {
-    simple: () => {
-      if (rangeEnd === "") return [`Permission of key ${range[0]} is revoked from role ${role}`];
-      const end = rangeEnd === OPEN_END ? "<open ended>" : `${keyBytes(rangeEnd)})`;
-      return [`Permission of range [${range[0]}, ${end} is revoked from role ${role}`];
-    },
-    fields: () => printer.headerFields(response.header),
-  });
+  const { key, rangeEnd } = rangeOf(range, call.flags);
+  const end = rangeEnd === OPEN ? "<open ended>" : `${keyBytes(rangeEnd)})`;
+  const keys = rangeEnd === "" ? `key ${range[0]}` : `range [${range[0]}, ${end}`;
+  const done = `Permission of ${keys} is revoked from role ${role}`;
+  await changeAuth(call, rpcs.AuthRoleRevokePermission, { role, key, rangeEnd }, done);
 };
 
 export function roleViews(printer: Printer, role: string, { header, perm }: AuthRoleGetResponse): Views {
@@ -104,14 +98,12 @@ export function roleViews(printer: Printer, role: string, { header, perm }: Auth
 function rangeLine({ key, rangeEnd }: Permission): Line {
   if (rangeEnd === "") return keyBytes(`\t${key}`);
   const isPrefix = key !== "" && wireRange({ prefix: keyBytes(key) }).rangeEnd === rangeEnd;
-  const end = rangeEnd === OPEN_END ? "<open ended>" : `${rangeEnd})`;
+  const end = rangeEnd === OPEN ? "<open ended>" : `${rangeEnd})`;
   return keyBytes(`\t[${key}, ${end}${isPrefix ? ` (prefix ${key})` : ""}`);
 }
 
-function nameOf([name, ...more]: readonly string[], command: string): string {
-  if (name !== undefined && more.length === 0) return name;
-  throw badArguments(`${command} command requires role name as its argument`);
-}
+const nameOf = (args: readonly string[], command: string): string =>
+  onlyArgument(args, `${command} command requires role name as its argument`);
 
 function rangeOf([key = "", end]: readonly string[], flags: Flags): WireRange {
   const [isPrefix, isFromKey] = [flags.bool("prefix"), flags.bool("from-key")];

@@ -10,7 +10,7 @@ import { type OutgoingFiles, outgoingTls } from "../../platform/tls/outgoing.ts"
 import type { TlsContext } from "../../platform/tls/tls-context.ts";
 import { CommandChannel } from "./channel/command-channel.ts";
 import { discoveredEndpoints } from "./discovery.ts";
-import { adviceFor, badArguments, CommandFailure, Exit, messageOf, requestMessage } from "./failure.ts";
+import { adviceFor, badArguments, CommandFailure, Exit, parsedArgument, requestMessage } from "./failure.ts";
 import type { Flags } from "./flags.ts";
 import type { Input } from "./input.ts";
 
@@ -85,11 +85,9 @@ export class Session {
     } catch (error) {
       throw error instanceof RequestError ? new CommandFailure(Exit.failed, error.message, ADVICE) : error;
     }
-    try {
-      await connection.ready();
-    } catch (error) {
+    await connection.ready().catch((error: unknown) => {
       throw new CommandFailure(Exit.noConnection, requestMessage(error), adviceFor(error));
-    }
+    });
     return connection;
   }
 
@@ -110,7 +108,7 @@ export class Session {
     return { url: urlOf(address, access.isSecure), access };
   }
 
-  /** The user of --user, or else the common name of --cert, which members take as the user. */
+  /** The user of --user, or else the common name of --cert, which members use as the user name. */
   async userName(): Promise<string | undefined> {
     const { user } = await this.#ownAccess();
     const path = this.#flags.text("cert");
@@ -123,10 +121,7 @@ export class Session {
     for (const connection of this.#opened) connection.close();
   }
 
-  async #open(
-    addresses: readonly string[],
-    given?: Access,
-  ): Promise<{ readonly connection: Connection; readonly endpoints: Endpoints }> {
+  async #open(addresses: readonly string[], given?: Access) {
     const { user, secureContext, isSecure, verifiesServer } = given ?? (await this.#ownAccess());
     const urls = addresses.map((address) => urlOf(address, isSecure));
     const options = {
@@ -179,11 +174,7 @@ export async function accessOf(flags: Flags, { input, log }: SessionDeps, prefix
 
 async function contextOf(files: OutgoingFiles, log: Logger): Promise<TlsContext> {
   const { TlsFiles } = await import("../../platform/tls/tls-files.ts");
-  try {
-    return new TlsFiles(outgoingTls(files), log).current().client;
-  } catch (error) {
-    throw badArguments(messageOf(error));
-  }
+  return parsedArgument(() => new TlsFiles(outgoingTls(files), log).current().client);
 }
 
 async function userOf(flags: Flags, input: Input, prefix: "" | "dest-"): Promise<User | undefined> {

@@ -3,7 +3,7 @@ import { dirname } from "node:path";
 import { syncDirectory } from "../../../storage/disk/directory-sync.ts";
 import type { Connection } from "../../connect/connection.ts";
 import type { Action } from "./command.ts";
-import { badArguments, CommandFailure, Exit, requestMessage } from "./failure.ts";
+import { CommandFailure, Exit, onlyArgument, requestMessage } from "./failure.ts";
 import { progressLine } from "./progress-line.ts";
 import { verifiedSnapshot } from "./verified-snapshot.ts";
 
@@ -13,8 +13,7 @@ const CANNOT_SYNC: ReadonlySet<string | undefined> = new Set(["EACCES", "EPERM",
 const mebibytes = (bytes: number): number => Math.round(bytes / (1 << 20));
 
 export const save: Action = async ({ args, flags, session, deps }) => {
-  const [path, ...more] = args;
-  if (path === undefined || more.length > 0) throw badArguments("snapshot save expects one argument <filename>");
+  const path = onlyArgument(args, "snapshot save expects one argument <filename>");
   const addresses = await session.addresses;
   if (addresses.length !== 1) {
     throw new CommandFailure(

@@ -12,7 +12,7 @@ import { tableText } from "./table.ts";
 const EVERY_MS = 1_000;
 const CLEAR = "\x1b[H\x1b[J";
 
-/** One look at a member. */
+/** The state of a member at one moment. */
 interface Sample {
   readonly address: string;
   readonly at: number;
@@ -27,14 +27,14 @@ export const top: Action = async ({ session, deps }) => {
   const isLive = process.stdout.isTTY === true;
   const addresses = await session.memberAddresses();
   const members = await Promise.all(addresses.map((address) => session.openMember(address)));
-  const look = (): Promise<Sample[]> =>
+  const sampleAll = (): Promise<Sample[]> =>
     Promise.all(members.map((member, at) => sampleOf(session, addresses[at] as string, member)));
   const interrupted = deps.interruption();
-  let before = await look();
+  let before = await sampleAll();
   do {
     await setTimeout(EVERY_MS, undefined, { signal: interrupted }).catch(() => undefined);
     if (interrupted.aborted) return;
-    const now = await look();
+    const now = await sampleAll();
     const table = tableText({ head: HEAD, rows: now.map((sample, at) => cellsOf(before[at] as Sample, sample)) });
     deps.out(isLive ? `${CLEAR}${coloured(table)}Ctrl-C ends this view.\n` : table);
     before = now;

@@ -73,31 +73,23 @@ function compareOf(line: string): Compare {
       throw invalid(`invalid txn compare request: ${line}`);
     }
   };
-  const compare = { result, key: key.bytes.toString("latin1") };
-  const revision = (kind: "version" | "createRevision" | "modRevision") => ({ kind, value: clamped(number()) });
+  const compare = (compared: number, targetUnion: Compare["targetUnion"]): Compare =>
+    Compare.create({ result, key: key.bytes.toString("latin1"), target: compared, targetUnion });
   switch (target) {
     case "ver":
     case "version":
-      return Compare.create({ ...compare, target: CompareCompareTarget.VERSION, targetUnion: revision("version") });
+      return compare(CompareCompareTarget.VERSION, { kind: "version", value: clamped(number()) });
     case "c":
     case "create":
-      return Compare.create({
-        ...compare,
-        target: CompareCompareTarget.CREATE,
-        targetUnion: revision("createRevision"),
-      });
+      return compare(CompareCompareTarget.CREATE, { kind: "createRevision", value: clamped(number()) });
     case "m":
     case "mod":
-      return Compare.create({ ...compare, target: CompareCompareTarget.MOD, targetUnion: revision("modRevision") });
+      return compare(CompareCompareTarget.MOD, { kind: "modRevision", value: clamped(number()) });
     case "val":
-    case "value": {
-      const targetUnion = { kind: "value", value: value.bytes } as const;
-      return Compare.create({ ...compare, target: CompareCompareTarget.VALUE, targetUnion });
-    }
-    case "lease": {
-      const targetUnion = { kind: "lease", value: number(16) } as const;
-      return Compare.create({ ...compare, target: CompareCompareTarget.LEASE, targetUnion });
-    }
+    case "value":
+      return compare(CompareCompareTarget.VALUE, { kind: "value", value: value.bytes });
+    case "lease":
+      return compare(CompareCompareTarget.LEASE, { kind: "lease", value: number(16) });
     default:
       throw malformed(` (unknown target ${target})`);
   }

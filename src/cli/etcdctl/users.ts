@@ -1,16 +1,12 @@
 import { rpcs } from "../../../proto/generated/services.ts";
 import type { Action } from "./command.ts";
-import { badArguments } from "./failure.ts";
+import { badArguments, onlyArgument } from "./failure.ts";
 import type { Input } from "./input.ts";
-import { roleViews } from "./roles.ts";
+import { changeAuth, READ, roleViews } from "./roles.ts";
 
-/** etcdctl sets no limit for requests about users and roles. */
-const NO_LIMIT = { timeoutMs: Number.POSITIVE_INFINITY };
-const READ = { ...NO_LIMIT, isRepeatable: true };
-
-export const add: Action = async ({ args, flags, input, session, printer }) => {
-  const [given, ...more] = args;
-  if (given === undefined || more.length > 0) throw badArguments("user add command requires user name as its argument");
+export const add: Action = async (call) => {
+  const { args, flags, input } = call;
+  const given = onlyArgument(args, "user add command requires user name as its argument");
   const noPassword = flags.bool("no-password");
   let name = given;
   let password = noPassword ? "" : flags.text("new-user-password");
@@ -20,28 +16,16 @@ export const add: Action = async ({ args, flags, input, session, printer }) => {
     else [name, password] = [given.slice(0, colon), given.slice(colon + 1)];
     if (name === "") throw badArguments("empty user name is not allowed");
   }
-  const connection = await session.connection;
-  const response = await connection.call(rpcs.AuthUserAdd, { name, password, options: { noPassword } }, NO_LIMIT);
-  printer.response(rpcs.AuthUserAdd, response, {
-    simple: () => [`User ${name} created`],
-    fields: () => printer.headerFields(response.header),
-  });
+  await changeAuth(call, rpcs.AuthUserAdd, { name, password, options: { noPassword } }, `User ${name} created`);
 };
 
-export const remove: Action = async ({ args, session, printer }) => {
-  const [name, ...more] = args;
-  if (name === undefined || more.length > 0)
-    throw badArguments("user delete command requires user name as its argument");
-  const response = await (await session.connection).call(rpcs.AuthUserDelete, { name }, NO_LIMIT);
-  printer.response(rpcs.AuthUserDelete, response, {
-    simple: () => [`User ${name} deleted`],
-    fields: () => printer.headerFields(response.header),
-  });
+export const remove: Action = async (call) => {
+  const name = onlyArgument(call.args, "user delete command requires user name as its argument");
+  await changeAuth(call, rpcs.AuthUserDelete, { name }, `User ${name} deleted`);
 };
 
 export const get: Action = async ({ args, flags, session, printer, deps }) => {
-  const [name, ...more] = args;
-  if (name === undefined || more.length > 0) throw badArguments("user get command requires user name as its argument");
+  const name = onlyArgument(args, "user get command requires user name as its argument");
   const connection = await session.connection;
   const response = await connection.call(rpcs.AuthUserGet, { name }, READ);
   if (!flags.bool("detail")) {
@@ -63,40 +47,26 @@ export const list: Action = async ({ args, session, printer }) => {
   printer.response(rpcs.AuthUserList, response, { simple: () => response.users });
 };
 
-export const changePassword: Action = async ({ args, flags, input, session, printer }) => {
-  const [name, ...more] = args;
-  if (name === undefined || more.length > 0)
-    throw badArguments("user passwd command requires user name as its argument");
-  const password = await passwordOf(input, name, flags.bool("interactive"));
-  const response = await (await session.connection).call(rpcs.AuthUserChangePassword, { name, password }, NO_LIMIT);
-  printer.response(rpcs.AuthUserChangePassword, response, {
-    simple: () => ["Password updated"],
-    fields: () => printer.headerFields(response.header),
-  });
+export const changePassword: Action = async (call) => {
+  const name = onlyArgument(call.args, "user passwd command requires user name as its argument");
+  const password = await passwordOf(call.input, name, call.flags.bool("interactive"));
+  await changeAuth(call, rpcs.AuthUserChangePassword, { name, password }, "Password updated");
 };
 
-export const grantRole: Action = async ({ args, session, printer }) => {
-  const [user, role, ...more] = args;
+export const grantRole: Action = async (call) => {
+  const [user, role, ...more] = call.args;
   if (user === undefined || role === undefined || more.length > 0) {
     throw badArguments("user grant command requires user name and role name as its argument");
   }
-  const response = await (await session.connection).call(rpcs.AuthUserGrantRole, { user, role }, NO_LIMIT);
-  printer.response(rpcs.AuthUserGrantRole, response, {
-    simple: () => [`Role ${role} is granted to user ${user}`],
-    fields: () => printer.headerFields(response.header),
-  });
+  await changeAuth(call, rpcs.AuthUserGrantRole, { user, role }, `Role ${role} is granted to user ${user}`);
 };
 
-export const revokeRole: Action = async ({ args, session, printer }) => {
-  const [name, role, ...more] = args;
+export const revokeRole: Action = async (call) => {
+  const [name, role, ...more] = call.args;
   if (name === undefined || role === undefined || more.length > 0) {
     throw badArguments("user revoke-role requires user name and role name as its argument");
   }
-  const response = await (await session.connection).call(rpcs.AuthUserRevokeRole, { name, role }, NO_LIMIT);
-  printer.response(rpcs.AuthUserRevokeRole, response, {
-    simple: () => [`Role ${role} is revoked from user ${name}`],
-    fields: () => printer.headerFields(response.header),
-  });
+  await changeAuth(call, rpcs.AuthUserRevokeRole, { name, role }, `Role ${role} is revoked from user ${name}`);
 };
 
 /** Asks for a password twice, or reads it from the standard input. */

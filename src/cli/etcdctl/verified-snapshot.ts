@@ -11,13 +11,13 @@ export type SnapshotPart = Pick<SnapshotResponse, "blob" | "remainingBytes">;
 
 /** Yields the parts of a snapshot file. Throws if it is incomplete or damaged. */
 export async function* verifiedSnapshot(connection: Connection, signal?: AbortSignal): AsyncGenerator<SnapshotPart> {
-  // Read from the first moment on: a stream that fails before somebody reads it seems to be empty.
+  // Start reading at once: a stream that fails before the first read seems to be empty.
   const { call } = await connection.read(rpcs.MaintenanceSnapshot, {}, signal);
-  const forget = onAbort(signal, () => call.cancel());
+  const removeListener = onAbort(signal, () => call.cancel());
   try {
     yield* verified(call);
   } finally {
-    forget();
+    removeListener();
     call.cancel();
   }
 }

@@ -31,11 +31,11 @@ export class WatchStream {
   async *responses(): AsyncGenerator<WatchResponse> {
     for (let attempt = 0; ; attempt++) {
       let stream: OpenStream<WatchRequest, WatchResponse> | undefined;
-      let forget = (): void => undefined;
+      let removeListener = (): void => undefined;
       try {
         stream = await this.#connection.open(rpcs.WatchWatch, this.#signal);
         const { call } = stream;
-        forget = onAbort(this.#signal, () => call.cancel());
+        removeListener = onAbort(this.#signal, () => call.cancel());
         const request = { ...this.#request, startRevision: this.#next };
         call.write({ requestUnion: { kind: "createRequest", value: WatchCreateRequest.create(request) } });
         for await (const response of call as AsyncIterable<WatchResponse>) {
@@ -57,7 +57,7 @@ export class WatchStream {
         if (this.#signal?.aborted) return;
         await this.#connection.recover(error, stream, attempt);
       } finally {
-        forget();
+        removeListener();
         stream?.call.cancel();
       }
     }

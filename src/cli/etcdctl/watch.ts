@@ -1,3 +1,4 @@
+import { once } from "node:events";
 import { decode } from "../../../proto/codec.ts";
 import type { WatchCreateRequest, WatchResponse } from "../../../proto/generated/etcdserverpb.ts";
 import { Event, EventEventType, KeyValue } from "../../../proto/generated/mvccpb.ts";
@@ -141,12 +142,10 @@ async function runFor(encoded: Uint8Array, { header }: WatchResponse, program: r
     ETCD_WATCH_KEY: quoted(Buffer.from(key, "latin1")),
     ETCD_WATCH_VALUE: quoted(value),
   });
-  const why = await new Promise<string | undefined>((resolve) => {
-    child.on("error", ({ message }) => resolve(message));
-    child.on("exit", (code, signal) =>
-      resolve(code === 0 ? undefined : code === null ? `signal: ${signal}` : `exit status ${code}`),
-    );
-  });
+  const why = await once(child, "exit").then(
+    ([code, signal]) => (code === 0 ? undefined : code === null ? `signal: ${signal}` : `exit status ${code}`),
+    messageOf,
+  );
   if (why === undefined) return;
   process.stderr.write(`command [${program.map(quotedText).join(" ")}] error (${why})\n`);
   throw new CommandFailure(Exit.failed, "");

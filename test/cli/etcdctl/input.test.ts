@@ -3,9 +3,9 @@ import { expect, test } from "vitest";
 import { Input } from "../../../src/cli/etcdctl/input.ts";
 
 /** A terminal that can be typed on, and what it was asked to do. */
-function terminal() {
+function terminal(isTTY = true) {
   const modes: boolean[] = [];
-  const stream = Object.assign(new PassThrough(), { isTTY: true, setRawMode: (isRaw: boolean) => modes.push(isRaw) });
+  const stream = Object.assign(new PassThrough(), { isTTY, setRawMode: (isRaw: boolean) => modes.push(isRaw) });
   let shown = "";
   const input = new Input(
     () => stream as unknown as NodeJS.ReadStream,
@@ -39,11 +39,7 @@ test("the end of the input ends a password", async () => {
 });
 
 test("without a terminal, passwords are lines of the input", async () => {
-  const stream = new PassThrough();
-  const input = new Input(
-    () => stream as unknown as NodeJS.ReadStream,
-    () => undefined,
-  );
+  const { stream, input } = terminal(false);
   stream.end("one\ntwo\n");
   expect([await input.secret(""), await input.secret(""), await input.secret("")]).toEqual(["one", "two", ""]);
 });

@@ -1,20 +1,18 @@
 import { execFileSync } from "node:child_process";
-import { createServer } from "node:net";
 import { afterEach, describe, expect, test, vi } from "vitest";
 import { commands, offlineCommands } from "../../../src/cli/etcdctl/commands.ts";
 import { programOf } from "../../../src/cli/etcdctl/program.ts";
 import { subcommandOf } from "../../../src/cli/subcommands.ts";
-import { typed } from "../terminal.ts";
+import { freePort } from "../../ports.ts";
+import { failed, typed } from "../terminal.ts";
 
 afterEach(() => vi.unstubAllEnvs());
 
 describe("help", () => {
-  test.each(commands.map(({ name }) => name))("%s loads, and describes itself", async (name) => {
-    const command = commands.find((each) => each.name === name);
-    if (command === undefined) throw new Error(name);
+  test.each(commands)("$name loads, and describes itself", async (command) => {
     const load = "load" in command ? command.load : "loadLocal" in command ? command.loadLocal : command.loadProgram;
     expect(await load("quorate")).toBeTypeOf("function");
-    expect((await typed([...name.split(" "), "--help"])).out).toMatch(/^Usage: quorate [a-z]/);
+    expect((await typed([...command.name.split(" "), "--help"])).out).toMatch(/^Usage: quorate [a-z]/);
   });
 
   test("a group lists its commands", async () => {
@@ -27,11 +25,8 @@ describe("help", () => {
 
 describe("errors", () => {
   test("an unknown command, and one that is only abbreviated", async () => {
-    expect(await typed(["lease", "take"])).toEqual({
-      code: 1,
-      out: "",
-      err: "Error: unknown command \"lease take\"\nRun 'quorate --help' for usage.\n",
-    });
+    const unknown = `unknown command "lease take"\nRun 'quorate --help' for usage.`;
+    expect(await typed(["lease", "take"])).toEqual(failed(unknown));
     expect((await typed(["lease", "time", "xyz"])).err).toContain("bad lease ID arg");
   });
 
@@ -41,36 +36,24 @@ describe("errors", () => {
       err: expect.stringContaining("quorate get --help"),
     });
     expect(await typed(["get"])).toMatchObject({ code: 128 });
-    expect(await typed(["get", "a", "--write-out=xml"])).toMatchObject({
-      code: 4,
-      err: "Error: unsupported output format\nUse one of simple, json, fields, table, protobuf\n",
-    });
+    const unsupported = "unsupported output format\nUse one of simple, json, fields, table, protobuf";
+    expect(await typed(["get", "a", "--write-out=xml"])).toEqual(failed(unsupported, 4));
     vi.stubEnv("ETCDCTL_WRITE_OUT", "xml");
     expect((await typed(["get", "a"])).code).toBe(4);
     expect((await typed(["get", "a", "--write-out=simple", "--order=x"])).err).toBe("Error: bad sort order x\n");
   });
 
   test("nothing listens at the endpoint", async () => {
-    const server = createServer().listen(0, "127.0.0.1");
-    await new Promise((resolve) => server.once("listening", resolve));
-    const address = server.address();
-    if (address === null || typeof address === "string") throw new Error("no port");
-    await new Promise((resolve) => server.close(resolve));
-    const { code, err } = await typed(["get", "a", `--endpoints=127.0.0.1:${address.port}`, "--dial-timeout=200ms"]);
+    const port = await freePort();
+    const { code, err } = await typed(["get", "a", `--endpoints=127.0.0.1:${port}`, "--dial-timeout=200ms"]);
     expect(code).toBe(1);
-    expect(err).toContain(`connect ECONNREFUSED 127.0.0.1:${address.port}`);
+    expect(err).toContain(`connect ECONNREFUSED 127.0.0.1:${port}`);
     expect(err).toContain("Is a member running there?");
   });
 });
 
 describe("names of the program", () => {
-  const nameIn = async (program: string, ...words: string[]): Promise<string | undefined> => {
-    const run = await subcommandOf(program, words);
-    let out = "";
-    const terminal = { now: () => 0, err: () => undefined, out: (text: string) => (out += text) };
-    await run?.({ ...terminal, loadStores: async () => ({}) } as never);
-    return run && out;
-  };
+  const nameIn = async (program: string, ...words: string[]): Promise<string> => (await typed(words, {}, program)).out;
 
   test("quorate starts a member, unless it gets a command or a flag of one", async () => {
     expect(await subcommandOf("quorate", [])).toBeUndefined();
@@ -78,10 +61,6 @@ describe("names of the program", () => {
     expect(await subcommandOf("etcd", ["--key-file=x"])).toBeUndefined();
     expect(await nameIn("quorate", "get", "--help")).toMatch(/^Usage: quorate get /);
     expect(await nameIn("quorate", "--endpoints", "lease", "-w=json", "get", "--help")).toMatch(/^Usage: quorate get /);
-  });
-
-  test("quorate has each command", async () => {
-    for (const { name } of commands) expect(await subcommandOf("quorate", name.split(" ")), name).toBeDefined();
   });
 
   test("etcdctl and etcdutl have only commands", async () => {

@@ -23,7 +23,7 @@ import { contentOf, frame, headerFrames, numberFrame, settingsFrame } from "./fr
 import type { Route } from "./route.ts";
 import { headersOf, resetError, StatusError } from "./status.ts";
 
-/** What a server may send on a stream that nobody reads. A window grows again when half of it is used. */
+/** What a server may send on a stream that the client does not read. A window grows again when half of it is used. */
 const WINDOW_BYTES = 1 << 20;
 const MAX_HEADER_BYTES = 1 << 20;
 
@@ -104,7 +104,7 @@ export class Wire implements Carrier {
   start(exchange: Exchange): void {
     exchange.carrier = this;
     this.#waiting.add(exchange);
-    this.#settle();
+    this.#updateStreams();
   }
 
   advance(exchange: Exchange): void {
@@ -136,7 +136,7 @@ export class Wire implements Carrier {
       if (!stream.isSent || !stream.isAnswered)
         this.#send(numberFrame(FrameType.rstStream, stream.id, ErrorCode.cancel));
     }
-    this.#settle();
+    this.#updateStreams();
   }
 
   close(code: ErrorCode = ErrorCode.noError, why?: string): void {
@@ -145,8 +145,8 @@ export class Wire implements Carrier {
     this.#drop(why);
   }
 
-  /** Opens the streams that have room, and looks after what depends on whether there are any. */
-  #settle(): void {
+  /** Opens waiting streams up to the server's limit. Keeps the process alive, and pings, only while there are calls. */
+  #updateStreams(): void {
     for (const exchange of this.#waiting) {
       if (this.#state !== "open" || this.#streams.size >= this.#maxStreams) break;
       this.#waiting.delete(exchange);
@@ -227,7 +227,7 @@ export class Wire implements Carrier {
         if (isAck) {
           clearTimeout(this.#keepalive);
           this.#keepalive = undefined;
-          this.#settle();
+          this.#updateStreams();
         } else this.#send(frame(type, Flag.ack, 0, payload));
         break;
       case FrameType.goaway:
@@ -288,7 +288,7 @@ export class Wire implements Carrier {
       this.#events.ready();
     }
     this.#advanceAll();
-    this.#settle();
+    this.#updateStreams();
   }
 
   #advanceAll(): void {
@@ -308,7 +308,7 @@ export class Wire implements Carrier {
     this.#events.lost("Connection dropped");
     for (const exchange of this.#waiting) exchange.finish(resetError(ErrorCode.refusedStream));
     for (const stream of this.#streams.values()) if (stream.id > lastId) this.#abandon(stream, ErrorCode.refusedStream);
-    this.#settle();
+    this.#updateStreams();
   }
 
   #drop(why?: string): void {
