@@ -1,28 +1,31 @@
 import { mkdtemp, rm, symlink } from "node:fs/promises";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import { afterAll, beforeAll, describe, expect, test } from "vitest";
-import { type Cluster, quorate, startCluster } from "./cluster.ts";
+import { afterAll, beforeAll, describe, expect, onTestFinished, test } from "vitest";
+import { quorate, startCluster } from "./cluster.ts";
 import { checkSection, table } from "./compatibility.ts";
 import { auth, users } from "./etcdctl/auth-cases.ts";
-import { type Answer, FORMATS, type Format, isPanic, isUnsupported, type Subcommand, type } from "./etcdctl/command.ts";
+import {
+  type Answer,
+  type Case,
+  FORMATS,
+  type Format,
+  isPanic,
+  isUnsupported,
+  type Subcommands,
+  type,
+} from "./etcdctl/command.ts";
 import { kv, watch } from "./etcdctl/kv-cases.ts";
 import { hashes, lease, maintenance, member, recipes } from "./etcdctl/other-cases.ts";
 import { findSite, Side, type Site } from "./etcdctl/side.ts";
 import { EtcdctlSession, etcdBinary, etcdctl, etcdVersion, hasEtcdctl, run } from "./etcdctl.ts";
 import { until } from "./until.ts";
 
-const subcommands: readonly Subcommand[] = [
-  ...kv,
-  watch,
-  hashes,
-  ...lease,
-  ...recipes,
-  ...users,
-  ...auth,
-  ...member,
-  ...maintenance,
-];
+const groups = [kv, watch, hashes, lease, recipes, users, auth, member, maintenance];
+const subcommands = groups.flatMap((group) => Object.entries(group));
+
+/** The other subcommands have no table, so only their first case runs in that format. */
+const WITH_TABLE = ["member list", "endpoint hashkv", "endpoint health", "endpoint status"];
 
 const canCompare = hasEtcdctl && etcdBinary !== undefined;
 if (!canCompare) console.warn("SKIPPED: without etcdctl and etcd on PATH the matrix of etcdctl is not made");
@@ -33,12 +36,13 @@ const PROCESSES_MS = 600_000;
 type Answers = ReadonlyMap<Format, readonly Answer[]>;
 
 /** Runs every case in every format, one after the other. */
-async function answers(program: string, side: Side, { cases, hasTable }: Subcommand): Promise<Answers> {
+async function answers(program: string, side: Side, name: string, given: Subcommands[string]): Promise<Answers> {
+  const cases = given.map((each): Case => (typeof each === "string" ? { words: each } : each));
   const all = new Map<Format, Answer[]>();
   for (const format of FORMATS) {
     const some: Answer[] = [];
     const typed = cases.filter(({ formats }) => formats?.includes(format) ?? true);
-    for (const each of format === "table" && hasTable !== true ? typed.slice(0, 1) : typed) {
+    for (const each of format === "table" && !WITH_TABLE.includes(name) ? typed.slice(0, 1) : typed) {
       await each.before?.(side);
       some.push(await type(program, side, format, each));
     }
@@ -72,14 +76,14 @@ function comparable(answers: readonly Answer[], theirs: readonly Answer[]): read
 describe.skipIf(!canCompare)("every subcommand of etcdctl", () => {
   let site: Site;
   const theirs = new Map<string, Answers>();
-  const rows = new Map<string, string[]>(subcommands.map(({ name, cases }) => [name, [name, String(cases.length)]]));
+  const rows = new Map<string, string[]>(subcommands.map(([name, cases]) => [name, [name, String(cases.length)]]));
   const others: string[][] = [];
 
   beforeAll(async () => {
     site = await findSite();
     const etcd = await Side.start(site, etcdBinary);
     try {
-      for (const subcommand of subcommands) theirs.set(subcommand.name, await answers("etcdctl", etcd, subcommand));
+      for (const [name, cases] of subcommands) theirs.set(name, await answers("etcdctl", etcd, name, cases));
     } finally {
       await etcd.end();
     }
@@ -92,37 +96,31 @@ describe.skipIf(!canCompare)("every subcommand of etcdctl", () => {
     });
     afterAll(() => side?.end());
 
-    for (const subcommand of subcommands) {
-      test(subcommand.name, async () => {
-        const ours = await answers("etcdctl", side, subcommand);
-        const expected = theirs.get(subcommand.name);
-        rows.get(subcommand.name)?.push(...FORMATS.map((format) => verdict(ours.get(format), expected?.get(format))));
+    for (const [name, cases] of subcommands) {
+      test(name, async () => {
+        const ours = await answers("etcdctl", side, name, cases);
+        const expected = theirs.get(name);
+        rows.get(name)?.push(...FORMATS.map((format) => verdict(ours.get(format), expected?.get(format))));
         expect(ours).toEqual(expected);
       });
     }
 
     test("make-mirror, from Quorate to etcd and back", async () => {
-      const other: Cluster = await startCluster(1, [], etcdBinary);
+      const other = await startCluster(1, [], etcdBinary);
+      onTestFinished(() => other.destroy());
       const there = side.endpoints[0] ?? "";
       const here = other.endpoints[0] ?? "";
       const values = (endpoint: string, prefix: string) =>
         etcdctl([endpoint], "get", prefix, "--prefix", "--print-value-only");
-      try {
-        await side.put("mirror/a=1", "mirror/b=2");
-        const out = new EtcdctlSession([there], "make-mirror", "--prefix=mirror/", here);
-        const back = new EtcdctlSession([here], "make-mirror", "--prefix=mirror/", "--dest-prefix=back/", there);
-        try {
-          await until("what was there has come back", async () => (await values(there, "back/")) === "1\n2\n");
-          await side.put("mirror/a=3", "mirror/c=4");
-          await etcdctl([there], "del", "mirror/b");
-          await until("what came has come back", async () => (await values(there, "back/")) === "3\n4\n");
-          expect(await values(here, "mirror/")).toBe("3\n4\n");
-        } finally {
-          await Promise.all([out.stop(), back.stop()]);
-        }
-      } finally {
-        await other.destroy();
-      }
+      await side.put("mirror/a=1", "mirror/b=2");
+      const out = new EtcdctlSession([there], "make-mirror", "--prefix=mirror/", here);
+      const back = new EtcdctlSession([here], "make-mirror", "--prefix=mirror/", "--dest-prefix=back/", there);
+      for (const session of [out, back]) onTestFinished(() => session.stop());
+      await until("what was there has come back", async () => (await values(there, "back/")) === "1\n2\n");
+      await side.put("mirror/a=3", "mirror/c=4");
+      await etcdctl([there], "del", "mirror/b");
+      await until("what came has come back", async () => (await values(there, "back/")) === "3\n4\n");
+      expect(await values(here, "mirror/")).toBe("3\n4\n");
       others.push(["make-mirror", "works", "from Quorate to an etcd and back, what is there and what comes"]);
     });
   });
@@ -140,20 +138,15 @@ describe.skipIf(!canCompare)("every subcommand of etcdctl", () => {
       await rm(programs, { recursive: true, force: true });
     });
 
-    for (const subcommand of subcommands) {
-      test(subcommand.name, async () => {
-        const ours = await answers(join(programs, "etcdctl"), side, subcommand);
-        const expected = theirs.get(subcommand.name) ?? new Map<Format, readonly Answer[]>();
-        const compared = FORMATS.map((format) => {
-          const reference = expected.get(format) ?? [];
-          const [mine, wanted] = [comparable(ours.get(format) ?? [], reference), comparable(reference, reference)];
-          return { format, mine, wanted };
-        });
-        const isSame = compared.every(({ mine, wanted }) => JSON.stringify(mine) === JSON.stringify(wanted));
-        rows.get(subcommand.name)?.push(isSame ? "same" : "DIFFERS");
-        expect(compared.map(({ format, mine }) => [format, mine])).toEqual(
-          compared.map(({ format, wanted }) => [format, wanted]),
-        );
+    for (const [name, cases] of subcommands) {
+      test(name, async () => {
+        const ours = await answers(join(programs, "etcdctl"), side, name, cases);
+        const expected = theirs.get(name) ?? new Map<Format, readonly Answer[]>();
+        const compared = (all: Answers) =>
+          FORMATS.map((format) => [format, comparable(all.get(format) ?? [], expected.get(format) ?? [])]);
+        const [mine, wanted] = [compared(ours), compared(expected)];
+        rows.get(name)?.push(JSON.stringify(mine) === JSON.stringify(wanted) ? "same" : "DIFFERS");
+        expect(mine).toEqual(wanted);
       });
     }
   });

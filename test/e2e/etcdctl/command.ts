@@ -22,12 +22,8 @@ export interface Case {
   readonly mask?: (text: string, side: Side) => string;
 }
 
-export interface Subcommand {
-  readonly name: string;
-  /** The output has a table. Other subcommands are called only once with the table format. */
-  readonly hasTable?: boolean;
-  readonly cases: readonly Case[];
-}
+/** The cases of each subcommand, in the order in which they run. A string is a case that has only words. */
+export type Subcommands = Readonly<Record<string, readonly (Case | string)[]>>;
 
 /** The exit code and the output. */
 export interface Answer {

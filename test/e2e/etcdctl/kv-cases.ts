@@ -1,5 +1,5 @@
 import { rpcs } from "../../../proto/generated/services.ts";
-import type { Subcommand } from "./command.ts";
+import type { Subcommands } from "./command.ts";
 import { repeatedProgress } from "./masks.ts";
 import type { Side } from "./side.ts";
 
@@ -24,72 +24,57 @@ async function note(side: Side): Promise<void> {
   side.words.set("now", String(await side.revision()));
 }
 
-export const kv: readonly Subcommand[] = [
-  {
-    name: "put",
-    cases: [
-      { words: "put a 1" },
-      { words: "put a 2 --prev-kv" },
-      { words: "put leased x --lease=$lease", before: (side) => side.lease() },
-      { words: "put leased y --ignore-lease" },
-      { words: "put leased --ignore-value --prev-kv" },
-      { words: "put piped", input: "from standard input" },
-      { words: "put a x --lease=123456" },
-      { words: "put none --ignore-value" },
-      { words: ["put", "", "x"] },
-    ],
-  },
-  {
-    name: "get",
-    cases: [
-      { words: "get app/a", before: app },
-      { words: "get app/ --prefix" },
-      { words: "get app/b app/d" },
-      { words: "get app/d --from-key --limit=2" },
-      { words: "get app/ --prefix --limit=2" },
-      { words: "get app/ --prefix --keys-only" },
-      { words: "get app/ --prefix --count-only" },
-      { words: "get app/ --prefix --sort-by=VALUE --order=DESCEND" },
-      { words: "get app/ --prefix --sort-by=MODIFY" },
-      { words: "get app/ --prefix --sort-by=CREATE --order=DESCEND --limit=3" },
-      { words: "get app/ --prefix --print-value-only --hex" },
-      { words: "get a --consistency=s" },
-      { words: "get a --rev=2" },
-      { words: "get app/none" },
-      { words: "get a --rev=1000000" },
-    ],
-  },
-  {
-    name: "del",
-    cases: [
-      { words: "del d/a", before: doomed },
-      { words: "del d/a" },
-      { words: "del d/b d/c --prev-kv" },
-      { words: "del d/ --prefix --prev-kv", before: doomed },
-      { words: "del zz/ --from-key", before: (side) => side.put("zz/a=1", "zz/b=2") },
-      { words: ["del", ""] },
-    ],
-  },
-  {
-    name: "txn",
-    cases: [
-      { words: "txn", input: TXN, before: (side) => side.put("t/a=1", "t/c=1") },
-      { words: "txn", input: TXN, before: (side) => side.put("t/a=2") },
-      { words: "txn --interactive", input: TXN },
-      { words: "txn", input: "\n\nput t/a 1\nput t/a 2\n\n\n" },
-    ],
-  },
-  {
-    name: "compaction",
-    cases: [
-      { words: "compaction $now", before: (side) => side.put("c=1", "c=2").then(() => note(side)) },
-      { words: "compaction $now" },
-      { words: "compaction $now --physical", before: (side) => side.put("c=3").then(() => note(side)) },
-      { words: "get c --rev=2" },
-      { words: "compaction 1000000" },
-    ],
-  },
-];
+export const kv: Subcommands = {
+  put: [
+    "put a 1",
+    "put a 2 --prev-kv",
+    { words: "put leased x --lease=$lease", before: (side) => side.lease() },
+    "put leased y --ignore-lease",
+    "put leased --ignore-value --prev-kv",
+    { words: "put piped", input: "from standard input" },
+    "put a x --lease=123456",
+    "put none --ignore-value",
+    { words: ["put", "", "x"] },
+  ],
+  get: [
+    { words: "get app/a", before: app },
+    "get app/ --prefix",
+    "get app/b app/d",
+    "get app/d --from-key --limit=2",
+    "get app/ --prefix --limit=2",
+    "get app/ --prefix --keys-only",
+    "get app/ --prefix --count-only",
+    "get app/ --prefix --sort-by=VALUE --order=DESCEND",
+    "get app/ --prefix --sort-by=MODIFY",
+    "get app/ --prefix --sort-by=CREATE --order=DESCEND --limit=3",
+    "get app/ --prefix --print-value-only --hex",
+    "get a --consistency=s",
+    "get a --rev=2",
+    "get app/none",
+    "get a --rev=1000000",
+  ],
+  del: [
+    { words: "del d/a", before: doomed },
+    "del d/a",
+    "del d/b d/c --prev-kv",
+    { words: "del d/ --prefix --prev-kv", before: doomed },
+    { words: "del zz/ --from-key", before: (side) => side.put("zz/a=1", "zz/b=2") },
+    { words: ["del", ""] },
+  ],
+  txn: [
+    { words: "txn", input: TXN, before: (side) => side.put("t/a=1", "t/c=1") },
+    { words: "txn", input: TXN, before: (side) => side.put("t/a=2") },
+    { words: "txn --interactive", input: TXN },
+    { words: "txn", input: "\n\nput t/a 1\nput t/a 2\n\n\n" },
+  ],
+  compaction: [
+    { words: "compaction $now", before: (side) => side.put("c=1", "c=2").then(() => note(side)) },
+    "compaction $now",
+    { words: "compaction $now --physical", before: (side) => side.put("c=3").then(() => note(side)) },
+    "get c --rev=2",
+    "compaction 1000000",
+  ],
+};
 
 /** Sets `$from` to the first revision of a history of w/x that ends with the value "end". */
 async function history(side: Side): Promise<void> {
@@ -106,9 +91,8 @@ const END = /(?<!")end(?!")|ZW5k|"end"\n"Lease" : 0\n/;
 
 const PROGRESS = /progress notify: \d+\n/;
 
-export const watch: Subcommand = {
-  name: "watch",
-  cases: [
+export const watch: Subcommands = {
+  watch: [
     { words: "watch w/x --rev=$from", before: history, until: END },
     { words: "watch w/ --prefix --rev=$from --prev-kv", until: END },
     { words: "watch w/x w/y --rev=$from", until: END },
@@ -128,6 +112,6 @@ export const watch: Subcommand = {
       formats: ["simple"],
       mask: repeatedProgress,
     },
-    { words: "watch w/x --rev=1" },
+    "watch w/x --rev=1",
   ],
 };

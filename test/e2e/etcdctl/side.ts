@@ -4,14 +4,14 @@ import { join } from "node:path";
 import { rpcs } from "../../../proto/generated/services.ts";
 import { freePorts } from "../../ports.ts";
 import type { ApiClient, ServiceError } from "../client.ts";
-import { Cluster, memberAt, type Place, quorate } from "../cluster.ts";
+import { Cluster, memberAt, type Place, quorate, startAll } from "../cluster.ts";
 import { joining } from "../reconfigure.ts";
 import { until } from "../until.ts";
 
 /** Long enough that a busy machine causes no election. */
 const STEADY = ["--election-timeout=3000"];
-/** The lowest cost of a hash, so that the many logins take little time. */
-const CHEAP_LOGINS = "--bcrypt-cost=4";
+/** The lowest cost of a hash, and no syncs, so that the many logins and writes take little time. */
+const CHEAP = ["--bcrypt-cost=4", "--unsafe-no-fsync"];
 const PROGRESS_INTERVAL = "watch-progress-notify-interval=200ms";
 /** The term in which the first member leads when the commands begin. */
 const TERM = 6;
@@ -49,7 +49,7 @@ export class Side {
   #place: Place | undefined;
 
   private constructor(site: Site, binary: string) {
-    const flags = [...STEADY, CHEAP_LOGINS, `--${binary === quorate ? "" : "experimental-"}${PROGRESS_INTERVAL}`];
+    const flags = [...STEADY, ...CHEAP, `--${binary === quorate ? "" : "experimental-"}${PROGRESS_INTERVAL}`];
     const initial = site.founders.map(({ name, peer }) => `${name}=http://127.0.0.1:${peer}`).join(",");
     const members = site.founders.map((place) => memberAt(site.directory, place, initial, flags, binary));
     this.cluster = new Cluster(members, site.directory);
@@ -61,8 +61,7 @@ export class Side {
     await rm(site.directory, { recursive: true, force: true });
     const side = new Side(site, binary);
     try {
-      for (const member of side.cluster.members) member.start();
-      await side.cluster.ready();
+      await startAll(side.cluster);
       await side.#lead();
     } catch (error) {
       await side.end();
@@ -156,26 +155,20 @@ export class Side {
     this.words.set("new", `http://127.0.1.${++this.#addresses}:${this.#site.founders[0]?.peer}`);
   }
 
-  /** Adds a member at this address as `$added`, without a start. */
-  async add(isLearner = true): Promise<void> {
+  /** Adds a member as `$added`, without a start. Its default address is `$new`. */
+  async add(isLearner = true, peerUrl?: string): Promise<void> {
     await this.forgetAdded();
-    await this.#add(isLearner);
-  }
-
-  async #add(isLearner: boolean): Promise<void> {
-    const peerURLs = [this.words.get("new") ?? ""];
+    const peerURLs = [peerUrl ?? this.words.get("new") ?? ""];
     const { member } = await this.client.unary(rpcs.ClusterMemberAdd, { peerURLs, isLearner });
     this.words.set("added", (member?.ID ?? 0n).toString(16));
   }
 
   /** Starts a learner and waits until it has the whole log, as `$added`. */
   async startAdded(): Promise<void> {
-    await this.forgetAdded();
     const [client = 0, peer = 0] = await freePorts(2);
     const place = { name: `m${4 + this.#started++}`, client, peer };
     this.#place = place;
-    this.words.set("new", `http://127.0.0.1:${place.peer}`);
-    await this.#add(true);
+    await this.add(true, `http://127.0.0.1:${place.peer}`);
     const all = [...this.#site.founders, place].map(({ name, peer }) => `${name}=http://127.0.0.1:${peer}`).join(",");
     const learner = joining(this.cluster, place, all, { extraFlags: STEADY, binary: this.binary });
     await this.cluster.ready([learner]);
