@@ -3,7 +3,7 @@ import { parseArgs } from "node:util";
 import type { Disk } from "../../storage/disk/disk.ts";
 import { type Config, checkInitialCluster } from "../config/config.ts";
 import { boolOf } from "../config/flag-values.ts";
-import { configOf, etcdutlCommand, HELP, UsageError, wholeNumber } from "./command-line.ts";
+import { configOf, etcdutlCommand, UsageError, wholeNumber } from "./command-line.ts";
 import { type Made, type MakeDeps, refuseNonEmpty, resultOf } from "./new-member.ts";
 import { createProgress } from "./progress.ts";
 import type { Run } from "./subcommand.ts";
@@ -86,8 +86,8 @@ function parse(options: readonly Option[], words: readonly string[]) {
     options.map(([name, fallback]) => [name, fallback === "false" ? "boolean" : "string"] as const),
   );
   const { tokens, positionals } = parseArgs({
-    args: [...words],
-    options: { ...Object.fromEntries([...types].map(([name, type]) => [name, { type }])), help: HELP },
+    args: words.map((word) => (word === "-h" ? "--help" : word)),
+    options: { ...Object.fromEntries([...types].map(([name, type]) => [name, { type }])), help: { type: "boolean" } },
     strict: false,
     tokens: true,
   });
