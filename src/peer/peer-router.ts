@@ -83,10 +83,6 @@ export class PeerRouter {
       if (!this.#options.hooks.isPeer(from)) this.#addRemote(from, request);
       return path === "/raft" ? this.#pipeline(request, from) : this.#snapshot(request, from);
     }
-    if (path === "/raft/probing") {
-      const now = new Date(this.#options.env.wallClock()).toISOString();
-      return { status: 200, body: `${JSON.stringify({ OK: true, Now: now })}\n` };
-    }
     if (path.startsWith(STREAM_PREFIX)) return this.#stream(request, response, path.slice(STREAM_PREFIX.length));
     return this.#other(request, path);
   }
@@ -180,6 +176,10 @@ export class PeerRouter {
     const { limits, logger, hooks } = this.#options;
     const body = await this.#bodies.receive(request, limits.handlerBodyBytes);
     if (!Buffer.isBuffer(body)) return body;
+    if (path === "/raft/probing") {
+      const now = new Date(this.#options.env.wallClock()).toISOString();
+      return { status: 200, body: `${JSON.stringify({ OK: true, Now: now })}\n` };
+    }
     try {
       const answer = await hooks.handle(request.method ?? "", path, body, request.headers);
       return answer ?? { status: 404, body: "404 page not found\n" };

@@ -6,6 +6,7 @@ import { toWire } from "../../src/peer/message-codec.ts";
 import type { Answer, Member } from "./harness.ts";
 import { CLUSTER, call, closeMembers, deadUrl, heartbeat, openMember, senderHeaders, until } from "./harness.ts";
 import { unknownSenderRefusals } from "./refusals.ts";
+import { connect, requestHead } from "./sockets.ts";
 
 const SELF = 0x8e9e05c52164694dn;
 const PEER = 0xabn;
@@ -103,6 +104,14 @@ describe("a member's peer listener", () => {
     expect(OK).toBe(true);
     expect(Math.abs(Date.parse(Now) - Date.now())).toBeLessThan(5_000);
     expect(Now).toMatch(/^\d{4}-\d\d-\d\dT\d\d:\d\d:\d\d\.\d+Z$/);
+  });
+
+  it("keeps the connection of a probe, so that the next one measures only a round trip", async () => {
+    const probe = requestHead("GET /raft/probing", {});
+    const connection = connect(member.port, probe);
+    await until(() => connection.text.includes('"OK"'), "the first answer");
+    connection.socket.write(probe);
+    await until(() => connection.text.split('"OK"').length === 3, "the second answer");
   });
 
   it("serves paths outside /raft, with a limit for the body", async () => {
