@@ -38,30 +38,20 @@ export function firstOptions(dataDir: string, options: string, hasData: boolean)
 
 /** Returns the members with data in this directory, and whether each runs. Empty if there is no cluster. */
 export function clusterMembers(dataDir: string): readonly (RunningMember & { readonly runs: boolean })[] {
-  let text: string;
-  try {
-    text = readFileSync(fileOf(dataDir), "utf8");
-  } catch {
-    // There is no readable file, so no member is known.
-    return [];
-  }
-  const members = membersIn(text).map((member) => ({
+  const members = recordedMembers(dataDir).map((member) => ({
     ...member,
     runs: commandLine(member.pid).includes(`--name=${member.name} `),
   }));
   return members.some(({ runs }) => runs) ? members : [];
 }
 
-/** Returns an empty list if the file does not have the expected format. */
-function membersIn(text: string): readonly RunningMember[] {
-  let content: unknown;
+/** Returns an empty list if the file is missing or does not have the expected format. */
+function recordedMembers(dataDir: string): readonly RunningMember[] {
   try {
-    content = JSON.parse(text);
+    return JSON.parse(readFileSync(fileOf(dataDir), "utf8")).members.filter(isMember);
   } catch {
     return [];
   }
-  const members = typeof content === "object" && content !== null && "members" in content ? content.members : [];
-  return Array.isArray(members) ? members.filter(isMember) : [];
 }
 
 function isMember(item: unknown): item is RunningMember {

@@ -35,12 +35,8 @@ export async function runCluster(argv: readonly string[]): Promise<number> {
 async function obstacleTo(cluster: ClusterPlan): Promise<string | undefined> {
   const ports = cluster.members.flatMap(({ clientPort, peerPort }) => [clientPort, peerPort]);
   const inUse = await Promise.all(ports.map(isInUse));
-  if (inUse.includes(true)) {
-    return portsTakenMessage(
-      cluster,
-      ports.filter((_, i) => inUse[i]),
-    );
-  }
+  const used = ports.filter((_, i) => inUse[i]);
+  if (used.length > 0) return portsTakenMessage(cluster, used);
   const living = await oldMembers(cluster.dataDir);
   if (living !== "") {
     return `a cluster runs on ${cluster.dataDir} already: ${living}. Stop it, or choose another --data-dir.`;

@@ -49,55 +49,56 @@ export function build() {
   }
 }
 
+export const canRun = (program, word = "--version") =>
+  spawnSync(program, [word], { stdio: "ignore" }).error === undefined;
+
 /**
- * Puts etcdctl and etcd on PATH if they are not there. They come from Debian's packages, so this works only on Debian.
+ * Runs scripts/install-NAME.sh if `file` does not exist in .tools/. The scripts unpack Debian's packages, so this works only on
+ * Debian. Returns whether the file exists afterwards.
  */
-export function ensureEtcd() {
-  const has = (program, word = "version") => spawnSync(program, [word], { stdio: "ignore" }).error === undefined;
-  const local = join(root, ".tools", "etcd", "usr", "bin");
-  if (!has("etcdctl") || !has("etcd")) {
-    if (!existsSync(join(local, "etcdctl")) && existsSync("/etc/debian_version")) {
-      say("fetching etcdctl and etcd for the tests (scripts/install-etcd.sh)");
-      const { status } = spawnSync(join(root, "scripts", "install-etcd.sh"), {
-        stdio: ["ignore", "ignore", "inherit"],
-      });
-      if (status !== 0) say("etcdctl could not be fetched: the suites that need it will say that they are skipped");
-    }
-    if (existsSync(join(local, "etcdctl"))) process.env.PATH = `${local}${delimiter}${process.env.PATH}`;
+export function fetchTool(name, file, purpose) {
+  const path = join(root, ".tools", file);
+  if (!existsSync(path) && existsSync("/etc/debian_version")) {
+    say(`fetching ${purpose} (scripts/install-${name}.sh)`);
+    spawnSync(join(root, "scripts", `install-${name}.sh`), { stdio: ["ignore", "ignore", "inherit"] });
   }
-  if (!has("etcdctl")) say("etcdctl is not on PATH: the suites that drive the cluster with it will be SKIPPED");
-  if (!has(process.env.ETCD_BIN || "etcd", "--version")) {
+  return existsSync(path);
+}
+
+function addToPath(folder) {
+  process.env.PATH = `${join(root, ".tools", folder)}${delimiter}${process.env.PATH}`;
+}
+
+export function ensureEtcd() {
+  const isMissing = !canRun("etcdctl", "version") || !canRun("etcd");
+  if (isMissing && fetchTool("etcd", "etcd/usr/bin/etcdctl", "etcdctl and etcd for the tests"))
+    addToPath("etcd/usr/bin");
+  if (!canRun("etcdctl", "version"))
+    say("etcdctl is not on PATH: the suites that drive the cluster with it will be SKIPPED");
+  if (!canRun(process.env.ETCD_BIN || "etcd")) {
     say("there is no etcd on PATH or in ETCD_BIN: what is compared with it will be SKIPPED");
   }
 }
 
-/** Puts prometheus on PATH if it is not there, for the test of the alert rules. Works only on Debian, like ensureEtcd. */
 export function ensurePrometheus() {
-  const isThere = () => spawnSync("prometheus", ["--version"], { stdio: "ignore" }).error === undefined;
-  if (isThere()) return;
-  const local = join(root, ".tools", "prometheus", "usr", "bin");
-  if (!existsSync(join(local, "prometheus")) && existsSync("/etc/debian_version")) {
-    say("fetching prometheus for the test of the alert rules (scripts/install-prometheus.sh)");
-    spawnSync(join(root, "scripts", "install-prometheus.sh"), { stdio: ["ignore", "ignore", "inherit"] });
-  }
-  if (existsSync(join(local, "prometheus"))) process.env.PATH = `${local}${delimiter}${process.env.PATH}`;
-  if (!isThere()) say("prometheus is not on PATH: the test of the alert rules will be SKIPPED");
+  if (canRun("prometheus")) return;
+  const isFetched = fetchTool(
+    "prometheus",
+    "prometheus/usr/bin/prometheus",
+    "prometheus for the test of the alert rules",
+  );
+  if (isFetched) addToPath("prometheus/usr/bin");
+  if (!canRun("prometheus")) say("prometheus is not on PATH: the test of the alert rules will be SKIPPED");
 }
 
-/** Puts chromium on PATH if it is not there, for the test of report pages. Works only on Debian, like ensureEtcd. */
+/** test/report/chromium.ts looks for the result in .tools/. */
 export function ensureChromium() {
-  const runs = (program) => spawnSync(program, ["--version"], { stdio: "ignore" }).error === undefined;
   const { CHROMIUM_BIN } = process.env;
-  if (CHROMIUM_BIN && !runs(CHROMIUM_BIN)) fail(`CHROMIUM_BIN: cannot run ${CHROMIUM_BIN}`);
+  if (CHROMIUM_BIN && !canRun(CHROMIUM_BIN)) fail(`CHROMIUM_BIN: cannot run ${CHROMIUM_BIN}`);
   // It opens a page in a third of the time that the whole browser needs.
   const shell = "chromium-headless-shell";
-  if (CHROMIUM_BIN || runs(shell)) return;
-  const local = join(root, ".tools", "chromium", "bin");
-  if (!existsSync(join(local, shell)) && existsSync("/etc/debian_version")) {
-    say("fetching chromium for the tests of pages (scripts/install-chromium.sh)");
-    spawnSync(join(root, "scripts", "install-chromium.sh"), { stdio: ["ignore", "ignore", "inherit"] });
-  }
-  if (existsSync(join(local, shell)) || runs("chromium")) return;
+  if (CHROMIUM_BIN || canRun(shell)) return;
+  if (fetchTool("chromium", `chromium/bin/${shell}`, "chromium for the tests of pages") || canRun("chromium")) return;
   say("chromium is not on PATH or in CHROMIUM_BIN: the tests of pages will be SKIPPED");
 }
 

@@ -1,6 +1,5 @@
 import { Client, credentials } from "@grpc/grpc-js";
 import { type Codec, decode, encode } from "../proto/codec.ts";
-import { RangeRequest, RangeResponse, StatusRequest, StatusResponse } from "../proto/generated/etcdserverpb.ts";
 import { rpcs } from "../proto/generated/services.ts";
 
 /** A member that runs on this machine. */
@@ -18,7 +17,7 @@ export async function findLeader<M extends Reachable>(
   for (;;) {
     const claims = await Promise.all(
       members.map(async (member) => {
-        const status = await call(member.clientPort, rpcs.MaintenanceStatus.path, StatusRequest, {}, StatusResponse);
+        const status = await call(member.clientPort, rpcs.MaintenanceStatus, {});
         const leads = status?.header !== undefined && status.leader === status.header.memberId;
         return leads ? [{ ...member, term: status.raftTerm }] : [];
       }),
@@ -32,25 +31,22 @@ export async function findLeader<M extends Reachable>(
 
 /** Whether the member serves a linearizable read, which requires a quorum. */
 export async function answersRead(member: Reachable): Promise<boolean> {
-  const request = { key: "\0", countOnly: true };
-  return (await call(member.clientPort, rpcs.KVRange.path, RangeRequest, request, RangeResponse)) !== undefined;
+  return (await call(member.clientPort, rpcs.KVRange, { key: "\0", countOnly: true })) !== undefined;
 }
 
 /** Returns undefined if the member does not respond. */
 function call<Request, Response>(
   port: number,
-  path: string,
-  requestCodec: Codec<Request>,
+  rpc: { readonly path: string; readonly request: Codec<Request>; readonly response: Codec<Response> },
   request: Partial<Request>,
-  responseCodec: Codec<Response>,
 ): Promise<Response | undefined> {
   const client = new Client(`127.0.0.1:${port}`, credentials.createInsecure(), { "grpc.use_local_subchannel_pool": 1 });
   return new Promise((resolve) => {
     client.makeUnaryRequest(
-      path,
-      (message: Request) => encode(requestCodec, message),
-      (bytes: Buffer) => decode(responseCodec, bytes),
-      requestCodec.create(request),
+      rpc.path,
+      (message: Request) => encode(rpc.request, message),
+      (bytes: Buffer) => decode(rpc.response, bytes),
+      rpc.request.create(request),
       { deadline: Date.now() + 2_000 },
       (error, response) => {
         client.close();

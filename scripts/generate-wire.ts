@@ -6,30 +6,28 @@
  *   npm run generate:check   exit 1 if they differ from what is there
  */
 import { execFileSync } from "node:child_process";
-import { mkdirSync, readdirSync, readFileSync, writeFileSync } from "node:fs";
+import { mkdirSync, readdirSync } from "node:fs";
 import { dirname, join } from "node:path";
 import { fileURLToPath } from "node:url";
 import protobuf from "protobufjs";
+import { writeGenerated } from "./generated-file.ts";
 
 const root = join(dirname(fileURLToPath(import.meta.url)), "..");
 const protoDir = join(root, "proto");
-const check = process.argv.includes("--check");
 
-type Kind =
-  | {
-      readonly tag: "scalar";
-      readonly ts: string;
-      readonly zero: string;
-      readonly wire: number;
-      readonly op: string;
-      /** The method that reads the field, if it is not that of `op`. */
-      readonly read?: string;
-    }
-  | { readonly tag: "message"; readonly ts: string; readonly name: string; readonly pkg: string };
+/** How a type appears in generated code. `size` and `write` get the expression of a value. */
+interface Kind {
+  readonly isMessage: boolean;
+  readonly ts: string;
+  readonly zero: string;
+  readonly wire: number;
+  readonly read: string;
+  size(v: string): string;
+  write(v: string): string;
+}
 
 interface Field {
   readonly name: string;
-  readonly wireName: string;
   readonly id: number;
   readonly kind: Kind;
   readonly repeated: boolean;
@@ -48,35 +46,58 @@ function pascal(name: string): string {
   return joined.charAt(0).toUpperCase() + joined.slice(1);
 }
 
-function scalar(ts: string, zero: string, wire: number, op: string): Kind {
-  return { tag: "scalar", ts, zero, wire, op };
+/** `reader` is a method of Reader. `codec` is the end of the names of the functions size... and write... in proto/codec.ts. */
+function scalar(ts: string, zero: string, wire: number, reader: string, codec: string): Kind {
+  const read = `reader.${reader}()`;
+  return {
+    isMessage: false,
+    ts,
+    zero,
+    wire,
+    read,
+    size: (v) => `size${codec}(${v})`,
+    write: (v) => `at = write${codec}(${v}, out, at);`,
+  };
 }
 
 function kindOf(field: protobuf.Field, pkg: string): Kind {
   const as = field.options?.["(as)"] as string | undefined;
-  switch (field.type) {
+  const { resolvedType } = field;
+  switch (as === "raw" ? "bytes" : resolvedType instanceof protobuf.Enum ? "int32" : field.type) {
     case "bool":
-      return scalar("boolean", "false", 0, "Bool");
+      return {
+        ...scalar("boolean", "false", 0, "bool", ""),
+        size: () => "1",
+        write: (v) => `out[at++] = ${v} ? 1 : 0;`,
+      };
     case "uint32":
-      return scalar("number", "0", 0, "Uint32");
+      return scalar("number", "0", 0, "uint32", "Uint");
     case "int32":
-      return scalar("number", "0", 0, "Int32");
+      return scalar("number", "0", 0, "int32", "Int");
     case "uint64":
-      return as === "id" ? scalar("bigint", "0n", 0, "Uint64Bits") : scalar("number", "0", 0, "Uint64");
+      return as === "id" ? scalar("bigint", "0n", 0, "uint64Bits", "Bits") : scalar("number", "0", 0, "uint64", "Uint");
     case "int64":
-      return as === "id" ? scalar("bigint", "0n", 0, "Int64Bits") : scalar("number", "0", 0, "Int64");
+      return as === "id" ? scalar("bigint", "0n", 0, "int64Bits", "Bits") : scalar("number", "0", 0, "int64", "Int");
     case "string":
-      return { ...scalar("string", '""', 2, "String"), ...(as === "name" && { read: "reader.name()" }) };
+      return scalar("string", '""', 2, as === "name" ? "name" : "string", "String");
     case "bytes":
-      return as === "key" ? scalar("string", '""', 2, "Latin1") : scalar("Uint8Array", "EMPTY", 2, "Bytes");
+      return as === "key"
+        ? scalar("string", '""', 2, "latin1", "Latin1")
+        : scalar("Uint8Array", "EMPTY", 2, "bytes", "Bytes");
   }
-  if (as === "raw") return scalar("Uint8Array", "EMPTY", 2, "Bytes");
-  const resolved = field.resolvedType;
-  if (resolved instanceof protobuf.Enum) return scalar("number", "0", 0, "Int32");
-  if (!(resolved instanceof protobuf.Type)) throw new Error(`unknown type ${field.type} of ${field.fullName}`);
-  const owner = packageOf(resolved);
-  const name = pascal(resolved.name);
-  return { tag: "message", ts: owner === pkg ? name : `${namespace(owner)}.${name}`, name, pkg: owner };
+  if (!(resolvedType instanceof protobuf.Type)) throw new Error(`unknown type ${field.type} of ${field.fullName}`);
+  const owner = packageOf(resolvedType);
+  const named = (verb: string): string =>
+    `${owner === pkg ? "" : `${namespace(owner)}.`}${verb}${pascal(resolvedType.name)}`;
+  return {
+    isMessage: true,
+    ts: named(""),
+    zero: "undefined",
+    wire: 2,
+    read: `reader.message(${named("read")})`,
+    size: (v) => `sizeDelimited(${named("size")}(${v}))`,
+    write: (v) => `at = writeUint(${named("size")}(${v}), out, at);\n  at = ${named("write")}(${v}, out, at);`,
+  };
 }
 
 function packageOf(object: protobuf.ReflectionObject): string {
@@ -87,72 +108,9 @@ function namespace(pkg: string): string {
   return pkg === "grpc.health.v1" ? "health" : pkg;
 }
 
-const READ: Record<string, string> = {
-  Bool: "reader.bool()",
-  Uint32: "reader.uint32()",
-  Int32: "reader.int32()",
-  Uint64: "reader.uint64()",
-  Int64: "reader.int64()",
-  Uint64Bits: "reader.uint64Bits()",
-  Int64Bits: "reader.int64Bits()",
-  String: "reader.string()",
-  Latin1: "reader.latin1()",
-  Bytes: "reader.bytes()",
-};
-
-function sizeOf(kind: Kind, v: string): string {
-  if (kind.tag === "message") return `sizeDelimited(${fn("size", kind)}(${v}))`;
-  switch (kind.op) {
-    case "Bool":
-      return "1";
-    case "Uint32":
-    case "Uint64":
-      return `sizeUint(${v})`;
-    case "Int32":
-    case "Int64":
-      return `sizeInt(${v})`;
-    case "Uint64Bits":
-    case "Int64Bits":
-      return `sizeBits(${v})`;
-    default:
-      return `size${kind.op}(${v})`;
-  }
-}
-
-function writeOf(kind: Kind, v: string): string {
-  if (kind.tag === "message") {
-    return `at = writeUint(${fn("size", kind)}(${v}), out, at);\n  at = ${fn("write", kind)}(${v}, out, at);`;
-  }
-  switch (kind.op) {
-    case "Bool":
-      return `out[at++] = ${v} ? 1 : 0;`;
-    case "Uint32":
-    case "Uint64":
-      return `at = writeUint(${v}, out, at);`;
-    case "Int32":
-    case "Int64":
-      return `at = writeInt(${v}, out, at);`;
-    case "Uint64Bits":
-    case "Int64Bits":
-      return `at = writeBits(${v}, out, at);`;
-    default:
-      return `at = write${kind.op}(${v}, out, at);`;
-  }
-}
-
-function fn(verb: string, kind: { ts: string; name: string; pkg: string }): string {
-  return kind.ts.includes(".") ? `${kind.ts.split(".")[0]}.${verb}${kind.name}` : `${verb}${kind.name}`;
-}
-
-function readOf(kind: Kind): string {
-  return kind.tag === "message" ? `reader.message(${fn("read", kind)})` : (kind.read ?? (READ[kind.op] as string));
-}
-
-function notZero(kind: Kind, v: string): string {
-  if (kind.tag === "message") return `${v} !== undefined`;
-  if (kind.op === "Bool") return v;
-  if (kind.op === "Bytes") return `${v}.length > 0`;
-  return `${v} !== ${kind.zero}`;
+function notZero({ ts, zero }: Kind, v: string): string {
+  if (ts === "boolean") return v;
+  return ts === "Uint8Array" ? `${v}.length > 0` : `${v} !== ${zero}`;
 }
 
 function tagBytes(id: number, wire: number): number[] {
@@ -172,21 +130,16 @@ function writeTag(id: number, wire: number): string {
     .join("\n  ");
 }
 
-function wireOf(kind: Kind): number {
-  return kind.tag === "message" ? 2 : kind.wire;
-}
-
 function emitMessage(type: protobuf.Type, pkg: string): string {
   const name = pascal(type.name);
   const fields: Field[] = type.fieldsArray
     .map((field) => ({
       name: camel(field.name),
-      wireName: field.name,
       id: field.id,
       kind: kindOf(field.resolve(), pkg),
       repeated: field.repeated,
       // Only numbers can be packed. protobufjs reports the default of the file for every field.
-      packed: field.repeated && field.packed && wireOf(kindOf(field, pkg)) === 0,
+      packed: field.repeated && field.packed && kindOf(field, pkg).wire === 0,
       always: field.options?.["(always)"] === true,
       oneof: field.partOf ? camel(field.partOf.name) : undefined,
     }))
@@ -196,7 +149,7 @@ function emitMessage(type: protobuf.Type, pkg: string): string {
   // Most fields of this message are usually missing, so an object with all fields would be mostly empty.
   const isSparse = type.options?.["(sparse)"] === true;
   const given = (kind: Kind, v: string): string =>
-    isSparse && kind.tag !== "message" ? `${v} !== undefined && ${notZero(kind, v)}` : notZero(kind, v);
+    isSparse && !kind.isMessage ? `${v} !== undefined && ${notZero(kind, v)}` : notZero(kind, v);
   const holders: { name: string; type: string; zero: string; optional: boolean }[] = [];
   const seen = new Set<string>();
   for (const field of fields) {
@@ -210,10 +163,8 @@ function emitMessage(type: protobuf.Type, pkg: string): string {
       holders.push({ name: field.oneof, type: `${union} | undefined`, zero: "undefined", optional: false });
     } else if (field.repeated) {
       holders.push({ name: field.name, type: `readonly ${field.kind.ts}[]`, zero: "[]", optional: false });
-    } else if (field.kind.tag === "message") {
-      holders.push({ name: field.name, type: `${field.kind.ts} | undefined`, zero: "undefined", optional: isSparse });
     } else {
-      const ts = isSparse ? `${field.kind.ts} | undefined` : field.kind.ts;
+      const ts = isSparse || field.kind.isMessage ? `${field.kind.ts} | undefined` : field.kind.ts;
       holders.push({ name: field.name, type: ts, zero: field.kind.zero, optional: isSparse });
     }
   }
@@ -225,7 +176,7 @@ function emitMessage(type: protobuf.Type, pkg: string): string {
   const m = holders.length > 0 ? "m" : "_m";
   const isShared = type.options?.["(shared)"] === true;
   if (isShared) {
-    const isFixed = fields.every((f) => !f.repeated && !f.oneof && wireOf(f.kind) === 0);
+    const isFixed = fields.every((f) => !f.repeated && !f.oneof && f.kind.wire === 0);
     if (!isFixed) throw new Error(`${name} is (shared), and may have more bytes than are kept`);
     // A varint has at most ten bytes, and the tag of a field below 16 has one.
     out.push(`let last${name}: ${name} | undefined;`, `let last${name}Bytes = 0;`);
@@ -243,23 +194,22 @@ function emitMessage(type: protobuf.Type, pkg: string): string {
   else {
     out.push("  let size = 0;");
     for (const f of fields) {
-      const tag = tagBytes(f.id, f.packed ? 2 : wireOf(f.kind)).length;
+      const tag = tagBytes(f.id, f.packed ? 2 : f.kind.wire).length;
       if (f.oneof) {
-        out.push(`  if (m.${f.oneof}?.kind === "${f.name}") size += ${tag} + ${sizeOf(f.kind, `m.${f.oneof}.value`)};`);
+        out.push(`  if (m.${f.oneof}?.kind === "${f.name}") size += ${tag} + ${f.kind.size(`m.${f.oneof}.value`)};`);
       } else if (f.repeated && f.packed) {
         out.push(`  if (m.${f.name}.length > 0) {`, "    let packed = 0;");
-        out.push(`    for (const v of m.${f.name}) packed += ${sizeOf(f.kind, "v")};`);
+        out.push(`    for (const v of m.${f.name}) packed += ${f.kind.size("v")};`);
         out.push(`    size += ${tag} + sizeDelimited(packed);`, "  }");
       } else if (f.repeated) {
-        out.push(`  for (const v of m.${f.name}) size += ${tag} + ${sizeOf(f.kind, "v")};`);
-      } else if (f.always && f.kind.tag === "message") {
-        out.push(
-          `  size += ${tag} + sizeDelimited(m.${f.name} === undefined ? 0 : ${fn("size", f.kind)}(m.${f.name}));`,
-        );
+        out.push(`  for (const v of m.${f.name}) size += ${tag} + ${f.kind.size("v")};`);
+      } else if (f.always && f.kind.isMessage) {
+        const inner = f.kind.size(`m.${f.name}`).replace("(", `(m.${f.name} === undefined ? 0 : `);
+        out.push(`  size += ${tag} + ${inner};`);
       } else if (f.always) {
-        out.push(`  size += ${tag} + ${sizeOf(f.kind, `m.${f.name}`)};`);
+        out.push(`  size += ${tag} + ${f.kind.size(`m.${f.name}`)};`);
       } else {
-        out.push(`  if (${given(f.kind, `m.${f.name}`)}) size += ${tag} + ${sizeOf(f.kind, `m.${f.name}`)};`);
+        out.push(`  if (${given(f.kind, `m.${f.name}`)}) size += ${tag} + ${f.kind.size(`m.${f.name}`)};`);
       }
     }
     out.push("  return size;");
@@ -279,24 +229,24 @@ function emitMessage(type: protobuf.Type, pkg: string): string {
   else {
     out.push("  let at = start;");
     for (const f of fields) {
-      const tag = writeTag(f.id, f.packed ? 2 : wireOf(f.kind));
+      const tag = writeTag(f.id, f.packed ? 2 : f.kind.wire);
       if (f.oneof) {
         out.push(`  if (m.${f.oneof}?.kind === "${f.name}") {`, `  ${tag}`);
-        out.push(`  ${writeOf(f.kind, `m.${f.oneof}.value`)}`, "  }");
+        out.push(`  ${f.kind.write(`m.${f.oneof}.value`)}`, "  }");
       } else if (f.repeated && f.packed) {
         out.push(`  if (m.${f.name}.length > 0) {`, `  ${tag}`, "    let packed = 0;");
-        out.push(`    for (const v of m.${f.name}) packed += ${sizeOf(f.kind, "v")};`);
+        out.push(`    for (const v of m.${f.name}) packed += ${f.kind.size("v")};`);
         out.push("    at = writeUint(packed, out, at);");
-        out.push(`    for (const v of m.${f.name}) { ${writeOf(f.kind, "v")} }`, "  }");
+        out.push(`    for (const v of m.${f.name}) { ${f.kind.write("v")} }`, "  }");
       } else if (f.repeated) {
-        out.push(`  for (const v of m.${f.name}) {`, `  ${tag}`, `  ${writeOf(f.kind, "v")}`, "  }");
-      } else if (f.always && f.kind.tag === "message") {
+        out.push(`  for (const v of m.${f.name}) {`, `  ${tag}`, `  ${f.kind.write("v")}`, "  }");
+      } else if (f.always && f.kind.isMessage) {
         out.push(`  ${tag}`, `  if (m.${f.name} === undefined) out[at++] = 0;`, "  else {");
-        out.push(`  ${writeOf(f.kind, `m.${f.name}`)}`, "  }");
+        out.push(`  ${f.kind.write(`m.${f.name}`)}`, "  }");
       } else if (f.always) {
-        out.push(`  ${tag}`, `  ${writeOf(f.kind, `m.${f.name}`)}`);
+        out.push(`  ${tag}`, `  ${f.kind.write(`m.${f.name}`)}`);
       } else {
-        out.push(`  if (${given(f.kind, `m.${f.name}`)}) {`, `  ${tag}`, `  ${writeOf(f.kind, `m.${f.name}`)}`, "  }");
+        out.push(`  if (${given(f.kind, `m.${f.name}`)}) {`, `  ${tag}`, `  ${f.kind.write(`m.${f.name}`)}`, "  }");
       }
     }
     out.push("  return at;");
@@ -318,16 +268,16 @@ function emitMessage(type: protobuf.Type, pkg: string): string {
     out.push("    switch (tag >>> 3) {");
     for (const f of fields) {
       out.push(`      case ${f.id}:`);
-      if (f.repeated && wireOf(f.kind) === 0) {
+      if (f.repeated && f.kind.wire === 0) {
         out.push("        if ((tag & 7) === 2) {", "          const packedEnd = reader.limit();");
-        out.push(`          while (reader.position < packedEnd) ${f.name}.push(${readOf(f.kind)});`);
+        out.push(`          while (reader.position < packedEnd) ${f.name}.push(${f.kind.read});`);
         out.push("        } else {", "          reader.expect(tag, 0);");
-        out.push(`          ${f.name}.push(${readOf(f.kind)});`, "        }");
+        out.push(`          ${f.name}.push(${f.kind.read});`, "        }");
       } else {
-        out.push(`        reader.expect(tag, ${wireOf(f.kind)});`);
-        if (f.oneof) out.push(`        ${f.oneof} = { kind: "${f.name}", value: ${readOf(f.kind)} };`);
-        else if (f.repeated) out.push(`        ${f.name}.push(${readOf(f.kind)});`);
-        else out.push(`        ${isSparse ? "m." : ""}${f.name} = ${readOf(f.kind)};`);
+        out.push(`        reader.expect(tag, ${f.kind.wire});`);
+        if (f.oneof) out.push(`        ${f.oneof} = { kind: "${f.name}", value: ${f.kind.read} };`);
+        else if (f.repeated) out.push(`        ${f.name}.push(${f.kind.read});`);
+        else out.push(`        ${isSparse ? "m." : ""}${f.name} = ${f.kind.read};`);
       }
       out.push("        break;");
     }
@@ -457,11 +407,10 @@ function emitService(service: protobuf.Service, pkg: string): void {
     const response = method.resolvedResponseType as protobuf.Type;
     for (const type of [request, response]) rpcImports.add(namespace(packageOf(type)));
     const stream = method.requestStream ? "bidi" : method.responseStream ? "serverStream" : "unary";
-    const typeName = (type: protobuf.Type): string => `${namespace(packageOf(type))}.${pascal(type.name)}`;
     rpcs.push(
       `  ${service.name}${method.name}: { service: "${pkg}.${service.name}", method: "${method.name}", ` +
         `path: "/${pkg}.${service.name}/${method.name}", stream: "${stream}", ` +
-        `request: ${typeName(request)}, response: ${typeName(response)} },`,
+        `request: ${typeNameOf(request)}, response: ${typeNameOf(response)} },`,
     );
   }
 }
@@ -479,19 +428,10 @@ files.set(
 
 mkdirSync(join(protoDir, "generated"), { recursive: true });
 const biome = join(root, "node_modules", ".bin", "biome");
-let stale = false;
-for (const [name, text] of files) {
-  const path = join(protoDir, "generated", name);
-  const formatted = execFileSync(biome, ["format", `--stdin-file-path=${path}`], {
-    input: text,
-    encoding: "utf8",
-    cwd: root,
-  });
-  if (check) {
-    if (readFileSync(path, "utf8") !== formatted) {
-      console.error(`${name} is stale: run npm run generate`);
-      stale = true;
-    }
-  } else writeFileSync(path, formatted);
+for (const [name, input] of files) {
+  const file = `proto/generated/${name}`;
+  writeGenerated(
+    file,
+    execFileSync(biome, ["format", `--stdin-file-path=${file}`], { input, encoding: "utf8", cwd: root }),
+  );
 }
-if (stale) process.exit(1);

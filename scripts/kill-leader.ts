@@ -38,41 +38,41 @@ try {
   process.exitCode = 1;
 }
 
-async function killLeader(argv: readonly string[]): Promise<number> {
-  let flags: {
-    local?: boolean;
-    compose?: boolean;
-    "data-dir"?: string;
-    force?: boolean;
-    json?: boolean;
-    help?: boolean;
-  };
+type Flags = ReturnType<typeof parseFlags>;
+
+function parseFlags(args: string[]) {
+  const on = { type: "boolean", default: false } as const;
+  const { values } = parseArgs({
+    args,
+    options: {
+      local: on,
+      compose: on,
+      "data-dir": { type: "string" },
+      force: on,
+      json: on,
+      help: { ...on, short: "h" },
+    },
+  });
+  const local = values.local || values["data-dir"] !== undefined;
+  if (values.compose && local) throw new Error("--compose does not go with --local or --data-dir");
+  return { ...values, local };
+}
+
+async function killLeader(argv: string[]): Promise<number> {
+  let flags: Flags;
   try {
-    ({ values: flags } = parseArgs({
-      args: [...argv],
-      options: {
-        local: { type: "boolean" },
-        compose: { type: "boolean" },
-        "data-dir": { type: "string" },
-        force: { type: "boolean" },
-        json: { type: "boolean" },
-        help: { type: "boolean", short: "h" },
-      },
-    }));
-    if (flags.compose === true && (flags.local === true || flags["data-dir"] !== undefined)) {
-      throw new Error("--compose does not go with --local or --data-dir");
-    }
+    flags = parseFlags(argv);
   } catch (error) {
     process.stderr.write(`${error instanceof Error ? error.message : String(error)}\n\n${USAGE}\n`);
     return 2;
   }
-  if (flags.help === true) {
+  if (flags.help) {
     process.stdout.write(`${USAGE}\n`);
     return 0;
   }
   const all = findMembers(flags);
   const members = all.filter(({ runs }) => runs);
-  if (all.length > 1 && flags.force !== true && 2 * (members.length - 1) <= all.length) {
+  if (all.length > 1 && !flags.force && 2 * (members.length - 1) <= all.length) {
     const down = all.filter(({ runs }) => !runs).map(({ name }) => name);
     const why = down.length === 0 ? `there are only ${all.length} members` : `${down.join(" and ")} is down already`;
     throw new Refusal(`${why}: without the leader, too, no majority would be left. --force does it nonetheless`);
@@ -82,21 +82,19 @@ async function killLeader(argv: readonly string[]): Promise<number> {
   const others = members.filter((member) => member.name !== before.name);
   const killedAt = performance.now();
   before.kill();
-  const say = (text: string): boolean | undefined =>
-    flags.json === true ? undefined : process.stdout.write(`${text}\n`);
+  const say = (text: string, json?: object): void => {
+    const line = flags.json ? JSON.stringify(json) : text;
+    if (line !== undefined) process.stdout.write(`${line}\n`);
+  };
   say(`killed ${before.name}, the leader of term ${before.term}`);
   if (others.length === 0) {
-    say(`it was the only member that ran; ${before.comeback}`);
-    if (flags.json === true) process.stdout.write(`${JSON.stringify({ killed: before.name })}\n`);
+    say(`it was the only member that ran; ${before.comeback}`, { killed: before.name });
     return 0;
   }
-  const after = await nextLeader(others, before.term);
+  const { name: leader, term } = await nextLeader(others, before.term);
   const seconds = Number(((performance.now() - killedAt) / 1000).toFixed(3));
-  say(`${after.name} leads term ${after.term} and answers after ${seconds} s\n${before.comeback}`);
-  if (flags.json === true) {
-    const { name: leader, term } = after;
-    process.stdout.write(`${JSON.stringify({ killed: before.name, leader, term, seconds })}\n`);
-  }
+  const result = { killed: before.name, leader, term, seconds };
+  say(`${leader} leads term ${term} and answers after ${seconds} s\n${before.comeback}`, result);
   return 0;
 }
 
@@ -111,9 +109,9 @@ async function nextLeader(others: readonly Killable[], oldTerm: number) {
   );
 }
 
-function findMembers(flags: { local?: boolean; compose?: boolean; "data-dir"?: string }): readonly Killable[] {
-  const local = flags.compose === true ? [] : localMembers(flags["data-dir"] ?? join(root, "data"));
-  const compose = flags.local === true || flags["data-dir"] !== undefined ? [] : composeMembers(flags.compose === true);
+function findMembers(flags: Flags): readonly Killable[] {
+  const local = flags.compose ? [] : localMembers(flags["data-dir"] ?? join(root, "data"));
+  const compose = flags.local ? [] : composeMembers(flags.compose);
   if (local.length > 0 && compose.length > 0) {
     throw new Refusal("a local and a compose cluster run here: say which with --local or --compose");
   }

@@ -2,14 +2,10 @@
  * Writes src/library/member-flags.ts, the type of a member's options, from src/config/. With --check it only reports
  * whether that is needed.
  */
-import { readFileSync, writeFileSync } from "node:fs";
-import { fileURLToPath } from "node:url";
 import { type FlagKind, flags } from "../src/config/flags.ts";
 import { optionOf } from "../src/library/option-names.ts";
 import { LOG_FLAGS } from "../src/library/program-log.ts";
-
-const FILE = "src/library/member-flags.ts";
-const path = fileURLToPath(new URL(`../${FILE}`, import.meta.url));
+import { writeGenerated } from "./generated-file.ts";
 
 const types: Readonly<Record<FlagKind, string>> = {
   text: "string",
@@ -35,15 +31,4 @@ ${options.join("")}  /** @deprecated Has no effect. The member logs a warning. *
   readonly grpcProcesses?: number | undefined;
 }
 `;
-if (process.argv.includes("--check")) {
-  let before = "";
-  try {
-    before = readFileSync(path, "utf8");
-  } catch {
-    // It was not generated yet.
-  }
-  if (before !== text) {
-    console.error(`${FILE} is out of date: run npm run generate`);
-    process.exit(1);
-  }
-} else writeFileSync(path, text);
+writeGenerated("src/library/member-flags.ts", text);
