@@ -1,9 +1,9 @@
 import { spawnSync } from "node:child_process";
-import { mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
-import { tmpdir } from "node:os";
+import { readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { fileURLToPath } from "node:url";
-import { describe, expect, onTestFinished, test } from "vitest";
+import { describe, expect, test } from "vitest";
+import { directoryForTest } from "./e2e/fixtures.ts";
 
 const script = fileURLToPath(new URL("../scripts/native-notices.mjs", import.meta.url));
 const notices = fileURLToPath(new URL("../packaging/native-notices.txt", import.meta.url));
@@ -20,9 +20,7 @@ describe.runIf(process.platform === "linux")("packaging/native-notices.txt", { t
   });
 
   test.each(["bcrypt", "crc32c", "snap", "gimli"])("the check fails if it has another version of %s", (crate) => {
-    const folder = mkdtempSync(join(tmpdir(), "notices-"));
-    onTestFinished(() => rmSync(folder, { recursive: true }));
-    const outdated = join(folder, "notices.txt");
+    const outdated = join(directoryForTest(), "notices.txt");
     writeFileSync(outdated, readFileSync(notices, "utf8").replaceAll(`* ${crate} `, `* ${crate} 9`));
     const { status, stderr } = check(outdated);
     expect(stderr).toMatch(new RegExp(`lacks ${crate} \\d.*: run node scripts/native-notices.mjs`));

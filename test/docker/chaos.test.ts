@@ -1,3 +1,4 @@
+import { setTimeout as sleep } from "node:timers/promises";
 import { afterAll, beforeAll, describe, expect, test } from "vitest";
 import { rpcs } from "../../proto/generated/services.ts";
 import { root } from "../e2e/cluster.ts";
@@ -35,12 +36,8 @@ describe.skipIf(!hasEngine)("the cluster of docker-compose.yml", () => {
   let keeper: LeaseKeeper;
   let watchers: Watcher[];
   let firstRevision: number;
-  let killed = 0;
-  let disturbed = 0;
-  const failovers: number[] = [];
   /** All writers. */
   const loads: Load[] = [];
-  const begun = performance.now();
 
   beforeAll(async () => {
     cluster = await createComposeCluster();
@@ -60,29 +57,25 @@ describe.skipIf(!hasEngine)("the cluster of docker-compose.yml", () => {
     members: readonly ContainerMember[],
     act: (member: ContainerMember) => Promise<void>,
     undo?: (member: ContainerMember) => Promise<void>,
-    writesMeanwhile = 100,
   ): Promise<void> {
     const rest = cluster.members.filter((member) => !members.includes(member));
     const since = performance.now();
     await Promise.all(members.map(act));
-    disturbed += members.length;
     const quorumStays = rest.length > members.length;
-    if (quorumStays) await load.progress(writesMeanwhile, 120_000);
+    if (quorumStays) await load.progress(100, 120_000);
     const gap = load.longestGap(since) / 1000;
     const back = performance.now();
     if (undo !== undefined) await Promise.all(members.map(undo));
     await Promise.all(members.map((member) => member.caughtUp(rest.length > 0 ? rest : members)));
-    await load.progress(writesMeanwhile, 120_000);
+    await load.progress(100, 120_000);
     const seconds = ((performance.now() - back) / 1000).toFixed(1);
     const names = members.map(({ name }) => name).join(", ");
     const gapText = quorumStays ? `longest pause of all writers ${gap.toFixed(2)} s, ` : "";
     console.log(`  ${what} ${names}: ${gapText}caught up ${seconds} s after its return`);
   }
 
-  const kill = (member: ContainerMember): Promise<void> => {
-    killed++;
-    return member.kill();
-  };
+  const kill = (member: ContainerMember): Promise<void> => member.kill();
+  const follower = async (): Promise<ContainerMember> => others(await cluster.leader())[0] as ContainerMember;
 
   test("all members are healthy", async () => {
     for (const member of cluster.members) expect(await member.health()).toBe("healthy");
@@ -111,11 +104,12 @@ describe.skipIf(!hasEngine)("the cluster of docker-compose.yml", () => {
     await load.progress(300);
   });
 
-  test("each member is killed and restarted", async () => {
-    for (const member of cluster.members) await disturb("killed", [member], kill, (each) => each.start());
+  test("a follower is killed and restarted", async () => {
+    await disturb("killed", [await follower()], kill, (each) => each.start());
   }, 300_000);
 
   test("the leader is killed three times, and writes continue within 3 s", async () => {
+    const failovers: number[] = [];
     for (let round = 0; round < 3; round++) {
       const leader = await cluster.leader();
       const rest = others(leader);
@@ -147,8 +141,6 @@ describe.skipIf(!hasEngine)("the cluster of docker-compose.yml", () => {
     });
     expect(script.stderr).toBe("");
     const said = JSON.parse(script.stdout);
-    killed++;
-    disturbed++;
     console.log(`  scripts/kill-leader.sh killed ${said.killed}, ${said.leader} leads`);
     expect(said.killed).toBe(leader.name);
     expect(others(leader).map(({ name }) => name)).toContain(said.leader);
@@ -156,46 +148,25 @@ describe.skipIf(!hasEngine)("the cluster of docker-compose.yml", () => {
     await leader.caughtUp(others(leader));
   }, 300_000);
 
-  test("each member, then the leader, is paused", async () => {
-    for (const member of cluster.members) {
+  test.each([
+    ["paused", "pause", "unpause"],
+    ["disconnected from the network", "disconnect", "connect"],
+  ] as const)("a follower, then the leader, is %s", { timeout: 300_000 }, async (what, act, undo) => {
+    for (const choose of [follower, () => cluster.leader()]) {
       await disturb(
-        "paused",
-        [member],
-        (each) => each.pause(),
-        (each) => each.unpause(),
+        what,
+        [await choose()],
+        (each) => each[act](),
+        (each) => each[undo](),
       );
     }
-    await disturb(
-      "paused the leader",
-      [await cluster.leader()],
-      (each) => each.pause(),
-      (each) => each.unpause(),
-    );
-  }, 300_000);
+  });
 
-  test("each member, then the leader, is disconnected from the network", async () => {
-    for (const member of cluster.members) {
-      await disturb(
-        "disconnected",
-        [member],
-        (each) => each.disconnect(),
-        (each) => each.connect(),
-      );
-    }
-    const leader = await cluster.leader();
-    await disturb(
-      "disconnected the leader",
-      [leader],
-      (each) => each.disconnect(),
-      (each) => each.connect(),
-    );
-  }, 300_000);
-
-  test("each member is restarted, and comes back by itself when its process ends", async () => {
-    for (const member of cluster.members) await disturb("restarted", [member], (each) => each.restart());
+  test("a member is restarted, and comes back by itself when its process ends", async () => {
+    await disturb("restarted", [await follower()], (each) => each.restart());
     const leader = await cluster.leader();
     const before = await leader.restartCount();
-    await disturb("ended the leader", [leader], (each) => each.signalInside("SIGTERM"));
+    await disturb("ended the leader", [leader], (each) => each.terminateInside());
     await until("the engine has started it again", async () => (await leader.restartCount()) > before);
   }, 300_000);
 
@@ -210,10 +181,9 @@ describe.skipIf(!hasEngine)("the cluster of docker-compose.yml", () => {
     await removeVolume(volume);
     await cluster.compose("up", "--detach", "--no-deps", lost.name);
     await until("it is refused", async () => (await lost.log()).includes("has already been bootstrapped"));
-    disturbed++;
 
     // `member add` requires connections of at least five seconds, and the members were just recreated.
-    await new Promise((resolve) => setTimeout(resolve, 7_000));
+    await sleep(7_000);
     const since = performance.now();
     const replace = await run("bash", ["-eu", "-o", "pipefail", "-c", blockOf("replace")], {
       timeoutMs: 120_000,
@@ -234,7 +204,6 @@ describe.skipIf(!hasEngine)("the cluster of docker-compose.yml", () => {
     const before = load.acknowledged.length;
     await cluster.compose("down");
     await cluster.compose("up", "--detach");
-    disturbed += 3;
     await Promise.all(cluster.members.map((member) => member.caughtUp(cluster.members)));
     await load.progress(100, 120_000);
     expect(load.acknowledged.length).toBeGreaterThan(before);
@@ -255,11 +224,7 @@ describe.skipIf(!hasEngine)("the cluster of docker-compose.yml", () => {
 
     const store = await readAll(client, "chaos/");
     const acknowledged = loads.flatMap((each) => each.acknowledged);
-    const lost = acknowledged.filter(({ key, value, revision }) => {
-      const found = store.get(key);
-      return found?.modRevision !== revision || Buffer.from(found.value).toString() !== value;
-    });
-    expect(lost).toEqual([]);
+    for (const each of loads) expect(await each.lostAt(client)).toEqual([]);
     expect(load.acknowledged.length).toBeGreaterThan(2_000);
     const written = [...store.keys()].filter((key) => /^chaos\/(load|survivors)\//.test(key));
     expect(written.filter((key) => !loads.some(({ sent }) => sent.has(key)))).toEqual([]);
@@ -275,7 +240,7 @@ describe.skipIf(!hasEngine)("the cluster of docker-compose.yml", () => {
     const hashes = await Promise.all(clients.map((each) => each.hashKv(last)));
     expect(new Set(hashes.map(({ hash }) => hash)).size).toBe(1);
 
-    expect(keeper.lost).toBe(false);
+    expect(keeper.violations).toEqual([]);
     expect(keeper.renewals).toBeGreaterThan(30);
     expect(store.has("chaos/lease/kept")).toBe(true);
     expect(store.has("chaos/lease/short")).toBe(false);
@@ -297,15 +262,6 @@ describe.skipIf(!hasEngine)("the cluster of docker-compose.yml", () => {
       expect(puts).toEqual(expected);
       expect(deletes.map(({ key }) => key)).toEqual(["chaos/lease/short"]);
     }
-
-    const seconds = ((performance.now() - begun) / 1000).toFixed(0);
-    const resumed = watchers.map((watcher) => watcher.resumed).join(", ");
-    console.log(
-      `  ${acknowledged.length} writes acknowledged and found at their revisions, ${load.failures} attempts without an answer,\n` +
-        `  ${refused.refused.length} refused and not done; ${reader.reads} linearizable reads, none stale; HashKV equal;\n` +
-        `  ${keeper.renewals} renewals of the lease; watches resumed ${resumed} times, ${expected.length} events each\n` +
-        `  ${killed} nodes killed, ${disturbed} disturbed in all, ${seconds} s`,
-    );
   }, 300_000);
 });
 

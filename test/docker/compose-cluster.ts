@@ -9,6 +9,7 @@ import {
 import { ApiClient } from "../e2e/client.ts";
 import { root } from "../e2e/cluster.ts";
 import { run } from "../e2e/etcdctl.ts";
+import { until as poll } from "../e2e/until.ts";
 import { freePorts } from "../ports.ts";
 
 const works = (...args: string[]): boolean => spawnSync("docker", args, { stdio: "ignore" }).status === 0;
@@ -119,10 +120,10 @@ export class ContainerMember {
     return (await (await this.container()).inspect()).State.Health?.Status ?? "none";
   }
 
-  /** Sends a signal to the member from inside its container, so that the engine does not expect its end. */
-  async signalInside(signal: "SIGTERM"): Promise<void> {
+  /** Sends SIGTERM to the member from inside its container, so that the engine does not expect its end. */
+  async terminateInside(): Promise<void> {
     const { id } = await this.container();
-    await run("docker", ["exec", id, "sh", "-c", `kill -s ${signal.slice("SIG".length)} 1`]);
+    await run("docker", ["exec", id, "sh", "-c", "kill -s TERM 1"]);
   }
 
   /**
@@ -224,17 +225,19 @@ export class ComposeCluster {
     return dockerode.getNetwork(found.Id);
   }
 
-  /** Returns the member that these members report as leader. They must be running. */
-  async leader(among: readonly ContainerMember[] = this.members): Promise<ContainerMember> {
+  /** Returns the member that all members report as leader. They must be running. */
+  async leader(): Promise<ContainerMember> {
     let leader: ContainerMember | undefined;
     await until("the members agree on a leader", async () => {
-      const statuses = await Promise.allSettled(among.map(({ client }) => client.status(2_000)));
+      const statuses = await Promise.allSettled(this.members.map(({ client }) => client.status(2_000)));
       const seen = statuses.flatMap((status) => (status.status === "fulfilled" ? [status.value] : []));
       const place = statuses.findIndex(
         (status) => status.status === "fulfilled" && status.value.leader === status.value.header?.memberId,
       );
-      leader = among[place];
-      return seen.length === among.length && new Set(seen.map((status) => status.leader)).size === 1 && place >= 0;
+      leader = this.members[place];
+      return (
+        seen.length === this.members.length && new Set(seen.map((status) => status.leader)).size === 1 && place >= 0
+      );
     });
     return leader as ContainerMember;
   }
@@ -263,11 +266,4 @@ function isAlive(pid: number): boolean {
   }
 }
 
-/** Polls for at most two minutes. */
-export async function until(what: string, check: () => Promise<boolean>): Promise<void> {
-  const deadline = Date.now() + DEADLINE_MS;
-  while (!(await check())) {
-    if (Date.now() > deadline) throw new Error(`not within ${DEADLINE_MS / 1000} s: ${what}`);
-    await new Promise((resolve) => setTimeout(resolve, 50));
-  }
-}
+export const until = (what: string, check: () => Promise<boolean>): Promise<void> => poll(what, check, DEADLINE_MS);

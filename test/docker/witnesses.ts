@@ -1,3 +1,4 @@
+import { setTimeout as sleep } from "node:timers/promises";
 import { decode } from "../../proto/codec.ts";
 import { WatchCreateRequest } from "../../proto/generated/etcdserverpb.ts";
 import * as mvccpb from "../../proto/generated/mvccpb.ts";
@@ -13,7 +14,27 @@ import type { Acknowledged, Load } from "../e2e/load.ts";
 const TIMEOUT_MS = 5_000;
 const NOT_FOUND = 5;
 
-const pause = (milliseconds: number): Promise<void> => new Promise((resolve) => setTimeout(resolve, milliseconds));
+abstract class Witness {
+  readonly violations: string[] = [];
+  readonly #loops: Promise<void>[] = [];
+  #isStopping = false;
+
+  /** Runs `step` again and again until `stop`. */
+  protected repeat(pauseMs: number, step: (turn: number) => Promise<void>): void {
+    const loop = async (): Promise<void> => {
+      for (let turn = 0; !this.#isStopping; turn++) {
+        await step(turn);
+        await sleep(pauseMs);
+      }
+    };
+    this.#loops.push(loop());
+  }
+
+  async stop(): Promise<void> {
+    this.#isStopping = true;
+    await Promise.all(this.#loops);
+  }
+}
 
 export interface SeenEvent {
   readonly type: "put" | "delete";
@@ -22,31 +43,20 @@ export interface SeenEvent {
 }
 
 /** Watches all keys with a prefix at one member. When the stream breaks, it continues after the last revision. */
-export class Watcher {
+export class Watcher extends Witness {
   readonly events: SeenEvent[] = [];
-  readonly violations: string[] = [];
-  resumed = 0;
   #next: number;
-  #stopping = false;
   #cancel: () => void = () => undefined;
-  readonly #done: Promise<void>;
 
   constructor(client: ApiClient, prefix: string, fromRevision: number) {
+    super();
     this.#next = fromRevision;
-    this.#done = this.#run(client, latin1(prefix));
+    this.repeat(50, () => this.#follow(client, latin1(prefix)));
   }
 
-  async stop(): Promise<void> {
-    this.#stopping = true;
+  override stop(): Promise<void> {
     this.#cancel();
-    await this.#done;
-  }
-
-  async #run(client: ApiClient, prefix: string): Promise<void> {
-    for (; !this.#stopping; this.resumed++) {
-      await this.#follow(client, prefix);
-      await pause(50);
-    }
+    return super.stop();
   }
 
   #follow(client: ApiClient, key: string): Promise<void> {
@@ -74,31 +84,16 @@ export class Watcher {
 }
 
 /** Renews a lease at all members in turn. */
-export class LeaseKeeper {
-  readonly id: bigint;
+export class LeaseKeeper extends Witness {
   renewals = 0;
-  /** The server reported that the lease does not exist. */
-  lost = false;
-  #stopping = false;
-  readonly #done: Promise<void>;
 
   constructor(clients: readonly ApiClient[], id: bigint) {
-    this.id = id;
-    this.#done = this.#run(clients);
-  }
-
-  async stop(): Promise<void> {
-    this.#stopping = true;
-    await this.#done;
-  }
-
-  async #run(clients: readonly ApiClient[]): Promise<void> {
-    for (let turn = 0; !this.#stopping; turn++) {
-      const ttl = await renewOnce(clients[turn % clients.length] as ApiClient, this.id);
-      if (ttl !== undefined && ttl > 0) this.renewals++;
-      if (ttl === 0) this.lost = true;
-      await pause(300);
-    }
+    super();
+    this.repeat(300, async (turn) => {
+      const ttl = await renewOnce(clients[turn % clients.length] as ApiClient, id);
+      if (ttl === 0) this.violations.push("the lease does not exist");
+      else if (ttl !== undefined) this.renewals++;
+    });
   }
 }
 
@@ -121,34 +116,20 @@ function renewOnce(client: ApiClient, ID: bigint): Promise<number | undefined> {
 }
 
 /** Reads acknowledged keys at members other than those that wrote them. A linearizable read must find them. */
-export class Reader {
+export class Reader extends Witness {
   reads = 0;
-  readonly violations: string[] = [];
-  #stopping = false;
-  readonly #done: Promise<void>;
 
   constructor(clients: readonly ApiClient[], load: Load) {
-    this.#done = Promise.all(clients.map((client) => this.#run(client, load))).then(() => undefined);
+    super();
+    for (const client of clients) this.repeat(20, () => this.#read(client, load.acknowledged.at(-1)));
   }
 
-  async stop(): Promise<void> {
-    this.#stopping = true;
-    await this.#done;
-  }
-
-  async #run(client: ApiClient, load: Load): Promise<void> {
-    while (!this.#stopping) {
-      const newest = load.acknowledged.at(-1);
-      if (newest !== undefined) await this.#read(client, newest);
-      await pause(20);
-    }
-  }
-
-  async #read(client: ApiClient, { key, revision }: Acknowledged): Promise<void> {
+  async #read(client: ApiClient, put: Acknowledged | undefined): Promise<void> {
+    if (put === undefined) return;
     try {
-      const { kvs } = await client.range({ key: latin1(key) }, TIMEOUT_MS);
-      const [found] = kvs.map((bytes) => decode(mvccpb.KeyValue, bytes));
-      if (found?.modRevision !== revision) this.violations.push(`${key}: ${found?.modRevision}, not ${revision}`);
+      const { kvs } = await client.range({ key: latin1(put.key) }, TIMEOUT_MS);
+      const [found] = kvs.map((bytes) => decode(mvccpb.KeyValue, bytes).modRevision);
+      if (found !== put.revision) this.violations.push(`${put.key}: ${found}, not ${put.revision}`);
       this.reads++;
     } catch {
       // The member was just disturbed. No response is not a stale response.
@@ -156,36 +137,22 @@ export class Reader {
   }
 }
 
-/**
- * Sends writes that a member must refuse, because their lease does not exist. None of them may ever be in the store.
- */
-export class RefusedWriter {
+/** Sends writes that a member must refuse, because their lease does not exist. None of them may ever be in the store. */
+export class RefusedWriter extends Witness {
   readonly refused: string[] = [];
-  readonly violations: string[] = [];
-  #stopping = false;
-  readonly #done: Promise<void>;
 
   constructor(clients: readonly ApiClient[], prefix: string) {
-    this.#done = Promise.all(clients.map((client, place) => this.#run(client, `${prefix}/${place}`))).then(
-      () => undefined,
-    );
+    super();
+    for (const [place, client] of clients.entries())
+      this.repeat(20, (n) => this.#put(client, `${prefix}/${place}/${n}`));
   }
 
-  async stop(): Promise<void> {
-    this.#stopping = true;
-    await this.#done;
-  }
-
-  async #run(client: ApiClient, prefix: string): Promise<void> {
-    for (let n = 0; !this.#stopping; n++) {
-      const key = `${prefix}/${n}`;
-      try {
-        await client.put(key, "never", { lease: 0x7eadn }, TIMEOUT_MS);
-        this.violations.push(`${key} was accepted`);
-      } catch (error) {
-        if ((error as ServiceError).code === NOT_FOUND) this.refused.push(key);
-      }
-      await pause(20);
+  async #put(client: ApiClient, key: string): Promise<void> {
+    try {
+      await client.put(key, "never", { lease: 0x7eadn }, TIMEOUT_MS);
+      this.violations.push(`${key} was accepted`);
+    } catch (error) {
+      if ((error as ServiceError).code === NOT_FOUND) this.refused.push(key);
     }
   }
 }

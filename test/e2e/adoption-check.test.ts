@@ -1,53 +1,41 @@
 /** `quorate adopt --check` on a stopped etcd whose cluster runs. */
 import { readFile, writeFile } from "node:fs/promises";
-import { join } from "node:path";
-import { afterEach, describe, expect, test } from "vitest";
+import { describe, expect, test } from "vitest";
 import { differingMembers } from "../../src/cli/cluster-hashes.ts";
-import { type Cluster, quorate, startCluster } from "./cluster.ts";
-import { digestOf } from "./data-moves.ts";
-import { etcdBinary, etcdctl, hasEtcdctl, run } from "./etcdctl.ts";
+import { quorate } from "./cluster.ts";
+import { databaseOf, digestOf } from "./data-moves.ts";
+import { etcdBinary, etcdctl, lacksEtcd, run } from "./etcdctl.ts";
+import { startForTest } from "./fixtures.ts";
 
-const TEST_MS = 120_000;
 const VALUE = "a value that is only once in the file";
 
-const canRun = hasEtcdctl && etcdBinary !== undefined;
-if (!canRun) console.warn("SKIPPED: no etcd and etcdctl to check the data of");
+describe.skipIf(lacksEtcd())("quorate adopt --check", () => {
+  test("names what would be adopted, and the member whose data differs", async () => {
+    const three = await startForTest(3, [], etcdBinary);
+    await etcdctl(three.endpoints, "put", "key", VALUE);
+    const stopped = three.member(1);
+    const check = (...flags: string[]) => run(quorate, ["adopt", "--check", stopped.dataDir, ...flags]);
+    const endpoints = `--endpoints=${three.member(0).endpoint}`;
+    const inUse = await check();
+    expect(inUse).toMatchObject({ code: 1, stdout: expect.stringContaining("an etcd runs on") });
 
-let cluster: Cluster | undefined;
-afterEach(async () => cluster?.destroy());
+    await stopped.kill("SIGTERM");
+    const before = await digestOf(stopped.dataDir);
+    const fine = await check(endpoints);
+    expect(fine.stdout).toContain("Hashes of all keys and their history at revision 2:");
+    expect(fine.stdout).toContain("revision 2, 1 keys");
+    expect(fine.stdout).toContain("Nothing prevents the adoption");
+    expect(fine.stdout).toContain(`no hash     m2 (http://${stopped.endpoint})`);
+    expect(fine.code).toBe(0);
+    expect(await digestOf(stopped.dataDir)).toBe(before);
 
-describe.skipIf(!canRun)("quorate adopt --check", () => {
-  test(
-    "names what would be adopted, and the member whose data differs",
-    async () => {
-      const three = await startCluster(3, [], etcdBinary);
-      cluster = three;
-      await etcdctl(three.endpoints, "put", "key", VALUE);
-      const stopped = three.member(1);
-      const check = (...flags: string[]) => run(quorate, ["adopt", "--check", stopped.dataDir, ...flags]);
-      const endpoints = `--endpoints=${three.member(0).endpoint}`;
-      const inUse = await check();
-      expect(inUse).toMatchObject({ code: 1, stdout: expect.stringContaining("an etcd runs on") });
-
-      await stopped.kill("SIGTERM");
-      const before = await digestOf(stopped.dataDir);
-      const fine = await check(endpoints);
-      expect(fine.stdout).toContain("Hashes of all keys and their history at revision 2:");
-      expect(fine.stdout).toContain("revision 2, 1 keys");
-      expect(fine.stdout).toContain("Nothing prevents the adoption");
-      expect(fine.stdout).toContain(`no hash     m2 (http://${stopped.endpoint})`);
-      expect(fine.code).toBe(0);
-      expect(await digestOf(stopped.dataDir)).toBe(before);
-
-      const database = join(stopped.dataDir, "member", "snap", "db");
-      const bytes = await readFile(database, "latin1");
-      await writeFile(database, bytes.replaceAll(VALUE, VALUE.toUpperCase()), "latin1");
-      const different = await check(endpoints);
-      expect(different.stdout).toContain(`- the data of ${stopped.dataDir} differs from that of the other members`);
-      expect(different.code).toBe(1);
-    },
-    TEST_MS,
-  );
+    const database = databaseOf(stopped);
+    const bytes = await readFile(database, "latin1");
+    await writeFile(database, bytes.replaceAll(VALUE, VALUE.toUpperCase()), "latin1");
+    const different = await check(endpoints);
+    expect(different.stdout).toContain(`- the data of ${stopped.dataDir} differs from that of the other members`);
+    expect(different.code).toBe(1);
+  });
 });
 
 test("only hashes after the same compaction are compared", () => {

@@ -1,8 +1,9 @@
+import { setTimeout as sleep } from "node:timers/promises";
 import { status } from "@grpc/grpc-js";
 import { expect } from "vitest";
 import type { ServiceError } from "./client.ts";
 import type { Cluster } from "./cluster.ts";
-import { type Acknowledged, readAll } from "./load.ts";
+import type { Writers } from "./load.ts";
 
 /** A slow member can need a snapshot at any time. It ends its connections then, and a client library sends again. */
 export async function reconnecting<T>(call: () => Promise<T>): Promise<T> {
@@ -12,36 +13,23 @@ export async function reconnecting<T>(call: () => Promise<T>): Promise<T> {
       return await call();
     } catch (error) {
       if ((error as ServiceError).code !== status.UNAVAILABLE || Date.now() > deadline) throw error;
-      await new Promise((resolve) => setTimeout(resolve, 20));
+      await sleep(20);
     }
   }
 }
 
-/** Checks that every member has every acknowledged put, with its revision, or with a later one if it was sent twice. */
-export async function expectAcknowledged(
-  cluster: Cluster,
-  { acknowledged }: { readonly acknowledged: readonly Acknowledged[] },
-  prefix: string,
-): Promise<void> {
-  const expected = [...acknowledged];
-  expect(expected.length).toBeGreaterThan(100);
+/** Checks that the writers had no unexpected error, and that every member has every acknowledged put. */
+export async function expectAcknowledged(cluster: Cluster, load: Writers): Promise<void> {
+  expect(load.problems).toEqual([]);
+  expect(load.acknowledged.length).toBeGreaterThanOrEqual(100);
   for (const member of cluster.members) {
-    const client = cluster.client(member);
-    const stored = await reconnecting(async () => {
-      await client.get("a linearizable read first");
-      return await readAll(client, prefix);
-    });
-    const wrong = expected.filter(({ key, value, revision }) => {
-      const kv = stored.get(key);
-      return kv === undefined || kv.modRevision < revision || Buffer.from(kv.value).toString() !== value;
-    });
-    expect({ member: member.name, wrong }).toEqual({ member: member.name, wrong: [] });
+    expect(await reconnecting(() => load.lostAt(cluster.client(member))), member.name).toEqual([]);
   }
 }
 
 /** Checks that all members have the same keys, values and history. */
 export async function expectSameKeys(cluster: Cluster): Promise<void> {
-  const { header } = await reconnecting(() => cluster.client(cluster.member(0)).put("agreement", "now"));
+  const { header } = await reconnecting(() => cluster.client().put("agreement", "now"));
   const hashes = await Promise.all(
     cluster.members.map((member) =>
       reconnecting(async () => {

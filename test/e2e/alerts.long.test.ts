@@ -1,6 +1,6 @@
 import { randomBytes } from "node:crypto";
 import { afterAll, beforeAll, describe, expect, test } from "vitest";
-import { type Cluster, type MemberProcess, quorate, startCluster } from "./cluster.ts";
+import { type Cluster, quorate, startCluster } from "./cluster.ts";
 import { patient, run } from "./etcdctl.ts";
 import { hangDisk, MAY_HANG } from "./hanging-disk.ts";
 import { alertQueries, dashboardQueries } from "./monitoring.ts";
@@ -39,7 +39,7 @@ describe.skipIf(!hasPrometheus)("Prometheus with the project's own rules", () =>
   });
 
   test("every query of the dashboard has a result, and no alert fires in a healthy cluster", async () => {
-    await cluster.client(cluster.member(0)).put("a", "b");
+    await cluster.client().put("a", "b");
     const waiting = new Set(dashboardQueries().filter(({ of }) => !EMPTY.includes(of)));
     await until("every panel has data", async () => {
       for (const query of waiting) if ((await prometheus.query(query.expr)).length > 0) waiting.delete(query);
@@ -66,7 +66,7 @@ describe.skipIf(!hasPrometheus)("Prometheus with the project's own rules", () =>
   });
 
   test("a disk that hangs", async () => {
-    const [slow] = (await cluster.followers()) as [MemberProcess];
+    const slow = await cluster.follower();
     const heal = hangDisk(slow);
     await cluster.client(await cluster.leader()).put("a", "c");
     await fires("QuorateMemberTooSlow");

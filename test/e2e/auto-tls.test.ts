@@ -1,37 +1,25 @@
 import { X509Certificate } from "node:crypto";
 import { readFileSync } from "node:fs";
-import { mkdtemp } from "node:fs/promises";
-import { tmpdir } from "node:os";
 import { join } from "node:path";
-import { afterEach, describe, expect, test } from "vitest";
-import { freePorts } from "../ports.ts";
-import { Cluster, type MemberProcess, memberAt, quorate } from "./cluster.ts";
+import { describe, expect, test } from "vitest";
+import { type MemberProcess, type Place, quorate } from "./cluster.ts";
 import { etcdBinary, hasEtcdctl, run } from "./etcdctl.ts";
+import { createForTest } from "./fixtures.ts";
+import { httpsFlags, initialWithHttps } from "./secure-cluster.ts";
 
 const TIMEOUT_MS = 300_000;
 /** etcdctl ignores the second flag without the first. */
 const ANY_CERTIFICATE = ["--insecure-transport=false", "--insecure-skip-tls-verify"] as const;
 
-let cluster: Cluster | undefined;
-afterEach(() => cluster?.destroy());
-
 /** Members of these programs that create all their certificates. They are started. */
 async function start(binaries: readonly string[]): Promise<readonly MemberProcess[]> {
-  const directory = await mkdtemp(join(tmpdir(), "quorate-e2e-"));
-  const ports = await freePorts(2 * binaries.length);
-  const places = binaries.map((_, i) => ({
-    name: `m${i + 1}`,
-    client: ports[2 * i] as number,
-    peer: ports[2 * i + 1] as number,
-  }));
-  const initial = places.map(({ name, peer }) => `${name}=https://127.0.0.1:${peer}`).join();
-  const members = places.map((place, i) => {
-    const [client, peer] = [`https://127.0.0.1:${place.client}`, `https://127.0.0.1:${place.peer}`];
-    const urls = [`--listen-client-urls=${client}`, `--advertise-client-urls=${client}`, `--listen-peer-urls=${peer}`];
-    const flags = [...urls, `--initial-advertise-peer-urls=${peer}`, "--auto-tls", "--peer-auto-tls"];
-    return memberAt(directory, place, initial, flags, binaries[i]);
-  });
-  cluster = new Cluster(members, directory);
+  const flagsOf = (place: Place, all: readonly Place[]) => [
+    ...httpsFlags(place),
+    initialWithHttps(all),
+    "--auto-tls",
+    "--peer-auto-tls",
+  ];
+  const { members } = await createForTest(binaries.length, flagsOf, binaries);
   for (const member of members) member.start();
   await Promise.all(members.map((member) => member.ready()));
   return members;

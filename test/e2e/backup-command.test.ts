@@ -15,7 +15,7 @@ describe.each(programs)("quorate backup of %s", (program, binary) => {
   beforeAll(async () => {
     directory = await mkdtemp(join(tmpdir(), "quorate-backups-"));
     cluster = await startCluster(3, [], binary);
-    await cluster.client(cluster.member(0)).put("a", "1");
+    await cluster.client().put("a", "1");
   });
   afterAll(async () => {
     await cluster?.destroy();
@@ -25,7 +25,7 @@ describe.each(programs)("quorate backup of %s", (program, binary) => {
     run(quorate, ["backup", directory, `--endpoints=${endpoints}`, "--dial-timeout=1s", ...flags]);
 
   test("passes over a member that is down, and deletes only old backups that cannot be the last copy", async () => {
-    const id = (await cluster.client(cluster.member(0)).status()).header?.clusterId.toString(16);
+    const id = (await cluster.client().status()).header?.clusterId.toString(16);
     const [ofLaterRun, beforeLoss, oldest, old, ofOther, foreign] = [
       `backup-29990101T000000Z-${id}-rev1.db`,
       `backup-20190101T000000Z-${id}-rev900.db`,

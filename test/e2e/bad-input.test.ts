@@ -6,8 +6,10 @@ import { decode } from "../../proto/codec.ts";
 import * as pb from "../../proto/generated/etcdserverpb.ts";
 import * as mvccpb from "../../proto/generated/mvccpb.ts";
 import { rpcs } from "../../proto/generated/services.ts";
-import type { ApiClient, ServiceError } from "./client.ts";
+import type { ApiClient } from "./client.ts";
 import { type Cluster, startCluster } from "./cluster.ts";
+import { ALL_KEYS, deleteOp, outcomeOf, putOp, txnOp } from "./requests.ts";
+import { until } from "./until.ts";
 import { startWatch } from "./watching.ts";
 
 describe("invalid input gets the documented error, changes nothing and stops no member", () => {
@@ -19,7 +21,7 @@ describe("invalid input gets the documented error, changes nothing and stops no 
 
   beforeAll(async () => {
     cluster = await startCluster(3);
-    client = cluster.client(cluster.member(0));
+    client = cluster.client();
     for (const key of ["a", "k", "k1", "k2", "z"]) await client.put(key, `value of ${key}`);
     pids = cluster.members.map((member) => member.pid);
   });
@@ -41,99 +43,70 @@ describe("invalid input gets the documented error, changes nothing and stops no 
     };
   });
 
-  async function refused(call: Promise<unknown>): Promise<[number, string]> {
-    const outcome = await call.then(
-      () => undefined,
-      (error: ServiceError) => error,
-    );
-    if (outcome === undefined) throw new Error("the request was not refused");
-    return [outcome.code, outcome.details];
-  }
-
-  const put = (key: string, init: Partial<pb.PutRequest> = {}): pb.RequestOp =>
-    pb.RequestOp.create({
-      request: { kind: "requestPut", value: pb.PutRequest.create({ key, value: Buffer.from("v"), ...init }) },
-    });
-  const del = (key: string, rangeEnd = ""): pb.RequestOp =>
-    pb.RequestOp.create({
-      request: { kind: "requestDeleteRange", value: pb.DeleteRangeRequest.create({ key, rangeEnd }) },
-    });
+  const put = (key: string, init: Partial<pb.PutRequest> = {}) => putOp(key, { value: Buffer.from("v"), ...init });
 
   test("G-1: an empty key", async () => {
-    const expected = [3, "etcdserver: key is not provided"];
-    expect(await refused(client.put("", "v"))).toEqual(expected);
-    expect(await refused(client.range({ key: "" }))).toEqual(expected);
-    expect(await refused(client.unary(rpcs.KVDeleteRange, { key: "" }))).toEqual(expected);
-    expect(await refused(client.unary(rpcs.KVTxn, { success: [put("")] }))).toEqual(expected);
+    const expected = "3 etcdserver: key is not provided";
+    expect(await outcomeOf(client.put("", "v"))).toEqual(expected);
+    expect(await outcomeOf(client.range({ key: "" }))).toEqual(expected);
+    expect(await outcomeOf(client.unary(rpcs.KVDeleteRange, { key: "" }))).toEqual(expected);
+    expect(await outcomeOf(client.unary(rpcs.KVTxn, { success: [put("")] }))).toEqual(expected);
   });
 
   test("G-9: a request that is too large, as a command and as a message", async () => {
     const value = (bytes: number): Partial<pb.PutRequest> => ({ value: Buffer.alloc(bytes) });
-    expect(await refused(client.put("big", "", value(1_572_864)))).toEqual([3, "etcdserver: request is too large"]);
-    expect(await refused(client.put("big", "", value(3 << 20)))).toEqual([
-      8,
-      expect.stringMatching(/^grpc: received message larger than max \(31457\d\d vs\. 2097152\)$/),
-    ]);
+    expect(await outcomeOf(client.put("big", "", value(1_572_864)))).toEqual("3 etcdserver: request is too large");
+    expect(await outcomeOf(client.put("big", "", value(3 << 20)))).toMatch(
+      /^8 grpc: received message larger than max \(31457\d\d vs\. 2097152\)$/,
+    );
   });
 
   test("P-1: an unknown lease, in a put, a transaction and a revoke", async () => {
-    const expected = [5, "etcdserver: requested lease not found"];
-    expect(await refused(client.put("k", "v", { lease: 4711n }))).toEqual(expected);
-    expect(await refused(client.unary(rpcs.KVTxn, { success: [put("k", { lease: 4711n })] }))).toEqual(expected);
-    expect(await refused(client.unary(rpcs.LeaseLeaseRevoke, { ID: 4711n }))).toEqual(expected);
+    const expected = "5 etcdserver: requested lease not found";
+    expect(await outcomeOf(client.put("k", "v", { lease: 4711n }))).toEqual(expected);
+    expect(await outcomeOf(client.unary(rpcs.KVTxn, { success: [put("k", { lease: 4711n })] }))).toEqual(expected);
+    expect(await outcomeOf(client.unary(rpcs.LeaseLeaseRevoke, { ID: 4711n }))).toEqual(expected);
     const ttl = await client.unary(rpcs.LeaseLeaseTimeToLive, { ID: 4711n });
     expect(ttl.TTL).toBe(-1);
   });
 
   test("R-4, C-1: a future revision", async () => {
-    const expected = [11, "etcdserver: mvcc: required revision is a future revision"];
-    expect(await refused(client.range({ key: "k", revision: revision + 1 }))).toEqual(expected);
-    expect(await refused(client.unary(rpcs.KVCompact, { revision: revision + 1 }))).toEqual(expected);
-    expect(await refused(client.hashKv(revision + 1))).toEqual(expected);
+    const expected = "11 etcdserver: mvcc: required revision is a future revision";
+    expect(await outcomeOf(client.range({ key: "k", revision: revision + 1 }))).toEqual(expected);
+    expect(await outcomeOf(client.unary(rpcs.KVCompact, { revision: revision + 1 }))).toEqual(expected);
+    expect(await outcomeOf(client.hashKv(revision + 1))).toEqual(expected);
   });
 
   test("TX-10: too many operations in a transaction, at the top and nested", async () => {
-    const expected = [3, "etcdserver: too many operations in txn request"];
+    const expected = "3 etcdserver: too many operations in txn request";
     const many = (count: number): pb.RequestOp[] => Array.from({ length: count }, (_, n) => put(`op${n}`));
-    expect(await refused(client.unary(rpcs.KVTxn, { success: many(129) }))).toEqual(expected);
-    const nested = pb.RequestOp.create({
-      request: { kind: "requestTxn", value: pb.TxnRequest.create({ success: many(128) }) },
-    });
-    expect(await refused(client.unary(rpcs.KVTxn, { success: [nested] }))).toEqual(expected);
+    expect(await outcomeOf(client.unary(rpcs.KVTxn, { success: many(129) }))).toEqual(expected);
+    const nested = txnOp(many(128));
+    expect(await outcomeOf(client.unary(rpcs.KVTxn, { success: [nested] }))).toEqual(expected);
   });
 
   test("TX-9: the same key put twice", async () => {
-    expect(await refused(client.unary(rpcs.KVTxn, { success: [put("k"), put("k")] }))).toEqual([
-      3,
-      "etcdserver: duplicate key given in txn request",
-    ]);
+    expect(await outcomeOf(client.unary(rpcs.KVTxn, { success: [put("k"), put("k")] }))).toEqual(
+      "3 etcdserver: duplicate key given in txn request",
+    );
   });
 
   test("TX-7: an open-ended delete followed by a put of one of its keys with ignore_value is refused as a whole", async () => {
     const again = put("k1", { value: Buffer.alloc(0), ignoreValue: true });
-    const success = [put("zz"), del("k", "\0"), again];
+    const success = [put("zz"), deleteOp("k", "\0"), again];
     for (const member of cluster.members) {
-      expect(await refused(cluster.client(member).unary(rpcs.KVTxn, { success }))).toEqual([
-        3,
-        "etcdserver: key not found",
-      ]);
+      expect(await outcomeOf(cluster.client(member).unary(rpcs.KVTxn, { success }))).toEqual(
+        "3 etcdserver: key not found",
+      );
     }
-    const nested = pb.RequestOp.create({
-      request: { kind: "requestTxn", value: pb.TxnRequest.create({ success: [again] }) },
-    });
-    expect(await refused(client.unary(rpcs.KVTxn, { success: [del("k", "\0"), nested] }))).toEqual([
-      3,
-      "etcdserver: key not found",
-    ]);
+    const nested = txnOp([again]);
+    expect(await outcomeOf(client.unary(rpcs.KVTxn, { success: [deleteOp("k", "\0"), nested] }))).toEqual(
+      "3 etcdserver: key not found",
+    );
     // The request is in every log. A restart applies it again.
-    for (const member of cluster.members) {
-      await member.kill();
-      member.start();
-      await cluster.ready([member]);
-    }
+    for (const member of cluster.members) await cluster.restart([member]);
     pids = cluster.members.map((member) => member.pid);
-    const kv = await client.get("k1");
-    expect(kv?.value.toString()).toBe("value of k1");
+    expect(await client.text("k1")).toBe("value of k1");
   });
 
   test("malformed protobuf on every unary method", async () => {
@@ -146,15 +119,12 @@ describe("invalid input gets the documented error, changes nothing and stops no 
     ];
     for (const rpc of Object.values(rpcs).filter(({ stream }) => stream === "unary")) {
       for (const bytes of bad) {
-        const [code, details] = await refused(client.raw(rpc.path, bytes));
-        expect([12, 13], `${rpc.path}: ${details}`).toContain(code);
-        expect(details).not.toBe("");
+        expect(await outcomeOf(client.raw(rpc.path, bytes)), rpc.path).toMatch(/^1[23] ./);
       }
     }
   });
 
   test("transactions nested 100,000 deep", async () => {
-    let body = Buffer.alloc(0);
     const parts: Buffer[] = [];
     let size = 0;
     for (let level = 0; level < 100_000; level++) {
@@ -165,17 +135,14 @@ describe("invalid input gets the documented error, changes nothing and stops no 
       size += success.length;
       parts.push(op, success);
     }
-    body = Buffer.concat(parts.reverse());
-    const [code] = await refused(client.raw(rpcs.KVTxn.path, body));
-    expect([3, 13]).toContain(code);
+    expect(await outcomeOf(client.raw(rpcs.KVTxn.path, Buffer.concat(parts.reverse())))).toMatch(/^(3|13) /);
   });
 
   test("unknown methods and services", async () => {
-    expect(await refused(client.raw("/etcdserverpb.KV/Nothing", Buffer.alloc(0)))).toEqual([
-      12,
-      "unknown method Nothing for service etcdserverpb.KV",
-    ]);
-    expect(await refused(client.raw("/no.Such/Thing", Buffer.alloc(0)))).toEqual([12, "unknown service no.Such"]);
+    expect(await outcomeOf(client.raw("/etcdserverpb.KV/Nothing", Buffer.alloc(0)))).toEqual(
+      "12 unknown method Nothing for service etcdserverpb.KV",
+    );
+    expect(await outcomeOf(client.raw("/no.Such/Thing", Buffer.alloc(0)))).toEqual("12 unknown service no.Such");
   });
 
   test("random bytes and half-open connections on each port", async () => {
@@ -191,11 +158,7 @@ describe("invalid input gets the documented error, changes nothing and stops no 
           Buffer.from("GET /raft/stream/msgapp/1 HTTP/1.1\r\nHost: x\r\n\r\n"),
           Buffer.alloc(0),
         ]) {
-          const socket = createConnection({ port, host: "127.0.0.1" });
-          socket.on("error", () => undefined);
-          await new Promise((resolve) => socket.once("connect", resolve));
-          socket.write(bytes);
-          held.push(socket);
+          held.push(await send(port, bytes));
         }
       }
     }
@@ -203,8 +166,7 @@ describe("invalid input gets the documented error, changes nothing and stops no 
     for (const member of cluster.members) {
       const answer = await fetch(`http://${member.endpoint}/health`);
       expect([answer.status, await answer.text()]).toEqual([200, '{"health":"true","reason":""}']);
-      const kv = await cluster.client(member).get("k");
-      expect(kv?.value.toString()).toBe("value of k");
+      expect(await cluster.client(member).text("k")).toBe("value of k");
     }
     for (const socket of held) socket.destroy();
   });
@@ -219,47 +181,27 @@ describe("invalid input gets the documented error, changes nothing and stops no 
       // SETTINGS of 7 bytes, which is not a multiple of 6.
       Buffer.from("00000704000000000001020304050607", "hex"),
     ]);
-    const sockets = await Promise.all(
-      Array.from({ length: 100 }, async () => {
-        const socket = createConnection({ port: member.clientPort, host: "127.0.0.1" });
-        socket.on("error", () => undefined);
-        await new Promise((resolve) => socket.once("connect", resolve));
-        socket.write(broken);
-        return socket;
-      }),
-    );
+    const sockets = await Promise.all(Array.from({ length: 100 }, () => send(member.clientPort, broken)));
     await client.get("k");
     for (const socket of sockets) socket.destroy();
-    const deadline = Date.now() + 60_000;
-    while (open() > before + 10) {
-      if (Date.now() > deadline) throw new Error(`${open()} descriptors are open, ${before} were before`);
-      await new Promise((resolve) => setTimeout(resolve, 250));
-    }
+    await until("the descriptors are closed", () => open() <= before + 10);
   });
 
   test("a client that creates many watches on one stream and never reads", async () => {
     const stream = client.watch();
     stream.on("error", () => undefined);
     stream.pause();
-    for (let n = 0; n < 2_000; n++) {
-      stream.write(
-        pb.WatchRequest.create({
-          requestUnion: {
-            kind: "createRequest",
-            value: pb.WatchCreateRequest.create({ key: "\0", rangeEnd: "\0", startRevision: 1, prevKv: true }),
-          },
-        }),
-      );
-    }
-    expect((await client.get("k"))?.value.toString()).toBe("value of k");
+    const value = pb.WatchCreateRequest.create({ ...ALL_KEYS, startRevision: 1, prevKv: true });
+    for (let n = 0; n < 2_000; n++) stream.write({ requestUnion: { kind: "createRequest", value } });
+    expect(await client.text("k")).toBe("value of k");
     stream.cancel();
   });
 
   test("R-4, C-1, W-6: a compacted revision (the last test, because it compacts)", async () => {
     await client.unary(rpcs.KVCompact, { revision, physical: true });
-    const expected = [11, "etcdserver: mvcc: required revision has been compacted"];
-    expect(await refused(client.range({ key: "k", revision: revision - 1 }))).toEqual(expected);
-    expect(await refused(client.unary(rpcs.KVCompact, { revision }))).toEqual(expected);
+    const expected = "11 etcdserver: mvcc: required revision has been compacted";
+    expect(await outcomeOf(client.range({ key: "k", revision: revision - 1 }))).toEqual(expected);
+    expect(await outcomeOf(client.unary(rpcs.KVCompact, { revision }))).toEqual(expected);
     const behind = startWatch(client, { key: "k", startRevision: revision - 1 });
     await behind.until(() => behind.responses.length === 2);
     expect(behind.responses).toMatchObject([
@@ -281,6 +223,14 @@ describe("invalid input gets the documented error, changes nothing and stops no 
     hash = after.hash;
   });
 });
+
+/** Sends the bytes on a new connection, which stays open. */
+async function send(port: number, bytes: Buffer): Promise<Socket> {
+  const socket = createConnection({ port, host: "127.0.0.1" }).on("error", () => undefined);
+  await new Promise((resolve) => socket.once("connect", resolve));
+  socket.write(bytes);
+  return socket;
+}
 
 function varint4(value: number): Buffer {
   return Buffer.from([

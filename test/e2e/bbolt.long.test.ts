@@ -3,11 +3,12 @@
  * or killed etcd.
  */
 import { createHash } from "node:crypto";
-import { open, writeFile } from "node:fs/promises";
+import { open, readFile, writeFile } from "node:fs/promises";
 import { join } from "node:path";
 import { afterAll, beforeAll, describe, expect, test } from "vitest";
 import { decode, encode } from "../../proto/codec.ts";
 import * as authpb from "../../proto/generated/authpb.ts";
+import { AlarmRequestAlarmAction as Action, AlarmType } from "../../proto/generated/etcdserverpb.ts";
 import * as leasepb from "../../proto/generated/leasepb.ts";
 import * as mvccpb from "../../proto/generated/mvccpb.ts";
 import { rpcs } from "../../proto/generated/services.ts";
@@ -43,13 +44,10 @@ import { createMemoryBackend } from "../storage/memory-backend.ts";
 import { createRandom, type Random } from "../storage/random.ts";
 import type { ApiClient } from "./client.ts";
 import { type Cluster, createCluster, type MemberProcess, startCluster } from "./cluster.ts";
-import { etcdBinary, etcdctl, hasEtcdctl, hasEtcdutl, run } from "./etcdctl.ts";
+import { databaseOf, restoreFlags, succeed } from "./data-moves.ts";
+import { etcdBinary, etcdctl, lacksEtcd, run } from "./etcdctl.ts";
+import { ALL_KEYS, compactAll, outcomeOf, PATIENCE } from "./requests.ts";
 
-const ALL = { key: "\0", rangeEnd: "\0" };
-const PATIENCE = { timeoutMs: 60_000 };
-const NOSPACE = 1;
-const ACTIVATE = 1;
-const DEACTIVATE = 2;
 const LONG_TTL = 100_000;
 
 async function withFile<T>(path: string, work: (reader: BoltReader, check: () => Promise<BoltCheck>) => Promise<T>) {
@@ -75,21 +73,8 @@ async function writeTo(path: string, source: RowSource, tail: "sha256" | "nothin
   return plan.bytes;
 }
 
-async function etcdutl(...args: string[]): Promise<string> {
-  const { code, stdout, stderr } = await run("etcdutl", args, PATIENCE);
-  if (code !== 0) throw new Error(`etcdutl ${args.join(" ")}: exit ${code}\n${stdout}${stderr}`);
-  return stdout;
-}
-
-interface Status {
-  readonly hash: number;
-  readonly revision: number;
-  readonly totalKey: number;
-  readonly totalSize: number;
-}
-
-async function statusOf(path: string): Promise<Status> {
-  return JSON.parse(await etcdutl("snapshot", "status", path, "--write-out=json"));
+async function statusOf(path: string): Promise<unknown> {
+  return JSON.parse((await succeed("etcdutl", "snapshot", "status", path, "--write-out=json")).stdout);
 }
 
 /** The output of `snapshot status`: a checksum of everything, and the number of rows. */
@@ -116,7 +101,7 @@ async function restored(reader: BoltReader): Promise<{ backend: Backend; mvcc: M
 }
 
 async function liveOn(client: ApiClient): Promise<string[]> {
-  const { kvs } = await client.range(ALL, PATIENCE.timeoutMs);
+  const { kvs } = await client.range(ALL_KEYS, PATIENCE.timeoutMs);
   return kvs.map((kv) => Buffer.from(kv).toString("hex"));
 }
 
@@ -145,7 +130,7 @@ async function inParallel<T>(items: readonly T[], work: (item: T) => Promise<unk
 /** Names that are so long that a page holds only a few, which makes the trees deep. */
 const longName = (prefix: string, i: number): string => `${prefix}${String(i).padStart(5, "0")}`.padEnd(900, "-");
 
-describe.skipIf(!hasEtcdutl || etcdBinary === undefined)("Quorate's file (skipped without etcd and etcdutl)", () => {
+describe.skipIf(lacksEtcd())("Quorate's file", () => {
   const random = createRandom(31);
   const backend = createMemoryBackend();
   const leases = Array.from({ length: 2_000 }, (_, i) => BigInt(i * 7_919 + 1) << 20n);
@@ -202,7 +187,7 @@ describe.skipIf(!hasEtcdutl || etcdBinary === undefined)("Quorate's file (skippe
     const record = { id: 1n, name: "gone", peerURLs: ["http://127.0.0.1:1"], clientURLs: [], isLearner: false };
     backend.put("members", memberKey(1n), Buffer.from(memberJson(record)));
     backend.put("members_removed", memberKey(2n), REMOVED_MEMBER);
-    backend.put("alarm", alarmKey(1n, NOSPACE), ALARM_VALUE);
+    backend.put("alarm", alarmKey(1n, AlarmType.NOSPACE), ALARM_VALUE);
 
     cluster = await createCluster(1, [], etcdBinary);
     member = cluster.member(0);
@@ -228,10 +213,7 @@ describe.skipIf(!hasEtcdutl || etcdBinary === undefined)("Quorate's file (skippe
   });
 
   test("etcdutl snapshot status refuses a file that Quorate refuses, so it does check", async () => {
-    const file = await open(path, "r");
-    const whole = Buffer.alloc(bytes);
-    await file.read(whole, 0, bytes, 0);
-    await file.close();
+    const whole = (await readFile(path)).subarray(0, bytes);
     // The freelist contains page 4, which is in use.
     whole.writeUInt16LE(1, 2 * 4096 + 10);
     whole.writeUInt32LE(4, 2 * 4096 + 16);
@@ -246,10 +228,7 @@ describe.skipIf(!hasEtcdutl || etcdBinary === undefined)("Quorate's file (skippe
   });
 
   test("etcdutl snapshot restore checks the digest, and etcd serves all data with the same HashKV", async () => {
-    const flags = member.flags.filter((flag) =>
-      /^--(name|data-dir|initial-(cluster|advertise-peer-urls|cluster-token))=/.test(flag),
-    );
-    await etcdutl("snapshot", "restore", path, ...flags);
+    await succeed("etcdutl", "snapshot", "restore", path, ...restoreFlags(member));
     member.start();
     await cluster.ready();
     client = cluster.client(member);
@@ -270,7 +249,7 @@ describe.skipIf(!hasEtcdutl || etcdBinary === undefined)("Quorate's file (skippe
     const [permission] = (await client.unary(rpcs.AuthRoleGet, { role: "reader" }, PATIENCE)).perm;
     expect(permission).toEqual({ permType: 0, key: "a", rangeEnd: "b" });
     const { alarms } = await client.unary(rpcs.MaintenanceAlarm, {}, PATIENCE);
-    expect(alarms).toEqual([{ memberID: 1n, alarm: NOSPACE }]);
+    expect(alarms).toEqual([{ memberID: 1n, alarm: AlarmType.NOSPACE }]);
   });
 
   function attachedKeys(): Map<bigint, string[]> {
@@ -284,7 +263,11 @@ describe.skipIf(!hasEtcdutl || etcdBinary === undefined)("Quorate's file (skippe
   }
 
   test("etcd deletes and writes in it, in deep trees, too, and leaves a valid file", async () => {
-    await client.unary(rpcs.MaintenanceAlarm, { action: DEACTIVATE, memberID: 1n, alarm: NOSPACE }, PATIENCE);
+    await client.unary(
+      rpcs.MaintenanceAlarm,
+      { action: Action.DEACTIVATE, memberID: 1n, alarm: AlarmType.NOSPACE },
+      PATIENCE,
+    );
     // Keeps only a few, so that leaves and branches are merged.
     const gone = users.filter((_, i) => i % 50 !== 17);
     for (const name of [...gone.slice(0, 150), ...gone.slice(250).reverse(), ...gone.slice(150, 250)]) {
@@ -296,12 +279,11 @@ describe.skipIf(!hasEtcdutl || etcdBinary === undefined)("Quorate's file (skippe
       Array.from({ length: 500 }, (_, i) => `new/${i}`),
       (key) => client.put(key, "x".repeat(900)),
     );
-    const { header } = await client.put("last", "1");
-    await client.unary(rpcs.KVCompact, { revision: header?.revision ?? 0, physical: true }, PATIENCE);
+    await compactAll(client);
     const hash = await client.hashKv();
     const live = await liveOn(client);
     await member.kill("SIGTERM");
-    await withFile(join(member.dataDir, "member", "snap", "db"), async (reader, check) => {
+    await withFile(databaseOf(member), async (reader, check) => {
       const { rows } = await check();
       expect(rows.get("authUsers")).toBe(users.length - gone.length);
       expect(rows.get("lease")).toBe(100);
@@ -316,129 +298,116 @@ describe.skipIf(!hasEtcdutl || etcdBinary === undefined)("Quorate's file (skippe
   });
 });
 
-describe.skipIf(!hasEtcdctl || !hasEtcdutl || etcdBinary === undefined)(
-  "etcd's file (skipped without etcd, etcdctl and etcdutl)",
-  () => {
-    const random = createRandom(32);
-    let cluster: Cluster;
-    let member: MemberProcess;
-    let client: ApiClient;
-    const database = (): string => join(member.dataDir, "member", "snap", "db");
+describe.skipIf(lacksEtcd())("etcd's file", () => {
+  const random = createRandom(32);
+  let cluster: Cluster;
+  let member: MemberProcess;
+  let client: ApiClient;
 
-    beforeAll(async () => {
-      cluster = await startCluster(1, ["--snapshot-count=500"], etcdBinary);
-      member = cluster.member(0);
-      client = cluster.client(member);
-    });
-    afterAll(() => cluster?.destroy());
+  beforeAll(async () => {
+    cluster = await startCluster(1, ["--snapshot-count=500"], etcdBinary);
+    member = cluster.member(0);
+    client = cluster.client(member);
+  });
+  afterAll(() => cluster?.destroy());
 
-    async function load(round: number): Promise<void> {
-      const ids = Array.from({ length: 60 }, (_, i) => BigInt(round * 1_000 + i + 1));
-      await inParallel(ids, (ID) => client.unary(rpcs.LeaseLeaseGrant, { ID, TTL: LONG_TTL }, PATIENCE));
-      await inParallel(Array.from({ length: 2_500 }), async () => {
-        const key = `key/${random.below(900)}`;
-        const size = random.chance(0.004) ? random.below(1_000_000) : random.below(random.pick([5, 300, 5_000]));
-        if (random.chance(0.2)) await client.unary(rpcs.KVDeleteRange, { key }, PATIENCE);
-        else {
-          const lease = random.chance(0.2) ? random.pick(ids) : 0n;
-          await client.put(key, "v".repeat(size), { lease }, PATIENCE.timeoutMs);
-        }
-      });
-      await client.unary(rpcs.KVDeleteRange, { key: "key/3", rangeEnd: "key/4" }, PATIENCE);
-      const { header } = await client.put("last", String(round));
-      await client.unary(rpcs.KVCompact, { revision: (header?.revision ?? 0) - 200, physical: true }, PATIENCE);
-      await inParallel(ids.slice(40), (ID) => client.unary(rpcs.LeaseLeaseRevoke, { ID }, PATIENCE));
-      await client.unary(rpcs.AuthRoleAdd, { name: `role${round}` });
-      for (let i = 0; i < 30; i++) {
-        const name = longName(`user${round}`, i);
-        await client.unary(rpcs.AuthUserAdd, { name, options: { noPassword: true } }, PATIENCE);
-        await client.unary(rpcs.AuthUserGrantRole, { user: name, role: `role${round}` }, PATIENCE);
+  async function load(round: number): Promise<void> {
+    const ids = Array.from({ length: 60 }, (_, i) => BigInt(round * 1_000 + i + 1));
+    await inParallel(ids, (ID) => client.unary(rpcs.LeaseLeaseGrant, { ID, TTL: LONG_TTL }, PATIENCE));
+    await inParallel(Array.from({ length: 2_500 }), async () => {
+      const key = `key/${random.below(900)}`;
+      const size = random.chance(0.004) ? random.below(1_000_000) : random.below(random.pick([5, 300, 5_000]));
+      if (random.chance(0.2)) await client.unary(rpcs.KVDeleteRange, { key }, PATIENCE);
+      else {
+        const lease = random.chance(0.2) ? random.pick(ids) : 0n;
+        await client.put(key, "v".repeat(size), { lease }, PATIENCE.timeoutMs);
       }
-    }
-
-    interface Known {
-      readonly hashKv: number;
-      readonly hash: number;
-      readonly live: readonly string[];
-      readonly leases: readonly bigint[];
-      readonly users: readonly string[];
-    }
-
-    async function ask(): Promise<Known> {
-      return {
-        hashKv: (await client.hashKv()).hash,
-        hash: (await client.unary(rpcs.MaintenanceHash, {}, PATIENCE)).hash,
-        live: await liveOn(client),
-        leases: (await client.unary(rpcs.LeaseLeaseLeases, {}, PATIENCE)).leases.map(({ ID }) => ID).sort(),
-        users: [...(await client.unary(rpcs.AuthUserList, {}, PATIENCE)).users].sort(),
-      };
-    }
-
-    /** Checks the rows against the responses of etcd, and does the same for a file of Quorate with these rows. */
-    async function expectKnown(path: string, known: Known): Promise<BoltCheck> {
-      return withFile(path, async (reader, check) => {
-        expect([...reader.buckets]).toEqual(BUCKETS);
-        const { backend, mvcc } = await restored(reader);
-        expect(liveIn(mvcc)).toEqual(known.live);
-        expect(await hashKv(backend, mvcc, mvcc.currentRevision, mvcc.compactRevision)).toBe(known.hashKv);
-        expect(await hashStore(reader)).toBe(known.hash);
-        const leases = (await rowsOf(reader, "lease")).map(([, value]) => decode(leasepb.Lease, value));
-        expect(leases.map(({ ID }) => ID).sort()).toEqual(known.leases);
-        expect(new Set(leases.map(({ TTL }) => TTL))).toEqual(new Set([LONG_TTL]));
-        const users = (await rowsOf(reader, "authUsers")).map(([, value]) => decode(authpb.User, value));
-        expect(users.map(({ name }) => Buffer.from(name).toString()).sort()).toEqual(known.users);
-        const checked = await check();
-        expect(await statusOf(path)).toMatchObject(await digestOf(reader));
-        const copy = `${path}.copy-${Date.now()}`;
-        await writeTo(copy, reader, "nothing");
-        expect(await statusOf(copy)).toMatchObject(await digestOf(reader));
-        return checked;
-      });
-    }
-
-    test("a saved snapshot, after puts, deletes, compactions, leases, users, roles, an alarm and a defragmentation", async () => {
-      await load(1);
-      await client.unary(rpcs.MaintenanceDefragment, {}, PATIENCE);
-      await load(2);
-      const { header } = await client.status();
-      const alarm = { action: ACTIVATE, memberID: header?.memberId ?? 0n, alarm: NOSPACE };
-      await client.unary(rpcs.MaintenanceAlarm, alarm, PATIENCE);
-      const saved = join(cluster.directory, "saved.db");
-      await etcdctl(cluster.endpoints, "snapshot", "save", saved);
-      await expectKnown(saved, await ask());
-      await withFile(saved, async (reader) => {
-        expect((await rowsOf(reader, "alarm")).map(([key]) => key)).toEqual([alarmKey(alarm.memberID, NOSPACE)]);
-      });
-      await client.unary(rpcs.MaintenanceAlarm, { ...alarm, action: DEACTIVATE }, PATIENCE);
     });
+    await client.unary(rpcs.KVDeleteRange, { key: "key/3", rangeEnd: "key/4" }, PATIENCE);
+    const { header } = await client.put("last", String(round));
+    await client.unary(rpcs.KVCompact, { revision: (header?.revision ?? 0) - 200, physical: true }, PATIENCE);
+    await inParallel(ids.slice(40), (ID) => client.unary(rpcs.LeaseLeaseRevoke, { ID }, PATIENCE));
+    await client.unary(rpcs.AuthRoleAdd, { name: `role${round}` });
+    for (let i = 0; i < 30; i++) {
+      const name = longName(`user${round}`, i);
+      await client.unary(rpcs.AuthUserAdd, { name, options: { noPassword: true } }, PATIENCE);
+      await client.unary(rpcs.AuthUserGrantRole, { user: name, role: `role${round}` }, PATIENCE);
+    }
+  }
 
-    test("the database of a stopped etcd", async () => {
-      const known = await ask();
-      await member.kill("SIGTERM");
-      const { freePages } = await expectKnown(database(), known);
-      expect(freePages).toBeGreaterThan(10);
+  async function ask() {
+    return {
+      hashKv: (await client.hashKv()).hash,
+      hash: (await client.unary(rpcs.MaintenanceHash, {}, PATIENCE)).hash,
+      live: await liveOn(client),
+      leases: (await client.unary(rpcs.LeaseLeaseLeases, {}, PATIENCE)).leases.map(({ ID }) => ID).sort(),
+      users: [...(await client.unary(rpcs.AuthUserList, {}, PATIENCE)).users].sort(),
+    };
+  }
+
+  /** Checks the rows against the responses of etcd, and does the same for a file of Quorate with these rows. */
+  async function expectKnown(path: string, known: Awaited<ReturnType<typeof ask>>): Promise<BoltCheck> {
+    return withFile(path, async (reader, check) => {
+      expect([...reader.buckets]).toEqual(BUCKETS);
+      const { backend, mvcc } = await restored(reader);
+      expect(liveIn(mvcc)).toEqual(known.live);
+      expect(await hashKv(backend, mvcc, mvcc.currentRevision, mvcc.compactRevision)).toBe(known.hashKv);
+      expect(await hashStore(reader)).toBe(known.hash);
+      const leases = (await rowsOf(reader, "lease")).map(([, value]) => decode(leasepb.Lease, value));
+      expect(leases.map(({ ID }) => ID).sort()).toEqual(known.leases);
+      expect(new Set(leases.map(({ TTL }) => TTL))).toEqual(new Set([LONG_TTL]));
+      const users = (await rowsOf(reader, "authUsers")).map(([, value]) => decode(authpb.User, value));
+      expect(users.map(({ name }) => Buffer.from(name).toString()).sort()).toEqual(known.users);
+      const checked = await check();
+      expect(await statusOf(path)).toMatchObject(await digestOf(reader));
+      const copy = `${path}.copy-${Date.now()}`;
+      await writeTo(copy, reader, "nothing");
+      expect(await statusOf(copy)).toMatchObject(await digestOf(reader));
+      return checked;
+    });
+  }
+
+  test("a saved snapshot, after puts, deletes, compactions, leases, users, roles, an alarm and a defragmentation", async () => {
+    await load(1);
+    await client.unary(rpcs.MaintenanceDefragment, {}, PATIENCE);
+    await load(2);
+    const { header } = await client.status();
+    const alarm = { action: Action.ACTIVATE, memberID: header?.memberId ?? 0n, alarm: AlarmType.NOSPACE };
+    await client.unary(rpcs.MaintenanceAlarm, alarm, PATIENCE);
+    const saved = join(cluster.directory, "saved.db");
+    await etcdctl(cluster.endpoints, "snapshot", "save", saved);
+    await expectKnown(saved, await ask());
+    await withFile(saved, async (reader) => {
+      expect((await rowsOf(reader, "alarm")).map(([key]) => key)).toEqual([
+        alarmKey(alarm.memberID, AlarmType.NOSPACE),
+      ]);
+    });
+    await client.unary(rpcs.MaintenanceAlarm, { ...alarm, action: Action.DEACTIVATE }, PATIENCE);
+  });
+
+  test("the database of a stopped etcd", async () => {
+    const known = await ask();
+    await member.kill("SIGTERM");
+    const { freePages } = await expectKnown(databaseOf(member), known);
+    expect(freePages).toBeGreaterThan(10);
+    member.start();
+    await cluster.ready();
+  });
+
+  test("the database of an etcd that was killed during writes, three times", async () => {
+    for (let round = 3; round < 6; round++) {
+      const loading = outcomeOf(load(round));
+      const from = (await client.status()).header?.revision ?? 0;
+      for (let at = from; at < from + 700; ) at = (await client.status()).header?.revision ?? at;
+      await member.kill("SIGKILL");
+      await loading;
+      await withFile(databaseOf(member), async (reader, check) => {
+        await check();
+        const { mvcc } = await restored(reader);
+        expect(mvcc.currentRevision).toBeGreaterThan(1_000);
+      });
       member.start();
       await cluster.ready();
-    });
-
-    test("the database of an etcd that was killed during writes, three times", async () => {
-      for (let round = 3; round < 6; round++) {
-        const loading = load(round).then(
-          () => "done",
-          () => "cut off",
-        );
-        const from = (await client.status()).header?.revision ?? 0;
-        for (let at = from; at < from + 700; ) at = (await client.status()).header?.revision ?? at;
-        await member.kill("SIGKILL");
-        await loading;
-        await withFile(database(), async (reader, check) => {
-          await check();
-          const { mvcc } = await restored(reader);
-          expect(mvcc.currentRevision).toBeGreaterThan(1_000);
-        });
-        member.start();
-        await cluster.ready();
-      }
-    });
-  },
-);
+    }
+  });
+});

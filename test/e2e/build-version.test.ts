@@ -1,13 +1,12 @@
 /** Each build tells its version and its commit. */
 import { execFileSync, spawnSync } from "node:child_process";
-import { appendFileSync, cpSync, mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
-import { tmpdir } from "node:os";
-import { dirname, join } from "node:path";
-import { afterEach, beforeEach, describe, expect, test } from "vitest";
+import { appendFileSync, cpSync, mkdirSync, readFileSync, writeFileSync } from "node:fs";
+import { join } from "node:path";
+import { beforeEach, describe, expect, test } from "vitest";
 import { QUORATE_VERSION } from "../../src/platform/version.ts";
-import { quorate, startCluster } from "./cluster.ts";
+import { quorate, root } from "./cluster.ts";
+import { directoryForTest, startForTest } from "./fixtures.ts";
 
-const root = join(dirname(quorate), "..");
 const COMPILED = "dist/src/platform/version.js";
 const commitIn = (folder: string): string | undefined =>
   /QUORATE_COMMIT = "(.*)"/.exec(readFileSync(join(folder, COMPILED), "utf8"))?.[1];
@@ -23,21 +22,17 @@ describe("this build", () => {
   });
 
   test("tells both in /version, the log and the metrics, and nothing of them to peers", async () => {
-    const cluster = await startCluster(1);
-    try {
-      const member = cluster.member(0);
-      const get = async (place: string): Promise<string> => await (await fetch(`http://${place}`)).text();
-      expect(JSON.parse(await get(`${member.endpoint}/version`))).toMatchObject({ quorate: build });
-      expect(member.log).toContain(`"quorate-version":"${QUORATE_VERSION}","git-sha":"${commit}"`);
-      expect(await get(`${member.endpoint}/metrics`)).toContain(
-        `quorate_build_info{version="${QUORATE_VERSION}",commit="${commit}"} 1`,
-      );
-      const forPeers = await get(`127.0.0.1:${member.peerPort}/version`);
-      expect(forPeers).toContain("etcdserver");
-      expect(forPeers).not.toContain(QUORATE_VERSION);
-    } finally {
-      await cluster.destroy();
-    }
+    const cluster = await startForTest(1);
+    const member = cluster.member(0);
+    const get = async (place: string): Promise<string> => await (await fetch(`http://${place}`)).text();
+    expect(JSON.parse(await get(`${member.endpoint}/version`))).toMatchObject({ quorate: build });
+    expect(member.log).toContain(`"quorate-version":"${QUORATE_VERSION}","git-sha":"${commit}"`);
+    expect(await get(`${member.endpoint}/metrics`)).toContain(
+      `quorate_build_info{version="${QUORATE_VERSION}",commit="${commit}"} 1`,
+    );
+    const forPeers = await get(`127.0.0.1:${member.peerPort}/version`);
+    expect(forPeers).toContain("etcdserver");
+    expect(forPeers).not.toContain(QUORATE_VERSION);
   });
 
   test("tells both in the library", () => {
@@ -60,7 +55,7 @@ describe("the commit of a build", () => {
       encoding: "utf8",
     });
   beforeEach(() => {
-    folder = mkdtempSync(join(tmpdir(), "quorate-stamp-"));
+    folder = directoryForTest();
     cpSync(join(root, ".gitattributes"), join(folder, ".gitattributes"));
     // These sources may come from `git archive` themselves.
     const script = readFileSync(join(root, "scripts/stamp.mjs"), "utf8").replace(
@@ -73,7 +68,6 @@ describe("the commit of a build", () => {
     git("add", ".");
     git("commit", "--quiet", "--no-gpg-sign", "--message=first");
   });
-  afterEach(() => rmSync(folder, { recursive: true, force: true }));
 
   /** Returns the commit, or the error message. */
   function stamp(sources: string, QUORATE_COMMIT = ""): string | undefined {

@@ -12,7 +12,7 @@ import type * as pb from "../../proto/generated/etcdserverpb.ts";
 import * as mvccpb from "../../proto/generated/mvccpb.ts";
 import { rpcs } from "../../proto/generated/services.ts";
 
-interface Rpc<Request, Response> {
+export interface Rpc<Request, Response> {
   readonly path: string;
   readonly request: Codec<Request>;
   readonly response: Codec<Response>;
@@ -115,6 +115,12 @@ export class ApiClient {
     const response = await this.range({ key: latin1(key), ...init });
     const [first] = response.kvs;
     return first === undefined ? undefined : decode(mvccpb.KeyValue, first);
+  }
+
+  /** Returns the value of a key as text. */
+  async text(key: string, init: Partial<pb.RangeRequest> = {}): Promise<string | undefined> {
+    const pair = await this.get(key, init);
+    return pair && Buffer.from(pair.value).toString();
   }
 
   status(timeoutMs = 5_000, metadata: Record<string, string> = {}): Promise<pb.StatusResponse> {

@@ -3,6 +3,7 @@ import { existsSync } from "node:fs";
 import { mkdtemp, rm } from "node:fs/promises";
 import { tmpdir } from "node:os";
 import { dirname, join } from "node:path";
+import { setTimeout as sleep } from "node:timers/promises";
 import { fileURLToPath } from "node:url";
 import type { ChannelCredentials } from "@grpc/grpc-js";
 import { freePorts } from "../ports.ts";
@@ -19,6 +20,11 @@ process.on("exit", () => {
   for (const child of running) child.kill("SIGKILL");
 });
 
+export interface Exit {
+  readonly code: number | null;
+  readonly signal: NodeJS.Signals | null;
+}
+
 /** One member as a process, as an operator would start it. */
 export class MemberProcess {
   readonly name: string;
@@ -32,9 +38,7 @@ export class MemberProcess {
   readonly env: Readonly<Record<string, string>>;
   #child: ChildProcess | undefined;
   #log = "";
-  #logStart = 0;
-  #exit: Promise<{ code: number | null; signal: NodeJS.Signals | null }> | undefined;
-  #wake: (() => void)[] = [];
+  #exit: Promise<Exit> | undefined;
   /** A signal was sent that may end the process, or the test waits for its end. */
   #asked = false;
 
@@ -76,13 +80,19 @@ export class MemberProcess {
 
   /** The log of the process since its last start. */
   get log(): string {
-    return this.#log.slice(this.#logStart);
+    return this.#log;
+  }
+
+  /** The same member with further flags, which override its own, or with another program. It is not started. */
+  variant(extraFlags: readonly string[], binary = this.binary): MemberProcess {
+    const { name, dataDir, clientPort, peerPort, flags, env } = this;
+    return new MemberProcess(name, dataDir, clientPort, peerPort, [...flags, ...extraFlags], binary, env);
   }
 
   start(): void {
     if (this.running) throw new Error(`${this.name} runs already`);
     if (!existsSync(join(root, "dist", "src", "main.js"))) throw new Error("not built: run npm run build");
-    this.#logStart = this.#log.length;
+    this.#log = "";
     this.#asked = false;
     const inherited = Object.entries(process.env).filter(([name]) => !name.startsWith("ETCD"));
     const env = { ...Object.fromEntries(inherited), ...this.env };
@@ -91,12 +101,17 @@ export class MemberProcess {
     running.add(child);
     child.once("exit", () => running.delete(child));
     for (const stream of [child.stdout, child.stderr]) {
-      stream.setEncoding("utf8").on("data", (text: string) => {
-        this.#log += text;
-        for (const wake of this.#wake.splice(0)) wake();
-      });
+      stream.setEncoding("utf8").on("data", (text: string) => (this.#log += text));
     }
     this.#exit = new Promise((resolve) => child.on("exit", (code, signal) => resolve({ code, signal })));
+  }
+
+  /** Starts a member that must exit with code 1. Returns its log. */
+  async failToStart(): Promise<string> {
+    this.start();
+    const { code, signal } = await this.exited();
+    if (code !== 1) throw new Error(`${this.name} ended with ${code ?? signal}, not with 1:\n${this.log}`);
+    return this.log;
   }
 
   /** Resolves when the log since the last start contains the text. */
@@ -105,13 +120,7 @@ export class MemberProcess {
     while (!this.log.includes(text)) {
       if (!this.running) throw new Error(`${this.name} ended before it logged "${text}":\n${this.log}`);
       if (Date.now() > deadline) throw new Error(`${this.name} never logged "${text}":\n${this.log}`);
-      await new Promise<void>((resolve) => {
-        const timer = setTimeout(resolve, 250);
-        this.#wake.push(() => {
-          clearTimeout(timer);
-          resolve();
-        });
-      });
+      await sleep(5);
     }
   }
 
@@ -129,13 +138,13 @@ export class MemberProcess {
     this.#child?.kill(signal);
   }
 
-  async exited(): Promise<{ code: number | null; signal: NodeJS.Signals | null }> {
+  async exited(): Promise<Exit> {
     if (this.#exit === undefined) throw new Error(`${this.name} was never started`);
     this.#asked = true;
     return this.#exit;
   }
 
-  async kill(signal: NodeJS.Signals = "SIGKILL"): Promise<{ code: number | null; signal: NodeJS.Signals | null }> {
+  async kill(signal: NodeJS.Signals = "SIGKILL"): Promise<Exit> {
     this.signal(signal);
     return this.exited();
   }
@@ -171,6 +180,13 @@ export class Cluster {
     this.#former.push(member);
   }
 
+  /** Puts another process in the place of a member. Returns `next`. */
+  replace(former: MemberProcess, next: MemberProcess): MemberProcess {
+    this.exclude(former);
+    this.include(next);
+    return next;
+  }
+
   get endpoints(): string[] {
     return this.members.map((member) => member.endpoint);
   }
@@ -181,7 +197,15 @@ export class Cluster {
     return member;
   }
 
-  client(member: MemberProcess): ApiClient {
+  others(member: MemberProcess): MemberProcess[] {
+    return this.members.filter((other) => other !== member);
+  }
+
+  get clients(): ApiClient[] {
+    return this.members.map((member) => this.client(member));
+  }
+
+  client(member = this.member(0)): ApiClient {
     let client = this.#clients.get(member);
     if (client === undefined) {
       client = new ApiClient(member.endpoint, undefined, this.#credentials);
@@ -204,6 +228,18 @@ export class Cluster {
     );
   }
 
+  /** Starts these members, and resolves when they are ready. */
+  async start(members = this.members): Promise<void> {
+    for (const member of members) member.start();
+    await this.ready([...members]);
+  }
+
+  /** Ends these members at the same time, starts them again, and resolves when they are ready. */
+  async restart(members = this.members, signal: NodeJS.Signals = "SIGKILL"): Promise<void> {
+    await Promise.all(members.map((member) => member.kill(signal)));
+    await this.start(members);
+  }
+
   /** Returns the member that every running member reports as leader. `metadata`: of the calls. */
   async leader(timeoutMs = 30_000, metadata: Record<string, string> = {}): Promise<MemberProcess> {
     const deadline = Date.now() + timeoutMs;
@@ -223,13 +259,19 @@ export class Cluster {
       const found = seen.find((item) => item !== undefined && item.id === item.leader && item.leader !== 0n);
       if (leaders.size === 1 && found !== undefined) return found.member;
       if (Date.now() > deadline) throw new Error("the members agree on no leader");
-      await new Promise((resolve) => setTimeout(resolve, 20));
+      await sleep(20);
     }
   }
 
   async followers(): Promise<MemberProcess[]> {
     const leader = await this.leader();
     return this.members.filter((member) => member !== leader && member.running);
+  }
+
+  async follower(): Promise<MemberProcess> {
+    const [follower] = await this.followers();
+    if (follower === undefined) throw new Error("no follower");
+    return follower;
   }
 
   /** Ends all processes and removes the data. Shows why a process ended by itself: a test may only see that it did. */
@@ -275,42 +317,43 @@ export function memberAt(
   return new MemberProcess(name, dataDir, client, peer, flags, binary, env);
 }
 
-/** Creates members with free ports and a new directory. They are not started. Several binaries take turns. */
-export async function createCluster(
-  count: number,
-  extraFlags: readonly string[] = [],
-  binary: string | readonly string[] = quorate,
-  env: Readonly<Record<string, string>> = {},
-): Promise<Cluster> {
-  const directory = await mkdtemp(join(tmpdir(), "quorate-e2e-"));
+/** Returns places with free ports for the members m1, m2, and so on. */
+export async function freePlaces(count: number): Promise<Place[]> {
   const ports = await freePorts(2 * count);
-  const places = Array.from({ length: count }, (_, i) => ({
+  return Array.from({ length: count }, (_, i) => ({
     name: `m${i + 1}`,
     client: ports[2 * i] as number,
     peer: ports[2 * i + 1] as number,
   }));
-  const initial = places.map(({ name, peer }) => `${name}=http://127.0.0.1:${peer}`).join(",");
-  const binaries = [binary].flat();
-  const members = places.map((place, i) =>
-    memberAt(directory, place, initial, extraFlags, binaries[i % binaries.length], env),
-  );
-  return new Cluster(members, directory);
 }
 
-export async function startCluster(
+/** Flags for all members, or a function that returns those of each member. They override the flags of `memberAt`. */
+type Flags = readonly string[] | ((place: Place, all: readonly Place[], directory: string) => readonly string[]);
+
+/** Creates members with free ports and a new directory. They are not started. Several binaries take turns. */
+export async function createCluster(
   count: number,
-  extraFlags: readonly string[] = [],
+  extraFlags: Flags = [],
   binary: string | readonly string[] = quorate,
   env: Readonly<Record<string, string>> = {},
 ): Promise<Cluster> {
-  return await startAll(await createCluster(count, extraFlags, binary, env));
+  const directory = await mkdtemp(join(tmpdir(), "quorate-e2e-"));
+  const places = await freePlaces(count);
+  const initial = places.map(({ name, peer }) => `${name}=http://127.0.0.1:${peer}`).join(",");
+  const binaries = [binary].flat();
+  const members = places.map((place, i) => {
+    const flags = typeof extraFlags === "function" ? extraFlags(place, places, directory) : extraFlags;
+    return memberAt(directory, place, initial, flags, binaries[i % binaries.length], env);
+  });
+  return new Cluster(members, directory);
 }
+
+export const startCluster: typeof createCluster = async (...settings) => startAll(await createCluster(...settings));
 
 /** Resolves when all members serve requests. If that fails, the cluster is destroyed. */
 export async function startAll(cluster: Cluster): Promise<Cluster> {
   try {
-    for (const member of cluster.members) member.start();
-    await cluster.ready();
+    await cluster.start();
   } catch (error) {
     await cluster.destroy();
     throw error;

@@ -4,19 +4,28 @@ import { once } from "node:events";
 import { chmod, mkdtemp, readdir, readFile, rm, symlink, writeFile } from "node:fs/promises";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
+import { setTimeout as sleep } from "node:timers/promises";
 import { afterAll, beforeAll, describe, expect, test } from "vitest";
 import { freePorts } from "../ports.ts";
-import { type Cluster, quorate, startCluster } from "./cluster.ts";
+import { type Cluster, quorate, startAll, startCluster } from "./cluster.ts";
 import { type CommandResult, CommandSession, run } from "./etcdctl.ts";
+import { forTest, startForTest } from "./fixtures.ts";
 import { Certificates, createSecureCluster } from "./secure-cluster.ts";
 
 let cluster: Cluster;
 let directory: string;
+/** It runs during all tests, so that the last one need not wait. */
+let quietWatch: CommandSession;
+let quietTime: Promise<void>;
 beforeAll(async () => {
   directory = await mkdtemp(join(tmpdir(), "quorate-command-line-"));
   cluster = await startCluster(3);
+  quietWatch = new CommandSession(quorate, cluster.endpoints, ["watch", "quiet"]);
+  // Longer than a member needs to notice that a client sends too many PINGs.
+  quietTime = sleep(12_000);
 });
 afterAll(async () => {
+  await quietWatch?.stop();
   await cluster?.destroy();
   await rm(directory, { recursive: true, force: true });
 });
@@ -138,58 +147,37 @@ test("ends without an error when its reader has seen enough", async () => {
   expect(await type(["-c", script, quorate], {}, "bash")).toEqual({ code: 141, stdout: "large/0\n", stderr: "" });
 });
 
-test("a watch without changes is kept", async () => {
-  const watch = new CommandSession(quorate, cluster.endpoints, ["watch", "quiet"]);
-  // Longer than it takes a member to notice that it is asked too often for a sign of life.
-  await new Promise((resolve) => setTimeout(resolve, 12_000));
-  await printed("put", "quiet", "at last");
-  expect(await watch.until("at last")).toBe("PUT\nquiet\nat last\n");
-  await watch.stop();
-});
-
 test("make-mirror copies what is there and what comes, without a loss", async () => {
-  const other = await startCluster(1);
+  const other = await startForTest(1);
   const [there = ""] = other.endpoints;
-  try {
-    await printed("put", "m/a", "1");
-    const mirror = type(["make-mirror", "--prefix=m/", "--dest-prefix=copy/", there, "--command-timeout=5s"]);
-    const copied = async (): Promise<string> =>
-      (await type(["get", "copy/", "--prefix"], { ETCDCTL_ENDPOINTS: there })).stdout;
-    await expect.poll(copied, { timeout: 60_000 }).toBe("copy/a\n1\n");
-    await printed("put", "m/b", "2");
-    await printed("del", "m/a");
-    await expect.poll(copied, { timeout: 60_000 }).toBe("copy/b\n2\n");
-    await other.destroy();
-    await printed("put", "m/c", "3");
-    expect((await mirror).code).toBe(1);
-  } finally {
-    await other.destroy();
-  }
+  await printed("put", "m/a", "1");
+  const mirror = type(["make-mirror", "--prefix=m/", "--dest-prefix=copy/", there, "--command-timeout=5s"]);
+  const copied = async (): Promise<string> =>
+    (await type(["get", "copy/", "--prefix"], { ETCDCTL_ENDPOINTS: there })).stdout;
+  await expect.poll(copied, { timeout: 60_000 }).toBe("copy/a\n1\n");
+  await printed("put", "m/b", "2");
+  await printed("del", "m/a");
+  await expect.poll(copied, { timeout: 60_000 }).toBe("copy/b\n2\n");
+  await other.destroy();
+  await printed("put", "m/c", "3");
+  expect((await mirror).code).toBe(1);
 });
 
 test("TLS: the flags of etcdctl, for requests and for metrics", async () => {
   const certificates = new Certificates();
-  const secure = await createSecureCluster(certificates, [quorate]);
-  try {
-    const [member] = secure.members;
-    if (member === undefined) throw new Error("there is no member");
-    member.start();
-    await member.ready();
-    const at = (name: string): string => join(certificates.files.directory, name);
-    const shown = { ETCDCTL_CERT: at("client.crt"), ETCDCTL_KEY: at("client.key") };
-    const trusting = { ...shown, ETCDCTL_CACERT: at("ca.crt") };
-    for (const address of [member.endpoint, `https://${member.endpoint}`]) {
-      const env = { ...trusting, ETCDCTL_ENDPOINTS: address };
-      expect(await type(["put", "a", "1"], env)).toMatchObject({ code: 0, stdout: "OK\n" });
-    }
-    const env = { ...shown, ETCDCTL_ENDPOINTS: member.endpoint, ETCDCTL_DIAL_TIMEOUT: "2s" };
-    expect(await type(["get", "a"], env)).toMatchObject({ code: 1, stderr: expect.stringContaining("certificate") });
-    expect(await type(["get", "a", "--insecure-skip-tls-verify"], env)).toMatchObject({ code: 0, stdout: "a\n1\n" });
-    const { stdout } = await type(["top"], { ...trusting, ETCDCTL_ENDPOINTS: member.endpoint });
-    expect(stdout).toMatch(/leader │ +3\.\d+\.\d+ │ +\d+ │/);
-  } finally {
-    await secure.destroy();
+  const member = (await startAll(forTest(await createSecureCluster(certificates, [quorate])))).member(0);
+  const at = certificates.path;
+  const shown = { ETCDCTL_CERT: at("client.crt"), ETCDCTL_KEY: at("client.key") };
+  const trusting = { ...shown, ETCDCTL_CACERT: at("ca.crt") };
+  for (const address of [member.endpoint, `https://${member.endpoint}`]) {
+    const env = { ...trusting, ETCDCTL_ENDPOINTS: address };
+    expect(await type(["put", "a", "1"], env)).toMatchObject({ code: 0, stdout: "OK\n" });
   }
+  const env = { ...shown, ETCDCTL_ENDPOINTS: member.endpoint, ETCDCTL_DIAL_TIMEOUT: "2s" };
+  expect(await type(["get", "a"], env)).toMatchObject({ code: 1, stderr: expect.stringContaining("certificate") });
+  expect(await type(["get", "a", "--insecure-skip-tls-verify"], env)).toMatchObject({ code: 0, stdout: "a\n1\n" });
+  const { stdout } = await type(["top"], { ...trusting, ETCDCTL_ENDPOINTS: member.endpoint });
+  expect(stdout).toMatch(/leader │ +3\.\d+\.\d+ │ +\d+ │/);
 });
 
 test("as etcdctl and etcdutl, it serves scripts that back up a cluster", async () => {
@@ -222,7 +210,7 @@ test("watches that are typed end with the input, like etcdctl's", async () => {
   expect(`${code} ${stderr}`).toBe("3 Error: error reading watch request line: EOF\n");
 });
 
-test("who gives up waiting for an election leaves no key", async () => {
+test("a candidate that gives up leaves no key", async () => {
   const env = { ...process.env, ETCDCTL_ENDPOINTS: cluster.endpoints.join() };
   const elect = () => spawn(quorate, ["elect", "E", "v"], { env, stdio: "ignore" });
   const keys = async (): Promise<number> =>
@@ -242,21 +230,23 @@ test("who gives up waiting for an election leaves no key", async () => {
 });
 
 test("all commands log in", async () => {
-  const one = await startCluster(1);
-  try {
-    const env = { ETCDCTL_ENDPOINTS: one.endpoints.join() };
-    const root = { ...env, ETCDCTL_USER: "root:secret" };
-    for (const words of [
-      ["user", "add", "root:secret"],
-      ["user", "grant-role", "root", "root"],
-      ["auth", "enable"],
-    ]) {
-      expect(await type(words, env)).toMatchObject({ code: 0 });
-    }
-    expect(await type(["user", "list"], env)).toMatchObject({ code: 1, stdout: "" });
-    expect(await type(["user", "list"], root)).toMatchObject({ code: 0, stdout: "root\n" });
-    expect(await type(["role", "add", "app"], root)).toMatchObject({ code: 0, stdout: "Role app created\n" });
-  } finally {
-    await one.destroy();
+  const one = await startForTest(1);
+  const env = { ETCDCTL_ENDPOINTS: one.endpoints.join() };
+  const root = { ...env, ETCDCTL_USER: "root:secret" };
+  for (const words of [
+    ["user", "add", "root:secret"],
+    ["user", "grant-role", "root", "root"],
+    ["auth", "enable"],
+  ]) {
+    expect(await type(words, env)).toMatchObject({ code: 0 });
   }
+  expect(await type(["user", "list"], env)).toMatchObject({ code: 1, stdout: "" });
+  expect(await type(["user", "list"], root)).toMatchObject({ code: 0, stdout: "root\n" });
+  expect(await type(["role", "add", "app"], root)).toMatchObject({ code: 0, stdout: "Role app created\n" });
+});
+
+test("a watch without changes is kept", async () => {
+  await quietTime;
+  await printed("put", "quiet", "at last");
+  expect(await quietWatch.until("at last")).toBe("PUT\nquiet\nat last\n");
 });

@@ -1,10 +1,12 @@
+import { setTimeout as sleep } from "node:timers/promises";
 import { afterAll, beforeAll, describe, expect, test } from "vitest";
 import { decode } from "../../proto/codec.ts";
-import * as pb from "../../proto/generated/etcdserverpb.ts";
+import type * as pb from "../../proto/generated/etcdserverpb.ts";
 import { KeyValue } from "../../proto/generated/mvccpb.ts";
 import { rpcs } from "../../proto/generated/services.ts";
-import type { ApiClient, ServiceError } from "./client.ts";
+import type { ApiClient } from "./client.ts";
 import { type Cluster, startCluster } from "./cluster.ts";
+import { outcomeOf, putOp, rangeOp, txnOp } from "./requests.ts";
 import { startWatch } from "./watching.ts";
 
 /** Sends one keep-alive. Returns the response, or the error that ends the stream. */
@@ -17,11 +19,6 @@ function keepAlive(client: ApiClient, ID: bigint): Promise<pb.LeaseKeepAliveResp
     });
     stream.write({ ID });
   });
-}
-
-function rangeOp(key: string, serializable = false): pb.RequestOp {
-  const value = pb.RangeRequest.create({ key, serializable });
-  return { request: { kind: "requestRange", value } };
 }
 
 describe("the view of a client at any of the three endpoints", () => {
@@ -61,11 +58,7 @@ describe("the view of a client at any of the three endpoints", () => {
     const { ID } = granted;
     expect([granted.TTL, ID > 0n]).toEqual([600, true]);
     const put = await one.put("x1", "put", { lease: ID });
-    const request = {
-      kind: "requestPut",
-      value: pb.PutRequest.create({ key: "x2", value: Buffer.from("txn") }),
-    } as const;
-    const txn = await two.unary(rpcs.KVTxn, { success: [{ request }] });
+    const txn = await two.unary(rpcs.KVTxn, { success: [putOp("x2", { value: Buffer.from("txn") })] });
     expect(txn.header?.revision).toBe((put.header?.revision ?? 0) + 1);
     expect(await keepAlive(two, ID)).toMatchObject({ ID, TTL: 600 });
     for (const client of [one, two, leader]) {
@@ -92,67 +85,42 @@ describe("the view of a client at any of the three endpoints", () => {
   });
 
   test("R-10, G-14: the responses of a member without a quorum, and its timeouts", async () => {
-    await cluster.client(cluster.member(0)).put("kept", "value");
-    const [lonely, ...gone] = await cluster
-      .followers()
-      .then(async (followers) => [
-        followers[0] as (typeof followers)[0],
-        followers[1] as (typeof followers)[0],
-        await cluster.leader(),
-      ]);
-    if (lonely === undefined) throw new Error("no follower");
+    await cluster.client().put("kept", "value");
+    const lonely = await cluster.follower();
+    const gone = cluster.others(lonely);
     // The writes of the others reach this member before they stop.
-    expect((await cluster.client(lonely).get("kept"))?.value.toString()).toBe("value");
+    expect(await cluster.client(lonely).text("kept")).toBe("value");
     const client = cluster.client(lonely);
     const watching = startWatch(client, { key: "kept" });
     await watching.until(() => watching.responses.length === 1);
     await Promise.all(gone.map((member) => member.kill()));
 
     // From here on, its proposals wait in its own queue. None is on its way to the old leader.
-    while ((await client.status()).leader !== 0n) await new Promise((resolve) => setTimeout(resolve, 20));
-    const serializable = await client.get("kept", { serializable: true });
-    expect(serializable?.value.toString()).toBe("value");
-    const refused = async (call: Promise<unknown>): Promise<ServiceError> => {
-      const outcome = await call.then(
-        () => undefined,
-        (error: ServiceError) => error,
-      );
-      if (outcome === undefined) throw new Error("a member without a quorum answered");
-      return outcome;
-    };
+    while ((await client.status()).leader !== 0n) await sleep(20);
+    expect(await client.text("kept", { serializable: true })).toBe("value");
     // All at once, because each takes a whole timeout.
     const patient = { timeoutMs: 15_000 };
-    const [reads, writes, renewals] = await Promise.all([
-      Promise.all(
-        [
-          client.range({ key: "kept" }, patient.timeoutMs),
-          client.unary(rpcs.KVTxn, { success: [rangeOp("kept")] }, patient),
-          client.unary(rpcs.ClusterMemberList, { linearizable: true }, patient),
-        ].map(refused),
-      ),
-      Promise.all(
-        [
-          client.put("kept", "lost", {}, patient.timeoutMs),
-          client.unary(rpcs.KVDeleteRange, { key: "kept" }, patient),
-          client.unary(
-            rpcs.KVTxn,
-            { success: [{ request: { kind: "requestTxn", value: pb.TxnRequest.create() } }] },
-            patient,
-          ),
-          client.unary(rpcs.KVCompact, { revision: 2 }, patient),
-          client.unary(rpcs.LeaseLeaseGrant, { TTL: 60 }, patient),
-          client.unary(rpcs.LeaseLeaseRevoke, { ID: 7n }, patient),
-          client.unary(rpcs.MaintenanceAlarm, {}, patient),
-        ].map(refused),
-      ),
-      Promise.all([keepAlive(client, 7n), client.unary(rpcs.LeaseLeaseTimeToLive, { ID: 7n }, patient)].map(refused)),
-    ]);
-    const said = (errors: readonly ServiceError[]) => new Set(errors.map(({ code, details }) => `${code} ${details}`));
-    expect(said(reads)).toEqual(new Set(["14 etcdserver: request timed out"]));
-    expect(said(writes)).toEqual(new Set(["4 context deadline exceeded"]));
-    expect(said(renewals)).toEqual(new Set(["14 etcdserver: no leader"]));
+    const said = async (...calls: Promise<unknown>[]) => [...new Set(await Promise.all(calls.map(outcomeOf)))];
+    const reads = said(
+      client.range({ key: "kept" }, patient.timeoutMs),
+      client.unary(rpcs.KVTxn, { success: [rangeOp("kept")] }, patient),
+      client.unary(rpcs.ClusterMemberList, { linearizable: true }, patient),
+    );
+    const writes = said(
+      client.put("kept", "lost", {}, patient.timeoutMs),
+      client.unary(rpcs.KVDeleteRange, { key: "kept" }, patient),
+      client.unary(rpcs.KVTxn, { success: [txnOp([])] }, patient),
+      client.unary(rpcs.KVCompact, { revision: 2 }, patient),
+      client.unary(rpcs.LeaseLeaseGrant, { TTL: 60 }, patient),
+      client.unary(rpcs.LeaseLeaseRevoke, { ID: 7n }, patient),
+      client.unary(rpcs.MaintenanceAlarm, {}, patient),
+    );
+    const renewals = said(keepAlive(client, 7n), client.unary(rpcs.LeaseLeaseTimeToLive, { ID: 7n }, patient));
+    expect(await reads).toEqual(["14 etcdserver: request timed out"]);
+    expect(await writes).toEqual(["4 context deadline exceeded"]);
+    expect(await renewals).toEqual(["14 etcdserver: no leader"]);
 
-    expect((await client.get("kept", { serializable: true }))?.value.toString()).toBe("value");
+    expect(await client.text("kept", { serializable: true })).toBe("value");
     expect((await client.unary(rpcs.KVTxn, { success: [rangeOp("kept", true)] })).responses.length).toBe(1);
     expect((await client.unary(rpcs.ClusterMemberList, {})).members.length).toBe(3);
     expect((await client.status()).errors).toEqual(["etcdserver: no leader"]);
@@ -160,11 +128,10 @@ describe("the view of a client at any of the three endpoints", () => {
     expect((await client.unary(rpcs.LeaseLeaseLeases, {})).leases).toEqual([]);
     expect([watching.events, watching.ended]).toEqual([[], []]);
 
-    for (const member of gone) member.start();
-    await cluster.ready();
+    await cluster.start(gone);
     const after = await client.put("kept", "again");
     expect(after.header?.revision).toBeGreaterThan(0);
-    expect((await client.get("kept"))?.value.toString()).toBe("again");
+    expect(await client.text("kept")).toBe("again");
     await watching.until(() => watching.events.length === 1);
     expect([watching.events, watching.ended]).toEqual([["kept=again"], []]);
     watching.close();

@@ -1,17 +1,16 @@
-import { chmod, mkdir, mkdtemp, readFile, rm, symlink, writeFile } from "node:fs/promises";
-import { tmpdir } from "node:os";
+import { chmod, mkdir, readFile, symlink, writeFile } from "node:fs/promises";
 import { join } from "node:path";
-import { afterEach, beforeEach, describe, expect, test } from "vitest";
-import { type Cluster, quorate, root, startCluster } from "./cluster.ts";
+import { beforeEach, describe, expect, test } from "vitest";
+import { quorate, root } from "./cluster.ts";
 import { run } from "./etcdctl.ts";
+import { directoryForTest, forTest, startForTest } from "./fixtures.ts";
 import { Certificates, createSecureCluster } from "./secure-cluster.ts";
 
 /** The programs of the image, without an engine. test/docker tests the image itself. */
 let directory: string;
-beforeEach(async () => {
-  directory = await mkdtemp(join(tmpdir(), "quorate-container-"));
+beforeEach(() => {
+  directory = directoryForTest();
 });
-afterEach(() => rm(directory, { recursive: true, force: true }));
 
 describe("the entry point of the image", () => {
   /** Prints the command that the entry point runs, and its settings. */
@@ -82,13 +81,10 @@ test("the build of the image finds the commit of a clone without git", async () 
 });
 
 describe("the health check of the image", () => {
-  let cluster: Cluster | undefined;
-  afterEach(() => cluster?.destroy());
   const check = (pid: number): ReturnType<typeof run> => run(quorate, ["endpoint", "health", "--local", String(pid)]);
 
   test("asks the member at its own address", async () => {
-    cluster = await startCluster(1);
-    const member = cluster.member(0);
+    const member = (await startForTest(1)).member(0);
     expect(await check(member.pid)).toMatchObject({ code: 0, stdout: '{"health":"true","reason":""}\n' });
     const { pid } = member;
     await member.kill();
@@ -101,8 +97,7 @@ describe("the health check of the image", () => {
   ] as const)("over TLS, with a certificate for %s", async (use, answer) => {
     const certificates = new Certificates();
     certificates.files.write("member", certificates.authority.issue("member", use));
-    cluster = await createSecureCluster(certificates, [quorate]);
-    const member = cluster.member(0);
+    const member = forTest(await createSecureCluster(certificates, [quorate])).member(0);
     member.start();
     await member.ready();
     expect(await check(member.pid)).toMatchObject({ code: 0, stdout: answer });

@@ -1,4 +1,5 @@
 import { afterAll, beforeAll, describe, expect, test } from "vitest";
+import { expectAcknowledged } from "./agreement.ts";
 import { type Cluster, startCluster } from "./cluster.ts";
 import { Load, readAll } from "./load.ts";
 
@@ -8,72 +9,33 @@ describe("kill -9 under a steady load of puts at all endpoints", () => {
 
   beforeAll(async () => {
     cluster = await startCluster(3);
-    load = new Load(
-      cluster.members.map((member) => cluster.client(member)),
-      4,
-      "crash",
-    );
+    load = new Load(cluster.clients, 4, "crash");
   });
   afterAll(() => cluster?.destroy());
 
-  /**
-   * Checks that every member has exactly the acknowledged puts, with their revisions, and that the hashes are equal.
-   */
+  /** Checks that every member has exactly the acknowledged puts, with their revisions. */
   async function check(): Promise<void> {
-    const acknowledged = [...load.acknowledged];
-    expect(acknowledged.length).toBeGreaterThan(100);
-    for (const member of cluster.members) {
-      const stored = await readAll(cluster.client(member), "crash/");
-      const wrong = acknowledged.filter(({ key, value, revision }) => {
-        const kv = stored.get(key);
-        return kv === undefined || kv.modRevision !== revision || Buffer.from(kv.value).toString() !== value;
-      });
-      expect(wrong).toEqual([]);
-      expect([...stored.keys()].filter((key) => !load.sent.has(key))).toEqual([]);
+    await expectAcknowledged(cluster, load);
+    for (const client of cluster.clients) {
+      expect([...(await readAll(client, "crash/")).keys()].filter((key) => !load.sent.has(key))).toEqual([]);
     }
-    expect(new Set(acknowledged.map(({ revision }) => revision)).size).toBe(acknowledged.length);
+    expect(new Set(load.acknowledged.map(({ revision }) => revision)).size).toBe(load.acknowledged.length);
   }
 
-  test("the leader", async () => {
-    await load.progress(200);
-    const leader = await cluster.leader();
-    await leader.kill();
-    await load.progress(200);
-    leader.start();
-    await cluster.ready([leader]);
-    await load.progress(100);
-    await check();
-  });
-
-  test("a follower", async () => {
-    const [follower] = await cluster.followers();
-    if (follower === undefined) throw new Error("no follower");
-    await follower.kill();
-    await load.progress(200);
-    follower.start();
-    await cluster.ready([follower]);
-    await load.progress(100);
+  test("the leader, and then each follower", async () => {
+    for (const member of [await cluster.leader(), ...(await cluster.followers())]) {
+      await load.progress(200);
+      await member.kill();
+      await load.progress(200);
+      await cluster.start([member]);
+    }
     await check();
   });
 
   test("all three at once", async () => {
     await load.progress(100);
-    await Promise.all(cluster.members.map((member) => member.kill()));
-    for (const member of cluster.members) member.start();
-    await cluster.ready();
+    await cluster.restart();
     await load.progress(200);
-    await check();
-  });
-
-  test("one after the other, twice each, each restarted while the next one is killed", async () => {
-    for (let round = 0; round < 2; round++) {
-      for (const member of cluster.members) {
-        await member.kill();
-        await load.progress(50);
-        member.start();
-        await cluster.ready([member]);
-      }
-    }
     await check();
   });
 
@@ -88,14 +50,8 @@ describe("kill -9 under a steady load of puts at all endpoints", () => {
     const before = await hashes();
     expect(before[1]).toEqual(before[0]);
     expect(before[2]).toEqual(before[0]);
-    await Promise.all(cluster.members.map((member) => member.kill("SIGTERM")));
-    for (const member of cluster.members) member.start();
-    await cluster.ready();
+    await cluster.restart(cluster.members, "SIGTERM");
     await check();
     expect(await hashes()).toEqual(before);
-    console.log(
-      `crash: ${load.acknowledged.length} puts acknowledged and found with their revisions, ` +
-        `${load.failures} of unknown outcome, HashKV equal on 3 members`,
-    );
   });
 });

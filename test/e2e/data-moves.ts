@@ -7,10 +7,10 @@ import * as authpb from "../../proto/generated/authpb.ts";
 import { rpcs } from "../../proto/generated/services.ts";
 import type { ApiClient } from "./client.ts";
 import type { MemberProcess } from "./cluster.ts";
+import { quorate } from "./cluster.ts";
 import { run } from "./etcdctl.ts";
+import { ALL_KEYS, PATIENCE, putOp } from "./requests.ts";
 
-const PATIENCE = { timeoutMs: 60_000 };
-const ALL = { key: "\0", rangeEnd: "\0" };
 const LONG_TTL = 100_000;
 
 /** The flags of a restore that describe a member. They are the same as for its start. */
@@ -26,6 +26,11 @@ export async function succeed(command: string, ...args: string[]): Promise<{ std
   return { stdout, stderr };
 }
 
+export const restore = (file: string, member: MemberProcess, ...flags: string[]) =>
+  succeed(quorate, "restore", file, ...flags, ...restoreFlags(member));
+
+export const databaseOf = (etcd: MemberProcess): string => join(etcd.dataDir, "member", "snap", "db");
+
 /** Writes puts, deletes, transactions and leases, compacts, and writes more. */
 export async function load(client: ApiClient): Promise<void> {
   for (let i = 0; i < 20; i++) await client.unary(rpcs.LeaseLeaseGrant, { ID: BigInt(i + 1), TTL: LONG_TTL }, PATIENCE);
@@ -35,11 +40,8 @@ export async function load(client: ApiClient): Promise<void> {
     else
       await client.put(key, `${i}`.repeat(1 + (i % 400)), { lease: i % 5 === 0 ? BigInt(1 + (i % 20)) : 0n }, 60_000);
     if (i % 50 !== 9) return;
-    const put = (name: string) => ({
-      request: { kind: "requestPut", value: rpcs.KVPut.request.create({ key: name, value: Buffer.from(`${i}`) }) },
-    });
-    const success = [put(`txn/${i}/a`), put(`txn/${i}/b`)] as never;
-    await client.unary(rpcs.KVTxn, { compare: [], success, failure: [] }, PATIENCE);
+    const success = ["a", "b"].map((name) => putOp(`txn/${i}/${name}`, { value: Buffer.from(`${i}`) }));
+    await client.unary(rpcs.KVTxn, { success }, PATIENCE);
   };
   for (let i = 0; i < 300; i++) await change(i);
   const { header } = await client.put("marker", "1", {}, 60_000);
@@ -49,7 +51,7 @@ export async function load(client: ApiClient): Promise<void> {
 }
 
 export async function contentOf(client: ApiClient) {
-  const { kvs, header } = await client.range(ALL, PATIENCE.timeoutMs);
+  const { kvs, header } = await client.range(ALL_KEYS, PATIENCE.timeoutMs);
   const revision = header?.revision ?? 0;
   const hash = await client.hashKv(revision);
   const { leases } = await client.unary(rpcs.LeaseLeaseLeases, {}, PATIENCE);
@@ -105,7 +107,7 @@ export async function expectChecked(client: ApiClient): Promise<void> {
   await expect(client.login("ann", "wrong")).rejects.toThrow("authentication failed");
   await client.login("ann", "secret");
   await client.put("own", "1");
-  expect(Buffer.from((await client.get("own"))?.value ?? []).toString()).toBe("1");
+  expect(await client.text("own")).toBe("1");
   await client.range({ key: "key/", rangeEnd: "key0" });
   await expect(client.put("key/1", "1")).rejects.toThrow("permission denied");
   await expect(client.range({ key: "key/", rangeEnd: "key1" })).rejects.toThrow("permission denied");

@@ -1,17 +1,14 @@
 /** Members that start with the settings that others use for etcd. */
 import { generateKeyPairSync } from "node:crypto";
-import { mkdtemp } from "node:fs/promises";
-import { tmpdir } from "node:os";
 import { join } from "node:path";
-import { afterAll, afterEach, expect, test } from "vitest";
+import { afterAll, expect, test } from "vitest";
 import { freePorts } from "../ports.ts";
 import { Cluster, MemberProcess, quorate } from "./cluster.ts";
+import { directoryForTest, forTest } from "./fixtures.ts";
 import { Certificates, credentialsIn } from "./secure-cluster.ts";
 
 const certificates = new Certificates();
-const at = (file: string): string => join(certificates.files.directory, file);
-let cluster: Cluster | undefined;
-afterEach(() => cluster?.destroy());
+const at = certificates.path;
 afterAll(() => certificates.files.remove());
 
 type Settings = Readonly<Record<string, string>>;
@@ -24,13 +21,13 @@ interface Place {
 
 /** Starts a member and lets it process a put. Returns its warnings about settings. */
 async function start(settingsOf: (place: Place) => { flags?: Settings; env: Settings }): Promise<string[]> {
-  const directory = await mkdtemp(join(tmpdir(), "quorate-e2e-"));
+  const directory = directoryForTest();
   const [client, peer] = (await freePorts(2)) as [number, number];
   const dataDir = join(directory, "data");
   const { flags = {}, env } = settingsOf({ client, peer, dataDir });
   const words = Object.entries(flags).map(([name, value]) => `--${name}=${value}`);
   const member = new MemberProcess("node", dataDir, client, peer, words, quorate, env);
-  cluster = new Cluster([member], directory, credentialsIn(certificates.files.directory));
+  const cluster = forTest(new Cluster([member], directory, credentialsIn(certificates.files.directory)));
   member.start();
   await cluster.ready();
   await cluster.client(member).put("k", "v");
@@ -38,7 +35,7 @@ async function start(settingsOf: (place: Place) => { flags?: Settings; env: Sett
   return lines.map((line) => (JSON.parse(line) as { msg: string }).msg);
 }
 
-test("a control plane node of Talos Linux", { timeout: 120_000 }, async () => {
+test("a control plane node of Talos Linux", async () => {
   const warnings = await start(({ client, peer, dataDir }) => ({
     flags: {
       "advertise-client-urls": `https://127.0.0.1:${client}`,
@@ -73,7 +70,7 @@ test("a control plane node of Talos Linux", { timeout: 120_000 }, async () => {
   expect(warnings).toEqual([]);
 });
 
-test("a pod of the Bitnami chart", { timeout: 120_000 }, async () => {
+test("a pod of the Bitnami chart", async () => {
   const { privateKey } = generateKeyPairSync("rsa", { modulusLength: 2048 });
   const key = certificates.files.text("jwt-token.pem", privateKey.export({ type: "pkcs1", format: "pem" }).toString());
   // The chart's own variables, which etcd does not know either.

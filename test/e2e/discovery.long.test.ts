@@ -1,43 +1,26 @@
-/** Members that find each other through SRV records or a registry, as processes. */
-import { mkdtemp } from "node:fs/promises";
-import { tmpdir } from "node:os";
-import { join } from "node:path";
-import { afterEach, describe, expect, test } from "vitest";
+import { describe, expect, onTestFinished, test } from "vitest";
 import { rpcs } from "../../proto/generated/services.ts";
 import { DnsServer } from "../datadir/discovery/dns-server.ts";
-import { freePorts } from "../ports.ts";
 import { CertificateFiles, createAuthority } from "../tls/certificates.ts";
-import { Cluster, type MemberProcess, memberAt, type Place, quorate, startCluster } from "./cluster.ts";
-import { etcdBinary, etcdVersion } from "./etcdctl.ts";
+import { type Cluster, type MemberProcess, type Place, quorate, startAll } from "./cluster.ts";
+import { etcdBinary, etcdVersion, lacksEtcd } from "./etcdctl.ts";
+import { createForTest, forTest, startForTest } from "./fixtures.ts";
 import { patiently } from "./reconfigure.ts";
+import { enableAuth } from "./requests.ts";
 import { Certificates, createSecureCluster } from "./secure-cluster.ts";
-
-const clusters: Cluster[] = [];
-afterEach(async () => {
-  await Promise.all(clusters.splice(0).map((cluster) => cluster.destroy()));
-});
 
 /** etcd can use a registry since version 3.6. */
 const mayRegister = etcdVersion !== undefined && !/^3\.[0-5]\./.test(etcdVersion);
-const thirdBinary = mayRegister ? etcdBinary : quorate;
+const thirdBinary = (mayRegister && etcdBinary) || quorate;
 if (!mayRegister) console.warn("SKIPPED: no etcd 3.6 or newer that could register beside members of Quorate");
 
 /** Members without --initial-cluster, not started. */
-async function scattered(
-  binaries: readonly (string | undefined)[],
+const scattered = (
+  binaries: readonly string[],
   flagsOf: (place: Place) => readonly string[],
-  env: Readonly<Record<string, string>> = {},
-): Promise<Cluster> {
-  const directory = await mkdtemp(join(tmpdir(), "quorate-e2e-"));
-  const ports = await freePorts(2 * binaries.length);
-  const members = binaries.map((binary, i) => {
-    const place = { name: `m${i + 1}`, client: ports[2 * i] as number, peer: ports[2 * i + 1] as number };
-    return memberAt(directory, place, "", flagsOf(place), binary, env);
-  });
-  const cluster = new Cluster(members, directory);
-  clusters.push(cluster);
-  return cluster;
-}
+  env = {},
+): Promise<Cluster> =>
+  createForTest(binaries.length, (place) => ["--initial-cluster=", ...flagsOf(place)], binaries, env);
 
 const registryFlags = (registry: Cluster, ...more: string[]): string[] => [
   `--discovery-endpoints=http://127.0.0.1:1,${registry.endpoints.join()}`,
@@ -46,7 +29,7 @@ const registryFlags = (registry: Cluster, ...more: string[]): string[] => [
 ];
 
 async function setSize(registry: Cluster, size: number): Promise<void> {
-  await registry.client(registry.member(0)).put("/_etcd/registry/new/_config/size", String(size));
+  await registry.client().put("/_etcd/registry/new/_config/size", String(size));
 }
 
 async function memberNames(cluster: Cluster, member: MemberProcess): Promise<string[]> {
@@ -59,8 +42,7 @@ describe.each([
   ["etcd", etcdBinary],
 ])("with a registry on %s", (_, binary) => {
   test.skipIf(binary === undefined)("three members form a cluster, and later start without it", async () => {
-    const registry = await startCluster(1, [], binary);
-    clusters.push(registry);
+    const registry = await startForTest(1, [], binary);
     await setSize(registry, 3);
     const cluster = await scattered([quorate, quorate, thirdBinary], () => registryFlags(registry));
     const [first, ...others] = cluster.members as [MemberProcess, ...MemberProcess[]];
@@ -79,35 +61,24 @@ describe.each([
 
 test("the registry can require TLS, a client certificate and a login", async () => {
   const certificates = new Certificates();
-  const registry = await createSecureCluster(certificates, [quorate]);
-  clusters.push(registry);
-  registry.member(0).start();
-  await registry.ready();
+  const registry = forTest(await createSecureCluster(certificates, [quorate]));
+  await registry.start();
   await setSize(registry, 1);
-  const root = registry.client(registry.member(0));
-  await root.unary(rpcs.AuthUserAdd, { name: "root", password: "a:secret" });
-  await root.unary(rpcs.AuthUserGrantRole, { user: "root", role: "root" });
-  await root.unary(rpcs.AuthAuthEnable, {});
+  await enableAuth(registry.client(), "a:secret");
 
-  const at = (file: string): string => join(certificates.files.directory, file);
   const flags = [
     `--discovery-endpoints=${registry.endpoints.join()}`,
     "--discovery-token=new",
-    `--discovery-cacert=${at("ca.crt")}`,
-    `--discovery-cert=${at("client.crt")}`,
-    `--discovery-key=${at("client.key")}`,
+    `--discovery-cacert=${certificates.path("ca.crt")}`,
+    `--discovery-cert=${certificates.path("client.crt")}`,
+    `--discovery-key=${certificates.path("client.key")}`,
   ];
-  const [refused, member] = await Promise.all(
-    ["wrong", "a:secret"].map((password) =>
-      scattered([quorate], () => [...flags, "--discovery-user=root", `--discovery-password=${password}`]),
-    ),
-  );
-  refused?.member(0).start();
-  expect(await refused?.member(0).exited()).toMatchObject({ code: 1 });
-  expect(refused?.member(0).log).toContain("authentication failed, invalid user ID or password");
-  member?.member(0).start();
-  await member?.ready();
-  expect(member?.member(0).log).not.toContain("secret");
+  const withPassword = (password: string) =>
+    scattered([quorate], () => [...flags, "--discovery-user=root", `--discovery-password=${password}`]);
+  const refused = (await withPassword("wrong")).member(0);
+  expect(await refused.failToStart()).toContain("authentication failed, invalid user ID or password");
+  const accepted = await startAll(await withPassword("a:secret"));
+  expect(accepted.member(0).log).not.toContain("secret");
   certificates.files.remove();
 });
 
@@ -117,76 +88,47 @@ function optionsFor(server: DnsServer): string {
   return `--import=data:text/javascript,${encodeURIComponent(program)}`;
 }
 
-const localUrl = ({ peer }: Place): string => `http://localhost:${peer}`;
+const localUrl = (port: number): string => `http://localhost:${port}`;
 
-/** Three members with free ports, not started. The first is etcd, and the last joins the cluster of the others. */
-async function mixedMembers(
-  server: DnsServer,
-): Promise<readonly [etcd: Place, founder: Place, joiner: Place, Cluster]> {
-  const directory = await mkdtemp(join(tmpdir(), "quorate-e2e-"));
-  const ports = await freePorts(6);
-  const placeAt = (name: string, i: number): Place => ({
-    name,
-    client: ports[2 * i] as number,
-    peer: ports[2 * i + 1] as number,
-  });
-  const [etcd, founder, joiner] = [placeAt("etcd", 0), placeAt("founder", 1), placeAt("joiner", 2)];
-  const initial = [etcd, founder].map((place) => `${place.name}=${localUrl(place)}`).join();
-  const flagsOf = (place: Place): string[] => [`--initial-advertise-peer-urls=${localUrl(place)}`];
-  const found = (place: Place, ...flags: string[]): MemberProcess => {
-    const all = [...flagsOf(place), "--discovery-srv=example.test", ...flags];
-    return memberAt(directory, place, "", all, quorate, { NODE_OPTIONS: optionsFor(server) });
-  };
-  const members = [
-    memberAt(directory, etcd, initial, flagsOf(etcd), etcdBinary),
-    found(founder),
-    found(joiner, "--initial-cluster-state=existing"),
-  ];
-  const cluster = new Cluster(members, directory);
-  clusters.push(cluster);
-  return [etcd, founder, joiner, cluster];
+async function openDnsServer(): Promise<DnsServer> {
+  const server = await DnsServer.open();
+  onTestFinished(() => server.close());
+  return server;
 }
 
-test.skipIf(etcdBinary === undefined)(
-  "SRV records also lead to members of etcd, and to a running cluster",
-  async () => {
-    const server = await DnsServer.open();
-    const publish = (...places: Place[]): void => {
-      const records = places.map(({ peer }) => ({ target: "localhost", port: peer }));
-      server.set("_etcd-server._tcp.example.test", records);
-    };
-    try {
-      const [etcd, founder, joiner, cluster] = await mixedMembers(server);
-      const [first, second, third] = cluster.members as [MemberProcess, MemberProcess, MemberProcess];
-      publish(etcd, founder);
-      first.start();
-      second.start();
-      await cluster.ready();
+const recordsOf = (members: readonly MemberProcess[]) =>
+  members.map(({ peerPort }) => ({ target: "localhost", port: peerPort }));
 
-      const refused = async (why: string): Promise<void> => {
-        third.start();
-        expect(await third.exited()).toMatchObject({ code: 1 });
-        expect(third.log).toContain(why);
-      };
-      await refused("cannot find local etcd member");
-      publish(etcd, founder, joiner);
-      await refused("member count is unequal");
-      await patiently([second.endpoint], "member", "add", joiner.name, `--peer-urls=${localUrl(joiner)}`);
-      third.start();
-      await cluster.ready();
-      for (const member of cluster.members) {
-        expect(await memberNames(cluster, member)).toEqual(["etcd", "founder", "joiner"]);
-      }
-    } finally {
-      server.close();
-    }
-  },
-);
+test.skipIf(lacksEtcd())("SRV records also lead to members of etcd, and to a running cluster", async () => {
+  const server = await openDnsServer();
+  const publish = (...members: MemberProcess[]) => server.set("_etcd-server._tcp.example.test", recordsOf(members));
+  const flagsOf = ({ name, peer }: Place, all: readonly Place[]): string[] => {
+    const founders = all.slice(0, 2).map((place) => `${place.name}=${localUrl(place.peer)}`);
+    return [
+      `--initial-advertise-peer-urls=${localUrl(peer)}`,
+      ...(name === "m1" ? [`--initial-cluster=${founders}`] : ["--initial-cluster=", "--discovery-srv=example.test"]),
+      ...(name === "m3" ? ["--initial-cluster-state=existing"] : []),
+    ];
+  };
+  const binaries = [etcdBinary as string, quorate, quorate];
+  const cluster = await createForTest(3, flagsOf, binaries, { NODE_OPTIONS: optionsFor(server) });
+  const [etcd, founder, joiner] = cluster.members as [MemberProcess, MemberProcess, MemberProcess];
+  publish(etcd, founder);
+  await cluster.start([etcd, founder]);
+
+  expect(await joiner.failToStart()).toContain("cannot find local etcd member");
+  publish(etcd, founder, joiner);
+  expect(await joiner.failToStart()).toContain("member count is unequal");
+  await patiently([founder.endpoint], "member", "add", joiner.name, `--peer-urls=${localUrl(joiner.peerPort)}`);
+  await cluster.start([joiner]);
+  for (const member of cluster.members) expect(await memberNames(cluster, member)).toEqual(["m1", "m2", "m3"]);
+});
 
 test("members find each other in SRV records, and may share a certificate for their domain", async () => {
-  const server = await DnsServer.open();
+  const server = await openDnsServer();
   const authority = createAuthority();
   const files = new CertificateFiles();
+  onTestFinished(() => files.remove());
   const names = { names: ["example.test"], addresses: [] };
   const { cert, key } = files.write("shared", authority.issue("shared", "both", 30, names));
   const env = {
@@ -201,21 +143,10 @@ test("members find each other in SRV records, and may share a certificate for th
     `--peer-cert-file=${cert}`,
     `--peer-key-file=${key}`,
   ];
-  try {
-    const cluster = await scattered([quorate, quorate], flagsOf, env);
-    const [first, second] = cluster.members as [MemberProcess, MemberProcess];
-    first.start();
-    expect(await first.exited()).toMatchObject({ code: 1 });
-    expect(first.log).toContain("error querying DNS SRV records for _etcd-server-ssl-east._tcp.example.test");
-
-    const records = cluster.members.map(({ peerPort }) => ({ target: "localhost", port: peerPort }));
-    server.set("_etcd-server-ssl-east._tcp.example.test", records);
-    first.start();
-    second.start();
-    await cluster.ready();
-    for (const member of cluster.members) expect(await memberNames(cluster, member)).toEqual(["m1", "m2"]);
-  } finally {
-    server.close();
-    files.remove();
-  }
+  const cluster = await scattered([quorate, quorate], flagsOf, env);
+  const name = "_etcd-server-ssl-east._tcp.example.test";
+  expect(await cluster.member(0).failToStart()).toContain(`error querying DNS SRV records for ${name}`);
+  server.set(name, recordsOf(cluster.members));
+  await cluster.start();
+  for (const member of cluster.members) expect(await memberNames(cluster, member)).toEqual(["m1", "m2"]);
 });

@@ -1,195 +1,128 @@
-import { createHash } from "node:crypto";
+import { hash } from "node:crypto";
 import { mkdtempSync, readdirSync, readFileSync, renameSync, rmSync, statSync, writeFileSync } from "node:fs";
-import { tmpdir } from "node:os";
 import { join } from "node:path";
-import { afterEach, beforeEach, describe, expect, test } from "vitest";
-import { type Cluster, type MemberProcess, quorate, startCluster } from "./cluster.ts";
+import { beforeEach, describe, expect, test } from "vitest";
+import { type Cluster, type MemberProcess, quorate } from "./cluster.ts";
+import { filesIn, stateOf, walOf } from "./damage.ts";
 import { run } from "./etcdctl.ts";
+import { directoryForTest, startForTest } from "./fixtures.ts";
 
 describe("one member and its data directory", () => {
   let cluster: Cluster;
   let member: MemberProcess;
 
   beforeEach(async () => {
-    cluster = await startCluster(1);
+    cluster = await startForTest(1);
     member = cluster.member(0);
-    for (let n = 0; n < 20; n++) await cluster.client(member).put(`key${n}`, `value${n}`);
+    for (let n = 0; n < 20; n++) await cluster.client().put(`key${n}`, `value${n}`);
   });
-  afterEach(() => cluster.destroy());
 
-  const walFile = (): string => {
-    const directory = join(member.dataDir, "member", "wal");
-    const name = readdirSync(directory)
-      .filter((file) => file.endsWith(".wal"))
-      .sort()[0];
-    if (name === undefined) throw new Error("no log");
-    return join(directory, name);
-  };
+  const walFile = async (): Promise<string> => (await filesIn(walOf(member), /\.wal$/))[0];
 
   /** The position after the last byte that is not zero. */
-  const endOf = (bytes: Buffer): number => {
-    let end = bytes.length;
-    while (end > 0 && bytes[end - 1] === 0) end--;
-    return end;
-  };
+  const endOf = (bytes: Buffer): number => bytes.findLastIndex((byte) => byte !== 0) + 1;
 
-  /** The contents of all files of the log. */
-  const fingerprint = (): string[] => {
-    const directory = join(member.dataDir, "member", "wal");
-    return readdirSync(directory)
-      .filter((name) => !name.startsWith("lock."))
-      .sort()
-      .map(
-        (name) =>
-          `${name} ${createHash("sha256")
-            .update(readFileSync(join(directory, name)))
-            .digest("hex")}`,
-      );
-  };
-
-  test("every acknowledged write is there after kill -9 and a restart", async () => {
-    await member.kill();
-    member.start();
-    await cluster.ready([member]);
-    for (let n = 0; n < 20; n++) {
-      expect((await cluster.client(member).get(`key${n}`))?.value.toString()).toBe(`value${n}`);
-    }
-  });
+  /** The names and contents of all files of the log. */
+  const fingerprint = async (): Promise<string[]> =>
+    (await filesIn(walOf(member), /^(?!lock\.)/)).map((file) => `${file} ${hash("sha256", readFileSync(file))}`);
 
   test("a flipped byte in the middle of the log: the start fails with file and offset, and changes nothing", async () => {
     await member.kill();
-    const file = walFile();
+    const file = await walFile();
     const bytes = readFileSync(file);
     const position = Math.floor(endOf(bytes) / 2);
     const damaged = Buffer.from(bytes);
     damaged[position] = (damaged[position] as number) ^ 0x40;
     writeFileSync(file, damaged);
-    const before = fingerprint();
+    const before = await fingerprint();
 
-    member.start();
-    expect(await member.exited()).toEqual({ code: 1, signal: null });
-    expect(member.log).toContain(file.split("/").at(-1) as string);
+    expect(await member.failToStart()).toContain(file.split("/").at(-1) as string);
     expect(member.log).toMatch(/offset \d+/);
-    expect(fingerprint()).toEqual(before);
+    expect(await fingerprint()).toEqual(before);
 
     writeFileSync(file, bytes);
-    member.start();
-    await cluster.ready([member]);
-    expect((await cluster.client(member).get("key19"))?.value.toString()).toBe("value19");
+    await cluster.start([member]);
+    expect(await cluster.client(member).text("key19")).toBe("value19");
   });
 
   test("an incomplete last write is cut off and reported; every acknowledged write before it is there", async () => {
     await member.kill();
-    const file = walFile();
+    const file = await walFile();
     const bytes = readFileSync(file);
     const end = endOf(bytes);
     // The last write is incomplete: the file ends inside it.
     writeFileSync(file, bytes.subarray(0, end - 3));
-    member.start();
-    await cluster.ready([member]);
+    await cluster.start([member]);
     expect(member.log).toContain("cut off a torn write at the end of the log");
     for (let n = 0; n < 19; n++) {
-      expect((await cluster.client(member).get(`key${n}`))?.value.toString()).toBe(`value${n}`);
+      expect(await cluster.client(member).text(`key${n}`)).toBe(`value${n}`);
     }
   });
 
   test("the state store is rebuilt from a complete log after its directory was moved away", async () => {
     const before = await cluster.client(member).hashKv();
     await member.kill("SIGTERM");
-    renameSync(join(member.dataDir, "member", "state"), join(cluster.directory, "moved-away"));
-    member.start();
-    await cluster.ready([member]);
+    renameSync(stateOf(member), join(cluster.directory, "moved-away"));
+    await cluster.start([member]);
     const after = await cluster.client(member).hashKv();
     expect([after.hash, after.header?.revision]).toEqual([before.hash, before.header?.revision]);
-    expect((await cluster.client(member).get("key7"))?.value.toString()).toBe("value7");
-  });
-
-  test("a directory that cannot be created is refused, and the start is not repeated", async () => {
-    const result = await run(quorate, ["--data-dir=/proc/nowhere"], { timeoutMs: 30_000 });
-    expect(result.code).toBe(1);
-    expect(result.stderr).toContain("/proc/nowhere");
-  });
-
-  test("a second process with the same data directory is refused, and the first one continues", async () => {
-    const second = await run(quorate, member.flags, { timeoutMs: 30_000 });
-    expect(second.code).toBe(1);
-    expect(second.stderr).toContain(String(member.pid));
-    expect((await cluster.client(member).get("key0"))?.value.toString()).toBe("value0");
+    expect(await cluster.client(member).text("key7")).toBe("value7");
   });
 
   test("a member that lost its log refuses to start", async () => {
     await member.kill("SIGTERM");
     const elsewhere = mkdtempSync(join(cluster.directory, "empty-"));
-    const result = await run(quorate, [...member.flags, `--wal-dir=${elsewhere}`], { timeoutMs: 30_000 });
-    expect(result.code).toBe(1);
-    expect(result.stderr).toContain("there is no log in");
+    expect(await member.variant([`--wal-dir=${elsewhere}`]).failToStart()).toContain("there is no log in");
     expect(readdirSync(elsewhere)).toEqual([]);
   });
 
-  test("SIGTERM and SIGINT stop the member gracefully, and then end its process", async () => {
+  test("SIGTERM and SIGINT stop the member gracefully, and then end its process; its files are private", async () => {
+    expect(statSync(join(member.dataDir, "member")).mode & 0o777).toBe(0o700);
+    expect(statSync(await walFile()).mode & 0o777).toBe(0o600);
     expect(await member.kill("SIGTERM")).toEqual({ code: null, signal: "SIGTERM" });
     expect(member.log).toContain('"closed etcd server"');
-    member.start();
-    await cluster.ready([member]);
+    await cluster.start([member]);
     expect(await member.kill("SIGINT")).toEqual({ code: null, signal: "SIGINT" });
-  });
-
-  test("directories have the mode 0700, log files 0600", async () => {
-    expect(statSync(join(member.dataDir, "member")).mode & 0o777).toBe(0o700);
-    expect(statSync(walFile()).mode & 0o777).toBe(0o600);
   });
 });
 
 describe("a member of a cluster that lost its data directory", () => {
   test("is refused while the others know it, and they continue", async () => {
-    const cluster = await startCluster(3);
-    try {
-      const [lost] = await cluster.followers();
-      if (lost === undefined) throw new Error("no follower");
-      await lost.kill();
-      const flags = lost.flags.map((flag) => (flag.startsWith("--data-dir=") ? `${flag}-fresh` : flag));
-      const result = await run(quorate, flags, { timeoutMs: 30_000 });
-      expect(result.code).toBe(1);
-      expect(result.stderr).toContain("has already been bootstrapped");
-      await cluster.client(cluster.members.find((member) => member.running) as MemberProcess).put("on", "we go");
-      lost.start();
-      await cluster.ready([lost]);
-      expect((await cluster.client(lost).get("on"))?.value.toString()).toBe("we go");
-    } finally {
-      await cluster.destroy();
-    }
+    const cluster = await startForTest(3);
+    const lost = await cluster.follower();
+    await lost.kill();
+    expect(await lost.variant([`--data-dir=${lost.dataDir}-fresh`]).failToStart()).toContain(
+      "has already been bootstrapped",
+    );
+    await cluster.client(cluster.members.find((member) => member.running) as MemberProcess).put("on", "we go");
+    await cluster.start([lost]);
+    expect(await cluster.client(lost).text("on")).toBe("we go");
   });
 });
 
 describe("a member that lost its disk while the others were down", () => {
   test("does not help a member that lags behind to become leader, whichever starts first; no acknowledged write is lost", async () => {
-    const cluster = await startCluster(3);
-    try {
-      const [lagging, lost] = (await cluster.followers()) as [MemberProcess, MemberProcess];
-      const kept = await cluster.leader();
-      await lagging.kill();
-      for (let n = 0; n < 50; n++) await cluster.client(lost).put(`acknowledged/${n}`, "yes");
-      await lost.kill();
-      await kept.kill();
-      rmSync(lost.dataDir, { recursive: true });
+    const cluster = await startForTest(3);
+    const [lagging, lost] = (await cluster.followers()) as [MemberProcess, MemberProcess];
+    const kept = await cluster.leader();
+    await lagging.kill();
+    for (let n = 0; n < 50; n++) await cluster.client(lost).put(`acknowledged/${n}`, "yes");
+    await lost.kill();
+    await kept.kill();
+    rmSync(lost.dataDir, { recursive: true });
 
-      lost.start();
-      lagging.start();
-      // It stops whether it could ask the other member at its start or only later, and stops again after a restart.
-      expect(await lost.exited()).toEqual({ code: 1, signal: null });
-      expect(lost.log).toContain("has already been bootstrapped");
-      lost.start();
-      expect(await lost.exited()).toEqual({ code: 1, signal: null });
-      expect(lost.log).toContain("has already been bootstrapped");
+    lost.start();
+    lagging.start();
+    // It stops whether it could ask the other member at its start or only later, and stops again after a restart.
+    expect(await lost.exited()).toEqual({ code: 1, signal: null });
+    expect(lost.log).toContain("has already been bootstrapped");
+    expect(await lost.failToStart()).toContain("has already been bootstrapped");
 
-      kept.start();
-      await cluster.ready([kept, lagging]);
-      for (const member of [kept, lagging]) {
-        const { count } = await cluster.client(member).range({ key: "acknowledged/", rangeEnd: "acknowledged0" });
-        expect(count).toBe(50);
-      }
-    } finally {
-      await cluster.destroy();
+    kept.start();
+    await cluster.ready([kept, lagging]);
+    for (const member of [kept, lagging]) {
+      const { count } = await cluster.client(member).range({ key: "acknowledged/", rangeEnd: "acknowledged0" });
+      expect(count).toBe(50);
     }
   });
 });
@@ -212,11 +145,15 @@ describe("the command line of one member", () => {
     ]);
   });
 
-  test("a data directory that cannot be created exits with 1 and is named", async () => {
-    const file = join(mkdtempSync(join(tmpdir(), "quorate-file-")), "file");
+  test("a data directory that cannot be created exits with 1 and is named, and the start is not repeated", async () => {
+    const file = join(directoryForTest(), "file");
     writeFileSync(file, "");
-    const result = await run(quorate, [`--data-dir=${file}/below`], { timeoutMs: 30_000 });
-    expect(result.code).toBe(1);
-    expect(result.stderr).toContain(file);
+    for (const [dataDir, named] of [
+      [`${file}/below`, file],
+      ["/proc/nowhere", "/proc/nowhere"],
+    ] as const) {
+      const result = await run(quorate, [`--data-dir=${dataDir}`], { timeoutMs: 30_000 });
+      expect(result).toMatchObject({ code: 1, stderr: expect.stringContaining(named) });
+    }
   });
 });

@@ -1,9 +1,6 @@
-import { mkdtemp } from "node:fs/promises";
 import * as net from "node:net";
-import { tmpdir } from "node:os";
-import { join } from "node:path";
 import { freePorts } from "../ports.ts";
-import { Cluster, memberAt, startAll } from "./cluster.ts";
+import { type Cluster, createCluster, type Place, startAll } from "./cluster.ts";
 
 /** Passes connections on to a port, and delays their data by the same time in each direction. */
 export class Relay {
@@ -56,18 +53,15 @@ export async function withDistantCluster<T>(
   binary: string,
   use: (cluster: Cluster, relays: readonly Relay[]) => Promise<T>,
 ): Promise<T> {
-  const directory = await mkdtemp(join(tmpdir(), "quorate-e2e-"));
-  const places = [];
-  for (const name of ["m1", "m2", "m3"]) {
-    const [client, peer, relay] = (await freePorts(3)) as [number, number, number];
-    places.push({ name, client, peer, relay, url: `http://127.0.0.1:${relay}` });
-  }
-  const initial = places.map(({ name, url }) => `${name}=${url}`).join(",");
-  const members = places.map((place) =>
-    memberAt(directory, place, initial, [`--initial-advertise-peer-urls=${place.url}`, ...flags], binary),
-  );
-  const relays = places.map(({ relay, peer }) => new Relay(relay, peer, delayMs));
-  const cluster = new Cluster(members, directory);
+  const ports = await freePorts(3);
+  const urls = ports.map((port) => `http://127.0.0.1:${port}`);
+  const flagsOf = (place: Place, all: readonly Place[]): string[] => [
+    `--initial-cluster=${all.map(({ name }, i) => `${name}=${urls[i]}`).join()}`,
+    `--initial-advertise-peer-urls=${urls[all.indexOf(place)]}`,
+    ...flags,
+  ];
+  const cluster = await createCluster(3, flagsOf, binary);
+  const relays = ports.map((port, i) => new Relay(port, cluster.member(i).peerPort, delayMs));
   try {
     return await use(await startAll(cluster), relays);
   } finally {

@@ -7,7 +7,7 @@ import { elections } from "./etcd3/election.ts";
 import { leases } from "./etcd3/lease.ts";
 import { locks } from "./etcd3/lock.ts";
 import { requests } from "./etcd3/requests.ts";
-import { ClusterStage } from "./etcd3/stage.ts";
+import { Stage } from "./etcd3/stage.ts";
 import { stm } from "./etcd3/stm.ts";
 import { TOKEN_TTL_SECONDS, users } from "./etcd3/users.ts";
 import { watchers } from "./etcd3/watcher.ts";
@@ -16,13 +16,13 @@ const features = [...requests, ...stm, ...watchers, ...leases, ...locks, ...elec
 
 describe("the npm package etcd3 with three members", () => {
   let cluster: Cluster;
-  let stage: ClusterStage;
+  let stage: Stage;
   const working = new Set<string>();
 
   beforeAll(async () => {
     cluster = await startCluster(3, [`--auth-token-ttl=${TOKEN_TTL_SECONDS}`, "--bcrypt-cost=4"]);
     await cluster.leader();
-    stage = await ClusterStage.of(cluster);
+    stage = await Stage.of(cluster);
   });
   afterEach(() => stage.clear());
   afterAll(() => cluster?.destroy());

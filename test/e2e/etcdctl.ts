@@ -1,6 +1,7 @@
 import { type ChildProcess, execFile, spawn, spawnSync } from "node:child_process";
 import { existsSync } from "node:fs";
 import { delimiter, join } from "node:path";
+import { until } from "./until.ts";
 
 /** Whether the original etcdctl is on PATH. `npm test` installs it if it can. */
 export const hasEtcdctl = spawnSync("etcdctl", ["version"], { stdio: "ignore" }).status === 0;
@@ -18,6 +19,13 @@ export const etcdVersion = /etcd Version: (\S+)/.exec(
 /** Its path. Undefined if there is none. */
 export const etcdBinary = etcdVersion === undefined ? undefined : pathOf(named);
 if (etcdBinary === undefined && named !== "etcd") console.warn(`ETCD_BIN names no etcd that runs: ${named}`);
+
+/** For `skipIf`: whether etcd, etcdctl or etcdutl is missing. Prints a warning if so. */
+export function lacksEtcd(): boolean {
+  const isComplete = hasEtcdctl && hasEtcdutl && etcdBinary !== undefined;
+  if (!isComplete) console.warn("SKIPPED: these tests need etcd, etcdctl and etcdutl on PATH");
+  return !isComplete;
+}
 
 function pathOf(program: string): string {
   if (program.includes("/")) return program;
@@ -75,7 +83,6 @@ export class CommandSession {
   readonly #program: string;
   readonly #child: ChildProcess;
   #output = "";
-  #wake: (() => void)[] = [];
   readonly ended: Promise<number>;
 
   constructor(program: string, endpoints: readonly string[], args: readonly string[]) {
@@ -85,10 +92,7 @@ export class CommandSession {
       env: { ...process.env, ETCDCTL_API: "3" },
     });
     for (const stream of [this.#child.stdout, this.#child.stderr]) {
-      stream?.setEncoding("utf8").on("data", (text: string) => {
-        this.#output += text;
-        for (const wake of this.#wake.splice(0)) wake();
-      });
+      stream?.setEncoding("utf8").on("data", (text: string) => (this.#output += text));
     }
     this.ended = new Promise((resolve) => this.#child.on("exit", (code) => resolve(code ?? -1)));
   }
@@ -99,20 +103,11 @@ export class CommandSession {
 
   /** Resolves when the output contains the text or matches. */
   async until(expected: string | RegExp, timeoutMs = 20_000): Promise<string> {
-    const deadline = Date.now() + timeoutMs;
     const found = (): boolean =>
       typeof expected === "string" ? this.#output.includes(expected) : expected.test(this.#output);
-    while (!found()) {
-      const left = deadline - Date.now();
-      if (left <= 0) throw new Error(`${this.#program} never printed ${expected}; it printed:\n${this.#output}`);
-      await new Promise<void>((resolve) => {
-        const timer = setTimeout(resolve, Math.min(left, 250));
-        this.#wake.push(() => {
-          clearTimeout(timer);
-          resolve();
-        });
-      });
-    }
+    await until(`${this.#program} prints ${expected}`, found, timeoutMs).catch((error) => {
+      throw new Error(`${error.message}; it printed:\n${this.#output}`);
+    });
     return this.#output;
   }
 

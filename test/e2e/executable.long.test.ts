@@ -9,7 +9,7 @@ import { afterAll, afterEach, beforeAll, describe, expect, test } from "vitest";
 import { sizeFlags, thisEngine } from "../../src/platform/engine-flags.ts";
 import { startConsole } from "../console/running-console.ts";
 import { freePort } from "../ports.ts";
-import { type Cluster, createCluster, root, startCluster } from "./cluster.ts";
+import { type Cluster, createCluster, quorate, root, startCluster } from "./cluster.ts";
 import { run } from "./etcdctl.ts";
 import { segmentsOf } from "./log-cuts.ts";
 import { metricsOf, sumOf } from "./metrics.ts";
@@ -37,7 +37,6 @@ const installations = {
   },
 };
 const newFolder = (): string => mkdtempSync(join(directory, "place-"));
-const quorate = join(root, "bin", "quorate");
 
 async function command(endpoint: string, ...words: string[]): Promise<string> {
   const { code, stdout, stderr } = await run(quorate, [`--endpoints=${endpoint}`, "--command-timeout=30s", ...words]);

@@ -8,7 +8,7 @@ export interface GatewayAnswer {
 }
 
 /** Headers that belong to the connection, or depend on the length of ids. */
-const OWN_HEADERS = ["date", "connection", "keep-alive", "content-length", "transfer-encoding"];
+export const OWN_HEADERS = ["date", "connection", "keep-alive", "content-length", "transfer-encoding"];
 /** Fields that are different in every cluster, that only etcd 3.6 has, or that etcd 3.5 forgets (isLearner). */
 const OWN_FIELDS = new Set(
   (

@@ -1,12 +1,15 @@
 import { once } from "node:events";
 import { connect } from "node:net";
+import { createInterface } from "node:readline";
+import { Readable } from "node:stream";
+import type { ReadableStream } from "node:stream/web";
 import { afterAll, beforeAll, describe, expect, test } from "vitest";
 import { gatewayRoutes } from "../../src/clients/json/gateway-routes.ts";
 import { type Cluster, startCluster } from "./cluster.ts";
 import { etcdBinary } from "./etcdctl.ts";
+import { startForTest } from "./fixtures.ts";
 import { gatewayRequests } from "./gateway-requests.ts";
 import { GatewaySession } from "./gateway-session.ts";
-import { until } from "./until.ts";
 
 interface Answer {
   readonly status: number;
@@ -29,14 +32,10 @@ describe("the JSON gateway", () => {
   afterAll(() => cluster?.destroy());
 
   test.skipIf(etcdBinary === undefined)("answers every route like that of a real etcd", async () => {
-    const [own, etcd] = [await startCluster(1), await startCluster(1, [], etcdBinary)];
-    try {
-      const [ours, theirs] = [own, etcd].map((each) => new GatewaySession(each.member(0).endpoint));
-      for (const request of gatewayRequests) {
-        expect([request, await ours?.send(request)]).toEqual([request, await theirs?.send(request)]);
-      }
-    } finally {
-      await Promise.all([own.destroy(), etcd.destroy()]);
+    const [own, etcd] = [await startForTest(1), await startForTest(1, [], etcdBinary)];
+    const [ours, theirs] = [own, etcd].map((each) => new GatewaySession(each.member(0).endpoint));
+    for (const request of gatewayRequests) {
+      expect([request, await ours?.send(request)]).toEqual([request, await theirs?.send(request)]);
     }
   });
 
@@ -46,36 +45,23 @@ describe("the JSON gateway", () => {
   });
 
   test("a watch sends a line for each response, until the client goes", async () => {
-    const leaving = new AbortController();
     const key = base64("watched");
     const response = await fetch(`http://${cluster.member(0).endpoint}/v3/watch`, {
       method: "POST",
       body: JSON.stringify({ create_request: { key } }),
-      signal: leaving.signal,
     });
-    const lines: { result: { created?: boolean; events?: { kv: { key: string; value: string } }[] } }[] = [];
-    const reading = (async () => {
-      let text = "";
-      for await (const chunk of response.body ?? []) {
-        text += Buffer.from(chunk).toString();
-        for (let end = text.indexOf("\n"); end >= 0; end = text.indexOf("\n")) {
-          lines.push(JSON.parse(text.slice(0, end)));
-          text = text.slice(end + 1);
-        }
-      }
-    })().catch(() => undefined);
-    await until("the watch is created", () => lines.length === 1);
-    expect(lines[0]?.result.created).toBe(true);
+    const input = Readable.fromWeb(response.body as ReadableStream);
+    const lines = createInterface({ input })[Symbol.asyncIterator]();
+    const next = async (): Promise<unknown> => JSON.parse((await lines.next()).value).result;
+    expect(await next()).toMatchObject({ created: true });
     await post(cluster, "/v3/kv/put", JSON.stringify({ key, value: bar }));
-    await until("the event is there", () => lines.length === 2);
-    expect(lines[1]?.result.events?.[0]?.kv).toMatchObject({ key, value: bar });
-    leaving.abort();
-    await reading;
+    expect(await next()).toMatchObject({ events: [{ kv: { key, value: bar } }] });
+    input.destroy();
   });
 
   test("a response of many megabytes arrives completely", async () => {
     const value = "x".repeat(1_000_000);
-    for (let n = 0; n < 20; n++) await cluster.client(cluster.member(0)).put(`large${n}`, value);
+    for (let n = 0; n < 20; n++) await cluster.client().put(`large${n}`, value);
     const range = JSON.stringify({ key: base64("large"), range_end: base64("largf") });
     const { kvs } = JSON.parse((await post(cluster, "/v3/kv/range", range)).text) as { kvs: { value: string }[] };
     expect(kvs.map((kv) => Buffer.from(kv.value, "base64").toString() === value)).toEqual(Array(20).fill(true));
@@ -123,11 +109,7 @@ describe("the JSON gateway", () => {
   });
 
   test("can be switched off", async () => {
-    const without = await startCluster(1, ["--enable-grpc-gateway=false"]);
-    try {
-      expect((await post(without, "/v3/kv/range", "{}")).status).toBe(404);
-    } finally {
-      await without.destroy();
-    }
+    const without = await startForTest(1, ["--enable-grpc-gateway=false"]);
+    expect((await post(without, "/v3/kv/range", "{}")).status).toBe(404);
   });
 });

@@ -1,15 +1,14 @@
 import { cp, readdir, rename, rm, truncate } from "node:fs/promises";
 import { join } from "node:path";
-import { afterEach, expect, test } from "vitest";
+import { expect, test } from "vitest";
 import { rpcs } from "../../proto/generated/services.ts";
 import { expectAcknowledged, expectSameKeys, reconnecting } from "./agreement.ts";
-import { type Cluster, type MemberProcess, startCluster } from "./cluster.ts";
+import type { MemberProcess } from "./cluster.ts";
 import { changeLargest, changeValue, filesIn, flipped, stateOf, tableOf, walOf } from "./damage.ts";
+import { startForTest } from "./fixtures.ts";
 import { Load } from "./load.ts";
+import { memberIdOf } from "./requests.ts";
 import { until } from "./until.ts";
-
-let cluster: Cluster;
-afterEach(() => cluster?.destroy());
 
 const remove = (path: string): Promise<void> => rm(path, { recursive: true });
 const segments = (member: MemberProcess) => filesIn(walOf(member), /\.wal$/);
@@ -38,11 +37,11 @@ const DAMAGE: Record<string, (member: MemberProcess) => Promise<void>> = {
 };
 
 test("eleven kinds of damage to one of three members heal under writes", { timeout: 400_000 }, async () => {
-  cluster = await startCluster(3, ["--heal", "--corrupt-check-time=1s", "--wal-segment-bytes=1048576"]);
-  const clients = cluster.members.map((member) => cluster.client(member));
-  const idsOf = () => Promise.all(clients.map(async (client) => (await client.status()).header?.memberId));
+  const cluster = await startForTest(3, ["--heal", "--corrupt-check-time=1s", "--wal-segment-bytes=1048576"]);
+  const { clients } = cluster;
+  const idsOf = () => Promise.all(clients.map(memberIdOf));
   const ids = await idsOf();
-  await cluster.client(cluster.member(0)).put("marked", "marked value");
+  await cluster.client().put("marked", "marked value");
   const load = new Load(clients, 1, "load");
 
   let victim = cluster.member(0);
@@ -64,12 +63,6 @@ test("eleven kinds of damage to one of three members heal under writes", { timeo
     await victim.kill("SIGTERM");
     await damage(victim);
     victim.start();
-    // A row may be read only while the member runs. It then exits, and its supervisor starts it again.
-    await until(`healed: ${kind}`, () => !victim.running || victim.log.includes("healed this member"));
-    if (!victim.running) {
-      expect(kind, victim.log).toBe("a row with a wrong checksum");
-      victim.start();
-    }
     await victim.logged("healed this member");
     await until(`serves again: ${kind}`, () => /healed this member.*ready to serve/s.test(victim.log));
     await cluster.ready();
@@ -80,8 +73,8 @@ test("eleven kinds of damage to one of three members heal under writes", { timeo
 
   await load.progress(100);
   await load.stop();
-  await expectAcknowledged(cluster, load, "load");
+  await expectAcknowledged(cluster, load);
   await expectSameKeys(cluster);
   expect(await idsOf()).toEqual(ids);
-  expect((await cluster.client(cluster.member(0)).unary(rpcs.MaintenanceAlarm, {})).alarms).toEqual([]);
+  expect((await cluster.client().unary(rpcs.MaintenanceAlarm, {})).alarms).toEqual([]);
 });

@@ -7,6 +7,7 @@ import { expectSameKeys } from "./agreement.ts";
 import { type Cluster, MemberProcess, quorate, startCluster } from "./cluster.ts";
 import { changeLargest, changeValue, filesIn, flipped, walOf } from "./damage.ts";
 import { etcdBinary } from "./etcdctl.ts";
+import { enableAuth, memberIdOf } from "./requests.ts";
 import { until } from "./until.ts";
 
 const FLAGS = ["--wal-segment-bytes=1048576", "--heartbeat-interval=50", "--election-timeout=500"];
@@ -39,18 +40,14 @@ test("without the flag, the error names the command, which heals once and needs 
   const member = cluster.member(0);
   const client = cluster.client(member);
   await client.put("key", "value");
-  await client.unary(rpcs.AuthUserAdd, { name: "root", password: "secret" });
-  await client.unary(rpcs.AuthUserGrantRole, { user: "root", role: "root" });
-  await client.unary(rpcs.AuthAuthEnable, {});
+  await enableAuth(client);
 
   const tooEarly = healOnce(member);
   expect(await tooEarly.exited()).toMatchObject({ code: 1 });
   expect(await readdir(member.dataDir)).toEqual(["member"]);
 
   const { path, content } = await damageLog(member);
-  member.start();
-  expect(await member.exited()).toMatchObject({ code: 1 });
-  expect(member.log).toContain("quorate heal");
+  expect(await member.failToStart()).toContain("quorate heal");
 
   expect(await healOnce(member).exited()).toMatchObject({ code: 0 });
   expect((await readFile(path.replace("/member/", "/damaged-1/member/"))).equals(content)).toBe(true);
@@ -84,7 +81,7 @@ test("a member that was part of the only majority for a write waits for the othe
 
 test("a store that differs and may have the only copy of a change is not replaced", async () => {
   cluster = await startCluster(3, [...FLAGS, "--heal", "--corrupt-check-time=1s"]);
-  const [member] = (await cluster.followers()) as [MemberProcess];
+  const member = await cluster.follower();
   await cluster.client(member).put("key", "the last value");
   await member.kill("SIGTERM");
   await changeValue(member, "the last value");
@@ -104,14 +101,12 @@ test.skipIf(etcdBinary === undefined)("a member heals under a leader that is an 
   await command.logged("it is an etcd or Quorate 0.1");
   command.signal("SIGSTOP");
 
-  donor.start();
-  await cluster.ready([donor]);
-  const targetID = (await cluster.client(etcd).status()).header?.memberId ?? 0n;
+  await cluster.start([donor]);
+  const targetID = await memberIdOf(cluster.client(etcd));
   await cluster.client(await cluster.leader()).unary(rpcs.MaintenanceMoveLeader, { targetID });
   command.signal("SIGCONT");
   expect(await command.exited()).toMatchObject({ code: 0 });
-  member.start();
-  await cluster.ready([member]);
+  await cluster.start([member]);
   expect((await cluster.client(member).range({ key: "key" })).count).toBe(1);
 });
 
@@ -139,18 +134,14 @@ test("a member of two waits, and stops healing after ten copies", async () => {
   await member.kill();
 
   for (let n = 1; n <= 10; n++) await mkdir(join(member.dataDir, `damaged-${n}`));
-  member.start();
-  expect(await member.exited()).toMatchObject({ code: 1 });
-  expect(member.log).toContain("it has 10 directories damaged-N");
+  expect(await member.failToStart()).toContain("it has 10 directories damaged-N");
 });
 
 test("the only member keeps its damaged data", async () => {
   cluster = await startCluster(1, [...FLAGS, "--heal"]);
   const member = cluster.member(0);
   const { path, content } = await damageLog(member);
-  member.start();
-  expect(await member.exited()).toMatchObject({ code: 1 });
-  expect(member.log).toContain("--initial-cluster names no other member");
+  expect(await member.failToStart()).toContain("--initial-cluster names no other member");
   expect((await readFile(path)).equals(content)).toBe(true);
 });
 

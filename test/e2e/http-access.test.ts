@@ -1,7 +1,10 @@
 import { type IncomingHttpHeaders, request } from "node:http";
+import { text } from "node:stream/consumers";
 import { afterAll, beforeAll, describe, expect, test } from "vitest";
 import { type Cluster, startCluster } from "./cluster.ts";
 import { etcdBinary } from "./etcdctl.ts";
+import { startForTest } from "./fixtures.ts";
+import { OWN_HEADERS } from "./gateway-session.ts";
 
 interface Answer {
   readonly status: number | undefined;
@@ -36,27 +39,16 @@ const REQUESTS: readonly (readonly [method: string, path: string, headers: Recor
 function send(cluster: Cluster, method: string, path: string, headers: Record<string, string>): Promise<Answer> {
   return new Promise((resolve, reject) => {
     const url = `http://${cluster.member(0).endpoint}${path}`;
-    const sending = request(url, { method, headers, agent: false }, (response) => {
-      let body = "";
-      response.setEncoding("utf8");
-      response.on("data", (chunk: string) => (body += chunk));
-      response.on("end", () => resolve({ status: response.statusCode, headers: response.headers, body }));
-    });
-    sending.on("error", reject);
-    sending.end(method === "POST" ? '{"key":"YQ=="}' : undefined);
+    const sending = request(url, { method, headers, agent: false }, async (response) =>
+      resolve({ status: response.statusCode, headers: response.headers, body: await text(response) }),
+    );
+    sending.on("error", reject).end(method === "POST" ? '{"key":"YQ=="}' : undefined);
   });
 }
 
 /** Without what depends on the time, the connection, the version and the cluster. */
 function comparable({ status, headers, body }: Answer): unknown {
-  const {
-    date,
-    connection,
-    "keep-alive": _,
-    "transfer-encoding": _encoding,
-    "content-length": _length,
-    ...kept
-  } = headers;
+  const kept = Object.fromEntries(Object.entries(headers).filter(([name]) => !OWN_HEADERS.includes(name)));
   return { status, headers: kept, body: status === 200 ? "" : body };
 }
 
@@ -80,14 +72,10 @@ describe("--host-whitelist and --cors", () => {
   });
 
   test.skipIf(etcdBinary === undefined)("a real etcd answers the same", async () => {
-    const etcd = await startCluster(1, FLAGS, etcdBinary);
-    try {
-      for (const [method, path, headers] of REQUESTS) {
-        const [ours, theirs] = [await send(cluster, method, path, headers), await send(etcd, method, path, headers)];
-        expect([method, path, headers, comparable(ours)]).toEqual([method, path, headers, comparable(theirs)]);
-      }
-    } finally {
-      await etcd.destroy();
+    const etcd = await startForTest(1, FLAGS, etcdBinary);
+    for (const [method, path, headers] of REQUESTS) {
+      const [ours, theirs] = [await send(cluster, method, path, headers), await send(etcd, method, path, headers)];
+      expect([method, path, headers, comparable(ours)]).toEqual([method, path, headers, comparable(theirs)]);
     }
   });
 });

@@ -4,10 +4,9 @@ import { join } from "node:path";
 import { pathToFileURL } from "node:url";
 import { afterAll, beforeAll, describe, expect, test } from "vitest";
 import { testCluster } from "../../src/library/test-cluster.ts";
-import { freePorts } from "../ports.ts";
-import { MemberProcess, root } from "./cluster.ts";
+import { freePlaces, MemberProcess, memberAt, type Place, root } from "./cluster.ts";
 import { etcdctl, hasEtcdctl, run } from "./etcdctl.ts";
-import { MODULE_SYSTEMS, tryModuleSystem } from "./module-systems.ts";
+import { MODULE_SYSTEMS, runProgram, writeProgram } from "./module-systems.ts";
 import {
   cloneInto,
   emptyFolder,
@@ -41,20 +40,11 @@ afterAll(() => rm(directory, { recursive: true, force: true }));
 
 /** Starts the installed program with `npx quorate` and uses it with etcdctl. */
 async function serves(folder: string): Promise<void> {
-  const [clientPort, peerPort] = (await freePorts(2)) as [number, number];
-  const [client, peer] = [`http://127.0.0.1:${clientPort}`, `http://127.0.0.1:${peerPort}`];
-  const dataDir = join(folder, "data");
-  const flags = [
-    `--data-dir=${dataDir}`,
-    `--listen-client-urls=${client}`,
-    `--advertise-client-urls=${client}`,
-    `--listen-peer-urls=${peer}`,
-    `--initial-advertise-peer-urls=${peer}`,
-    `--initial-cluster=default=${peer}`,
-  ];
+  const [place] = (await freePlaces(1)) as [Place];
+  const { name, dataDir, clientPort, peerPort, flags } = memberAt(folder, place, `m1=http://127.0.0.1:${place.peer}`);
   // In a session of its own: npx does not pass a SIGTERM on to the member, so all processes of the session get it.
   const command = ["sh", "-c", 'cd "$0" && exec npx quorate "$@"', folder, ...flags];
-  const member = new MemberProcess("default", dataDir, clientPort, peerPort, command, "setsid");
+  const member = new MemberProcess(name, dataDir, clientPort, peerPort, command, "setsid");
   member.start();
   try {
     await member.ready();
@@ -154,10 +144,15 @@ test("the table of the manual: package managers and module systems", { timeout: 
   const tables = Object.entries(tools.managers).map(async ([manager, add], index) => {
     const folder = await emptyFolder(directory, `manager${index}`);
     await add(folder, { quorate: `file:${packed.file}`, "quorate-client": `file:${packedClient}`, ...PEERS });
-    const rows = [];
     // The declarations are the same each time, so the compiler checks them with one package manager only.
-    for (const system of MODULE_SYSTEMS) {
-      await tryModuleSystem(folder, system, tools, { skipLibCheck: index > 0 });
+    const programs = await Promise.all(
+      MODULE_SYSTEMS.map((system) => writeProgram(folder, system, { skipLibCheck: index > 0 })),
+    );
+    // One process compiles all programs, because the start of the compiler takes most of its time.
+    await succeed(folder, process.execPath, tools.tsc, "--build", ...programs);
+    const rows = [];
+    for (const [i, system] of MODULE_SYSTEMS.entries()) {
+      await runProgram(programs[i] as string, system, tools);
       rows.push(`| ${manager} | ${system.name} | works | works | works | ${system.runner}: works |\n`);
     }
     return rows.join("");

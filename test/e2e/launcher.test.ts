@@ -18,7 +18,7 @@ import { dirname, join } from "node:path";
 import { afterEach, beforeEach, describe, expect, test } from "vitest";
 import { quorate } from "./cluster.ts";
 
-/** The copy needs this version, so it never takes a Node of the machine. */
+/** The copy needs this version, so it never uses a Node of the machine. */
 const NEW = "900.19.0";
 const REPORT =
   "console.log(JSON.stringify({ env: process.env, flags: process.execArgv, words: process.argv.slice(2) }))";
@@ -115,7 +115,7 @@ describe("the search for Node", () => {
     });
   });
 
-  test("takes QUORATE_NODE and nothing else if it is set", () => {
+  test("uses QUORATE_NODE and nothing else if it is set", () => {
     node("path/node");
     const [own, named] = [node("own/node"), node("path/nodejs")];
     expect([used({ QUORATE_NODE: own }), used({ QUORATE_NODE: "nodejs" })]).toEqual([own, named]);

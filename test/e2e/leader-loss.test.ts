@@ -118,7 +118,7 @@ describe("W-15 hasleader: the majority is killed", () => {
       });
       const since = performance.now();
       const running = refusal(client, since);
-      await Promise.all(cluster.members.filter((member) => member !== last).map((member) => member.kill()));
+      await Promise.all(cluster.others(last).map((member) => member.kill()));
       await until("the last member has no leader", async () => (await client.status()).leader === 0n);
 
       const opened = await refusal(client);

@@ -1,8 +1,10 @@
+import { setTimeout as sleep } from "node:timers/promises";
 import { status } from "@grpc/grpc-js";
 import { decode } from "../../proto/codec.ts";
 import * as mvccpb from "../../proto/generated/mvccpb.ts";
 import type { ApiClient, ServiceError } from "./client.ts";
-import type { Cluster, MemberProcess } from "./cluster.ts";
+import type { Cluster } from "./cluster.ts";
+import { until } from "./until.ts";
 
 export interface Acknowledged {
   readonly key: string;
@@ -14,136 +16,141 @@ export interface Acknowledged {
   readonly at: number;
 }
 
-/** Writers that put new keys, one after the other, until they are stopped or their clients are closed. */
-export class Load {
+/** A writer's pause between two puts. Without it, writers would use a whole core while a test waits for a timer or a start. */
+const PAUSE_MS = 100;
+const RETRY_MS = 10;
+
+/** Writers that put new keys below a prefix, one after the other. They pause between puts, except during `atFullSpeed`. */
+export abstract class Writers {
+  readonly prefix: string;
   readonly acknowledged: Acknowledged[] = [];
   /** All keys that were sent. The store may contain no others. */
   readonly sent = new Set<string>();
+  /** Errors that a client would not expect. */
+  readonly problems: string[] = [];
+  readonly #writers: Promise<void>[] = [];
+  #isStopping = false;
+  #isFast = false;
+
+  constructor(prefix: string) {
+    this.prefix = `${prefix}/`;
+  }
+
+  /** Whether a pair with this revision can be the result of a put that was acknowledged with `acknowledged`. */
+  protected abstract fits(stored: number, acknowledged: number): boolean;
+
+  /** `put` returns the revision, or undefined if the put has failed. */
+  protected addWriter(isOver: () => boolean, put: (key: string, value: string) => Promise<number | undefined>): void {
+    const prefix = `${this.prefix}${this.#writers.length}/`;
+    const write = async (): Promise<void> => {
+      for (let n = 0; !this.#isStopping && !isOver(); n++) {
+        const key = `${prefix}${n}`;
+        const value = `value of ${key}`;
+        this.sent.add(key);
+        const sentAt = performance.now();
+        const revision = await put(key, value);
+        if (revision !== undefined) this.acknowledged.push({ key, value, revision, sentAt, at: performance.now() });
+        if (!this.#isFast) await sleep(PAUSE_MS);
+        else if (revision === undefined) await sleep(RETRY_MS);
+      }
+    };
+    this.#writers.push(write());
+  }
+
+  /** Writes without pauses until the promise is settled. */
+  atFullSpeed<T>(work: Promise<T>): Promise<T> {
+    this.#isFast = true;
+    return work.finally(() => (this.#isFast = false));
+  }
+
+  /** Resolves when `more` further puts were acknowledged. Each writer that is not retrying then has a put in flight. */
+  progress(more: number, timeoutMs = 60_000): Promise<void> {
+    const goal = this.acknowledged.length + more;
+    return this.atFullSpeed(until(`${more} more puts`, () => this.acknowledged.length >= goal, timeoutMs));
+  }
+
+  async stop(): Promise<void> {
+    this.#isStopping = true;
+    await Promise.all(this.#writers);
+  }
+
+  /** The longest time between two successive responses from `since` on, in milliseconds. */
+  longestGap(since: number): number {
+    const times = this.acknowledged.map(({ at }) => at).filter((at) => at >= since);
+    return times.reduce((longest, at, i) => Math.max(longest, at - (times[i - 1] ?? since)), 0);
+  }
+
+  /** Returns the puts that were acknowledged before this call, and that the member lacks or has with another value or revision. */
+  async lostAt(client: ApiClient): Promise<Acknowledged[]> {
+    const expected = [...this.acknowledged];
+    const stored = await readAll(client, this.prefix);
+    return expected.filter(({ key, value, revision }) => {
+      const kv = stored.get(key);
+      return kv === undefined || !this.fits(kv.modRevision, revision) || Buffer.from(kv.value).toString() !== value;
+    });
+  }
+}
+
+/** Writers that stay with one member each, and send each put once. They end when their clients are closed. */
+export class Load extends Writers {
   failures = 0;
-  #stopping = false;
-  readonly #timeoutMs: number;
-  readonly #writers: Promise<void>[];
 
   constructor(clients: readonly ApiClient[], writersPerClient: number, prefix: string, timeoutMs = 10_000) {
-    this.#timeoutMs = timeoutMs;
-    this.#writers = clients.flatMap((client, place) =>
-      Array.from({ length: writersPerClient }, (_, writer) => this.#write(client, `${prefix}/${place}.${writer}`)),
-    );
-  }
-
-  async #write(client: ApiClient, prefix: string): Promise<void> {
-    for (let n = 0; !this.#stopping && !client.closed; n++) {
-      const key = `${prefix}/${n}`;
-      const value = `value of ${key}`;
-      this.sent.add(key);
-      const sentAt = performance.now();
-      try {
-        const { header } = await client.put(key, value, {}, this.#timeoutMs);
-        this.acknowledged.push({ key, value, revision: header?.revision ?? 0, sentAt, at: performance.now() });
-      } catch {
-        // The outcome is unknown (G-7), so the next put uses a new key.
-        this.failures++;
-        await new Promise((resolve) => setTimeout(resolve, 5));
-      }
+    super(prefix);
+    for (const client of clients) {
+      const put = async (key: string, value: string): Promise<number | undefined> => {
+        try {
+          return (await client.put(key, value, {}, timeoutMs)).header?.revision;
+        } catch {
+          // The outcome is unknown (G-7), so the next put uses a new key.
+          this.failures++;
+          return undefined;
+        }
+      };
+      for (let writer = 0; writer < writersPerClient; writer++) this.addWriter(() => client.closed, put);
     }
   }
 
-  /** Resolves when `more` further puts were acknowledged. */
-  async progress(more: number, timeoutMs = 60_000): Promise<void> {
-    await reached(() => this.acknowledged.length, more, timeoutMs);
-  }
-
-  async stop(): Promise<void> {
-    this.#stopping = true;
-    await Promise.all(this.#writers);
-  }
-
-  longestGap(since: number): number {
-    return longestGap(this.acknowledged, since);
+  protected fits(stored: number, acknowledged: number): boolean {
+    return stored === acknowledged;
   }
 }
-
-/** The longest time between two successive responses from `since` on, in milliseconds. */
-function longestGap(acknowledged: readonly Acknowledged[], since: number): number {
-  const times = acknowledged.map(({ at }) => at).filter((at) => at >= since);
-  let last = since;
-  let longest = 0;
-  for (const at of times) {
-    longest = Math.max(longest, at - last);
-    last = at;
-  }
-  return longest;
-}
-
-const RETRYABLE: readonly number[] = [status.UNAVAILABLE];
 
 /**
- * Writers that behave like a client library: a put that fails with Unavailable is sent again to the next running
+ * Writers that behave like a client library: a put that fails with Unavailable is sent again to the next
  * member. Any other error is a problem. They end with the cluster.
  */
-export class RetriedLoad {
-  readonly acknowledged: Acknowledged[] = [];
-  readonly problems: string[] = [];
+export class RetriedLoad extends Writers {
   retries = 0;
-  #stopping = false;
-  readonly #cluster: Cluster;
-  readonly #writers: Promise<void>[];
 
   constructor(cluster: Cluster, writers: number, prefix: string) {
-    this.#cluster = cluster;
-    this.#writers = Array.from({ length: writers }, (_, writer) => this.#write(writer, `${prefix}/${writer}`));
-  }
-
-  async #write(writer: number, prefix: string): Promise<void> {
-    let turn = writer;
-    for (let n = 0; !this.#stopping && !this.#cluster.destroyed; n++) {
-      const key = `${prefix}/${n}`;
-      const value = `value of ${key}`;
-      const sentAt = performance.now();
-      const deadline = sentAt + 30_000;
-      for (;;) {
-        const { members } = this.#cluster;
-        const member = members[turn % members.length] as MemberProcess;
-        try {
-          const { header } = await this.#cluster.client(member).put(key, value, {}, 15_000);
-          this.acknowledged.push({ key, value, revision: header?.revision ?? 0, sentAt, at: performance.now() });
-          break;
-        } catch (error) {
-          const { code = -1, details } = error as Partial<ServiceError>;
-          this.retries++;
-          turn++;
-          if (this.#cluster.destroyed) break;
-          if (RETRYABLE.includes(code) && performance.now() < deadline) {
-            await new Promise((resolve) => setTimeout(resolve, 20));
-            continue;
+    super(prefix);
+    for (let writer = 0; writer < writers; writer++) {
+      let turn = writer;
+      const put = async (key: string, value: string): Promise<number | undefined> => {
+        const deadline = performance.now() + 30_000;
+        for (; !cluster.destroyed; await sleep(RETRY_MS)) {
+          const member = cluster.member(turn % cluster.members.length);
+          try {
+            return (await cluster.client(member).put(key, value, {}, 15_000)).header?.revision;
+          } catch (error) {
+            const { code, details } = error as Partial<ServiceError>;
+            this.retries++;
+            turn++;
+            if (code === status.UNAVAILABLE && performance.now() < deadline) continue;
+            this.problems.push(`${key} at ${member.name}: ${code} ${details ?? error}`);
+            break;
           }
-          this.problems.push(`${key} at ${member.name}: ${code} ${details ?? error}`);
-          break;
         }
-      }
+        return undefined;
+      };
+      this.addWriter(() => cluster.destroyed, put);
     }
   }
 
-  async progress(more: number, timeoutMs = 60_000): Promise<void> {
-    await reached(() => this.acknowledged.length, more, timeoutMs);
-  }
-
-  longestGap(since: number): number {
-    return longestGap(this.acknowledged, since);
-  }
-
-  async stop(): Promise<void> {
-    this.#stopping = true;
-    await Promise.all(this.#writers);
-  }
-}
-
-async function reached(count: () => number, more: number, timeoutMs: number): Promise<void> {
-  const goal = count() + more;
-  const deadline = Date.now() + timeoutMs;
-  while (count() < goal) {
-    if (Date.now() > deadline) throw new Error(`only ${count()} of ${goal} puts were acknowledged`);
-    await new Promise((resolve) => setTimeout(resolve, 5));
+  /** A put that was sent twice may be applied again after its response. */
+  protected fits(stored: number, acknowledged: number): boolean {
+    return stored >= acknowledged;
   }
 }
 

@@ -4,26 +4,21 @@ import { join } from "node:path";
 import { afterEach, describe, expect, test } from "vitest";
 import { AlarmRequestAlarmAction, AlarmType } from "../../proto/generated/etcdserverpb.ts";
 import { rpcs } from "../../proto/generated/services.ts";
-import type { ApiClient, ServiceError } from "./client.ts";
+import type { ApiClient } from "./client.ts";
 import { type Cluster, type MemberProcess, quorate, startCluster } from "./cluster.ts";
 import { changeValue, stateOf, tableOf } from "./damage.ts";
 import { etcdctl, hasEtcdctl, run, tryEtcdctl } from "./etcdctl.ts";
 import { addMember } from "./reconfigure.ts";
+import { compactAll, deleteOp, memberIdOf, outcomeOf } from "./requests.ts";
 import { until } from "./until.ts";
 
 let cluster: Cluster;
 afterEach(() => cluster?.destroy());
 
 const QUOTA = 16 << 20;
-const NO_SPACE = { code: 8, details: "etcdserver: mvcc: database space exceeded" };
-const CORRUPT = { code: 15, details: "etcdserver: corrupt cluster" };
-
-const clients = (): ApiClient[] => cluster.members.map((member) => cluster.client(member));
-const outcome = (call: Promise<unknown>): Promise<unknown> =>
-  call.then(
-    () => "done",
-    ({ code, details }: ServiceError) => ({ code, details }),
-  );
+const SMALL = [`--quota-backend-bytes=${QUOTA}`];
+const NO_SPACE = "8 etcdserver: mvcc: database space exceeded";
+const CORRUPT = "15 etcdserver: corrupt cluster";
 
 async function health(member: MemberProcess, query = ""): Promise<{ status: number; body: string }> {
   const response = await fetch(`http://${member.endpoint}/health${query}`);
@@ -37,8 +32,8 @@ async function fill(client: ApiClient, valueBytes: number, writers = 8): Promise
   const write = async (writer: number): Promise<void> => {
     for (let n = 0; error === undefined; n++) {
       const value = randomBytes(valueBytes);
-      const result = await outcome(client.put(`fill/${writer}/${n}`, "", { value }));
-      if (result === "done") done++;
+      const result = await outcomeOf(client.put(`fill/${writer}/${n}`, "", { value }));
+      if (result === "OK") done++;
       else error = result;
     }
   };
@@ -50,14 +45,14 @@ const deleteAll = (client: ApiClient): Promise<unknown> =>
   client.unary(rpcs.KVDeleteRange, { key: "fill/", rangeEnd: "fill0" });
 
 const isSmall = async (): Promise<boolean> => {
-  const sizes = await Promise.all(clients().map(async (client) => (await client.status()).dbSize));
+  const sizes = await Promise.all(cluster.clients.map(async (client) => (await client.status()).dbSize));
   return sizes.every((size) => size < QUOTA / 4);
 };
 
 describe("N-11, N-12: a reached quota", () => {
   test("refuses writes on all members until a compaction has made room and the alarm is cleared", async () => {
-    cluster = await startCluster(3, [`--quota-backend-bytes=${QUOTA}`]);
-    const [first, second, third] = clients() as [ApiClient, ApiClient, ApiClient];
+    cluster = await startCluster(3, SMALL);
+    const [first, second, third] = cluster.clients as [ApiClient, ApiClient, ApiClient];
     const { done, error } = await fill(first, 64 << 10);
     expect(error).toEqual(NO_SPACE);
     // Neither long before the limit nor long after it.
@@ -69,23 +64,21 @@ describe("N-11, N-12: a reached quota", () => {
     expect(status.dbSize).toBeLessThan(QUOTA * 1.1);
 
     for (const client of [first, second, third]) {
-      expect(await outcome(client.put("small", "x"))).toEqual(NO_SPACE);
-      expect(await outcome(client.unary(rpcs.LeaseLeaseGrant, { TTL: 60 }))).toEqual(NO_SPACE);
-      expect(await outcome(client.range({ key: "fill/0/0" }))).toBe("done");
+      expect(await outcomeOf(client.put("small", "x"))).toEqual(NO_SPACE);
+      expect(await outcomeOf(client.unary(rpcs.LeaseLeaseGrant, { TTL: 60 }))).toEqual(NO_SPACE);
+      expect(await outcomeOf(client.range({ key: "fill/0/0" }))).toBe("OK");
     }
     for (const member of cluster.members) {
       expect(await health(member)).toEqual({ status: 503, body: '{"health":"false","reason":"ALARM NOSPACE"}' });
       expect((await health(member, "?exclude=NOSPACE")).status).toBe(200);
     }
-    const deletion = { kind: "requestDeleteRange" as const, value: { key: "fill/0/0", rangeEnd: "", prevKv: false } };
-    expect(await outcome(second.unary(rpcs.KVTxn, { success: [{ request: deletion }] }))).toBe("done");
+    expect(await outcomeOf(second.unary(rpcs.KVTxn, { success: [deleteOp("fill/0/0")] }))).toBe("OK");
     await deleteAll(third);
-    const { revision = 0 } = (await first.range({ key: "x" })).header ?? {};
-    await first.unary(rpcs.KVCompact, { revision, physical: true }, { timeoutMs: 30_000 });
+    await compactAll(first);
     // The room can be used as soon as the compaction has responded, without a restart or a defragmentation.
     await first.unary(rpcs.MaintenanceAlarm, {
       action: AlarmRequestAlarmAction.DEACTIVATE,
-      memberID: (await first.status()).header?.memberId ?? 0n,
+      memberID: await memberIdOf(first),
       alarm: AlarmType.NOSPACE,
     });
     await until("all members give the space back", isSmall);
@@ -93,15 +86,15 @@ describe("N-11, N-12: a reached quota", () => {
     for (const alarm of alarms.alarms) {
       await first.unary(rpcs.MaintenanceAlarm, { action: AlarmRequestAlarmAction.DEACTIVATE, ...alarm });
     }
-    for (const client of [first, second, third]) expect(await outcome(client.put("small", "x"))).toBe("done");
+    for (const client of [first, second, third]) expect(await outcomeOf(client.put("small", "x"))).toBe("OK");
     for (const member of cluster.members) expect((await health(member)).status).toBe(200);
-    const hashes = await Promise.all(clients().map(async (client) => (await client.hashKv()).hash));
+    const hashes = await Promise.all(cluster.clients.map(async (client) => (await client.hashKv()).hash));
     expect(new Set(hashes).size).toBe(1);
   });
 
   test("compressible data does not count uncompressed", async () => {
-    cluster = await startCluster(1, [`--quota-backend-bytes=${QUOTA}`]);
-    const [client] = clients() as [ApiClient];
+    cluster = await startCluster(1, SMALL);
+    const client = cluster.client();
     for (let n = 0; n < 500; n++) await client.put(`text/${n}`, "all work and no play ".repeat(3_000));
     const { dbSize, errors } = await client.status();
     expect(errors).toEqual([]);
@@ -109,42 +102,38 @@ describe("N-11, N-12: a reached quota", () => {
   });
 
   test("a member clears its alarm when it has room again, also after a restart", async () => {
-    cluster = await startCluster(1, [`--quota-backend-bytes=${QUOTA}`]);
-    const [client] = clients() as [ApiClient];
+    cluster = await startCluster(1, SMALL);
+    const client = cluster.client();
     expect((await fill(client, 256 << 10)).error).toEqual(NO_SPACE);
-    await cluster.member(0).kill();
-    cluster.member(0).start();
-    await cluster.ready();
+    await cluster.restart();
     expect((await client.status()).errors).toHaveLength(1);
     await deleteAll(client);
-    const { revision = 0 } = (await client.range({ key: "x" })).header ?? {};
-    await client.unary(rpcs.KVCompact, { revision });
-    await until("a put is served again", async () => (await outcome(client.put("small", "x"))) === "done");
+    await compactAll(client, false);
+    await until("a put is served again", async () => (await outcomeOf(client.put("small", "x"))) === "OK");
     expect((await client.status()).errors).toEqual([]);
   });
 
   test.skipIf(!hasEtcdctl)(
     "a learner that replays five times its quota while clients write raises no alarm",
     async () => {
-      const extraFlags = [`--quota-backend-bytes=${QUOTA}`];
-      cluster = await startCluster(1, extraFlags);
-      const [client] = clients() as [ApiClient];
+      cluster = await startCluster(1, SMALL);
+      const client = cluster.client();
       const overwrite = async (): Promise<void> => {
         // Two versions of these keys fit into the quota.
         for (let key = 0; key < 6; key++) await client.put(`key/${key}`, "", { value: randomBytes(750_000) });
       };
       // A new member would get a snapshot instead of the log.
-      const learner = await addMember(cluster, "learner", { learner: true, extraFlags });
+      const learner = await addMember(cluster, "learner", { learner: true, extraFlags: SMALL });
       await cluster.ready();
       await learner.kill("SIGTERM");
       for (let round = 0; round < 19; round++) {
         await overwrite();
-        await client.unary(rpcs.KVCompact, { revision: (await client.status()).header?.revision ?? 0 });
+        await compactAll(client, false);
       }
       learner.start();
       await cluster.ready();
       await overwrite();
-      await client.unary(rpcs.KVCompact, { revision: (await client.status()).header?.revision ?? 0 });
+      await compactAll(client, false);
       await until("the learner is small again", async () => {
         await client.put("small", "x");
         return (await cluster.client(learner).status()).dbSizeInUse < QUOTA / 2;
@@ -156,23 +145,22 @@ describe("N-11, N-12: a reached quota", () => {
 
   test.skipIf(!hasEtcdctl)("the alarm of a full member ends with its removal", async () => {
     cluster = await startCluster(1);
-    const [client] = clients() as [ApiClient];
-    const extraFlags = [`--quota-backend-bytes=${QUOTA}`];
-    const learner = await addMember(cluster, "learner", { learner: true, extraFlags });
+    const client = cluster.client();
+    const learner = await addMember(cluster, "learner", { learner: true, extraFlags: SMALL });
     await cluster.ready();
     expect((await fill(client, 256 << 10, 1)).error).toEqual(NO_SPACE);
-    const ID = (await cluster.client(learner).status()).header?.memberId ?? 0n;
+    const ID = await memberIdOf(cluster.client(learner));
     await learner.kill();
     await client.unary(rpcs.ClusterMemberRemove, { ID });
-    await until("a put is served again", async () => (await outcome(client.put("small", "x"))) === "done");
+    await until("a put is served again", async () => (await outcomeOf(client.put("small", "x"))) === "OK");
   });
 
   test.skipIf(!hasEtcdctl)(
     "compaction, defrag and alarm disarm with etcdctl, as in etcd's maintenance guide",
     async () => {
-      cluster = await startCluster(3, [`--quota-backend-bytes=${QUOTA}`]);
+      cluster = await startCluster(3, SMALL);
       const all = cluster.endpoints;
-      expect((await fill(cluster.client(cluster.member(0)), 128 << 10)).error).toEqual(NO_SPACE);
+      expect((await fill(cluster.client(), 128 << 10)).error).toEqual(NO_SPACE);
       expect(await etcdctl(all, "alarm", "list")).toMatch(/^(memberID:\d+ alarm:NOSPACE \n){1,3}$/);
       expect((await tryEtcdctl(all, "put", "a", "1")).stderr).toContain("database space exceeded");
       await etcdctl(all, "del", "--prefix", "fill/");
@@ -192,7 +180,7 @@ describe("N-11, N-12: a reached quota", () => {
 
 test("N-3: Defragment shrinks this member's store while reads and writes continue", async () => {
   cluster = await startCluster(3);
-  const [first, second] = clients() as [ApiClient, ApiClient];
+  const [first, second] = cluster.clients as [ApiClient, ApiClient];
   const value = randomBytes(100_000);
   const writers = Array.from({ length: 8 }, async (_, writer) => {
     for (let n = 0; n < 40; n++)
@@ -200,8 +188,7 @@ test("N-3: Defragment shrinks this member's store while reads and writes continu
   });
   await Promise.all(writers);
   await deleteAll(first);
-  const { revision = 0 } = (await first.range({ key: "x" })).header ?? {};
-  await first.unary(rpcs.KVCompact, { revision, physical: true }, { timeoutMs: 30_000 });
+  await compactAll(first);
   let isDone = false;
   let slowestMs = 0;
   let calls = 0;
@@ -222,7 +209,7 @@ test("N-3: Defragment shrinks this member's store while reads and writes continu
   const { dbSize, dbSizeInUse } = await first.status();
   expect(dbSize).toBeLessThan(8 << 20);
   expect(dbSizeInUse).toBeLessThanOrEqual(dbSize);
-  expect(await outcome(second.put("b", "1"))).toBe("done");
+  expect(await outcomeOf(second.put("b", "1"))).toBe("OK");
   // It is local and needs no majority (G-14).
   await Promise.all(cluster.members.slice(1).map((member) => member.kill()));
   await first.unary(rpcs.MaintenanceDefragment, {}, { timeoutMs: 30_000 });
@@ -230,24 +217,19 @@ test("N-3: Defragment shrinks this member's store while reads and writes continu
 
 test("C-6: the history before a write is compacted one period later, whichever member leads", async () => {
   cluster = await startCluster(3, ["--auto-compaction-mode=periodic", "--auto-compaction-retention=2s"]);
-  const [client] = clients() as [ApiClient];
+  const client = cluster.client();
   for (let n = 0; n < 5; n++) await client.put("a", String(n));
-  const isCompacted = (revision: number) => async (): Promise<boolean> => {
+  const isCompacted = (at: ApiClient, revision: number) => async (): Promise<boolean> => {
     // The schedule continues. Only a new revision lets it compact.
-    await client.put("b", "x");
-    return (await outcome(client.range({ key: "a", revision }))) !== "done";
+    await at.put("b", "x");
+    return (await outcomeOf(at.range({ key: "a", revision }))) !== "OK";
   };
-  await until("the first revisions are gone", isCompacted(3), 15_000);
-  const leader = await cluster.leader();
-  await leader.kill();
-  const left = cluster.client((await cluster.followers())[0] ?? cluster.member(1));
+  await until("the first revisions are gone", isCompacted(client, 3), 15_000);
+  await (await cluster.leader()).kill();
+  const left = cluster.client(await cluster.follower());
   const { revision = 0 } = (await left.put("a", "x")).header ?? {};
   await left.put("a", "y");
-  const gone = async (): Promise<boolean> => {
-    await left.put("b", "x");
-    return (await outcome(left.range({ key: "a", revision }))) !== "done";
-  };
-  await until("also under the next leader", gone, 20_000);
+  await until("also under the next leader", isCompacted(left, revision), 20_000);
 });
 
 describe("N-13: a member whose store was damaged", () => {
@@ -260,16 +242,15 @@ describe("N-13: a member whose store was damaged", () => {
   async function putMarked(): Promise<{ readonly mark: Buffer; readonly value: Buffer }> {
     const mark = randomBytes(16);
     const value = Buffer.concat([mark, randomBytes(2_000)]);
-    await cluster.client(cluster.member(0)).put("damaged", "", { value });
-    for (const each of clients()) await each.get("damaged");
+    await cluster.client().put("damaged", "", { value });
+    for (const each of cluster.clients) await each.get("damaged");
     return { mark, value };
   }
 
   test("with a flipped bit in a file, it does not start, and names the file; the repair in its error message works", async () => {
     cluster = await startCluster(3, ["--backend-batch-interval=20ms"]);
     const { mark, value } = await putMarked();
-    const [victim] = await cluster.followers();
-    if (victim === undefined) throw new Error("no follower");
+    const victim = await cluster.follower();
     const role = Buffer.from(mark.toString("hex"));
     for (const [folder, ending, part] of [
       [stateOf(victim), ".seg", mark],
@@ -288,16 +269,15 @@ describe("N-13: a member whose store was damaged", () => {
       const at = bytes.indexOf(part) + 5;
       bytes[at] = (bytes[at] as number) ^ 1;
       writeFileSync(found, bytes);
-      victim.start();
-      expect(await victim.exited()).toEqual({ code: 1, signal: null });
-      expect(victim.log).toMatch(/\d+\.(seg|log) has a wrong checksum at offset \d+\): it was not changed/);
+      expect(await victim.failToStart()).toMatch(
+        /\d+\.(seg|log) has a wrong checksum at offset \d+\): it was not changed/,
+      );
       expect(victim.log).toContain("quorate rebuild --data-dir DATA-DIR --endpoints CLIENT-URL");
-      const others = cluster.members.filter((member) => member !== victim);
+      const others = cluster.others(victim);
       const endpoints = others.map((member) => `http://${member.endpoint}`).join();
       const words = ["rebuild", "--data-dir", victim.dataDir, "--endpoints", endpoints];
       expect((await run(quorate, words, { timeoutMs: 60_000 })).code).toBe(0);
-      victim.start();
-      await cluster.ready([victim]);
+      await cluster.start([victim]);
       expect((await cluster.client(victim).get("damaged", { serializable: true }))?.value).toEqual(value);
     }
   });
@@ -305,14 +285,12 @@ describe("N-13: a member whose store was damaged", () => {
   test("with valid files, it is found by comparison, named, and refuses reads; the others serve reads", async () => {
     cluster = await startCluster(3, ["--corrupt-check-time=1s"]);
     const { mark, value } = await putMarked();
-    const [victim] = await cluster.followers();
-    if (victim === undefined) throw new Error("no follower");
-    const victimId = (await cluster.client(victim).status()).header?.memberId ?? 0n;
+    const victim = await cluster.follower();
+    const victimId = await memberIdOf(cluster.client(victim));
     await victim.kill("SIGTERM");
     await changeValue(victim, mark);
-    victim.start();
-    await cluster.ready([victim]);
-    const others = cluster.members.filter((member) => member !== victim);
+    await cluster.start([victim]);
+    const others = cluster.others(victim);
     const alarm = { memberID: victimId, alarm: AlarmType.CORRUPT };
     const list = async () => (await cluster.client(others[0] as MemberProcess).unary(rpcs.MaintenanceAlarm, {})).alarms;
     await until("the alarm names it", async () => (await list()).length > 0, 20_000);
@@ -323,18 +301,16 @@ describe("N-13: a member whose store was damaged", () => {
 
     const broken = cluster.client(victim);
     for (const serializable of [false, true]) {
-      expect(await outcome(broken.range({ key: "damaged", serializable }))).toEqual(CORRUPT);
+      expect(await outcomeOf(broken.range({ key: "damaged", serializable }))).toEqual(CORRUPT);
     }
     expect(await health(victim)).toEqual({ status: 503, body: '{"health":"false","reason":"ALARM CORRUPT"}' });
     expect((await broken.status()).errors).toEqual([`memberID:${victimId} alarm:CORRUPT `]);
     for (const member of others) {
       expect((await cluster.client(member).get("damaged"))?.value).toEqual(value);
-      expect(await outcome(cluster.client(member).put("a", "1"))).toEqual(CORRUPT);
+      expect(await outcomeOf(cluster.client(member).put("a", "1"))).toEqual(CORRUPT);
     }
     // This is still so after a restart, until its state is replaced and the alarm is cleared.
-    await victim.kill("SIGTERM");
-    victim.start();
-    await cluster.ready([victim]);
-    expect(await outcome(broken.range({ key: "a", serializable: true }))).toEqual(CORRUPT);
+    await cluster.restart([victim], "SIGTERM");
+    expect(await outcomeOf(broken.range({ key: "a", serializable: true }))).toEqual(CORRUPT);
   });
 });

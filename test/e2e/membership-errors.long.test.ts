@@ -1,11 +1,12 @@
 /** Makes the same mistakes with a cluster of etcd and one of Quorate, and compares the responses. */
 import { existsSync } from "node:fs";
+import { setTimeout as sleep } from "node:timers/promises";
 import { afterAll, beforeAll, describe, expect, test } from "vitest";
 import { rpcs } from "../../proto/generated/services.ts";
 import { addedMemberIdOf } from "../../src/api/ids.ts";
 import { call } from "../peer/harness.ts";
 import { freePorts } from "../ports.ts";
-import type { ApiClient, ServiceError } from "./client.ts";
+import type { ApiClient, Rpc, ServiceError } from "./client.ts";
 import { type Cluster, type MemberProcess, memberAt, type Place, quorate, startCluster } from "./cluster.ts";
 import { etcdBinary } from "./etcdctl.ts";
 import { joining } from "./reconfigure.ts";
@@ -84,39 +85,29 @@ class Side {
     for (const { ID, peerURLs } of members) if (peerURLs.includes(peerUrl)) await this.remove(1, ID);
   }
 
-  async add(position: number, peerURLs: readonly string[], isLearner = false): Promise<unknown> {
-    await this.#applied();
-    return this.client(position).unary(rpcs.ClusterMemberAdd, { peerURLs: [...peerURLs], isLearner });
-  }
-
-  async remove(position: number, ID: bigint): Promise<unknown> {
-    await this.#applied();
-    return this.client(position).unary(rpcs.ClusterMemberRemove, { ID });
-  }
-
-  async update(position: number, ID: bigint, peerURLs: readonly string[]): Promise<unknown> {
-    await this.#applied();
-    return this.client(position).unary(rpcs.ClusterMemberUpdate, { ID, peerURLs: [...peerURLs] });
-  }
-
-  async promote(position: number, ID: bigint): Promise<unknown> {
-    await this.#applied();
-    return this.client(position).unary(rpcs.ClusterMemberPromote, { ID });
-  }
+  add = (at: number, peerURLs: readonly string[], isLearner = false) =>
+    this.#change(at, rpcs.ClusterMemberAdd, { peerURLs, isLearner });
+  remove = (at: number, ID: bigint) => this.#change(at, rpcs.ClusterMemberRemove, { ID });
+  update = (at: number, ID: bigint, peerURLs: readonly string[]) =>
+    this.#change(at, rpcs.ClusterMemberUpdate, { ID, peerURLs });
+  promote = (at: number, ID: bigint) => this.#change(at, rpcs.ClusterMemberPromote, { ID });
 
   /**
-   * Waits until each member has applied everything so far, as a linearizable read shows. The leader of etcd drops a change
+   * Sends a change when each member has applied everything so far, as a linearizable read shows. The leader of etcd drops a change
    * that arrives before it has applied the last one, and the client then waits until its deadline. Learners refuse the read.
    */
-  async #applied(): Promise<void> {
+  async #change<Request, Response>(
+    at: number,
+    rpc: Rpc<Request, Response>,
+    request: Partial<Request>,
+  ): Promise<Response> {
     const running = this.cluster.members.filter((member) => member.running);
     const list = (member: MemberProcess): Promise<unknown> =>
       this.cluster.client(member).unary(rpcs.ClusterMemberList, { linearizable: true });
     await Promise.allSettled(running.map(list));
+    return this.client(at).unary(rpc, request);
   }
 }
-
-const sleep = (ms: number): Promise<void> => new Promise((resolve) => setTimeout(resolve, ms));
 
 describe.skipIf(etcdBinary === undefined)("the responses are those of etcd", () => {
   let sides: readonly [Side, Side];
@@ -133,21 +124,18 @@ describe.skipIf(etcdBinary === undefined)("the responses are those of etcd", () 
   const url = (position: number): string => `http://127.0.0.1:${ports[position]}`;
 
   /** Asks both clusters, compares the responses and returns them. */
-  async function same(ask: (side: Side) => Promise<readonly Answer[]>): Promise<readonly Answer[]> {
+  async function same<T>(ask: (side: Side) => Promise<T>): Promise<T> {
     const [ours, theirs] = await Promise.all(sides.map(ask));
     expect(ours).toEqual(theirs);
-    return ours as readonly Answer[];
+    return ours as T;
   }
 
   test("a member refuses additions in its first seconds", async () => {
     const said = await same(async (side) => {
       // On a busy machine, the request may come too late. Then the test starts again.
       for (;;) {
-        const member = side.cluster.member(0);
         const since = performance.now();
-        if (member.running) await member.kill();
-        member.start();
-        await side.cluster.ready([member]);
+        await side.cluster.restart([side.cluster.member(0)]);
         const answers = [
           await outcome("add", side.add(0, [side.learnerUrl])),
           await outcome("add a learner", side.add(0, [side.learnerUrl], true)),
@@ -241,26 +229,23 @@ describe.skipIf(etcdBinary === undefined)("the responses are those of etcd", () 
   });
 
   test("the response of a peer to POST /members/promote", async () => {
-    const [ours, theirs] = await Promise.all(
-      sides.map(async (side) => {
-        const leader = await side.cluster.leader();
-        const voter = await side.id(side.cluster.member(0));
-        const ask = async (method: string, id: string) => {
-          const { status, text, headers } = await call(leader.peerPort, method, `/members/promote/${id}`);
-          return { method, status, text: text.replaceAll(String(voter), "ID"), allow: headers.allow };
-        };
-        return [
-          await ask("GET", String(voter)),
-          await ask("POST", "x"),
-          await ask("POST", ""),
-          await ask("POST", "18446744073709551616"),
-          await ask("POST", String(UNKNOWN)),
-          await ask("POST", String(voter)),
-        ];
-      }),
-    );
-    expect(ours).toEqual(theirs);
-    expect(ours?.map(({ status }) => status)).toEqual([405, 404, 404, 404, 404, 412]);
+    const said = await same(async (side) => {
+      const leader = await side.cluster.leader();
+      const voter = await side.id(side.cluster.member(0));
+      const ask = async (method: string, id: string) => {
+        const { status, text, headers } = await call(leader.peerPort, method, `/members/promote/${id}`);
+        return { method, status, text: text.replaceAll(String(voter), "ID"), allow: headers.allow };
+      };
+      return [
+        await ask("GET", String(voter)),
+        await ask("POST", "x"),
+        await ask("POST", ""),
+        await ask("POST", "18446744073709551616"),
+        await ask("POST", String(UNKNOWN)),
+        await ask("POST", String(voter)),
+      ];
+    });
+    expect(said.map(({ status }) => status)).toEqual([405, 404, 404, 404, 404, 412]);
   });
 
   test("learners: one at a time, promoted only when they have the log, and serving almost nothing", async () => {

@@ -1,33 +1,22 @@
-import { afterEach, describe, expect, onTestFinished, test, vi } from "vitest";
+import { describe, expect, onTestFinished, test, vi } from "vitest";
 import { AlarmRequestAlarmAction, type RequestOp } from "../../proto/generated/etcdserverpb.ts";
 import { rpcs } from "../../proto/generated/services.ts";
 import type { ApiClient, ServiceError } from "./client.ts";
-import { type Cluster, quorate, startCluster } from "./cluster.ts";
+import { quorate } from "./cluster.ts";
 import { hasEtcdctl } from "./etcdctl.ts";
+import { startForTest } from "./fixtures.ts";
 import { addMember } from "./reconfigure.ts";
+import { compactAll, outcomeOf, putOp } from "./requests.ts";
 import { until } from "./until.ts";
-
-let cluster: Cluster;
-afterEach(() => cluster?.destroy());
 
 const WRITERS = 8;
 const NO_SPACE = "etcdserver: mvcc: database space exceeded";
-
-/** Starts members that reach their quota with a few ten thousand long keys. */
-async function startSmall(members: number, heapMib: number): Promise<ApiClient> {
-  cluster = await startCluster(members, [], quorate, { NODE_OPTIONS: `--max-old-space-size=${heapMib}` });
-  return cluster.client(cluster.member(0));
-}
 
 /** The keys are long, so that fewer of them take the same memory and the test is quick. */
 const KEY_BYTES = 1_000;
 
 function longKeys(prefix: string, first: number, keyBytes = KEY_BYTES): RequestOp[] {
-  return Array.from({ length: 128 }, (_, i) => {
-    const key = prefix + String(first + i).padStart(keyBytes - 1, "0");
-    const value = { key, value: Buffer.alloc(0), lease: 0n, prevKv: false, ignoreValue: false, ignoreLease: false };
-    return { request: { kind: "requestPut" as const, value } };
-  });
+  return Array.from({ length: 128 }, (_, i) => putOp(prefix + String(first + i).padStart(keyBytes - 1, "0")));
 }
 
 /** Puts keys without values, 128 per transaction, until a put is refused. Returns the number of successful ones. */
@@ -53,13 +42,6 @@ async function fill(client: ApiClient, prefix: string): Promise<number> {
   return done;
 }
 
-function putOnce(client: ApiClient): Promise<string> {
-  return client.put("a", "1").then(
-    () => "done",
-    ({ details }: ServiceError) => details,
-  );
-}
-
 async function disarmAll(client: ApiClient): Promise<void> {
   const { alarms } = await client.unary(rpcs.MaintenanceAlarm, {});
   for (const alarm of alarms) {
@@ -69,41 +51,34 @@ async function disarmAll(client: ApiClient): Promise<void> {
 
 describe("keys that would exhaust a member's memory", () => {
   test("are refused; reads, a restart and deleting all keys work; then there is room again", async () => {
-    const client = await startSmall(1, 256);
+    // With this heap, a few ten thousand long keys reach the limit.
+    const cluster = await startForTest(1, [], quorate, { NODE_OPTIONS: "--max-old-space-size=256" });
+    const client = cluster.client();
     const done = await fill(client, "a");
     expect(done).toBeGreaterThan(60_000);
-    const { errors } = await client.status();
-    expect(errors.join("\n")).toContain("alarm:NOSPACE");
-    const explained = cluster.members.filter((member) => member.log.includes("out of memory, not of disk space"));
-    expect(explained.length).toBeGreaterThan(0);
-    for (const member of explained) {
-      expect((await cluster.client(member).status()).errors.join("\n")).toContain("delete keys and compact");
-    }
+    expect((await client.status()).errors.join("\n")).toMatch(/^(?=.*alarm:NOSPACE)(?=.*delete keys and compact)/s);
+    expect(cluster.member(0).log).toContain("out of memory, not of disk space");
 
-    await Promise.all(cluster.members.map((member) => member.kill()));
-    for (const member of cluster.members) member.start();
-    await cluster.ready();
-    await cluster.leader();
+    await cluster.restart();
     const all = { key: "a", rangeEnd: "b" };
     expect((await client.range({ ...all, countOnly: true }, 30_000)).count).toBeGreaterThanOrEqual(done);
     await client.unary(rpcs.KVDeleteRange, all, { timeoutMs: 60_000 });
-    const { revision = 0 } = (await client.range({ key: "a" }, 30_000)).header ?? {};
-    await client.unary(rpcs.KVCompact, { revision, physical: true }, { timeoutMs: 60_000 });
-    // The others may still compact, and raise the alarm again until they have room.
+    await compactAll(client);
+    // The member raises the alarm again until it has room.
     const isWritable = async (): Promise<boolean> => {
       await disarmAll(client);
-      return (await putOnce(client)) === "done";
+      return (await outcomeOf(client.put("a", "1"))) === "OK";
     };
     await until("writes are accepted", isWritable, 60_000);
-    expect(cluster.members.every((member) => member.running)).toBe(true);
+    expect(cluster.member(0).running).toBe(true);
   }, 120_000);
 });
 
 test.skipIf(!hasEtcdctl)(
   "a learner replays more keys than fit into its memory, if they were compacted",
   async () => {
-    cluster = await startCluster(1);
-    const client = cluster.client(cluster.member(0));
+    const cluster = await startForTest(1);
+    const client = cluster.client();
     vi.stubEnv("NODE_OPTIONS", "--max-old-space-size=96");
     onTestFinished(() => void vi.unstubAllEnvs());
     // With these pauses, the removal is slower than the replay on any machine.
@@ -121,7 +96,7 @@ test.skipIf(!hasEtcdctl)(
     }
     learner.start();
     await learner.ready(120_000);
-    expect(await putOnce(client)).toBe("done");
+    await client.put("a", "1");
     expect(learner.log).not.toContain("raising the alarm");
   },
   240_000,

@@ -4,10 +4,12 @@ import { afterAll, beforeAll, describe, expect, test } from "vitest";
 import * as pb from "../../proto/generated/etcdserverpb.ts";
 import { rpcs } from "../../proto/generated/services.ts";
 import { freePorts } from "../ports.ts";
-import { type Cluster, createCluster, quorate, startCluster } from "./cluster.ts";
+import { type Cluster, quorate, startCluster } from "./cluster.ts";
 import { etcdBinary } from "./etcdctl.ts";
+import { createForTest, forTest, startForTest } from "./fixtures.ts";
 import { metricForms, metricsOf, sumOf } from "./metrics.ts";
 import { alertQueries, dashboardQueries, usedIn } from "./monitoring.ts";
+import { compactAll, putOp, rangeOp } from "./requests.ts";
 import { Certificates, createSecureCluster } from "./secure-cluster.ts";
 import { until } from "./until.ts";
 
@@ -66,7 +68,7 @@ describe("/metrics of three members", () => {
   });
 
   test("has every metric and label that the project's own dashboard and alert rules use", async () => {
-    const client = cluster.client(cluster.member(0));
+    const client = cluster.client();
     // The series of garbage collections begins with the first one.
     await until("a garbage collection", async () => {
       await Promise.all(Array.from({ length: 1_000 }, (_, i) => client.put(`key/${i}`, "value")));
@@ -86,25 +88,21 @@ describe("/metrics of three members", () => {
   });
 
   test.skipIf(etcdBinary === undefined)("has etcd's metrics, except those that the documentation lists", async () => {
-    const real = await startCluster(3, ["--metrics=extensive"], etcdBinary);
-    try {
-      const [ours, theirs] = await Promise.all(
-        [cluster, real].map(async (each) => {
-          await use(each);
-          await maintain(each);
-          return await metricForms(each.member(0));
-        }),
-      );
-      const wanted = [...(theirs ?? [])];
-      const missing = wanted.map(([name]) => name).filter((name) => ours?.has(name) !== true);
-      expect(missing.filter((name) => !missingMetrics.test(name))).toEqual([]);
-      expect([...(ours?.keys() ?? [])].filter((name) => missingMetrics.test(name))).toEqual([]);
-      const common = wanted.filter(([name]) => !missing.includes(name));
-      expect(common.length).toBeGreaterThan(70);
-      expect(Object.fromEntries(common.map(([name]) => [name, ours?.get(name)]))).toEqual(Object.fromEntries(common));
-    } finally {
-      await real.destroy();
-    }
+    const real = await startForTest(3, ["--metrics=extensive"], etcdBinary);
+    const [ours, theirs] = await Promise.all(
+      [cluster, real].map(async (each) => {
+        await use(each);
+        await maintain(each);
+        return await metricForms(each.member(0));
+      }),
+    );
+    const wanted = [...(theirs ?? [])];
+    const missing = wanted.map(([name]) => name).filter((name) => ours?.has(name) !== true);
+    expect(missing.filter((name) => !missingMetrics.test(name))).toEqual([]);
+    expect([...(ours?.keys() ?? [])].filter((name) => missingMetrics.test(name))).toEqual([]);
+    const common = wanted.filter(([name]) => !missing.includes(name));
+    expect(common.length).toBeGreaterThan(70);
+    expect(Object.fromEntries(common.map(([name]) => [name, ours?.get(name)]))).toEqual(Object.fromEntries(common));
   });
 
   test("shows the leader, the other members, and the traffic between them", async () => {
@@ -128,70 +126,54 @@ describe("/metrics of three members", () => {
 });
 
 test("the known peers are a single member itself, and a removed member with the value 0", async () => {
-  const cluster = await startCluster(1);
-  try {
-    const client = cluster.client(cluster.member(0));
-    const known = async () => (await metricsOf(cluster.member(0))).get("etcd_network_known_peers");
-    const Local = (await client.status()).header?.memberId.toString(16);
-    const itself = { labels: { Local, Remote: Local }, value: 1 };
-    expect(await known()).toEqual([itself]);
-    const peerURLs = (await freePorts(1)).map((port) => `http://127.0.0.1:${port}`);
-    const ID = (await client.unary(rpcs.ClusterMemberAdd, { peerURLs, isLearner: true })).member?.ID ?? 0n;
-    await client.unary(rpcs.ClusterMemberRemove, { ID });
-    expect(await known()).toEqual([itself, { labels: { Local, Remote: ID.toString(16) }, value: 0 }]);
-  } finally {
-    await cluster.destroy();
-  }
+  const cluster = await startForTest(1);
+  const client = cluster.client();
+  const known = async () => (await metricsOf(cluster.member(0))).get("etcd_network_known_peers");
+  const Local = (await client.status()).header?.memberId.toString(16);
+  const itself = { labels: { Local, Remote: Local }, value: 1 };
+  expect(await known()).toEqual([itself]);
+  const peerURLs = (await freePorts(1)).map((port) => `http://127.0.0.1:${port}`);
+  const ID = (await client.unary(rpcs.ClusterMemberAdd, { peerURLs, isLearner: true })).member?.ID ?? 0n;
+  await client.unary(rpcs.ClusterMemberRemove, { ID });
+  expect(await known()).toEqual([itself, { labels: { Local, Remote: ID.toString(16) }, value: 0 }]);
 });
 
 test("an alarm that names no member has a series, too", async () => {
-  const cluster = await startCluster(1);
-  try {
-    const request = { action: pb.AlarmRequestAlarmAction.ACTIVATE, memberID: 0n, alarm: pb.AlarmType.CORRUPT };
-    await cluster.client(cluster.member(0)).unary(rpcs.MaintenanceAlarm, request);
-    expect(sumOf(await metricsOf(cluster.member(0)), "etcd_debugging_server_alarms", { server_id: "0" })).toBe(1);
-  } finally {
-    await cluster.destroy();
-  }
+  const cluster = await startForTest(1);
+  const request = { action: pb.AlarmRequestAlarmAction.ACTIVATE, memberID: 0n, alarm: pb.AlarmType.CORRUPT };
+  await cluster.client().unary(rpcs.MaintenanceAlarm, request);
+  expect(sumOf(await metricsOf(cluster.member(0)), "etcd_debugging_server_alarms", { server_id: "0" })).toBe(1);
 });
 
 describe("/debug", () => {
   test("serves profiles that developer tools can read, one at a time, at most until the member stops", async () => {
-    const [cluster, without] = [await startCluster(1, ["--enable-pprof"]), await startCluster(1)];
+    const [cluster, without] = [await startForTest(1, ["--enable-pprof"]), await startForTest(1)];
     const url = `http://${cluster.member(0).endpoint}/debug/pprof`;
-    try {
-      const isRecording = async (): Promise<boolean> => (await fetch(`${url}/profile?seconds=1`)).status === 503;
-      const first = fetch(`${url}/profile?seconds=2`);
-      await until("a second profile is refused", isRecording);
-      expect(await (await first).json()).toMatchObject({ nodes: expect.any(Array), samples: expect.any(Array) });
-      expect(await (await fetch(`${url}/heap?seconds=1`)).json()).toMatchObject({ head: expect.any(Object) });
-      expect(await (await fetch(`${url}/`)).text()).toContain("/debug/pprof/heap");
-      expect((await fetch(`http://${without.member(0).endpoint}/debug/pprof/`)).status).toBe(404);
-      const last = fetch(`${url}/profile?seconds=600`);
-      await until("the last one is being recorded", isRecording);
-      await cluster.member(0).kill("SIGTERM");
-      expect(await (await last).json()).toMatchObject({ nodes: expect.any(Array) });
-    } finally {
-      await Promise.all([cluster.destroy(), without.destroy()]);
-    }
+    const isRecording = async (): Promise<boolean> => (await fetch(`${url}/profile?seconds=1`)).status === 503;
+    const first = fetch(`${url}/profile?seconds=2`);
+    await until("a second profile is refused", isRecording);
+    expect(await (await first).json()).toMatchObject({ nodes: expect.any(Array), samples: expect.any(Array) });
+    expect(await (await fetch(`${url}/heap?seconds=1`)).json()).toMatchObject({ head: expect.any(Object) });
+    expect(await (await fetch(`${url}/`)).text()).toContain("/debug/pprof/heap");
+    expect((await fetch(`http://${without.member(0).endpoint}/debug/pprof/`)).status).toBe(404);
+    const last = fetch(`${url}/profile?seconds=600`);
+    await until("the last one is being recorded", isRecording);
+    await cluster.member(0).kill("SIGTERM");
+    expect(await (await last).json()).toMatchObject({ nodes: expect.any(Array) });
   });
 
   test.skipIf(etcdBinary === undefined)("/debug/vars has the form of etcd's", async () => {
-    const clusters = [await startCluster(1), await startCluster(1, [], etcdBinary)];
-    try {
-      const [ours, theirs] = await Promise.all(
-        clusters.map(async (cluster) => {
-          const response = await fetch(`http://${cluster.member(0).endpoint}/debug/vars`);
-          const { "raft.status": raft, memstats, ...others } = (await response.json()) as Record<string, object>;
-          const { progress, ...own } = raft as { progress: Record<string, object> };
-          const keys = [others, own, Object.values(progress)[0] ?? {}].map((part) => Object.keys(part).sort());
-          return [response.headers.get("content-type"), keys, memstats !== undefined];
-        }),
-      );
-      expect(ours).toEqual(theirs);
-    } finally {
-      await Promise.all(clusters.map((cluster) => cluster.destroy()));
-    }
+    const clusters = [await startForTest(1), await startForTest(1, [], etcdBinary)];
+    const [ours, theirs] = await Promise.all(
+      clusters.map(async (cluster) => {
+        const response = await fetch(`http://${cluster.member(0).endpoint}/debug/vars`);
+        const { "raft.status": raft, memstats, ...others } = (await response.json()) as Record<string, object>;
+        const { progress, ...own } = raft as { progress: Record<string, object> };
+        const keys = [others, own, Object.values(progress)[0] ?? {}].map((part) => Object.keys(part).sort());
+        return [response.headers.get("content-type"), keys, memstats !== undefined];
+      }),
+    );
+    expect(ours).toEqual(theirs);
   });
 });
 
@@ -207,25 +189,20 @@ async function countedBy(
   return (name, labels) => sumOf(after, name, labels) - sumOf(before, name, labels);
 }
 
-const put = (key: string, init: Partial<pb.PutRequest> = {}): pb.RequestOp =>
-  pb.RequestOp.create({ request: { kind: "requestPut", value: pb.PutRequest.create({ key, ...init }) } });
-const range = (key: string): pb.RequestOp =>
-  pb.RequestOp.create({ request: { kind: "requestRange", value: pb.RangeRequest.create({ key }) } });
-
 async function use(cluster: Cluster): Promise<void> {
-  const client = cluster.client(cluster.member(0));
+  const client = cluster.client();
   await client.put("a", "1");
   await client.put("a", "2", { prevKv: true });
   await client.range({ key: "a" });
   await client.range({ key: "a", serializable: true });
   await client.unary(rpcs.KVDeleteRange, { key: "nothing" });
-  await client.unary(rpcs.KVTxn, { success: [put("b"), put("c"), range("a")] });
-  await client.unary(rpcs.KVTxn, { success: [range("a")] });
-  await client.unary(rpcs.KVTxn, { success: [range("a"), range("b")] });
+  await client.unary(rpcs.KVTxn, { success: [putOp("b"), putOp("c"), rangeOp("a")] });
+  await client.unary(rpcs.KVTxn, { success: [rangeOp("a")] });
+  await client.unary(rpcs.KVTxn, { success: [rangeOp("a"), rangeOp("b")] });
   await client.unary(rpcs.KVTxn, {
     compare: [pb.Compare.create({ key: "new" }), pb.Compare.create({ key: "newer" })],
-    success: [put("d")],
-    failure: [put("e")],
+    success: [putOp("d")],
+    failure: [putOp("e")],
   });
   const { ID } = await client.unary(rpcs.LeaseLeaseGrant, { TTL: 100 });
   await client.put("leased", "1", { lease: ID });
@@ -236,12 +213,12 @@ async function use(cluster: Cluster): Promise<void> {
 
 /** Requests that maintain the first member. */
 async function maintain(cluster: Cluster): Promise<void> {
-  const client = cluster.client(cluster.member(0));
+  const client = cluster.client();
   await client.unary(rpcs.MaintenanceHash, {});
   await client.unary(rpcs.MaintenanceHashKV, {});
   await client.unary(rpcs.MaintenanceDefragment, {});
-  const { header } = await client.put("a", "1");
-  await client.unary(rpcs.KVCompact, { revision: header?.revision ?? 0, physical: true });
+  await client.put("a", "1");
+  await compactAll(client);
 }
 
 const COUNTED = [
@@ -266,33 +243,26 @@ const COUNTED = [
 describe("--listen-metrics-urls", () => {
   test("answers before there is a leader, and serves nothing else", async () => {
     const [port = 0] = await freePorts(1);
-    const cluster = await createCluster(3, [`--listen-metrics-urls=http://127.0.0.1:${port}`]);
+    const cluster = await createForTest(3, [`--listen-metrics-urls=http://127.0.0.1:${port}`]);
     const url = `http://127.0.0.1:${port}`;
     const status = async (path: string): Promise<number> => (await fetch(url + path)).status;
-    try {
-      const member = cluster.member(0);
-      member.start();
-      await member.logged("serving metrics");
-      const metrics = await metricsOf({ endpoint: `127.0.0.1:${port}` });
-      expect([sumOf(metrics, "etcd_server_has_leader"), sumOf(metrics, "etcd_server_id")]).toEqual([0, 1]);
-      expect(await (await fetch(`${url}/health`)).text()).toContain("RAFT NO LEADER");
-      expect(await Promise.all(["/livez", "/health?serializable=true"].map(status))).toEqual([200, 200]);
-      for (const path of ["/version", "/v3/kv/range", "/debug/vars", "/metrics/x", "/"])
-        expect(await status(path)).toBe(404);
-    } finally {
-      await cluster.destroy();
-    }
+    const member = cluster.member(0);
+    member.start();
+    await member.logged("serving metrics");
+    const metrics = await metricsOf({ endpoint: `127.0.0.1:${port}` });
+    expect([sumOf(metrics, "etcd_server_has_leader"), sumOf(metrics, "etcd_server_id")]).toEqual([0, 1]);
+    expect(await (await fetch(`${url}/health`)).text()).toContain("RAFT NO LEADER");
+    expect(await Promise.all(["/livez", "/health?serializable=true"].map(status))).toEqual([200, 200]);
+    for (const path of ["/version", "/v3/kv/range", "/debug/vars", "/metrics/x", "/"])
+      expect(await status(path)).toBe(404);
   });
 
   test("with https, requires the certificates of clients", async () => {
     const certificates = new Certificates();
     const { authority, client } = certificates;
     const [port = 0] = await freePorts(1);
-    const cluster = await createSecureCluster(
-      certificates,
-      [quorate],
-      [`--listen-metrics-urls=https://127.0.0.1:${port}`],
-    );
+    const flags = [`--listen-metrics-urls=https://127.0.0.1:${port}`];
+    const cluster = forTest(await createSecureCluster(certificates, [quorate], flags));
     const get = (more: object): Promise<number> =>
       new Promise((resolve, reject) => {
         const options = { host: "127.0.0.1", port, path: "/metrics", ca: authority.cert, agent: false, ...more };
@@ -300,30 +270,22 @@ describe("--listen-metrics-urls", () => {
           .on("error", reject)
           .end();
       });
-    try {
-      cluster.member(0).start();
-      await cluster.member(0).logged("serving metrics");
-      expect(await get({ cert: client.cert, key: client.key })).toBe(200);
-      await expect(get({})).rejects.toThrow();
-    } finally {
-      await cluster.destroy();
-    }
+    cluster.member(0).start();
+    await cluster.member(0).logged("serving metrics");
+    expect(await get({ cert: client.cert, key: client.key })).toBe(200);
+    await expect(get({})).rejects.toThrow();
   });
 });
 
 describe("compared with a real etcd", () => {
   test.skipIf(etcdBinary === undefined)("the same requests count the same", async () => {
-    const [ours, theirs] = [await startCluster(1), await startCluster(1, [], etcdBinary)];
-    try {
-      const counts = await Promise.all([ours, theirs].map((cluster) => countedBy(cluster, () => use(cluster))));
-      const [own, etcds] = counts.map((count) => ({
-        ...Object.fromEntries(COUNTED.map((name) => [name, count(name)])),
-        ok: count("grpc_server_handled_total", { grpc_code: "OK", grpc_service: "etcdserverpb.KV" }),
-        notFound: count("grpc_server_handled_total", { grpc_code: "NotFound" }),
-      }));
-      expect(own).toEqual(etcds);
-    } finally {
-      await Promise.all([ours.destroy(), theirs.destroy()]);
-    }
+    const [ours, theirs] = [await startForTest(1), await startForTest(1, [], etcdBinary)];
+    const counts = await Promise.all([ours, theirs].map((cluster) => countedBy(cluster, () => use(cluster))));
+    const [own, etcds] = counts.map((count) => ({
+      ...Object.fromEntries(COUNTED.map((name) => [name, count(name)])),
+      ok: count("grpc_server_handled_total", { grpc_code: "OK", grpc_service: "etcdserverpb.KV" }),
+      notFound: count("grpc_server_handled_total", { grpc_code: "NotFound" }),
+    }));
+    expect(own).toEqual(etcds);
   });
 });

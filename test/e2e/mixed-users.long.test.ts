@@ -1,11 +1,12 @@
 /** Authentication in a cluster with members of etcd and of Quorate. */
-import { afterAll, beforeAll, describe, expect, test } from "vitest";
+import { afterAll, beforeAll, describe, expect, test, vi } from "vitest";
 import { rpcs } from "../../proto/generated/services.ts";
-import type { ApiClient, ServiceError } from "./client.ts";
+import type { ServiceError } from "./client.ts";
 import { type Cluster, type MemberProcess, startCluster } from "./cluster.ts";
 import { addUsers, expectChecked, usersOf } from "./data-moves.ts";
 import { etcdBinary, etcdVersion, hasEtcdctl } from "./etcdctl.ts";
-import { addMember, idOf } from "./reconfigure.ts";
+import { addMember, idOf, NOT_STRICT } from "./reconfigure.ts";
+import { outcomeOf } from "./requests.ts";
 import { until } from "./until.ts";
 
 const isPossible = hasEtcdctl && etcdBinary !== undefined && etcdVersion?.startsWith("3.5.") === true;
@@ -28,15 +29,12 @@ async function isAccepted(call: Promise<unknown>): Promise<boolean> {
 describe.skipIf(!isPossible)("authentication in a cluster of etcd 3.5 and Quorate", () => {
   let cluster: Cluster;
   let ours: MemberProcess;
-  const environment = process.env["ETCDCTL_USER"];
-
-  const clients = (): ApiClient[] => cluster.members.map((member) => cluster.client(member));
 
   /** Logs in at each member, and checks that all members accept each token. */
   async function loginEverywhere(): Promise<void> {
-    for (const client of clients()) {
+    for (const client of cluster.clients) {
       const token = await client.login("root", "secret");
-      for (const other of clients()) {
+      for (const other of cluster.clients) {
         await until(`${token} is accepted`, () =>
           isAccepted(other.unary(rpcs.KVRange, { key: "key/1" }, { metadata: { token } })),
         );
@@ -55,7 +53,7 @@ describe.skipIf(!isPossible)("authentication in a cluster of etcd 3.5 and Quorat
   /** All members have applied the same, when each has answered a linearizable read. */
   async function expectAgreement(): Promise<void> {
     const states = [];
-    for (const client of clients()) {
+    for (const client of cluster.clients) {
       await client.get("a linearizable read");
       const { hash } = await client.hashKv();
       states.push({ hash, users: await usersOf(client) });
@@ -64,23 +62,19 @@ describe.skipIf(!isPossible)("authentication in a cluster of etcd 3.5 and Quorat
   }
 
   beforeAll(async () => {
-    cluster = await startCluster(1, SHORT_LOG, etcdBinary);
-    const [client] = clients() as [ApiClient];
+    cluster = await startCluster(1, [NOT_STRICT, ...SHORT_LOG], etcdBinary);
+    const client = cluster.client();
     await addUsers(client);
     await client.unary(rpcs.AuthAuthEnable, {});
     await client.login("root", "secret");
     for (let i = 0; i < 120; i++) await client.put(`key/${i}`, "1");
-    process.env["ETCDCTL_USER"] = "root:secret";
+    vi.stubEnv("ETCDCTL_USER", "root:secret");
     ours = await addMember(cluster, "ours");
     await cluster.ready([ours]);
     await cluster.ready([await addMember(cluster, "second", { binary: etcdBinary as string })]);
     await loginEverywhere();
   });
-  afterAll(async () => {
-    if (environment === undefined) delete process.env["ETCDCTL_USER"];
-    else process.env["ETCDCTL_USER"] = environment;
-    await cluster?.destroy();
-  });
+  afterAll(() => cluster?.destroy());
 
   test("a member that joins by snapshot has all users, roles and passwords", async () => {
     expect(ours.log).toContain("snapshot");
@@ -90,7 +84,7 @@ describe.skipIf(!isPossible)("authentication in a cluster of etcd 3.5 and Quorat
   });
 
   test("whoever leads: changes through any member, tokens of any member, and the same refusals", async () => {
-    for (const leader of [ours, ...cluster.members.filter((member) => member !== ours)]) {
+    for (const leader of [ours, ...cluster.others(ours)]) {
       await lead(leader);
       await loginEverywhere();
       for (const [i, member] of cluster.members.entries()) {
@@ -103,15 +97,10 @@ describe.skipIf(!isPossible)("authentication in a cluster of etcd 3.5 and Quorat
         await client.unary(rpcs.AuthUserGrantRole, { user: name, role: name });
         const { token } = await client.unary(rpcs.AuthAuthenticate, { name, password: name });
         const outcomes = [];
-        for (const other of clients()) {
+        for (const other of cluster.clients) {
           // A member of etcd that has not applied the login yet refuses the token.
           await other.get("a linearizable read");
           const options = { metadata: { token } };
-          const outcomeOf = (call: Promise<unknown>) =>
-            call.then(
-              () => "OK",
-              ({ code, details }: ServiceError) => `${code} ${details}`,
-            );
           outcomes.push([
             await outcomeOf(other.unary(rpcs.KVPut, { key: `${name}/1` }, options)),
             await outcomeOf(other.unary(rpcs.KVRange, { key: `${name}/1` }, options)),
@@ -130,7 +119,7 @@ describe.skipIf(!isPossible)("authentication in a cluster of etcd 3.5 and Quorat
   });
 
   test("a promotion through a follower, in both directions, only by root", async () => {
-    const [etcd] = cluster.members.filter((member) => member !== ours) as [MemberProcess];
+    const [etcd] = cluster.others(ours) as [MemberProcess];
     for (const [leader, follower] of [
       [etcd, ours],
       [ours, etcd],

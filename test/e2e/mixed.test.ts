@@ -1,13 +1,10 @@
 import { afterAll, beforeAll, describe, expect, test } from "vitest";
 import { freePorts } from "../ports.ts";
 import { type Cluster, type MemberProcess, startCluster } from "./cluster.ts";
-import { etcdBinary, etcdctl, hasEtcdctl, tryEtcdctl } from "./etcdctl.ts";
+import { etcdBinary, etcdctl, lacksEtcd, tryEtcdctl } from "./etcdctl.ts";
 import { addMember, patiently, removeMember } from "./reconfigure.ts";
 
-const isPossible = hasEtcdctl && etcdBinary !== undefined;
-if (!isPossible) console.warn("SKIPPED: no etcd and etcdctl to make a mixed cluster of");
-
-describe.skipIf(!isPossible)("a member of Quorate in a cluster of a real etcd", () => {
+describe.skipIf(lacksEtcd())("a member of Quorate in a cluster of a real etcd", () => {
   let cluster: Cluster;
   let etcd: MemberProcess;
 
@@ -17,14 +14,9 @@ describe.skipIf(!isPossible)("a member of Quorate in a cluster of a real etcd", 
   });
   afterAll(async () => cluster?.destroy());
 
-  const join = async (name: string): Promise<MemberProcess> => {
-    const member = await addMember(cluster, name, { learner: true });
-    await member.ready();
-    return member;
-  };
-
   test("exits with 0 when etcd removes it", async () => {
-    const member = await join("removed");
+    const member = await addMember(cluster, "removed", { learner: true });
+    await member.ready();
     expect(await removeMember(cluster, member)).toEqual({ code: 0, signal: null });
     expect(member.log).toContain("the member has been permanently removed from the cluster");
   });

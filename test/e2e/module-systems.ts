@@ -73,15 +73,13 @@ async function check() {
 }
 `;
 
-/** Compiles a program that uses both packages, and runs it with Node and with a test runner. Rejects if a step fails. */
-export async function tryModuleSystem(
+/** Writes a program that uses both packages, and a test of it, into a new folder of the project. Returns that folder. */
+export async function writeProgram(
   project: string,
   system: ModuleSystem,
-  tools: Tools,
   options: { readonly skipLibCheck: boolean },
-): Promise<void> {
+): Promise<string> {
   const folder = await emptyFolder(project, system.name.replaceAll(/\W/g, ""));
-  const node = (...args: string[]) => succeed(folder, process.execPath, ...args);
   const source = `program.${system.language}`;
   const hasImport = system.type === "module";
   const compiled = system.language === "ts" ? {} : { checkJs: true, allowJs: true, noEmit: true };
@@ -99,8 +97,12 @@ export async function tryModuleSystem(
       test("check", () => check(), ${system.runner === "node:test" ? "" : "120_000"});`,
   };
   for (const [name, text] of Object.entries(files)) await writeFile(join(folder, name), text);
+  return folder;
+}
 
-  await node(tools.tsc);
+/** Runs a compiled program with Node and with a test runner. Rejects if one of them fails. */
+export async function runProgram(folder: string, system: ModuleSystem, tools: Tools): Promise<void> {
+  const node = (...args: string[]) => succeed(folder, process.execPath, ...args);
   expect(await node("main.js")).toMatchObject({ stdout: "checked\n", stderr: "" });
   const runners = {
     jest: [tools.jest, "--cacheDirectory", join(folder, ".cache")],

@@ -69,7 +69,7 @@ export class Namespace {
   }
 
   /** Returns the tunnels that the proxy has opened since the last call, each once: "host:port" or "user:password@host:port". */
-  takeTunnels(): string[] {
+  newTunnels(): string[] {
     const file = join(this.directory, "tunnels");
     const lines = readFileSync(file, "utf8").split("\n");
     writeFileSync(file, "");

@@ -3,7 +3,7 @@ import { writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { afterEach, describe, expect, test } from "vitest";
 import { quorate } from "./cluster.ts";
-import { etcdBinary, hasEtcdctl, patient } from "./etcdctl.ts";
+import { etcdBinary, lacksEtcd, patient } from "./etcdctl.ts";
 import { hasNamespaces, Namespace, type NetworkPlan } from "./namespace.ts";
 
 let network: Namespace;
@@ -31,7 +31,7 @@ async function advertised(): Promise<string[]> {
   return stdout.split(", ").slice(3, 5);
 }
 
-const canRun = hasNamespaces && hasEtcdctl && etcdBinary !== undefined;
+const canRun = hasNamespaces && !lacksEtcd();
 
 describe.skipIf(!canRun).each([
   ["Quorate", quorate, quorate],

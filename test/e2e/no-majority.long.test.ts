@@ -23,11 +23,9 @@ function type(command: string, timeout = "3s"): Promise<CommandResult> {
 
 beforeAll(async () => {
   const tls = [`--cert-file=${root.cert}`, `--key-file=${root.key}`, `--trusted-ca-file=${trusted}`];
-  cluster = await createCluster(2, [...tls, "--client-cert-auth", "--bcrypt-cost=4"]);
-  for (const member of cluster.members) {
-    (member.flags as string[]).push(`--listen-client-urls=https://${member.endpoint}`);
-    member.start();
-  }
+  const flags = [...tls, "--client-cert-auth", "--bcrypt-cost=4"];
+  cluster = await createCluster(2, ({ client }) => [...flags, `--listen-client-urls=https://127.0.0.1:${client}`]);
+  for (const member of cluster.members) member.start();
   await Promise.all(cluster.members.map((member) => member.ready()));
   for (const command of ["user add root:secret", "auth enable"]) {
     expect(await type(command, "60s")).toMatchObject({ code: 0 });

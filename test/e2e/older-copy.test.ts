@@ -1,14 +1,11 @@
 import { cp, rename, rm } from "node:fs/promises";
-import { afterEach, expect, test } from "vitest";
-import { type Cluster, type MemberProcess, startCluster } from "./cluster.ts";
-
-let cluster: Cluster;
-afterEach(() => cluster?.destroy());
+import { expect, test } from "vitest";
+import { startForTest } from "./fixtures.ts";
 
 test("a member on an older copy of its data says what it has lost, and joins again under another leader", async () => {
-  cluster = await startCluster(3);
+  const cluster = await startForTest(3);
   const leader = await cluster.leader();
-  const [member] = (await cluster.followers()) as [MemberProcess];
+  const member = await cluster.follower();
   const copy = `${member.dataDir}.copy`;
   await member.kill("SIGTERM");
   await cp(member.dataDir, copy, { recursive: true });

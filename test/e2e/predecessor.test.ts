@@ -1,23 +1,22 @@
 import { cp } from "node:fs/promises";
 import { join } from "node:path";
-import { afterEach, beforeEach, expect, test } from "vitest";
+import { beforeEach, expect, test } from "vitest";
 import { freePorts } from "../ports.ts";
-import { type Cluster, MemberProcess, startCluster } from "./cluster.ts";
+import { type Cluster, MemberProcess } from "./cluster.ts";
+import { startForTest } from "./fixtures.ts";
 
 let cluster: Cluster;
 let first: MemberProcess;
 beforeEach(async () => {
-  cluster = await startCluster(1);
+  cluster = await startForTest(1);
   first = cluster.member(0);
 });
-afterEach(() => cluster.destroy());
 
 /** A further process of the member, at other addresses. */
 async function started(dataDir = first.dataDir): Promise<MemberProcess> {
   const [client, peer] = (await freePorts(2)) as [number, number];
-  const kept = first.flags.filter((flag) => !/^--(data-dir|listen|advertise)/.test(flag));
   const member = new MemberProcess("next", dataDir, client, peer, [
-    ...kept,
+    ...first.flags,
     `--data-dir=${dataDir}`,
     `--listen-client-urls=http://127.0.0.1:${client}`,
     `--advertise-client-urls=http://127.0.0.1:${client}`,
@@ -44,11 +43,8 @@ test("it ends while it waits when it is told to", async () => {
 });
 
 test("it does not wait if it has an address of that process, or a copy of its directory", async () => {
-  const same = new MemberProcess("same", first.dataDir, first.clientPort, first.peerPort, first.flags);
-  same.start();
-  cluster.include(same);
-  expect((await same.exited()).code).toBe(1);
-  expect(same.log).toContain(`process ${first.pid} holds the lock`);
+  expect(await first.variant([]).failToStart()).toContain(`process ${first.pid} holds the lock`);
+  await cluster.client(first).put("still", "serving");
 
   const copy = join(cluster.directory, "copy");
   await cp(first.dataDir, copy, { recursive: true });

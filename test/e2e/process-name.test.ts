@@ -6,7 +6,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { afterAll, beforeAll, describe, expect, test } from "vitest";
 import { commandLineOf } from "../../src/platform/process-name.ts";
-import { type Cluster, createCluster, quorate } from "./cluster.ts";
+import { type Cluster, quorate, startCluster } from "./cluster.ts";
 
 const FLAGS = ["--initial-cluster-token", 'a "b" \\ ü', "--discovery-srv-name", "", "--host-whitelist", "x/other"];
 const has = (tool: string): boolean => spawnSync(tool, ["-V"]).error === undefined;
@@ -20,9 +20,7 @@ describe.runIf(process.platform === "linux")("a member that was started as etcd"
   beforeAll(async () => {
     directory = await mkdtemp(join(tmpdir(), "quorate name-"));
     await symlink(quorate, join(directory, "etcd"));
-    cluster = await createCluster(1, FLAGS, join(directory, "etcd"));
-    cluster.member(0).start();
-    await cluster.ready();
+    cluster = await startCluster(1, FLAGS, join(directory, "etcd"));
     pid = String(cluster.member(0).pid);
   });
   afterAll(async () => {

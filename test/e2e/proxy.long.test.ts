@@ -2,12 +2,12 @@
 import { afterAll, beforeAll, describe, expect, test } from "vitest";
 import { CertificateFiles, createAuthority } from "../tls/certificates.ts";
 import { quorate } from "./cluster.ts";
-import { etcdBinary, hasEtcdctl, patient } from "./etcdctl.ts";
+import { etcdBinary, lacksEtcd, patient } from "./etcdctl.ts";
 import { hasNamespaces, Namespace, PROXY } from "./namespace.ts";
 
 const both = { http_proxy: `http://${PROXY}`, https_proxy: `http://${PROXY}` };
 
-describe.skipIf(!hasNamespaces || !hasEtcdctl || etcdBinary === undefined)("with variables for a proxy", () => {
+describe.skipIf(!hasNamespaces || lacksEtcd())("with variables for a proxy", () => {
   const files = new CertificateFiles();
   const authority = createAuthority();
   const trusted = files.text("ca.crt", authority.cert);
@@ -49,7 +49,7 @@ describe.skipIf(!hasNamespaces || !hasEtcdctl || etcdBinary === undefined)("with
     for (const program of ["etcdctl", quorate]) {
       const result = await network.run(program, ["put", "k", "v", `--endpoints=${endpoint}`, ...tls, ...patient], env);
       expect(result, program).toEqual({ code: 0, stdout: "OK\n", stderr: "" });
-      expect(network.takeTunnels(), program).toEqual(tunnels);
+      expect(network.newTunnels(), program).toEqual(tunnels);
     }
   });
 
@@ -71,7 +71,7 @@ describe.skipIf(!hasNamespaces || !hasEtcdctl || etcdBinary === undefined)("with
       client.close();`;
     const result = await network.run(process.execPath, ["--input-type=module", "--eval", program], both);
     expect(result).toMatchObject({ code: 0, stderr: "" });
-    expect(network.takeTunnels()).toEqual(tunnels);
+    expect(network.newTunnels()).toEqual(tunnels);
 
     const flags = [
       ...["listen-client", "advertise-client"].map((flag) => `--${flag}-urls=http://127.0.0.1:${port}`),
@@ -80,7 +80,7 @@ describe.skipIf(!hasNamespaces || !hasEtcdctl || etcdBinary === undefined)("with
       `--discovery-token=${port}`,
     ];
     await network.start(quorate, `m${port}`, flags, both).ready();
-    expect(network.takeTunnels()).toEqual(tunnels);
+    expect(network.newTunnels()).toEqual(tunnels);
   });
 
   test.each([
@@ -97,6 +97,6 @@ describe.skipIf(!hasNamespaces || !hasEtcdctl || etcdBinary === undefined)("with
     const words = ["rebuild", `--data-dir=${member.dataDir}`, `--endpoints=http://${host}:2379`];
     // Only an answer of the etcd can show that it belongs to another cluster.
     expect((await network.run(quorate, words, both)).stderr).toMatch(/cluster [0-9a-f]+/);
-    expect(network.takeTunnels()).toEqual(tunnels);
+    expect(network.newTunnels()).toEqual(tunnels);
   });
 });

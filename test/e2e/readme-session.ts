@@ -52,8 +52,12 @@ export async function typeSession(
   const session = `${blockOf("session")}${blockOf("health")}`;
   let script = session.replaceAll("32379", "#3").replaceAll("22379", "#2").replaceAll(":2379", ":#1");
   script = script.replaceAll("#1", `${first}`).replaceAll("#2", `${second}`).replaceAll("#3", `${third}`);
-  // On a busy machine, the watch needs more time to start.
-  script = script.replace("sleep 2;", "sleep 20;");
+  // On a busy machine, the watch can need more than two seconds to start. So this waits for its last event.
+  const waiting =
+    'w=$(mktemp); $1 >"$w" & for _ in {1..600}; do grep -q bob "$w" && break; sleep 0.1; done; cat "$w"; rm "$w";';
+  script = script.replace(/^(.*) & sleep 2;/m, waiting);
+  // npx needs two seconds for each command. The test of the clean clone shows that it works.
+  if (clone === root) script = script.replaceAll("npx quorate", "bin/quorate");
   const jq = await run("sh", ["-c", "command -v jq"]);
   if (jq.code !== 0) {
     console.warn("SKIPPED: jq is not on PATH, so the sizes of the members are not printed");

@@ -1,13 +1,15 @@
 import { type ChildProcess, execFileSync, spawn } from "node:child_process";
 import { existsSync, mkdirSync, readFileSync, writeFileSync } from "node:fs";
 import { mkdtemp, rm } from "node:fs/promises";
-import { createServer } from "node:net";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
+import { setTimeout as sleep } from "node:timers/promises";
 import { afterAll, beforeAll, describe, expect, test } from "vitest";
+import { isFree } from "../../src/library/free-ports.ts";
 import { quorate, root } from "./cluster.ts";
 import { etcdBinary, run } from "./etcdctl.ts";
 import { blocks, typeSession } from "./readme-session.ts";
+import { until } from "./until.ts";
 
 /** The last line that `npm start` prints about its start. */
 const READY = "Ctrl-C stops the cluster and keeps its data.\n";
@@ -24,18 +26,10 @@ async function freeBasePort(): Promise<number> {
   for (let attempt = 0; attempt < 100; attempt++) {
     const port = 2_001 + Math.floor(Math.random() * 760);
     const wanted = [0, 1, 20_000, 20_001, 30_000, 30_001].map((step) => port + step);
-    const free = await Promise.all(wanted.map(isFree));
+    const free = await Promise.all(wanted.map((each) => isFree(each)));
     if (free.every(Boolean)) return port;
   }
   throw new Error("no free ports");
-}
-
-function isFree(port: number): Promise<boolean> {
-  return new Promise((resolve) => {
-    const server = createServer();
-    server.on("error", () => resolve(false));
-    server.listen(port, "127.0.0.1", () => server.close(() => resolve(true)));
-  });
 }
 
 class Start {
@@ -53,9 +47,7 @@ class Start {
       detached: true,
     });
     for (const stream of [this.#child.stdout, this.#child.stderr]) {
-      stream?.setEncoding("utf8").on("data", (text: string) => {
-        this.output += text;
-      });
+      stream?.setEncoding("utf8").on("data", (text: string) => (this.output += text));
     }
     this.exit = new Promise((resolve) => this.#child.on("exit", resolve));
   }
@@ -66,14 +58,13 @@ class Start {
     while (!found()) {
       if (this.#child.exitCode !== null) throw new Error(`npm start ended before it printed ${text}:\n${this.output}`);
       if (Date.now() > deadline) throw new Error(`npm start never printed ${text}:\n${this.output}`);
-      await new Promise((resolve) => setTimeout(resolve, 50));
+      await sleep(50);
     }
   }
 
   /** npm itself ends by the signal, as in a shell. The output before that counts. */
-  async ctrlC(): Promise<void> {
-    process.kill(-(this.#child.pid as number), "SIGINT");
-    await this.exit;
+  ctrlC(): Promise<void> {
+    return this.signal("SIGINT", "group");
   }
 
   /** Sends a signal to npm, to its process group as when a terminal closes, or to the program that npm runs. */
@@ -81,11 +72,6 @@ class Start {
     const npm = this.#child.pid as number;
     const pids = { npm: () => npm, group: () => -npm, program: () => Number(execFileSync("pgrep", ["-P", `${npm}`])) };
     process.kill(pids[to](), signal);
-    await this.exit;
-  }
-
-  async kill(): Promise<void> {
-    process.kill(-(this.#child.pid as number), "SIGKILL");
     await this.exit;
   }
 
@@ -180,12 +166,8 @@ Ctrl-C stops the cluster and keeps its data.
     const args = ["--members", "1", "--data-dir", "./one", "--base-port", String(base)];
     const killed = start(args);
     await killed.until(READY);
-    await killed.kill();
-    const deadline = Date.now() + 60_000;
-    while (!(await isFree(base)) || !(await isFree(base + 1))) {
-      if (Date.now() > deadline) throw new Error("the member still runs");
-      await new Promise((resolve) => setTimeout(resolve, 50));
-    }
+    await killed.signal("SIGKILL", "group");
+    await until("the member stops", async () => (await isFree(base)) && (await isFree(base + 1)));
     const again = start(args);
     await again.until(READY);
     await again.ctrlC();
@@ -237,12 +219,11 @@ Ctrl-C stops the cluster and keeps its data.
     expect(result.stdout).toContain("Usage: quorate [flags]");
   });
 
-  test("npm run check, format, generate, simulate, facts, oracle and npm test -- test/raft change nothing in the clone", async () => {
+  // `npm test` runs `npm run check`, which writes nothing.
+  test("npm run format, generate, simulate, facts, oracle and npm test -- test/raft change nothing in the clone", async () => {
     for (const command of [
-      "npm run check",
       "npm run format",
       "npm run generate",
-      "npm test -- test/raft/scripts.test.ts",
       "UPDATE_SCRIPTS=1 npm test -- test/raft/scripts.test.ts",
       "npm run simulate -- --seed 57",
       "npm run facts",

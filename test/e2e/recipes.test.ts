@@ -1,18 +1,10 @@
 import { afterAll, beforeAll, describe, expect, test } from "vitest";
 import { rpcs } from "../../proto/generated/services.ts";
-import type { ApiClient, ServiceError } from "./client.ts";
+import type { ApiClient } from "./client.ts";
 import { type Cluster, startCluster } from "./cluster.ts";
 import { etcdBinary } from "./etcdctl.ts";
+import { outcomeOf, PATIENCE } from "./requests.ts";
 import { until } from "./until.ts";
-
-/** Long enough for the slowest machine. The tests end what they wait for. */
-const PATIENCE = { timeoutMs: 60_000 };
-
-const reasonOf = (call: Promise<unknown>): Promise<string> =>
-  call.then(
-    () => "ok",
-    ({ code, details }: ServiceError) => `${code} ${details}`,
-  );
 
 const servers: [string, string | undefined, number][] = [
   ["Quorate", undefined, 3],
@@ -28,8 +20,8 @@ describe.each(servers.filter(([name]) => name === "Quorate" || etcdBinary !== un
     let other: ApiClient;
 
     beforeAll(async () => {
-      cluster = await startCluster(members, [], ...(binary === undefined ? [] : ([binary] as const)));
-      one = cluster.client(cluster.member(0));
+      cluster = await startCluster(members, [], binary);
+      one = cluster.client();
       other = cluster.client(cluster.member(members - 1));
     });
     afterAll(() => cluster?.destroy());
@@ -38,7 +30,7 @@ describe.each(servers.filter(([name]) => name === "Quorate" || etcdBinary !== un
       (await client.unary(rpcs.LeaseLeaseGrant, { TTL })).ID;
     const isThere = async (key: string): Promise<boolean> => (await one.range({ key })).count === 1;
 
-    test("H-6: a lock is held by one client at a time, and its lease can take it twice", async () => {
+    test("H-6: a lock is held by one client at a time, and its lease can acquire it twice", async () => {
       const [a, b] = [await leaseOf(one), await leaseOf(other)];
       const held = await one.unary(rpcs.LockLock, { name: "m", lease: a });
       expect(held.key).toBe(`m/${a.toString(16)}`);
@@ -53,8 +45,8 @@ describe.each(servers.filter(([name]) => name === "Quorate" || etcdBinary !== un
       expect(isHeld).toBe(false);
       await one.unary(rpcs.LockUnlock, { key: held.key });
       expect((await waiting).key).toBe(`m/${b.toString(16)}`);
-      expect(await reasonOf(one.unary(rpcs.LockUnlock, { key: "m/nobody" }))).toBe("ok");
-      expect(await reasonOf(one.unary(rpcs.LockUnlock, { key: "" }))).toBe("2 etcdserver: key is not provided");
+      expect(await outcomeOf(one.unary(rpcs.LockUnlock, { key: "m/nobody" }))).toBe("OK");
+      expect(await outcomeOf(one.unary(rpcs.LockUnlock, { key: "" }))).toBe("2 etcdserver: key is not provided");
     });
 
     test("a client that gives up leaves the queue; an expired lease loses its place", async () => {
@@ -62,11 +54,11 @@ describe.each(servers.filter(([name]) => name === "Quorate" || etcdBinary !== un
       const [impatient, short] = [await leaseOf(other), await leaseOf(other, 2)];
       // etcd ends the call at the deadline as well, with another code. Its response can arrive before the client gives up.
       const gaveUp = server === "etcd" ? /^(4|1) / : /^4 /;
-      expect(await reasonOf(other.unary(rpcs.LockLock, { name: "q", lease: impatient }, { timeoutMs: 500 }))).toMatch(
+      expect(await outcomeOf(other.unary(rpcs.LockLock, { name: "q", lease: impatient }, { timeoutMs: 500 }))).toMatch(
         gaveUp,
       );
       await until("its key is gone", async () => !(await isThere(`q/${impatient.toString(16)}`)));
-      const expired = reasonOf(other.unary(rpcs.LockLock, { name: "q", lease: short }, PATIENCE));
+      const expired = outcomeOf(other.unary(rpcs.LockLock, { name: "q", lease: short }, PATIENCE));
       await until("it waits", () => isThere(`q/${short.toString(16)}`));
       await until("its lease expires", async () => !(await isThere(`q/${short.toString(16)}`)));
       await one.unary(rpcs.LockUnlock, { key: first.key });
@@ -75,7 +67,7 @@ describe.each(servers.filter(([name]) => name === "Quorate" || etcdBinary !== un
 
     test("an election has one leader, who can proclaim values and resign; observers see each leader", async () => {
       const [a, b] = [await leaseOf(one), await leaseOf(other)];
-      expect(await reasonOf(one.unary(rpcs.ElectionLeader, { name: "e" }))).toBe("2 election: no leader");
+      expect(await outcomeOf(one.unary(rpcs.ElectionLeader, { name: "e" }))).toBe("2 election: no leader");
       const seen: string[] = [];
       const observer = other.stream(rpcs.ElectionObserve, { name: "e" });
       observer.on("data", ({ kv }: { kv: { value: Uint8Array } }) => seen.push(Buffer.from(kv.value).toString()));
@@ -95,15 +87,15 @@ describe.each(servers.filter(([name]) => name === "Quorate" || etcdBinary !== un
       expect(seen).toEqual(["ann", "ann 2", "ben"]);
       observer.cancel();
       const late = { leader: first.leader, value: Buffer.from("x") };
-      expect(await reasonOf(one.unary(rpcs.ElectionProclaim, late))).toBe("2 election: not leader");
-      expect(await reasonOf(one.unary(rpcs.ElectionResign, { leader: first.leader }))).toBe("ok");
-      expect(await reasonOf(one.unary(rpcs.ElectionProclaim, {}))).toBe('2 "leader" field must be provided');
+      expect(await outcomeOf(one.unary(rpcs.ElectionProclaim, late))).toBe("2 election: not leader");
+      expect(await outcomeOf(one.unary(rpcs.ElectionResign, { leader: first.leader }))).toBe("OK");
+      expect(await outcomeOf(one.unary(rpcs.ElectionProclaim, {}))).toBe('2 "leader" field must be provided');
     });
 
     test("a leader without a key is refused, and one without a lease gets a new one", async () => {
       const noKey = { leader: { name: "", key: "", rev: 0, lease: 0n } };
-      expect(await reasonOf(one.unary(rpcs.ElectionProclaim, noKey))).toBe("2 etcdserver: key is not provided");
-      expect(await reasonOf(one.unary(rpcs.ElectionResign, noKey))).toBe("2 etcdserver: key is not provided");
+      expect(await outcomeOf(one.unary(rpcs.ElectionProclaim, noKey))).toBe("2 etcdserver: key is not provided");
+      expect(await outcomeOf(one.unary(rpcs.ElectionResign, noKey))).toBe("2 etcdserver: key is not provided");
       const { leader } = await one.unary(rpcs.ElectionCampaign, { name: "l", lease: await leaseOf(one) });
       const { key, rev } = leader ?? noKey.leader;
       await one.unary(rpcs.ElectionProclaim, { leader: { name: "l", key, rev, lease: 0n } });
@@ -112,7 +104,7 @@ describe.each(servers.filter(([name]) => name === "Quorate" || etcdBinary !== un
     });
 
     test("unknown leases are refused, and without a lease the server grants one of 60 seconds", async () => {
-      expect(await reasonOf(one.unary(rpcs.LockLock, { name: "u", lease: 77n }))).toBe(
+      expect(await outcomeOf(one.unary(rpcs.LockLock, { name: "u", lease: 77n }))).toBe(
         "2 etcdserver: requested lease not found",
       );
       const { key } = await one.unary(rpcs.LockLock, { name: "u" });

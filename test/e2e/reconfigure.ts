@@ -1,5 +1,6 @@
+import { setTimeout as sleep } from "node:timers/promises";
 import { freePorts } from "../ports.ts";
-import { type Cluster, type MemberProcess, memberAt, type Place, quorate } from "./cluster.ts";
+import { type Cluster, type Exit, type MemberProcess, memberAt, type Place, quorate } from "./cluster.ts";
 import { etcdctl, tryEtcdctl } from "./etcdctl.ts";
 
 const PATIENCE_MS = 60_000;
@@ -14,6 +15,9 @@ export const SHORT_LOG = [
   "--backend-batch-interval=20ms",
 ];
 
+/** Changes of the membership do not wait until the members have been connected for five seconds. New members inherit it. */
+export const NOT_STRICT = "--strict-reconfig-check=false";
+
 /** Repeats a command that the strict checks refuse until members have been connected for some time. */
 export async function patiently(endpoints: readonly string[], ...words: string[]): Promise<string> {
   const deadline = Date.now() + PATIENCE_MS;
@@ -23,7 +27,7 @@ export async function patiently(endpoints: readonly string[], ...words: string[]
     if (!stderr.includes("etcdserver: unhealthy cluster") || Date.now() > deadline) {
       throw new Error(`etcdctl ${words.join(" ")}: exit ${code}\n${stdout}${stderr}`);
     }
-    await new Promise((resolve) => setTimeout(resolve, 500));
+    await sleep(500);
   }
 }
 
@@ -37,7 +41,7 @@ export async function addMember(
   options: {
     learner?: boolean;
     extraFlags?: readonly string[];
-    binary?: string;
+    binary?: string | undefined;
     secureFlags?: (place: Place) => readonly string[];
   } = {},
 ): Promise<MemberProcess> {
@@ -56,9 +60,10 @@ export function joining(
   cluster: Cluster,
   place: Place,
   initial: string,
-  options: { extraFlags?: readonly string[]; binary?: string } = {},
+  options: { extraFlags?: readonly string[]; binary?: string | undefined } = {},
 ): MemberProcess {
-  const flags = ["--initial-cluster-state=existing", ...(options.extraFlags ?? [])];
+  const inherited = cluster.member(0).flags.filter((flag) => flag === NOT_STRICT);
+  const flags = ["--initial-cluster-state=existing", ...inherited, ...(options.extraFlags ?? [])];
   const member = memberAt(cluster.directory, place, initial, flags, options.binary ?? quorate);
   cluster.include(member);
   member.start();
@@ -77,10 +82,7 @@ export async function idOf(cluster: Cluster, member: MemberProcess): Promise<str
 }
 
 /** Removes a member, and waits until its process ends by itself. */
-export async function removeMember(
-  cluster: Cluster,
-  member: MemberProcess,
-): Promise<{ readonly code: number | null; readonly signal: NodeJS.Signals | null }> {
+export async function removeMember(cluster: Cluster, member: MemberProcess): Promise<Exit> {
   const others = cluster.members.filter((other) => other !== member && other.running);
   const endpoints = others.map((other) => other.endpoint);
   await patiently(endpoints, "member", "remove", await idOf(cluster, member));

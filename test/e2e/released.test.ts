@@ -1,6 +1,5 @@
 import { execFileSync } from "node:child_process";
-import { mkdtemp, readdir, rm } from "node:fs/promises";
-import { tmpdir } from "node:os";
+import { readdir, rename } from "node:fs/promises";
 import { join } from "node:path";
 import { ClassicLevel } from "classic-level";
 import { afterAll, beforeAll, describe, expect, onTestFinished, test } from "vitest";
@@ -9,9 +8,10 @@ import { KeyValue } from "../../proto/generated/mvccpb.ts";
 import { rpcs } from "../../proto/generated/services.ts";
 import { freePorts } from "../ports.ts";
 import type { ApiClient } from "./client.ts";
-import { Cluster, MemberProcess, quorate, root } from "./cluster.ts";
+import { type Cluster, createCluster, type MemberProcess, quorate, root } from "./cluster.ts";
 import { digestOf, succeed } from "./data-moves.ts";
 import { run } from "./etcdctl.ts";
+import { directoryForTest } from "./fixtures.ts";
 
 /** Data directories that the released version e6f0186 has written: see test/fixtures/released. */
 const ARCHIVE = join(root, "test", "fixtures", "released", "e6f0186.tgz");
@@ -90,8 +90,7 @@ async function expectEverything(client: ApiClient, history = HISTORY): Promise<v
 
 describe("a stopped member of the released version", () => {
   async function extracted(): Promise<string> {
-    const directory = await mkdtemp(join(tmpdir(), "quorate-released-"));
-    onTestFinished(() => rm(directory, { recursive: true }));
+    const directory = directoryForTest();
     execFileSync("tar", ["-xzf", ARCHIVE, "-C", directory, "r1"]);
     return join(directory, "r1");
   }
@@ -130,41 +129,27 @@ describe("a stopped member of the released version", () => {
 });
 
 describe.each(["r1", "r2", "r3"])("the current version on the released version's data of %s", (name) => {
-  let directory: string;
   let cluster: Cluster;
-  let ports: [number, number];
 
   beforeAll(async () => {
-    directory = await mkdtemp(join(tmpdir(), "quorate-released-"));
-    cluster = new Cluster([], directory);
-    execFileSync("tar", ["-xzf", ARCHIVE, "-C", directory, name]);
-    ports = (await freePorts(2)) as [number, number];
+    cluster = await createCluster(1, ({ peer }) => [
+      `--name=${name}`,
+      `--initial-cluster=${name}=http://127.0.0.1:${peer}`,
+    ]);
+    execFileSync("tar", ["-xzf", ARCHIVE, "-C", cluster.directory, name]);
+    await rename(join(cluster.directory, name), cluster.member(0).dataDir);
   });
-  afterAll(async () => {
-    await cluster.destroy();
-    await rm(directory, { recursive: true, force: true });
-  });
+  afterAll(() => cluster?.destroy());
 
   function start(...extraFlags: string[]): MemberProcess {
-    const [client, peer] = ports;
-    const flags = [
-      `--name=${name}`,
-      `--data-dir=${join(directory, name)}`,
-      `--listen-client-urls=http://127.0.0.1:${client}`,
-      `--advertise-client-urls=http://127.0.0.1:${client}`,
-      `--listen-peer-urls=http://127.0.0.1:${peer}`,
-      `--initial-advertise-peer-urls=http://127.0.0.1:${peer}`,
-      `--initial-cluster=${name}=http://127.0.0.1:${peer}`,
-      ...extraFlags,
-    ];
-    const member = new MemberProcess(name, join(directory, name), client, peer, flags);
+    const member = cluster.member(0).variant(extraFlags);
     cluster.include(member);
     member.start();
     return member;
   }
 
   test("finds the members, the log and the applied index", async () => {
-    const { stdout } = await run(quorate, ["inspect", "--json", join(directory, name)]);
+    const { stdout } = await run(quorate, ["inspect", "--json", cluster.member(0).dataDir]);
     const id = MEMBERS.find((member) => member.name === name)?.id;
     expect(JSON.parse(stdout).members).toMatchObject([
       {
@@ -185,7 +170,7 @@ describe.each(["r1", "r2", "r3"])("the current version on the released version's
     await member.kill("SIGTERM");
   });
 
-  test("has everything as a cluster of one, takes a write, and has everything after a restart", async () => {
+  test("has everything as a cluster of one, accepts a write, and has everything after a restart", async () => {
     const alone = start("--force-new-cluster");
     await cluster.ready([alone]);
     await expectEverything(cluster.client(alone));

@@ -2,34 +2,27 @@
 
 import { rm } from "node:fs/promises";
 import { join } from "node:path";
-import { afterEach, describe, expect, test } from "vitest";
-import { Compare, PutRequest, RequestOp } from "../../proto/generated/etcdserverpb.ts";
+import { describe, expect, test } from "vitest";
+import { Compare } from "../../proto/generated/etcdserverpb.ts";
 import { rpcs } from "../../proto/generated/services.ts";
-import { type Cluster, createCluster, type MemberProcess, quorate, startAll, startCluster } from "./cluster.ts";
-import { etcdBinary, etcdctl, hasEtcdutl, run, tryEtcdctl } from "./etcdctl.ts";
-import { addMember, patiently } from "./reconfigure.ts";
+import { type Cluster, type MemberProcess, quorate, startAll } from "./cluster.ts";
+import { restoreFlags, succeed } from "./data-moves.ts";
+import { etcdBinary, etcdctl, lacksEtcd, run, tryEtcdctl } from "./etcdctl.ts";
+import { createForTest, startForTest } from "./fixtures.ts";
+import { addMember, NOT_STRICT, patiently } from "./reconfigure.ts";
+import { putOp } from "./requests.ts";
 import { until } from "./until.ts";
 
 const KEYS = ["key1", "key2", "key3"];
 
-const canRun = hasEtcdutl && etcdBinary !== undefined;
-if (!canRun) console.warn("SKIPPED: without etcd and etcdutl on PATH there is no data that etcdutl has restored");
-
-const clusters: Cluster[] = [];
-afterEach(async () => {
-  await Promise.all(clusters.splice(0).map((cluster) => cluster.destroy()));
-});
-
 /** Returns a cluster that has not started. Only its first member has the restored data. */
 async function restored(members: number, ...flags: string[]): Promise<Cluster> {
-  const source = await startCluster(1, [], etcdBinary);
-  const cluster = await createCluster(members, ["--adopt-etcd", ...flags]);
-  clusters.push(source, cluster);
+  const source = await startForTest(1, [], etcdBinary);
+  const cluster = await createForTest(members, ["--adopt-etcd", ...flags]);
   for (const key of KEYS) await etcdctl(source.endpoints, "put", key, "restored");
   const backup = join(source.directory, "backup.db");
   await etcdctl(source.endpoints, "snapshot", "save", backup);
-  const identity = cluster.member(0).flags.filter((flag) => /^--(name|data-dir|initial-)/.test(flag));
-  expect(await run("etcdutl", ["snapshot", "restore", backup, ...identity])).toMatchObject({ code: 0 });
+  await succeed("etcdutl", "snapshot", "restore", backup, ...restoreFlags(cluster.member(0)));
   return cluster;
 }
 
@@ -43,14 +36,12 @@ const rebuild = (member: MemberProcess, from: MemberProcess, ...flags: string[])
 async function startWithoutStore(member: MemberProcess): Promise<string> {
   await member.kill("SIGTERM");
   await rm(join(member.dataDir, "member", "state"), { recursive: true });
-  member.start();
-  expect((await member.exited()).code).toBe(1);
-  return member.log;
+  return await member.failToStart();
 }
 
-describe.skipIf(!canRun)("data that etcdutl has restored", () => {
+describe.skipIf(lacksEtcd())("data that etcdutl has restored", () => {
   test("reaches new members of Quorate and of etcd, and is not replaced by an empty store", async () => {
-    const cluster = await startAll(await restored(1, "--strict-reconfig-check=false"));
+    const cluster = await startAll(await restored(1, NOT_STRICT));
     for (const [name, binary] of [
       ["second", quorate],
       ["third", etcdBinary as string],
@@ -64,17 +55,15 @@ describe.skipIf(!canRun)("data that etcdutl has restored", () => {
   test("survives a majority that lacks it, if the operator follows the messages", async () => {
     const cluster = await restored(3, "--corrupt-check-time=1s");
     const [full, ...empty] = cluster.members as [MemberProcess, MemberProcess, MemberProcess];
-    for (const member of empty) member.start();
-    await cluster.ready(empty);
+    await cluster.start(empty);
     // These succeed only where the key is missing, so the members without the data reach the higher revision.
     for (let round = 0; round < 6; round++) {
       await cluster.client(empty[0]).unary(rpcs.KVTxn, {
         compare: [Compare.create({ key: "key1", targetUnion: { kind: "version", value: 0 } })],
-        success: [RequestOp.create({ request: { kind: "requestPut", value: PutRequest.create({ key: "default" }) } })],
+        success: [putOp("default")],
       });
     }
-    full.start();
-    await cluster.ready([full]);
+    await cluster.start([full]);
     const alarms = async (): Promise<string> => (await tryEtcdctl([full.endpoint], "alarm", "list")).stdout.trim();
     await until("the alarm is raised", async () => (await alarms()) !== "");
     expect(await alarms()).toBe("alarm:CORRUPT");
@@ -87,15 +76,13 @@ describe.skipIf(!canRun)("data that etcdutl has restored", () => {
     const refused = await rebuild(full, empty[0]);
     expect(refused.code).toBe(1);
     expect(refused.stderr).toMatch(/this member has MORE keys: this member has 3 keys .* the other one 1 key/);
-    full.start();
-    await cluster.ready([full]);
+    await cluster.start([full]);
 
     for (const member of empty) {
       await member.kill("SIGTERM");
       expect((await rebuild(member, full)).stderr).toContain("may have data that the other one lacks");
       expect(await rebuild(member, full, "--discard-own-data")).toMatchObject({ code: 0 });
-      member.start();
-      await cluster.ready([member]);
+      await cluster.start([member]);
     }
     await patiently([full.endpoint], "alarm", "disarm");
     for (const member of cluster.members) expect(await keysAt(member)).toEqual(KEYS);

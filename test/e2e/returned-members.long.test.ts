@@ -1,76 +1,56 @@
 /** A stopped member of Quorate is turned into one of a real etcd, which continues in the same cluster. */
-import { afterEach, describe, expect, test } from "vitest";
-import { type Cluster, MemberProcess, quorate, startCluster } from "./cluster.ts";
+import { describe, expect, test, vi } from "vitest";
+import { type Cluster, type MemberProcess, quorate } from "./cluster.ts";
 import { contentOf, load } from "./data-moves.ts";
-import { etcdBinary, etcdctl, hasEtcdctl, run } from "./etcdctl.ts";
-import { addMember, endpointsOf, idOf, patiently, removeMember } from "./reconfigure.ts";
+import { etcdBinary, etcdctl, lacksEtcd, run } from "./etcdctl.ts";
+import { startForTest } from "./fixtures.ts";
+import { addMember, endpointsOf, idOf, NOT_STRICT, patiently, removeMember } from "./reconfigure.ts";
 
-const TEST_MS = 240_000;
-
-const canRun = hasEtcdctl && etcdBinary !== undefined;
-if (!canRun) console.warn("SKIPPED: no etcd and etcdctl to return a member to");
-
-let cluster: Cluster | undefined;
-afterEach(async () => cluster?.destroy());
+vi.setConfig({ testTimeout: 240_000 });
 
 /** Runs `quorate adopt --back` on a stopped member, and starts etcd on its directory with the same flags. */
 async function returnMember(from: Cluster, member: MemberProcess): Promise<MemberProcess> {
   const result = await run(quorate, ["adopt", "--back", member.dataDir]);
   expect(result).toEqual({ code: 0, stdout: expect.stringContaining("is a data directory of etcd"), stderr: "" });
-  const { name, dataDir, clientPort, peerPort, flags } = member;
-  const etcd = new MemberProcess(name, dataDir, clientPort, peerPort, flags, etcdBinary);
-  from.exclude(member);
-  from.include(etcd);
+  const etcd = from.replace(member, member.variant([], etcdBinary));
   etcd.start();
   return etcd;
 }
 
-describe.skipIf(!canRun)("quorate adopt --back", () => {
-  test(
-    "etcd continues as the same members, after a stop and after a crash",
-    async () => {
-      const mixed = await startCluster(1, [], etcdBinary);
-      cluster = mixed;
-      const first = mixed.member(0);
-      const promoted = await addMember(mixed, "promoted", { learner: true });
-      await promoted.ready();
-      await patiently([first.endpoint], "member", "promote", await idOf(mixed, promoted));
-      const added = await addMember(mixed, "added");
-      await added.ready();
-      const removed = await addMember(mixed, "removed");
-      await removed.ready();
-      await removeMember(mixed, removed);
-      await load(mixed.client(first));
-      const members = await etcdctl([first.endpoint], "member", "list");
+describe.skipIf(lacksEtcd())("quorate adopt --back", () => {
+  test("etcd continues as the same members, after a stop and after a crash", async () => {
+    const mixed = await startForTest(1, [NOT_STRICT], etcdBinary);
+    const first = mixed.member(0);
+    const promoted = await addMember(mixed, "promoted", { learner: true });
+    await promoted.ready();
+    await patiently([first.endpoint], "member", "promote", await idOf(mixed, promoted));
+    const added = await addMember(mixed, "added");
+    await added.ready();
+    const removed = await addMember(mixed, "removed");
+    await removed.ready();
+    await removeMember(mixed, removed);
+    await load(mixed.client(first));
+    const members = await etcdctl([first.endpoint], "member", "list");
 
-      for (const [member, signal] of [
-        [promoted, "SIGKILL"],
-        [added, "SIGTERM"],
-      ] as const) {
-        await etcdctl([member.endpoint], "put", `before/${member.name}`, "1");
-        await member.kill(signal);
-        await etcdctl([first.endpoint], "put", `meanwhile/${member.name}`, "1");
-        const etcd = await returnMember(mixed, member);
-        await mixed.ready([etcd]);
-        await etcdctl([etcd.endpoint], "put", `after/${member.name}`, "1");
-      }
-      expect(await etcdctl([first.endpoint], "member", "list")).toBe(members);
-      // etcd 3.5 and 3.6 also change the v2 store that they got from Quorate.
-      const printed = await patiently(
-        [first.endpoint],
-        "member",
-        "add",
-        "later",
-        "--learner",
-        "--peer-urls=http://a:1",
-      );
-      const [, id] = /Member +([0-9a-f]+) added/.exec(printed) ?? [];
-      await patiently([first.endpoint], "member", "update", id as string, "--peer-urls=http://b:1");
-      await patiently([first.endpoint], "member", "remove", id as string);
-      const known = await contentOf(mixed.client(first));
-      for (const member of mixed.members) expect(await contentOf(mixed.client(member))).toEqual(known);
-      expect(await etcdctl(endpointsOf(mixed), "endpoint", "hashkv")).toContain(String(known.hash));
-    },
-    TEST_MS,
-  );
+    for (const [member, signal] of [
+      [promoted, "SIGKILL"],
+      [added, "SIGTERM"],
+    ] as const) {
+      await etcdctl([member.endpoint], "put", `before/${member.name}`, "1");
+      await member.kill(signal);
+      await etcdctl([first.endpoint], "put", `meanwhile/${member.name}`, "1");
+      const etcd = await returnMember(mixed, member);
+      await mixed.ready([etcd]);
+      await etcdctl([etcd.endpoint], "put", `after/${member.name}`, "1");
+    }
+    expect(await etcdctl([first.endpoint], "member", "list")).toBe(members);
+    // etcd 3.5 and 3.6 also change the v2 store that they got from Quorate.
+    const printed = await patiently([first.endpoint], "member", "add", "later", "--learner", "--peer-urls=http://a:1");
+    const [, id] = /Member +([0-9a-f]+) added/.exec(printed) ?? [];
+    await patiently([first.endpoint], "member", "update", id as string, "--peer-urls=http://b:1");
+    await patiently([first.endpoint], "member", "remove", id as string);
+    const known = await contentOf(mixed.client(first));
+    for (const member of mixed.members) expect(await contentOf(mixed.client(member))).toEqual(known);
+    expect(await etcdctl(endpointsOf(mixed), "endpoint", "hashkv")).toContain(String(known.hash));
+  });
 });

@@ -3,7 +3,7 @@ import { join } from "node:path";
 import { afterAll, beforeAll, describe, expect, test, vi } from "vitest";
 import { createAuthority } from "../tls/certificates.ts";
 import { expectAcknowledged } from "./agreement.ts";
-import { type Cluster, type MemberProcess, quorate } from "./cluster.ts";
+import { type Cluster, type MemberProcess, quorate, startAll } from "./cluster.ts";
 import { etcdBinary, etcdctl, hasEtcdctl, run, tryEtcdctl } from "./etcdctl.ts";
 import { RetriedLoad } from "./load.ts";
 import { cutAnew } from "./log-cuts.ts";
@@ -16,66 +16,52 @@ if (!hasEtcdctl) console.warn("SKIPPED: etcdctl is not on PATH, so nobody change
 
 const certificates = new Certificates();
 certificates.useForEtcdctl();
-afterAll(() => rmSync(certificates.files.directory, { recursive: true, force: true }));
-
-async function start(binaries?: readonly string[], extraFlags?: readonly string[]): Promise<Cluster> {
-  const cluster = await createSecureCluster(certificates, binaries, extraFlags);
-  for (const member of cluster.members) member.start();
-  await cluster.ready();
-  return cluster;
-}
-
-async function checkAll(cluster: Cluster, load: RetriedLoad, prefix: string): Promise<void> {
-  expect(load.problems).toEqual([]);
-  await expectAcknowledged(cluster, load, prefix);
-}
+afterAll(() => certificates.files.remove());
 
 describe.skipIf(!hasEtcdctl)("members that require certificates on every port", () => {
   let cluster: Cluster;
   let load: RetriedLoad;
 
   beforeAll(async () => {
-    cluster = await start(undefined, SHORT_LOG);
+    cluster = await startAll(await createSecureCluster(certificates, undefined, SHORT_LOG));
     load = new RetriedLoad(cluster, 6, "load");
   });
   afterAll(() => cluster?.destroy());
 
   test("send a snapshot to a member that was away, under load", async () => {
-    const [follower] = (await cluster.followers()) as [MemberProcess];
+    const follower = await cluster.follower();
     await follower.kill();
-    await cutAnew(cluster.members.filter((member) => member !== follower));
+    await load.atFullSpeed(cutAnew(cluster.others(follower)));
     follower.start();
     await follower.logged("applied snapshot");
     await cluster.ready([follower]);
     await load.progress(200);
-    await checkAll(cluster, load, "load/");
+    await expectAcknowledged(cluster, load);
   });
 
   test("give their state to a member that has lost its own", async () => {
     const [member, other] = (await cluster.followers()) as [MemberProcess, MemberProcess];
     await member.kill();
     rmSync(join(member.dataDir, "member", "state"), { recursive: true });
-    const file = (name: string): string => join(certificates.files.directory, name);
     const rebuilt = await run(quorate, [
       "rebuild",
       `--data-dir=${member.dataDir}`,
       `--endpoints=https://${other.endpoint}`,
       "--wal-segment-bytes=65536",
-      `--cacert=${file("ca.crt")}`,
-      `--cert=${file("client.crt")}`,
-      `--key=${file("client.key")}`,
+      `--cacert=${certificates.path("ca.crt")}`,
+      `--cert=${certificates.path("client.crt")}`,
+      `--key=${certificates.path("client.key")}`,
     ]);
     expect([rebuilt.code, rebuilt.stderr]).toEqual([0, expect.not.stringContaining("Warning")]);
-    member.start();
-    await cluster.ready([member]);
+    await cluster.start([member]);
     await load.progress(200);
-    await checkAll(cluster, load, "load/");
+    await expectAcknowledged(cluster, load);
   });
 
-  test("take a new member in, and promote it, also when a follower is asked", async () => {
+  test("accept a new member, and promote it, also when a follower is asked", async () => {
     const joined = await addMember(cluster, "m4", { learner: true, secureFlags: certificates.flagsOf });
     await joined.ready();
-    const [follower] = (await cluster.followers()) as [MemberProcess];
+    const follower = await cluster.follower();
     const id = await idOf(cluster, joined);
     await until("the learner has caught up", async () => {
       const { stdout } = await tryEtcdctl([follower.endpoint], "member", "promote", id);
@@ -84,7 +70,7 @@ describe.skipIf(!hasEtcdctl)("members that require certificates on every port", 
     expect(await etcdctl([follower.endpoint], "lease", "grant", "60")).toContain("granted with TTL(60s)");
     expect(await etcdctl([joined.endpoint], "endpoint", "health", "--cluster")).not.toContain("unhealthy");
     await load.progress(200);
-    await checkAll(cluster, load, "load/");
+    await expectAcknowledged(cluster, load);
   });
 
   test("lose no request while all certificates are replaced, including the authority", async () => {
@@ -125,7 +111,9 @@ describe.skipIf(!hasEtcdctl || etcdBinary === undefined)("members of ours and of
     certificates.files.text("ca.crt", authority.cert);
     certificates.files.write("client", certificates.client);
     certificates.issue(authority);
-    cluster = await start([etcdBinary as string, quorate, etcdBinary as string]);
+    cluster = await startAll(
+      await createSecureCluster(certificates, [etcdBinary as string, quorate, etcdBinary as string]),
+    );
   });
   afterAll(() => cluster?.destroy());
 
@@ -138,7 +126,7 @@ describe.skipIf(!hasEtcdctl || etcdBinary === undefined)("members of ours and of
       await load.progress(100);
       expect(await etcdctl(cluster.endpoints, "endpoint", "health")).not.toContain("unhealthy");
       await load.stop();
-      await checkAll(cluster, load, `mixed/${member.name}/`);
+      await expectAcknowledged(cluster, load);
     }
   });
 });

@@ -1,11 +1,8 @@
 import { readFileSync } from "node:fs";
-import { mkdtemp } from "node:fs/promises";
-import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { type ChannelCredentials, credentials } from "@grpc/grpc-js";
-import { freePorts } from "../ports.ts";
 import { type Authority, type Certificate, CertificateFiles, createAuthority } from "../tls/certificates.ts";
-import { Cluster, memberAt, type Place, quorate } from "./cluster.ts";
+import { Cluster, createCluster, type Place, quorate } from "./cluster.ts";
 
 /** The files of a cluster whose members require certificates on all ports. */
 export class Certificates {
@@ -25,30 +22,34 @@ export class Certificates {
     this.files.write("member", authority.issue("member", "both"));
   }
 
+  readonly path = (file: string): string => join(this.files.directory, file);
+
   /** As flags of a member. Flags that come later replace earlier ones. */
-  readonly flagsOf = ({ client, peer }: Place): readonly string[] => {
-    const at = (file: string): string => join(this.files.directory, file);
-    const urls = (port: number): string => `https://127.0.0.1:${port}`;
-    return [
-      `--listen-client-urls=${urls(client)}`,
-      `--advertise-client-urls=${urls(client)}`,
-      `--listen-peer-urls=${urls(peer)}`,
-      `--initial-advertise-peer-urls=${urls(peer)}`,
-      ...["", "peer-"].flatMap((prefix) => [
-        `--${prefix}cert-file=${at("member.crt")}`,
-        `--${prefix}key-file=${at("member.key")}`,
-        `--${prefix}trusted-ca-file=${at("ca.crt")}`,
-        `--${prefix}client-cert-auth`,
-      ]),
-    ];
-  };
+  readonly flagsOf = (place: Place): readonly string[] => [
+    ...httpsFlags(place),
+    ...["", "peer-"].flatMap((prefix) => [
+      `--${prefix}cert-file=${this.path("member.crt")}`,
+      `--${prefix}key-file=${this.path("member.key")}`,
+      `--${prefix}trusted-ca-file=${this.path("ca.crt")}`,
+      `--${prefix}client-cert-auth`,
+    ]),
+  ];
 
   /** Lets each `etcdctl` of this process show the client's certificate. */
   useForEtcdctl(): void {
     for (const [name, file] of Object.entries({ CACERT: "ca.crt", CERT: "client.crt", KEY: "client.key" })) {
-      process.env[`ETCDCTL_${name}`] = join(this.files.directory, file);
+      process.env[`ETCDCTL_${name}`] = this.path(file);
     }
   }
+}
+
+export const httpsFlags = ({ client, peer }: Place): string[] => [
+  ...["listen-client", "advertise-client"].map((flag) => `--${flag}-urls=https://127.0.0.1:${client}`),
+  ...["listen-peer", "initial-advertise-peer"].map((flag) => `--${flag}-urls=https://127.0.0.1:${peer}`),
+];
+
+export function initialWithHttps(places: readonly Place[]): string {
+  return `--initial-cluster=${places.map(({ name, peer }) => `${name}=https://127.0.0.1:${peer}`).join()}`;
 }
 
 /** Members of these programs, with free ports and a directory of their own, not started. */
@@ -58,17 +59,12 @@ export async function createSecureCluster(
   extraFlags: readonly string[] = [],
   env: Readonly<Record<string, string>> = {},
 ): Promise<Cluster> {
-  const directory = await mkdtemp(join(tmpdir(), "quorate-e2e-"));
-  const ports = await freePorts(2 * binaries.length);
-  const places = binaries.map((_, i) => ({
-    name: `m${i + 1}`,
-    client: ports[2 * i] as number,
-    peer: ports[2 * i + 1] as number,
-  }));
-  const initial = places.map(({ name, peer }) => `${name}=https://127.0.0.1:${peer}`).join();
-  const members = places.map((place, i) =>
-    memberAt(directory, place, initial, [...certificates.flagsOf(place), ...extraFlags], binaries[i], env),
-  );
+  const flagsOf = (place: Place, all: readonly Place[]) => [
+    initialWithHttps(all),
+    ...certificates.flagsOf(place),
+    ...extraFlags,
+  ];
+  const { members, directory } = await createCluster(binaries.length, flagsOf, binaries, env);
   return new Cluster(members, directory, credentialsIn(certificates.files.directory));
 }
 

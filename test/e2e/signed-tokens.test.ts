@@ -1,12 +1,13 @@
 import { generateKeyPairSync, type KeyObject } from "node:crypto";
-import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
-import { tmpdir } from "node:os";
+import { writeFileSync } from "node:fs";
 import { join } from "node:path";
-import { afterEach, beforeEach, describe, expect, test } from "vitest";
+import { describe, expect, test } from "vitest";
 import { rpcs } from "../../proto/generated/services.ts";
 import type { ApiClient } from "./client.ts";
-import { type Cluster, quorate, startCluster } from "./cluster.ts";
+import { quorate } from "./cluster.ts";
 import { etcdBinary, etcdVersion } from "./etcdctl.ts";
+import { directoryForTest, startForTest } from "./fixtures.ts";
+import { enableAuth } from "./requests.ts";
 
 if (etcdBinary === undefined) console.warn("SKIPPED: no etcd whose signed tokens could be compared");
 
@@ -21,18 +22,8 @@ const pairs = {
 } as const;
 
 describe.skipIf(etcdBinary === undefined)("signed tokens", () => {
-  let directory: string;
-  const clusters: Cluster[] = [];
-  beforeEach(() => {
-    directory = mkdtempSync(join(tmpdir(), "quorate-keys-"));
-  });
-  afterEach(async () => {
-    await Promise.all(clusters.splice(0).map((cluster) => cluster.destroy()));
-    rmSync(directory, { recursive: true, force: true });
-  });
-
   const write = (name: string, content: string | Buffer): string => {
-    const path = join(directory, name);
+    const path = join(directoryForTest(), name);
     writeFileSync(path, content);
     return path;
   };
@@ -46,30 +37,25 @@ describe.skipIf(etcdBinary === undefined)("signed tokens", () => {
   };
   /** Starts a server with the users root and ann. Only root may write. */
   const start = async (binary: string, authToken: string): Promise<ApiClient> => {
-    const cluster = await startCluster(1, [`--auth-token=${authToken}`, "--bcrypt-cost=4"], binary);
-    clusters.push(cluster);
-    const client = cluster.client(cluster.member(0));
-    for (const name of ["root", "ann"]) await client.unary(rpcs.AuthUserAdd, { name, password: PASSWORD });
-    await client.unary(rpcs.AuthUserGrantRole, { user: "root", role: "root" });
-    await client.unary(rpcs.AuthAuthEnable, {});
+    const client = (await startForTest(1, [`--auth-token=${authToken}`, "--bcrypt-cost=4"], binary)).client();
+    await enableAuth(client, PASSWORD, ["ann"]);
     return client;
   };
 
   test.each(["RS256", "ES256", "HS256", ...(isBefore36 ? [] : (["EdDSA"] as const))] as const)(
     "%s: etcd and Quorate accept each other's",
-    { timeout: 120_000 },
     async (method) => {
       const authToken = `jwt,sign-method=${method},${keysFor(method)},ttl=10m`;
       const servers = await Promise.all([quorate, etcdBinary as string].map((binary) => start(binary, authToken)));
       const [ours, theirs] = servers as [ApiClient, ApiClient];
-      for (const [giver, taker] of [
+      for (const [issuer, verifier] of [
         [ours, theirs],
         [theirs, ours],
       ] as const) {
         const tokenOf = async (name: string): Promise<string> =>
-          (await giver.unary(rpcs.AuthAuthenticate, { name, password: PASSWORD })).token;
+          (await issuer.unary(rpcs.AuthAuthenticate, { name, password: PASSWORD })).token;
         const put = (token: string) =>
-          taker.unary(rpcs.KVPut, { key: "k", value: Buffer.from("v") }, { metadata: { token } });
+          verifier.unary(rpcs.KVPut, { key: "k", value: Buffer.from("v") }, { metadata: { token } });
         const token = await tokenOf("root");
         expect((await put(token)).header?.revision).toBeGreaterThan(1);
         await expect(put(await tokenOf("ann"))).rejects.toThrow("permission denied");

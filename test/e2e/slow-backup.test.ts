@@ -1,23 +1,23 @@
 import { randomBytes } from "node:crypto";
 import { writeFile } from "node:fs/promises";
 import { join } from "node:path";
-import { expect, onTestFinished, test } from "vitest";
+import { expect, test } from "vitest";
 import type { SnapshotResponse } from "../../proto/generated/etcdserverpb.ts";
 import { rpcs } from "../../proto/generated/services.ts";
-import { createCluster, quorate, startAll, startCluster } from "./cluster.ts";
-import { restoreFlags, succeed } from "./data-moves.ts";
+import { startAll } from "./cluster.ts";
+import { restore } from "./data-moves.ts";
+import { createForTest, startForTest } from "./fixtures.ts";
+import { compactAll, PATIENCE } from "./requests.ts";
 import { until } from "./until.ts";
 
-const PATIENCE = { timeoutMs: 60_000 };
 const KEYS = 8;
 const VALUE_BYTES = 500_000;
 /** The history fills several segments, and is much larger than the buffers of the connection. */
 const VERSIONS = 9;
 
 test("a backup that is read slowly keeps the history that is compacted and rewritten meanwhile", async () => {
-  const cluster = await startCluster(1);
-  onTestFinished(() => cluster.destroy());
-  const client = cluster.client(cluster.member(0));
+  const cluster = await startForTest(1);
+  const client = cluster.client();
   const overwrite = async (keys: number): Promise<void> => {
     for (let key = 0; key < keys; key++)
       await client.put(`key/${key}`, "", { value: randomBytes(VALUE_BYTES) }, 60_000);
@@ -30,8 +30,7 @@ test("a backup that is read slowly keeps the history that is compacted and rewri
     [Symbol.asyncIterator]();
   const blobs: Uint8Array[] = [(await pieces.next()).value.blob];
   await overwrite(KEYS / 2);
-  const { revision = 0 } = (await client.status()).header ?? {};
-  await client.unary(rpcs.KVCompact, { revision, physical: true }, PATIENCE);
+  await compactAll(client);
   await client.unary(rpcs.MaintenanceDefragment, {}, PATIENCE);
   // The quota no longer counts the history, but its files stay for the backup.
   const { dbSize, dbSizeInUse } = await client.status();
@@ -42,9 +41,8 @@ test("a backup that is read slowly keeps the history that is compacted and rewri
 
   const file = join(cluster.directory, "saved.db");
   await writeFile(file, blobs);
-  const restored = await createCluster(1);
-  onTestFinished(() => restored.destroy());
-  await succeed(quorate, "restore", file, ...restoreFlags(restored.member(0)));
+  const restored = await createForTest(1);
+  await restore(file, restored.member(0));
   await startAll(restored);
-  expect(await restored.client(restored.member(0)).hashKv()).toMatchObject({ hash, compactRevision });
-}, 120_000);
+  expect(await restored.client().hashKv()).toMatchObject({ hash, compactRevision });
+});

@@ -67,7 +67,7 @@ test.each([
 ])("a leader gives up the leadership because $cause, and no lease is lost", async ({ cause, impair }) => {
   cluster = await startCluster(3, [], quorate, MAY_HANG);
   const slow = await cluster.leader();
-  const [follower] = (await cluster.followers()) as [MemberProcess];
+  const follower = await cluster.follower();
   const client = cluster.client(follower);
   const slowId = (await client.status()).leader;
   const expectLease = await keepLease(follower);

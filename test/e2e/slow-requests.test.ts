@@ -1,15 +1,12 @@
-import { afterEach, expect, test } from "vitest";
+import { expect, test } from "vitest";
 import { rpcs } from "../../proto/generated/services.ts";
-import { type Cluster, startCluster } from "./cluster.ts";
+import { startForTest } from "./fixtures.ts";
 import { until } from "./until.ts";
-
-let cluster: Cluster | undefined;
-afterEach(() => cluster?.destroy());
 
 type Line = Readonly<Record<string, unknown>>;
 
 test("slow requests are logged with etcd's fields, and without values", async () => {
-  cluster = await startCluster(1, ["--warning-apply-duration=1ns", "--warning-unary-request-duration=1ns"]);
+  const cluster = await startForTest(1, ["--warning-apply-duration=1ns", "--warning-unary-request-duration=1ns"]);
   const member = cluster.member(0);
   const client = cluster.client(member);
   await client.put("käse", "a secret");

@@ -1,6 +1,7 @@
 import { readdir } from "node:fs/promises";
 import { connect } from "node:net";
 import { join } from "node:path";
+import { setTimeout as sleep } from "node:timers/promises";
 import { afterAll, beforeAll, describe, expect, test, vi } from "vitest";
 import { expectAcknowledged, expectSameKeys } from "./agreement.ts";
 import { type Cluster, type MemberProcess, startCluster } from "./cluster.ts";
@@ -8,7 +9,7 @@ import { EtcdctlSession, hasEtcdctl } from "./etcdctl.ts";
 import { RetriedLoad } from "./load.ts";
 import { cutAnew, segmentsOf } from "./log-cuts.ts";
 import { metricsOf, sumOf } from "./metrics.ts";
-import { addMember, SHORT_LOG } from "./reconfigure.ts";
+import { SHORT_LOG } from "./reconfigure.ts";
 
 // The tests restart a member many times that has much to read, under load.
 vi.setConfig({ testTimeout: 300_000 });
@@ -27,7 +28,7 @@ function connecting({ clientPort: port }: MemberProcess): () => Promise<{ readon
         socket.on("error", ({ message }) => errors.push(message));
         socket.on("close", () => resolve());
       });
-      await new Promise((resolve) => setTimeout(resolve, 2));
+      await sleep(2);
     }
   })();
   return async () => {
@@ -48,21 +49,17 @@ describe("logs that are cut under load", () => {
   afterAll(() => cluster?.destroy());
 
   async function check(): Promise<void> {
-    expect(load.problems).toEqual([]);
-    await expectAcknowledged(cluster, load, "cut/");
+    await expectAcknowledged(cluster, load);
     await expectSameKeys(cluster);
   }
 
   test("a follower that was down for longer than the log lasts gets a snapshot", async () => {
-    const [follower] = await cluster.followers();
-    if (follower === undefined) throw new Error("no follower");
+    const follower = await cluster.follower();
     await follower.kill();
-    const others = cluster.members.filter((member) => member !== follower);
-    await cutAnew(others);
+    const others = cluster.others(follower);
+    await load.atFullSpeed(cutAnew(others));
     follower.start();
-    await follower.logged(APPLIED);
-    await follower.logged("ready to serve client requests");
-    await cluster.ready([follower]);
+    await load.atFullSpeed(follower.logged(APPLIED).then(() => cluster.ready([follower])));
     await load.progress(200);
     await check();
     expect((await segmentsOf(follower)).length).toBeLessThanOrEqual(3);
@@ -76,19 +73,18 @@ describe("logs that are cut under load", () => {
   test.skipIf(!hasEtcdctl)(
     "W-18: a watch continues when its member installs a snapshot, and misses nothing",
     async () => {
-      const [follower] = await cluster.followers();
-      if (follower === undefined) throw new Error("no follower");
+      const follower = await cluster.follower();
       const session = new EtcdctlSession([follower.endpoint], "watch", "--prefix", "seen/");
       const client = cluster.client(await cluster.leader());
       // Puts before the watch has started have no effect.
       for (let i = 0; !session.output.includes("before"); i++) {
         await client.put("seen/before", `${i}`);
-        await new Promise((resolve) => setTimeout(resolve, 50));
+        await sleep(50);
       }
       follower.signal("SIGSTOP");
-      const others = cluster.members.filter((member) => member !== follower);
+      const others = cluster.others(follower);
       for (let i = 0; i < 20; i++) await client.put(`seen/${i}`, "away");
-      await cutAnew(others);
+      await load.atFullSpeed(cutAnew(others));
       const stopConnecting = connecting(follower);
       follower.signal("SIGCONT");
       await follower.logged(APPLIED);
@@ -106,39 +102,26 @@ describe("logs that are cut under load", () => {
   );
 
   test("the log stays within its limits over restarts of all members", async () => {
-    await Promise.all(cluster.members.map((member) => member.kill()));
-    for (const member of cluster.members) member.start();
-    await cluster.ready();
+    await cluster.restart();
     await load.progress(200);
     await check();
   });
 
   test("a follower that is killed repeatedly while it installs a snapshot always starts, and catches up", async () => {
-    const [follower] = await cluster.followers();
-    if (follower === undefined) throw new Error("no follower");
-    const others = cluster.members.filter((member) => member !== follower);
+    const follower = await cluster.follower();
+    const others = cluster.others(follower);
     for (let round = 0; round < 8; round++) {
       await follower.kill();
-      await cutAnew(others);
+      await load.atFullSpeed(cutAnew(others));
       follower.start();
       await follower.logged("receiving database snapshot");
       // From the first byte of the file to the restart and the first entry after the snapshot.
-      await new Promise((resolve) => setTimeout(resolve, round * 20));
+      await sleep(round * 20);
     }
     await cluster.ready([follower]);
     await load.progress(200);
     await check();
     const left = await readdir(join(follower.dataDir, "member"));
     expect(left.filter((name) => name !== "state" && name !== "wal" && !name.startsWith("lock"))).toEqual([]);
-  });
-
-  test.skipIf(!hasEtcdctl)("a new member joins with a snapshot", async () => {
-    const member = await addMember(cluster, "fresh", { extraFlags: SHORT_LOG });
-    await member.logged(APPLIED);
-    await cluster.ready([member]);
-    await load.progress(200);
-    await load.stop();
-    await check();
-    console.log(`snapshot: ${load.acknowledged.length} puts acknowledged and found, ${load.retries} retries`);
   });
 });

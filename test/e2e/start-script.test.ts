@@ -2,11 +2,11 @@
 
 import { type ChildProcess, spawn, spawnSync } from "node:child_process";
 import { once } from "node:events";
-import { chmod, mkdtemp, rm, writeFile } from "node:fs/promises";
+import { mkdtemp, rm, writeFile } from "node:fs/promises";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { afterAll, beforeAll, expect, test } from "vitest";
-import { type Cluster, createCluster, quorate } from "./cluster.ts";
+import { type Cluster, quorate } from "./cluster.ts";
 import { run } from "./etcdctl.ts";
 import { until } from "./until.ts";
 
@@ -15,6 +15,9 @@ const PROTECTED = `
 import ctypes, os, sys
 if ctypes.CDLL(None).prctl(65, 1, 0, 0, 0): sys.exit("no PR_SET_MDWE")
 os.execvp(sys.argv[1], sys.argv[1:])`;
+
+import { startCluster } from "./cluster.ts";
+
 const canProtect = spawnSync("python3", ["-c", PROTECTED, "true"]).status === 0;
 
 let directory: string;
@@ -24,11 +27,8 @@ let cluster: Cluster;
 beforeAll(async () => {
   directory = await mkdtemp(join(tmpdir(), "quorate-signals-"));
   program = join(directory, "quorate");
-  await writeFile(program, `#!/bin/sh\ntrap "" HUP INT\nexec ${quorate} "$@"\n`);
-  await chmod(program, 0o755);
-  cluster = await createCluster(1, [], program);
-  cluster.member(0).start();
-  await cluster.ready();
+  await writeFile(program, `#!/bin/sh\ntrap "" HUP INT\nexec ${quorate} "$@"\n`, { mode: 0o755 });
+  cluster = await startCluster(1, [], program);
 });
 afterAll(async () => {
   await cluster?.destroy();
@@ -49,7 +49,7 @@ function command(...words: string[]): { child: ChildProcess; output: string } {
 }
 
 test("a watch goes on after ignored signals, and ends with SIGTERM", async () => {
-  const client = cluster.client(cluster.member(0));
+  const client = cluster.client();
   await client.put("k", "first");
   const watch = command("watch", "k", "--rev=1");
   await until("the first event", () => watch.output.includes("first"));
@@ -67,7 +67,7 @@ test("like etcdctl, a lock is released at SIGINT, even in the background of a sc
   await until("the lock", () => lock.output.startsWith("l/"));
   lock.child.kill("SIGINT");
   await once(lock.child, "exit");
-  const client = cluster.client(cluster.member(0));
+  const client = cluster.client();
   expect(await client.get(lock.output.split("\n")[0] ?? "")).toBeUndefined();
 });
 

@@ -1,17 +1,12 @@
 import { once } from "node:events";
 import { readdir } from "node:fs/promises";
-import { connect, createServer, type Socket } from "node:net";
-import { afterEach, expect, test } from "vitest";
+import { connect, createServer } from "node:net";
+import { expect, onTestFinished, test } from "vitest";
 import { rpcs } from "../../proto/generated/services.ts";
 import { freePorts } from "../ports.ts";
-import { type Cluster, createCluster, type MemberProcess, startCluster } from "./cluster.ts";
-
-let cluster: Cluster | undefined;
-let idle: Socket | undefined;
-afterEach(async () => {
-  idle?.destroy();
-  await cluster?.destroy();
-});
+import type { MemberProcess } from "./cluster.ts";
+import { createForTest, startForTest } from "./fixtures.ts";
+import { ALL_KEYS } from "./requests.ts";
 
 const PAUSES = [
   "--compaction-batch-limit=1",
@@ -33,7 +28,7 @@ function millisecondsBetween(member: MemberProcess, first: string, second: strin
 }
 
 test("a stop does not wait for the pause of a compaction, its caller or an idle connection", async () => {
-  cluster = await startCluster(1, PAUSES);
+  const cluster = await startForTest(1, PAUSES);
   const member = cluster.member(0);
   const client = cluster.client(member);
   for (let i = 0; i < 5; i++) await client.put("k", String(i));
@@ -41,27 +36,26 @@ test("a stop does not wait for the pause of a compaction, its caller or an idle 
     .unary(rpcs.KVCompact, { revision: 5, physical: true }, { timeoutMs: 60_000 })
     .catch((error: Error) => error.message);
   await expect.poll(async () => (await client.hashKv()).compactRevision, { timeout: 30_000 }).toBe(5);
-  idle = connect(member.clientPort, "127.0.0.1");
+  const idle = connect(member.clientPort, "127.0.0.1");
+  onTestFinished(() => void idle.destroy());
   await once(idle, "connect");
 
   expect(await member.kill("SIGTERM")).toEqual({ code: null, signal: "SIGTERM" });
   expect(await compaction).toContain("etcdserver: server stopped");
   expect(millisecondsBetween(member, "received signal", "closed etcd server")).toBeLessThan(STOP_MS);
-}, 120_000);
+});
 
 test.each(["client", "metrics"])(
   "with an occupied %s port, a member does not start, and releases its data",
   async (kind) => {
     const [metricsPort] = await freePorts(1);
     const flags = [`--listen-metrics-urls=http://127.0.0.1:${metricsPort}`, "--feature-gates=InitialCorruptCheck=true"];
-    cluster = await createCluster(1, flags);
+    const cluster = await createForTest(1, flags);
     const member = cluster.member(0);
     const other = createServer().listen(kind === "client" ? member.clientPort : metricsPort, "127.0.0.1");
     await once(other, "listening");
     try {
-      member.start();
-      expect(await member.exited()).toEqual({ code: 1, signal: null });
-      expect(member.log).toContain("another process listens there");
+      expect(await member.failToStart()).toContain("another process listens there");
       const files = await readdir(member.dataDir, { recursive: true });
       expect(files).toContain("member/wal");
       expect(files.filter((name) => name.includes("lock."))).toEqual([]);
@@ -71,31 +65,26 @@ test.each(["client", "metrics"])(
     member.start();
     await member.ready();
   },
-  120_000,
 );
 
 test("after a stop and after a kill, keys, history and leases are the same", async () => {
-  cluster = await startCluster(1, []);
+  const cluster = await startForTest(1, []);
   const member = cluster.member(0);
   const client = cluster.client(member);
   const { ID: lease } = await client.unary(rpcs.LeaseLeaseGrant, { TTL: 600 });
   for (let i = 0; i < 150; i++) await client.put(`key-${i % 100}`, String(i));
   await client.unary(rpcs.KVPut, { key: "leased", lease });
   await client.unary(rpcs.KVDeleteRange, { key: "key-1", rangeEnd: "key-2" });
-  const all = { key: "\0", rangeEnd: "\0" };
   const content = async () => {
-    const reader = cluster?.client(member) as typeof client;
-    const { kvs, count } = await reader.unary(rpcs.KVRange, all);
-    const { kvs: old } = await reader.unary(rpcs.KVRange, { ...all, revision: 120 });
-    const { keys } = await reader.unary(rpcs.LeaseLeaseTimeToLive, { ID: lease, keys: true });
+    const { kvs, count } = await client.unary(rpcs.KVRange, ALL_KEYS);
+    const { kvs: old } = await client.unary(rpcs.KVRange, { ...ALL_KEYS, revision: 120 });
+    const { keys } = await client.unary(rpcs.LeaseLeaseTimeToLive, { ID: lease, keys: true });
     return { kvs, count, old, keys: keys.map(String) };
   };
   const before = await content();
   expect(before).toMatchObject({ count: 90, keys: ["leased"] });
   for (const signal of ["SIGTERM", "SIGKILL", "SIGTERM"] as const) {
-    await member.kill(signal);
-    member.start();
-    await member.ready();
+    await cluster.restart([member], signal);
     expect(await content()).toEqual(before);
   }
-}, 120_000);
+});

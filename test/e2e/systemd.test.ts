@@ -1,25 +1,17 @@
-import { afterEach, expect, test, vi } from "vitest";
+import { expect, onTestFinished, test, vi } from "vitest";
 import { rpcs } from "../../proto/generated/services.ts";
 import { DatagramReceiver } from "../platform/datagram-receiver.ts";
 import { freePorts } from "../ports.ts";
-import { type Cluster, createCluster, startCluster } from "./cluster.ts";
+import { createForTest, startForTest } from "./fixtures.ts";
 import { cutAnew } from "./log-cuts.ts";
 import { joining, SHORT_LOG } from "./reconfigure.ts";
 import { until } from "./until.ts";
 
-let cluster: Cluster | undefined;
-let receiver: DatagramReceiver | undefined;
-afterEach(async () => {
-  vi.unstubAllEnvs();
-  receiver?.close();
-  await cluster?.destroy();
-});
-
 test("a member tells systemd when it serves clients, that its event loop runs, and when it stops", async () => {
   const path = `@quorate-e2e-${process.pid}`;
   const systemd = new DatagramReceiver(path);
-  receiver = systemd;
-  cluster = await createCluster(1, [], undefined, { NOTIFY_SOCKET: path, WATCHDOG_USEC: "100000" });
+  onTestFinished(() => systemd.close());
+  const cluster = await createForTest(1, [], undefined, { NOTIFY_SOCKET: path, WATCHDOG_USEC: "100000" });
   const member = cluster.member(0);
   member.start();
 
@@ -38,7 +30,7 @@ test("a member tells systemd when it serves clients, that its event loop runs, a
 });
 
 test("a new member that needs a snapshot is ready only when it serves clients", async () => {
-  cluster = await startCluster(1, SHORT_LOG);
+  const cluster = await startForTest(1, SHORT_LOG);
   const first = cluster.member(0);
   const client = cluster.client(first);
   let isCut = false;
@@ -49,8 +41,10 @@ test("a new member that needs a snapshot is ready only when it serves clients", 
   const [port = 0, peer = 0] = await freePorts(2);
   await client.unary(rpcs.ClusterMemberAdd, { peerURLs: [`http://127.0.0.1:${peer}`], isLearner: true });
   const path = `@quorate-joining-${process.pid}`;
-  receiver = new DatagramReceiver(path);
+  const systemd = new DatagramReceiver(path);
+  onTestFinished(() => systemd.close());
   vi.stubEnv("NOTIFY_SOCKET", path);
+  onTestFinished(() => void vi.unstubAllEnvs());
   const initial = `${first.name}=${first.peerUrl},new=http://127.0.0.1:${peer}`;
   const member = joining(cluster, { name: "new", client: port, peer }, initial);
   await member.logged("successfully notified init daemon");

@@ -1,13 +1,17 @@
-import { type ClientHttp2Session, connect as connectHttp2 } from "node:http2";
+import { once } from "node:events";
+import { existsSync } from "node:fs";
+import { connect as connectHttp2 } from "node:http2";
 import { request as httpsRequest } from "node:https";
 import { connect } from "node:net";
 import { join } from "node:path";
+import { text } from "node:stream/consumers";
 import { afterAll, beforeAll, describe, expect, test } from "vitest";
-import { freePorts } from "../ports.ts";
 import { createAuthority } from "../tls/certificates.ts";
 import { createSecured, type Secured } from "../tls/secured.ts";
-import { Cluster, MemberProcess, quorate } from "./cluster.ts";
+import { type Cluster, createCluster, type MemberProcess } from "./cluster.ts";
 import { EtcdctlSession, hasEtcdctl, run } from "./etcdctl.ts";
+import { createForTest } from "./fixtures.ts";
+import { httpsFlags } from "./secure-cluster.ts";
 import { until } from "./until.ts";
 
 const REJECTED = "rejected connection on client endpoint";
@@ -29,27 +33,20 @@ describe.skipIf(!hasEtcdctl)("a member behind TLS", () => {
   beforeAll(async () => {
     secured = createSecured();
     client = secured.files.write("client", secured.client);
-    const [port, peer] = (await freePorts(2)) as [number, number];
-    url = `https://127.0.0.1:${port}`;
-    const dataDir = join(secured.files.directory, "data");
     const { certFile, keyFile, trustedCaFile } = secured.paths;
-    member = new MemberProcess("default", dataDir, port, peer, [
-      `--data-dir=${dataDir}`,
-      `--listen-client-urls=${url}`,
-      `--advertise-client-urls=${url}`,
-      `--listen-peer-urls=http://127.0.0.1:${peer}`,
-      `--initial-advertise-peer-urls=http://127.0.0.1:${peer}`,
-      `--initial-cluster=default=http://127.0.0.1:${peer}`,
+    cluster = await createCluster(1, (place) => [
+      ...httpsFlags(place).filter((flag) => flag.includes("-client-")),
       `--cert-file=${certFile}`,
       `--key-file=${keyFile}`,
       `--trusted-ca-file=${trustedCaFile}`,
     ]);
-    cluster = new Cluster([member], secured.files.directory);
+    member = cluster.member(0);
+    url = `https://${member.endpoint}`;
     member.start();
     await member.ready();
     await member.logged("serving client traffic securely");
   });
-  afterAll(() => cluster?.destroy());
+  afterAll(() => cluster?.destroy().then(() => secured.files.remove()));
 
   test("etcdctl puts, gets and watches, and finds the member's address in the member list", async () => {
     const watch = new EtcdctlSession([url], ...flagsOf(), "watch", "k");
@@ -100,30 +97,11 @@ describe.skipIf(!hasEtcdctl)("a member behind TLS", () => {
   test("/health over HTTP/1.1 and HTTP/2, as with curl", async () => {
     const shown = { ca: secured.authority.cert, cert: secured.client.cert, key: secured.client.key };
     const healthy = '{"health":"true","reason":""}';
-    const first = await new Promise<[number | undefined, string]>((resolve, reject) => {
-      const request = httpsRequest(`${url}/health`, { ...shown, agent: false }, (response) => {
-        let body = "";
-        response.setEncoding("utf8").on("data", (text: string) => {
-          body += text;
-        });
-        response.on("end", () => resolve([response.statusCode, body]));
-      });
-      request.on("error", reject);
-      request.end();
-    });
-    expect(first).toEqual([200, healthy]);
-    const session: ClientHttp2Session = connectHttp2(url, shown);
-    const second = await new Promise<string>((resolve, reject) => {
-      session.on("error", reject);
-      const request = session.request({ ":path": "/health" });
-      let body = "";
-      request.setEncoding("utf8").on("data", (text: string) => {
-        body += text;
-      });
-      request.on("end", () => resolve(body));
-    });
+    const [first] = await once(httpsRequest(`${url}/health`, { ...shown, agent: false }).end(), "response");
+    expect([first.statusCode, await text(first)]).toEqual([200, healthy]);
+    const session = connectHttp2(url, shown);
+    expect(await text(session.request({ ":path": "/health" }))).toBe(healthy);
     session.destroy();
-    expect(second).toBe(healthy);
   });
 
   test("an incomplete handshake is closed within 10 s; plain text and random bytes do no harm", async () => {
@@ -159,21 +137,13 @@ describe.skipIf(!hasEtcdctl)("a member behind TLS", () => {
 
 test("a member without its certificate file does not start, reports the reason, and creates no directory", async () => {
   const { files, paths } = createSecured();
-  const [port, peer] = (await freePorts(2)) as [number, number];
-  const dataDir = join(files.directory, "data");
   const missing = join(files.directory, "none.crt");
-  const url = `https://127.0.0.1:${port}`;
-  const flags = [
-    `--data-dir=${dataDir}`,
-    `--listen-client-urls=${url}`,
-    `--advertise-client-urls=${url}`,
-    `--listen-peer-urls=http://127.0.0.1:${peer}`,
+  const cluster = await createForTest(1, ({ client }) => [
+    `--listen-client-urls=https://127.0.0.1:${client}`,
     `--cert-file=${missing}`,
     `--key-file=${paths.keyFile}`,
-  ];
-  const result = await run(quorate, flags);
-  expect(result.code).toBe(1);
-  expect(result.stderr).toContain(`cannot read --cert-file ${missing}: ENOENT`);
-  expect((await run("ls", [dataDir])).code).not.toBe(0);
+  ]);
+  expect(await cluster.member(0).failToStart()).toContain(`cannot read --cert-file ${missing}: ENOENT`);
+  expect(existsSync(cluster.member(0).dataDir)).toBe(false);
   files.remove();
 });

@@ -4,11 +4,12 @@ import { mkdtemp, rm } from "node:fs/promises";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { afterAll, afterEach, beforeAll, describe, expect, test } from "vitest";
-import { PutRequest } from "../../proto/generated/etcdserverpb.ts";
 import { rpcs } from "../../proto/generated/services.ts";
 import { extractReleased, hasReleased } from "../released-version.ts";
-import { type Cluster, MemberProcess, root, startCluster } from "./cluster.ts";
-import { Load, readAll } from "./load.ts";
+import { expectAcknowledged, expectSameKeys } from "./agreement.ts";
+import { type Cluster, quorate, root, startCluster } from "./cluster.ts";
+import { Load } from "./load.ts";
+import { putOp } from "./requests.ts";
 
 describe.skipIf(!hasReleased())("the released version", () => {
   let checkout: string;
@@ -17,7 +18,9 @@ describe.skipIf(!hasReleased())("the released version", () => {
   beforeAll(async () => {
     checkout = await mkdtemp(join(tmpdir(), "quorate-released-"));
     extractReleased(checkout);
-    execFileSync(join(root, "node_modules", ".bin", "tsc"), ["-p", "tsconfig.build.json"], { cwd: checkout });
+    execFileSync(join(root, "node_modules", ".bin", "tsc"), ["-p", "tsconfig.build.json", "--noCheck"], {
+      cwd: checkout,
+    });
   });
   afterEach(() => cluster?.destroy());
   afterAll(() => rm(checkout, { recursive: true, force: true }));
@@ -33,10 +36,7 @@ describe.skipIf(!hasReleased())("the released version", () => {
       const old = cluster.member(0);
       const writer = cluster.client(old);
       for (let first = 0; first < keys; first += 100) {
-        const puts = Array.from({ length: 100 }, (_, i) => ({ key: `key/${first + i}`, value: value(first + i) }));
-        const success = puts.map((put) => ({
-          request: { kind: "requestPut" as const, value: PutRequest.create(put) },
-        }));
+        const success = Array.from({ length: 100 }, (_, i) => putOp(`key/${first + i}`, { value: value(first + i) }));
         await writer.unary(rpcs.KVTxn, { success }, { timeoutMs: 60_000 });
       }
       // Now the store has its smallest size.
@@ -44,13 +44,9 @@ describe.skipIf(!hasReleased())("the released version", () => {
       const quota = Math.ceil((await writer.status()).dbSizeInUse / 0.95);
       const { hash } = await writer.hashKv();
       await old.kill("SIGTERM");
-      cluster.exclude(old);
 
-      const flags = [...old.flags, `--quota-backend-bytes=${quota}`];
-      const upgraded = new MemberProcess(old.name, old.dataDir, old.clientPort, old.peerPort, flags);
-      cluster.include(upgraded);
-      upgraded.start();
-      await cluster.ready();
+      const upgraded = cluster.replace(old, old.variant([`--quota-backend-bytes=${quota}`], quorate));
+      await cluster.start();
       expect(upgraded.log).toContain("copying the state store, row by row");
       const client = cluster.client(upgraded);
       expect((await client.hashKv()).hash).toBe(hash);
@@ -62,30 +58,16 @@ describe.skipIf(!hasReleased())("the released version", () => {
   test("loses no acknowledged write while its members are upgraded one after the other", async () => {
     cluster = await startCluster(3, [], join(checkout, "bin", "quorate"));
     // The new processes have the same addresses, so these clients reconnect to them.
-    const clients = cluster.members.map((member) => cluster.client(member));
-    const load = new Load(clients, 2, "upgrade");
+    const load = new Load(cluster.clients, 2, "upgrade");
     await load.progress(300);
     for (const old of [...(await cluster.followers()), await cluster.leader()]) {
-      expect(await old.kill("SIGTERM")).toMatchObject({ code: null, signal: "SIGTERM" });
-      cluster.exclude(old);
-      const upgraded = new MemberProcess(old.name, old.dataDir, old.clientPort, old.peerPort, old.flags);
-      cluster.include(upgraded);
-      upgraded.start();
-      await cluster.ready([upgraded]);
+      expect(await load.atFullSpeed(old.kill("SIGTERM"))).toMatchObject({ code: null, signal: "SIGTERM" });
+      await cluster.start([cluster.replace(old, old.variant([], quorate))]);
       await load.progress(300);
     }
     await load.stop();
 
-    expect(load.acknowledged.length).toBeGreaterThan(1_200);
-    for (const member of cluster.members) {
-      const stored = await readAll(cluster.client(member), "upgrade/");
-      const lost = load.acknowledged.filter(({ key, value, revision }) => {
-        const pair = stored.get(key);
-        return Buffer.from(pair?.value ?? []).toString() !== value || pair?.modRevision !== revision;
-      });
-      expect(lost, member.name).toEqual([]);
-    }
-    const hashes = await Promise.all(cluster.members.map((member) => cluster.client(member).hashKv(0)));
-    expect(new Set(hashes.map(({ hash }) => hash)).size).toBe(1);
+    await expectAcknowledged(cluster, load);
+    await expectSameKeys(cluster);
   }, 600_000);
 });

@@ -1,15 +1,14 @@
 import { rmSync } from "node:fs";
 import { join } from "node:path";
-import { afterEach, expect, test } from "vitest";
+import { expect, test } from "vitest";
 import { PermissionType } from "../../proto/generated/authpb.ts";
 import { rpcs } from "../../proto/generated/services.ts";
 import type { ServiceError } from "./client.ts";
-import { type Cluster, type MemberProcess, quorate, startCluster } from "./cluster.ts";
+import { type MemberProcess, quorate } from "./cluster.ts";
 import { hasEtcdctl, patient, run } from "./etcdctl.ts";
+import { startForTest } from "./fixtures.ts";
 import { blocks } from "./readme-session.ts";
-
-let cluster: Cluster;
-afterEach(() => cluster?.destroy());
+import { enableAuth } from "./requests.ts";
 
 /** The commands of the manual, with passwords, which etcdctl would ask for. */
 function commands(): string {
@@ -19,7 +18,7 @@ function commands(): string {
 }
 
 test.skipIf(!hasEtcdctl)("the commands of the manual allow a user only the keys of its role", async () => {
-  cluster = await startCluster(1);
+  const cluster = await startForTest(1);
   const type = (script: string) =>
     run("bash", ["-euc", script.replaceAll("etcdctl", `etcdctl ${patient.join(" ")}`)], {
       env: { ETCDCTL_API: "3", ETCDCTL_ENDPOINTS: cluster.endpoints.join() },
@@ -36,27 +35,21 @@ test.skipIf(!hasEtcdctl)("the commands of the manual allow a user only the keys 
 });
 
 test("root can rebuild the state store of a member", async () => {
-  cluster = await startCluster(3);
+  const cluster = await startForTest(3);
   const [member, other] = cluster.members as [MemberProcess, MemberProcess];
   const root = cluster.client(other);
-  await root.unary(rpcs.AuthUserAdd, { name: "root", password: "se:cret" });
-  await root.unary(rpcs.AuthUserGrantRole, { user: "root", role: "root" });
-  await root.unary(rpcs.AuthAuthEnable, {});
+  await enableAuth(root, "se:cret");
   await member.kill("SIGTERM");
   rmSync(join(member.dataDir, "member", "state"), { recursive: true });
   const words = ["rebuild", `--data-dir=${member.dataDir}`, `--endpoints=http://${other.endpoint}`];
   expect((await run(quorate, words)).stderr).toContain("add --user NAME:PASSWORD");
   expect(await run(quorate, [...words, "--user=root:se:cret"])).toMatchObject({ code: 0 });
-  member.start();
-  await cluster.ready([member]);
+  await cluster.start([member]);
 });
 
 test("only root can save a snapshot", async () => {
-  cluster = await startCluster(1);
-  const root = cluster.client(cluster.member(0));
-  for (const name of ["root", "ann"]) await root.unary(rpcs.AuthUserAdd, { name, password: "secret" });
-  await root.unary(rpcs.AuthUserGrantRole, { user: "root", role: "root" });
-  await root.unary(rpcs.AuthAuthEnable, {});
+  const cluster = await startForTest(1);
+  await enableAuth(cluster.client(), "secret", ["ann"]);
   const file = join(cluster.member(0).dataDir, "backup.db");
   const save = (user: string) =>
     run(quorate, [...patient, `--endpoints=${cluster.endpoints}`, `--user=${user}:secret`, "snapshot", "save", file]);
@@ -68,8 +61,8 @@ test("only root can save a snapshot", async () => {
 });
 
 test("a user who loses the permission to read an election no longer observes it", async () => {
-  cluster = await startCluster(1);
-  const root = cluster.client(cluster.member(0));
+  const cluster = await startForTest(1);
+  const root = cluster.client();
   for (const name of ["root", "ann"]) {
     await root.unary(rpcs.AuthUserAdd, { name, password: "secret" });
     await root.unary(rpcs.AuthRoleAdd, { name });

@@ -3,7 +3,8 @@ import { DowngradeRequestDowngradeAction as Action } from "../../proto/generated
 import { rpcs } from "../../proto/generated/services.ts";
 import { type Cluster, MemberProcess, startCluster } from "./cluster.ts";
 import { etcdBinary, etcdctl, etcdVersion, hasEtcdctl } from "./etcdctl.ts";
-import { addMember, endpointsOf, idOf, patiently, removeMember } from "./reconfigure.ts";
+import { addMember, endpointsOf, idOf, NOT_STRICT, patiently, removeMember } from "./reconfigure.ts";
+import { until } from "./until.ts";
 
 const isPossible = hasEtcdctl && etcdVersion?.startsWith("3.5.") === true;
 if (!isPossible) console.warn("SKIPPED: no etcd 3.5 and etcdctl to make a mixed cluster of");
@@ -13,44 +14,36 @@ describe.skipIf(!isPossible)("the version of a cluster of Quorate and etcd 3.5",
   let etcd: MemberProcess;
 
   beforeAll(async () => {
-    cluster = await startCluster(1, [], etcdBinary);
+    cluster = await startCluster(1, [NOT_STRICT], etcdBinary);
     etcd = cluster.member(0);
     for (const name of ["q1", "q2"]) await cluster.ready([await addMember(cluster, name)]);
   });
   afterAll(async () => cluster?.destroy());
 
-  const quorates = () => cluster.members.filter((member) => member !== etcd);
+  const quorates = () => cluster.others(etcd);
 
   async function versions(member: MemberProcess): Promise<Record<string, string>> {
     return (await (await fetch(`http://${member.endpoint}/version`)).json()) as Record<string, string>;
   }
 
   /** Resolves when all members know this cluster version. */
-  async function agreed(version: string): Promise<void> {
-    const deadline = Date.now() + 60_000;
-    for (;;) {
-      const all = await Promise.all(cluster.members.map(versions));
-      if (all.every(({ etcdcluster }) => etcdcluster === version)) return;
-      if (Date.now() > deadline) throw new Error(`no cluster version ${version}: ${JSON.stringify(all)}`);
-      await new Promise((resolve) => setTimeout(resolve, 200));
-    }
-  }
+  const agreed = (version: string): Promise<void> =>
+    until(`the cluster version is ${version}`, async () =>
+      (await Promise.all(cluster.members.map(versions))).every(({ etcdcluster }) => etcdcluster === version),
+    );
 
   /** Restarts the members of Quorate one after the other. */
   async function restart(...flags: string[]): Promise<void> {
     for (const old of quorates()) {
       await old.kill("SIGTERM");
-      cluster.exclude(old);
       const kept = old.flags.filter((flag) => !flag.startsWith("--etcd-version"));
       const next = new MemberProcess(old.name, old.dataDir, old.clientPort, old.peerPort, [...kept, ...flags]);
-      cluster.include(next);
-      next.start();
-      await cluster.ready([next]);
+      await cluster.start([cluster.replace(old, next)]);
     }
   }
 
   async function joinEtcd(name: string): Promise<void> {
-    etcd = await addMember(cluster, name, { ...(etcdBinary && { binary: etcdBinary }) });
+    etcd = await addMember(cluster, name, { binary: etcdBinary });
     await etcd.logged("ready to serve client requests");
     await etcdctl([etcd.endpoint], "put", name, "has joined");
     for (const { endpoint } of cluster.members) expect(await etcdctl([endpoint], "get", name)).toContain("has joined");
@@ -118,19 +111,12 @@ describe.skipIf(!isPossible)("the version of a cluster of Quorate and etcd 3.5",
   });
 
   test("a member does not start with a version below that of the cluster", async () => {
-    const [member] = quorates() as [MemberProcess];
     await removeMember(cluster, etcd);
     await restart("--etcd-version=3.6");
     await agreed("3.6.0");
-    const flags = member.flags.filter((flag) => !flag.startsWith("--etcd-version"));
-    const running = quorates().find(({ name }) => name === member.name) as MemberProcess;
-    await running.kill("SIGTERM");
-    const lower = new MemberProcess(member.name, member.dataDir, member.clientPort, member.peerPort, [
-      ...flags,
-      "--etcd-version=3.5",
-    ]);
-    lower.start();
-    expect((await lower.exited()).code).toBe(1);
-    expect(lower.log).toContain("--etcd-version=3.5 is below the version of the cluster, which is 3.6");
+    const member = quorates()[0] as MemberProcess;
+    await member.kill("SIGTERM");
+    const log = await member.variant(["--etcd-version=3.5"]).failToStart();
+    expect(log).toContain("--etcd-version=3.5 is below the version of the cluster, which is 3.6");
   });
 });

@@ -2,6 +2,7 @@ import { afterAll, beforeAll, describe, expect, test } from "vitest";
 import { WebSocket } from "ws";
 import { type Cluster, startCluster } from "./cluster.ts";
 import { etcdBinary } from "./etcdctl.ts";
+import { startForTest } from "./fixtures.ts";
 import { GatewaySession } from "./gateway-session.ts";
 
 interface Connect {
@@ -23,7 +24,7 @@ function talk(cluster: Cluster, path: string, messages: readonly string[], count
   return new Promise<unknown[]>((resolve, reject) => {
     const socket = new WebSocket(`ws://${cluster.member(0).endpoint}${path}`, protocols, { headers });
     const responses: unknown[] = [];
-    const take = (response: unknown): void => {
+    const receive = (response: unknown): void => {
       if (responses.length < count) responses.push(response);
       if (responses.length < count) return;
       socket.terminate();
@@ -32,8 +33,8 @@ function talk(cluster: Cluster, path: string, messages: readonly string[], count
     socket.on("open", () => {
       for (const message of messages) socket.send(message);
     });
-    socket.on("message", (data) => take(withoutHeader(String(data))));
-    socket.on("close", () => take("closed"));
+    socket.on("message", (data) => receive(withoutHeader(String(data))));
+    socket.on("close", () => receive("closed"));
     socket.on("unexpected-response", (_request, { statusCode }) => resolve([statusCode]));
     socket.on("error", reject);
   });
@@ -64,14 +65,10 @@ describe("WebSockets to the JSON gateway", () => {
   afterAll(() => cluster?.destroy());
 
   test.skipIf(etcdBinary === undefined)("a real etcd answers the same", async () => {
-    const etcd = await startCluster(1, [], etcdBinary);
-    try {
-      for (const [path, messages, count] of CONVERSATIONS) {
-        const ours = await talk(cluster, path, messages, count);
-        expect([path, ours]).toEqual([path, await talk(etcd, path, messages, count)]);
-      }
-    } finally {
-      await etcd.destroy();
+    const etcd = await startForTest(1, [], etcdBinary);
+    for (const [path, messages, count] of CONVERSATIONS) {
+      const ours = await talk(cluster, path, messages, count);
+      expect([path, ours]).toEqual([path, await talk(etcd, path, messages, count)]);
     }
   });
 

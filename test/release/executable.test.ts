@@ -1,9 +1,10 @@
 import { copyFileSync, readFileSync } from "node:fs";
 import { join } from "node:path";
 import { afterAll, expect, test } from "vitest";
+import { expectAcknowledged } from "../e2e/agreement.ts";
 import type { Cluster } from "../e2e/cluster.ts";
 import { Load } from "../e2e/load.ts";
-import { expectNothingLost, Machine, type Place, placesOf, release, version } from "./machine.ts";
+import { Machine, type Place, placesOf, release, version } from "./machine.ts";
 
 /** Not in /etc/passwd. */
 const USER = "54321";
@@ -33,8 +34,7 @@ test("the file alone runs three members, etcdctl and etcdutl, without Node, root
   expect(await shell("quorate --version")).toContain(version);
 
   cluster = machine.cluster(places.map((place, i) => memberAt(place, i === 0 ? "etcd" : "quorate")));
-  for (const member of cluster.members) member.start();
-  await cluster.ready();
+  await cluster.start();
   const statuses = cluster.members.map(({ pid }) => readFileSync(`/proc/${pid}/status`, "utf8"));
   expect(statuses.map((status) => /^Name:\t(.*)/.exec(status)?.[1])).toEqual(["etcd", "quorate", "quorate"]);
   for (const status of statuses) expect(status).toMatch(new RegExp(`^Uid:\\t${USER}\\b.*^CapEff:\\t0+$`, "ms"));
@@ -47,7 +47,7 @@ test("the file alone runs three members, etcdctl and etcdutl, without Node, root
   await load.stop();
   crashed.start();
   await cluster.ready();
-  await expectNothingLost(cluster, load, "load/");
+  await expectAcknowledged(cluster, load);
 
   const patience = "export ETCDCTL_DIAL_TIMEOUT=60s ETCDCTL_COMMAND_TIMEOUT=60s";
   const session = await shell(`${patience} ETCDCTL_ENDPOINTS=${cluster.endpoints.join()}

@@ -4,9 +4,8 @@ import { chmodSync, mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync 
 import { tmpdir } from "node:os";
 import { dirname, join } from "node:path";
 import { expect } from "vitest";
-import { Cluster, MemberProcess, root } from "../e2e/cluster.ts";
+import { Cluster, freePlaces, MemberProcess, root } from "../e2e/cluster.ts";
 import { type CommandResult, run } from "../e2e/etcdctl.ts";
-import { type Load, readAll } from "../e2e/load.ts";
 import { blockOf } from "../e2e/readme-session.ts";
 import { freePorts } from "../ports.ts";
 
@@ -118,13 +117,7 @@ export interface Place {
 
 /** Returns the members of a new cluster, with free ports. */
 export async function placesOf(dataDirs: readonly string[]): Promise<Place[]> {
-  const ports = await freePorts(2 * dataDirs.length);
-  const places = dataDirs.map((dataDir, i) => ({
-    name: `m${i + 1}`,
-    dataDir,
-    client: ports[2 * i] as number,
-    peer: ports[2 * i + 1] as number,
-  }));
+  const places = (await freePlaces(dataDirs.length)).map((place, i) => ({ ...place, dataDir: dataDirs[i] as string }));
   return places.map((place) => ({
     ...place,
     config: `name: ${place.name}
@@ -144,15 +137,4 @@ export async function placeOfSample(machine: Machine): Promise<Place> {
   const config = machine.read("/etc/quorate.yaml").replaceAll(":2379", `:${client}`).replaceAll(":2380", `:${peer}`);
   machine.write("/etc/quorate.yaml", config);
   return { name: "quorate1", dataDir: "/var/lib/quorate", client, peer, config };
-}
-
-/** Each member must have each put that was acknowledged so far. */
-export async function expectNothingLost(cluster: Cluster, load: Load, prefix: string): Promise<void> {
-  const acknowledged = [...load.acknowledged];
-  expect(acknowledged.length).toBeGreaterThan(0);
-  for (const member of cluster.members) {
-    const stored = await readAll(cluster.client(member), prefix);
-    const lost = acknowledged.filter(({ key, revision }) => stored.get(key)?.modRevision !== revision);
-    expect(lost, member.name).toEqual([]);
-  }
 }

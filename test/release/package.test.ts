@@ -2,20 +2,12 @@ import { execFileSync } from "node:child_process";
 import { copyFileSync, existsSync, lstatSync, mkdirSync, readlinkSync, realpathSync, rmSync } from "node:fs";
 import { join } from "node:path";
 import { afterEach, expect, test } from "vitest";
+import { expectAcknowledged } from "../e2e/agreement.ts";
 import { type Cluster, type MemberProcess, root } from "../e2e/cluster.ts";
 import { run } from "../e2e/etcdctl.ts";
 import { Load } from "../e2e/load.ts";
 import { extractReleased, hasReleased } from "../released-version.ts";
-import {
-  expectNothingLost,
-  Machine,
-  type Place,
-  placeOfSample,
-  placesOf,
-  prepared,
-  release,
-  version,
-} from "./machine.ts";
+import { Machine, type Place, placeOfSample, placesOf, prepared, release, version } from "./machine.ts";
 import { OWN_UNIT, PACKAGED_UNIT, Systemd } from "./systemd.ts";
 
 /** The last release that could only be installed as a clone. */
@@ -45,7 +37,7 @@ test("the package installs beside those of etcd and starts nothing; its sample s
   expect(fields).toMatch(/^Depends: libc6 \(>= 2\.\d+\).*libstdc\+\+6 \(>= /m);
 
   expect(await machine.type("package")).toContain("No member was started");
-  expect(systemd.takeChanges()).toEqual([]);
+  expect(systemd.newChanges()).toEqual([]);
   expect(await machine.run("stat -c '%U:%G %a' /var/lib/quorate; dpkg --verify quorate")).toBe("quorate:quorate 700\n");
   expect(machine.read("/usr/share/doc/quorate/copyright")).toContain("Node.js");
   // dpkg refuses to unpack a file that another package has.
@@ -87,11 +79,7 @@ test.runIf(hasReleased(CLONED))(
     for (const member of members) member.start();
     systemd.supervise(running.member(0));
     await running.ready();
-    const load = new Load(
-      members.map((member) => running.client(member)),
-      1,
-      "load",
-    );
+    const load = new Load(running.clients, 1, "load");
     await load.progress(100);
 
     const restartEach = async (): Promise<void> => {
@@ -100,15 +88,14 @@ test.runIf(hasReleased(CLONED))(
         await old.kill("SIGTERM");
         const member = systemd.member(place, configOf(place));
         members[i] = member;
-        running.exclude(old);
-        running.include(member);
+        running.replace(old, member);
         member.start();
         if (place === first) systemd.supervise(member);
         await running.ready([member]);
         expect(programOf(member)).toMatch(new RegExp(`${PROGRAM}$`));
         await load.progress(100);
       }
-      await expectNothingLost(running, load, "load/");
+      await expectAcknowledged(running, load);
     };
     const expectUndisturbed = async (): Promise<void> => {
       expect(members.map((member) => member.running)).toEqual([true, true, true]);
@@ -119,12 +106,12 @@ test.runIf(hasReleased(CLONED))(
     // The package does not stop a member that it has not installed.
     const install = `dpkg --force-confold --install /mnt/release/${file}`;
     await machine.run(`${install}; dpkg --remove quorate`);
-    expect(systemd.takeChanges()).toEqual([]);
+    expect(systemd.newChanges()).toEqual([]);
 
     const advice = await machine.type("migrate");
     expect(advice).toContain("Run: rm /usr/local/bin/quorate");
     expect(advice).toContain(`rm ${OWN_UNIT} && systemctl reenable quorate`);
-    expect(systemd.takeChanges()).toEqual(["reenable quorate"]);
+    expect(systemd.newChanges()).toEqual(["reenable quorate"]);
     await expectUndisturbed();
     await restartEach();
     rmSync(machine.path("/usr/local/bin/node"));
@@ -134,7 +121,7 @@ test.runIf(hasReleased(CLONED))(
       dpkg-deb -Znone --build /tmp/newer /tmp/newer.deb`);
     const upgrade = await machine.run("apt-get install /tmp/newer.deb");
     expect(upgrade.match(/^quorate: .*/gm)).toEqual([expect.stringContaining("still runs the previous version")]);
-    expect(systemd.takeChanges()).toEqual([]);
+    expect(systemd.newChanges()).toEqual([]);
     for (const member of members) expect(programOf(member)).toMatch(/ \(deleted\)$/);
     await expectUndisturbed();
     await restartEach();
@@ -159,7 +146,7 @@ test.runIf(hasReleased(CLONED))(
     await running.ready();
     await load.progress(100);
     await load.stop();
-    await expectNothingLost(running, load, "load/");
+    await expectAcknowledged(running, load);
   },
   400_000,
 );

@@ -29,7 +29,7 @@ export class Systemd {
   }
 
   /** Returns the calls since the last time that start, stop or enable something. */
-  takeChanges(): string[] {
+  newChanges(): string[] {
     const calls = this.#machine.read("/run/systemctl.calls").split("\n");
     this.#machine.write("/run/systemctl.calls", "");
     return calls.filter((call) => /\b(\w*start|stop|kill|\w*enable|disable)\b/.test(call));

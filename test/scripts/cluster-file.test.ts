@@ -1,17 +1,12 @@
-import { mkdtempSync, rmSync } from "node:fs";
-import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { expect, test } from "vitest";
 import { firstOptions } from "../../scripts/cluster-file.ts";
+import { directoryForTest } from "../e2e/fixtures.ts";
 
 test("data belongs to the options with which it was created", () => {
-  const directory = mkdtempSync(join(tmpdir(), "quorate-options-"));
-  try {
-    expect(firstOptions(join(directory, "older"), "--base-port 1", true)).toBeUndefined();
-    const data = join(directory, "data");
-    expect(firstOptions(data, "--base-port 1", false)).toBe("--base-port 1");
-    expect(firstOptions(data, "--base-port 2", true)).toBe("--base-port 1");
-  } finally {
-    rmSync(directory, { recursive: true });
-  }
+  const directory = directoryForTest();
+  expect(firstOptions(join(directory, "older"), "--base-port 1", true)).toBeUndefined();
+  const data = join(directory, "data");
+  expect(firstOptions(data, "--base-port 1", false)).toBe("--base-port 1");
+  expect(firstOptions(data, "--base-port 2", true)).toBe("--base-port 1");
 });

@@ -1,16 +1,11 @@
-import { mkdtempSync, readdirSync, readFileSync, rmSync } from "node:fs";
-import { tmpdir } from "node:os";
+import { readdirSync, readFileSync } from "node:fs";
 import { join } from "node:path";
-import { afterEach, beforeEach, expect, test } from "vitest";
+import { expect, test } from "vitest";
 import { appendToLog } from "../../scripts/log-file.ts";
-
-let directory: string;
-beforeEach(() => {
-  directory = mkdtempSync(join(tmpdir(), "quorate-log-"));
-});
-afterEach(() => rmSync(directory, { recursive: true }));
+import { directoryForTest } from "../e2e/fixtures.ts";
 
 test("a log has at most two files of the maximum size, with the latest lines", () => {
+  const directory = directoryForTest();
   const path = join(directory, "a.log");
   for (let i = 10; i < 99; i++) appendToLog(path, `line ${i}`, 24);
   expect(readdirSync(directory).sort()).toEqual(["a.log", "a.log.1"]);

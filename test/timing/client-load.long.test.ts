@@ -1,60 +1,49 @@
 import { execFile } from "node:child_process";
 import { join } from "node:path";
 import { promisify } from "node:util";
-import { expect, test } from "vitest";
+import { expect, onTestFinished, test } from "vitest";
 import { connect, type RequestError } from "../../src/connect/exports.ts";
-import { root, startCluster } from "../e2e/cluster.ts";
+import { root } from "../e2e/cluster.ts";
+import { startForTest } from "../e2e/fixtures.ts";
 
 test("100,000 puts without await succeed in little memory, and keep the event loop and a lease alive", async () => {
-  const cluster = await startCluster(1);
-  try {
-    const program = [join(root, "test/connect/burst.mjs"), "quorate/client", ...cluster.endpoints];
-    const { stdout } = await promisify(execFile)(process.execPath, program, { timeout: 280_000 });
-    console.log(stdout);
-    const cost = JSON.parse(stdout);
-    expect(cost).toMatchObject({ stored: 100_000, isLeaseLost: false });
-    expect(cost.megabytes).toBeLessThan(300);
-    expect(cost.longestTurnMs).toBeLessThanOrEqual(100);
-  } finally {
-    await cluster.destroy();
-  }
+  const cluster = await startForTest(1);
+  const program = [join(root, "test/connect/burst.mjs"), "quorate/client", ...cluster.endpoints];
+  const { stdout } = await promisify(execFile)(process.execPath, program, { timeout: 280_000 });
+  console.log(stdout);
+  const cost = JSON.parse(stdout);
+  expect(cost).toMatchObject({ stored: 100_000, isLeaseLost: false });
+  expect(cost.megabytes).toBeLessThan(300);
+  expect(cost.longestTurnMs).toBeLessThanOrEqual(100);
 }, 300_000);
 
-test("members that restart one after the other fail no request that they have not taken, and no put is applied twice", async () => {
-  const cluster = await startCluster(3);
+test("members that restart one after the other fail no request that they have not accepted, and no put is applied twice", async () => {
+  const cluster = await startForTest(3);
   const clients = Array.from({ length: 6 }, () => connect({ endpoints: cluster.endpoints, timeoutMs: 60_000 }));
-  try {
-    let isRestarting = true;
-    const failures: string[] = [];
-    const writers = [...clients, ...clients, ...clients].map(async (db, writer) => {
-      let puts = 0;
-      let unknown = 0;
-      for (; isRestarting; puts++) {
-        await db.put(`${writer}`, "v").catch((error: RequestError) => {
-          // A member has forwarded this put to a leader that was replaced. It cannot know the outcome.
-          if (error.reason === "timeoutLeaderFailure") unknown++;
-          else failures.push(`put: ${error}`);
-        });
-        await db.get(`${writer}`).catch((error: unknown) => failures.push(`get: ${error}`));
-      }
-      return { puts, unknown, version: (await db.get(`${writer}`))?.version ?? 0 };
-    });
-    try {
-      for (const member of cluster.members) {
-        await member.kill("SIGTERM");
-        member.start();
-        await cluster.ready();
-      }
-    } finally {
-      isRestarting = false;
+  for (const client of clients) onTestFinished(() => client.close());
+  let isRestarting = true;
+  const failures: string[] = [];
+  const writers = [...clients, ...clients, ...clients].map(async (db, writer) => {
+    let puts = 0;
+    let unknown = 0;
+    for (; isRestarting; puts++) {
+      await db.put(`${writer}`, "v").catch((error: RequestError) => {
+        // A member has forwarded this put to a leader that was replaced. It cannot know the outcome.
+        if (error.reason === "timeoutLeaderFailure") unknown++;
+        else failures.push(`put: ${error}`);
+      });
+      await db.get(`${writer}`).catch((error: unknown) => failures.push(`get: ${error}`));
     }
-    const results = await Promise.all(writers);
-    console.log(`${results.reduce((sum, { puts }) => sum + puts, 0)} pairs of put and get`);
-    console.log(`${results.reduce((sum, { unknown }) => sum + unknown, 0)} puts have met a change of the leader`);
-    expect(failures).toEqual([]);
-    expect(results.filter(({ puts, unknown, version }) => version > puts || version < puts - unknown)).toEqual([]);
+    return { puts, unknown, version: (await db.get(`${writer}`))?.version ?? 0 };
+  });
+  try {
+    for (const member of cluster.members) await cluster.restart([member], "SIGTERM");
   } finally {
-    for (const client of clients) client.close();
-    await cluster.destroy();
+    isRestarting = false;
   }
+  const results = await Promise.all(writers);
+  console.log(`${results.reduce((sum, { puts }) => sum + puts, 0)} pairs of put and get`);
+  console.log(`${results.reduce((sum, { unknown }) => sum + unknown, 0)} puts have met a change of the leader`);
+  expect(failures).toEqual([]);
+  expect(results.filter(({ puts, unknown, version }) => version > puts || version < puts - unknown)).toEqual([]);
 });

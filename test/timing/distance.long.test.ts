@@ -4,7 +4,7 @@ import { describe, test } from "vitest";
 import { LeaseKeepAliveRequest } from "../../proto/generated/etcdserverpb.ts";
 import { rpcs } from "../../proto/generated/services.ts";
 import type { ApiClient } from "../e2e/client.ts";
-import { type Cluster, type MemberProcess, quorate } from "../e2e/cluster.ts";
+import { type Cluster, quorate } from "../e2e/cluster.ts";
 import { withDistantCluster } from "../e2e/distant-cluster.ts";
 import { etcdBinary } from "../e2e/etcdctl.ts";
 import { startWatch } from "../e2e/watching.ts";
@@ -133,7 +133,7 @@ describe("distant members", () => {
   // A new connection and its first response take 3.2 s. A transfer takes longer than the election timeout.
   test.concurrent("start, answer and transfer the leadership with links of 800 ms", async ({ expect }) => {
     await withDistantCluster(800, ["--election-timeout=3000", "--heartbeat-interval=300"], quorate, async (cluster) => {
-      const [follower] = (await cluster.followers()) as [MemberProcess];
+      const follower = await cluster.follower();
       const client = cluster.client(follower);
       const { ID } = await client.unary(rpcs.LeaseLeaseGrant, { TTL: 600 });
       const [lease, range] = await Promise.all([

@@ -1,6 +1,7 @@
 /** A program of its own that floods a member, as many clients on other machines would. */
 import { connect, createServer, type Socket } from "node:net";
 import { constants, setPriority } from "node:os";
+import { setTimeout as sleep } from "node:timers/promises";
 import { connect as connectTls } from "node:tls";
 import { rpcs } from "../../proto/generated/services.ts";
 import { ApiClient } from "../e2e/client.ts";
@@ -85,7 +86,7 @@ async function login(client: ApiClient): Promise<void> {
     try {
       await client.unary(rpcs.AuthAuthenticate, { name: "root", password: "wrong" }, { timeoutMs: 60_000 });
     } catch {
-      await new Promise((resolve) => setTimeout(resolve, AFTER_REFUSAL_MS));
+      await sleep(AFTER_REFUSAL_MS);
     }
   }
 }

@@ -1,14 +1,12 @@
-import { mkdtemp } from "node:fs/promises";
-import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { setTimeout as pause } from "node:timers/promises";
 import { afterAll, beforeAll, describe, expect, test } from "vitest";
 import { median } from "../../bench/judge.ts";
-import { rpcs } from "../../proto/generated/services.ts";
 import { openFilesLimit } from "../../src/platform/open-files.ts";
-import { Cluster, type MemberProcess, memberAt } from "../e2e/cluster.ts";
+import { type Cluster, type MemberProcess, startCluster } from "../e2e/cluster.ts";
 import { Load } from "../e2e/load.ts";
-import { freePorts } from "../ports.ts";
+import { enableAuth } from "../e2e/requests.ts";
+import { freePort } from "../ports.ts";
 import { Helper } from "../stress/helper.ts";
 import { createSecured } from "../tls/secured.ts";
 import type { Flood, FloodDesk } from "./flooder.ts";
@@ -38,18 +36,14 @@ describe("the p99 latency of puts at most doubles", () => {
   let flooder: Helper<FloodDesk>;
 
   beforeAll(async () => {
-    const directory = await mkdtemp(join(tmpdir(), "quorate-floods-"));
-    const [client = 0, peer = 0, tls = 0] = await freePorts(3);
-    tlsPort = tls;
-    member = memberAt(directory, { name: "m1", client, peer }, `m1=http://127.0.0.1:${peer}`, [
-      `--listen-client-urls=http://127.0.0.1:${client},https://127.0.0.1:${tls}`,
+    tlsPort = await freePort();
+    cluster = await startCluster(1, ({ client }) => [
+      `--listen-client-urls=http://127.0.0.1:${client},https://127.0.0.1:${tlsPort}`,
       `--cert-file=${secured.paths.certFile}`,
       `--key-file=${secured.paths.keyFile}`,
     ]);
-    cluster = new Cluster([member], directory);
+    member = cluster.member(0);
     flooder = new Helper("flooder.ts", join("test", "timing"));
-    member.start();
-    await cluster.ready();
   });
   afterAll(async () => {
     await flooder?.end();
@@ -61,22 +55,22 @@ describe("the p99 latency of puts at most doubles", () => {
     const load = new Load([cluster.client(member)], WRITERS, flood.kind, 60_000);
     const p99 = async (): Promise<number> => {
       const first = load.acknowledged.length;
-      await pause(MEASURED_MS);
+      await load.atFullSpeed(pause(MEASURED_MS));
       const latencies = load.acknowledged.slice(first).map(({ sentAt, at }) => at - sentAt);
       return latencies.sort((a, b) => a - b)[Math.floor(latencies.length * 0.99)] ?? Number.NaN;
     };
-    await pause(SETTLE_MS);
+    await load.atFullSpeed(pause(SETTLE_MS));
     const ratios: number[] = [];
     for (let round = 0; round < ROUNDS; round++) {
       const calm = await p99();
       await flooder.ask("start", flood);
-      await pause(SETTLE_MS);
+      await load.atFullSpeed(pause(SETTLE_MS));
       const before = await flooder.ask("state");
       const flooded = await p99();
       const { open, opened } = await flooder.ask("state");
       await flooder.ask("stop");
       const perSecond = (opened - before.opened) / (MEASURED_MS / 1_000);
-      await pause(SETTLE_MS);
+      await load.atFullSpeed(pause(SETTLE_MS));
       ratios.push(flooded / calm);
       const size =
         flood.kind === "logins"
@@ -100,10 +94,7 @@ describe("the p99 latency of puts at most doubles", () => {
 
   test("with more logins than the member can check", async () => {
     const root = cluster.client(member);
-    await root.unary(rpcs.AuthUserAdd, { name: "root", password: "secret" }, { timeoutMs: 60_000 });
-    await root.unary(rpcs.AuthRoleAdd, { name: "root" });
-    await root.unary(rpcs.AuthUserGrantRole, { user: "root", role: "root" });
-    await root.unary(rpcs.AuthAuthEnable, {});
+    await enableAuth(root);
     await root.login("root", "secret");
     await expectLittleEffect({ kind: "logins", port: member.clientPort, count: LOGINS });
   });

@@ -3,7 +3,7 @@ import { fileURLToPath } from "node:url";
 import type { Campaign } from "etcd3";
 import { expect } from "vitest";
 import { until } from "../until.ts";
-import type { Feature } from "./feature.ts";
+import type { Feature } from "./stage.ts";
 
 const CANDIDATE = fileURLToPath(new URL("candidate.mjs", import.meta.url));
 const NAME = "president";
@@ -54,7 +54,7 @@ export const elections: readonly Feature[] = [
 
         await first.proclaim("ann the second");
         await rules("ann the second");
-        await stage.kill(await stage.cluster.leader());
+        await (await stage.cluster.leader()).kill();
         await stage.cluster.leader();
         expect(await election.leader()).toBe("ann the second");
         expect({ said: said().includes("elected"), third: third.isElected }).toEqual({ said: false, third: undefined });

@@ -2,7 +2,7 @@ import type { ILeaseKeepAliveResponse, Lease } from "etcd3";
 import { EtcdLeaseInvalidError } from "etcd3";
 import { expect } from "vitest";
 import { until } from "../until.ts";
-import type { Feature } from "./feature.ts";
+import type { Feature } from "./stage.ts";
 
 const TTL = 4;
 
@@ -24,7 +24,7 @@ export const leases: readonly Feature[] = [
       });
       await until("it was renewed", () => last !== undefined);
       const member = stage.memberOf((last as { response: ILeaseKeepAliveResponse }).response.header);
-      await stage.kill(member);
+      await member.kill();
       const killedAt = Date.now();
       await until(
         "it was renewed after its first time-to-live",

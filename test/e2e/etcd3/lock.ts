@@ -1,7 +1,7 @@
 import { type Etcd3, EtcdLockFailedError, type Lock } from "etcd3";
 import { expect } from "vitest";
 import { until } from "../until.ts";
-import type { Feature } from "./feature.ts";
+import type { Feature } from "./stage.ts";
 
 const KEY = "lock/mutex";
 const CONTENDERS = 4;
@@ -88,7 +88,7 @@ export const locks: readonly Feature[] = [
         }
       };
       const contenders = Promise.all(Array.from({ length: CONTENDERS }, (_, place) => contend(place)));
-      const killed = until("some had it", () => sections >= CONTENDERS).then(() => stage.kill(leader));
+      const killed = until("some had it", () => sections >= CONTENDERS).then(() => leader.kill());
       await Promise.all([contenders, killed]);
       expect(await stage.connect().get("lock/counter").number()).toBe(CONTENDERS * EACH);
     },

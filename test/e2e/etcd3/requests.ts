@@ -1,6 +1,6 @@
 import { EtcdError, EtcdLeaseInvalidError, EtcdRoleNotFoundError, GRPCOutOfRangeError } from "etcd3";
 import { expect } from "vitest";
-import type { Feature } from "./feature.ts";
+import type { Feature } from "./stage.ts";
 
 /** Single requests of the package: key-value, namespaces, transactions, and the clients without builders. */
 export const requests: readonly Feature[] = [

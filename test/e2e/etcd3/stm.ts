@@ -1,7 +1,7 @@
 import { STMConflictError } from "etcd3";
 import { expect } from "vitest";
 import { until } from "../until.ts";
-import type { Feature } from "./feature.ts";
+import type { Feature } from "./stage.ts";
 
 const SERIALIZABLE = 1;
 const REPEATABLE_READS = 2;
@@ -71,7 +71,7 @@ export const stm: readonly Feature[] = [
         }),
       );
       await until("a third is done", () => done >= (CLIENTS * EACH) / 3);
-      await stage.kill(leader);
+      await leader.kill();
       await workers;
       const [client] = clients;
       expect(await client?.get("stm/sum").number()).toBe(CLIENTS * EACH);

@@ -1,6 +1,7 @@
+import { setTimeout as sleep } from "node:timers/promises";
 import { EtcdAuthenticationFailedError, EtcdPermissionDeniedError, Range } from "etcd3";
 import { expect } from "vitest";
-import type { Feature, Stage } from "./feature.ts";
+import type { Feature, Stage } from "./stage.ts";
 
 /** The cluster must have this `--auth-token-ttl`. */
 export const TOKEN_TTL_SECONDS = 1;
@@ -67,7 +68,7 @@ async function useAsApp(stage: Stage): Promise<void> {
 
   const before = logins;
   // Only time lets a token expire.
-  await new Promise((resolve) => setTimeout(resolve, 3_000 * TOKEN_TTL_SECONDS));
+  await sleep(3_000 * TOKEN_TTL_SECONDS);
   expect(await app.get("app/a")).toBe("2");
   expect(logins).toBeGreaterThan(before);
 }

@@ -2,7 +2,7 @@ import type { IKeyValue, IWatchResponse, Watcher } from "etcd3";
 import { expect } from "vitest";
 import { Load, readAll } from "../load.ts";
 import { until } from "../until.ts";
-import type { Feature } from "./feature.ts";
+import type { Feature } from "./stage.ts";
 
 export const watchers: readonly Feature[] = [
   {
@@ -77,34 +77,29 @@ export const watchers: readonly Feature[] = [
       };
       await connected();
       const { cluster } = stage;
-      const load = new Load(
-        cluster.members.map((member) => cluster.client(member)),
-        1,
-        "resume",
-      );
+      const load = new Load(cluster.clients, 1, "resume");
       try {
         for (let round = 0; round < 2; round++) {
           const member = stage.memberOf((await connected()).header);
           const before = seen.length;
           await until("it has seen some", () => seen.length >= before + 30);
-          await stage.kill(member);
+          await member.kill();
           await load.progress(30);
           expect(stage.memberOf((await connected()).header)).not.toBe(member);
           const resumed = seen.length;
           await until("it has seen some since", () => seen.length >= resumed + 30);
-          await stage.restart(member);
+          await cluster.start([member]);
           await load.progress(30);
         }
       } finally {
         await load.stop();
       }
-      const stored = [...(await readAll(cluster.client(cluster.member(0)), "resume/"))]
+      const stored = [...(await readAll(cluster.client(), "resume/"))]
         .map(([key, { modRevision }]) => ({ key, revision: modRevision }))
         .sort((a, b) => a.revision - b.revision);
       await until("the last one was seen", () => seen.at(-1)?.key === stored.at(-1)?.key);
       expect(seen).toEqual(stored);
-      const revisions = new Map(seen.map(({ key, revision }) => [key, revision]));
-      expect(load.acknowledged.filter(({ key, revision }) => revisions.get(key) !== revision)).toEqual([]);
+      expect(await load.lostAt(cluster.client())).toEqual([]);
       expect(failure).toBeUndefined();
       await watcher.cancel();
     },

@@ -5,6 +5,7 @@ import { PermissionType } from "../../../proto/generated/authpb.ts";
 import { rpcs } from "../../../proto/generated/services.ts";
 import { type Cluster, type MemberProcess, root, startCluster } from "../cluster.ts";
 import { run } from "../etcdctl.ts";
+import { startForTest } from "../fixtures.ts";
 
 /** With the releases of their libraries that they work with. */
 const PACKAGES = [
@@ -82,21 +83,17 @@ describe.skipIf(!hasPython)("Python clients from PyPI", () => {
   });
 
   test("patroni_client.py as a user with one prefix", { timeout: CLIENT_MS }, async () => {
-    const secured = await startCluster(1);
-    try {
-      const client = secured.client(secured.member(0));
-      const perm = { permType: PermissionType.READWRITE, key: "/service/", rangeEnd: "/service0" };
-      await client.unary(rpcs.AuthRoleAdd, { name: "patroni" });
-      await client.unary(rpcs.AuthRoleGrantPermission, { name: "patroni", perm });
-      for (const [name, role] of Object.entries({ root: "root", app: "patroni" })) {
-        await client.unary(rpcs.AuthUserAdd, { name, password: "secret" });
-        await client.unary(rpcs.AuthUserGrantRole, { user: name, role });
-      }
-      await client.unary(rpcs.AuthAuthEnable, {});
-      await check("patroni_client.py", secured.member(0), "app", "secret");
-    } finally {
-      await secured.destroy();
+    const secured = await startForTest(1);
+    const client = secured.client();
+    const perm = { permType: PermissionType.READWRITE, key: "/service/", rangeEnd: "/service0" };
+    await client.unary(rpcs.AuthRoleAdd, { name: "patroni" });
+    await client.unary(rpcs.AuthRoleGrantPermission, { name: "patroni", perm });
+    for (const [name, role] of Object.entries({ root: "root", app: "patroni" })) {
+      await client.unary(rpcs.AuthUserAdd, { name, password: "secret" });
+      await client.unary(rpcs.AuthUserGrantRole, { user: name, role });
     }
+    await client.unary(rpcs.AuthAuthEnable, {});
+    await check("patroni_client.py", secured.member(0), "app", "secret");
   });
 });
 
