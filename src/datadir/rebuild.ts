@@ -34,10 +34,10 @@ import { storedPoint } from "../state/open-machine.ts";
 import { HEAL_ADVICE, unmarkDamaged } from "./damaged-data.ts";
 import { contentOf, objectionTo, type StoreContent } from "./fuller-store.ts";
 import {
-  dropUntaken,
   markRebuilt,
   nameState,
   putAside,
+  removeUnaccepted,
   replaceState,
   settleState,
   stateFiles,
@@ -190,7 +190,7 @@ async function rebuildFrom(
   }
   if (memberId === metadata.nodeID) throw new RebuildError("this endpoint is the member itself; use another one");
   say(`fetching the state of member ${hexId(memberId)} at ${source.endpoint}`);
-  await dropUntaken(disk, memberDir);
+  await removeUnaccepted(disk, memberDir);
   try {
     return await closing(await disk.create(stateFiles(memberDir).part), async (file) => {
       await saveFile(source.fetch(), file, signal);

@@ -50,7 +50,7 @@ export function isUndecided(names: readonly string[]): boolean {
 }
 
 /** Removes the remains of snapshots that were not accepted. No snapshot must be in progress. */
-export async function dropUntaken(disk: Disk, memberDir: string): Promise<void> {
+export async function removeUnaccepted(disk: Disk, memberDir: string): Promise<void> {
   const names = await disk.list(memberDir);
   if (names.includes(PART)) await disk.remove(`${memberDir}/${PART}`);
   for (const name of names) {
@@ -79,7 +79,7 @@ export async function settleState(
     await disk.rename(`${memberDir}/${decided}`, `${memberDir}/${STATE}`);
     await disk.syncDirectory(memberDir);
   }
-  await dropUntaken(disk, memberDir);
+  await removeUnaccepted(disk, memberDir);
   // The old state must be kept until another one is in its place.
   if (decided !== undefined || (names.includes(OLD) && names.includes(STATE))) {
     await disk.removeTree(`${memberDir}/${OLD}`);

@@ -54,7 +54,7 @@ export class Leadership {
   }
 
   /** Asks the leader, `from`, to transfer the leadership to this member. */
-  async takeOver(from: bigint, why: string): Promise<void> {
+  async askForLeadership(from: bigint, why: string): Promise<void> {
     this.#deps.log.info({ from: hexId(from) }, `asking for the leadership ${why}`);
     await this.#transfer(from, this.#deps.memberId);
   }

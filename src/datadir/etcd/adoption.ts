@@ -29,7 +29,7 @@ import { checkHeap } from "../../platform/heap-limit.ts";
 import type { Logger } from "../../platform/log.ts";
 import { timeLeft } from "../report-every.ts";
 import { checkRowsBesideKeys, rowsBesideKeys } from "../restored-machine.ts";
-import { dropUntaken, memberDirOf, replaceState, stateFiles } from "../state-files.ts";
+import { memberDirOf, removeUnaccepted, replaceState, stateFiles } from "../state-files.ts";
 import { storeCluster } from "./adopted-cluster.ts";
 import { shortageOf, spaceFor } from "./adoption-check.ts";
 import { type AskPeer, oldMembers } from "./authorization-bugs.ts";
@@ -77,7 +77,7 @@ export async function adoptEtcd(config: Config, deps: AdoptionDeps): Promise<Mvc
     const { applied, nodeID, clusterID, usedBytes } = member;
     const about = { "member-id": hexId(nodeID), "cluster-id": hexId(clusterID), "applied-index": applied.index };
     log.info({ ...about, "database-bytes": usedBytes }, "adopting the data of an etcd");
-    await dropUntaken(disk, memberDir);
+    await removeUnaccepted(disk, memberDir);
     let keys: MvccRestore;
     try {
       keys = await build(member, stateFiles(memberDir).building, deps);

@@ -27,7 +27,7 @@ export interface MembershipDeps {
   readonly transport: Pick<PeerTransport, "activeSince" | "request">;
   readonly softState: () => SoftState;
   readonly appliedIndex: () => number;
-  readonly leadership: Pick<Leadership, "handOver" | "takeOver">;
+  readonly leadership: Pick<Leadership, "handOver" | "askForLeadership">;
   readonly propose: (change: Omit<ConfChange, "id">, limits: CallLimits) => Promise<Applied>;
   readonly maxLearners: number;
   /** --strict-reconfig-check */
@@ -210,7 +210,7 @@ export class Membership implements MembershipChanges {
     const { leadership, memberId, softState } = this.#deps;
     if (softState().leader !== id) return;
     if (id === memberId) await leadership.handOver("before it is removed");
-    else await leadership.takeOver(id, "before that member is removed");
+    else await leadership.askForLeadership(id, "before that member is removed");
   }
 
   /**

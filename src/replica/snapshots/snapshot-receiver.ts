@@ -4,7 +4,7 @@ import { openBolt } from "../../../storage/bbolt/reader.ts";
 import type { Disk, DiskFile } from "../../../storage/disk/disk.ts";
 import { hexId } from "../../api/ids.ts";
 import { correctMembers } from "../../datadir/etcd/adopted-cluster.ts";
-import { dropUntaken, nameState, stateFiles } from "../../datadir/state-files.ts";
+import { nameState, removeUnaccepted, stateFiles } from "../../datadir/state-files.ts";
 import { adoptStore, isOfFile, pointOfFile, StoreFileError } from "../../datadir/store-file.ts";
 import { type SnapshotMessage, SnapshotRefusedError } from "../../peer/transport.ts";
 import type { Env } from "../../platform/env.ts";
@@ -97,7 +97,7 @@ export class SnapshotReceiver {
 
   async #save(message: SnapshotMessage, chunks: AsyncIterable<Uint8Array>): Promise<void> {
     const { disk, log, memberDir, onReceived } = this.#deps;
-    await dropUntaken(disk, memberDir);
+    await removeUnaccepted(disk, memberDir);
     try {
       const file = await disk.create(stateFiles(memberDir).part);
       let saved: SnapshotMessage;
@@ -112,7 +112,7 @@ export class SnapshotReceiver {
       this.#isAccepted = await onReceived(saved);
     } finally {
       // A stopping member keeps the files: its log may already refer to them, and the next start decides.
-      if (!this.#isAccepted && !this.#stopped) await dropUntaken(disk, memberDir);
+      if (!this.#isAccepted && !this.#stopped) await removeUnaccepted(disk, memberDir);
     }
   }
 

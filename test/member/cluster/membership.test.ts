@@ -65,7 +65,7 @@ function open(deps: Partial<MembershipDeps> = {}): Membership {
     appliedIndex: () => applied,
     leadership: {
       handOver: async () => void transfers.push("hand over"),
-      takeOver: async (from) => void transfers.push(`take over from ${from}`),
+      askForLeadership: async (from) => void transfers.push(`take over from ${from}`),
     },
     maxLearners: 4,
     propose: (change) =>
@@ -225,7 +225,7 @@ describe("a leader transfers the leadership before its removal", () => {
 
   test("the removal is refused if it would cost the quorum after the transfer", async () => {
     const failDuringTransfer = async () => void activeSince.delete(3n);
-    const leadership = { handOver: failDuringTransfer, takeOver: failDuringTransfer };
+    const leadership = { handOver: failDuringTransfer, askForLeadership: failDuringTransfer };
     const removal = track(open({ leadership }).remove(2n, limits()));
     await env.settle();
     expect([removal.state, proposed]).toEqual([errors.unhealthy, []]);
@@ -305,7 +305,7 @@ describe("a leader transfers the leadership before its removal", () => {
 
   test("a follower requests it, and gives up after an election timeout", async () => {
     const enqueued: unknown[] = [];
-    const call = track(transfer(() => soft, enqueued).takeOver(2n, "in a test"));
+    const call = track(transfer(() => soft, enqueued).askForLeadership(2n, "in a test"));
     await env.advance(900);
     expect([enqueued, call.state]).toEqual([[{ kind: "transferLeader", to: SELF }], "waiting"]);
     await env.advance(200);

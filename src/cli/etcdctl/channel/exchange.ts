@@ -1,5 +1,5 @@
 import { Code } from "../../../api/errors.ts";
-import { MessageReader, type MessageTaker, PREFIX_BYTES } from "../../../clients/rpc/http2/message-reader.ts";
+import { MessageReader, type MessageSink, PREFIX_BYTES } from "../../../clients/rpc/http2/message-reader.ts";
 import { LONGEST_TIMER_MS } from "../../../connect/abortable.ts";
 import type { CallHead, Metadata } from "../../../connect/channel.ts";
 import { errorAtEnd, type Headers, StatusError } from "./status.ts";
@@ -106,7 +106,7 @@ export class Exchange {
 
   receiveData(data: Buffer, isLast: boolean): void {
     // The body of another status is a page for people.
-    if (this.#httpStatus === "200") this.#reader.push(data, 0, data.length, this.#taker);
+    if (this.#httpStatus === "200") this.#reader.push(data, 0, data.length, this.#sink);
     if (isLast) this.finish(errorAtEnd(this.#httpStatus, undefined));
   }
 
@@ -120,7 +120,7 @@ export class Exchange {
     queueMicrotask(() => this.#onEnd(error));
   }
 
-  readonly #taker: MessageTaker = {
+  readonly #sink: MessageSink = {
     message: (flag, buffer, start, end) => {
       if (flag === 0) this.#unread.push(buffer.subarray(start, end));
       else this.finish(new StatusError(Code.Internal, "the response is compressed, which the client has not offered"));

@@ -24,7 +24,7 @@ import {
 } from "../call-rules.ts";
 import type { ClientAccount } from "./client-account.ts";
 import { uncompressed } from "./compression.ts";
-import { isOneMessage, MessageReader, type MessageTaker, PREFIX_BYTES } from "./message-reader.ts";
+import { isOneMessage, MessageReader, type MessageSink, PREFIX_BYTES } from "./message-reader.ts";
 import { sendEncoded, sendMessage } from "./message-writer.ts";
 import type { RequestHead } from "./request-head.ts";
 import type { ServerContext } from "./server-context.ts";
@@ -44,7 +44,7 @@ type CallHead = Extract<RequestHead, { kind: "call" }>;
 type CallState = "new" | "requested" | "succeeded" | ApiError;
 
 /** One gRPC call, from its headers to its status. After it has closed, only responses that are already queued are sent. */
-export class GrpcCall implements CallContext, StreamReceiver, MessageTaker, Reply<unknown>, ResponseStream<unknown> {
+export class GrpcCall implements CallContext, StreamReceiver, MessageSink, Reply<unknown>, ResponseStream<unknown> {
   readonly deadline: number | undefined;
   readonly #stream: Http2Stream;
   readonly #head: CallHead;
@@ -194,7 +194,7 @@ export class GrpcCall implements CallContext, StreamReceiver, MessageTaker, Repl
     this.fail(errors.canceled);
   }
 
-  // MessageTaker
+  // MessageSink
 
   message(flag: number, buffer: Buffer, start: number, end: number): boolean {
     if (!this.#isOpen) return false;

@@ -1,5 +1,5 @@
 /** Receives the messages that a MessageReader finds. */
-export interface MessageTaker {
+export interface MessageSink {
   /**
    * Handles the message buffer[start, end). Returns false to get no more messages. A message that is kept keeps the
    * whole buffer in memory.
@@ -44,28 +44,28 @@ export class MessageReader {
     return this.#heldBytes > 0;
   }
 
-  push(buffer: Buffer, start: number, end: number, taker: MessageTaker): void {
+  push(buffer: Buffer, start: number, end: number, sink: MessageSink): void {
     let at = start;
     if (this.#heldBytes > 0) {
-      at = this.#complete(buffer, start, end, taker);
+      at = this.#complete(buffer, start, end, sink);
       if (at < 0) return;
     }
     while (end - at >= PREFIX_BYTES) {
       const bytes = buffer.readUInt32BE(at + 1);
       if (bytes > this.#maxBytes) {
-        taker.tooLarge(bytes);
+        sink.tooLarge(bytes);
         return;
       }
       const next = at + PREFIX_BYTES + bytes;
       if (next > end) break;
-      if (!taker.message(buffer[at] as number, buffer, at + PREFIX_BYTES, next)) return;
+      if (!sink.message(buffer[at] as number, buffer, at + PREFIX_BYTES, next)) return;
       at = next;
     }
-    if (at < end) this.#append(buffer, at, end, taker);
+    if (at < end) this.#append(buffer, at, end, sink);
   }
 
-  drop(taker: MessageTaker): void {
-    taker.release(this.#held.length);
+  drop(sink: MessageSink): void {
+    sink.release(this.#held.length);
     this.#held = NONE;
     this.#heldBytes = 0;
   }
@@ -73,34 +73,34 @@ export class MessageReader {
   /**
    * Continues the incomplete message. Returns the position behind it, or -1 if the rest of the piece must not be read.
    */
-  #complete(buffer: Buffer, start: number, end: number, taker: MessageTaker): number {
+  #complete(buffer: Buffer, start: number, end: number, sink: MessageSink): number {
     let at = start;
     if (this.#heldBytes < PREFIX_BYTES) {
       const next = Math.min(end, at + PREFIX_BYTES - this.#heldBytes);
-      if (!this.#append(buffer, at, next, taker)) return -1;
+      if (!this.#append(buffer, at, next, sink)) return -1;
       at = next;
       if (this.#heldBytes < PREFIX_BYTES) return -1;
     }
     const bytes = this.#held.readUInt32BE(1);
     if (bytes > this.#maxBytes) {
-      taker.tooLarge(bytes);
+      sink.tooLarge(bytes);
       return -1;
     }
     const whole = PREFIX_BYTES + bytes;
     const next = Math.min(end, at + whole - this.#heldBytes);
-    if (!this.#append(buffer, at, next, taker)) return -1;
+    if (!this.#append(buffer, at, next, sink)) return -1;
     if (this.#heldBytes < whole) return -1;
     const message = this.#held;
-    this.drop(taker);
-    return taker.message(message[0] as number, message, PREFIX_BYTES, whole) ? next : -1;
+    this.drop(sink);
+    return sink.message(message[0] as number, message, PREFIX_BYTES, whole) ? next : -1;
   }
 
-  #append(buffer: Buffer, start: number, end: number, taker: MessageTaker): boolean {
+  #append(buffer: Buffer, start: number, end: number, sink: MessageSink): boolean {
     const needed = this.#heldBytes + end - start;
     if (needed > this.#held.length) {
       const most = this.#heldBytes >= PREFIX_BYTES ? PREFIX_BYTES + this.#held.readUInt32BE(1) : FIRST_HELD_BYTES;
       const capacity = Math.max(needed, Math.min(most, Math.max(FIRST_HELD_BYTES, 2 * needed)));
-      if (!taker.hold(capacity - this.#held.length)) return false;
+      if (!sink.hold(capacity - this.#held.length)) return false;
       const grown = Buffer.allocUnsafeSlow(capacity);
       this.#held.copy(grown, 0, 0, this.#heldBytes);
       this.#held = grown;
