@@ -189,6 +189,17 @@ describe("comments, names and files", () => {
     expect(unknown).toEqual([]);
   });
 
+  test("a function called take... returns what it has removed (CONTRIBUTING.md, Glossary)", () => {
+    // takeRole is a released method of the client library.
+    const withoutResult = /\btake(?!Role\b)(?:[A-Z]\w*)?\([^)]*\): (?:Promise<)?(?:void|boolean)\b/g;
+    expect(files.flatMap((file) => code(file).join("").match(withoutResult) ?? [])).toEqual([]);
+  });
+
+  test("comments name the actor, and use the words of the glossary", () => {
+    const vague = /(?:\/\/|\*) (?:Who |.*\b(?:[Ww]hoever|handed (?:out|in|to))\b).*/g;
+    expect(files.flatMap((file) => readFileSync(join(root, file), "utf8").match(vague) ?? [])).toEqual([]);
+  });
+
   test("only the configuration reads the default limits: a member gets its own from there", () => {
     const readers = files.filter((file) => code(file).some((line) => line.includes("DEFAULT_LIMITS")));
     expect(readers.map((file) => basename(file)).sort()).toEqual(["config.ts", "limits.ts"]);
