@@ -16,7 +16,8 @@ export const nodeDiskUsage: DiskUsage = {
   lockedAmong: (paths) => firstLocked(paths),
 
   async freeBytes(directory) {
-    const { bavail, bsize } = await statfs(directory);
-    return bavail * bsize;
+    const { blocks, bavail, bsize } = await statfs(directory);
+    // Some FUSE file systems report no size.
+    return blocks === 0 ? Number.POSITIVE_INFINITY : bavail * bsize;
   },
 };

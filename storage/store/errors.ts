@@ -31,6 +31,11 @@ export function isDiskFull(error: unknown): boolean {
   return codeOf(rootCause(error)) === "ENOSPC";
 }
 
+export function noRoomError(path: string): BackendError {
+  const cause = Object.assign(new Error("no room for a copy of a segment"), { code: "ENOSPC" });
+  return operationError(cause, path);
+}
+
 /** Whether the temporary copy of a store of format 4 could not be written. The store itself may be intact. */
 export function isCopyFailure(error: unknown): boolean {
   return isDiskFull(error) || Reflect.get(rootCause(error), "syscall") === "mkdtemp";

@@ -7,6 +7,7 @@ import { dirname, join } from "node:path";
 import { getHeapStatistics } from "node:v8";
 import type { Backend } from "../backend.ts";
 import type { Disk, DiskFile } from "../disk/disk.ts";
+import { nodeDiskUsage } from "../disk/disk-usage.ts";
 import { writeNewFile } from "../disk/files.ts";
 import { nodeDisk, readOnlyNodeDisk } from "../disk/node-disk.ts";
 import { withoutSync } from "../disk/unsynced-disk.ts";
@@ -39,7 +40,9 @@ export interface LevelBackendOptions extends Omit<Partial<StoreOptions>, "direct
 /** Reads and checks the whole store. Creates it if the directory has none, and converts an older one. Throws BackendError. */
 export async function openLevelBackend(directory: string, given: LevelBackendOptions = {}): Promise<Backend> {
   const listCacheBytes = Math.min(LIST_CACHE_BYTES, getHeapStatistics().heap_size_limit * LIST_CACHE_SHARE);
-  const options = { disk: nodeDisk, listCacheBytes, ...given, directory };
+  // If the file system does not say, a rewrite finds out by writing.
+  const freeBytes = (): Promise<number> => nodeDiskUsage.freeBytes(directory).catch(() => Number.POSITIVE_INFINITY);
+  const options = { disk: nodeDisk, listCacheBytes, freeBytes, ...given, directory };
   const { disk } = options;
   try {
     const create = async (): Promise<void> => {

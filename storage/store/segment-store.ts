@@ -2,7 +2,7 @@ import { assert } from "../../raft/assert.ts";
 import type { Backend, BackendSize, BackendSnapshot, Bucket, CompactOptions, OnSlice, RowSource } from "../backend.ts";
 import { slices } from "../row-slices.ts";
 import { BUCKETS, CONSISTENT_INDEX, encodeUint64, isRevisionKey, mainOf } from "../schema.ts";
-import { BackendError, isDiskFull, openError, operationError } from "./errors.ts";
+import { BackendError, isDiskFull, noRoomError, openError, operationError } from "./errors.ts";
 import { RowCache } from "./row-cache.ts";
 import { changeOf } from "./row-index.ts";
 import type { Segment } from "./segment.ts";
@@ -16,6 +16,8 @@ export interface StoreSettings extends SegmentSettings {
   readonly listCacheBytes: number;
   /** `load` flushes after this many bytes. */
   readonly loadBytes: number;
+  /** The free space of the disk, if it is known. */
+  readonly freeBytes?: () => Promise<number>;
   /** In milliseconds. */
   readonly now: () => number;
   /** Called once, with the first error of the open store. The operation itself also fails. The member must then stop. */
@@ -36,6 +38,8 @@ const DEFAULTS: Omit<StoreSettings, "disk" | "directory"> = {
 };
 
 const LOADED_ROWS = 1_000;
+/** A rewrite leaves this much of the disk for flushes, because a failed flush stops the member. */
+const SPARE_BYTES = 16 << 20;
 /** Synchronous reads are fastest for blocks in the page cache. `getMany` reads asynchronously after this time. */
 const BLOCKING_MS = 4;
 /** The number of its asynchronous reads at a time. Each takes a thread of the pool that also writes the log. */
@@ -259,7 +263,13 @@ export class SegmentStore implements Backend {
     };
     const groups = this.#files.sealGroups(minShare);
     if (groups.length > 0) await flushed();
+    let isDiskTooFull = false;
     for (const [done, group] of groups.entries()) {
+      if (this.#settings.freeBytes !== undefined && !fits(group, await this.#settings.freeBytes())) {
+        // A later group may be smaller.
+        isDiskTooFull = true;
+        continue;
+      }
       // A member that stops does not flush any more.
       if (group.some(({ committed, index }) => committed.rows < index.count)) return;
       const rewritten = await this.#files.rewrite(group, checkOpen).catch((error: unknown) => {
@@ -276,6 +286,7 @@ export class SegmentStore implements Backend {
       await this.#commit;
       onProgress?.((done + 1) / groups.length);
     }
+    if (isDiskTooFull) throw noRoomError(this.#settings.directory);
   }
 
   #guarded<T>(work: Promise<T>): Promise<T> {
@@ -323,4 +334,10 @@ const ZEROS = new ArrayBuffer(64 << 10);
 
 function zeros(length: number): Uint8Array {
   return length > ZEROS.byteLength ? new Uint8Array(length) : new Uint8Array(ZEROS, 0, length);
+}
+
+/** Whether the disk has room for a copy of the rows that these segments keep. */
+function fits(group: readonly Segment[], freeBytes: number): boolean {
+  const keptBytes = group.reduce((sum, { file, droppedShare }) => sum + file.bytes * (1 - droppedShare), 0);
+  return keptBytes === 0 || keptBytes + SPARE_BYTES <= freeBytes;
 }

@@ -163,6 +163,19 @@ test("a full disk during a rewrite leaves a usable store, and no file of the cop
   }
 });
 
+test("a rewrite does not begin if it would take the last free space", async () => {
+  const disk = new MemoryDisk();
+  await (await filled(disk, createRandom(1))).close();
+  let free = 16 << 20;
+  const store = await openMemoryStore({ disk, directory: "/state", ...TINY, freeBytes: async () => free });
+  const [files, content] = [segmentsOn(disk), await contentOf(store)];
+  expect(await store.compact().then(() => false, isDiskFull)).toBe(true);
+  expect(files).toEqual(expect.arrayContaining(segmentsOn(disk)));
+  free = 17 << 20;
+  await store.compact();
+  agree([store.droppedBytes, await contentOf(store)], [0, content], "after the rewrite");
+});
+
 test("a flipped bit, and a file that is cut, missing or from another store, is refused with its name", async () => {
   const [disk, other] = [new MemoryDisk(), new MemoryDisk()];
   await filled(disk, createRandom(1));

@@ -61,7 +61,7 @@ export class Defragmenter {
     } catch (error) {
       if (this.#stopped) throw errors.stopped;
       if (!isDiskFull(error)) throw error;
-      const needed = "a sixteenth of the size of the store, and at least 16 MiB";
+      const needed = "32 MiB and a sixteenth of the size of the store";
       throw new ApiError(Code.ResourceExhausted, `quorate: the disk is too full to defragment: free ${needed}`);
     }
     log.info(

@@ -168,6 +168,6 @@ test("a client learns that the disk is too full for a defragmentation, and how m
   fail = new Error("the state store failed", { cause: Object.assign(new Error("no space"), { code: "ENOSPC" }) });
   await expect(open(undefined).defragment()).rejects.toMatchObject({
     name: "ApiError",
-    message: expect.stringContaining("too full to defragment: free a sixteenth"),
+    message: expect.stringContaining("too full to defragment: free 32 MiB and a sixteenth"),
   });
 });
