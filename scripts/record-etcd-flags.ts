@@ -52,6 +52,7 @@ function outcomeOf(binary: string, sample: Sample, cwd: string): string {
     env,
     encoding: "utf8",
     timeout: TIMEOUT_MS,
+    killSignal: "SIGKILL",
   });
   if (error !== undefined) throw error;
   const output = stdout + stderr;

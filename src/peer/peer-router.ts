@@ -71,8 +71,11 @@ export class PeerRouter {
       if (reply !== undefined) this.#answer(request, response, "text" in reply ? this.#refuse(request, reply) : reply);
     };
     const reply = this.#serve(request, response);
-    if (reply instanceof Promise) void reply.then(send);
-    else send(reply);
+    if (!(reply instanceof Promise)) return send(reply);
+    reply.then(send).catch((error: unknown) => {
+      logger.error({ path: request.url, error: describe(error) }, "failed to serve a peer request");
+      response.destroy();
+    });
   }
 
   #serve(request: IncomingMessage, response: ServerResponse): Reply | Promise<Reply> {

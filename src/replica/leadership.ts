@@ -5,6 +5,7 @@ import { hexId } from "../api/ids.ts";
 import type { PeerTransport } from "../peer/transport.ts";
 import type { Env } from "../platform/env.ts";
 import type { Logger } from "../platform/log.ts";
+import { sleep } from "./timers.ts";
 
 export interface LeadershipDeps {
   readonly env: Env;
@@ -85,9 +86,7 @@ export class Leadership {
       const now = softState();
       if (now.term > term && now.leader !== 0n && now.leader !== from) return;
       if (to !== memberId && transport.activeSince(to) === undefined) break;
-      await new Promise<void>((resolve) => {
-        env.setTimer(resolve, POLL_MS);
-      });
+      await sleep(env, POLL_MS);
     }
     log.warn({ to: hexId(to) }, "leadership was not taken over in time");
   }

@@ -90,6 +90,7 @@ function asDamage(cause: unknown): unknown {
   });
 }
 
+/** Gets the version instead of its key, because the key is decoded when it is read. */
 export function missingRow({ key, mod: { main, sub } }: Pick<KeyVersion, "key" | "mod">): never {
   throw new AssertionError(`the index has revision ${main}.${sub} of key ${JSON.stringify(key)}, the store has not`);
 }

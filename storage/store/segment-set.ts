@@ -108,6 +108,7 @@ export class SegmentSet {
     for (const name of this.#unlisted.splice(0)) await disk.remove(`${directory}/${name}`);
   }
 
+  /** The commit: one synced batch of the table has the changes and the new length of each segment. */
   async #list(states: readonly SegmentState[], changes: Changes): Promise<void> {
     for (const state of states) changes.set(RECORDS + state.segment.file.name, latin1(state.segment.record(state)));
     await this.#table.write(changes);

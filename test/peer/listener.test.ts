@@ -39,6 +39,7 @@ describe("a member's peer listener", () => {
       handle: async (method, path, body) => {
         if (path === "/members") return { status: 200, contentType: "application/json", body: "[]" };
         if (path === "/echo") return { status: 200, body };
+        if (path === "/unsendable") return { status: 200, contentType: "a\nb", body: "x" };
         if (path === "/broken") throw new Error(`${method} went wrong`);
         return undefined;
       },
@@ -104,6 +105,11 @@ describe("a member's peer listener", () => {
     expect(OK).toBe(true);
     expect(Math.abs(Date.parse(Now) - Date.now())).toBeLessThan(5_000);
     expect(Now).toMatch(/^\d{4}-\d\d-\d\dT\d\d:\d\d:\d\d\.\d+Z$/);
+  });
+
+  it("ends only the request if its answer cannot be sent", async () => {
+    await expect(call(member.port, "GET", "/unsendable")).rejects.toThrow("socket hang up");
+    expect((await call(member.port, "GET", "/members")).status).toBe(200);
   });
 
   it("keeps the connection of a probe, so that the next one measures only a round trip", async () => {

@@ -15,7 +15,7 @@ export type Step = { readonly position: WatchPosition } & (
   /** Follows the changes of each response. */
   | { readonly kind: "response"; readonly term: number }
   | { readonly kind: "connected"; readonly memberId: bigint; readonly address: string }
-  | { readonly kind: "broken"; readonly error: RequestError }
+  | { readonly kind: "broken"; readonly error: RequestError; readonly wasOpen: boolean }
   /** The revisions from `from` to `position.revision` are no longer in the history. */
   | { readonly kind: "compacted"; readonly from: number }
 );
@@ -72,7 +72,7 @@ export async function* follow(
       signal.throwIfAborted();
       await connection.recover(error, stream, attempt, signal);
       wasBroken = true;
-      yield { kind: "broken", error: requestErrorOf(error), position };
+      yield { kind: "broken", error: requestErrorOf(error), wasOpen: stream !== undefined, position };
     } finally {
       clearInterval(progress);
       clearTimeout(silence);

@@ -1,3 +1,4 @@
+/** Reads past changes. The API has no call for that, so a watch begins in the past and ends when it has caught up. */
 import type { KeyValue } from "../../../../proto/generated/mvccpb.ts";
 import type { Connection } from "../../../connect/connection.ts";
 import type { WireRange } from "../../../connect/key-range.ts";
@@ -22,18 +23,18 @@ const NO_PUT = 0;
 const TIMING = { progressMs: 40, silenceMs: 60_000 };
 const RETRIES = 8;
 
-/** Yields the changes, oldest first, also if a member fails. Rejects with a CompactedError if one of them is compacted. */
+/** Yields the changes, oldest first, also if a member fails. Rejects if no member answers, or with a CompactedError. */
 export async function* replay(
   connection: Connection,
   { range, from, to, onlyDeletes = false }: Replay,
-  signal = connection.closed,
+  signal = new AbortController().signal,
 ): AsyncGenerator<PastChange> {
   // etcd is slow at dividing a response with many small changes into fragments.
   const request = { ...range, filters: onlyDeletes ? [NO_PUT] : [], fragment: false };
   let failures = 0;
   for await (const step of follow(connection, request, { revision: from - 1, changes: 0 }, signal, TIMING)) {
     if (step.kind === "compacted") throw new CompactedError(step.position.revision + 1);
-    if (step.kind === "broken" && ++failures > RETRIES) throw step.error;
+    if (step.kind === "broken" && (!step.wasOpen || ++failures > RETRIES)) throw step.error;
     if (step.kind === "change") {
       if (step.pair.modRevision > to) return;
       yield step;

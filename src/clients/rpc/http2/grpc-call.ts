@@ -115,8 +115,12 @@ export class GrpcCall implements CallContext, StreamReceiver, MessageSink, Reply
       this.fail(tooMuchUnread(Math.max(unsentBytes, everywhere)));
       return;
     }
-    this.send(response);
-    this.end();
+    try {
+      this.send(response);
+      this.end();
+    } catch (thrown) {
+      this.fail(thrown);
+    }
   }
 
   fail(thrown: unknown): void {
