@@ -18,7 +18,6 @@ export function fail(message: string): never {
   throw new AssertionError(message);
 }
 
-/** Returns the value, and throws if it is undefined. */
 export function must<T>(value: T | undefined, message: string): T {
   if (value === undefined) throw new AssertionError(message);
   return value;

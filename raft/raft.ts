@@ -17,7 +17,7 @@ import { appliedTo, entriesBetween, isInstalling, lastIndex, nextCommitted, trim
 import { applyConfChange } from "./membership.ts";
 import { stepMessage } from "./messages.ts";
 import { nextPersist, onPersisted } from "./persist.ts";
-import type { ProgressState } from "./progress.ts";
+import type { Progress } from "./progress.ts";
 import { onUnreachable } from "./progress.ts";
 import { flushChange, propose } from "./proposals.ts";
 import { flushReads, requestRead } from "./read-index.ts";
@@ -25,7 +25,7 @@ import { flushAppends, onLogRead } from "./replication.ts";
 import { onSnapshotAvailable, onSnapshotReport } from "./snapshot.ts";
 import type { Raft } from "./state.ts";
 import { becomeFollower, progressOf } from "./state.ts";
-import type { ConfState, Entry, Input, NodeId, Ready, Role, SoftState } from "./types.ts";
+import type { ConfState, Entry, HardState, Input, NodeId, Ready, SoftState } from "./types.ts";
 import { NONE } from "./types.ts";
 
 export { canPropose } from "./proposals.ts";
@@ -163,13 +163,8 @@ export function unapplied(raft: Raft): readonly Entry[] | undefined {
   return entriesBetween(log, log.applied + 1, lastIndex(log), Number.POSITIVE_INFINITY);
 }
 
-export interface Status {
+export interface Status extends HardState, SoftState {
   readonly id: NodeId;
-  readonly role: Role;
-  readonly term: number;
-  readonly vote: NodeId;
-  readonly leader: NodeId;
-  readonly commit: number;
   readonly applied: number;
   readonly lastIndex: number;
   readonly confState: ConfState;
@@ -178,13 +173,8 @@ export interface Status {
   readonly progress: readonly ProgressStatus[];
 }
 
-export interface ProgressStatus {
-  readonly id: NodeId;
-  readonly match: number;
-  readonly next: number;
-  readonly state: ProgressState;
-  readonly learner: boolean;
-  readonly recentActive: boolean;
+export interface ProgressStatus
+  extends Readonly<Pick<Progress, "id" | "match" | "next" | "state" | "learner" | "recentActive">> {
   /** The number of MsgApps that are not acknowledged. */
   readonly inflight: number;
 }

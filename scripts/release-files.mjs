@@ -8,7 +8,6 @@ import { root } from "./ensure.mjs";
 /** Higher levels take several times as long, and save little. */
 export const GZIP_LEVEL = 3;
 
-/** Returns the content of a file of the repository. */
 export function source(path) {
   return readFileSync(join(root, path), "utf8");
 }

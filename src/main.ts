@@ -9,7 +9,6 @@ import { nameProcess } from "./platform/process-name.ts";
 /** What a shell reports for a process that SIGPIPE has ended. */
 const SIGPIPE_EXIT = 141;
 
-/** Runs a subcommand. */
 async function command(run: (deps: ClientDeps) => Promise<number>): Promise<void> {
   let ending: Ending = 0;
   // bin/quorate then has a listener that does nothing.

@@ -1,6 +1,7 @@
 import type { Codec } from "../../proto/codec.ts";
 import type { CallLimits } from "./call-limits.ts";
 import type { Credentials } from "./caller.ts";
+import type { Waiter } from "./waiter.ts";
 
 /**
  * One method of a gRPC service.
@@ -30,10 +31,7 @@ export interface CallContext extends CallLimits, Credentials {
 }
 
 /** Receives the result of a unary call. Exactly one method is called, once, and never synchronously. Neither throws. */
-export interface Reply<Response> {
-  succeed(response: Response | EncodedResponse): void;
-  fail(thrown: unknown): void;
-}
+export type Reply<Response> = Waiter<Response | EncodedResponse>;
 
 /** The sending side of a streaming call. */
 export interface ResponseStream<Response> {
@@ -113,7 +111,6 @@ export function replying<Request, Response>(
   return { kind: "unary", rpc, handle };
 }
 
-/** Passes the result of the promise to `reply`. */
 export function settle<Response>(answer: Promise<Response | EncodedResponse>, reply: Reply<Response>): void {
   answer.then(
     (response) => reply.succeed(response),

@@ -14,7 +14,6 @@ const HASH_MS = 120_000;
 const KEEPALIVE = { keepaliveMs: 10_000, keepaliveTimeoutMs: 10_000 };
 
 export interface KeyHash {
-  /** Names the member in messages. */
   readonly member: string;
   readonly hash: number;
   /** Only hashes with the same value can be compared. */

@@ -109,7 +109,6 @@ export async function makeMember(config: Config, deps: MakeDeps, bumpRevision: n
   }
 }
 
-/** Returns the topmost missing directory in `path`. */
 async function firstMissing(disk: Disk, path: string): Promise<string | undefined> {
   const parent = posix.dirname(path);
   if (parent === path) return undefined;

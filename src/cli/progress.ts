@@ -4,7 +4,6 @@ import type { Logger } from "../platform/log.ts";
 const QUIET_MS = 2_000;
 const MIB = 1 << 20;
 
-/** Reports progress to the user. */
 export interface Progress {
   readonly log: Logger;
   /** `done` and `total` are in bytes. `total` is 0 if it is not known. */

@@ -6,19 +6,14 @@ import { createHashKv } from "../../storage/mvcc/hash.ts";
 import { startRestore } from "../../storage/mvcc-walk.ts";
 import { slices } from "../../storage/row-slices.ts";
 import { mainOf, revisionKey, STORAGE_VERSION } from "../../storage/schema.ts";
+import type { KvHash } from "../member/upkeep/kv-hashes.ts";
 import { RestoreError } from "./new-member.ts";
 import type { StoppedDeps } from "./stopped-member.ts";
 
 const SLICE_ROWS = 1_000;
 
-export interface RowHash {
-  readonly hash: number;
-  readonly hashRevision: number;
-  readonly compactRevision: number;
-}
-
 /** Returns what a member answers to HashKV. Revision 0 is the latest one. Throws RestoreError if there is no such revision. */
-export async function hashOfKeys(rows: RowSource, asked: number, deps: StoppedDeps): Promise<RowHash> {
+export async function hashOfKeys(rows: RowSource, asked: number, deps: StoppedDeps): Promise<KvHash> {
   const index = await startRestore(rows);
   await walk(rows, "key", undefined, "reading the keys", deps, (key, value) => index.row(key, value));
   const { mvcc } = index.finish();

@@ -8,32 +8,22 @@ import { hasOpenFilesIn, lockHolder } from "../../storage/disk/node-lock.ts";
 import { inspectLevelBackend } from "../../storage/store/level-backend.ts";
 import { lookAtWal, readWal } from "../../storage/wal/wal-look.ts";
 import { restoreMachine } from "../datadir/restored-machine.ts";
-import { stateToOpen } from "../datadir/state-files.ts";
+import { type DataDirs, stateToOpen } from "../datadir/state-files.ts";
 import { storedPoint } from "../state/open-machine.ts";
 import { configOf } from "./command-line.ts";
-import { RestoreError } from "./new-member.ts";
-import type { Progress } from "./progress.ts";
+import { type MakeDeps, RestoreError } from "./new-member.ts";
 
-export interface MemberPlace {
-  readonly dataDir: string;
-  readonly walDir: string;
-}
-
-export interface StoppedDeps {
-  readonly disk: Disk;
-  readonly progress: Progress;
-  readonly signal: AbortSignal;
-}
+export type StoppedDeps = Pick<MakeDeps, "disk" | "progress" | "signal">;
 
 /** Throws RestoreError if the member runs. */
-export async function refuseRunningMember(place: MemberPlace, disk: Disk): Promise<void> {
+export async function refuseRunningMember(place: DataDirs, disk: Disk): Promise<void> {
   const user = await userOf(place, disk);
   if (user !== undefined)
     throw new RestoreError(`${place.dataDir} is in use by ${processOf(user)}: stop this member first`);
 }
 
 /** Returns the process that runs a member on this data, if there is one. Its id is unknown if it runs in a container. */
-export async function userOf(place: MemberPlace, disk: Disk): Promise<Pick<LockedFile, "pid"> | undefined> {
+export async function userOf(place: DataDirs, disk: Disk): Promise<Pick<LockedFile, "pid"> | undefined> {
   const { dataDir, walDir } = place;
   const memberDir = `${dataDir}/member`;
   for (const directory of [memberDir, walDir]) {
@@ -59,7 +49,7 @@ export function processOf({ pid }: Pick<LockedFile, "pid">): string {
 }
 
 /** Returns the path of the state store that the member will start with. Throws RestoreError if there is none. */
-export async function stateOf({ dataDir, walDir }: MemberPlace, disk: Disk): Promise<string> {
+export async function stateOf({ dataDir, walDir }: DataDirs, disk: Disk): Promise<string> {
   const path = await stateToOpen(disk, `${dataDir}/member`, async () => {
     const log = await lookAtWal(disk, walDir, Number.MAX_SAFE_INTEGER);
     return log?.content?.start ?? { index: 0, term: 0 };
@@ -75,7 +65,7 @@ export async function stateOf({ dataDir, walDir }: MemberPlace, disk: Disk): Pro
  * a temporary copy. Rejects if data is damaged, or if the member is started meanwhile.
  */
 export async function readStopped<T>(
-  place: MemberPlace,
+  place: DataDirs,
   deps: StoppedDeps,
   work: (backend: Backend) => Promise<T>,
 ): Promise<T> {
@@ -97,7 +87,7 @@ export async function readStopped<T>(
   }
 }
 
-async function applyLog(place: MemberPlace, backend: Backend, { disk, progress, signal }: StoppedDeps): Promise<void> {
+async function applyLog(place: DataDirs, backend: Backend, { disk, progress, signal }: StoppedDeps): Promise<void> {
   const { dataDir, walDir } = place;
   const config = configOf({ "data-dir": dataDir, "wal-dir": walDir });
   const log = await readWal(disk, walDir, storedPoint(backend), {

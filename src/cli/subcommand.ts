@@ -36,7 +36,6 @@ export interface ClientDeps extends Terminal {
   readonly loadStores: () => Promise<Stores>;
 }
 
-/** Loads a subcommand that needs the stores. */
 export const withStores =
   (load: () => Promise<Run>): (() => Promise<Run<ClientDeps>>) =>
   async () =>

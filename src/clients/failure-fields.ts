@@ -1,4 +1,3 @@
-/** The log fields for an error that is a bug of the server. */
 export function failureFields(thrown: unknown): { readonly error: string; readonly stacktrace: string | undefined } {
   return { error: String(thrown), stacktrace: thrown instanceof Error ? thrown.stack : undefined };
 }

@@ -22,7 +22,6 @@ export function movedTo(target: string): string | undefined {
   return encoded + query;
 }
 
-/** Returns the path, and the query with its question mark. */
 export function splitTarget(target: string): readonly [path: string, query: string] {
   const at = target.indexOf("?");
   return at < 0 ? [target, ""] : [target.slice(0, at), target.slice(at)];

@@ -19,7 +19,6 @@ const FORBIDDEN = "HTTP/1.1 403 Forbidden\r\nconnection: close\r\ncontent-length
 /** The headers that belong to the upgrade. */
 const HOP_HEADERS: ReadonlySet<string> = new Set(["upgrade", "connection", "http2-settings"]);
 
-/** Accepts WebSockets to the JSON gateway. */
 export function acceptWebSockets(http: Server, { access, logger, maxMessageBytes, serveJson }: UpgradeOptions): void {
   const sockets = new WebSocketServer({
     noServer: true,

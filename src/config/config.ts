@@ -32,7 +32,6 @@ import { usage } from "./usage.ts";
 /** The settings of a member. Frozen. Durations are in milliseconds and sizes in bytes. `build` explains the fields. */
 export type Config = ReturnType<typeof build>;
 
-/** The costs that bcrypt allows. */
 const MIN_BCRYPT_COST = 4;
 const MAX_BCRYPT_COST = 31;
 

@@ -56,7 +56,6 @@ function withGate(gates: Setting | undefined, gate: string, setting: Setting): S
   return { ...(gates ?? setting), value };
 }
 
-/** How messages name a setting. */
 export function labelOf({ name, source }: Setting): string {
   return source ?? `--${name}`;
 }

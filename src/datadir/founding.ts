@@ -8,7 +8,6 @@ import { ConfigError } from "../config/flag-values.ts";
 
 /** The start of a new cluster. It is the same on all members. */
 export interface Founding {
-  /** The id of this member. */
   readonly memberId: bigint;
   /** The ids of all members, in ascending order. */
   readonly memberIds: readonly bigint[];

@@ -75,7 +75,6 @@ export async function askMembers(url: string, timeoutMs: number, { askPeer }: Jo
   }
 }
 
-/** The peer URLs of all other members of --initial-cluster. */
 export function otherPeerUrls({ initialCluster, name }: Config): string[] {
   return initialCluster.filter((peer) => peer.name !== name).flatMap((peer) => peer.urls);
 }

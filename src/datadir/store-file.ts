@@ -104,7 +104,6 @@ export async function pointOfFile(bolt: BoltReader): Promise<SnapshotMetadata> {
   });
 }
 
-/** Whether the error is caused by the content of the file. */
 export function isOfFile(error: unknown): error is BoltError | StoreFileError {
   return error instanceof StoreFileError || error instanceof BoltError;
 }

@@ -189,7 +189,6 @@ function founders({ machine, restored }: MemberData): NodeId[] {
   return [...applied, ...restored.entries.map(({ data }) => decode(raftpb.ConfChange, data).nodeId)];
 }
 
-/** Handles the HTTP requests of other members. */
 function routesOf({ replica, access, leases, upkeep, cluster }: MemberParts): PeerHttpHandler {
   const { config, env } = replica;
   const { cluster: members } = replica.machine;

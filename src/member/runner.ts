@@ -13,7 +13,6 @@ const STOP_LIMIT_MS = 20_000;
 
 export type RunnerEvents = Omit<LifeEvents, "onReplaced">;
 
-/** Logs the settings of a member that is about to start. */
 export function logStart(config: Config, log: Logger): void {
   for (const warning of config.warnings) log.warn({}, warning);
   log.info(

@@ -1,4 +1,4 @@
-import type { Member, MemberAddResponse, ResponseHeader } from "../../proto/generated/etcdserverpb.ts";
+import type { ResponseHeader } from "../../proto/generated/etcdserverpb.ts";
 import type { SoftState } from "../../raft/types.ts";
 import type { KeyVersion } from "../../storage/mvcc/mvcc.ts";
 import type { CallLimits } from "../api/call-limits.ts";
@@ -9,6 +9,7 @@ import type { Command } from "../state/command.ts";
 import type { ApplyResult, StateMachine } from "../state/machine.ts";
 import type { WatchHub } from "../watch/watch-hub.ts";
 import type { AccessControl } from "./auth/access-control.ts";
+import type { Membership } from "./cluster/membership.ts";
 import type { Versions } from "./cluster/versions.ts";
 import type { LeaseTime } from "./leases/lease-requests.ts";
 import type { Measurements } from "./measurements.ts";
@@ -59,7 +60,7 @@ export interface Server {
   /** Like `awaitReadBarrier`, but returns a promise, which rejects with any error. */
   readBarrier(limits: CallLimits): Promise<void>;
 
-  readonly membership: MembershipChanges;
+  readonly membership: Pick<Membership, "add" | "remove" | "update" | "promote">;
 
   /**
    * Transfers the leadership to a voter, and resolves when that member leads. Rejects if this member does not lead
@@ -109,13 +110,4 @@ export interface Server {
    * called.
    */
   onLeaderChange(callback: (state: SoftState) => void): () => void;
-}
-
-/** Each method resolves when this member has applied the change, and returns all members after the change. */
-export interface MembershipChanges {
-  /** `peerUrls` must come from `memberUrls`. The header of the response is not set. */
-  add(peerUrls: readonly string[], isLearner: boolean, limits: CallLimits): Promise<MemberAddResponse>;
-  remove(id: bigint, limits: CallLimits): Promise<readonly Member[]>;
-  update(id: bigint, peerUrls: readonly string[], limits: CallLimits): Promise<readonly Member[]>;
-  promote(id: bigint, call: CallLimits & Credentials): Promise<readonly Member[]>;
 }

@@ -191,7 +191,7 @@ export function fromWire(m: raftpb.Message): Message {
   }
 }
 
-type Append = Extract<Message, { type: "MsgApp" }>;
+export type Append = Extract<Message, { type: "MsgApp" }>;
 
 /**
  * Checks that the entries follow `index` without a gap, and that the terms never decrease from `logTerm` to the term of

@@ -21,15 +21,13 @@ import {
   readUint64,
   writeUint64,
 } from "./frames.ts";
-import { checkedAppend, decodeMessage, toWire } from "./message-codec.ts";
+import { type Append, checkedAppend, decodeMessage, toWire } from "./message-codec.ts";
 
 const LINK_HEARTBEAT = 0;
 const ENTRIES = 1;
 const FULL = 2;
 const NUMBER_BYTES = 8;
 const HEAD_BYTES = 1 + NUMBER_BYTES;
-
-type Append = Extract<Message, { type: "MsgApp" }>;
 
 /** The state that both ends of a stream share: the term and the last index of the previous MsgApp. */
 interface State {

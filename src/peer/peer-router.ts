@@ -2,18 +2,16 @@ import type { IncomingMessage, ServerResponse } from "node:http";
 import { DecodeError } from "../../proto/codec.ts";
 import type { Message, NodeId } from "../../raft/types.ts";
 import { sourceOf } from "../platform/address.ts";
-import type { Env } from "../platform/env.ts";
-import type { Logger } from "../platform/log.ts";
 import { QuietLog } from "../platform/quiet-log.ts";
 import type { StreamType } from "./frames.ts";
 import { claimedUrls, formatId, header, parseId, senderMismatch } from "./headers.ts";
 import { describe } from "./http-client.ts";
-import type { PeerLimits } from "./limits.ts";
 import { decodeMessage, isForwarded } from "./message-codec.ts";
+import type { PeerContext } from "./peer.ts";
 import { BodyReceiver, type Refusal } from "./request-body.ts";
 import { BrokenBodyError } from "./snapshot-body.ts";
 import { SnapshotIntake } from "./snapshot-intake.ts";
-import { type PeerCallbacks, type PeerHttpAnswer, type PeerIdentity, SnapshotRefusedError } from "./transport.ts";
+import { type PeerCallbacks, type PeerHttpAnswer, SnapshotRefusedError } from "./transport.ts";
 
 export interface RouterHooks extends Pick<PeerCallbacks, "isRemoved" | "onMessage" | "onSnapshot" | "handle"> {
   isPeer(id: NodeId): boolean;
@@ -23,11 +21,7 @@ export interface RouterHooks extends Pick<PeerCallbacks, "isRemoved" | "onMessag
   addRemote(from: NodeId, urls: readonly string[]): void;
 }
 
-export interface RouterOptions {
-  readonly env: Env;
-  readonly limits: PeerLimits;
-  readonly logger: Logger;
-  readonly identity: PeerIdentity;
+export interface RouterOptions extends Pick<PeerContext, "env" | "limits" | "logger" | "identity"> {
   readonly hooks: RouterHooks;
 }
 
@@ -46,7 +40,6 @@ function methodNotAllowed(allowed: string): PeerHttpAnswer {
   return { status: 405, headers: { Allow: allowed }, body: "Method Not Allowed\n" };
 }
 
-/** Serves the requests of peers. */
 export class PeerRouter {
   readonly #options: RouterOptions;
   readonly #quietLog: QuietLog;

@@ -1,35 +1,29 @@
 import type { ServerResponse } from "node:http";
 import type { Message, NodeId } from "../../raft/types.ts";
 import { doubling } from "../platform/distribution.ts";
-import type { Env, Timer } from "../platform/env.ts";
+import type { Timer } from "../platform/env.ts";
 import type { Logger } from "../platform/log.ts";
 import { QuietLog } from "../platform/quiet-log.ts";
-import type { PeerDialer } from "./dialer.ts";
 import type { StreamType } from "./frames.ts";
 import { formatId, provesRemoval } from "./headers.ts";
 import { describe, type PeerHttpClient } from "./http-client.ts";
-import type { PeerLimits } from "./limits.ts";
 import { isForwarded } from "./message-codec.ts";
 import { messageEncoder } from "./message-frames.ts";
 import { msgAppEncoder } from "./msgapp-frames.ts";
 import { Pipeline } from "./pipeline.ts";
 import { Reachability } from "./reachability.ts";
 import { releaseFile, uploadSnapshot } from "./snapshot-upload.ts";
-import { StreamDialer } from "./stream-dialer.ts";
+import { type DialerOptions, StreamDialer } from "./stream-dialer.ts";
 import { StreamWriter } from "./stream-writer.ts";
-import { type OutgoingSnapshot, PeerCallError, type PeerIdentity, type PeerTraffic } from "./transport.ts";
+import { type OutgoingSnapshot, PeerCallError, type PeerTraffic } from "./transport.ts";
 import { UrlPicker } from "./url-picker.ts";
 
 /** What the peers of a transport share. */
-export interface PeerContext {
-  readonly env: Env;
-  readonly limits: PeerLimits;
+export interface PeerContext extends Pick<DialerOptions, "env" | "limits" | "identity" | "dialer"> {
   readonly logger: Logger;
-  readonly identity: PeerIdentity;
   readonly pipelineClient: PeerHttpClient;
   readonly callClient: PeerHttpClient;
   readonly probeClient: PeerHttpClient;
-  readonly dialer: PeerDialer;
   receive(message: Message): void;
   lost(id: NodeId): void;
   gone(id: NodeId): void;

@@ -3,16 +3,11 @@ import * as raftpb from "../../proto/generated/raftpb.ts";
 import type { Message } from "../../raft/types.ts";
 import { provesRemoval, requestHeaders } from "./headers.ts";
 import { describe, type PeerHttpClient } from "./http-client.ts";
-import type { PeerLimits } from "./limits.ts";
 import { toWire } from "./message-codec.ts";
-import type { PeerIdentity } from "./transport.ts";
-import type { UrlPicker } from "./url-picker.ts";
+import type { DialerOptions } from "./stream-dialer.ts";
 
-export interface PipelineOptions {
+export interface PipelineOptions extends Pick<DialerOptions, "limits" | "identity" | "urls"> {
   readonly client: PeerHttpClient;
-  readonly limits: PeerLimits;
-  readonly identity: PeerIdentity;
-  readonly urls: UrlPicker;
   onSent?(bytes: number): void;
   /** A message was lost. */
   onFailure(reason: string): void;

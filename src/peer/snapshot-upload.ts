@@ -1,20 +1,14 @@
 import * as http from "node:http";
-import type { Env, Timer } from "../platform/env.ts";
-import { type PeerDialer, requestPlace } from "./dialer.ts";
+import type { Timer } from "../platform/env.ts";
+import { requestPlace } from "./dialer.ts";
 import { requestHeaders } from "./headers.ts";
 import { collect, describe } from "./http-client.ts";
-import type { PeerLimits } from "./limits.ts";
 import { messageEncoder } from "./message-frames.ts";
 import type { Reachability } from "./reachability.ts";
-import { type HttpHeaders, type OutgoingSnapshot, PeerCallError, type PeerIdentity } from "./transport.ts";
-import type { UrlPicker } from "./url-picker.ts";
+import type { DialerOptions } from "./stream-dialer.ts";
+import { type HttpHeaders, type OutgoingSnapshot, PeerCallError } from "./transport.ts";
 
-export interface SnapshotUploadOptions {
-  readonly env: Env;
-  readonly limits: PeerLimits;
-  readonly identity: PeerIdentity;
-  readonly dialer: PeerDialer;
-  readonly urls: UrlPicker;
+export interface SnapshotUploadOptions extends Pick<DialerOptions, "env" | "limits" | "identity" | "dialer" | "urls"> {
   readonly reachability: Reachability;
   /** Its reason is the text of the error. */
   readonly signal: AbortSignal;

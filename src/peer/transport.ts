@@ -12,7 +12,6 @@ export interface PeerIdentity {
   readonly clusterId: bigint;
   /** The version that this member reports, as X.Y.Z. It changes with that of the cluster. */
   readonly serverVersion: string;
-  /** The advertised peer URLs of this member. */
   readonly peerUrls: readonly string[];
 }
 

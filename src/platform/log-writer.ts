@@ -58,7 +58,6 @@ export class LogWriter implements LogOutput {
   #hasFailed = false;
   #reported = 0;
   #waiters: (() => void)[] = [];
-  /** The number of dropped lines. */
   dropped = 0;
 
   constructor(target: LogTarget, report: LogReport, maxBufferedBytes = DEFAULT_MAX_BUFFERED_BYTES) {

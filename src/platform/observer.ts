@@ -6,7 +6,6 @@ import { SlowSteps } from "./slow-steps.ts";
 /** The number of status codes of gRPC. */
 const CODES = 17;
 
-/** Counts the calls of one gRPC method. */
 export class CallCounts {
   started = 0;
   received = 0;

@@ -1,7 +1,6 @@
 import { createPrivateKey, createPublicKey, type KeyObject } from "node:crypto";
 import { type Algorithm, createSigner, createVerifier } from "fast-jwt";
 
-/** The content of a signed token. */
 export interface TokenClaims {
   readonly username: string;
   readonly revision: number;

@@ -1,20 +1,14 @@
-import { type Raft, status } from "../../raft/raft.ts";
-import type { Input, SoftState } from "../../raft/types.ts";
+import { status } from "../../raft/raft.ts";
+import type { SoftState } from "../../raft/types.ts";
 import { errors } from "../api/errors.ts";
 import { hexId } from "../api/ids.ts";
 import type { PeerTransport } from "../peer/transport.ts";
-import type { Env } from "../platform/env.ts";
-import type { Logger } from "../platform/log.ts";
+import type { Replica } from "./replica.ts";
 import { sleep } from "./timers.ts";
 
-export interface LeadershipDeps {
-  readonly env: Env;
-  readonly log: Logger;
-  readonly memberId: bigint;
-  readonly raft: Raft;
+export interface LeadershipDeps extends Pick<Replica, "env" | "log" | "memberId" | "raft" | "enqueue"> {
   readonly transport: Pick<PeerTransport, "activeSince" | "roundTripMs">;
   readonly softState: () => SoftState;
-  readonly enqueue: (input: Input) => void;
   /** Raft gives up a transfer after this time. */
   readonly electionMs: number;
 }

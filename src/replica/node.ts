@@ -12,7 +12,7 @@ import type { Applied, StateMachine } from "../state/machine.ts";
 import { CommitNews } from "./commit-news.ts";
 import { Flusher } from "./flusher.ts";
 import type { Part } from "./part.ts";
-import type { HeldProposals } from "./proposals.ts";
+import type { Proposals } from "./proposals.ts";
 import { createWindow } from "./window.ts";
 
 /**
@@ -38,7 +38,10 @@ export interface NodeDeps {
   readonly backend: Backend;
   readonly env: Env;
   readonly observer: Pick<Observer, "flushes" | "steps">;
-  readonly proposals: HeldProposals;
+  readonly proposals: Pick<
+    Proposals,
+    "heldCount" | "waitingCount" | "isWaiting" | "takeHeld" | "leaderEntryApplied" | "takeCaller"
+  >;
   readonly send: (messages: readonly Message[]) => void;
   /** A membership change was applied. Called before the parts are notified of it. */
   readonly onMembersChanged: () => void;

@@ -7,7 +7,6 @@ import type { Trouble } from "./strain.ts";
  * order of its list, and then notifies the caller that waits for the entry. Only `stop` may take time.
  */
 export interface Part {
-  /** Called when the replica has started. */
   start?(): void;
   applied?(outcome: Applied, entry: Entry): void;
   /** While this is true, no entry is applied. It must become false without further entries. */

@@ -14,25 +14,6 @@ import { heapBytes } from "../state/commands/lookup.ts";
 import { encodeCommand } from "../state/entry.ts";
 import type { Applied } from "../state/machine.ts";
 
-/** The queue from which the node takes proposals. */
-export interface HeldProposals {
-  /** Proposals not passed to Raft yet, because no leader is known or a limit is reached. */
-  readonly heldCount: number;
-  /** Requests whose entry is not applied yet. */
-  readonly waitingCount: number;
-  /** Whether a caller waits for the request with this id. */
-  isWaiting(id: bigint): boolean;
-  /**
-   * Removes and returns the next held proposals in order, about `maxBytes`. Skips canceled requests. Returns none while
-   * too many submitted bytes are not applied: otherwise a burst would overflow the queue to the leader and be dropped.
-   */
-  takeHeld(maxBytes: number, state: SoftState): readonly Proposal[];
-  /** Fails the requests that an earlier leader lost. Called when the first entry of the leader of `term` was applied. */
-  leaderEntryApplied(term: number): void;
-  /** Ends the request with this id, whose entry was applied, and returns its caller. Undefined if no caller waits. */
-  takeCaller(requestId: bigint): Waiter<Applied> | undefined;
-}
-
 interface Pending {
   readonly id: bigint;
   readonly proposal: Proposal;
@@ -66,7 +47,7 @@ const SWEEP_MS = 100;
  * applied at most once (G-7). If a held command fails, it was not applied. If a submitted command fails, its outcome is
  * unknown.
  */
-export class Proposals implements HeldProposals {
+export class Proposals {
   readonly #env: Env;
   readonly #options: ProposalOptions;
   readonly #maxPending: number;
@@ -95,10 +76,12 @@ export class Proposals implements HeldProposals {
     this.#nextId = ((options.memberId & 0xffffn) << 48n) | ((BigInt(env.wallClock()) & 0xffffffffffn) << 8n);
   }
 
+  /** Proposals not passed to Raft yet, because no leader is known or a limit is reached. */
   get heldCount(): number {
     return this.#held.length;
   }
 
+  /** Requests whose entry is not applied yet. */
   get waitingCount(): number {
     return this.#pending.size;
   }
@@ -189,6 +172,10 @@ export class Proposals implements HeldProposals {
     this.#wake();
   }
 
+  /**
+   * Removes and returns the next held proposals in order, about `maxBytes`. Skips canceled requests. Returns none while
+   * too many submitted bytes are not applied: otherwise a burst would overflow the queue to the leader and be dropped.
+   */
   takeHeld(maxBytes: number, { role, term }: SoftState): readonly Proposal[] {
     const batch: Proposal[] = [];
     let bytes = 0;
@@ -216,6 +203,7 @@ export class Proposals implements HeldProposals {
     return batch;
   }
 
+  /** Ends the request with this id, whose entry was applied, and returns its caller. Undefined if no caller waits. */
   takeCaller(requestId: bigint): Waiter<Applied> | undefined {
     const pending = this.#find(requestId);
     if (pending === undefined) return undefined;
@@ -224,6 +212,7 @@ export class Proposals implements HeldProposals {
   }
 
   /**
+   * Called when the first entry of the leader of `term` was applied.
    * Requests that were passed to Raft in an earlier term and are not applied by now were lost with the earlier leader.
    * They fail now, because waiting for the timeout would not tell the caller more. Their outcome is unknown, since a copy
    * may still be on its way to the new leader.

@@ -152,7 +152,6 @@ export class KeyQueue {
     });
   }
 
-  /** The key of the first candidate. */
   first(): string | undefined {
     return this.#pick(Number.POSITIVE_INFINITY, (createRevision, chosen) => createRevision < chosen);
   }

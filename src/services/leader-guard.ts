@@ -80,7 +80,6 @@ export class LeaderGuard {
     context.signal.addEventListener("abort", () => this.#calls.delete(call), { once: true });
   }
 
-  /** Opens a stream with `open`. */
   stream(
     responses: ResponseStream<unknown>,
     context: CallContext,

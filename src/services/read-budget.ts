@@ -20,7 +20,6 @@ const tooManyReads = (limit: number): ApiError =>
       "in pieces, with limits",
   );
 
-/** The memory of one read. */
 export interface ReadShare {
   /** Counts more bytes. Throws an ApiError, and counts nothing, if a limit would be exceeded. */
   charge(bytes: number): void;

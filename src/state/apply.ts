@@ -7,6 +7,7 @@ import {
   ENTRY_NORMAL,
   type Entry,
   type NodeId,
+  type SnapshotMetadata,
 } from "../../raft/types.ts";
 import type { Backend } from "../../storage/backend.ts";
 import type { Mvcc } from "../../storage/mvcc/mvcc.ts";
@@ -23,12 +24,6 @@ import type { Lessor } from "./lessor.ts";
 import type { Applied, StateMachine } from "./machine.ts";
 import { UnknownCommandError } from "./unknown-command.ts";
 
-export interface AppliedPoint {
-  readonly index: number;
-  readonly term: number;
-  readonly confState: ConfState;
-}
-
 const NO_CHANGE: ConfChange = { kind: "none" };
 const NO_EFFECT = effectOf(NO_RESULT);
 
@@ -44,9 +39,9 @@ export class Machine implements StateMachine {
   readonly alarms: AlarmList;
   readonly auth: AuthState;
   readonly #state: { -readonly [Name in keyof State]: State[Name] };
-  #point: AppliedPoint;
+  #point: SnapshotMetadata;
 
-  constructor(backend: Backend, state: Omit<State, "index">, point: AppliedPoint) {
+  constructor(backend: Backend, state: Omit<State, "index">, point: SnapshotMetadata) {
     this.#backend = backend;
     this.#state = { ...state, index: point.index };
     this.mvcc = state.mvcc;

@@ -98,7 +98,6 @@ export class ClusterState implements Cluster {
     return this.#removed.has(id);
   }
 
-  /** Whether the cluster has agreed on at least this version. */
   isAtLeast(major: number, minor: number): boolean {
     if (this.version === undefined) return false;
     const [ownMajor = 0, ownMinor = 0] = this.version.split(".").map(Number);

@@ -50,7 +50,6 @@ export interface CommandCost<Request> {
   heapBytes(request: Request): number;
 }
 
-/** The fields of InternalRaftRequest that hold a command. */
 export type CommandName = Exclude<keyof InternalRaftRequest, "ID" | "header" | "v2">;
 
 /** Definitions by the name of their field in InternalRaftRequest. */
@@ -58,7 +57,6 @@ export type CommandDefinitions = {
   readonly [Name in CommandName]: CommandDefinition<NonNullable<InternalRaftRequest[Name]>>;
 };
 
-/** The outcome of one command. */
 export interface Effect {
   readonly result: ApplyResult;
   readonly events: readonly KeyEvent[];

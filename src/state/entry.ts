@@ -14,7 +14,6 @@ import { ANONYMOUS } from "../api/caller.ts";
 import type { Command } from "./command.ts";
 import { commandIn, type KnownCommand } from "./commands/lookup.ts";
 
-/** The content of a normal entry. */
 export type EntryCommand =
   | { readonly kind: "empty" }
   | {

@@ -12,9 +12,7 @@ export const LEASE_HEAP_BYTES = 540;
 /** V8 heap that an attached key takes in the two tables that connect keys and leases. */
 const ATTACHED_KEY_HEAP_BYTES = 96;
 
-interface LeaseRecord {
-  readonly id: bigint;
-  readonly ttlSeconds: number;
+interface LeaseRecord extends Lease {
   remainingSeconds: number;
   readonly keys: Set<string>;
 }

@@ -2,6 +2,7 @@ import type { User } from "../../proto/generated/authpb.ts";
 import type { AlarmMember } from "../../proto/generated/etcdserverpb.ts";
 import type { ConfChange, ConfState, Entry } from "../../raft/types.ts";
 import type { KeyEvent, Mvcc } from "../../storage/mvcc/mvcc.ts";
+import type { MemberRecord } from "../../storage/stored-json.ts";
 import type { Caller } from "../api/caller.ts";
 import type { ApiError } from "../api/errors.ts";
 import type { Access } from "./auth/access.ts";
@@ -130,18 +131,10 @@ export interface Auth {
   refusal(caller: Caller, access: Access): ApiError | undefined;
 }
 
-/** The replicated alarms. */
 export interface Alarms {
   /** In ascending order of type, then member. AlarmType.NONE selects all types. */
   list(type: number): readonly AlarmMember[];
   isActive(type: number): boolean;
 }
 
-export interface ClusterMember {
-  readonly id: bigint;
-  /** "" until the member has published its name. */
-  readonly name: string;
-  readonly peerURLs: readonly string[];
-  readonly clientURLs: readonly string[];
-  readonly isLearner: boolean;
-}
+export type ClusterMember = MemberRecord;

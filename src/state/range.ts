@@ -65,7 +65,6 @@ export function selectRange(
 export class RangeSelection {
   readonly kind = "selection";
   readonly request: RangeRequest;
-  /** The revision at which the range is read. */
   readonly revision: number;
   readonly #currentRevision: number;
   readonly #mvcc: Mvcc;

@@ -140,7 +140,6 @@ class SharedEvent {
   }
 }
 
-/** The size of an encoded event as a field of a response. */
 export function eventFieldBytes(event: Uint8Array): number {
   return 1 + sizeDelimited(event.length);
 }

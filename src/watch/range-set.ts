@@ -17,7 +17,6 @@ export function watchedRange(key: string, rangeEnd: string): KeyRange | undefine
   return start < rangeEnd ? { start, end: rangeEnd } : undefined;
 }
 
-/** The range_end of a watch request for this range. */
 export function rangeEndOf({ end }: KeyRange): string {
   return end === undefined ? "" : end === END_OF_KEYS ? "\0" : end;
 }

@@ -51,7 +51,6 @@ export interface Backlog {
   sweep: boolean;
 }
 
-/** The memory that the keys of a watcher take. */
 export function keyBytes(watcher: Watcher): number {
   return watcher.range.start.length + (watcher.range.end?.length ?? 0);
 }

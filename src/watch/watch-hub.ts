@@ -50,26 +50,7 @@ export interface WatchLimits extends StreamLimits {
   readonly fragmentBytes: number;
 }
 
-export interface WatchStream {
-  create(request: WatchCreateRequest): void;
-  cancel(watchId: bigint): void;
-  /**
-   * Queues a progress response behind the events, if every live watch of the stream has started and caught up, and the
-   * stream has room. Otherwise there is no response, and the client has to ask again.
-   */
-  requestProgress(): void;
-  /**
-   * Returns the next responses in order, about `maxBytes` of them. Their headers contain only the revision, which is 0
-   * where etcd sends none.
-   */
-  take(maxBytes: number): readonly WatchResponse[];
-  /**
-   * The number of queued responses to create and cancel requests. The hub does not limit them, so the caller must stop
-   * reading requests.
-   */
-  readonly queuedReplies: number;
-  close(): void;
-}
+export type WatchStream = ReturnType<WatchHub["openStream"]>;
 
 /** Watchers that are considered for one slice of history. Others of the same backlog follow when these have moved on. */
 const MAX_CANDIDATES = 1_024;
@@ -145,15 +126,27 @@ export class WatchHub {
   }
 
   /** `wake` is called when a response is queued on an empty stream. It may schedule a call of `take`, but not make it. */
-  openStream(wake: () => void, refusal: WatchRefusal = () => undefined): WatchStream {
+  openStream(wake: () => void, refusal: WatchRefusal = () => undefined) {
     const stream = new StreamState(this.#limits, this.#budget, wake, refusal);
     this.#streams.add(stream);
     this.#budget.streams = this.#streams.size;
     return {
-      create: (request) => this.#create(stream, request),
-      cancel: (watchId) => this.#cancel(stream, watchId),
+      create: (request: WatchCreateRequest) => this.#create(stream, request),
+      cancel: (watchId: bigint) => this.#cancel(stream, watchId),
+      /**
+       * Queues a progress response behind the events, if every live watch of the stream has started and caught up, and the
+       * stream has room. Otherwise there is no response, and the client has to ask again.
+       */
       requestProgress: () => this.#requestProgress(stream),
-      take: (maxBytes) => this.#take(stream, maxBytes),
+      /**
+       * Returns the next responses in order, about `maxBytes` of them. Their headers contain only the revision, which is 0
+       * where etcd sends none.
+       */
+      take: (maxBytes: number) => this.#take(stream, maxBytes),
+      /**
+       * The number of queued responses to create and cancel requests. The hub does not limit them, so the caller must stop
+       * reading requests.
+       */
       get queuedReplies() {
         return stream.queuedReplies;
       },

@@ -27,7 +27,6 @@ export const META_PAGE_BYTES = 80;
 /** If a freelist page has this count, its first id is the real count. */
 export const COUNT_IS_ELSEWHERE = 0xffff;
 
-/** The limits of bbolt. */
 export const MAX_KEY_BYTES = 32 * 1024;
 export const MAX_VALUE_BYTES = 2 ** 31 - 2;
 

@@ -41,7 +41,6 @@ export interface Span {
   readonly valueBytes: number;
 }
 
-/** Whether a leaf contains rows or the buckets themselves. */
 export type LeafContent = "rows" | "buckets";
 
 /** Returns the positions of all elements of a leaf. `table` is the start of the page, including all elements. */

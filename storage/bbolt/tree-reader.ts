@@ -124,7 +124,6 @@ export class TreeReader {
     });
   }
 
-  /** Returns the root of each bucket, by name. */
   async buckets(): Promise<ReadonlyMap<string, Root>> {
     const buckets = new Map<string, Root>();
     for (let from: string | undefined = ""; from !== undefined; ) {

@@ -142,7 +142,6 @@ class NodeFile implements DiskFile {
   }
 }
 
-/** Adds the operation and the path to an error of `run`. */
 async function named<T>(operation: string, path: string, run: () => Promise<T>): Promise<T> {
   try {
     return await run();

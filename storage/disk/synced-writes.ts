@@ -59,7 +59,6 @@ export class SyncedWrites {
   }
 }
 
-/** Writes zeros from `start` to `end`. */
 export async function writeZeros(handle: FileHandle, start: number, end: number): Promise<void> {
   for (let at = await writeBlocksOfZeros(handle, start, end); at < end; at += ZEROS.length) {
     await writeAll(handle.fd, ZEROS.subarray(0, Math.min(ZEROS.length, end - at)), at);

@@ -40,12 +40,7 @@ export interface OnlyVersion {
 }
 
 /** A generation that consists of one put and its tombstone. */
-interface EndedVersion {
-  readonly revisions?: undefined;
-  readonly main: number;
-  readonly sub: number;
-  readonly createRevision: number;
-  readonly version: number;
+interface EndedVersion extends Omit<OnlyVersion, "endMain"> {
   readonly endMain: number;
   readonly endSub: number;
 }
@@ -77,7 +72,6 @@ const END_BYTES = 16;
 const PART_BYTES = 56;
 const REVISION_BYTES = 24;
 
-/** Estimates the heap that this key needs. */
 export function heapBytes(key: string, index: KeyIndex | undefined): number {
   if (index === undefined) return 0;
   let bytes = KEY_BYTES + key.length;
@@ -98,7 +92,6 @@ export function isLive(index: KeyIndex): boolean {
   return index.revisions === undefined ? index.endMain === undefined : !index.closed;
 }
 
-/** The create revision and the version of an existing key. */
 export function latest(index: KeyIndex): { readonly createRevision: number; readonly version: number } {
   assert(isLive(index), "the latest version of a deleted key was asked for");
   if (index.revisions === undefined) return index;
@@ -148,7 +141,6 @@ export function restoreTombstone(index: KeyIndex | undefined, main: number, sub:
   return generation;
 }
 
-/** Returns the version that a read as of `revision` finds. */
 export function versionAt(index: KeyIndex, key: string, revision: number): KeyVersion | undefined {
   if (index.revisions === undefined) {
     if (!isVisible(index, revision)) return undefined;

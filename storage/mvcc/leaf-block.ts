@@ -59,7 +59,6 @@ export class StoredVersion implements KeyVersion {
   }
 }
 
-/** Returns the key of the entry at this position of a block. */
 export function keyIn(bytes: Buffer, position: number, prefixBytes: number): string {
   const restBytes = readUint(bytes, position);
   const keyBytes = prefixBytes + restBytes;

@@ -52,7 +52,6 @@ export interface Operations {
   deletes: number;
   /** Change-sets and reads with more than one of these operations. */
   txns: number;
-  /** Rows that compactions dropped. */
   compactedRows: number;
 }
 

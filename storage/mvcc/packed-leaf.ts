@@ -101,7 +101,6 @@ export class PackedLeaf {
     return keyIn(this.#bytes, this.#position(at), this.#prefixBytes);
   }
 
-  /** Returns the version of the key that a read as of `revision` finds. */
   versionAt(at: number, revision: number): KeyVersion | undefined {
     const bytes = this.#bytes;
     const position = this.#position(at);
@@ -379,7 +378,6 @@ interface Part {
   readonly to: number;
 }
 
-/** Returns the position of the index in the entry at `position`. */
 function indexStart(bytes: Buffer, position: number): number {
   return skipUint(bytes, position) + readUint(bytes, position);
 }

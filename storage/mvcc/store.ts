@@ -45,7 +45,6 @@ function boundOf(end: string): string | undefined {
 
 interface Change {
   readonly main: number;
-  /** The number of operations in all changes before it. */
   readonly operationsBefore: number;
   events: KeyEvent[];
 }

@@ -1,19 +1,13 @@
 /** The blocks of which a segment file consists. README.md describes the format. */
+
 import { Reader, writeUint } from "../../proto/codec.ts";
 import { crc32c } from "../crc32c.ts";
 import { compress, uncompress } from "../snappy.ts";
+import type { RowIndex } from "./row-index.ts";
 
 export const HEADER_BYTES = 12;
 /** Three varints: a revision, a change and a length. */
 const MAX_ENTRY_BYTES = 8 + 5 + 5;
-
-/** The revision and the length of each row of a block. */
-export interface Directory {
-  main(row: number): number;
-  /** See `changeOf`. */
-  change(row: number): number;
-  length(row: number): number;
-}
 
 export function maxBlockBytes(valueBytes: number, rows: number): number {
   return HEADER_BYTES + valueBytes + rows * MAX_ENTRY_BYTES;
@@ -26,7 +20,7 @@ export function maxBlockBytes(valueBytes: number, rows: number): number {
 export function encodeBlock(
   out: Buffer,
   values: Buffer,
-  rows: Directory,
+  rows: RowIndex,
   from: number,
   to: number,
   minSaving: number,

@@ -41,7 +41,6 @@ export function isCopyFailure(error: unknown): boolean {
   return isDiskFull(error) || Reflect.get(rootCause(error), "syscall") === "mkdtemp";
 }
 
-/** The error for a failure to open the store. */
 export function openError(error: unknown, path: string): BackendError {
   if (error instanceof BackendError) return error;
   const cause = rootCause(error);
@@ -59,7 +58,6 @@ export function openError(error: unknown, path: string): BackendError {
   );
 }
 
-/** The error for a failed operation on an open store. */
 export function operationError(error: unknown, path: string): BackendError {
   if (error instanceof BackendError) return error;
   const cause = rootCause(error);

@@ -1,5 +1,4 @@
 import { isTombstoneKey, revisionKey, subOf, tombstoneKey } from "../schema.ts";
-import type { Directory } from "./block.ts";
 
 const UINT32_LIMIT = 2 ** 32;
 
@@ -49,7 +48,7 @@ export class Column {
  * The revision and the length of each row of a segment, in 12 bytes of memory. So a row is found, or known to be missing,
  * without a read. Rows are numbered from 0, in ascending order.
  */
-export class RowIndex implements Directory {
+export class RowIndex {
   #base = 0;
   /** Relative to #base. */
   readonly #mains = new Column();
@@ -85,6 +84,7 @@ export class RowIndex implements Directory {
     return this.#base + this.#mains.at(row);
   }
 
+  /** See `changeOf`. */
   change(row: number): number {
     return this.#changes.at(row);
   }

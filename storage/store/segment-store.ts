@@ -325,7 +325,6 @@ export class SegmentStore implements Backend {
   }
 }
 
-/** The key of a row in the table. */
 function rowOf(bucket: Bucket, key: string): string {
   return `${bucket}/${key}`;
 }

@@ -65,7 +65,6 @@ export class Segment {
     return this.index.valueBytes + ENTRY_BYTES * this.index.count;
   }
 
-  /** The share of `size` that dropped rows have. */
   get droppedShare(): number {
     return this.#droppedSize / this.size;
   }

@@ -21,7 +21,7 @@ import { WalIndex } from "./wal-index.ts";
 import { matchWithStore, replaySegments } from "./wal-look.ts";
 import { WalReader } from "./wal-reader.ts";
 import { CRC_FRAME_BYTES, RecordWriter } from "./wal-record.ts";
-import { Replay, type SegmentEnd } from "./wal-replay.ts";
+import { type LogContent, Replay, type SegmentEnd } from "./wal-replay.ts";
 import { PREPARED_NAME, prepareSegment, type SegmentName, segmentPath, segmentsAmong } from "./wal-segment.ts";
 
 /** Size of the batches that are written together. A single batch may be larger. */
@@ -153,11 +153,9 @@ interface Tail {
 }
 
 /** A log whose last segment is synced, and ends with a settled mark. */
-interface LogState extends Pick<Tail, "file" | "offset" | "headEnd"> {
-  readonly metadata: WalMetadata;
-  readonly metadataBytes: Buffer;
-  readonly hardState: HardState;
-  readonly index: WalIndex;
+interface LogState
+  extends Pick<Tail, "file" | "offset" | "headEnd">,
+    Pick<LogContent, "metadata" | "metadataBytes" | "hardState" | "index"> {
   readonly segments: readonly SegmentName[];
   readonly startSegment: number;
   readonly crc: number;

@@ -27,7 +27,6 @@ import { checksum, expectedAt, judgeTail, mendRecord, SECTOR_BYTES, type Tail } 
 const CHUNK_BYTES = 1 << 20;
 const NO_DATA = Buffer.alloc(0);
 
-/** The content of a log after processing all records. */
 export interface LogContent {
   readonly metadata: WalMetadata;
   readonly metadataBytes: Buffer;
@@ -37,7 +36,6 @@ export interface LogContent {
   /** The term is unknown if the log was cut here. */
   readonly before: { readonly index: number; readonly term: number | undefined };
   readonly entries: readonly Entry[];
-  /** All snapshot records. */
   readonly snapshots: readonly LogPoint[];
 }
 

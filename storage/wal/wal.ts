@@ -43,7 +43,6 @@ export interface Wal {
   /** The first and last index that `read` can return. If the log is empty, `lastIndex` is `firstIndex` - 1. */
   readonly firstIndex: number;
   readonly lastIndex: number;
-  /** The number of files. */
   readonly segmentCount: number;
   /**
    * Writes the batch. Syncs it if `mustSync` is set or the batch has entries or a snapshot. Resolves when the write and

@@ -24,7 +24,6 @@ export interface Answer {
   readonly members?: readonly ListedMember[];
   readonly token?: string;
   readonly hash?: number;
-  readonly compact_revision?: string;
 }
 
 export class Operator {

@@ -1,20 +1,14 @@
-import type { Logger } from "../../platform/log.ts";
 import type { ClientDeps, Run } from "../subcommand.ts";
 import type { Flag, ParsedWords } from "./flags.ts";
-import type { Input } from "./input.ts";
 import type { Printer } from "./printer.ts";
-import type { Session } from "./session.ts";
+import type { Session, SessionDeps } from "./session.ts";
 
-/** What a command works with. */
-export interface Call extends ParsedWords {
+export interface Call extends ParsedWords, SessionDeps {
   /** The name of the program that was called, for messages. */
   readonly program: string;
-  /** All commands of the program. */
   readonly commands: readonly Command[];
   readonly session: Session;
   readonly printer: Printer;
-  readonly input: Input;
-  readonly log: Logger;
   readonly deps: ClientDeps;
 }
 
@@ -32,7 +26,6 @@ export interface Description {
 }
 
 export interface ClientCommand extends Description {
-  /** Loads the file of the command. */
   readonly load: () => Promise<Action>;
   /** Another command with the same name, which needs no cluster. */
   readonly local?: Pick<LocalCommand, "loadLocal"> & { readonly isMeant: (parsed: ParsedWords) => boolean };

@@ -2,7 +2,6 @@ import type { Command } from "./command.ts";
 import { type Flag, fallbackOf } from "./flags.ts";
 import { globalFlags, groupFlagsOf } from "./global-flags.ts";
 
-/** Returns the help of one command. */
 export function helpOf(program: string, { name, args, about, notes = [], flags = [] }: Command): string {
   const own = [...flags, ...groupFlagsOf(name)];
   return [
@@ -19,7 +18,6 @@ export function helpOf(program: string, { name, args, about, notes = [], flags =
   ].join("\n");
 }
 
-/** Returns the list of the commands, or of those in a group. */
 export function listOf(program: string, commands: readonly Command[], group: string): string {
   const listed = commands.filter(({ name }) => group === "" || name.startsWith(`${group} `));
   const names = listed.map(({ name, args }) => `${name} ${args}`.trimEnd());

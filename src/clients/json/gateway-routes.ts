@@ -64,7 +64,6 @@ export function isGatewayPath(path: string): boolean {
   return /^\/v3(beta)?\//.test(path) && movedTo(path) === undefined;
 }
 
-/** Returns the path of the gRPC method behind a path of the gateway. */
 export function rpcOf(path: string): Rpc["path"] | undefined {
   return gatewayRoutes.get(decodedOf(path)?.replace(/^\/v3beta\//, "/v3/") ?? "");
 }

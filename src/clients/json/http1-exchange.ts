@@ -6,7 +6,6 @@ import { remoteOf } from "../../platform/address.ts";
 import { commonNameOf } from "../certificate-name.ts";
 import type { Exchange } from "./exchange.ts";
 
-/** The head of an HTTP/1 request, and its client. */
 export class Http1Head {
   readonly #request: IncomingMessage;
   // The socket is detached from the request as soon as the client has gone.

@@ -20,12 +20,10 @@ type Read<T> = () => T | Iterable<{ readonly labels?: Labels; readonly value: T 
 type Fields<T, Value> = { readonly [Key in keyof T as T[Key] extends Value ? Key : never]?: readonly [string, string] };
 
 /** A value as prom-client formats it. */
-interface Line {
+interface Line extends Sample {
   readonly metricName?: string;
-  readonly labels?: Labels;
   /** Labels whose text the library keeps for the next time. */
   readonly sharedLabels?: Labels;
-  readonly value: number;
 }
 
 const NO_LABELS: Labels = {};

@@ -69,7 +69,6 @@ function applyToCluster(cluster: ClusterState, { type, data }: Entry): void {
   }
 }
 
-/** Replaces the members that the store has. */
 export function storeCluster(backend: Backend, cluster: Cluster, stored: readonly ClusterMember[]): void {
   for (const { id } of stored) backend.delete("members", memberKey(id));
   const members = cluster.members();

@@ -43,7 +43,6 @@ export interface AdoptionDeps {
   readonly openBackend: (path: string) => Promise<Backend>;
   readonly askPeer: AskPeer;
   readonly heapBytes?: number;
-  /** Dependencies that only an adoption has. */
   readonly adoption: {
     readonly usage: DiskUsage;
     readonly now: () => number;

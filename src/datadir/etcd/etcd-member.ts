@@ -64,7 +64,6 @@ export interface EtcdMember extends WalMetadata {
   readonly cluster: Cluster;
   /** The entries after `applied`. Those that change only keys and leases have no data. */
   readonly later: readonly Entry[];
-  /** The members that the database lists. */
   readonly listed: KnownCluster;
   readonly isAuthEnabled: boolean;
   /** Why Quorate cannot continue as this member. Empty if it can. */
@@ -164,7 +163,6 @@ export async function refuseChanged(
   );
 }
 
-/** The metadata in a database. */
 interface DatabaseHead {
   readonly path: string;
   readonly index: number;

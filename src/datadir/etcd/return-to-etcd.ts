@@ -15,7 +15,6 @@
  * remains.
  */
 import type { SnapshotMetadata } from "../../../raft/types.ts";
-import type { Backend } from "../../../storage/backend.ts";
 import type { Disk } from "../../../storage/disk/disk.ts";
 import { closing, withLocks, writeNewFile } from "../../../storage/disk/files.ts";
 import { segmentsIn } from "../../../storage/wal/wal-segment.ts";
@@ -23,7 +22,6 @@ import { addStartSegment } from "../../../storage/wal/wal-start-segment.ts";
 import { hexId } from "../../api/ids.ts";
 import type { Config } from "../../config/config.ts";
 import { PeerCallError } from "../../peer/transport.ts";
-import type { Logger } from "../../platform/log.ts";
 import { storedPoint } from "../../state/open-machine.ts";
 import { UnknownCommandError } from "../../state/unknown-command.ts";
 import { type BootDeps, bootstrap } from "../bootstrap.ts";
@@ -46,11 +44,7 @@ export class ReturnError extends Error {
   override readonly name = "ReturnError";
 }
 
-export interface ReturnDeps {
-  readonly env: BootDeps["env"];
-  readonly disk: Disk;
-  readonly openBackend: (path: string) => Promise<Backend>;
-  readonly log: Logger;
+export interface ReturnDeps extends Pick<BootDeps, "env" | "disk" | "openBackend" | "log"> {
   /** Returns the free space of the file system that contains the path. */
   readonly freeBytes: (path: string) => Promise<number>;
   readonly onProgress: (done: number, total: number) => void;

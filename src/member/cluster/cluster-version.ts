@@ -2,17 +2,13 @@ import { hexId } from "../../api/ids.ts";
 import { compareVersions, OLDEST_ETCD_VERSION } from "../../api/versions.ts";
 import type { PeerTransport } from "../../peer/transport.ts";
 import { forDistance } from "../../platform/distance.ts";
-import type { Env, Timer } from "../../platform/env.ts";
-import type { Logger } from "../../platform/log.ts";
+import type { Timer } from "../../platform/env.ts";
+import type { Replica } from "../../replica/replica.ts";
 import type { Command } from "../../state/command.ts";
 import type { Cluster } from "../../state/machine.ts";
 import type { Versions } from "./versions.ts";
 
-export interface ClusterVersionDeps {
-  readonly env: Env;
-  readonly log: Logger;
-  readonly memberId: bigint;
-  /** What this member reports. */
+export interface ClusterVersionDeps extends Pick<Replica, "env" | "log" | "memberId"> {
   readonly versions: () => Versions;
   readonly cluster: Cluster;
   readonly transport: Pick<PeerTransport, "request">;

@@ -10,7 +10,6 @@ import type { Versions } from "./versions.ts";
 export interface DowngradeDeps {
   readonly log: Logger;
   readonly cluster: Cluster;
-  /** What this member reports. */
   readonly versions: () => Versions;
   /** See ClusterVersion.lowestReported. */
   readonly lowestReported: () => Promise<string | undefined>;

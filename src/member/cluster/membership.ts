@@ -1,6 +1,6 @@
 import { type Member, type MemberAddResponse, Member as memberCodec } from "../../../proto/generated/etcdserverpb.ts";
 import { type ConfChange, ConfChangeType } from "../../../proto/generated/raftpb.ts";
-import { commitIndex, type Raft, status } from "../../../raft/raft.ts";
+import { commitIndex, status } from "../../../raft/raft.ts";
 import type { SoftState } from "../../../raft/types.ts";
 import { learnerJson, memberJson, parseMembersJson, StoredJsonError } from "../../../storage/stored-json.ts";
 import type { CallLimits } from "../../api/call-limits.ts";
@@ -8,22 +8,18 @@ import type { Credentials } from "../../api/caller.ts";
 import { ApiError, Code, errors } from "../../api/errors.ts";
 import { addedMemberIdOf } from "../../api/ids.ts";
 import { PeerCallError, type PeerTransport } from "../../peer/transport.ts";
-import type { Env } from "../../platform/env.ts";
 import type { Observer } from "../../platform/observer.ts";
 import { waitUntilApplied } from "../../replica/applied-wait.ts";
 import type { Leadership } from "../../replica/leadership.ts";
+import type { Replica } from "../../replica/replica.ts";
 import { sleep } from "../../replica/timers.ts";
 import type { Applied, Cluster } from "../../state/machine.ts";
 import { tokenOf } from "../auth/access-control.ts";
-import type { MembershipChanges } from "../server.ts";
 import { refusalOfAdd, refusalOfPromotion, refusalOfRemoval, type View } from "./reconfiguration.ts";
 
-export interface MembershipDeps {
-  readonly env: Env;
+export interface MembershipDeps extends Pick<Replica, "env" | "memberId" | "raft"> {
   readonly observer: Pick<Observer, "promotions" | "failedPromotions">;
-  readonly memberId: bigint;
   readonly cluster: Cluster;
-  readonly raft: Raft;
   readonly transport: Pick<PeerTransport, "activeSince" | "request">;
   readonly softState: () => SoftState;
   readonly appliedIndex: () => number;
@@ -73,9 +69,10 @@ const untried: readonly ApiError[] = [errors.notLeader, errors.tooManyRequests];
 
 /**
  * Changes the membership at the request of clients. A change is checked here, proposed, and decided when it is applied.
- * Only one is in progress at a time, so that each is checked against the result of the previous one.
+ * Only one is in progress at a time, so that each is checked against the result of the previous one. Each method resolves
+ * when this member has applied the change, and returns all members after the change.
  */
-export class Membership implements MembershipChanges {
+export class Membership {
   readonly #deps: MembershipDeps;
   #last: Promise<unknown> = Promise.resolve();
   #waiting = 0;
@@ -84,6 +81,7 @@ export class Membership implements MembershipChanges {
     this.#deps = deps;
   }
 
+  /** `peerURLs` must come from `memberUrls`. The header of the response is not set. */
   add(peerURLs: readonly string[], isLearner: boolean, limits: CallLimits): Promise<MemberAddResponse> {
     return this.#inTurn(limits, async () => {
       const { env } = this.#deps;

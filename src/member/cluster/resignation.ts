@@ -1,16 +1,12 @@
 import { majority } from "../../../raft/quorum.ts";
 import { hexId } from "../../api/ids.ts";
 import { PeerCallError } from "../../peer/transport.ts";
-import type { Env } from "../../platform/env.ts";
-import type { Logger } from "../../platform/log.ts";
 import { durationText } from "../../platform/slow-steps.ts";
 import type { Leadership } from "../../replica/leadership.ts";
 import type { Replica } from "../../replica/replica.ts";
 import type { Trouble } from "../../replica/strain.ts";
 
-export interface ResignationDeps {
-  readonly env: Env;
-  readonly log: Logger;
+export interface ResignationDeps extends Pick<Replica, "env" | "log"> {
   readonly replica: Replica;
   readonly leadership: Leadership;
   readonly electionMs: number;

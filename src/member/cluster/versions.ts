@@ -2,7 +2,6 @@ import { compareVersions, ETCD_RELEASES, OLDEST_ETCD_VERSION } from "../../api/v
 import { ETCD_API_VERSION } from "../../platform/version.ts";
 import type { Cluster } from "../../state/machine.ts";
 
-/** What a member reports about versions. */
 export interface Versions {
   /** The release of etcd whose API this member serves, for example "3.6.14". */
   readonly server: string;

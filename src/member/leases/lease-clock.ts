@@ -99,7 +99,6 @@ export class LeaseClock {
   #start: Start | undefined;
   /** Renewals that wait for the revoke of their lease. */
   readonly #waiters = new Map<bigint, (() => void)[]>();
-  /** The term that the deadlines belong to. */
   #term = 0;
   /** Renewals that wait for the latest confirmation of the leadership. */
   #group: Group | undefined;

@@ -4,8 +4,7 @@ import { ApiError, errors } from "../../api/errors.ts";
 import { hexId } from "../../api/ids.ts";
 import type { Limits } from "../../config/limits.ts";
 import type { PeerTransport } from "../../peer/transport.ts";
-import type { Env } from "../../platform/env.ts";
-import type { Logger } from "../../platform/log.ts";
+import type { Replica } from "../../replica/replica.ts";
 import { sleep, Timers } from "../../replica/timers.ts";
 import type { Command } from "../../state/command.ts";
 import type { Alarms, Cluster } from "../../state/machine.ts";
@@ -20,10 +19,7 @@ import {
   parsePosition,
 } from "./store-comparison.ts";
 
-export interface CorruptionCheckDeps {
-  readonly env: Env;
-  readonly log: Logger;
-  readonly memberId: bigint;
+export interface CorruptionCheckDeps extends Pick<Replica, "env" | "log" | "memberId"> {
   readonly cluster: Cluster;
   readonly alarms: Alarms;
   readonly transport: Pick<PeerTransport, "request" | "activeSince">;
@@ -47,7 +43,6 @@ export interface CorruptionCheckDeps {
 /** The longest delay that a timer supports. */
 const MAX_DELAY_MS = 2 ** 31 - 1;
 
-/** What another member has answered. */
 interface Reply {
   readonly hash: KvHash | undefined;
   readonly position: Position | undefined;

@@ -39,7 +39,6 @@ export class MemoryQuota {
     return this.#use.stateBytes() < this.quotaBytes;
   }
 
-  /** The share of the quota that the state takes. */
   get share(): number {
     return this.#use.stateBytes() / this.quotaBytes;
   }

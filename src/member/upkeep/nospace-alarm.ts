@@ -42,7 +42,6 @@ export class NospaceAlarm {
     return this.isActive && this.#alarmed().includes(this.#deps.memberId);
   }
 
-  /** Whether this member is to clear its alarm when it has room. */
   get mayClearOwn(): boolean {
     return this.isOwnActive && (this.#deps.autoDisarm ?? this.#deps.note.isSet);
   }

@@ -1,17 +1,13 @@
 import { errors } from "../../api/errors.ts";
 import { hexId } from "../../api/ids.ts";
 import type { Limits } from "../../config/limits.ts";
-import type { Env } from "../../platform/env.ts";
-import type { Logger } from "../../platform/log.ts";
+import type { Replica } from "../../replica/replica.ts";
 import { sleep, Timers, withTimeout } from "../../replica/timers.ts";
 import type { Defragmenter } from "./defragmenter.ts";
 import type { MemoryQuota } from "./memory-quota.ts";
 import type { NospaceAlarm } from "./nospace-alarm.ts";
 
-export interface QuotaDeps {
-  readonly env: Env;
-  readonly log: Logger;
-  readonly memberId: bigint;
+export interface QuotaDeps extends Pick<Replica, "env" | "log" | "memberId"> {
   /** Undefined: no limit. */
   readonly quotaBytes: number | undefined;
   readonly alarm: NospaceAlarm;

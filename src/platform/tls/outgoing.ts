@@ -1,11 +1,7 @@
-import type { NamedFile, TlsConfig } from "./tls-config.ts";
+import type { TlsConfig, TlsFileNames } from "./tls-config.ts";
 
 /** The files of a client: the authorities that it trusts, and the certificate that it presents. */
-export interface OutgoingFiles {
-  readonly trustedCa: NamedFile | undefined;
-  readonly cert: NamedFile | undefined;
-  readonly key: NamedFile | undefined;
-}
+export type OutgoingFiles = Pick<TlsFileNames, "trustedCa" | "cert" | "key">;
 
 /** Returns the TLS settings for connections to the client URLs of other members. */
 export function outgoingTls({ trustedCa, cert, key }: OutgoingFiles): TlsConfig {

@@ -1,4 +1,3 @@
-/** A file, and the flag that names it. */
 export interface NamedFile {
   readonly flag: string;
   readonly path: string;

@@ -47,7 +47,6 @@ export class TlsFiles {
   readonly #logger: Logger;
   readonly #parts = PARTS.map((kinds): Part => ({ kinds, refused: undefined, failure: "" }));
   #material: TlsMaterial;
-  /** The files in use. */
   #used: Contents;
 
   /** Throws an error that names the file and the reason if the files cannot be used. */

@@ -66,7 +66,6 @@ export class TlsGate {
     });
   }
 
-  /** Starts the handshake on an accepted connection. */
   accept(connection: Socket): void {
     // Node remembers the address of a closed socket only if it was read before. addressOf needs it.
     void connection.remoteAddress;

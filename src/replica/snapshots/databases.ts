@@ -1,10 +1,8 @@
 import { createHash } from "node:crypto";
-import type { Backend } from "../../../storage/backend.ts";
 import { errors } from "../../api/errors.ts";
 import type { Limits } from "../../config/limits.ts";
 import { OutgoingStore } from "../../datadir/store-file.ts";
-import type { Env } from "../../platform/env.ts";
-import type { Observer } from "../../platform/observer.ts";
+import type { Replica } from "../replica.ts";
 
 /** Size of a piece, as in etcd (N-7). */
 const PIECE_BYTES = 32_768;
@@ -27,10 +25,7 @@ export interface DatabaseFile {
   close(): Promise<void>;
 }
 
-export interface DatabasesDeps {
-  readonly env: Env;
-  readonly observer: Observer;
-  readonly backend: Backend;
+export interface DatabasesDeps extends Pick<Replica, "env" | "observer" | "backend"> {
   readonly limits: Limits;
 }
 

@@ -17,7 +17,6 @@ const PAIR_QUOTA_BYTES = 256;
 /** V8 heap that a key takes in the index, without its characters. */
 const KEY_HEAP_BYTES = 128;
 
-/** The commands on keys. */
 export const keyCommands = {
   range: {
     apply({ mvcc }, request, wanted) {

@@ -129,7 +129,6 @@ export async function* pagesOf(
   }
 }
 
-/** Whether a key is before the end of a range. */
 export const isBefore = (key: string, rangeEnd: string): boolean => rangeEnd === OPEN || key < rangeEnd;
 
 export const earlierEnd = (one: string, other: string): string => (one !== OPEN && isBefore(one, other) ? one : other);

@@ -7,7 +7,6 @@ export type Action = (typeof ACTIONS)[number];
 
 export const ROOT_ROLE = "root";
 
-/** One permission of a role. */
 export interface Grant extends Permission {
   readonly role: string;
 }

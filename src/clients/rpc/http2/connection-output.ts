@@ -75,7 +75,6 @@ export class ConnectionOutput implements StreamHost {
     this.#streams.answered(stream);
   }
 
-  /** Called when the send window of a stream has changed. */
   windowChanged(stream: Http2Stream): void {
     if (stream.hasQueued && stream.maySend) this.waits(stream);
   }

@@ -13,7 +13,6 @@ import type { StreamReceiver } from "./stream.ts";
 import { type RequestRouter, StreamFrames } from "./stream-frames.ts";
 import { StreamTable } from "./stream-table.ts";
 
-/** What a connection needs of its server. */
 export interface ConnectionHost extends ServerContext, RequestRouter {
   /** Calls the connection's `flush` in the next turn of the event loop. */
   flushSoon(connection: Connection): void;
@@ -65,7 +64,6 @@ export class Connection {
     this.#reader = new FrameReader(limits.frameBytes, this.#onFrame.bind(this));
   }
 
-  /** Starts to read from the socket. */
   start(): void {
     const socket = this.#socket;
     socket.on("data", (chunk: Buffer) => this.#onData(chunk));

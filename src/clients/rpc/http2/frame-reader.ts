@@ -12,7 +12,6 @@ export type FrameHandler = (
   end: number,
 ) => void;
 
-/** The position of the type in a frame. */
 const TYPE_AT = 3;
 
 /**

@@ -52,7 +52,6 @@ export class HeaderBlocks {
     if (isLast) this.#unfinished = undefined;
   }
 
-  /** Decodes the block of a request. */
   headOf(buffer: Buffer, start: number, end: number): RequestHead {
     const { headerListBytes, cachedHeads, cachedHeadBytes } = this.#limits;
     const decoder = this.#decoder;

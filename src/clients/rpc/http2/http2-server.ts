@@ -19,11 +19,10 @@ import { JsonStream } from "./json-stream.ts";
 import { DEFAULT_HTTP2_LIMITS, type Http2Limits } from "./limits.ts";
 import { sendPlain, servePlain } from "./plain-stream.ts";
 import { type RequestHead, readHead, type ValidHead } from "./request-head.ts";
-import type { Totals } from "./server-context.ts";
+import type { ServerContext, Totals } from "./server-context.ts";
 import { type Http2Stream, IGNORE_STREAM, type StreamReceiver } from "./stream.ts";
 
-export interface Http2Options extends RpcLimits {
-  readonly limits: Http2Limits;
+export interface Http2Options extends RpcLimits, Pick<ServerContext, "limits" | "env" | "logger"> {
   /**
    * Serves requests that are not gRPC calls, on encrypted connections only. On others they are answered with 415, as in
    * etcd.
@@ -31,8 +30,6 @@ export interface Http2Options extends RpcLimits {
   readonly plain?: PlainHandler;
   /** Serves requests to the JSON gateway, also on encrypted connections only. */
   readonly serveJson?: (exchange: Exchange) => Promise<void>;
-  readonly env: Env;
-  readonly logger: Logger;
   /** Counts the calls and their messages. */
   readonly observer: Observer;
 }

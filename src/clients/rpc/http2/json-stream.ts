@@ -9,7 +9,6 @@ import type { Http2Stream, StreamReceiver } from "./stream.ts";
 /** Unsent bytes of a response above which `write` waits. */
 const WAIT_ABOVE_BYTES = 256 << 10;
 
-/** A request to the JSON gateway over HTTP/2. */
 export class JsonStream implements StreamReceiver, Exchange {
   readonly isEndless = false;
   readonly #stream: Http2Stream;

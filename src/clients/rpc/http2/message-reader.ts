@@ -1,4 +1,3 @@
-/** Receives the messages that a MessageReader finds. */
 export interface MessageSink {
   /**
    * Handles the message buffer[start, end). Returns false to get no more messages. A message that is kept keeps the
@@ -39,7 +38,6 @@ export class MessageReader {
     this.#maxBytes = maxBytes;
   }
 
-  /** Whether a message is incomplete. */
   get isWithinMessage(): boolean {
     return this.#heldBytes > 0;
   }

@@ -52,7 +52,6 @@ export class ResponseHeaders {
     return this.#encode([...HEAD, ...statusFields(code, message), ...(isRefusal ? REFUSAL : [])]).bytes;
   }
 
-  /** The headers of a plain HTTP response. */
   plain(status: number, headers: Readonly<Record<string, string>>): Buffer {
     const fields = Object.entries({ ":status": String(status), ...headers }).map(([name, value]) => field(name, value));
     return this.#encode(fields).bytes;

@@ -10,9 +10,7 @@ import type { SettingsExchange } from "./settings-exchange.ts";
 import { Http2Stream, type StreamReceiver } from "./stream.ts";
 import type { StreamTable } from "./stream-table.ts";
 
-/** Finds the handlers of requests. */
 export interface RequestRouter {
-  /** Checks the header fields of a request and finds its handler. */
   resolve(fields: HeaderList): RequestHead;
   /** Returns the receiver of the stream's data. Its `opened` is called when the stream is in the table. */
   open(stream: Http2Stream, head: ValidHead, client: ClientAccount): StreamReceiver;

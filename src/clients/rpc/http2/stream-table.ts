@@ -7,7 +7,6 @@ import type { Http2Stream } from "./stream.ts";
 /** Random, because clients choose the ids of their streams and could otherwise cause collisions. */
 const MULTIPLIER = 2 * randomInt(2 ** 31) + 1;
 
-/** The streams of one connection. */
 export class StreamTable {
   /** Open streams that could send if the connection's window and socket had room. They take turns. */
   readonly waiting = new Set<Http2Stream>();

@@ -10,7 +10,6 @@ export interface StreamReceiver {
   opened(): void;
   /** Receives the next part of the body: buffer[start, end). The buffer does not change afterwards. */
   data(buffer: Buffer, start: number, end: number): void;
-  /** The client has sent the whole request. */
   requestEnded(): void;
   /** Queued bytes were sent. `before` is the size of the queue before that. */
   sent(before: number): void;
@@ -20,7 +19,6 @@ export interface StreamReceiver {
 
 const ignore = (): void => undefined;
 
-/** A receiver that does nothing. */
 export const IGNORE_STREAM: StreamReceiver = {
   opened: ignore,
   data: ignore,
@@ -60,7 +58,6 @@ const OK: Ending = { kind: "status", code: Code.OK, message: "" };
 /** One stream (RFC 9113 §5.1): its windows and its unsent responses. */
 export class Http2Stream {
   readonly id: number;
-  /** The content-length header of the request. */
   readonly contentLength: number | undefined;
   readonly openedAtMs: number;
   bodyBytes = 0;
