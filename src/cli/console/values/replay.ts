@@ -27,7 +27,7 @@ const RETRIES = 8;
 export async function* replay(
   connection: Connection,
   { range, from, to, onlyDeletes = false }: Replay,
-  signal = new AbortController().signal,
+  signal: AbortSignal = new AbortController().signal,
 ): AsyncGenerator<PastChange> {
   // etcd is slow at dividing a response with many small changes into fragments.
   const request = { ...range, filters: onlyDeletes ? [NO_PUT] : [], fragment: false };
