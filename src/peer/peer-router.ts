@@ -64,11 +64,13 @@ export class PeerRouter {
       if (reply !== undefined) this.#answer(request, response, "text" in reply ? this.#refuse(request, reply) : reply);
     };
     const reply = this.#serve(request, response);
-    if (!(reply instanceof Promise)) return send(reply);
-    reply.then(send).catch((error: unknown) => {
-      logger.error({ path: request.url, error: describe(error) }, "failed to serve a peer request");
-      response.destroy();
-    });
+    if (reply instanceof Promise) reply.then(send).catch((error: unknown) => this.#abort(request, response, error));
+    else send(reply);
+  }
+
+  #abort({ url }: IncomingMessage, response: ServerResponse, error: unknown): void {
+    this.#options.logger.error({ path: url, error: describe(error) }, "failed to serve a peer request");
+    response.destroy();
   }
 
   #serve(request: IncomingMessage, response: ServerResponse): Reply | Promise<Reply> {
