@@ -2,6 +2,7 @@ import { must } from "../../raft/assert.ts";
 import type { ConfState, Entry, HardState, Restored } from "../../raft/types.ts";
 import type { Backend } from "../../storage/backend.ts";
 import type { Disk } from "../../storage/disk/disk.ts";
+import { isError } from "../../storage/is-error.ts";
 import type { MvccRestore } from "../../storage/mvcc/restore.ts";
 import type { MemberRecord } from "../../storage/stored-json.ts";
 import type { WalOptions } from "../../storage/wal/wal.ts";
@@ -266,8 +267,7 @@ async function askForFormerLife(
     otherPeerUrls(config).map(async (url) => {
       const found = await askMembers(url, FORMER_LIFE_MS, deps);
       // An error is normal at the first start of a cluster: that member is not running yet.
-      if (found instanceof Error)
-        return deps.log.debug({ url, error: String(found) }, "could not ask a peer for its members");
+      if (isError(found)) return deps.log.debug({ url, error: String(found) }, "could not ask a peer for its members");
       refuseSecondLife(config, found.members, own.memberId);
       refuseFoundedCluster(config, found, own);
     }),

@@ -23,9 +23,11 @@
  * in their own list, they can depose this member as soon as it is not the only voter. Both clusters have the same id, and
  * etcd's format cannot tell them apart. So the flag must not be used while the majority is only out of reach.
  */
+
 import { encode } from "../../proto/codec.ts";
 import { ConfChange, ConfChangeType } from "../../proto/generated/raftpb.ts";
 import { ENTRY_CONF_CHANGE, type Entry, type HardState } from "../../raft/types.ts";
+import { isError } from "../../storage/is-error.ts";
 import type { LogPoint } from "../../storage/wal/wal.ts";
 import { hexId } from "../api/ids.ts";
 import type { Config } from "../config/config.ts";
@@ -186,5 +188,5 @@ async function refuseWithQuorum(
 async function answersFor(deps: JoinDeps, clusterId: bigint, { peerURLs }: ClusterMember): Promise<boolean> {
   // An error is the expected case: the member is down.
   const responses = await Promise.all(peerURLs.map((url) => askMembers(url, ASK_MS, deps)));
-  return responses.some((found) => !(found instanceof Error) && found.clusterId === clusterId);
+  return responses.some((found) => !isError(found) && found.clusterId === clusterId);
 }

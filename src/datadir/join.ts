@@ -1,3 +1,4 @@
+import { isError } from "../../storage/is-error.ts";
 import { type MemberRecord, parseMembersJson, StoredJsonError } from "../../storage/stored-json.ts";
 import { hexId } from "../api/ids.ts";
 import { compareVersions, NEWEST_ETCD_VERSION } from "../api/versions.ts";
@@ -40,8 +41,8 @@ export async function joinCluster(config: Config, deps: JoinDeps): Promise<Joine
   // A member may not have applied the addition of this member yet. Then the next one is asked.
   for (const url of otherPeerUrls(config)) {
     const found = await askMembers(url, ASK_MS, deps);
-    if (found instanceof Error) deps.log.warn({ url, error: found.message }, "failed to get cluster response");
-    if (found instanceof Error || found.members.length === 0) continue;
+    if (isError(found)) deps.log.warn({ url, error: found.message }, "failed to get cluster response");
+    if (isError(found) || found.members.length === 0) continue;
     const ids = await assignIds(specs, found.members, deps);
     if (typeof ids === "string") {
       failure = `error validating peerURLs ${show(found)}: ${ids}`;
