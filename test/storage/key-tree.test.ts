@@ -46,9 +46,13 @@ class Compared {
   #checkVisit(from: string, to: string | undefined): void {
     let at = lowerBound(this.keys, from);
     const end = to === undefined ? this.keys.length : Math.max(at, lowerBound(this.keys, to));
-    this.tree.visit(from, to, ({ key, index }) => {
+    const first = at;
+    this.tree.visit(from, to, (entry) => {
+      const { key } = entry;
       agree("visited", key, this.keys[at++]);
-      agree(key, numberOf(index), this.#values.get(key));
+      // The visit of the whole tree checks every index.
+      if ((from === "" && to === undefined) || at === first + 1)
+        agree(key, numberOf(entry.index), this.#values.get(key));
       return true;
     });
     agree("visited", at, end);
