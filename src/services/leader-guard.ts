@@ -88,16 +88,8 @@ export class LeaderGuard {
     if (this.#stopping.aborted || !requiresLeader(context)) return open(responses);
     const isWaiting = this.#leaderlessSince !== undefined;
     let isHeld = isWaiting;
-    // While the stream waits for a leader, the service sees a client that does not read yet.
-    const held: ResponseStream<unknown> = {
-      get writable() {
-        return !isHeld && responses.writable;
-      },
-      send: (response) => responses.send(response),
-      end: (error) => responses.end(error),
-    };
     const life = new StreamLife(() => this.#calls.delete(call));
-    const receiver = life.wrap(open(isWaiting ? held : responses));
+    const receiver = life.wrap(open(isWaiting ? heldWhile(() => isHeld, responses) : responses));
     const start = (): void => {
       isHeld = false;
       receiver.drained();
@@ -183,4 +175,15 @@ export class LeaderGuard {
 
 function requiresLeader(context: CallContext): boolean {
   return context.metadata("hasleader") === "true";
+}
+
+/** While a stream waits for a leader, the service sees a client that does not read yet. */
+function heldWhile(isHeld: () => boolean, responses: ResponseStream<unknown>): ResponseStream<unknown> {
+  return {
+    get writable() {
+      return !isHeld() && responses.writable;
+    },
+    send: (response) => responses.send(response),
+    end: (error) => responses.end(error),
+  };
 }
