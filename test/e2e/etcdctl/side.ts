@@ -145,12 +145,21 @@ export class Side {
     this.#isSettled = true;
   }
 
+  /**
+   * etcd 3.5 drops a change of the members that arrives before its raft has learned that the last one is applied
+   * (etcd-io/etcd#14040). A linearizable read passes through raft, so a change after it is safe.
+   */
+  async #members() {
+    return (await this.client.unary(rpcs.ClusterMemberList, { linearizable: true })).members;
+  }
+
   /** Removes added members, and sets `$new` to an unused address, because ids are never used again. */
   async forgetAdded(): Promise<void> {
     await this.#settle();
-    const { members } = await this.client.unary(rpcs.ClusterMemberList, {});
-    for (const { ID } of members) {
-      if (!this.isKnown(ID.toString(16))) await this.client.unary(rpcs.ClusterMemberRemove, { ID });
+    for (const { ID } of await this.#members()) {
+      if (this.isKnown(ID.toString(16))) continue;
+      await this.client.unary(rpcs.ClusterMemberRemove, { ID });
+      await this.#members();
     }
     this.words.set("new", `http://127.0.1.${++this.#addresses}:${this.#site.founders[0]?.peer}`);
   }
@@ -160,6 +169,7 @@ export class Side {
     await this.forgetAdded();
     const peerURLs = [peerUrl ?? this.words.get("new") ?? ""];
     const { member } = await this.client.unary(rpcs.ClusterMemberAdd, { peerURLs, isLearner });
+    await this.#members();
     this.words.set("added", (member?.ID ?? 0n).toString(16));
   }
 
