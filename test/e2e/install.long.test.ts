@@ -3,6 +3,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { pathToFileURL } from "node:url";
 import { afterAll, beforeAll, describe, expect, test } from "vitest";
+import { median } from "../../bench/judge.ts";
 import { testCluster } from "../../src/library/test-cluster.ts";
 import { freePlaces, MemberProcess, memberAt, type Place, root } from "./cluster.ts";
 import { etcdctl, hasEtcdctl, run } from "./etcdctl.ts";
@@ -105,15 +106,20 @@ describe("the packed file of quorate", { timeout: TIMEOUT_MS }, () => {
     expect((await run(process.execPath, failing, { cwd: folder })).stderr).toMatch(/ at .*src.connect.[\w-]+\.ts:\d+/);
   });
 
-  test("the example tests itself in two seconds", async () => {
+  test("the example tests itself in at most five times the processor time of an empty test", async () => {
     const folder = join(directory, "service");
     await cp(join(root, "examples/service"), folder, { recursive: true });
     await install(folder, packed.file);
-    // The time of the processor, because other tests run at the same time.
-    const { stdout } = await run("sh", ["-c", "npm test && times"], { cwd: folder });
-    expect(stdout).toMatch(/^(#|ℹ) pass 2$/m);
-    const [, user, system] = /(\d+\.\d+)s 0m(\d+\.\d+)s\n$/.exec(stdout) ?? [];
-    expect(Number(user) + Number(system)).toBeLessThan(2);
+    await writeFile(join(folder, "empty.js"), 'import test from "node:test"; test("nothing", () => {});');
+    const secondsOf = async (file: string, passed: number): Promise<number> => {
+      const { stdout } = await run("sh", ["-c", `npm test -- ${file} && times`], { cwd: folder });
+      expect(stdout).toMatch(new RegExp(`^(#|ℹ) pass ${passed}$`, "m"));
+      const [, user, system] = /0m(\d+\.\d+)s 0m(\d+\.\d+)s\n$/.exec(stdout) ?? [];
+      return Number(user) + Number(system);
+    };
+    const ratios: number[] = [];
+    while (ratios.length < 3) ratios.push((await secondsOf("", 2)) / (await secondsOf("empty.js", 1)));
+    expect(median(ratios)).toBeLessThan(5);
   });
 });
 
