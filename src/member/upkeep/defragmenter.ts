@@ -64,6 +64,8 @@ export class Defragmenter {
       const needed = "32 MiB and a sixteenth of the size of the store";
       throw new ApiError(Code.ResourceExhausted, `quorate: the disk is too full to defragment: free ${needed}`);
     }
+    // A member that stops leaves out the remaining segments.
+    if (this.#stopped) throw errors.stopped;
     log.info(
       {
         "current-db-size-bytes": this.#deps.size().total,

@@ -136,6 +136,11 @@ test("N-3: on request it waits for running compactions, and rewrites every segme
   await expect(care.defragment()).rejects.toBe(fail);
   care.stop();
   await expect(care.defragment()).rejects.toBe(errors.stopped);
+  fail = undefined;
+  const cutShort = care.defragment();
+  await env.settle();
+  finish.shift()?.();
+  await expect(cutShort).rejects.toBe(errors.stopped);
 });
 
 test("a client does not wait long for the end of a large compaction", async () => {
