@@ -125,8 +125,7 @@ function sendAppend(raft: Raft, leadership: Leadership, pr: Progress): boolean {
   if (pr.state === "replicate" && isEmpty && !needsEmptyAppend(raft, leadership, pr)) return false;
   const prevTerm = termAt(log, pr.next - 1);
   if (prevTerm === undefined) {
-    // The window is full, but its entries are no longer in memory. Find out where the follower is, with one MsgApp at a
-    // time.
+    // The previous entry is no longer in memory. A follower with a full window is probed, with one MsgApp at a time.
     if (full) becomeProbe(pr);
     fetchOlder(raft, pr);
     return false;

@@ -61,6 +61,7 @@ const PATIENT_MS = 5_000;
  *
  * Therefore this member ignores the messages of a peer until that peer has answered that it does not know this member
  * from before. Lost messages are harmless, and a peer without this knowledge has no vote or entry that depends on it.
+ * If such peers are a majority with this member, nothing distinguishes that from a first start (docs/repair.md).
  *
  * The check ends when this member is about to announce its client URLs. From then on, the others may know them from
  * this life. By then the member has applied all entries that were committed before, which would have shown a former
@@ -68,17 +69,17 @@ const PATIENT_MS = 5_000;
  */
 export class FormerLife {
   readonly #deps: FormerLifeDeps;
-  readonly #unasked: Set<NodeId>;
+  readonly #unanswered: Set<NodeId>;
   readonly #timers: Timers;
 
   constructor(deps: FormerLifeDeps) {
     this.#deps = deps;
-    this.#unasked = new Set(deps.peers);
+    this.#unanswered = new Set(deps.peers);
     this.#timers = new Timers(deps.env);
   }
 
   start(): void {
-    for (const id of [...this.#unasked]) void this.#ask(id, false);
+    for (const id of [...this.#unanswered]) void this.#ask(id, false);
   }
 
   stop(): void {
@@ -87,13 +88,13 @@ export class FormerLife {
 
   /** Whether this member accepts messages of the peer. */
   admits(from: NodeId): boolean {
-    return !this.#unasked.has(from);
+    return !this.#unanswered.has(from);
   }
 
   /** `members` are the applied ones. Returns false, and calls `onRefused`, if this member has run before. */
   mayAnnounce(members: readonly MemberRecord[]): boolean {
     this.stop();
-    this.#unasked.clear();
+    this.#unanswered.clear();
     return !this.#deps.isFounding || this.#isNew(members);
   }
 
@@ -121,7 +122,7 @@ export class FormerLife {
       return;
     }
     if (this.#timers.isStopped) return;
-    if (this.#isNew(known)) this.#unasked.delete(id);
+    if (this.#isNew(known)) this.#unanswered.delete(id);
     else this.stop();
   }
 }

@@ -28,11 +28,11 @@ import type { Observer } from "../platform/observer.ts";
 import { ROOT } from "../state/auth/auth-state.ts";
 import type { Command } from "../state/command.ts";
 import type { Applied, StateMachine } from "../state/machine.ts";
+import { LatencyWarnings } from "./latency-warnings.ts";
 import { Node } from "./node.ts";
 import type { Part } from "./part.ts";
 import { Proposals } from "./proposals.ts";
 import { Reads } from "./reads.ts";
-import { SlowLog } from "./slow-log.ts";
 import { LogCutter } from "./snapshots/log-cutter.ts";
 import { SnapshotReceiver } from "./snapshots/snapshot-receiver.ts";
 import { SnapshotSender } from "./snapshots/snapshot-sender.ts";
@@ -80,7 +80,7 @@ export class Replica {
   readonly snapshotReceiver: SnapshotReceiver;
   readonly #data: MemberData;
   readonly #deps: ReplicaDeps;
-  readonly #slowLog: SlowLog;
+  readonly #warnings: LatencyWarnings;
   readonly #node: Node;
   readonly #snapshotSender: SnapshotSender;
   readonly #logCutter: LogCutter;
@@ -99,7 +99,7 @@ export class Replica {
     this.config = config;
     this.env = env;
     this.log = log;
-    this.#slowLog = new SlowLog(env, log, config, observer);
+    this.#warnings = new LatencyWarnings(env, log, config, observer);
     this.strain = new Strain(env, config);
     this.memberId = memberId;
     this.clusterId = data.clusterId;
@@ -114,7 +114,7 @@ export class Replica {
     const requestOptions = { memberId, maxRequestBytes, requestTimeoutMs: requestTimeoutMs(config), limits, observer };
     this.proposals = new Proposals(env, requestOptions, () => this.#node.wake());
     const askForReads = (id: Uint8Array): void => this.enqueue({ kind: "readIndex", id });
-    const onRetry = this.#slowLog.readRetried;
+    const onRetry = this.#warnings.readRetried;
     this.reads = new Reads(env, { ...requestOptions, electionMs, onRetry }, askForReads, () => machine.appliedIndex);
     const common = { ...deps, raft, wal, machine, backend, windowStart: () => windowStart(raft) };
     this.#node = new Node(
@@ -124,7 +124,7 @@ export class Replica {
         send: (messages) => transport.send(messages),
         onMembersChanged: () => this.#setPeers(),
         onAppliedIndex: (index) => this.reads.applied(index),
-        onEntryApplied: this.#slowLog.applied,
+        onEntryApplied: this.#warnings.applied,
         onTick: (lateMs, writingSince) => this.#ticked(lateMs, writingSince),
         onReads: (points) => this.reads.points(points),
         onSoftState: (state) => this.#roleChanged(state),
@@ -272,7 +272,7 @@ export class Replica {
   }
 
   #ticked(lateMs: number, writingSince: number | undefined): void {
-    if (this.isLeader) this.#slowLog.heartbeatSent(lateMs, this.memberId, this.machine.cluster.members());
+    if (this.isLeader) this.#warnings.heartbeatSent(lateMs, this.memberId, this.machine.cluster.members());
     this.#reportLostEntries();
     const trouble = this.strain.sample(lateMs, writingSince);
     this.enqueue({ kind: "fitness", isFit: this.strain.isFit });
@@ -295,7 +295,7 @@ export class Replica {
   #roleChanged(state: SoftState): void {
     if (state.leader !== this.#leader) {
       this.#leader = state.leader;
-      this.#slowLog.leaderChanged(state.leader);
+      this.#warnings.leaderChanged(state.leader);
       const what = state.leader === 0n ? "lost leader" : `elected leader ${hexId(state.leader)}`;
       this.log.info({}, `raft.node: ${hexId(this.memberId)} ${what} at term ${state.term}`);
       if (state.leader !== 0n) this.reads.leaderChanged();

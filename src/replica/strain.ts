@@ -1,6 +1,6 @@
 import type { Env } from "../platform/env.ts";
 
-/** What keeps a member from doing the work of a leader. */
+/** What keeps a member from doing the work of a leader. resignation.ts decides whether it gives up the leadership. */
 export interface Trouble {
   readonly cause: "disk" | "event loop";
   /** Comparable with `Strain.worstMs` of other members. At least an election timeout. */

@@ -25,7 +25,7 @@ export interface FileSettings {
 }
 
 const SCAN_BYTES = 1 << 20;
-/** After this many incompressible blocks, only one block in this many is compressed. That saves a third of the time of a write. */
+/** After this many incompressible blocks, only one in this many is tried. That saves a third of the time of a write. */
 const UNCOMPRESSED_RUN = 16;
 
 /** Holds the last block that was read synchronously, because the next row is often in it too. */
@@ -113,8 +113,8 @@ export class SegmentFile {
     return new DamageError(`${this.name} has a wrong checksum at offset ${offset}`);
   }
 
-  /** Writes the rows up to `to` - 1. `valuesOf` returns the values of the rows `from` to `to` - 1. */
-  async append(to: number, valuesOf: (from: number, to: number) => Buffer): Promise<void> {
+  /** Writes the rows up to `to` - 1. `between` returns the values of the rows `from` to `to` - 1. */
+  async append(to: number, between: (from: number, to: number) => Buffer): Promise<void> {
     const { disk, blockBytes, writeBytes } = this.#settings;
     const index = this.#index;
     // A row of this size has its own block, so that a read of a small row does not read it.
@@ -127,11 +127,11 @@ export class SegmentFile {
       for (let from = this.rows, end = from; from < to && used < writeBytes; from = end) {
         end++;
         while (end < to && index.start(end) - index.start(from) < blockBytes && index.length(end) < largeBytes) end++;
-        const values = valuesOf(from, end);
+        const values = between(from, end);
         const needed = maxBlockBytes(values.length, end - from);
         if (used + needed > memory.length) {
           if (used > 0) break;
-          memory = Buffer.allocUnsafeSlow(Math.max(needed, Math.min(writeBytes, 2 * valuesOf(from, to).length)));
+          memory = Buffer.allocUnsafeSlow(Math.max(needed, Math.min(writeBytes, 2 * between(from, to).length)));
         }
         const block = this.#encode(memory.subarray(used), values, from, end);
         blocks.push([block, end]);

@@ -39,7 +39,7 @@ export class SegmentSet {
   readonly #settings: SegmentSettings;
   readonly #table: Table;
   #lastNumber = 0;
-  /** Files that the table did not list at the start. They are only removed when the store is used. */
+  /** Files that the table did not list at the start. The first flush or rewrite removes them. */
   #unlisted: string[] = [];
   /** Segments that were replaced, but are still read. */
   readonly #retired = new Set<Segment>();
@@ -86,13 +86,16 @@ export class SegmentSet {
     return Math.ceil(sum(this.segments.all, ({ file, droppedShare }) => file.bytes * droppedShare));
   }
 
-  /** Makes the rows of these states durable, and then commits them with `changes`. */
+  /**
+   * A flush: makes the rows of these states durable, and then commits them with `changes`. After a crash in between, the table
+   * has the old lengths. The bytes after them are ignored, and the Raft log has their entries.
+   */
   async commit(states: readonly SegmentState[], changes: Changes): Promise<void> {
-    await this.#sync(states);
-    await this.#list(states, changes);
+    await this.#writeAndSync(states);
+    await this.#commitLengths(states, changes);
   }
 
-  async #sync(states: readonly SegmentState[]): Promise<void> {
+  async #writeAndSync(states: readonly SegmentState[]): Promise<void> {
     const { disk, directory } = this.#settings;
     await this.#removeUnlisted();
     for (const { segment, rows } of states) {
@@ -109,7 +112,7 @@ export class SegmentSet {
   }
 
   /** The commit: one synced batch of the table has the changes and the new length of each segment. */
-  async #list(states: readonly SegmentState[], changes: Changes): Promise<void> {
+  async #commitLengths(states: readonly SegmentState[], changes: Changes): Promise<void> {
     for (const state of states) changes.set(RECORDS + state.segment.file.name, latin1(state.segment.record(state)));
     await this.#table.write(changes);
     for (const state of states) state.segment.committed = state;
@@ -159,11 +162,11 @@ export class SegmentSet {
         for (const { segment, rows: count } of copy.changes()) await segment.write(count);
         unwritten = 0;
       }
-      await this.#sync(copy.changes());
+      await this.#writeAndSync(copy.changes());
       for (const segment of copy.all) segment.seal();
       return { states, copy };
     } catch (error) {
-      // A full disk needs the space. The next start removes remaining files.
+      // A full disk needs the space. Remaining files are unlisted at the next start.
       await Promise.allSettled(copy.all.map(({ file }) => file.remove()));
       throw error;
     }
@@ -185,7 +188,7 @@ export class SegmentSet {
     const { all } = this.segments;
     all.splice(all.indexOf(originals[0] as Segment), originals.length, ...copy.all);
     for (const segment of originals) this.#retired.add(segment);
-    await this.#list(committed, new Map(originals.map(({ file }) => [RECORDS + file.name, null])));
+    await this.#commitLengths(committed, new Map(originals.map(({ file }) => [RECORDS + file.name, null])));
     await this.release(originals);
   }
 
@@ -199,7 +202,7 @@ export class SegmentSet {
     for (const segment of unused) if (this.#retired.delete(segment)) await segment.file.remove();
   }
 
-  /** The next start removes the files of retired segments. */
+  /** The files of retired segments are unlisted at the next start. */
   async close(): Promise<void> {
     const segments = [...this.segments.all, ...this.#retired];
     this.#retired.clear();

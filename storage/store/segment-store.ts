@@ -88,6 +88,7 @@ export class SegmentStore implements Backend {
     }
   }
 
+  /** Finds a revision in memory: its segment, its row in the RowIndex, and its block. Then SegmentFile reads only that block. */
   get(bucket: Bucket, key: string): Uint8Array | undefined {
     if (bucket !== "key") return this.#currentTable().get(rowOf(bucket, key));
     if (!isRevisionKey(key)) return undefined;

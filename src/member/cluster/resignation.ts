@@ -101,7 +101,7 @@ export class Resignation {
     });
   }
 
-  /** A member is not better if it does not say, or if it would need the vote of this one to be elected. */
+  /** A member is not better if it does not answer, or if it would need the vote of this one to be elected. */
   async #strainOf(id: bigint, voters: readonly bigint[]): Promise<number> {
     const { replica, electionMs } = this.#deps;
     try {

@@ -212,7 +212,7 @@ export const serverMutants: readonly Mutant[] = [
     name: "former-life-asked-for-after-the-announcement",
     file: "src/replica/former-life.ts",
     from: `    this.stop();
-    this.#unasked.clear();`,
+    this.#unanswered.clear();`,
     to: "",
     why:
       "A founder that starts late knows what this member has announced in the meantime. The member takes this for a " +

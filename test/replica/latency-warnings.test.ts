@@ -1,7 +1,7 @@
 import { beforeEach, expect, test } from "vitest";
 import { errors } from "../../src/api/errors.ts";
 import { Observer } from "../../src/platform/observer.ts";
-import { SlowLog } from "../../src/replica/slow-log.ts";
+import { LatencyWarnings } from "../../src/replica/latency-warnings.ts";
 import type { ApplyResult } from "../../src/state/machine.ts";
 import { appliedWith } from "../member/fakes.ts";
 import { FakeEnv } from "../platform/fake-env.ts";
@@ -9,18 +9,18 @@ import { silent } from "../silent-logger.ts";
 
 let observer: Observer;
 let lines: string[];
-let slowLog: SlowLog;
+let latency: LatencyWarnings;
 
 beforeEach(() => {
   observer = new Observer();
   lines = [];
   const log = { ...silent, warn: (_: object, line: string) => void lines.push(line) };
-  slowLog = new SlowLog(new FakeEnv(), log, { heartbeatMs: 100, slowApplyMs: 50 }, observer);
+  latency = new LatencyWarnings(new FakeEnv(), log, { heartbeatMs: 100, slowApplyMs: 50 }, observer);
 });
 
 function apply(command: string | undefined, result: ApplyResult, ms: number): void {
   const entry = { index: 7, term: 1, type: 0, data: new Uint8Array() } as const;
-  slowLog.applied(entry, appliedWith({ command, result }), ms);
+  latency.applied(entry, appliedWith({ command, result }), ms);
 }
 
 test("every command is counted with its time and result, and only slow ones are logged", () => {
@@ -38,6 +38,6 @@ test("every command is counted with its time and result, and only slow ones are 
 });
 
 test("a late heartbeat counts once for each other member", () => {
-  slowLog.heartbeatSent(250, 1n, [{ id: 1n }, { id: 2n }, { id: 3n }]);
+  latency.heartbeatSent(250, 1n, [{ id: 1n }, { id: 2n }, { id: 3n }]);
   expect([observer.lateHeartbeats, lines.length]).toEqual([2, 2]);
 });

@@ -10,17 +10,17 @@ import { durationText } from "../platform/slow-steps.ts";
 import { decodeCommand } from "../state/entry.ts";
 import type { Applied } from "../state/machine.ts";
 
-type SlowLogOptions = Pick<Config, "heartbeatMs" | "slowApplyMs">;
+type LatencyWarningsOptions = Pick<Config, "heartbeatMs" | "slowApplyMs">;
 
 /** Logs and counts what takes a replica too long, in the words of etcd. */
-export class SlowLog {
+export class LatencyWarnings {
   readonly #env: Env;
   readonly #log: Logger;
-  readonly #options: SlowLogOptions;
+  readonly #options: LatencyWarningsOptions;
   readonly #observer: Observer;
   #leaderLostAt: number | undefined;
 
-  constructor(env: Env, log: Logger, options: SlowLogOptions, observer: Observer) {
+  constructor(env: Env, log: Logger, options: LatencyWarningsOptions, observer: Observer) {
     this.#env = env;
     this.#log = log;
     this.#options = options;
