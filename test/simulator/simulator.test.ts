@@ -1,5 +1,6 @@
 import { describe, expect, test } from "vitest";
 import { runPlan } from "./bundled.ts";
+import { directed } from "./mutants/mutant.ts";
 import { mutantNamed } from "./mutants/table.ts";
 import type { RunResult } from "./run.ts";
 import { addTo, createSummary, shortfall } from "./summary.ts";
@@ -54,7 +55,7 @@ function planOf(seed: string, mutant: string | undefined): Plan {
   const plan = drawPlan(seed);
   // Seeds without a mutant were found without users, whose requests would change the order of events.
   if (mutant === undefined) return { ...plan, users: undefined };
-  return mutantNamed(mutant).direct?.(plan) ?? plan;
+  return directed(mutantNamed(mutant), plan);
 }
 
 describe("clusters under simulated faults", () => {

@@ -12,6 +12,7 @@ import { writeSync } from "node:fs";
 import { createRequire } from "node:module";
 import { createInterface } from "node:readline";
 import { parseArgs } from "node:util";
+import { directed } from "./mutants/mutant.ts";
 import { mutantNamed } from "./mutants/table.ts";
 import { planWithReleased } from "./program.ts";
 import { type RunOptions, runPlan } from "./run.ts";
@@ -26,7 +27,7 @@ const options: RunOptions = values.released ? { released: createRequire(__filena
 
 function planOf(seed: string): Plan {
   const plan = drawPlan(seed);
-  if (values.mutant !== undefined) return mutantNamed(values.mutant).direct?.(plan) ?? plan;
+  if (values.mutant !== undefined) return directed(mutantNamed(values.mutant), plan);
   return values.released ? planWithReleased(plan) : sometimesWithSlowLeaders(plan);
 }
 

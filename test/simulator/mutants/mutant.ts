@@ -22,6 +22,12 @@ export interface Mutant {
   readonly direct?: (plan: Plan) => Plan;
 }
 
+/** The plan for a mutant. A forced cluster begins with one member, because each forced member would be a cluster of its own. */
+export function directed({ direct }: Mutant, drawn: Plan): Plan {
+  const plan = direct?.(drawn) ?? drawn;
+  return plan.origin === "forced" && plan.members > 1 ? { ...plan, origin: "adopted" } : plan;
+}
+
 /** The names of checkers in a failure. `member` means that a member ended itself although no fault was the cause. */
 export type Checker =
   | "leader-per-term"
