@@ -1,4 +1,4 @@
-import type { Plan } from "../swarm.ts";
+import { OPERATION_KINDS, type Plan } from "../swarm.ts";
 import type { Mutant } from "./mutant.ts";
 
 /** The code between clients and consensus: proposals, reads, lease expiry, first starts. */
@@ -104,19 +104,15 @@ export const serverMutants: readonly Mutant[] = [
     // Long turns, so that a leader is often blocked just after it has proposed a revoke. The successor is elected fast, and
     // clients ask it for the remaining time of the lease. Leases are short, because each election restarts them.
     direct: (plan) => {
-      const base = renewingLeases(plan);
-      const mix = { ...base.workload.mix, put: 2, leaseGrant: 1, leaseKeepAlive: 0.5, leaseTimeToLive: 5 };
-      return {
-        ...base,
-        members: 3,
-        faults: ["blockedLoop"],
-        faultEveryMs: 1_500,
-        heartbeatMs: 20,
-        electionMs: 200,
-        meanLatencyMs: 1,
-        turnMs: 5,
-        workload: { ...base.workload, leaseSeconds: 4, thinkMs: 100, mix },
+      const base = shortLeases(plan);
+      const mix = {
+        ...renewingLeases(plan).workload.mix,
+        put: 2,
+        leaseGrant: 1,
+        leaseKeepAlive: 0.5,
+        leaseTimeToLive: 5,
       };
+      return { ...base, faults: ["blockedLoop"], turnMs: 5, workload: { ...base.workload, thinkMs: 100, mix } };
     },
   },
   {
@@ -138,7 +134,14 @@ export const serverMutants: readonly Mutant[] = [
       "A renewal is acknowledged while the remaining time from before it is on its way into the log. The next leader " +
       "counts only that.",
     seenBy: ["leases"],
-    direct: (plan) => ({ ...renewingLeases(plan), leaseCheckpoints: true, faults: ["kill"] }),
+    // Only the first checkpoint after a renewal counts. It takes a second from the lease, so the next leader must come sooner.
+    direct: (plan) => ({
+      ...shortLeases(plan),
+      distance: 0,
+      leaseCheckpoints: true,
+      syncMs: 12,
+      faults: ["transfer", "slowDisk"],
+    }),
   },
   {
     name: "new-leader-counts-from-zero",
@@ -163,6 +166,8 @@ export const serverMutants: readonly Mutant[] = [
     to: `this.#scanning = this.#deadlines === undefined;`,
     why: "A scan that is interrupted by a lost leadership is the last one of this member.",
     seenBy: ["leases"],
+    // A leader that is cut off waits for its confirmation, and leads again later in the same process.
+    direct: (plan) => ({ ...shortLeases(plan), faults: ["isolate"], faultLastsMs: 1_000, calmMs: 30_000 }),
   },
   {
     name: "trouble-answered-as-lease-gone",
@@ -262,4 +267,13 @@ function renewingLeases(plan: Plan): Plan {
       mix,
     },
   };
+}
+
+/** Three members with fast elections, and clients that only use leases, which expire between two elections. */
+function shortLeases(plan: Plan): Plan {
+  const base = renewingLeases(plan);
+  const none = Object.fromEntries(OPERATION_KINDS.map((kind) => [kind, 0]));
+  const mix = { ...base.workload.mix, ...none, leaseGrant: 1, leaseKeepAlive: 2 };
+  const timing = { faultEveryMs: 1_500, heartbeatMs: 20, electionMs: 200, meanLatencyMs: 1 };
+  return { ...base, ...timing, members: 3, workload: { ...base.workload, leaseSeconds: 4, thinkMs: 1_000, mix } };
 }
