@@ -103,17 +103,7 @@ export const serverMutants: readonly Mutant[] = [
     seenBy: ["leases"],
     // Long turns, so that a leader is often blocked just after it has proposed a revoke. The successor is elected fast, and
     // clients ask it for the remaining time of the lease. Leases are short, because each election restarts them.
-    direct: (plan) => {
-      const base = shortLeases(plan);
-      const mix = {
-        ...renewingLeases(plan).workload.mix,
-        put: 2,
-        leaseGrant: 1,
-        leaseKeepAlive: 0.5,
-        leaseTimeToLive: 5,
-      };
-      return { ...base, faults: ["blockedLoop"], turnMs: 5, workload: { ...base.workload, thinkMs: 100, mix } };
-    },
+    direct: (plan) => ({ ...shortLeases(plan, { leaseTimeToLive: 5 }), faults: ["blockedLoop"], turnMs: 5 }),
   },
   {
     name: "keep-alive-by-a-deposed-leader",
@@ -202,6 +192,7 @@ export const serverMutants: readonly Mutant[] = [
     to: `[...this.#deadlines].filter(([, { expiresAt }]) => expiresAt > this.#deps.env.now()).sort(`,
     why: "A lease exists and keeps its keys until it is revoked.",
     seenBy: ["lease-lists"],
+    direct: (plan) => ({ ...shortLeases(plan, { leaseLeases: 1 }), faults: [] }),
   },
   {
     name: "revoke-wakes-nobody",
@@ -210,6 +201,7 @@ export const serverMutants: readonly Mutant[] = [
     to: "",
     why: "A keep-alive that waits for the revoke of an expired lease gets no response (L-4).",
     seenBy: ["progress"],
+    direct: (plan) => ({ ...shortLeases(plan), faults: [], safetyMs: 20_000, calmMs: 30_000 }),
   },
 
   // A member whose log contains only the founding of the cluster.
@@ -270,10 +262,10 @@ function renewingLeases(plan: Plan): Plan {
 }
 
 /** Three members with fast elections, and clients that only use leases, which expire between two elections. */
-function shortLeases(plan: Plan): Plan {
+function shortLeases(plan: Plan, weights: Partial<Plan["workload"]["mix"]> = {}): Plan {
   const base = renewingLeases(plan);
   const none = Object.fromEntries(OPERATION_KINDS.map((kind) => [kind, 0]));
-  const mix = { ...base.workload.mix, ...none, leaseGrant: 1, leaseKeepAlive: 2 };
+  const mix = { ...base.workload.mix, ...none, leaseGrant: 1, leaseKeepAlive: 2, ...weights };
   const timing = { faultEveryMs: 1_500, heartbeatMs: 20, electionMs: 200, meanLatencyMs: 1 };
   return { ...base, ...timing, members: 3, workload: { ...base.workload, leaseSeconds: 4, thinkMs: 1_000, mix } };
 }
