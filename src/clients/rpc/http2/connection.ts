@@ -61,7 +61,9 @@ export class Connection {
     this.#streamFrames = new StreamFrames(parts, host, this.#settings);
     this.#pings = new ClientPings(parts);
     this.#keepalive = new Keepalive(parts, socket);
-    this.#reader = new FrameReader(limits.frameBytes, this.#onFrame.bind(this));
+    this.#reader = new FrameReader(limits.frameBytes, (type, flags, streamId, buffer, start, end) =>
+      this.#onFrame(type, flags, streamId, buffer, start, end),
+    );
   }
 
   start(): void {

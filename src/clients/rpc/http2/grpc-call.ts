@@ -39,9 +39,9 @@ type CallHead = Extract<RequestHead, { kind: "call" }>;
 
 /**
  * A call moves from "new" to "requested" with its first request message. It closes from either state, when its status is
- * known or its stream is gone: with "succeeded", or with its error.
+ * known or its stream is gone.
  */
-type CallState = "new" | "requested" | "succeeded" | ApiError;
+type CallState = "new" | "requested" | "closed";
 
 /** One gRPC call, from its headers to its status. After it has closed, only responses that are already queued are sent. */
 export class GrpcCall implements CallContext, StreamReceiver, MessageSink, Reply<unknown>, ResponseStream<unknown> {
@@ -51,6 +51,8 @@ export class GrpcCall implements CallContext, StreamReceiver, MessageSink, Reply
   readonly #client: ClientAccount;
   readonly #host: CallHost;
   #state: CallState = "new";
+  /** Why the call was closed, unless it has succeeded. */
+  #error: ApiError | undefined;
   /** Undefined while each piece of the body was exactly one message. */
   #reader: MessageReader | undefined;
   /** The service's side of a streaming call. */
@@ -76,7 +78,7 @@ export class GrpcCall implements CallContext, StreamReceiver, MessageSink, Reply
   }
 
   get #isOpen(): boolean {
-    return this.#state === "requested" || this.#state === "new";
+    return this.#state !== "closed";
   }
 
   // CallContext
@@ -86,13 +88,13 @@ export class GrpcCall implements CallContext, StreamReceiver, MessageSink, Reply
   }
 
   get aborted(): boolean {
-    return typeof this.#state !== "string";
+    return this.#error !== undefined;
   }
 
   get signal(): AbortSignal {
     if (this.#abort === undefined) {
       this.#abort = new AbortController();
-      if (this.aborted) this.#abort.abort(this.#state);
+      if (this.aborted) this.#abort.abort(this.#error);
     }
     return this.#abort.signal;
   }
@@ -155,7 +157,7 @@ export class GrpcCall implements CallContext, StreamReceiver, MessageSink, Reply
 
   end(error?: Error): void {
     if (error !== undefined) this.fail(error);
-    else if (this.#isOpen) this.#close("succeeded");
+    else if (this.#isOpen) this.#close(undefined);
   }
 
   // StreamReceiver
@@ -313,9 +315,9 @@ export class GrpcCall implements CallContext, StreamReceiver, MessageSink, Reply
   }
 
   /** Releases what the call holds, and sends its status unless the stream is gone. The call must be open. */
-  #close(outcome: "succeeded" | ApiError): void {
-    this.#state = outcome;
-    const error = outcome === "succeeded" ? undefined : outcome;
+  #close(error: ApiError | undefined): void {
+    this.#state = "closed";
+    this.#error = error;
     const { counts } = this.#head.handler;
     counts.ended(error?.code ?? Code.OK);
     counts.seconds?.observe((this.#host.env.now() - this.#stream.openedAtMs) / 1_000);
