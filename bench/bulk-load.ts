@@ -101,7 +101,7 @@ async function compactHistory({ connections, size, valueBytes, meter, begins }: 
 }
 
 /** All leases expire at about the same time, each with a key. The latency is the time from then until the key is deleted. */
-async function expireLeases({ connections, size, meter, begins, isStopped }: Operation): Promise<void> {
+async function expireLeases({ connections, size, meter, begins }: Operation): Promise<void> {
   let dueUs = 0;
   const deleted = new Set<string>();
   let problem: string | undefined;
@@ -137,7 +137,8 @@ async function expireLeases({ connections, size, meter, begins, isStopped }: Ope
     await inTime(() => nowUs() >= dueUs);
     begins();
     const isOver = (): boolean => deleted.size >= leases || watch.failure() !== undefined || problem !== undefined;
-    if (!(await inTime(() => isOver() || isStopped()))) throw new Error(`${deleted.size} of ${leases} leases expired`);
+    // Also after a stop, because the next load on these servers would see the remaining leases expire.
+    if (!(await inTime(isOver))) throw new Error(`${deleted.size} of ${leases} leases expired`);
     if (problem !== undefined) meter.problem(problem);
     if (watch.failure() !== undefined) throw new Error(watch.failure());
   } finally {
