@@ -1,9 +1,8 @@
 import { slices } from "../row-slices.ts";
 import { latin1 } from "../schema.ts";
 import { DamageError } from "./errors.ts";
-import { Segment, type SegmentState } from "./segment.ts";
+import { rangeOf, Segment, type SegmentState, Segments } from "./segment.ts";
 import type { FileSettings } from "./segment-file.ts";
-import { rangeOf, Segments } from "./segments.ts";
 import type { Changes, Table } from "./table.ts";
 
 export interface SegmentSettings extends FileSettings {

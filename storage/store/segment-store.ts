@@ -5,9 +5,8 @@ import { BUCKETS, CONSISTENT_INDEX, encodeUint64, isRevisionKey, mainOf } from "
 import { BackendError, isDiskFull, noRoomError, openError, operationError } from "./errors.ts";
 import { RowCache } from "./row-cache.ts";
 import { changeOf } from "./row-index.ts";
-import type { Segment } from "./segment.ts";
+import { rangeOf, type Segment, storedValues, type ValuesOf } from "./segment.ts";
 import { SegmentSet, type SegmentSettings } from "./segment-set.ts";
-import { rangeOf, storedValues, type ValuesOf } from "./segments.ts";
 import { Table, type TableFile } from "./table.ts";
 
 export interface StoreSettings extends SegmentSettings {
