@@ -11,6 +11,7 @@ import type { Client } from "../../src/connect/client.ts";
 import type { Connection } from "../../src/connect/connection.ts";
 import { afterPrefix, wireRange } from "../../src/connect/key-range.ts";
 import type { RequestError } from "../../src/connect/request-error.ts";
+import { quorate } from "../e2e/cluster.ts";
 import { until } from "../e2e/until.ts";
 import { Random } from "../simulator/random.ts";
 import { describePrograms, oneMember } from "./servers.ts";
@@ -77,7 +78,8 @@ describePrograms("changes, leases and permissions", (binary) => {
     let inResponse = 0;
     for await (const step of follow(connection, wireRange({ prefix: "large/" }), after, signal)) {
       inResponse = step.kind === "change" ? inResponse + 1 : 0;
-      expect(inResponse).toBeLessThan(5);
+      // etcd does not split events that are ready before it has confirmed the watch.
+      if (binary === quorate) expect(inResponse).toBeLessThan(5);
       if (step.position.revision === revision + 12) break;
     }
     const found = (await history({ prefix: "large/", text: "end 7.", after })).flatMap(({ changes }) => changes);
