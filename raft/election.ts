@@ -251,12 +251,22 @@ function settle(raft: Raft): void {
     case "open":
       return;
     case "lost":
-      becomeFollower(raft, raft.term, NONE);
+      concede(raft);
       return;
     case "won":
       if (raft.role === "precandidate") standForElection(raft, false);
       else becomeLeader(raft);
   }
+}
+
+/**
+ * The timeout of a candidate keeps counting from its candidacy. A rival that yields to it counts from there too
+ * (yieldToRival), and they would meet again if this member added the time that the refusals took.
+ */
+function concede(raft: Raft): void {
+  const elapsed = raft.role === "candidate" ? raft.electionElapsed : 0;
+  becomeFollower(raft, raft.term, NONE);
+  raft.electionElapsed = elapsed;
 }
 
 /**

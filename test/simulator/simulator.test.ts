@@ -40,6 +40,7 @@ const REGRESSIONS: readonly { readonly behaviour: string; readonly seed: string;
   { behaviour: "a granted vote reports committed membership changes", seed: "9502341" },
   { behaviour: "a received snapshot takes effect when it is on disk", seed: "610249561" },
   { behaviour: "a leader proposes no checkpoint of a lease that members would not store", seed: "770000112" },
+  { behaviour: "a candidate that has lost still goes before the rival that yields", seed: "111979879973" },
 ];
 
 const summary = createSummary();
