@@ -21,7 +21,8 @@ const runMs = existsSync(SCHEDULED)
   ? () => Number.parseInt(readFileSync(SCHEDULED, "latin1"), 10) / 1e6
   : () => performance.now();
 let longestTurnMs = 0;
-let before = runMs();
+const firstRunMs = runMs();
+let before = firstRunMs;
 const turns = setInterval(() => {
   const now = runMs();
   longestTurnMs = Math.max(longestTurnMs, now - before);
@@ -37,6 +38,7 @@ console.log(
     isLeaseLost: lease.signal.aborted,
     megabytes: (process.resourceUsage().maxRSS * 1_024) / 1e6,
     longestTurnMs,
+    allTurnsMs: before - firstRunMs,
     longestDelayMs: delay.max / 1e6,
   }),
 );

@@ -14,7 +14,8 @@ test("100,000 puts without await succeed in little memory, and keep the event lo
   const cost = JSON.parse(stdout);
   expect(cost).toMatchObject({ stored: 100_000, isLeaseLost: false });
   expect(cost.megabytes).toBeLessThan(300);
-  expect(cost.longestTurnMs).toBeLessThanOrEqual(100);
+  // A share, because the time of a turn depends on the processor.
+  expect(cost.longestTurnMs / cost.allTurnsMs).toBeLessThan(0.02);
 }, 300_000);
 
 test("members that restart one after the other fail no request that they have not accepted, and no put is applied twice", async () => {
