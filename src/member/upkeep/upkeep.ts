@@ -49,7 +49,7 @@ export class Upkeep implements Part {
     this.#replica = replica;
     this.#compactRevision = mvcc.compactRevision;
     this.corruptionAlarm = new CorruptionAlarm(log, memberId, alarms);
-    this.databases = new Databases(common);
+    this.databases = new Databases({ ...common, machine });
     this.hashes = createHashes(replica);
     this.defragmenter = createDefragmenter(replica, () => this.#compactor.finished());
     this.#compactor = this.#createCompactor(onFatal);

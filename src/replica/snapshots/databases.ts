@@ -2,10 +2,17 @@ import { createHash } from "node:crypto";
 import { errors } from "../../api/errors.ts";
 import type { Limits } from "../../config/limits.ts";
 import { OutgoingStore } from "../../datadir/store-file.ts";
+import type { Env } from "../../platform/env.ts";
 import type { Replica } from "../replica.ts";
+import { sleep } from "../timers.ts";
 
 /** Size of a piece, as in etcd (N-7). */
 const PIECE_BYTES = 32_768;
+/** While entries are applied, the work on a file alternates with pauses. So it takes at most three times as long. */
+const WORK_MS = 1;
+const PAUSE_MS = 2;
+/** The pauses end when no entry was applied for this time. */
+const QUIET_MS = 50;
 
 /** A part of the file. The last piece is the SHA-256 of all others. */
 export interface DatabasePiece {
@@ -27,6 +34,7 @@ export interface DatabaseFile {
 
 export interface DatabasesDeps extends Pick<Replica, "env" | "observer" | "backend"> {
   readonly limits: Limits;
+  readonly machine: { readonly appliedIndex: number };
 }
 
 /** Opens database files for clients (N-7), a bounded number at a time. `stop` closes them. */
@@ -41,12 +49,13 @@ export class Databases {
 
   /** Rejects with an ApiError (too many requests, stopped), with the signal's reason, or with an error of the store. */
   async open(callerSignal: AbortSignal): Promise<DatabaseFile> {
-    const { env, observer, backend, limits } = this.#deps;
+    const { env, observer, backend, limits, machine } = this.#deps;
     this.#stopping.signal.throwIfAborted();
     if (this.#open.size >= limits.openDatabases) throw errors.tooManyRequests;
     const signal = AbortSignal.any([callerSignal, this.#stopping.signal]);
     const openedAt = env.now();
     const store = new OutgoingStore(backend);
+    const giveWay = givingWay(env, machine);
     let pieces: ReturnType<typeof piecesOf> | undefined;
     let closing: Promise<void> | undefined;
     const close = async (): Promise<void> => {
@@ -61,6 +70,7 @@ export class Databases {
     };
     const file: DatabaseFile = {
       async next() {
+        await giveWay();
         signal.throwIfAborted();
         const piece = await pieces?.next();
         signal.throwIfAborted();
@@ -84,6 +94,24 @@ export class Databases {
     this.#stopping.abort(errors.stopped);
     await Promise.all([...this.#open].map((file) => file.close()));
   }
+}
+
+/**
+ * Returns a function to await before each piece. A write takes about four turns of the event loop, and without pauses it would
+ * wait for a part of the file in each of them.
+ */
+function givingWay(env: Env, machine: DatabasesDeps["machine"]): () => Promise<void> {
+  let applied = machine.appliedIndex;
+  let busyUntil = 0;
+  let resumedAt = env.now();
+  return async () => {
+    const now = env.now();
+    if (machine.appliedIndex !== applied) busyUntil = now + QUIET_MS;
+    applied = machine.appliedIndex;
+    if (now >= busyUntil || now - resumedAt < WORK_MS) return;
+    await sleep(env, PAUSE_MS);
+    resumedAt = env.now();
+  };
 }
 
 async function* piecesOf(

@@ -17,12 +17,15 @@ const NEVER = new AbortController().signal;
 
 let store: WatchedStore;
 let databases: Databases;
+let env: FakeEnv;
+const machine = { appliedIndex: 1 };
 
 beforeEach(() => {
   store = new WatchedStore();
   const { backend } = store;
   for (let i = 0; i < ROWS; i++) backend.put("key", revisionKey(i + 2, 0), Buffer.alloc(1_000, i));
-  databases = new Databases({ env: new FakeEnv(), observer: new Observer(), backend, limits: DEFAULT_LIMITS });
+  env = new FakeEnv();
+  databases = new Databases({ env, observer: new Observer(), backend, machine, limits: DEFAULT_LIMITS });
 });
 
 async function readAll(file: DatabaseFile) {
@@ -51,6 +54,24 @@ describe("N-7: the store as a database file", () => {
     await checkBolt(bolt);
     expect(await rowsOf(await openBolt(bolt), "key")).toHaveLength(ROWS);
     expect([store.opened, store.closed]).toEqual([1, 1]);
+  });
+
+  test("it pauses for 2 ms after 1 ms of work, but only while entries are applied", async () => {
+    const file = await databases.open(NEVER);
+    const pauseAfter = async (workMs: number): Promise<number> => {
+      env.jump(workMs);
+      const askedAt = env.now();
+      const given = file.next().then(() => env.now() - askedAt);
+      await env.settle();
+      if ((await Promise.race([given, Promise.resolve()])) === undefined) await env.advance(2);
+      return await given;
+    };
+    expect(await pauseAfter(5)).toBe(0);
+    machine.appliedIndex++;
+    expect([await pauseAfter(1), await pauseAfter(0.5), await pauseAfter(0.5), await pauseAfter(50)]).toEqual([
+      2, 0, 2, 0,
+    ]);
+    await file.close();
   });
 
   test("the number of open files is limited; a file that is closed early makes room", async () => {
