@@ -21,8 +21,7 @@ const runMs = existsSync(SCHEDULED)
   ? () => Number.parseInt(readFileSync(SCHEDULED, "latin1"), 10) / 1e6
   : () => performance.now();
 let longestTurnMs = 0;
-const firstRunMs = runMs();
-let before = firstRunMs;
+let before = runMs();
 const turns = setInterval(() => {
   const now = runMs();
   longestTurnMs = Math.max(longestTurnMs, now - before);
@@ -38,7 +37,7 @@ console.log(
     isLeaseLost: lease.signal.aborted,
     megabytes: (process.resourceUsage().maxRSS * 1_024) / 1e6,
     longestTurnMs,
-    allTurnsMs: before - firstRunMs,
+    allTurnsMs: runMs(),
     longestDelayMs: delay.max / 1e6,
   }),
 );

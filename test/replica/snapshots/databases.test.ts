@@ -17,14 +17,13 @@ const NEVER = new AbortController().signal;
 
 let store: WatchedStore;
 let databases: Databases;
-let env: FakeEnv;
+const env = new FakeEnv();
 const machine = { appliedIndex: 1 };
 
 beforeEach(() => {
   store = new WatchedStore();
   const { backend } = store;
   for (let i = 0; i < ROWS; i++) backend.put("key", revisionKey(i + 2, 0), Buffer.alloc(1_000, i));
-  env = new FakeEnv();
   databases = new Databases({ env, observer: new Observer(), backend, machine, limits: DEFAULT_LIMITS });
 });
 
@@ -66,11 +65,10 @@ describe("N-7: the store as a database file", () => {
       if ((await Promise.race([given, Promise.resolve()])) === undefined) await env.advance(2);
       return await given;
     };
-    expect(await pauseAfter(5)).toBe(0);
+    const pauses = [await pauseAfter(5)];
     machine.appliedIndex++;
-    expect([await pauseAfter(1), await pauseAfter(0.5), await pauseAfter(0.5), await pauseAfter(50)]).toEqual([
-      2, 0, 2, 0,
-    ]);
+    for (const workMs of [1, 0.5, 0.5, 50]) pauses.push(await pauseAfter(workMs));
+    expect(pauses).toEqual([0, 2, 0, 2, 0]);
     await file.close();
   });
 

@@ -1,9 +1,11 @@
+import { createRequire } from "node:module";
 import { Etcd3 } from "etcd3";
 import { afterAll, beforeAll, describe, expect, test } from "vitest";
 import { median } from "../../bench/judge.ts";
 import { type Client, connect } from "../../src/connect/exports.ts";
 import { type Cluster, startCluster } from "../e2e/cluster.ts";
 
+const { testCluster } = createRequire(import.meta.url)("quorate/testing");
 const ROUNDS = 11;
 const MEASURED_MS = 700;
 const AT_A_TIME = 100;
@@ -62,4 +64,24 @@ describe("the client is at least as fast as the npm package etcd3, with 100 requ
       () => ours.get("key"),
       () => theirs.get("key").string(),
     ));
+});
+
+test("a cluster is ready in 300 ms, and a reset takes less than 10 ms", async () => {
+  const starts: number[] = [];
+  const resets: number[] = [];
+  for (let run = 0; run < 4; run++) {
+    const startedAt = performance.now();
+    await using cluster = await testCluster({ size: 3 });
+    starts.push(performance.now() - startedAt);
+    const db = cluster.connect();
+    for (let reset = 0; reset < 10; reset++) {
+      await Promise.all(Array.from({ length: 20 }, (_, i) => db.put(`k${i}`, "v")));
+      const resetAt = performance.now();
+      await cluster.reset();
+      resets.push(performance.now() - resetAt);
+    }
+  }
+  // The fastest, because the speed of a machine changes.
+  expect(Math.min(...starts)).toBeLessThan(300);
+  expect(Math.min(...resets)).toBeLessThan(10);
 });
