@@ -8,7 +8,7 @@ import { sleep } from "../timers.ts";
 
 /** Size of a piece, as in etcd (N-7). */
 const PIECE_BYTES = 32_768;
-/** While entries are applied, the work on a file alternates with pauses. So it takes at most three times as long. */
+/** While entries are applied, the work on a file alternates with pauses. */
 const WORK_MS = 1;
 const PAUSE_MS = 2;
 /** The pauses end when no entry was applied for this time. */
