@@ -9,3 +9,7 @@ test.each([1, 3, 5])("slow and paused leaders in a cluster of %i", async (member
   expect(failure).toBeUndefined();
   for (const episode of EPISODES) expect(faults[`slow leader: ${episode}`]).toBe(1);
 });
+
+test("leases do not age while the event loop of the leader is blocked", async () => {
+  expect((await runPlan(withSlowLeaders(drawPlan("2612270143")))).failure).toBeUndefined();
+});

@@ -12,6 +12,12 @@ import { LeaseClock } from "./lease-clock.ts";
 import { LeaseRequests } from "./lease-requests.ts";
 import { WorkingTime } from "./working-time.ts";
 
+/**
+ * The clock of leases stops when a tick is this many election timeouts late. It must stop early: if the event loop is blocked again
+ * and again, a renewal that waits behind others on its stream needs several blocks to reach the leader.
+ */
+const LATE_ELECTIONS = 0.1;
+
 /** Connects the leases of the state machine with their clock. On the leader, leases are renewed and expire. */
 export class LeaseKeeper implements Part {
   readonly clock: LeaseClock;
@@ -27,7 +33,7 @@ export class LeaseKeeper implements Part {
   constructor(replica: Replica, clock: Env) {
     const { config, env, log, machine, raft, transport } = replica;
     this.#replica = replica;
-    this.#workingTime = new WorkingTime(clock, env, config.electionMs / 2 + config.heartbeatMs);
+    this.#workingTime = new WorkingTime(clock, env, config.heartbeatMs + LATE_ELECTIONS * config.electionMs);
     this.clock = new LeaseClock({
       env: this.#workingTime,
       leases: machine.leases,

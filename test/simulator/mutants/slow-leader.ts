@@ -94,6 +94,15 @@ export const slowLeaderMutants: readonly Mutant[] = [
     seenBy: ["slow leader"],
     direct: playing(1, "leader is paused"),
   },
+  {
+    name: "lease-clock-runs-during-blocks",
+    file: "src/member/leases/lease-keeper.ts",
+    from: "const LATE_ELECTIONS = 0.1;",
+    to: "const LATE_ELECTIONS = 0.6;",
+    why: "A leader whose event loop is blocked again and again ends the leases whose renewals wait behind others on a stream.",
+    seenBy: ["slow leader"],
+    direct: playing(5, "loop is blocked"),
+  },
 ];
 
 function playing(members: number, ...episodes: readonly Episode[]): (plan: Plan) => Plan {
