@@ -2,7 +2,7 @@
  * Elections: timeouts, votes, and the transfer of leadership.
  *
  * Voters that have not heard from their leader for n ticks ask the others, one after the other, whether they would vote for
- * them. Without a leader, and after a failed attempt, each waits for a random [n, 2n) ticks.
+ * them. Without a leader, and between two attempts, each waits for a random [n, 2n) ticks.
  * This pre-vote changes no term, so a member that was cut off does not disturb the others. If a majority agrees, the
  * voter enters a new term and asks for votes. Voters that hear from a leader ignore both questions (the lease), unless
  * this leader transfers its leadership. A leader that does not hear from a majority within an election timeout steps
@@ -260,7 +260,7 @@ function settle(raft: Raft): void {
 }
 
 /**
- * The timeout of a candidate keeps counting from its candidacy. A rival that yields to it counts from there too
+ * The next timeout of a candidate counts from its candidacy. A rival that yields to it counts from there too
  * (yieldToRival), and they would meet again if this member added the time that the refusals took.
  */
 function concede(raft: Raft): void {
