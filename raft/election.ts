@@ -261,10 +261,11 @@ function settle(raft: Raft): void {
 
 /**
  * The next timeout of a candidate counts from its candidacy. A rival that yields to it counts from there too
- * (yieldToRival), and they would meet again if this member added the time that the refusals took.
+ * (yieldToRival), and they would meet again if this member added the time that the refusals took. Not without pre-vote: a
+ * member that cannot win would then stand again before the request of a distant member that can has reached it.
  */
 function concede(raft: Raft): void {
-  const elapsed = raft.role === "candidate" ? raft.electionElapsed : 0;
+  const elapsed = raft.role === "candidate" && raft.config.preVote ? raft.electionElapsed : 0;
   becomeFollower(raft, raft.term, NONE);
   raft.electionElapsed = elapsed;
 }
