@@ -21,7 +21,7 @@ interface Change {
  */
 export function checkLeaseLists(history: History, truth: Truth): Verdict {
   const findings = new Findings("lease-lists", ["lists", "lists in order"]);
-  const changes = changesOf(truth);
+  const changes = changesOf(truth, 1 + (history.facts.originalPuts?.length ?? 0));
   const positions = new Rising();
   for (const answer of answered(history)) {
     const { outcome, member, invoked, returned } = answer;
@@ -75,8 +75,8 @@ export function checkLeaseLists(history: History, truth: Truth): Verdict {
   }
 }
 
-function changesOf({ steps }: Truth): readonly Change[] {
-  let latest: Change = { seq: 0, from: 1, until: 1, granted: undefined, ended: undefined };
+function changesOf({ steps }: Truth, firstRevision: number): readonly Change[] {
+  let latest: Change = { seq: 0, from: firstRevision, until: firstRevision, granted: undefined, ended: undefined };
   const changes = [latest];
   for (const { command, result, revision, applied } of steps) {
     const isChange = result.kind === "ok" && (command.kind === "leaseGrant" || command.kind === "leaseRevoke");
