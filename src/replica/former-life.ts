@@ -12,7 +12,7 @@ import { Timers } from "./timers.ts";
 export interface FormerLifeDeps {
   readonly env: Env;
   readonly log: Logger;
-  /** The first request is repeated after this time, so that its loss does not delay an election for longer. */
+  /** A request is repeated after this time, so that its loss does not delay an election for longer. */
   readonly electionMs: number;
   readonly transport: Pick<PeerTransport, "request">;
   /** Whether the log contains only the first entries of the cluster, which add its first members. */
@@ -48,7 +48,7 @@ export function withAnnounced(
 }
 
 const ASK_AGAIN_MS = 250;
-/** Every second request to a peer may take this long, because a call to a distant one takes several round trips. */
+/** After a failure, a second series of requests may take this long each, because a call to a distant peer takes several round trips. */
 const PATIENT_MS = 5_000;
 
 /**
@@ -70,6 +70,7 @@ const PATIENT_MS = 5_000;
 export class FormerLife {
   readonly #deps: FormerLifeDeps;
   readonly #unanswered: Set<NodeId>;
+  readonly #askedPatiently = new Set<NodeId>();
   readonly #timers: Timers;
 
   constructor(deps: FormerLifeDeps) {
@@ -109,6 +110,7 @@ export class FormerLife {
   }
 
   async #ask(id: NodeId, isPatient: boolean): Promise<void> {
+    if (this.admits(id)) return;
     const { transport, log, onRefused, electionMs } = this.#deps;
     const timeoutMs = isPatient ? forDistance(PATIENT_MS, electionMs) : electionMs;
     let known: readonly MemberRecord[];
@@ -118,10 +120,12 @@ export class FormerLife {
       // The peer is down or still starting.
       if (!(error instanceof PeerCallError) && !(error instanceof StoredJsonError)) return onRefused(error);
       log.debug({ "peer-id": hexId(id), error: error.message }, "could not ask a peer for its members");
-      this.#timers.after(ASK_AGAIN_MS, () => void this.#ask(id, !isPatient));
+      this.#timers.after(ASK_AGAIN_MS, () => void this.#ask(id, isPatient));
+      if (!this.#askedPatiently.has(id)) this.#timers.after(ASK_AGAIN_MS, () => void this.#ask(id, true));
+      this.#askedPatiently.add(id);
       return;
     }
-    if (this.#timers.isStopped) return;
+    if (this.#timers.isStopped || this.admits(id)) return;
     if (this.#isNew(known)) this.#unanswered.delete(id);
     else this.stop();
   }

@@ -16,16 +16,20 @@ const CLUSTER = { "x-etcd-cluster-id": "cdf818194e3a8c32" };
 let env: FakeEnv;
 /** Peers are down until they get a response to give. */
 let answers: Map<bigint, PeerResponse>;
+/** Requests are lost, and end with their timeout. */
+let isCutOff: boolean;
 let refused: unknown[];
 let formerLife: FormerLife;
 
 function start(callMs: number): void {
   env = new FakeEnv();
   answers = new Map();
+  isCutOff = false;
   refused = [];
   const request: PeerTransport["request"] = async (id, { timeoutMs }) => {
-    if (callMs > 0) await sleep(env, Math.min(callMs, timeoutMs));
-    if (callMs > timeoutMs) throw new PeerCallError("no answer in time", true);
+    const takesMs = isCutOff ? Number.POSITIVE_INFINITY : callMs;
+    if (takesMs > 0) await sleep(env, Math.min(takesMs, timeoutMs));
+    if (takesMs > timeoutMs) throw new PeerCallError("no answer in time", true);
     return answers.get(id) ?? Promise.reject(new PeerCallError("connection refused", false));
   };
   formerLife = new FormerLife({
@@ -69,6 +73,19 @@ describe("a member with only the first entries of the cluster in its log", () =>
     await env.advance(5_500);
     expect(formerLife.admits(2n)).toBe(true);
   });
+
+  test.each([300, 600, 1_600, 4_000, 7_000])(
+    "accepts a peer soon after a partition of %i ms has lost its requests",
+    async (partitionMs) => {
+      await env.advance(100);
+      isCutOff = true;
+      knows(2n, []);
+      await env.advance(partitionMs);
+      isCutOff = false;
+      await env.advance(1_250);
+      expect(formerLife.admits(2n)).toBe(true);
+    },
+  );
 
   test("stops when a peer knows that it has run before, however late that peer starts", async () => {
     knows(2n, []);
