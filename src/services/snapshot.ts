@@ -18,13 +18,14 @@ export function sendDatabase(
   return servePaced(call, options, async (_request, pace) => {
     const file = await server.openDatabase(pace.signal);
     try {
+      const version = server.versions().storage ?? "";
       for (;;) {
         await pace.ready();
         const piece = pace.signal.aborted ? undefined : await file.next();
         if (pace.signal.aborted) return;
         if (piece === undefined) break;
         const { bytes: blob, remainingBytes } = piece;
-        call.responses.send({ header: undefined, remainingBytes, blob, version: server.versions().storage ?? "" });
+        call.responses.send({ header: undefined, remainingBytes, blob, version });
         pace.sent(blob.length);
       }
       if (observer !== undefined) observer.backedUpAt = env.wallClock();

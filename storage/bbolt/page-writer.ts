@@ -1,4 +1,4 @@
-import { putLatin1 } from "../../proto/codec.ts";
+import { putLatin1, putUint32LE } from "../../proto/codec.ts";
 import { assert } from "../../raft/assert.ts";
 import {
   BRANCH_PAGE,
@@ -67,10 +67,10 @@ export class PageWriter {
     for (let i = 0; i < count; i++) {
       const keyBytes = (keys[i] as string).length;
       const valueBytes = (values[i] as Uint8Array).length;
-      table.writeUInt32LE(flags, at);
-      table.writeUInt32LE(written - (HEADER_BYTES + i * ELEMENT_BYTES), at + 4);
-      table.writeUInt32LE(keyBytes, at + 8);
-      table.writeUInt32LE(valueBytes, at + 12);
+      putUint32LE(flags, table, at);
+      putUint32LE(written - (HEADER_BYTES + i * ELEMENT_BYTES), table, at + 4);
+      putUint32LE(keyBytes, table, at + 8);
+      putUint32LE(valueBytes, table, at + 12);
       at += ELEMENT_BYTES;
       written += keyBytes + valueBytes;
     }
