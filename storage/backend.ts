@@ -1,3 +1,5 @@
+import type { ChunkReader } from "./chunk-reader.ts";
+
 /**
  * The state store: etcd's buckets, which are ordered maps of bytes to bytes.
  *
@@ -43,10 +45,15 @@ export interface Backend {
   flush(): Promise<void>;
 
   /**
-   * Copies all rows of `source` into this store, which must be new. Resolves when they are durable. Calls `onSlice`
-   * for each slice of rows, and rejects if that throws. After any error, only `close` may be called.
+   * Copies all rows of `source` into this store, which must be new, except for `loadFiles`. Resolves when they are durable. Calls
+   * `onSlice` for each slice of rows, and rejects if that throws. After any error, only `close` may be called.
    */
   load(source: RowSource, onSlice: OnSlice): Promise<void>;
+  /**
+   * Stages the StoredFiles of another store in this one, which must be new. Calls `onValue` for each row, and rejects if that throws,
+   * or with DamageError or DecodeError if the files are invalid. After any error, only `close` may be called.
+   */
+  loadFiles(input: ChunkReader, onValue: (value: Uint8Array) => void): Promise<void>;
 
   /**
    * Returns a view of the staged and durable rows at the time of the call. The caller must close it. Until then, the files that it
@@ -96,7 +103,18 @@ export interface BackendSnapshot {
   range(bucket: Bucket, from: string, to: string | undefined, limit: number): Promise<Rows>;
   /** The same rows, but the values of the bucket `key` only have the right length. So it need not read from the disk. */
   readonly sizes?: RowSource;
+  /** Undefined if no row is in a file yet. */
+  readonly files?: StoredFiles | undefined;
   close(): Promise<void>;
+}
+
+/** The first rows of the bucket `key` as they are on the disk, for `loadFiles`. */
+export interface StoredFiles {
+  /** Returns the rows of the snapshot, or of its `sizes`, that are not in the files. */
+  without(rows: RowSource): RowSource;
+  /** The size of all chunks. */
+  readonly bytes: number;
+  chunks(): AsyncGenerator<Buffer, void, undefined>;
 }
 
 /** The part of a snapshot that is needed to read all rows. A database file also implements it (bbolt/reader.ts). */

@@ -1,17 +1,27 @@
-/** Writes a member's state to a bbolt file, for other members and for backups, and reads it back. */
+/**
+ * Writes a member's state to a bbolt file, for other members and for backups, and reads it back.
+ *
+ * A member of Quorate can get a faster form: SEGMENTS_FORMAT, the segment files as they are, and a bbolt file with the other rows.
+ */
+import { DecodeError } from "../../proto/codec.ts";
 import { assert, must } from "../../raft/assert.ts";
 import type { SnapshotMetadata } from "../../raft/types.ts";
-import type { Backend, BackendSnapshot, Rows } from "../../storage/backend.ts";
+import type { Backend, BackendSnapshot, RowSource, Rows, StoredFiles } from "../../storage/backend.ts";
 import { BoltError } from "../../storage/bbolt/format.ts";
 import type { BoltReader } from "../../storage/bbolt/reader.ts";
 import { planBolt, writeBolt } from "../../storage/bbolt/writer.ts";
+import type { ChunkReader } from "../../storage/chunk-reader.ts";
 import { indexedFields } from "../../storage/mvcc/stored-pair.ts";
 import { CONF_STATE, CONSISTENT_INDEX, decodeUint64, isRevisionKey, TERM } from "../../storage/schema.ts";
+import { DamageError } from "../../storage/store/errors.ts";
 import { parseConfStateJson } from "../../storage/stored-json.ts";
 import { checkRowsBesideKeys, rowsBesideKeys } from "./restored-machine.ts";
 
 /** Size of the SHA-256 at the end of a file that Maintenance.Snapshot returns. */
 export const FILE_HASH_BYTES = 32;
+
+/** The first bytes of the faster form. A bbolt file begins with zeros. */
+export const SEGMENTS_FORMAT = "quorate segments 5\n";
 
 /** A snapshot of the store as of its construction. Its file is generated while it is read, in bounded memory. */
 export class OutgoingStore {
@@ -27,15 +37,21 @@ export class OutgoingStore {
    * Lays the file out, then calls `checkSendable`, which throws if the store must not be sent. Called once.
    * Resolves with the file and its size. Rejects with the errors of the store and of `checkSendable`, and with the signal's reason.
    * If a block of the store is damaged, the chunks end with an error before its rows.
+   * `takesSegments` says whether the receiver knows SEGMENTS_FORMAT.
    */
   async prepare(
     signal: AbortSignal,
     checkSendable: () => void = () => undefined,
+    takesSegments = false,
   ): Promise<{ readonly bytes: number; readonly chunks: AsyncIterable<Buffer> }> {
-    const prepared = planBolt(this.#rows.sizes ?? this.#rows, signal).then((plan) => {
+    const files = takesSegments ? this.#rows.files : undefined;
+    const rest = (rows: RowSource): RowSource => files?.without(rows) ?? rows;
+    const prepared = planBolt(rest(this.#rows.sizes ?? this.#rows), signal).then((plan) => {
       checkSendable();
-      this.#chunks = writeBolt(plan, this.#rows);
-      return { bytes: plan.bytes, chunks: this.#chunks };
+      const bolt = writeBolt(plan, rest(this.#rows));
+      this.#chunks = files === undefined ? bolt : withSegments(files, bolt);
+      const bytes = plan.bytes + (files === undefined ? 0 : SEGMENTS_FORMAT.length + files.bytes);
+      return { bytes, chunks: this.#chunks };
     });
     // `close` waits for the result, and ignores an error.
     this.#planning = prepared.catch(() => undefined);
@@ -50,13 +66,29 @@ export class OutgoingStore {
   }
 }
 
+async function* withSegments(files: StoredFiles, bolt: AsyncIterable<Buffer>): AsyncGenerator<Buffer, void, undefined> {
+  yield Buffer.from(SEGMENTS_FORMAT);
+  yield* files.chunks();
+  yield* bolt;
+}
+
 /** A file cannot become the state of a member. The fault is in the file, not in this member. */
 export class StoreFileError extends Error {
   override readonly name = "StoreFileError";
 }
 
+/** Stages the segments in an empty store, if `input` begins with some. The bbolt file follows. Rejects with StoreFileError. */
+export async function adoptSegments(input: ChunkReader, backend: Backend): Promise<void> {
+  if (!(await input.skip(Buffer.from(SEGMENTS_FORMAT)))) return;
+  try {
+    await backend.loadFiles(input, (value) => orStoreFileError(() => indexedFields(value)));
+  } catch (error) {
+    throw error instanceof DamageError || error instanceof DecodeError ? new StoreFileError(error.message) : error;
+  }
+}
+
 /**
- * Copies the state of a running member into an empty store, from which another member will continue. Rejects with
+ * Copies the state of a running member into a new store, from which another member will continue. Rejects with
  * StoreFileError if no member could start from that state: the log must not be replaced by an unusable state. The check
  * covers what can be verified without an index of all keys. `onSlice` is called often. If it throws, the copy ends with
  * that error.

@@ -12,8 +12,10 @@ import { memberJson } from "../../storage/stored-json.ts";
 import type { Credentials } from "../api/caller.ts";
 import { ApiError, errors } from "../api/errors.ts";
 import { hexId } from "../api/ids.ts";
+import { SEGMENTS_FORMAT } from "../datadir/store-file.ts";
 import type { HttpHeaders, PeerHttpAnswer, PeerHttpHandler } from "../peer/transport.ts";
 import { withAnnounced } from "../replica/former-life.ts";
+import { SNAPSHOT_FORMAT_PATH } from "../replica/snapshots/snapshot-receiver.ts";
 import type { Cluster } from "../state/machine.ts";
 import { promotionFailure } from "./cluster/membership.ts";
 import { STRAIN_PATH } from "./cluster/resignation.ts";
@@ -44,8 +46,8 @@ const TEXT = "text/plain; charset=utf-8";
 const PROMOTE = "/members/promote/";
 
 /**
- * Serves the requests of etcd's peer protocol, except for Raft messages, and STRAIN_PATH. Invalid input gets an error
- * response.
+ * Serves the requests of etcd's peer protocol, except for Raft messages, and those below /quorate. Invalid input gets an
+ * error response.
  */
 export function createPeerRoutes(deps: PeerRouteDeps): PeerHttpHandler {
   return async (method, path, body, headers) => {
@@ -68,6 +70,8 @@ export function createPeerRoutes(deps: PeerRouteDeps): PeerHttpHandler {
         return method === "GET" ? downgradeAnswer(deps) : wrongMethod("GET");
       case STRAIN_PATH:
         return method === "GET" ? text(200, deps.strain()) : wrongMethod("GET");
+      case SNAPSHOT_FORMAT_PATH:
+        return method === "GET" ? { status: 200, body: SEGMENTS_FORMAT } : wrongMethod("GET");
       default:
         if (path.startsWith(HEAL_PATH)) return method === "GET" ? healAnswer(deps, path) : wrongMethod("GET");
         if (!path.startsWith(PROMOTE)) return undefined;

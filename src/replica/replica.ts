@@ -150,6 +150,7 @@ export class Replica {
       transport,
       isCorrupt,
       limits,
+      electionMs,
       matchOf: (to) => matchOf(raft, to),
       report: (to, ok, index) => this.enqueue({ kind: "snapshotReport", to, ok, index }),
     });

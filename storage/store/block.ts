@@ -8,6 +8,8 @@ import type { RowIndex } from "./row-index.ts";
 export const HEADER_BYTES = 12;
 /** Three varints: a revision, a change and a length. */
 const MAX_ENTRY_BYTES = 8 + 5 + 5;
+/** Three bytes of Snappy stand for 64 at most. */
+const MAX_RATIO = 22;
 
 export function maxBlockBytes(valueBytes: number, rows: number): number {
   return HEADER_BYTES + valueBytes + rows * MAX_ENTRY_BYTES;
@@ -56,8 +58,24 @@ export function isIntact(block: Buffer): boolean {
 
 /** Returns the values of an intact block, which have `valueBytes` together. They may be a view of the block. */
 export function valuesOf(block: Buffer, valueBytes: number): Buffer {
-  const body = block.subarray(HEADER_BYTES, HEADER_BYTES + block.readUInt32LE(8));
+  const body = bodyOf(block);
   return body.length === valueBytes ? body : uncompress(body);
+}
+
+/** The same for a block of another member, which may be invalid in spite of its checksum. Returns undefined then. */
+export function foreignValuesOf(block: Buffer, valueBytes: number): Buffer | undefined {
+  const body = bodyOf(block);
+  if (body.length === valueBytes) return body;
+  try {
+    const isPossible = valueBytes <= MAX_RATIO * body.length && new Reader(body).uint32() === valueBytes;
+    return isPossible ? uncompress(body) : undefined;
+  } catch {
+    return undefined;
+  }
+}
+
+function bodyOf(block: Buffer): Buffer {
+  return block.subarray(HEADER_BYTES, HEADER_BYTES + block.readUInt32LE(8));
 }
 
 /** Calls `onRow` for each row of an intact block. */

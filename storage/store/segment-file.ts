@@ -1,4 +1,5 @@
 import { must } from "../../raft/assert.ts";
+import type { ChunkReader } from "../chunk-reader.ts";
 import type { Disk, DiskFile } from "../disk/disk.ts";
 import {
   blockBytesAt,
@@ -23,6 +24,9 @@ export interface FileSettings {
   /** See `encodeBlock`. */
   readonly minSaving: number;
 }
+
+/** Called when the index has the rows of the block, from `firstRow` on. */
+export type OnBlock = (block: Buffer, firstRow: number) => void;
 
 const SCAN_BYTES = 1 << 20;
 /** After this many incompressible blocks, only one in this many is tried. That saves a third of the time of a write. */
@@ -75,21 +79,46 @@ export class SegmentFile {
     const file = await this.#settings.disk.open(this.#path);
     if (file === undefined) throw new DamageError(`${this.name}: the file is missing`);
     this.#file = file;
+    await this.#scanAll(bytes, checksum, (into, position) => file.read(into, position));
+  }
+
+  /** Like `open`, for a new file with the next `bytes` of `input`. It is not synced. */
+  async receive(input: ChunkReader, bytes: number, checksum: number, onBlock: OnBlock): Promise<void> {
+    const file = await this.#settings.disk.create(this.#path);
+    this.#file = file;
+    const copy = async (into: Buffer, position: number): Promise<number> => {
+      const read = await input.read(into);
+      await file.write(into.subarray(0, read), position);
+      return read;
+    };
+    await this.#scanAll(bytes, checksum, copy, onBlock);
+  }
+
+  /** Gets each byte once from `read`, in their order. */
+  async #scanAll(
+    bytes: number,
+    checksum: number,
+    read: (into: Buffer, position: number) => Promise<number>,
+    onBlock?: OnBlock,
+  ): Promise<void> {
     let memory = Buffer.allocUnsafeSlow(Math.min(SCAN_BYTES, bytes));
-    while (this.bytes < bytes) {
+    for (let kept = 0; this.bytes < bytes; ) {
       const wanted = memory.subarray(0, bytes - this.bytes);
-      const read = await file.read(wanted, this.bytes);
-      if (read < wanted.length) throw new DamageError(`${this.name} ends at offset ${this.bytes + read}, not ${bytes}`);
-      if (this.#scan(wanted) > 0) continue;
-      const blockBytes = read < HEADER_BYTES ? Number.POSITIVE_INFINITY : blockBytesAt(wanted, 0);
-      if (blockBytes > bytes - this.bytes) throw this.#damageAt(this.bytes);
-      memory = Buffer.allocUnsafeSlow(blockBytes);
+      const end = this.bytes + kept + (await read(wanted.subarray(kept), this.bytes + kept));
+      if (end < this.bytes + wanted.length) throw new DamageError(`${this.name} ends at offset ${end}, not ${bytes}`);
+      const scanned = this.#scan(wanted, onBlock);
+      if (scanned === 0) {
+        const blockBytes = wanted.length < HEADER_BYTES ? Number.POSITIVE_INFINITY : blockBytesAt(wanted, 0);
+        if (blockBytes > bytes - this.bytes) throw this.#damageAt(this.bytes);
+        memory = Buffer.allocUnsafeSlow(blockBytes);
+      }
+      kept = wanted.copy(memory, 0, scanned);
     }
     if (this.checksum !== checksum) throw new DamageError(`${this.name} is not the file that this store has written`);
   }
 
   /** Adds the whole blocks at the start of `bytes`, and returns their size. */
-  #scan(bytes: Buffer): number {
+  #scan(bytes: Buffer, onBlock: OnBlock | undefined): number {
     const index = this.#index;
     const onRow = (main: number, change: number, length: number): void => index.add(main, change, length);
     let at = 0;
@@ -97,6 +126,7 @@ export class SegmentFile {
       const block = bytes.subarray(at, at + blockBytesAt(bytes, at));
       if (!isIntact(block)) throw this.#damageAt(this.bytes);
       readDirectory(block, onRow);
+      onBlock?.(block, this.rows);
       this.#add(block, index.count);
       at += block.length;
     }
@@ -196,8 +226,27 @@ export class SegmentFile {
     });
   }
 
-  #checkedValues(block: number, bytes: Buffer, readBytes: number): Buffer {
+  /** Yields the blocks in the first `bytes` of the file, about `writeBytes` at a time. Rejects with DamageError. */
+  async *blocks(bytes: number): AsyncGenerator<Buffer, void, undefined> {
+    const offsets = this.#offsets;
+    for (let block = 0, start = 0; start < bytes; start = offsets.at(block)) {
+      const end = Math.max(block + 1, offsets.floor(Math.min(bytes, start + this.#settings.writeBytes)));
+      const chunk = Buffer.allocUnsafeSlow(offsets.at(end) - start);
+      const read = await this.#opened.read(chunk, start);
+      for (; block < end; block++) {
+        const at = offsets.at(block) - start;
+        this.#check(block, chunk.subarray(at, offsets.at(block + 1) - start), read - at);
+      }
+      yield chunk;
+    }
+  }
+
+  #check(block: number, bytes: Buffer, readBytes: number): void {
     if (readBytes < bytes.length || !isIntact(bytes)) throw this.#damageAt(this.#offsets.at(block));
+  }
+
+  #checkedValues(block: number, bytes: Buffer, readBytes: number): Buffer {
+    this.#check(block, bytes, readBytes);
     const index = this.#index;
     return valuesOf(bytes, index.start(this.#firstRows.at(block + 1)) - index.start(this.#firstRows.at(block)));
   }

@@ -1,5 +1,6 @@
 import { assert } from "../../raft/assert.ts";
 import type { Backend, BackendSize, BackendSnapshot, Bucket, CompactOptions, OnSlice, RowSource } from "../backend.ts";
+import type { ChunkReader } from "../chunk-reader.ts";
 import { slices } from "../row-slices.ts";
 import { BUCKETS, CONSISTENT_INDEX, encodeUint64, isRevisionKey, mainOf } from "../schema.ts";
 import { BackendError, isDiskFull, noRoomError, openError, operationError } from "./errors.ts";
@@ -8,6 +9,7 @@ import { changeOf } from "./row-index.ts";
 import { rangeOf, type Segment, storedValues, type ValuesOf } from "./segment.ts";
 import { SegmentSet, type SegmentSettings } from "./segment-set.ts";
 import { Table, type TableFile } from "./table.ts";
+import { filesOf, receiveFiles } from "./transfer.ts";
 
 export interface StoreSettings extends SegmentSettings {
   /** The size of the cache of rows, and its size while programs list many keys. */
@@ -203,6 +205,12 @@ export class SegmentStore implements Backend {
     await this.flush();
   }
 
+  async loadFiles(input: ChunkReader, onValue: (value: Uint8Array) => void): Promise<void> {
+    await receiveFiles(input, this.#files.segments, onValue);
+    // A flush without staged bytes does nothing.
+    this.#stagedBytes++;
+  }
+
   snapshot(): BackendSnapshot {
     const table = this.#currentTable().copy();
     let segments: readonly Segment[] | undefined = [...this.#files.segments.all];
@@ -224,6 +232,7 @@ export class SegmentStore implements Backend {
     return {
       range: rangeWith(storedValues),
       sizes: { range: rangeWith(lengthsOf) },
+      files: filesOf(states, (error) => this.#failed(error)),
       close: async () => {
         const used = segments;
         if (used === undefined) return;

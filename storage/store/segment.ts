@@ -1,7 +1,8 @@
 import type { Rows } from "../backend.ts";
+import type { ChunkReader } from "../chunk-reader.ts";
 import { isRevisionKey, mainOf } from "../schema.ts";
 import { changeOf, RowIndex, RowSet } from "./row-index.ts";
-import { type FileSettings, SegmentFile } from "./segment-file.ts";
+import { type FileSettings, type OnBlock, SegmentFile } from "./segment-file.ts";
 
 /** The rows of a segment at some time: the first `rows`, except the dropped ones. */
 export interface SegmentState {
@@ -48,6 +49,13 @@ export class Segment {
     new RowSet(record.subarray(RECORD_BYTES)).visit((row) => this.drop(row));
     this.#state = undefined;
     this.committed = this.state;
+  }
+
+  /** Fills a new segment with a file of another store. Its rows are not committed yet. Rejects with DamageError. */
+  async receive(input: ChunkReader, bytes: number, checksum: number, onBlock: OnBlock): Promise<void> {
+    await this.file.receive(input, bytes, checksum, onBlock);
+    this.#tailRow = this.index.count;
+    this.#state = undefined;
   }
 
   /** Encodes the row of the table for the segment in this state. The file must have exactly its rows. */
@@ -163,12 +171,18 @@ export class Segments {
     // The limit is only computed again when it seems to be reached.
     if (last !== undefined && last.size >= this.#fullSize) this.#fullSize = this.#currentFullSize();
     if (last === undefined || last.isSealed || last.size >= this.#fullSize || !last.index.fits(main, value.length)) {
-      last?.seal();
-      last = this.#create();
-      this.all.push(last);
-      this.#fullSize = 0;
+      last = this.add();
     }
     last.append(main, change, value);
+  }
+
+  /** Begins a new segment, which the caller must give a row. */
+  add(): Segment {
+    this.all.at(-1)?.seal();
+    const segment = this.#create();
+    this.all.push(segment);
+    this.#fullSize = 0;
+    return segment;
   }
 
   /** Returns the segment of a row that exists, and sets `foundRow`. */

@@ -39,6 +39,7 @@ export type Ending =
 export interface LifeDeps extends Simulation {
   /** Counts what the state stores have been through. */
   readonly storeCounts: Counter;
+  readonly storeSnapshots: Set<string>;
   /** Reports every line of the members' logs. */
   readonly verbose: boolean;
   /** Called when the member has read its disk and is about to take part. An exception ends this life. */
@@ -90,6 +91,7 @@ export class Life implements Owner {
     };
     const stores = new SimStores({
       machine,
+      snapshots: deps.storeSnapshots,
       plan: deps.plan.store,
       random: random.split("store"),
       now: () => deps.world.now,

@@ -144,6 +144,7 @@ class Run {
     const lifeDeps: Omit<LifeDeps, "cluster"> = {
       ...parts,
       storeCounts: this.storeCounts,
+      storeSnapshots: new Set(),
       verbose: onLine !== undefined || recorder !== undefined,
       onOpened: (life, data) => this.#supervisor.opened(life, data),
       onStore: (life, activity) => this.#faults.storeTraps.began(life, activity),

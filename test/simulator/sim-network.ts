@@ -13,6 +13,7 @@ import {
   type PeerTransport,
 } from "../../src/peer/transport.ts";
 import type { Env } from "../../src/platform/env.ts";
+import { SNAPSHOT_FORMAT_PATH } from "../../src/replica/snapshots/snapshot-receiver.ts";
 import { append, type Counter } from "./collections.ts";
 import type { Random } from "./random.ts";
 import { Transfer } from "./sim-transfer.ts";
@@ -502,7 +503,9 @@ export class Network {
       const handle = (): void => {
         if (station.isClosed) return;
         wasSent = true;
-        station.callbacks.handle(request.method, request.path, body, inLowerCase(request.headers ?? {})).then(
+        // Every third machine takes only bbolt files, like a member of etcd.
+        const path = request.path === SNAPSHOT_FORMAT_PATH && to % 3 === 0 ? "/unknown" : request.path;
+        station.callbacks.handle(request.method, path, body, inLowerCase(request.headers ?? {})).then(
           (answered) => answer(answered ?? { status: 404 }),
           () => answer({ status: 500, body: "Internal Server Error\n" }),
         );

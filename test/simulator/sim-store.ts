@@ -16,6 +16,7 @@ export type StoreActivity = (typeof STORE_ACTIVITIES)[number];
 
 export interface SimStoreDeps {
   readonly machine: Machine;
+  readonly snapshots: Set<string>;
   readonly plan: StorePlan;
   readonly random: Random;
   readonly now: () => number;
@@ -67,7 +68,7 @@ export class SimStores {
 
   #observe(store: Backend): void {
     const { count } = this.#deps;
-    const { delete: remove, flush, compact, load, snapshot, getMany } = store;
+    const { delete: remove, flush, compact, load, loadFiles, snapshot, getMany } = store;
     let hasDropped = false;
     store.delete = (bucket, key) => {
       if (bucket === "key") {
@@ -94,6 +95,10 @@ export class SimStores {
       return store.droppedBytes === 0 ? work() : this.#during("rewrite", work);
     };
     store.load = (source, onSlice) => this.#during("load", () => load.call(store, source, onSlice));
+    store.loadFiles = async (input, onValue) => {
+      await this.#during("load", () => loadFiles.call(store, input, onValue));
+      count("segment files received");
+    };
     store.snapshot = () => {
       const rows = snapshot.call(store);
       const { range } = rows;

@@ -110,6 +110,10 @@ export class MemoryBackend implements Backend {
     }
   }
 
+  async loadFiles(): Promise<void> {
+    throw new Error("the model has no files");
+  }
+
   snapshot(): BackendSnapshot {
     this.#checkOpen();
     let rows: Buckets | undefined = copyOf(this.#rows);

@@ -1,13 +1,18 @@
-import type { BoltReader } from "../../../storage/bbolt/reader.ts";
+import type { RowSource } from "../../../storage/backend.ts";
 import type { LogPoint } from "../../../storage/wal/wal.ts";
+import { SEGMENTS_FORMAT } from "../../datadir/store-file.ts";
 import { type PeerCallbacks, type SnapshotMessage, SnapshotRefusedError } from "../../peer/transport.ts";
-import { SnapshotReceiver, type SnapshotReceiverDeps } from "../../replica/snapshots/snapshot-receiver.ts";
+import {
+  SNAPSHOT_FORMAT_PATH,
+  SnapshotReceiver,
+  type SnapshotReceiverDeps,
+} from "../../replica/snapshots/snapshot-receiver.ts";
 
 export interface IntakeDeps extends Omit<SnapshotReceiverDeps, "commitIndex" | "onReceived" | "inspect"> {
   /** Called before anything is written to `memberDir`. */
   readonly prepare: () => Promise<void>;
   /** Returns why the state must not replace that of this member. */
-  readonly objectionTo: (rows: BoltReader, index: number) => Promise<string | undefined>;
+  readonly objectionTo: (rows: RowSource, index: number) => Promise<string | undefined>;
   /** Called when a transfer has ended, with or without a result. */
   readonly onEnded: () => void;
 }
@@ -70,7 +75,10 @@ export class Intake implements PeerCallbacks {
     return this.#receiver.stop();
   }
 
-  readonly handle = async () => ({ status: 503, body: "the member is healing\n" });
+  readonly handle = async (_method: string, path: string) =>
+    path === SNAPSHOT_FORMAT_PATH
+      ? { status: 200, body: SEGMENTS_FORMAT }
+      : { status: 503, body: "the member is healing\n" };
   readonly isRemoved = (): boolean => false;
   readonly onMessage = ignore;
   readonly onUnreachable = ignore;

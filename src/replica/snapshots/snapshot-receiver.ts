@@ -1,15 +1,20 @@
-import type { Backend } from "../../../storage/backend.ts";
-import type { BoltReader } from "../../../storage/bbolt/reader.ts";
+import type { SnapshotMetadata } from "../../../raft/types.ts";
+import type { Backend, RowSource } from "../../../storage/backend.ts";
 import { openBolt } from "../../../storage/bbolt/reader.ts";
+import { ChunkReader } from "../../../storage/chunk-reader.ts";
 import type { Disk, DiskFile } from "../../../storage/disk/disk.ts";
+import { closing } from "../../../storage/disk/files.ts";
 import { hexId } from "../../api/ids.ts";
 import { correctMembers } from "../../datadir/etcd/adopted-cluster.ts";
 import { nameState, removeUnaccepted, stateFiles } from "../../datadir/state-files.ts";
-import { adoptStore, isOfFile, pointOfFile, StoreFileError } from "../../datadir/store-file.ts";
+import { adoptSegments, adoptStore, isOfFile, pointOfFile, StoreFileError } from "../../datadir/store-file.ts";
 import { type SnapshotMessage, SnapshotRefusedError } from "../../peer/transport.ts";
 import type { Env } from "../../platform/env.ts";
 import type { Logger } from "../../platform/log.ts";
 import type { Observer } from "../../platform/observer.ts";
+
+/** A member answers this with SEGMENTS_FORMAT. Members of etcd and of Quorate 0.1 do not have it. */
+export const SNAPSHOT_FORMAT_PATH = "/quorate/snapshot-format";
 
 export interface SnapshotReceiverDeps {
   readonly env: Env;
@@ -22,8 +27,8 @@ export interface SnapshotReceiverDeps {
   readonly commitIndex: () => number;
   /** Passes the saved snapshot to Raft. Resolves with whether the log will start from it. */
   readonly onReceived: (message: SnapshotMessage) => Promise<boolean>;
-  /** Inspects a valid file before its state can be installed. Throws to refuse it. */
-  readonly inspect?: (rows: BoltReader, index: number) => Promise<void>;
+  /** Inspects a valid state before it can be installed. Throws to refuse it. */
+  readonly inspect?: (rows: RowSource, index: number) => Promise<void>;
 }
 
 /**
@@ -96,32 +101,32 @@ export class SnapshotReceiver {
   };
 
   async #save(message: SnapshotMessage, chunks: AsyncIterable<Uint8Array>): Promise<void> {
-    const { disk, log, memberDir, onReceived } = this.#deps;
+    const { disk, log, memberDir, openBackend, onReceived } = this.#deps;
+    const { part, building } = stateFiles(memberDir);
     await removeUnaccepted(disk, memberDir);
     try {
-      const file = await disk.create(stateFiles(memberDir).part);
-      let saved: SnapshotMessage;
-      try {
-        await this.#store(file, chunks);
-        saved = await this.#build(message, file);
-      } finally {
-        await file.close();
-      }
+      const metadata = await closing(await disk.create(part), async (file) =>
+        closing(await openBackend(building), async (backend) => {
+          await this.#store(new ChunkReader(chunks, this.#throwIfStopped), backend, file);
+          return await this.#build(message, file, backend);
+        }),
+      );
+      await nameState(disk, memberDir, metadata);
       this.#throwIfStopped();
-      log.info({ "snapshot-index": saved.snapshot.metadata.index }, "received and saved database snapshot");
-      this.#isAccepted = await onReceived(saved);
+      log.info({ "snapshot-index": metadata.index }, "received and saved database snapshot");
+      this.#isAccepted = await onReceived({ ...message, snapshot: { metadata, data: new Uint8Array(0) } });
     } finally {
       // A stopping member keeps the files: its log may already refer to them, and the next start decides.
       if (!this.#isAccepted && !this.#stopped) await removeUnaccepted(disk, memberDir);
     }
   }
 
-  async #store(file: DiskFile, chunks: AsyncIterable<Uint8Array>): Promise<void> {
+  async #store(input: ChunkReader, backend: Backend, file: DiskFile): Promise<void> {
     const { env, observer } = this.#deps;
     const startedAt = env.now();
+    await adoptSegments(input, backend);
     let bytes = 0;
-    for await (const chunk of chunks) {
-      this.#throwIfStopped();
+    for await (const chunk of input.rest()) {
       await file.write(chunk, bytes);
       bytes += chunk.length;
     }
@@ -131,8 +136,8 @@ export class SnapshotReceiver {
     observer.snapshotSaves.observe((env.now() - startedAt) / 1_000);
   }
 
-  async #build(message: SnapshotMessage, file: DiskFile): Promise<SnapshotMessage> {
-    const { disk, observer, memberDir, openBackend } = this.#deps;
+  async #build(message: SnapshotMessage, file: DiskFile, backend: Backend): Promise<SnapshotMetadata> {
+    const { observer, inspect } = this.#deps;
     // The reader checks each page that has rows. The others do not matter for a copy.
     const bolt = await openBolt(file);
     const metadata = await pointOfFile(bolt);
@@ -145,20 +150,14 @@ export class SnapshotReceiver {
     }
     observer.isBuildingStore = true;
     try {
-      const backend = await openBackend(stateFiles(memberDir).building);
-      try {
-        await adoptStore(bolt, backend, this.#throwIfStopped);
-        const { confState } = named;
-        const data = Buffer.from(message.snapshot.data).toString("utf8");
-        if (metadata.index === named.index) await correctMembers(backend, { data, confState });
-      } finally {
-        await backend.close();
-      }
+      await adoptStore(bolt, backend, this.#throwIfStopped);
+      const { confState } = named;
+      const data = Buffer.from(message.snapshot.data).toString("utf8");
+      if (metadata.index === named.index) await correctMembers(backend, { data, confState });
     } finally {
       observer.isBuildingStore = false;
     }
-    await this.#deps.inspect?.(bolt, metadata.index);
-    await nameState(disk, memberDir, metadata);
-    return { ...message, snapshot: { metadata, data: new Uint8Array(0) } };
+    if (inspect !== undefined) await closing(backend.snapshot(), (rows) => inspect(rows, metadata.index));
+    return metadata;
   }
 }

@@ -3,13 +3,14 @@ import type { Backend } from "../../../storage/backend.ts";
 import { hexId } from "../../api/ids.ts";
 import type { Limits } from "../../config/limits.ts";
 import { v2StoreJson } from "../../datadir/etcd/v2-store.ts";
-import { OutgoingStore } from "../../datadir/store-file.ts";
-import type { PeerTransport, SnapshotMessage } from "../../peer/transport.ts";
+import { OutgoingStore, SEGMENTS_FORMAT } from "../../datadir/store-file.ts";
+import { PeerCallError, type PeerTransport, type SnapshotMessage } from "../../peer/transport.ts";
 import type { Env } from "../../platform/env.ts";
 import type { Logger } from "../../platform/log.ts";
 import type { Observer } from "../../platform/observer.ts";
 import type { StateMachine } from "../../state/machine.ts";
 import { Timers } from "../timers.ts";
+import { SNAPSHOT_FORMAT_PATH } from "./snapshot-receiver.ts";
 
 export interface SnapshotSenderDeps {
   readonly env: Env;
@@ -17,7 +18,7 @@ export interface SnapshotSenderDeps {
   readonly observer: Pick<Observer, "sentSnapshots" | "storeSnapshots">;
   readonly backend: Backend;
   readonly machine: Pick<StateMachine, "appliedIndex" | "appliedTerm" | "confState" | "cluster">;
-  readonly transport: Pick<PeerTransport, "sendSnapshot">;
+  readonly transport: Pick<PeerTransport, "sendSnapshot" | "request">;
   /** Whether this member's store is corrupt. Other members must not receive it. */
   readonly isCorrupt: () => boolean;
   /** The last entry that the receiver's log is known to share with this leader's. */
@@ -27,6 +28,7 @@ export interface SnapshotSenderDeps {
   /** Tells Raft whether the snapshot was sent, and the index of the state that was sent. */
   readonly report: (to: NodeId, ok: boolean, index: number) => void;
   readonly limits: Limits;
+  readonly electionMs: number;
 }
 
 /**
@@ -95,9 +97,10 @@ export class SnapshotSender {
     counts.running++;
     let ok = false;
     try {
-      const { bytes, chunks: file } = await store.prepare(signal, () => {
+      const checkSendable = (): void => {
         if (isCorrupt()) throw new Error("the store of this member is corrupt");
-      });
+      };
+      const { bytes, chunks: file } = await store.prepare(signal, checkSendable, await this.#takesSegments(to));
       log.info({ ...about, bytes }, "sending database snapshot");
       const message: SnapshotMessage = { type: "MsgSnap", from, to, term, snapshot: { metadata, data } };
       await transport.sendSnapshot(to, { message, file }, signal);
@@ -123,6 +126,19 @@ export class SnapshotSender {
     if (signal.aborted) return;
     if (ok) report(to, ok, metadata.index);
     else this.#failed(to);
+  }
+
+  /** Every member takes a bbolt file, so that is sent to one that does not answer in time. */
+  async #takesSegments(to: NodeId): Promise<boolean> {
+    const { transport, electionMs } = this.#deps;
+    const request = { method: "GET", path: SNAPSHOT_FORMAT_PATH, timeoutMs: electionMs, signal: this.#stopping.signal };
+    try {
+      const { status, body } = await transport.request(to, request);
+      return status === 200 && body.toString("latin1") === SEGMENTS_FORMAT;
+    } catch (error) {
+      if (error instanceof PeerCallError) return false;
+      throw error;
+    }
   }
 
   #failed(to: NodeId): void {

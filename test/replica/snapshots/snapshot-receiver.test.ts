@@ -2,10 +2,12 @@ import { beforeEach, describe, expect, test } from "vitest";
 import { encode } from "../../../proto/codec.ts";
 import { KeyValue } from "../../../proto/generated/mvccpb.ts";
 import { stateFiles } from "../../../src/datadir/state-files.ts";
+import { OutgoingStore } from "../../../src/datadir/store-file.ts";
 import type { SnapshotMessage } from "../../../src/peer/transport.ts";
 import { Observer } from "../../../src/platform/observer.ts";
 import { SnapshotReceiver } from "../../../src/replica/snapshots/snapshot-receiver.ts";
 import type { Bucket } from "../../../storage/backend.ts";
+import { openBolt } from "../../../storage/bbolt/reader.ts";
 import { MemoryDisk } from "../../../storage/disk/memory-disk.ts";
 import {
   CONF_STATE,
@@ -22,6 +24,7 @@ import { memberOf, snapshotAt } from "../../member/fakes.ts";
 import { FakeEnv } from "../../platform/fake-env.ts";
 import { silent } from "../../silent-logger.ts";
 import { type Row, sourceOf, writtenFile } from "../../storage/bolt-files.ts";
+import { contentOf, readAndClose } from "../../storage/store-fixtures.ts";
 
 const DIR = "/a/member";
 const confState = { voters: [1n, 2n], learners: [] };
@@ -141,6 +144,44 @@ describe("a received snapshot", () => {
     };
     expect(await receive(rowsOf())).toMatchObject({ status: 500, message: "the snapshot could not be saved" });
     expect(received).toEqual([]);
+  });
+});
+
+describe("a snapshot with segment files", () => {
+  async function send(rows: Record<string, readonly Row[]>, change?: (file: Buffer) => void) {
+    const store = await openMemoryStore({ disk: new MemoryDisk(), directory: "/sender" });
+    await store.load(sourceOf(rows), () => undefined);
+    store.put("key", revisionKey(3, 0), encode(KeyValue, KeyValue.create({ key: "only in memory" })));
+    const { bytes, chunks } = await new OutgoingStore(store).prepare(new AbortController().signal, undefined, true);
+    const all: Buffer[] = [];
+    for await (const chunk of chunks) all.push(chunk);
+    const file = Buffer.concat(all);
+    expect([file.length, file.toString("latin1", 0, 19)]).toEqual([bytes, "quorate segments 5\n"]);
+    change?.(file);
+    const error = await receiver.receive(snapshotAt(20, 3), [file] as never).catch((error: unknown) => error);
+    return { error, file, sent: await contentOf(store) };
+  }
+
+  test("is on the disk with all rows before Raft gets it", async () => {
+    const { error, sent } = await send(rowsOf());
+    expect([error, received.length]).toEqual([undefined, 1]);
+    const directory = `${DIR}/state-0000000000000003-0000000000000019`;
+    expect(await readAndClose(openMemoryStore({ disk: disk.crash(() => 0), directory }))).toEqual(sent);
+  });
+
+  test("is refused with an invalid pair or a damaged block, and nothing of it remains", async () => {
+    const invalid = await send({ ...rowsOf(), key: [[revisionKey(2, 0), Buffer.of(0xff)]] });
+    expect(invalid.error).toMatchObject({ status: 400, message: expect.stringMatching(/pair is damaged/) });
+    const damaged = await send(rowsOf(), (file) => file.fill(0xff, 50, 51));
+    expect(damaged.error).toMatchObject({ status: 400, message: expect.stringMatching(/wrong checksum at offset 0/) });
+    expect([received, left()]).toEqual([[], []]);
+  });
+
+  test("is no database for a member that does not know this form", async () => {
+    const { file } = await send(rowsOf());
+    const saved = await disk.create("/saved");
+    await saved.write(file, 0);
+    await expect(openBolt(saved)).rejects.toThrow("is not a bbolt database");
   });
 });
 

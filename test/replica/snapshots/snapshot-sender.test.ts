@@ -1,8 +1,12 @@
 import { beforeEach, expect, test } from "vitest";
 import { DEFAULT_LIMITS } from "../../../src/config/limits.ts";
+import { PeerCallError } from "../../../src/peer/transport.ts";
 import { Observer } from "../../../src/platform/observer.ts";
 import { SnapshotSender } from "../../../src/replica/snapshots/snapshot-sender.ts";
 import type { Cluster } from "../../../src/state/machine.ts";
+import { MemoryDisk } from "../../../storage/disk/memory-disk.ts";
+import { revisionKey } from "../../../storage/schema.ts";
+import { openMemoryStore } from "../../../storage/store/memory-store.ts";
 import { gate, snapshotAt } from "../../member/fakes.ts";
 import { FakeEnv } from "../../platform/fake-env.ts";
 import { silent } from "../../silent-logger.ts";
@@ -15,6 +19,9 @@ let observer: Observer;
 let sender: SnapshotSender;
 let isCorrupt: boolean;
 let sent: number;
+let firstPiece: string | undefined;
+/** The receiver's answer to the question for its format. */
+let formatAnswer: readonly [status: number, text: string] | undefined;
 let store: WatchedStore;
 let reports: { readonly to: bigint; readonly ok: boolean; readonly index: number }[];
 /** The last entry that the receiver is known to have, and the start of the entries in memory. */
@@ -26,6 +33,8 @@ beforeEach(() => {
   observer = new Observer();
   isCorrupt = false;
   sent = 0;
+  firstPiece = undefined;
+  formatAnswer = undefined;
   store = new WatchedStore();
   reports = [];
   match = undefined;
@@ -43,10 +52,15 @@ beforeEach(() => {
     },
     transport: {
       async sendSnapshot(_to, { file }) {
-        for await (const _piece of file);
+        for await (const piece of file) firstPiece ??= Buffer.from(piece).toString("latin1");
         sent++;
       },
+      request: async () => {
+        if (formatAnswer === undefined) throw new PeerCallError("timed out", true);
+        return { status: formatAnswer[0], headers: {}, body: Buffer.from(formatAnswer[1]) };
+      },
     },
+    electionMs: 1_000,
     isCorrupt: () => isCorrupt,
     matchOf: () => match,
     windowStart: () => windowStart,
@@ -60,6 +74,22 @@ test("sends the current state, and reports its position to Raft", async () => {
   await env.settle();
   expect([sent, store.opened - store.closed, reports]).toEqual([1, 0, [{ to: 2n, ok: true, index: 7 }]]);
   expect([...observer.sentSnapshots]).toMatchObject([["2", { running: 0, succeeded: 1, failed: 0 }]]);
+});
+
+test.each<[string, typeof formatAnswer, boolean]>([
+  ["names their format", [200, "quorate segments 5\n"], true],
+  ["names another format", [200, "quorate segments 6\n"], false],
+  ["does not know the question", [404, "404 page not found\n"], false],
+  ["does not answer", undefined, false],
+])("sends segment files only if the receiver takes them: it %s", async (_, answer, hasSegments) => {
+  const real = await openMemoryStore({ disk: new MemoryDisk(), directory: "/state" });
+  real.put("key", revisionKey(2, 0), Buffer.from("pair"));
+  await real.flush();
+  store.backend.snapshot = () => real.snapshot();
+  formatAnswer = answer;
+  sender.send(message);
+  await env.settle();
+  expect([sent, firstPiece?.startsWith("quorate segments")]).toEqual([1, hasSegments]);
 });
 
 test("does not send a store that is found to be corrupt while its files are read", async () => {

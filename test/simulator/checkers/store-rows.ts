@@ -1,11 +1,13 @@
 /**
  * A state store returns the revisions that it was given, and no others: in reads, in snapshots, and after a crash. It then has
- * the rows and the applied index of its last flush, or of the one that was running.
+ * the rows and the applied index of its last flush, or of the one that was running. A store that has received segment files has
+ * the rows of a snapshot of another store.
  *
  * Other checkers miss a deleted row that returns, because no client can read it.
  */
 import type { Backend, BackendSnapshot } from "../../../storage/backend.ts";
 import { crc32c } from "../../../storage/crc32c.ts";
+import { closing } from "../../../storage/disk/files.ts";
 import { lowerBound } from "../../../storage/mvcc/lower-bound.ts";
 import { slices } from "../../../storage/row-slices.ts";
 import { CONSISTENT_INDEX, decodeUint64 } from "../../../storage/schema.ts";
@@ -20,6 +22,8 @@ export interface Flushes {
 export interface StoreRowsDeps {
   /** One element for each store that the machine has had. They are recognized by content, because directories are renamed. */
   readonly stores: Flushes[];
+  /** Summaries of all snapshots of all machines. */
+  readonly snapshots: Set<string>;
   readonly count: (what: string, count?: number) => void;
   readonly report: (message: string) => void;
 }
@@ -28,11 +32,24 @@ export interface StoreRowsDeps {
 export async function checkStoreRows(store: Backend, deps: StoreRowsDeps): Promise<void> {
   const model = new Model();
   model.setIndex(store.get("meta", CONSISTENT_INDEX));
-  const snapshot = store.snapshot();
-  for await (const rows of slices(snapshot, "key", undefined, 1_000)) model.add(rows);
-  await snapshot.close();
+  const { snapshot } = store;
+  const addStoredRows = (): Promise<void> =>
+    closing(snapshot.call(store), async (stored) => {
+      for await (const rows of slices(stored, "key", undefined, 1_000)) model.add(rows);
+    });
+  await addStoredRows();
   checkReads(store, model, deps);
   followWrites(store, model, recognize(model, deps));
+  const { loadFiles } = store;
+  store.loadFiles = async (input, onValue) => {
+    await loadFiles.call(store, input, onValue);
+    await addStoredRows();
+    const { load } = store;
+    store.load = async (source, onSlice) => {
+      await load.call(store, source, onSlice);
+      if (!deps.snapshots.has(model.summary)) deps.report(`a store has received ${model.summary}, which none has sent`);
+    };
+  };
 }
 
 /** The checksums of the rows of the bucket `key`, in ascending order. */
@@ -136,6 +153,7 @@ function checkReads(store: Backend, model: Model, deps: StoreRowsDeps): void {
 function checkRanges(snapshot: BackendSnapshot, model: Model, deps: StoreRowsDeps): BackendSnapshot {
   const keys = [...model.rows.keys()];
   const checksums = [...model.rows.values()];
+  deps.snapshots.add(model.summary);
   const { range } = snapshot;
   snapshot.range = async (bucket, from, to, limit) => {
     const rows = await range.call(snapshot, bucket, from, to, limit);

@@ -63,8 +63,8 @@ export const snapshotMutants: readonly Mutant[] = [
   {
     name: "state-removed-that-was-decided-for",
     file: "src/replica/snapshots/snapshot-receiver.ts",
-    from: `this.#isAccepted = await onReceived(saved);`,
-    to: `await onReceived(saved);`,
+    from: `this.#isAccepted = await onReceived(`,
+    to: `await onReceived(`,
     why: "The log starts from a state that does not exist.",
     seenBy: ["member", "durability"],
   },

@@ -16,6 +16,13 @@ function rewriting(...faults: FaultClass[]): (plan: Plan) => Plan {
   });
 }
 
+/** Members fall behind a short log, so that they get segments, which have dropped rows. */
+function sending(plan: Plan): Plan {
+  const faults: FaultClass[] = ["farBehind"];
+  const short = { keepSegments: 1, segmentBytes: 4_096, windowEntries: 5 };
+  return { ...rewriting()(plan), ...short, members: 3, faults, faultEveryMs: 4_000, faultLastsMs: plan.faultLastsMs };
+}
+
 /** The state store: segments and their table. */
 export const storeMutants: readonly Mutant[] = [
   // Flushes.
@@ -144,5 +151,25 @@ export const storeMutants: readonly Mutant[] = [
       const directed = rewriting("storeRot")(plan);
       return { ...directed, heals: true, store: { ...directed.store, minSaving: 1 } };
     },
+  },
+
+  // Segments for another member.
+  {
+    name: "dropped-rows-return-at-the-receiver",
+    file: "storage/store/transfer.ts",
+    from: `row < index.count && segment.drop(row)`,
+    to: `row < 0 && segment.drop(row)`,
+    why: "The receiver has revisions that a compaction has dropped.",
+    seenBy: ["store"],
+    direct: sending,
+  },
+  {
+    name: "unwritten-rows-not-sent",
+    file: "storage/store/transfer.ts",
+    from: `successor(last.segment.index.key(last.rows - 1))`,
+    to: `successor(last.segment.index.key(last.segment.index.count - 1))`,
+    why: "The receiver lacks the revisions that the sender had only in memory.",
+    seenBy: ["store"],
+    direct: (plan) => ({ ...sending(plan), flushMs: 1_000 }),
   },
 ];
