@@ -45,8 +45,8 @@ export interface Backend {
   flush(): Promise<void>;
 
   /**
-   * Copies all rows of `source` into this store, which must be new, except for `loadFiles`. Resolves when they are durable. Calls
-   * `onSlice` for each slice of rows, and rejects if that throws. After any error, only `close` may be called.
+   * Copies all rows of `source` into this store, which must be new or have only received files. Resolves when they are durable.
+   * Calls `onSlice` for each slice of rows, and rejects if that throws. After any error, only `close` may be called.
    */
   load(source: RowSource, onSlice: OnSlice): Promise<void>;
   /**

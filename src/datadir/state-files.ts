@@ -2,8 +2,8 @@
  * Replaces the state of a member by one that another member sent or that was restored from a file. After a crash at any
  * point, the member can start.
  *
- * 1. The file is received as `snapshot.part`, and a state store is built from it in `state.new`. After a crash, both
- *    are removed.
+ * 1. A state store is built in `state.new`, from received segments and from a bbolt file, which is saved as
+ *    `snapshot.part`. After a crash, both are removed.
  * 2. The new state is complete and on disk. `state.new` is renamed to `state-TERM-INDEX`. After a crash it is removed,
  *    because the log does not refer to it.
  * 3. Raft accepts the snapshot, and the log on disk restarts after it. This is the decision. From now on the previous
@@ -29,7 +29,7 @@ const RECEIVED = /^state-[0-9a-f]{16}-[0-9a-f]{16}$/;
 export interface StateFiles {
   /** The state store in use. */
   readonly state: string;
-  /** A received file, and the state store that is built from it. */
+  /** A received bbolt file, and the state store that is built. */
   readonly part: string;
   readonly building: string;
 }

@@ -26,11 +26,14 @@ export const SEGMENTS_FORMAT = "quorate segments 5\n";
 /** A snapshot of the store as of its construction. Its file is generated while it is read, in bounded memory. */
 export class OutgoingStore {
   readonly #rows: BackendSnapshot;
+  /** Undefined also if most of their bytes are deleted rows, for which a receiver may have no room. */
+  readonly #files: StoredFiles | undefined;
   #planning: Promise<unknown> = Promise.resolve();
   #chunks: AsyncGenerator<Buffer, void, undefined> | undefined;
 
   constructor(backend: Backend) {
     this.#rows = backend.snapshot();
+    this.#files = 2 * backend.droppedBytes > backend.inUseBytes ? undefined : this.#rows.files;
   }
 
   /**
@@ -43,15 +46,15 @@ export class OutgoingStore {
     signal: AbortSignal,
     checkSendable: () => void = () => undefined,
     takesSegments = false,
-  ): Promise<{ readonly bytes: number; readonly chunks: AsyncIterable<Buffer> }> {
-    const files = takesSegments ? this.#rows.files : undefined;
+  ): Promise<{ readonly bytes: number; readonly chunks: AsyncIterable<Buffer>; readonly hasSegments: boolean }> {
+    const files = takesSegments ? this.#files : undefined;
     const rest = (rows: RowSource): RowSource => files?.without(rows) ?? rows;
     const prepared = planBolt(rest(this.#rows.sizes ?? this.#rows), signal).then((plan) => {
       checkSendable();
       const bolt = writeBolt(plan, rest(this.#rows));
       this.#chunks = files === undefined ? bolt : withSegments(files, bolt);
       const bytes = plan.bytes + (files === undefined ? 0 : SEGMENTS_FORMAT.length + files.bytes);
-      return { bytes, chunks: this.#chunks };
+      return { bytes, chunks: this.#chunks, hasSegments: files !== undefined };
     });
     // `close` waits for the result, and ignores an error.
     this.#planning = prepared.catch(() => undefined);

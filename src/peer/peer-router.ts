@@ -11,6 +11,7 @@ import type { PeerContext } from "./peer.ts";
 import { BodyReceiver, type Refusal } from "./request-body.ts";
 import { BrokenBodyError } from "./snapshot-body.ts";
 import { SnapshotIntake } from "./snapshot-intake.ts";
+import { SEGMENTS_PATH, SNAPSHOT_PATH } from "./snapshot-upload.ts";
 import { type PeerCallbacks, type PeerHttpAnswer, SnapshotRefusedError } from "./transport.ts";
 
 export interface RouterHooks extends Pick<PeerCallbacks, "isRemoved" | "onMessage" | "onSnapshot" | "handle"> {
@@ -75,7 +76,7 @@ export class PeerRouter {
 
   #serve(request: IncomingMessage, response: ServerResponse): Reply | Promise<Reply> {
     const path = (request.url ?? "").split("?", 1)[0] as string;
-    if (path === "/raft" || path === "/raft/snapshot") {
+    if (path === "/raft" || path === SNAPSHOT_PATH || path === SEGMENTS_PATH) {
       const from = this.#checkPost(request);
       if (typeof from !== "bigint") return from;
       if (!this.#options.hooks.isPeer(from)) this.#addRemote(from, request);

@@ -22,7 +22,8 @@ export interface SnapshotAnswer {
   readonly sentBytes: number;
 }
 
-const PATH = "/raft/snapshot";
+export const SNAPSHOT_PATH = "/raft/snapshot";
+export const SEGMENTS_PATH = "/quorate/segments";
 const REFUSAL_BYTES = 4 * 1024;
 /** The size of one write to the socket. */
 const PIECE_BYTES = 256 * 1024;
@@ -36,10 +37,13 @@ export async function uploadSnapshot(
   const file = new Source(snapshot.file);
   try {
     const message = messageEncoder().encode([snapshot.message]);
+    const path = snapshot.hasSegments === true ? SEGMENTS_PATH : SNAPSHOT_PATH;
     let failure = new PeerCallError("the member has no peer URLs", false);
     for (const url of urls.inOrder()) {
       try {
-        return await new Promise((resolve, reject) => new Attempt(options, url, message, file, { resolve, reject }));
+        return await new Promise(
+          (resolve, reject) => new Attempt({ ...options, path }, url, message, file, { resolve, reject }),
+        );
       } catch (error) {
         if (!(error instanceof PeerCallError) || file.hasFailed || signal.aborted) throw error;
         urls.failed(url);
@@ -109,10 +113,16 @@ class Attempt {
   readonly #settle: Settle;
 
   /** Throws PeerCallError if the URL cannot be dialled. */
-  constructor(options: SnapshotUploadOptions, url: string, message: Buffer, file: Source, settle: Settle) {
-    const { env, identity, dialer, signal } = options;
+  constructor(
+    options: SnapshotUploadOptions & { readonly path: string },
+    url: string,
+    message: Buffer,
+    file: Source,
+    settle: Settle,
+  ) {
+    const { env, identity, dialer, signal, path } = options;
     this.#options = options;
-    this.#what = `${url}${PATH}`;
+    this.#what = `${url}${path}`;
     this.#movedAt = env.now();
     this.#settle = settle;
     const headers = { ...requestHeaders(identity), "Content-Type": "application/octet-stream" };
@@ -120,7 +130,7 @@ class Attempt {
     const request = http.request({
       ...requestPlace(address),
       method: "POST",
-      path: PATH,
+      path,
       headers,
       createConnection: () => dialer.dial(address),
     });

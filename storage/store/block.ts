@@ -8,8 +8,6 @@ import type { RowIndex } from "./row-index.ts";
 export const HEADER_BYTES = 12;
 /** Three varints: a revision, a change and a length. */
 const MAX_ENTRY_BYTES = 8 + 5 + 5;
-/** Three bytes of Snappy stand for 64 at most. */
-const MAX_RATIO = 22;
 
 export function maxBlockBytes(valueBytes: number, rows: number): number {
   return HEADER_BYTES + valueBytes + rows * MAX_ENTRY_BYTES;
@@ -62,16 +60,19 @@ export function valuesOf(block: Buffer, valueBytes: number): Buffer {
   return body.length === valueBytes ? body : uncompress(body);
 }
 
-/** The same for a block of another member, which may be invalid in spite of its checksum. Returns undefined then. */
+/** Like `valuesOf`, for a block of another member. Returns undefined if it is invalid in spite of its checksum. */
 export function foreignValuesOf(block: Buffer, valueBytes: number): Buffer | undefined {
   const body = bodyOf(block);
   if (body.length === valueBytes) return body;
   try {
-    const isPossible = valueBytes <= MAX_RATIO * body.length && new Reader(body).uint32() === valueBytes;
-    return isPossible ? uncompress(body) : undefined;
+    return new Reader(body).uint32() === valueBytes ? uncompress(body) : undefined;
   } catch {
     return undefined;
   }
+}
+
+export function directoryBytesOf(block: Buffer): number {
+  return block.length - HEADER_BYTES - block.readUInt32LE(8);
 }
 
 function bodyOf(block: Buffer): Buffer {

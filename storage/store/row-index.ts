@@ -49,6 +49,8 @@ export class Column {
  * without a read. Rows are numbered from 0, in ascending order.
  */
 export class RowIndex {
+  /** The length of the longest value. */
+  longest = 0;
   #base = 0;
   /** Relative to #base. */
   readonly #mains = new Column();
@@ -75,6 +77,7 @@ export class RowIndex {
 
   add(main: number, change: number, length: number): void {
     if (this.count === 0) this.#base = main;
+    if (length > this.longest) this.longest = length;
     this.#mains.push(main - this.#base);
     this.#changes.push(change);
     this.#starts.push(this.valueBytes + length);

@@ -4,6 +4,7 @@ import type { Disk, DiskFile } from "../disk/disk.ts";
 import {
   blockBytesAt,
   checksumOf,
+  directoryBytesOf,
   encodeBlock,
   HEADER_BYTES,
   isIntact,
@@ -26,7 +27,12 @@ export interface FileSettings {
 }
 
 /** Called when the index has the rows of the block, from `firstRow` on. */
-export type OnBlock = (block: Buffer, firstRow: number) => void;
+export type BlockCheck = (block: Buffer, firstRow: number) => boolean;
+
+/** A block of another member may have this size, also uncompressed. It is in memory as a whole, and is checked in one turn. */
+export const MAX_RECEIVED_BYTES = 16 << 20;
+/** Enough for a block of 4 KiB whose rows have one byte each. */
+const MAX_RECEIVED_DIRECTORY_BYTES = 128 << 10;
 
 const SCAN_BYTES = 1 << 20;
 /** After this many incompressible blocks, only one in this many is tried. That saves a third of the time of a write. */
@@ -83,15 +89,16 @@ export class SegmentFile {
   }
 
   /** Like `open`, for a new file with the next `bytes` of `input`. It is not synced. */
-  async receive(input: ChunkReader, bytes: number, checksum: number, onBlock: OnBlock): Promise<void> {
+  async receive(input: ChunkReader, bytes: number, checksum: number, isValid: BlockCheck): Promise<void> {
     const file = await this.#settings.disk.create(this.#path);
     this.#file = file;
     const copy = async (into: Buffer, position: number): Promise<number> => {
+      if (into.length > MAX_RECEIVED_BYTES) throw this.#invalid();
       const read = await input.read(into);
       await file.write(into.subarray(0, read), position);
       return read;
     };
-    await this.#scanAll(bytes, checksum, copy, onBlock);
+    await this.#scanAll(bytes, checksum, copy, isValid);
   }
 
   /** Gets each byte once from `read`, in their order. */
@@ -99,14 +106,14 @@ export class SegmentFile {
     bytes: number,
     checksum: number,
     read: (into: Buffer, position: number) => Promise<number>,
-    onBlock?: OnBlock,
+    isValid?: BlockCheck,
   ): Promise<void> {
     let memory = Buffer.allocUnsafeSlow(Math.min(SCAN_BYTES, bytes));
     for (let kept = 0; this.bytes < bytes; ) {
       const wanted = memory.subarray(0, bytes - this.bytes);
       const end = this.bytes + kept + (await read(wanted.subarray(kept), this.bytes + kept));
       if (end < this.bytes + wanted.length) throw new DamageError(`${this.name} ends at offset ${end}, not ${bytes}`);
-      const scanned = this.#scan(wanted, onBlock);
+      const scanned = this.#scan(wanted, isValid);
       if (scanned === 0) {
         const blockBytes = wanted.length < HEADER_BYTES ? Number.POSITIVE_INFINITY : blockBytesAt(wanted, 0);
         if (blockBytes > bytes - this.bytes) throw this.#damageAt(this.bytes);
@@ -118,15 +125,19 @@ export class SegmentFile {
   }
 
   /** Adds the whole blocks at the start of `bytes`, and returns their size. */
-  #scan(bytes: Buffer, onBlock: OnBlock | undefined): number {
+  #scan(bytes: Buffer, isValid: BlockCheck | undefined): number {
     const index = this.#index;
-    const onRow = (main: number, change: number, length: number): void => index.add(main, change, length);
+    const onRow = (main: number, change: number, length: number): void => {
+      if (!index.fits(main, length)) throw this.#invalid();
+      index.add(main, change, length);
+    };
     let at = 0;
     while (at + HEADER_BYTES <= bytes.length && at + blockBytesAt(bytes, at) <= bytes.length) {
       const block = bytes.subarray(at, at + blockBytesAt(bytes, at));
       if (!isIntact(block)) throw this.#damageAt(this.bytes);
+      if (isValid !== undefined && directoryBytesOf(block) > MAX_RECEIVED_DIRECTORY_BYTES) throw this.#invalid();
       readDirectory(block, onRow);
-      onBlock?.(block, this.rows);
+      if (isValid?.(block, this.rows) === false) throw this.#invalid();
       this.#add(block, index.count);
       at += block.length;
     }
@@ -137,6 +148,10 @@ export class SegmentFile {
     this.#firstRows.push(endRow);
     this.#offsets.push(this.bytes + block.length);
     this.checksum = (Math.imul(this.checksum, 31) + checksumOf(block)) >>> 0;
+  }
+
+  #invalid(): DamageError {
+    return new DamageError(`${this.name} has an invalid block at offset ${this.bytes}`);
   }
 
   #damageAt(offset: number): DamageError {

@@ -207,7 +207,7 @@ export class SegmentStore implements Backend {
 
   async loadFiles(input: ChunkReader, onValue: (value: Uint8Array) => void): Promise<void> {
     await receiveFiles(input, this.#files.segments, onValue);
-    // A flush without staged bytes does nothing.
+    // Makes the next flush commit the files, even if no row is staged.
     this.#stagedBytes++;
   }
 

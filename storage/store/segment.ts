@@ -2,7 +2,7 @@ import type { Rows } from "../backend.ts";
 import type { ChunkReader } from "../chunk-reader.ts";
 import { isRevisionKey, mainOf } from "../schema.ts";
 import { changeOf, RowIndex, RowSet } from "./row-index.ts";
-import { type FileSettings, type OnBlock, SegmentFile } from "./segment-file.ts";
+import { type BlockCheck, type FileSettings, SegmentFile } from "./segment-file.ts";
 
 /** The rows of a segment at some time: the first `rows`, except the dropped ones. */
 export interface SegmentState {
@@ -52,8 +52,8 @@ export class Segment {
   }
 
   /** Fills a new segment with a file of another store. Its rows are not committed yet. Rejects with DamageError. */
-  async receive(input: ChunkReader, bytes: number, checksum: number, onBlock: OnBlock): Promise<void> {
-    await this.file.receive(input, bytes, checksum, onBlock);
+  async receive(input: ChunkReader, bytes: number, checksum: number, isValid: BlockCheck): Promise<void> {
+    await this.file.receive(input, bytes, checksum, isValid);
     this.#tailRow = this.index.count;
     this.#state = undefined;
   }

@@ -1,4 +1,4 @@
-/** Sends the segment files of a store to another store as they are, which saves both the work on each row. See README.md. */
+/** Sends the segment files of a store to another store as they are, so that neither encodes each row again. See README.md. */
 import type { StoredFiles } from "../backend.ts";
 import type { ChunkReader } from "../chunk-reader.ts";
 import { crc32c } from "../crc32c.ts";
@@ -7,6 +7,7 @@ import { foreignValuesOf } from "./block.ts";
 import { DamageError } from "./errors.ts";
 import { type RowIndex, RowSet } from "./row-index.ts";
 import type { Segment, SegmentState, Segments } from "./segment.ts";
+import { MAX_RECEIVED_BYTES } from "./segment-file.ts";
 
 const COUNT_BYTES = 4;
 /** The size of a file, its checksum, and that of the bits of its dropped rows. */
@@ -15,13 +16,15 @@ const HEAD_BYTES = 12;
 const MAX_FILES = 256;
 
 /**
- * Returns what is in the files of these segments now, up to the first row that is only in memory. The states must be the current
- * ones, and the caller must retain the segments. An error of a read passes through `onError`.
+ * Returns what is in the files of these segments now, up to the first row that is only in memory, and before the first segment
+ * with a value that is too large for a receiver. The states must be the current ones, and the caller must retain the segments.
+ * An error of a read passes through `onError`.
  */
 export function filesOf(states: readonly SegmentState[], onError: (error: unknown) => Error): StoredFiles | undefined {
   const unwritten = states.findIndex(({ segment, rows }) => segment.file.rows < rows);
+  const tooLarge = states.findIndex(({ segment }) => segment.index.longest > MAX_RECEIVED_BYTES / 2);
   const files = states
-    .slice(0, Math.min(MAX_FILES, unwritten < 0 ? states.length : unwritten + 1))
+    .slice(0, Math.min(MAX_FILES, unwritten < 0 ? MAX_FILES : unwritten + 1, tooLarge < 0 ? MAX_FILES : tooLarge))
     .filter(({ segment }) => segment.file.rows > 0)
     .map(({ segment, dropped }) => {
       const { rows, bytes, checksum } = segment.file;
@@ -69,11 +72,12 @@ export async function receiveFiles(
     const { index, file } = segment;
     await segment.receive(input, head.readUInt32LE(0), head.readUInt32LE(4), (block, from) => {
       const values = checkedValues(block, index, from);
-      if (values === undefined) throw new DamageError(`${file.name} has an invalid block at offset ${file.bytes}`);
+      if (values === undefined) return false;
       const base = index.start(from);
       for (let row = from; row < index.count; row++) {
         onValue(values.subarray(index.start(row) - base, index.start(row + 1) - base));
       }
+      return true;
     });
     if (index.count === 0) throw new DamageError(`${file.name} is empty`);
     if (before !== undefined && before.index.compare(before.index.count - 1, index.main(0), index.change(0)) >= 0) {
@@ -91,10 +95,10 @@ export async function receiveFiles(
 function checkedValues(block: Buffer, index: RowIndex, from: number): Buffer | undefined {
   if (from === index.count || !Number.isSafeInteger(index.main(index.count - 1))) return undefined;
   for (let row = from; row < index.count; row++) {
-    if (index.length(row) < 0) return undefined;
     if (row > 0 && index.compare(row - 1, index.main(row), index.change(row)) >= 0) return undefined;
   }
-  return foreignValuesOf(block, index.valueBytes - index.start(from));
+  const valueBytes = index.valueBytes - index.start(from);
+  return valueBytes > MAX_RECEIVED_BYTES ? undefined : foreignValuesOf(block, valueBytes);
 }
 
 function bitBytes(rows: number): number {

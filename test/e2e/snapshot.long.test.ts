@@ -121,6 +121,7 @@ describe("logs that are cut under load", () => {
     await cluster.ready([follower]);
     await load.progress(200);
     await check();
+    expect(others.map(({ log }) => log).join()).toContain('"format":"segments"');
     const left = await readdir(join(follower.dataDir, "member"));
     expect(left.filter((name) => name !== "state" && name !== "wal" && !name.startsWith("lock"))).toEqual([]);
   });

@@ -215,6 +215,8 @@ describe.skipIf(binary === undefined)("a real etcd", () => {
         { message: back, file: Readable.from([file]) },
         new AbortController().signal,
       );
+    const segments = { message: back, file: Readable.from([Buffer.from("quorate segments 5\n")]), hasSegments: true };
+    await expect(member.transport.sendSnapshot(leader, segments, new AbortController().signal)).rejects.toThrow("404");
     await sendBack();
     await gateway("cluster/member/remove", { ID: String(id) });
     await expect(sendBack()).rejects.toThrow("cannot process message from removed member");

@@ -73,6 +73,7 @@ export const EXPECTED_LOOKS: Readonly<Record<string, number>> = {
   "store: rewrites of segments that are still read": 0.05,
   "store: rows dropped during a rewrite": 0,
   "store: rows read": 400,
+  "store: segment files received": 0.05,
   "store: segments created": 2,
   "store: segments removed": 0.7,
   "store: stores found again": 4,

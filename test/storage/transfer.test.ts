@@ -70,17 +70,20 @@ test.each([1, 2, 3, 4, 5, 6])(
   },
 );
 
-test("a block that is larger than one read arrives, and so do the rows of more segments than a receiver takes", async () => {
+test.each([
+  [8 << 20, 300 - 256],
+  [17 << 20, 299],
+])("of 300 segments, the second with a value of %i bytes, %i are sent as rows, and all arrive", async (bytes, rows) => {
   const random = createRandom(1);
-  const sender = await openOn(new MemoryDisk(), { segmentBytes: 1 });
+  const sender = await openOn(new MemoryDisk(), { minSaving: 1 });
   for (let main = 1; main <= 300; main++) {
     // A segment cannot have revisions that are so far apart.
-    sender.put("key", revisionKey(main * 2 ** 32, 0), noise(random, main === 2 ? 3 << 20 : 10));
+    sender.put("key", revisionKey(main * 2 ** 32, 0), Buffer.alloc(main === 2 ? bytes : 10, noise(random, 10)));
   }
   await sender.flush();
   const snapshot = sender.snapshot();
   const files = snapshot.files as StoredFiles;
-  expect(await linesOf(files.without(snapshot))).toHaveLength(300 - 256);
+  expect(await linesOf(files.without(snapshot))).toHaveLength(rows);
   const receiver = await openOn(new MemoryDisk());
   await receiver.loadFiles(inputOf(await bytesOf(files)), () => undefined);
   await receiver.load(files.without(snapshot), () => undefined);
@@ -117,8 +120,13 @@ describe("files that no store has written", () => {
 
   const VALID = fileOf([1, 2, 3], [2, 0, 1], [1, 0, 2]);
   const LARGEST = [0xff, 0xff, 0xff, 0xff, 0x0f];
+  /** Snappy for 17 MiB and 1 byte: this length, a zero, and copies of 64 bytes. */
+  const ZEROS = Buffer.concat([
+    Buffer.of(0x81, 0x80, 0xc0, 0x08, 0, 0),
+    Buffer.alloc((3 * (17 << 20)) / 64, Buffer.of(0xfe, 1, 0)),
+  ]);
 
-  test("are told from valid ones, of which the caller sees every value", async () => {
+  test("are distinguished from valid ones, of which the caller sees every value", async () => {
     const compressed = fileOf([2, 4, 7, 8], [4, 0, 2]);
     expect(await load(words(2), VALID, compressed)).toEqual(["01", "0203", "0708"]);
   });
@@ -132,6 +140,14 @@ describe("files that no store has written", () => {
     ["the revision 2^53", [words(1), fileOf([], [...Array(7).fill(0xff), 0x0f, 0, 0], [1, 0, 0])], "invalid block"],
     ["lengths whose sum overflows", [words(1), fileOf([1], [2, 0, ...LARGEST], [1, 0, 2])], "invalid block"],
     ["a few bytes that claim to be 4 GiB", [words(1), fileOf(LARGEST, [2, 0, ...LARGEST])], "invalid block"],
+    [
+      "a revision that would wrap",
+      [words(1), fileOf([], [2, 0, 0], [0x81, 0x80, 0x80, 0x80, 0x10, 0, 0])],
+      "invalid block",
+    ],
+    ["a block of 1 GiB", [words(1, 1 << 30, 0, 0, 0, 1 << 30), Buffer.alloc(1 << 20)], "invalid block"],
+    ["a block of 50,000 rows", [words(1), fileOf([], ...Array(50_000).fill([1, 0, 0]))], "invalid block"],
+    ["17 MiB in 1 MiB of Snappy", [words(1), fileOf(ZEROS, [2, 0, ...ZEROS.subarray(0, 4)])], "invalid block"],
     ["a body of another size than its rows", [words(1), fileOf([2, 4, 7, 8], [2, 0, 3])], "invalid block"],
     ["a body that is not Snappy", [words(1), fileOf([9, 0xff, 0xff], [2, 0, 9])], "invalid block"],
   ])("are refused: %s", async (_, parts, why) => {

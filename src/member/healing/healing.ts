@@ -41,7 +41,7 @@ import { PeerSearch, type Witness } from "./peer-search.ts";
 
 /** The reason for waiting is logged when it changes, and again after this time. */
 const REPEAT_MS = 10_000;
-/** A donor reads its whole store before it sends the first byte. After this many election timeouts, the next one is asked. */
+/** A donor may lay out a file of its whole store before it sends it. After this many election timeouts, the next one is asked. */
 const PATIENCE = { first: 5, most: 60 };
 
 export type HealingDeps = JoinDeps & Pick<MemberDeps, "env" | "disk" | "observer" | "openBackend" | "createTransport">;

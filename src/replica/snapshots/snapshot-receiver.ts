@@ -32,10 +32,10 @@ export interface SnapshotReceiverDeps {
 }
 
 /**
- * Receives a snapshot from the leader. It saves the file, checks it, and builds a second state store from it beside the
- * current one (state-files.ts). Only one slice of rows is in memory at a time. After any failure, it refuses the snapshot,
- * and the member continues unchanged. This includes errors of the member's own disk, because no acknowledged data depends
- * on these files.
+ * Receives a snapshot from the leader. It checks it, and builds a second state store from it beside the current one
+ * (state-files.ts). Only one block or slice of rows is in memory at a time. After any failure, it refuses the snapshot, and the
+ * member continues unchanged. This includes errors of the member's own disk, because no acknowledged data depends on these
+ * files.
  */
 export class SnapshotReceiver {
   readonly #deps: SnapshotReceiverDeps;
@@ -132,6 +132,7 @@ export class SnapshotReceiver {
     }
     const writtenAt = env.now();
     await file.sync();
+    await backend.flush();
     observer.snapshotSyncs.observe((env.now() - writtenAt) / 1_000);
     observer.snapshotSaves.observe((env.now() - startedAt) / 1_000);
   }

@@ -100,10 +100,11 @@ export class SnapshotSender {
       const checkSendable = (): void => {
         if (isCorrupt()) throw new Error("the store of this member is corrupt");
       };
-      const { bytes, chunks: file } = await store.prepare(signal, checkSendable, await this.#takesSegments(to));
-      log.info({ ...about, bytes }, "sending database snapshot");
+      const takesSegments = await this.#takesSegments(to);
+      const { bytes, chunks: file, hasSegments } = await store.prepare(signal, checkSendable, takesSegments);
+      log.info({ ...about, bytes, format: hasSegments ? "segments" : "bbolt" }, "sending database snapshot");
       const message: SnapshotMessage = { type: "MsgSnap", from, to, term, snapshot: { metadata, data } };
-      await transport.sendSnapshot(to, { message, file }, signal);
+      await transport.sendSnapshot(to, { message, file, hasSegments }, signal);
       ok = true;
       const ms = env.now() - startedAt;
       counts.seconds.observe(ms / 1_000);

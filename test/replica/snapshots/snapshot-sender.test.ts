@@ -1,5 +1,6 @@
 import { beforeEach, expect, test } from "vitest";
 import { DEFAULT_LIMITS } from "../../../src/config/limits.ts";
+import { OutgoingStore } from "../../../src/datadir/store-file.ts";
 import { PeerCallError } from "../../../src/peer/transport.ts";
 import { Observer } from "../../../src/platform/observer.ts";
 import { SnapshotSender } from "../../../src/replica/snapshots/snapshot-sender.ts";
@@ -20,6 +21,7 @@ let sender: SnapshotSender;
 let isCorrupt: boolean;
 let sent: number;
 let firstPiece: string | undefined;
+let isMarked: boolean | undefined;
 /** The receiver's answer to the question for its format. */
 let formatAnswer: readonly [status: number, text: string] | undefined;
 let store: WatchedStore;
@@ -51,7 +53,8 @@ beforeEach(() => {
       cluster: { members: () => [], removed: () => [] } as unknown as Cluster,
     },
     transport: {
-      async sendSnapshot(_to, { file }) {
+      async sendSnapshot(_to, { file, hasSegments }) {
+        isMarked = hasSegments;
         for await (const piece of file) firstPiece ??= Buffer.from(piece).toString("latin1");
         sent++;
       },
@@ -89,7 +92,19 @@ test.each<[string, typeof formatAnswer, boolean]>([
   formatAnswer = answer;
   sender.send(message);
   await env.settle();
-  expect([sent, firstPiece?.startsWith("quorate segments")]).toEqual([1, hasSegments]);
+  expect([sent, firstPiece?.startsWith("quorate segments"), isMarked]).toEqual([1, hasSegments, hasSegments]);
+});
+
+test("does not send segments that are mostly deleted rows", async () => {
+  const real = await openMemoryStore({ disk: new MemoryDisk(), directory: "/state", minSaving: 1 });
+  for (const main of [2, 3, 4]) real.put("key", revisionKey(main, 0), Buffer.alloc(1_000));
+  await real.flush();
+  const sentForms: boolean[] = [];
+  for (const main of [2, 3]) {
+    real.delete("key", revisionKey(main, 0));
+    sentForms.push((await new OutgoingStore(real).prepare(new AbortController().signal, undefined, true)).hasSegments);
+  }
+  expect(sentForms).toEqual([true, false]);
 });
 
 test("does not send a store that is found to be corrupt while its files are read", async () => {
