@@ -62,8 +62,12 @@ test("eleven kinds of damage to one of three members heal under writes", { timeo
     await reconnecting(() => cluster.client(victim).get("first"));
     await victim.kill("SIGTERM");
     await damage(victim);
+    const donations = () =>
+      cluster.others(victim).flatMap(({ log }) => log.match(/"sent database snapshot"/g) ?? []).length;
+    const donated = donations();
     victim.start();
     await victim.logged("healed this member");
+    await until(`the donor knows of its success: ${kind}`, () => donations() > donated);
     await until(`serves again: ${kind}`, () => /healed this member.*ready to serve/s.test(victim.log));
     await cluster.ready();
     const hasCopy = (await readdir(victim.dataDir)).some((name) => name.startsWith("damaged-"));

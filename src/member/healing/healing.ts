@@ -32,7 +32,7 @@ import { StartResources } from "../../datadir/start-resources.ts";
 import { memberDirOf, stateFiles } from "../../datadir/state-files.ts";
 import { PeerCallError } from "../../peer/transport.ts";
 import { ETCD_API_VERSION } from "../../platform/version.ts";
-import { Timers } from "../../replica/timers.ts";
+import { nextTurn, Timers } from "../../replica/timers.ts";
 import { storedPoint } from "../../state/open-machine.ts";
 import type { MemberDeps } from "../member.ts";
 import { type Donation, HEAL_PATH } from "./donor.ts";
@@ -166,6 +166,8 @@ class Healing {
         if (intake.isReceiving) await this.#sleep(config.electionMs);
         else if (!(await this.#askDonors(ids, intake))) break;
       }
+      // The donor gets its response first. Otherwise it would report a failure.
+      await nextTurn(this.#deps.env);
     } finally {
       await transport.close();
       await intake.stop();
