@@ -39,10 +39,4 @@ export class ChunkReader {
     this.#unread = Buffer.concat([found, this.#unread]);
     return false;
   }
-
-  /** Yields all that was not read. Nothing can be read after it. */
-  async *rest(): AsyncGenerator<Uint8Array, void, undefined> {
-    if (this.#unread.length > 0) yield this.#unread;
-    yield* this.#chunks;
-  }
 }

@@ -16,6 +16,9 @@ import type { Observer } from "../../platform/observer.ts";
 /** A member answers this with SEGMENTS_FORMAT. Members of etcd and of Quorate 0.1 do not have it. */
 export const SNAPSHOT_FORMAT_PATH = "/quorate/snapshot-format";
 
+/** A socket returns as little as 16 KiB at a time, and each write waits for another thread. */
+const WRITE_BYTES = 256 << 10;
+
 export interface SnapshotReceiverDeps {
   readonly env: Env;
   readonly disk: Disk;
@@ -125,10 +128,10 @@ export class SnapshotReceiver {
     const { env, observer } = this.#deps;
     const startedAt = env.now();
     await adoptSegments(input, backend);
-    let bytes = 0;
-    for await (const chunk of input.rest()) {
-      await file.write(chunk, bytes);
-      bytes += chunk.length;
+    const memory = Buffer.allocUnsafeSlow(WRITE_BYTES);
+    for (let bytes = 0, read = WRITE_BYTES; read === WRITE_BYTES; bytes += read) {
+      read = await input.read(memory);
+      if (read > 0) await file.write(memory.subarray(0, read), bytes);
     }
     const writtenAt = env.now();
     await file.sync();
