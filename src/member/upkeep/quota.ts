@@ -230,7 +230,8 @@ export class Quota {
       const hasMoreToFree = hasRemovalEnded || history.compactRevision !== compactRevision;
       if (!hasMoreToFree) break;
     }
-    return false;
+    // Catching up has also applied the pending proposals, which count for more than they take.
+    return fits();
   }
 
   /**

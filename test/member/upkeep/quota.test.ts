@@ -338,6 +338,19 @@ test("memory: writes are refused long before the heap is full, whatever the disk
   expect(asked).not.toContain("flush");
 });
 
+test("memory: no alarm if the pending proposals leave room once they are applied, however late that is", async () => {
+  for (const appliedAt of [1, 2]) {
+    const quota = open(1_000);
+    heap = { state: HEAP_BYTES / 5, pending: HEAP_BYTES / 8 };
+    let catchUps = 0;
+    caughtUp = async () => {
+      if (++catchUps === appliedAt) heap.pending = 0;
+    };
+    await quota.waitForRoom(1);
+    expect([alarmChanges(), warnings]).toEqual([[], []]);
+  }
+});
+
 test("memory: the alarm is explained until there is room, and cleared only then", async () => {
   const quota = open(1_000);
   heap.state = HEAP_BYTES / 2;
