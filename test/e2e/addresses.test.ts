@@ -25,7 +25,7 @@ describe.skipIf(!hasEtcdctl)("the addresses of a member", () => {
     expect(await etcdctl([member.endpoint], "put", "k", "v")).toBe("OK\n");
     expect(await statusOf({ port: member.clientPort }, "/health")).toBe("ECONNRESET");
     expect(await statusOf({ port: http }, "/health")).toBe(200);
-    for (const traffic of ["grpc", "http"]) expect(member.log).toContain(`"traffic":"${traffic}"`);
+    for (const traffic of ["grpc", "http"]) await member.logged(`"traffic":"${traffic}"`);
   });
 
   test("Unix sockets serve clients and members, with and without TLS, also after the member was killed", async () => {

@@ -103,7 +103,11 @@ export class MemberProcess {
     for (const stream of [child.stdout, child.stderr]) {
       stream.setEncoding("utf8").on("data", (text: string) => (this.#log += text));
     }
-    this.#exit = new Promise((resolve) => child.on("exit", (code, signal) => resolve({ code, signal })));
+    // At "exit", the end of the log may still be in the pipes. They stay open if a wrapper has left a child behind.
+    this.#exit = new Promise((resolve) => {
+      child.once("close", (code, signal) => resolve({ code, signal }));
+      child.once("exit", (code, signal) => setTimeout(() => resolve({ code, signal }), 2_000).unref());
+    });
   }
 
   /** Starts a member that must exit with code 1. Returns its log. */
@@ -118,7 +122,11 @@ export class MemberProcess {
   async logged(text: string, timeoutMs = 60_000): Promise<void> {
     const deadline = Date.now() + timeoutMs;
     while (!this.log.includes(text)) {
-      if (!this.running) throw new Error(`${this.name} ended before it logged "${text}":\n${this.log}`);
+      if (!this.running) {
+        await this.#exit;
+        if (this.log.includes(text)) return;
+        throw new Error(`${this.name} ended before it logged "${text}":\n${this.log}`);
+      }
       if (Date.now() > deadline) throw new Error(`${this.name} never logged "${text}":\n${this.log}`);
       await sleep(5);
     }

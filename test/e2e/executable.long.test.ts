@@ -82,7 +82,7 @@ describe.runIf(process.platform === "linux")("the program", () => {
         await command(endpoint, "--user=root:secret", "snapshot", "save", file);
         expect(await command(endpoint, "snapshot", "status", file, "-w", "json")).toMatch(/"revision":\d{2,}/);
       }
-      expect(behind.log).toContain('"caller":"member/');
+      await behind.logged('"caller":"member/');
       expect(behind.log).not.toContain('"caller":"program/');
     },
     240_000,

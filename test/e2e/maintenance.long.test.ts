@@ -296,7 +296,7 @@ describe("N-13: a member whose store was damaged", () => {
     await until("the alarm names it", async () => (await list()).length > 0, 20_000);
     expect(await list()).toEqual([alarm]);
     const leader = await cluster.leader();
-    expect(leader.log).toContain(`"corrupt-member-id":"${victimId.toString(16)}"`);
+    await leader.logged(`"corrupt-member-id":"${victimId.toString(16)}"`);
     await victim.logged("it answers no reads");
 
     const broken = cluster.client(victim);

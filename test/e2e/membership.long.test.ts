@@ -51,7 +51,7 @@ describe.skipIf(!hasEtcdctl)("growing and shrinking", () => {
     await load.progress(1_000);
     for (const name of ["m2", "m3", "m4", "m5"]) {
       const member = await grow(cluster, name, SHORT_LOG);
-      expect(member.log).toContain("applied snapshot");
+      await member.logged("applied snapshot");
       await load.progress(50);
     }
     expect(cluster.members).toHaveLength(5);

@@ -57,7 +57,7 @@ describe("keys that would exhaust a member's memory", () => {
     const done = await fill(client, "a");
     expect(done).toBeGreaterThan(60_000);
     expect((await client.status()).errors.join("\n")).toMatch(/^(?=.*alarm:NOSPACE)(?=.*delete keys and compact)/s);
-    expect(cluster.member(0).log).toContain("out of memory, not of disk space");
+    await cluster.member(0).logged("out of memory, not of disk space");
 
     await cluster.restart();
     const all = { key: "a", rangeEnd: "b" };

@@ -77,7 +77,7 @@ describe.skipIf(!isPossible)("authentication in a cluster of etcd 3.5 and Quorat
   afterAll(() => cluster?.destroy());
 
   test("a member that joins by snapshot has all users, roles and passwords", async () => {
-    expect(ours.log).toContain("snapshot");
+    await ours.logged("snapshot");
     await expectAgreement();
     await expectChecked(cluster.client(ours));
     await cluster.client(ours).login("root", "secret");

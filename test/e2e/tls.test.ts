@@ -131,7 +131,7 @@ describe.skipIf(!hasEtcdctl)("a member behind TLS", () => {
     const put = await etcdctl("--cacert", nextCa, "--cert", own.cert, "--key", own.key, "put", "k", "rotated");
     expect([put.code, put.stdout, put.stderr]).toEqual([0, "OK\n", ""]);
     expect((await etcdctl(...former, "--command-timeout=2s", "get", "k")).code).not.toBe(0);
-    expect(member.log).toContain("client TLS files have changed and are in use");
+    await member.logged("client TLS files have changed and are in use");
   });
 });
 

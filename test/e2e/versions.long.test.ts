@@ -93,7 +93,7 @@ describe.skipIf(!isPossible)("the version of a cluster of Quorate and etcd 3.5",
     const enable = { action: Action.ENABLE, version: "3.5" };
     expect(await cluster.client(first).unary(rpcs.MaintenanceDowngrade, enable)).toMatchObject({ version: "3.6" });
     await agreed("3.5.0");
-    expect(first.log).toContain("The server is ready to downgrade");
+    await first.logged("The server is ready to downgrade");
     expect(await cluster.client(first).status()).toMatchObject({
       storageVersion: "3.5.0",
       downgradeInfo: { enabled: true, targetVersion: "3.5.0" },
