@@ -244,7 +244,7 @@ export class Reader {
   skip(tag: number): void {
     switch (tag & 7) {
       case 0:
-        this.uint64Bits();
+        this.uint32();
         return;
       case 1:
         this.position += 8;
