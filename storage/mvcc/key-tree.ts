@@ -51,13 +51,22 @@ export class KeyTree {
       return index;
     }
     const index = update(undefined);
-    if (!leaf.isFull) {
-      leaf.insert(-1 - at, key, index, this.#known);
-    } else {
-      const split = insert(this.#root, key, index);
-      if (split !== undefined) this.#root = parentOf(this.#root, split);
-    }
+    if (leaf.isFull) this.#insertWithSplit(key, index);
+    else leaf.insert(-1 - at, key, index, this.#known);
     return index;
+  }
+
+  /** Adds a key that is above all others, and above all that were deleted. This needs no search. */
+  append(key: string, index: KeyIndex): void {
+    let node = this.#root;
+    while (!(node instanceof PackedLeaf)) node = node.children[node.children.length - 1] as Node;
+    if (node.isFull) this.#insertWithSplit(key, index);
+    else node.insert(node.count, key, index);
+  }
+
+  #insertWithSplit(key: string, index: KeyIndex): void {
+    const split = insert(this.#root, key, index);
+    if (split !== undefined) this.#root = parentOf(this.#root, split);
   }
 
   delete(key: string): boolean {

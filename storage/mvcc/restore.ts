@@ -12,7 +12,7 @@ import {
 } from "../schema.ts";
 import type { LoneTombstones } from "./compaction.ts";
 import type { Gap } from "./history.ts";
-import { addedHeapBytes, isLive, restorePut, restoreTombstone } from "./key-index.ts";
+import { addedHeapBytes, isLive, type KeyIndex, restorePut, restoreTombstone } from "./key-index.ts";
 import { KeyTree } from "./key-tree.ts";
 import type { Mvcc } from "./mvcc.ts";
 import { type BatchedRow, RowBatch } from "./row-batch.ts";
@@ -48,6 +48,7 @@ export class MvccRestore {
   readonly #batch = new RowBatch();
   readonly #onGrown: OnGrown | undefined;
   #lastKey = "";
+  #highestKey = "";
   #lastMain = 1;
   #liveCount = 0;
   #highestSubAtCompactRevision = -1;
@@ -90,14 +91,18 @@ export class MvccRestore {
       this.#tombstones[0] = { main, lastSub: Math.max(sub, this.#tombstones[0]?.lastSub ?? 0) };
       return;
     }
-    this.#tree.update(key, (before) => {
+    const restored = (before: KeyIndex | undefined): KeyIndex => {
       if (before !== undefined && isLive(before)) this.#liveCount--;
       const after = isTombstone
         ? restoreTombstone(before, main, sub)
         : restorePut(before, main, sub, createRevision, version);
       this.#heapBytes += addedHeapBytes(key, before, after);
       return after;
-    });
+    };
+    if (key > this.#highestKey) {
+      this.#highestKey = key;
+      this.#tree.append(key, restored(undefined));
+    } else this.#tree.update(key, restored);
     if (!isTombstone) this.#liveCount++;
     if (lease !== 0n && !isTombstone) this.#leased.set(key, lease);
     else if (this.#leased.size > 0) this.#leased.delete(key);

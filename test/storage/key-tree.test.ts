@@ -26,6 +26,12 @@ class Compared {
     this.#values.set(key, value);
   }
 
+  append(key: string): void {
+    this.tree.append(key, indexOf(++this.#last));
+    this.keys.push(key);
+    this.#values.set(key, this.#last);
+  }
+
   delete(key: string): void {
     const isThere = this.#values.delete(key);
     agree(key, this.tree.delete(key), isThere);
@@ -113,6 +119,19 @@ describe("key tree", () => {
     compared.check([]);
     for (const key of keys.slice(5)) compared.delete(key);
     compared.check([]);
+  });
+
+  test("appended keys are found like the others, which are put between them", () => {
+    const random = createRandom(1);
+    const compared = new Compared();
+    const stem = bytes(random, 20);
+    const keys = new Set(Array.from({ length: 20_000 }, () => keyNear(stem, random.below(21), random)));
+    for (const key of [...keys].sort()) {
+      compared.append(key);
+      const other = keyNear(stem, random.below(21), random);
+      if (other < key) compared.put(other);
+    }
+    compared.check(someKeys(stem, random));
   });
 
   test("an index with numbers that no etcd writes stays the same", () => {
