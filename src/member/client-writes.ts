@@ -64,7 +64,7 @@ export class ClientWrites {
    */
   #submitIfRoom(command: Command, call: CallLimits, submission: Submission, caller: Caller): boolean {
     if (!this.#upkeep.hasRoom(submission.costs)) return false;
-    this.#replica.submit(command, call, submission, 0, caller);
+    this.#replica.submit(command, call, submission, undefined, caller);
     return true;
   }
 

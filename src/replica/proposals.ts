@@ -14,13 +14,18 @@ import { heapBytes } from "../state/commands/lookup.ts";
 import { encodeCommand } from "../state/entry.ts";
 import type { Applied } from "../state/machine.ts";
 
+/**
+ * Decides whether a command may still be passed to Raft, and returns its error if not. The command would follow the entries of
+ * the log and then `batch`.
+ */
+export type Guard = (soft: SoftState, batch: readonly Proposal[]) => ApiError | undefined;
+
 interface Pending {
   readonly id: bigint;
   readonly proposal: Proposal;
   readonly limits: CallLimits;
   readonly expiresAt: number;
-  /** If not 0, only this member may append the entry, as the leader of this term. If 0, any leader may. */
-  readonly leaderTerm: number;
+  readonly guard: Guard | undefined;
   readonly waiter: Waiter<Applied>;
   /** Heap that the command may take when it is applied. */
   readonly heapBytes: number;
@@ -107,14 +112,13 @@ export class Proposals {
 
   /**
    * `waiter` receives the result of applying the command on this member, or an ApiError. Throws an ApiError if the
-   * command is refused at once. With `leaderTerm`, the command fails with notLeader unless this member leads in that term
-   * when the command is passed to Raft.
+   * command is refused at once.
    */
   propose(
     command: Command,
     callLimits: CallLimits,
     waiter: Waiter<Applied>,
-    leaderTerm = 0,
+    guard?: Guard,
     caller: Caller = ANONYMOUS,
   ): void {
     this.#checkOpen(callLimits);
@@ -122,7 +126,7 @@ export class Proposals {
     const data = encodeCommand(command, id, this.#options.maxRequestBytes, caller);
     if (data === undefined) throw errors.requestTooLarge;
     const expiresAt = this.#env.now() + this.#options.requestTimeoutMs;
-    this.#submit(id, { type: ENTRY_NORMAL, data }, callLimits, expiresAt, leaderTerm, waiter, heapBytes(command));
+    this.#submit(id, { type: ENTRY_NORMAL, data }, callLimits, expiresAt, guard, waiter, heapBytes(command));
   }
 
   /** Like `propose`, for a membership change. It has no request timeout, only the caller's deadline (G-6). */
@@ -131,7 +135,7 @@ export class Proposals {
     const id = this.nextId();
     const data = encode(ConfChange, { ...change, id });
     if (data.length > this.#options.maxRequestBytes) throw errors.requestTooLarge;
-    this.#submit(id, { type: ENTRY_CONF_CHANGE, data }, callLimits, Number.POSITIVE_INFINITY, 0, waiter, 0);
+    this.#submit(id, { type: ENTRY_CONF_CHANGE, data }, callLimits, Number.POSITIVE_INFINITY, undefined, waiter, 0);
   }
 
   #checkOpen(callLimits: CallLimits): void {
@@ -144,7 +148,7 @@ export class Proposals {
     proposal: Proposal,
     callLimits: CallLimits,
     expiresAt: number,
-    leaderTerm: number,
+    guard: Guard | undefined,
     waiter: Waiter<Applied>,
     heapBytes: number,
   ): void {
@@ -158,7 +162,7 @@ export class Proposals {
       proposal,
       limits: callLimits,
       expiresAt,
-      leaderTerm,
+      guard,
       waiter,
       heapBytes,
       term: 0,
@@ -176,7 +180,7 @@ export class Proposals {
    * Removes and returns the next held proposals in order, about `maxBytes`. Skips canceled requests. Returns none while
    * too many submitted bytes are not applied: otherwise a burst would overflow the queue to the leader and be dropped.
    */
-  takeHeld(maxBytes: number, { role, term }: SoftState): readonly Proposal[] {
+  takeHeld(maxBytes: number, soft: SoftState): readonly Proposal[] {
     const batch: Proposal[] = [];
     let bytes = 0;
     let taken = 0;
@@ -186,15 +190,12 @@ export class Proposals {
       if (this.#submittedBytes > 0 && this.#submittedBytes + size > this.#maxSubmittedBytes) break;
       taken++;
       if (pending.isOver) continue;
-      if (pending.limits.aborted) {
-        this.#finish(pending, errors.canceled);
+      const refusal = pending.limits.aborted ? errors.canceled : pending.guard?.(soft, batch);
+      if (refusal !== undefined) {
+        this.#finish(pending, refusal);
         continue;
       }
-      if (pending.leaderTerm !== 0 && (role !== "leader" || pending.leaderTerm !== term)) {
-        this.#finish(pending, errors.notLeader);
-        continue;
-      }
-      pending.term = term;
+      pending.term = soft.term;
       bytes += size;
       this.#submittedBytes += size;
       batch.push(pending.proposal);

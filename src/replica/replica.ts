@@ -31,7 +31,7 @@ import type { Applied, StateMachine } from "../state/machine.ts";
 import { LatencyWarnings } from "./latency-warnings.ts";
 import { Node } from "./node.ts";
 import type { Part } from "./part.ts";
-import { Proposals } from "./proposals.ts";
+import { type Guard, Proposals } from "./proposals.ts";
 import { Reads } from "./reads.ts";
 import { LogCutter } from "./snapshots/log-cutter.ts";
 import { SnapshotReceiver } from "./snapshots/snapshot-receiver.ts";
@@ -203,18 +203,17 @@ export class Replica {
 
   /**
    * Replicates the command. `waiter` receives the result when this member has applied the command, which is then on the
-   * disks of a quorum. With `leaderTerm`, the command fails unless this member leads in that term. Throws an ApiError if
-   * the command is refused at once.
+   * disks of a quorum. Throws an ApiError if the command is refused at once.
    */
   submit(
     command: Command,
     callLimits: CallLimits,
     waiter: Waiter<Applied>,
-    leaderTerm = 0,
+    guard?: Guard,
     caller: Caller = ANONYMOUS,
   ): void {
     this.checkBacklog();
-    this.proposals.propose(command, callLimits, waiter, leaderTerm, caller);
+    this.proposals.propose(command, callLimits, waiter, guard, caller);
   }
 
   /** Throws if too many entries are committed but not applied (G-8). */
@@ -224,10 +223,10 @@ export class Replica {
   }
 
   /** Replicates a command of the member itself, which has all permissions. Rejects if the state machine refuses the command. */
-  async propose(command: Command, leaderTerm = 0): Promise<void> {
+  async propose(command: Command, guard?: Guard): Promise<void> {
     const { isEnabled, revision } = this.machine.auth;
     const caller = isEnabled ? { user: ROOT, revision } : ANONYMOUS;
-    const { result } = await promised<Applied>((waiter) => this.submit(command, PATIENT, waiter, leaderTerm, caller));
+    const { result } = await promised<Applied>((waiter) => this.submit(command, PATIENT, waiter, guard, caller));
     if (result.kind === "error") throw result.error;
   }
 

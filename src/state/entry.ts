@@ -29,6 +29,7 @@ export type EntryCommand =
 /** Tags of InternalRaftRequest.range (3) and lease_checkpoint (11). All fields between them are known commands. */
 const FIRST_KEY_VALUE_TAG = 0x1a;
 const LAST_KEY_VALUE_TAG = 0x5a;
+const LEASE_REVOKE_TAG = 0x4a;
 
 /**
  * Reads the data of a normal entry: an InternalRaftRequest, or one of the two requests that members of etcd 3.5 still write
@@ -62,6 +63,12 @@ export function isKnownCommand({ type, data }: Pick<Entry, "type" | "data">): bo
 /** Whether the entry changes only keys and leases. Decodes nothing. */
 export function isKeyValueEntry({ type, data }: Pick<Entry, "data"> & { readonly type: number }): boolean {
   return type === ENTRY_NORMAL && startsWithKeyValue(data);
+}
+
+/** Returns the id of the lease that the entry revokes, or 0n. Decodes no other command on keys and leases. */
+export function revokedLease({ type, data }: Pick<Entry, "type" | "data">): bigint {
+  if (type !== ENTRY_NORMAL || (data[0] !== LEASE_REVOKE_TAG && startsWithKeyValue(data))) return 0n;
+  return tryDecode(InternalRaftRequest, data)?.leaseRevoke?.ID ?? 0n;
 }
 
 function startsWithKeyValue(data: Uint8Array): boolean {

@@ -16,7 +16,7 @@ export const mistakes: readonly Mistake[] = [
     name: "expire-without-confirmation",
     file: "src/member/leases/lease-keeper.ts",
     from: `      confirmLeadership: () => replica.confirmLeadership(),
-      revoke: (ID, term) => replica.propose({ leaseRevoke: { ID } }, term),`,
+      revoke: (ID, term) => replica.propose({ leaseRevoke: { ID } }, leaseGuard(replica, term, [ID])),`,
     to: `      confirmLeadership: () => Promise.resolve(),
       revoke: (ID) => replica.propose({ leaseRevoke: { ID } }),`,
     why: "A leader that was paused ends leases to which its successor has given their full time again.",

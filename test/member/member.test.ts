@@ -1,4 +1,4 @@
-import { afterEach, beforeEach, expect, test } from "vitest";
+import { afterEach, beforeEach, expect, test, vi } from "vitest";
 import * as pb from "../../proto/generated/etcdserverpb.ts";
 import { PATIENT } from "../../src/api/call-limits.ts";
 import { errors } from "../../src/api/errors.ts";
@@ -10,13 +10,14 @@ import { MemoryDisk } from "../../storage/disk/memory-disk.ts";
 import { FakeEnv } from "../platform/fake-env.ts";
 import { bucketRows } from "../state/harness.ts";
 import { createMemoryBackend, type MemoryBackend } from "../storage/memory-backend.ts";
-import { track } from "./fakes.ts";
+import { gate, track } from "./fakes.ts";
 import { configOf, overriding, startAlone } from "./lone-member.ts";
 
 /** A complete member, the only one of its cluster, on a disk in memory. */
 let env: FakeEnv;
 let member: Member;
 let backend: MemoryBackend;
+let disk: MemoryDisk;
 /** The state machine reports an applied index that is lower by this number. */
 let hidden: number;
 let faults: unknown[];
@@ -28,8 +29,9 @@ const withHidden = overriding((machine) => ({
 }));
 
 async function start(limits: Partial<Limits>, store = createMemoryBackend()): Promise<Member> {
-  const config = configOf("--name=alone", "--data-dir=/alone");
-  const host = { env, disk: new MemoryDisk(), openBackend: async () => store };
+  const config = configOf("--name=alone", "--data-dir=/alone", "--feature-gates=LeaseCheckpoint=true");
+  disk = new MemoryDisk();
+  const host = { env, disk, openBackend: async () => store };
   const started = await startAlone({ ...config, limits: { ...config.limits, ...limits } }, host, faults, withHidden);
   await env.advance(10_000);
   await started.ready;
@@ -98,6 +100,57 @@ test("L-4, L-10: a renewal removes a checkpoint of the lease", async () => {
   await env.advance(100);
   expect(await renewal).toBe(600);
   expect(server.state.leases.get(7n)).toMatchObject({ ttlSeconds: 600, remainingSeconds: 0 });
+});
+
+test.each([
+  ["the revoke of a lease that expires", 5, 4_000, true],
+  ["a repeated revoke of an expired lease", 5, 4_000, false],
+  ["the checkpoint of a lease", 600, 295_000, true],
+])("%s does not reach the next lease with its id", async (_, TTL, usedMs, isRevoked) => {
+  const { server } = member;
+  await propose({ leaseGrant: { ID: 7n, TTL } });
+  await env.advance(usedMs);
+  const written = gate();
+  disk.before = () => written;
+  if (isRevoked) track(server.propose({ leaseRevoke: { ID: 7n } }, PATIENT));
+  else await env.advance(2_000);
+  track(server.propose({ leaseGrant: { ID: 7n, TTL: 1_000 } }, PATIENT));
+  await env.advance(20_000);
+  written.open();
+  await env.advance(1_000);
+  expect(server.state.leases.get(7n)).toMatchObject({ ttlSeconds: 1_000, remainingSeconds: 0 });
+});
+
+test("a revoke and a grant that are proposed in the turn of an expiry come before it", async () => {
+  const { server } = member;
+  await propose({ leaseGrant: { ID: 7n, TTL: 5 } });
+  const { leases } = server.state;
+  const get = leases.get.bind(leases);
+  // The guard of the expiry is the first to ask for the lease, just before the revoke is proposed.
+  vi.spyOn(leases, "get").mockImplementationOnce((id) => {
+    track(server.propose({ leaseRevoke: { ID: id } }, PATIENT));
+    track(server.propose({ leaseGrant: { ID: id, TTL: 1_000 } }, PATIENT));
+    return get(id);
+  });
+  await env.advance(6_000);
+  expect(get(7n)).toMatchObject({ ttlSeconds: 1_000 });
+});
+
+test("a lease expires although a revoke of it was refused at that time", async () => {
+  const { server } = member;
+  await propose({ leaseGrant: { ID: 7n, TTL: 5 } });
+  const alarm = { memberID: server.memberId, alarm: pb.AlarmType.CORRUPT };
+  const written = gate();
+  disk.before = () => written;
+  track(server.propose({ alarm: { ...alarm, action: pb.AlarmRequestAlarmAction.ACTIVATE } }, PATIENT));
+  track(server.propose({ leaseRevoke: { ID: 7n } }, PATIENT));
+  track(server.propose({ alarm: { ...alarm, action: pb.AlarmRequestAlarmAction.DEACTIVATE } }, PATIENT));
+  await env.advance(6_000);
+  written.open();
+  await env.advance(100);
+  expect(server.state.leases.get(7n)).toBeDefined();
+  await env.advance(4_000);
+  expect(server.state.leases.get(7n)).toBeUndefined();
 });
 
 test("C-3: when a physical compaction gets its response, its rows are removed from the disk", async () => {

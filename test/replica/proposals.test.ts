@@ -7,8 +7,10 @@ import { type CallLimits, limitsOf, PATIENT } from "../../src/api/call-limits.ts
 import { errors } from "../../src/api/errors.ts";
 import { promised } from "../../src/api/waiter.ts";
 import { DEFAULT_LIMITS } from "../../src/config/limits.ts";
+import { leaseGuard } from "../../src/member/leases/lease-guard.ts";
 import { Observer } from "../../src/platform/observer.ts";
-import { Proposals } from "../../src/replica/proposals.ts";
+import { type Guard, Proposals } from "../../src/replica/proposals.ts";
+import type { Replica } from "../../src/replica/replica.ts";
 import type { Command } from "../../src/state/command.ts";
 import type { Applied } from "../../src/state/machine.ts";
 import { FakeEnv } from "../platform/fake-env.ts";
@@ -36,8 +38,8 @@ function leading(term: number): SoftState {
   return { role: "leader", term, leader: 0xabcdn };
 }
 
-function propose(command: Command, limits: CallLimits, leaderTerm?: number): Promise<Applied> {
-  return promised((waiter) => proposals.propose(command, limits, waiter, leaderTerm));
+function propose(command: Command, limits: CallLimits, guard?: Guard): Promise<Applied> {
+  return promised((waiter) => proposals.propose(command, limits, waiter, guard));
 }
 
 function track(promise: Promise<Applied>): { state: string } {
@@ -72,7 +74,11 @@ function answer(result: Applied, to = proposals): void {
 }
 
 test("a command for the leader of one term fails on other members, and in other terms of the same member", async () => {
-  const calls = [3, 3, 4].map((term) => track(propose(put, PATIENT, term)));
+  const replica = {
+    machine: { leases: new Map() },
+    raft: { log: { applied: 0, before: { index: 0 }, entries: [] } },
+  } as unknown as Replica;
+  const calls = [3, 3, 4].map((term) => track(propose(put, PATIENT, leaseGuard(replica, term, []))));
   const anybody = track(propose(put, PATIENT));
   expect(proposals.takeHeld(30, leading(3))).toHaveLength(1);
   expect(proposals.takeHeld(1_000, { role: "follower", term: 3, leader: 1n })).toHaveLength(1);

@@ -41,6 +41,7 @@ const REGRESSIONS: readonly { readonly behaviour: string; readonly seed: string;
   { behaviour: "a received snapshot takes effect when it is on disk", seed: "610249561" },
   { behaviour: "a leader proposes no checkpoint of a lease that members would not store", seed: "770000112" },
   { behaviour: "a candidate that has lost still goes before the rival that yields", seed: "111979879973" },
+  { behaviour: "a repeated revoke does not end the next lease with the same id", seed: "2612294105" },
 ];
 
 const summary = createSummary();

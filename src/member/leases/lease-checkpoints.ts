@@ -3,6 +3,7 @@ import type { Env } from "../../platform/env.ts";
 import type { Replica } from "../../replica/replica.ts";
 import { nextTurn, Timers } from "../../replica/timers.ts";
 import type { LeaseClock } from "./lease-clock.ts";
+import { leaseGuard } from "./lease-guard.ts";
 
 /**
  * Stores the remaining time of long leases now and then, so that a new leader does not count it from the start (L-10).
@@ -26,7 +27,7 @@ export class LeaseCheckpoints {
     this.#timers.after(config.limits.leaseCheckpointScanMs, () => {
       this.#store()
         .catch((error: unknown) => {
-          if (error === errors.notLeader || error === errors.stopped) return;
+          if (error === errors.notLeader || error === errors.leaseNotFound || error === errors.stopped) return;
           log.warn({ error: String(error) }, "failed to store the remaining time of leases");
         })
         .finally(() => this.start());
@@ -53,10 +54,10 @@ export class LeaseCheckpoints {
     await this.#propose(ids);
   }
 
-  /** Only this member may append the entry, as the leader of the current term. */
   async #propose(ids: readonly bigint[]): Promise<void> {
     const { config, role } = this.#replica;
     const checkpoints = this.#clock.createCheckpoints(ids, config.limits.leaseCheckpointSeconds);
-    if (checkpoints.length > 0) await this.#replica.propose({ leaseCheckpoint: { checkpoints } }, role.term);
+    if (checkpoints.length === 0) return;
+    await this.#replica.propose({ leaseCheckpoint: { checkpoints } }, leaseGuard(this.#replica, role.term, ids));
   }
 }

@@ -457,7 +457,7 @@ export class LeaseClock {
         this.#deps.observer.leasesExpired++;
       })
       .catch((error: unknown) => {
-        // Not found: a client revoked the lease. Not leader: the next leader revokes it. Otherwise `retryAt` is set (L-8).
+        // Not found: another revoke came first. Not leader: the next leader revokes it. Otherwise `retryAt` is set (L-8).
         if (error !== errors.leaseNotFound && error !== errors.notLeader) this.#deps.onRevokeFailed(id, error);
       })
       .finally(() => {

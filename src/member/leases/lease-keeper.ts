@@ -9,6 +9,7 @@ import type { Replica } from "../../replica/replica.ts";
 import type { Applied } from "../../state/machine.ts";
 import { LeaseCheckpoints } from "./lease-checkpoints.ts";
 import { LeaseClock } from "./lease-clock.ts";
+import { leaseGuard } from "./lease-guard.ts";
 import { LeaseRequests } from "./lease-requests.ts";
 import { WorkingTime } from "./working-time.ts";
 
@@ -40,9 +41,9 @@ export class LeaseKeeper implements Part {
       electionMs: config.electionMs,
       minTtlSeconds: minLeaseTtlSeconds(config),
       confirmLeadership: () => replica.confirmLeadership(),
-      revoke: (ID, term) => replica.propose({ leaseRevoke: { ID } }, term),
+      revoke: (ID, term) => replica.propose({ leaseRevoke: { ID } }, leaseGuard(replica, term, [ID])),
       dropCheckpoint: (ID, term) =>
-        replica.propose({ leaseCheckpoint: { checkpoints: [{ ID, remainingTTL: 0 }] } }, term),
+        replica.propose({ leaseCheckpoint: { checkpoints: [{ ID, remainingTTL: 0 }] } }, leaseGuard(replica, term, [])),
       onRevokeFailed: (id, error) =>
         log.warn(
           { "lease-id": hexId(BigInt.asUintN(64, id)), error: String(error) },

@@ -94,9 +94,9 @@ export const serverMutants: readonly Mutant[] = [
   // Lease time.
   {
     name: "expiry-by-a-deposed-leader",
-    file: "src/replica/proposals.ts",
-    from: `if (pending.leaderTerm !== 0 && (role !== "leader" || pending.leaderTerm !== term)) {`,
-    to: `if (pending.leaderTerm !== 0 && role !== "leader" && role !== "follower") {`,
+    file: "src/member/leases/lease-guard.ts",
+    from: `if (soft.role !== "leader" || soft.term !== term)`,
+    to: `if (soft.role !== "leader" && soft.role !== "follower")`,
     why:
       "A leader proposes the revoke of an expired lease, and is blocked. When it resumes, it forwards the revoke to its " +
       "successor, where the lease has got its full time again.",
