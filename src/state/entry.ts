@@ -29,7 +29,8 @@ export type EntryCommand =
 /** Tags of InternalRaftRequest.range (3) and lease_checkpoint (11). All fields between them are known commands. */
 const FIRST_KEY_VALUE_TAG = 0x1a;
 const LAST_KEY_VALUE_TAG = 0x5a;
-const LEASE_REVOKE_TAG = 0x4a;
+/** The commands on keys come before lease_grant (8). */
+const LEASE_GRANT_TAG = 0x42;
 
 /**
  * Reads the data of a normal entry: an InternalRaftRequest, or one of the two requests that members of etcd 3.5 still write
@@ -65,10 +66,10 @@ export function isKeyValueEntry({ type, data }: Pick<Entry, "data"> & { readonly
   return type === ENTRY_NORMAL && startsWithKeyValue(data);
 }
 
-/** Returns the id of the lease that the entry revokes, or 0n. Decodes no other command on keys and leases. */
-export function revokedLease({ type, data }: Pick<Entry, "type" | "data">): bigint {
-  if (type !== ENTRY_NORMAL || (data[0] !== LEASE_REVOKE_TAG && startsWithKeyValue(data))) return 0n;
-  return tryDecode(InternalRaftRequest, data)?.leaseRevoke?.ID ?? 0n;
+/** Returns the request of an entry. Undefined if it is a command on keys, which are most entries, or has another format. */
+export function requestUnlessOnKeys({ type, data }: Pick<Entry, "type" | "data">): InternalRaftRequest | undefined {
+  const isOnKeys = startsWithKeyValue(data) && (data[0] as number) < LEASE_GRANT_TAG;
+  return type !== ENTRY_NORMAL || isOnKeys ? undefined : tryDecode(InternalRaftRequest, data);
 }
 
 function startsWithKeyValue(data: Uint8Array): boolean {

@@ -83,6 +83,7 @@ export interface Leases {
   readonly size: number;
   /** Estimated V8 heap that the leases take, including the deadlines that a leader keeps for them. */
   readonly heapBytes: number;
+  /** Returns the same object until the lease is revoked. */
   get(id: bigint): Lease | undefined;
   /** In ascending order, compared as signed 64-bit integers. */
   ids(): readonly bigint[];

@@ -5,6 +5,7 @@ import { errors } from "../../src/api/errors.ts";
 import { promised } from "../../src/api/waiter.ts";
 import type { Limits } from "../../src/config/limits.ts";
 import type { Member } from "../../src/member/member.ts";
+import { sleep } from "../../src/replica/timers.ts";
 import type { Command } from "../../src/state/command.ts";
 import { MemoryDisk } from "../../storage/disk/memory-disk.ts";
 import { FakeEnv } from "../platform/fake-env.ts";
@@ -56,6 +57,16 @@ async function propose(command: Command): Promise<unknown> {
   const outcome = member.server.propose(command, PATIENT).catch((error: unknown) => error);
   await env.advance(100);
   return await outcome;
+}
+
+/** Proposes the command while the disk stands still for this time. */
+async function withoutDisk(ms: number, command: Command): Promise<void> {
+  const written = gate();
+  disk.before = () => written;
+  track(member.propose(command));
+  await env.advance(ms);
+  written.open();
+  await env.advance(100);
 }
 
 test("V-7: a new cluster of one has term 2, revision 1 and four entries: the member, the leader's, the name, the version", async () => {
@@ -136,21 +147,52 @@ test("a revoke and a grant that are proposed in the turn of an expiry come befor
   expect(get(7n)).toMatchObject({ ttlSeconds: 1_000 });
 });
 
-test("a lease expires although a revoke of it was refused at that time", async () => {
+test("a lease expires although refused revokes and grants of its id are in the log all the time", async () => {
   const { server } = member;
   await propose({ leaseGrant: { ID: 7n, TTL: 5 } });
-  const alarm = { memberID: server.memberId, alarm: pb.AlarmType.CORRUPT };
+  const alarm = (action: number): Command => ({
+    alarm: { action, memberID: server.memberId, alarm: pb.AlarmType.CORRUPT },
+  });
+  const { ACTIVATE, DEACTIVATE } = pb.AlarmRequestAlarmAction;
+  const refused = [alarm(ACTIVATE), { leaseRevoke: { ID: 7n } }, { leaseGrant: { ID: 7n, TTL: 5 } }, alarm(DEACTIVATE)];
+  disk.before = () => sleep(env, 150);
+  for (let ms = 0; ms < 12_000; ms += 100) {
+    for (const command of refused) track(member.propose(command));
+    await env.advance(100);
+  }
+  expect(server.state.leases.get(7n)).toBeUndefined();
+  disk.before = () => undefined;
+});
+
+test("L-10: a revoke that waits for the disk keeps no other lease from its checkpoint", async () => {
+  const { server } = member;
+  await Promise.all([7n, 8n].map((ID) => propose({ leaseGrant: { ID, TTL: 600 } })));
+  await env.advance(295_000);
+  await withoutDisk(20_000, { leaseRevoke: { ID: 7n } });
+  expect(server.state.leases.get(8n)?.remainingSeconds).toBeGreaterThan(0);
+});
+
+test("L-4: the renewal of an expired lease is not answered for the next lease with its id", async () => {
+  const { server } = member;
+  await propose({ leaseGrant: { ID: 7n, TTL: 5 } });
   const written = gate();
   disk.before = () => written;
-  track(server.propose({ alarm: { ...alarm, action: pb.AlarmRequestAlarmAction.ACTIVATE } }, PATIENT));
-  track(server.propose({ leaseRevoke: { ID: 7n } }, PATIENT));
-  track(server.propose({ alarm: { ...alarm, action: pb.AlarmRequestAlarmAction.DEACTIVATE } }, PATIENT));
   await env.advance(6_000);
+  const renewal = track(promised<number>((waiter) => server.leaseKeepAlive(7n, PATIENT, waiter)));
+  track(server.propose({ leaseGrant: { ID: 7n, TTL: 1_000 } }, PATIENT));
+  await env.advance(100);
   written.open();
   await env.advance(100);
-  expect(server.state.leases.get(7n)).toBeDefined();
-  await env.advance(4_000);
-  expect(server.state.leases.get(7n)).toBeUndefined();
+  expect([renewal.state, server.state.leases.get(7n)?.ttlSeconds]).toEqual([0, 1_000]);
+});
+
+test("N-15: the version is not lowered behind the cancellation of a downgrade", async () => {
+  track(member.propose({ downgradeInfoSet: { enabled: true, ver: "3.5.0" } }));
+  await env.advance(1);
+  const { cluster } = member.server.state;
+  expect([cluster.downgrade.enabled, cluster.version]).toEqual([true, "3.6.0"]);
+  await withoutDisk(5_000, { downgradeInfoSet: { enabled: false, ver: "" } });
+  expect([cluster.downgrade.enabled, cluster.version]).toEqual([false, "3.6.0"]);
 });
 
 test("C-3: when a physical compaction gets its response, its rows are removed from the disk", async () => {

@@ -11,7 +11,7 @@ import type { Replica } from "../../replica/replica.ts";
 import type { Trouble } from "../../replica/strain.ts";
 import type { Applied } from "../../state/machine.ts";
 import { publish } from "../publishing.ts";
-import { ClusterVersion } from "./cluster-version.ts";
+import { ClusterVersion, versionGuard } from "./cluster-version.ts";
 import { Departure } from "./departure.ts";
 import { warnOfOtherLimit } from "./learner-limit.ts";
 import { Membership } from "./membership.ts";
@@ -68,7 +68,7 @@ export class ClusterKeeper implements Part {
       versions: () => versionsOf(cluster, config.etcdVersion),
       pollMs: config.limits.versionPollMs,
       electionMs: config.electionMs,
-      propose: (command) => replica.propose(command),
+      propose: (command) => replica.propose(command, versionGuard(replica)),
     });
     this.#versionLog = new VersionLog(replica);
     this.departure = new Departure(replica, onRemoved);

@@ -1,10 +1,14 @@
+import { unapplied } from "../../../raft/raft.ts";
+import { errors } from "../../api/errors.ts";
 import { hexId } from "../../api/ids.ts";
 import { compareVersions, OLDEST_ETCD_VERSION } from "../../api/versions.ts";
 import type { PeerTransport } from "../../peer/transport.ts";
 import { forDistance } from "../../platform/distance.ts";
 import type { Timer } from "../../platform/env.ts";
+import type { Guard } from "../../replica/proposals.ts";
 import type { Replica } from "../../replica/replica.ts";
 import type { Command } from "../../state/command.ts";
+import { requestUnlessOnKeys } from "../../state/entry.ts";
 import type { Cluster } from "../../state/machine.ts";
 import type { Versions } from "./versions.ts";
 
@@ -136,6 +140,19 @@ export class ClusterVersion {
       return undefined;
     }
   }
+}
+
+/** The leader decides by the applied state. Behind the cancellation of a downgrade, its decision would lower the version for good. */
+export function versionGuard({ machine: { cluster }, raft }: Replica): Guard {
+  const { enabled } = cluster.downgrade;
+  return ({ role }, batch) => {
+    if (role !== "leader") return errors.notLeader;
+    const ahead = [...(unapplied(raft) ?? []), ...batch];
+    const isChanged =
+      cluster.downgrade.enabled !== enabled ||
+      ahead.some((entry) => requestUnlessOnKeys(entry)?.downgradeInfoSet !== undefined);
+    return enabled && isChanged ? errors.downgradeNotInflight : undefined;
+  };
 }
 
 function lowestOf(versions: readonly (string | undefined)[]): string | undefined {

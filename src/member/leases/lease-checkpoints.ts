@@ -27,7 +27,7 @@ export class LeaseCheckpoints {
     this.#timers.after(config.limits.leaseCheckpointScanMs, () => {
       this.#store()
         .catch((error: unknown) => {
-          if (error === errors.notLeader || error === errors.leaseNotFound || error === errors.stopped) return;
+          if (error === errors.notLeader || error === errors.stopped) return;
           log.warn({ error: String(error) }, "failed to store the remaining time of leases");
         })
         .finally(() => this.start());
@@ -58,6 +58,14 @@ export class LeaseCheckpoints {
     const { config, role } = this.#replica;
     const checkpoints = this.#clock.createCheckpoints(ids, config.limits.leaseCheckpointSeconds);
     if (checkpoints.length === 0) return;
-    await this.#replica.propose({ leaseCheckpoint: { checkpoints } }, leaseGuard(this.#replica, role.term, ids));
+    const guard = leaseGuard(
+      this.#replica,
+      role.term,
+      checkpoints.map(({ ID }) => ID),
+    );
+    await this.#replica.propose({ leaseCheckpoint: { checkpoints } }, guard).catch((error: unknown) => {
+      // One of the leases was replaced. The next scan finds the others again.
+      if (error !== errors.leaseNotFound) throw error;
+    });
   }
 }

@@ -5,7 +5,7 @@ import type { Limits } from "../../config/limits.ts";
 import type { Env, Timer } from "../../platform/env.ts";
 import type { Observer } from "../../platform/observer.ts";
 import { nextTurn } from "../../replica/timers.ts";
-import type { LeaseFact, Leases } from "../../state/machine.ts";
+import type { Lease, LeaseFact, Leases } from "../../state/machine.ts";
 import { DueQueue, type Queued } from "./due-queue.ts";
 import { ExpirySpread } from "./expiry-spread.ts";
 
@@ -206,7 +206,7 @@ export class LeaseClock {
 
   /**
    * Renews a lease. `waiter` receives the full time-to-live in seconds, or 0 for an unknown lease. An expired lease is not
-   * renewed: the renewal waits until its revoke has succeeded or failed (L-4). Fails with errors.notLeader if this member
+   * renewed: the renewal waits until it is revoked (L-4). Fails with errors.notLeader if this member
    * does not lead.
    */
   renew(id: bigint, waiter: Waiter<number>): void {
@@ -286,23 +286,27 @@ export class LeaseClock {
 
   /** After each wait, a quorum must confirm this leader again. */
   async #answerLater(id: bigint, waiter: Waiter<number>, first: Promise<void>): Promise<void> {
+    const lease = this.#deps.leases.get(id);
     for (
       let obstacle: Promise<void> | undefined = first;
       obstacle !== undefined;
-      obstacle = this.#tryAnswer(id, waiter)
+      obstacle = this.#tryAnswer(id, waiter, lease)
     ) {
       await obstacle;
       await this.keptDuring(id, this.#deps.confirmLeadership());
     }
   }
 
-  /** Answers the renewal, or returns what it must wait for: the revoke of the lease, or the removal of its checkpoint. */
-  #tryAnswer(id: bigint, waiter: Waiter<number>): Promise<void> | undefined {
+  /**
+   * Answers the renewal, or returns what it must wait for: the revoke of the lease, or the removal of its checkpoint. After a
+   * wait, the renewal is still for the lease `before`, not for a new one with its id.
+   */
+  #tryAnswer(id: bigint, waiter: Waiter<number>, before?: Lease): Promise<void> | undefined {
     const { env, leases, observer } = this.#deps;
     const deadline = this.#deadlineOf(id);
     const lease = leases.get(id);
     if (this.#deadlines === undefined) waiter.fail(errors.notLeader);
-    else if (lease === undefined || deadline === undefined) waiter.succeed(0);
+    else if (lease === undefined || deadline === undefined || lease !== (before ?? lease)) waiter.succeed(0);
     else if (hasExpired(deadline, env.now())) return this.#revoked(id);
     else if (lease.remainingSeconds > 0 || deadline.checkpoint > 0) return this.#dropCheckpoint(deadline);
     else {
@@ -457,7 +461,7 @@ export class LeaseClock {
         this.#deps.observer.leasesExpired++;
       })
       .catch((error: unknown) => {
-        // Not found: another revoke came first. Not leader: the next leader revokes it. Otherwise `retryAt` is set (L-8).
+        // Not found: another revoke has come first. Not leader: the next leader revokes it. Otherwise `retryAt` is set (L-8).
         if (error !== errors.leaseNotFound && error !== errors.notLeader) this.#deps.onRevokeFailed(id, error);
       })
       .finally(() => {

@@ -1,23 +1,41 @@
-import { unapplied } from "../../../raft/raft.ts";
+import { status, unapplied } from "../../../raft/raft.ts";
+import type { Proposal } from "../../../raft/types.ts";
 import { errors } from "../../api/errors.ts";
 import type { Guard } from "../../replica/proposals.ts";
 import type { Replica } from "../../replica/replica.ts";
-import { revokedLease } from "../../state/entry.ts";
+import { requestUnlessOnKeys } from "../../state/entry.ts";
+import type { Lease } from "../../state/machine.ts";
+
+/** For each lease that seemed to be replaced: an index at which that is decided. */
+const decidedAt = new WeakMap<Lease, number>();
 
 /**
  * Guards a command that the leader of `term` has decided by its clock of leases. Only that leader may append it (lease-clock.ts).
  *
- * The command names the leases by their `ids`, and clients may choose an id again. Behind a revoke and a grant in the log, it would end or
- * shorten the new lease. So it fails with leaseNotFound if a revoke of one of the leases was applied since this call, or comes
- * before it in the log. If that revoke is refused, the next scan repeats the command.
+ * The command names the leases by their `ids`, and clients may choose an id again. Behind a revoke and a grant of that id, it would
+ * end or shorten the new lease. So it fails with leaseNotFound there, and the next scan repeats it if the revoke is refused.
  */
 export function leaseGuard({ machine, raft }: Replica, term: number, ids: readonly bigint[]): Guard {
   const leases = new Map(ids.map((id) => [id, machine.leases.get(id)]));
+
+  const isReplaced = (batch: readonly Proposal[]): boolean => {
+    const revoked = new Set(ids.filter((id) => machine.leases.get(id) !== leases.get(id)));
+    if ([...revoked].some((id) => machine.leases.get(id) !== undefined)) return true;
+    for (const entry of [...(unapplied(raft) ?? []), ...batch]) {
+      const { leaseRevoke, leaseGrant } = requestUnlessOnKeys(entry) ?? {};
+      if (leaseRevoke !== undefined) revoked.add(leaseRevoke.ID);
+      const lease = leaseGrant !== undefined && revoked.has(leaseGrant.ID) ? leases.get(leaseGrant.ID) : undefined;
+      if (lease === undefined) continue;
+      if (!decidedAt.has(lease)) decidedAt.set(lease, status(raft).lastIndex + batch.length);
+      // A user without permission must not keep a lease alive by sending both requests all the time.
+      const hasSurvived = machine.leases.get(lease.id) === lease && machine.appliedIndex >= (decidedAt.get(lease) ?? 0);
+      if (!hasSurvived) return true;
+    }
+    return false;
+  };
+
   return (soft, batch) => {
     if (soft.role !== "leader" || soft.term !== term) return errors.notLeader;
-    const isRevoked =
-      ids.some((id) => machine.leases.get(id) !== leases.get(id)) ||
-      [...(unapplied(raft) ?? []), ...batch].some((entry) => leases.has(revokedLease(entry)));
-    return isRevoked ? errors.leaseNotFound : undefined;
+    return ids.length > 0 && isReplaced(batch) ? errors.leaseNotFound : undefined;
   };
 }

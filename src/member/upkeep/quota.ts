@@ -230,7 +230,7 @@ export class Quota {
       const hasMoreToFree = hasRemovalEnded || history.compactRevision !== compactRevision;
       if (!hasMoreToFree) break;
     }
-    // Catching up has also applied the pending proposals, which count for more than they take.
+    // Pending proposals count for more than they take, and the last catch-up may have applied them.
     return fits();
   }
 

@@ -170,7 +170,7 @@ describe("L-4: renewal", () => {
     leases.grant(7n, 60, 3);
     clock.promote(TERM);
     const dropped = gate();
-    dropCheckpoint = (id) => dropped.then(() => leases.grant(id, 60));
+    dropCheckpoint = (id) => dropped.then(() => void Object.assign(leases.get(id) ?? {}, { remainingSeconds: 0 }));
     const renewal = track(renew(7n));
     await env.advance(1_000);
     expect(renewal.state).toBe("waiting");

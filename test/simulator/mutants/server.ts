@@ -10,7 +10,7 @@ export const serverMutants: readonly Mutant[] = [
     let bytes = 0;
     let taken = 0;`,
     to: `    for (const pending of this.#pending.values()) {
-      if (pending.term === 0 || pending.term >= term) continue;
+      if (pending.term === 0 || pending.term >= soft.term) continue;
       pending.term = 0;
       this.#submittedBytes -= pending.proposal.data.length;
       this.#held.push(pending);
