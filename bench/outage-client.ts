@@ -2,6 +2,9 @@ import { setTimeout as sleep } from "node:timers/promises";
 import { rpcs } from "../proto/generated/services.ts";
 import type { ApiClient } from "../test/e2e/client.ts";
 
+// Hundreds of puts fail at once when the leader changes. Their stack traces would block this process, and count as an outage.
+Error.stackTraceLimit = 0;
+
 const PAUSE_MS = 4;
 /** Lost puts wait for their timeout. Beyond this many, more would only measure how a server drains them. */
 const MAX_WAITING_PUTS = 1_000;
