@@ -101,6 +101,7 @@ class HttpPeerTransport implements PeerTransport {
       names: this.#names,
       tls,
       hooks: {
+        absence: this.#callbacks.absence,
         isRemoved: (id) => this.#callbacks.isRemoved(id),
         isPeer: (id) => this.#peers.has(id),
         acceptStream: (from, type, response) => this.#peers.get(from)?.acceptStream(type, response),

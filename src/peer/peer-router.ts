@@ -14,7 +14,8 @@ import { SnapshotIntake } from "./snapshot-intake.ts";
 import { SEGMENTS_PATH, SNAPSHOT_PATH } from "./snapshot-upload.ts";
 import { type PeerCallbacks, type PeerHttpAnswer, SnapshotRefusedError } from "./transport.ts";
 
-export interface RouterHooks extends Pick<PeerCallbacks, "isRemoved" | "onMessage" | "onSnapshot" | "handle"> {
+export interface RouterHooks
+  extends Pick<PeerCallbacks, "isRemoved" | "onMessage" | "onSnapshot" | "handle" | "absence"> {
   isPeer(id: NodeId): boolean;
   /** The response's headers were sent and announce a chunked body. The callee owns the response from now on. */
   acceptStream(from: NodeId, type: StreamType, response: ServerResponse): void;
@@ -35,6 +36,10 @@ type Reply = PeerHttpAnswer | Refusal | undefined;
 
 function refusal(status: number, text: string): Refusal {
   return { status, text };
+}
+
+function unavailable(reason: string): PeerHttpAnswer {
+  return { status: 503, body: `${reason}\n` };
 }
 
 function methodNotAllowed(allowed: string): PeerHttpAnswer {
@@ -102,6 +107,7 @@ export class PeerRouter {
     const from = parseId(id);
     if (from === undefined) return refusal(404, "invalid from");
     if (hooks.isRemoved(from)) return refusal(410, "");
+    if (hooks.absence !== undefined) return unavailable(hooks.absence);
     if (!hooks.isPeer(from)) {
       this.#addRemote(from, request);
       return refusal(404, "error sender not found");
@@ -135,6 +141,8 @@ export class PeerRouter {
     const { limits, identity, hooks } = this.#options;
     const body = await this.#bodies.receive(request, limits.messageBytes);
     if (!Buffer.isBuffer(body)) return body;
+    // After the body, so that the connection stays open.
+    if (hooks.absence !== undefined) return unavailable(hooks.absence);
     let message: Message;
     try {
       message = decodeMessage(body);

@@ -131,6 +131,7 @@ test("a member of two waits, and stops healing after ten copies", async () => {
   await damageLog(member);
   member.start();
   await member.logged("the cluster has no majority without member");
+  await cluster.member(1).logged("refused with 503: the member is healing");
   await member.kill();
 
   for (let n = 1; n <= 10; n++) await mkdir(join(member.dataDir, `damaged-${n}`));

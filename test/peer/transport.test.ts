@@ -53,6 +53,20 @@ describe("two members", () => {
     expect(b.transport.traffic(1n)?.receivedBytes).toBeGreaterThan(rounds * 100);
   });
 
+  it("count one that takes no part in Raft as inactive, and learn why", async () => {
+    const absent = await openMember(2n, { absence: "the member is healing" });
+    const member = await dialling(absent.url);
+    const reason = "refused with 503: the member is healing";
+    await until(() => member.lines.some(({ fields }) => fields.error === reason), "the reason is logged");
+    for (const count of [1, 2, 3]) {
+      member.transport.send([heartbeat(1n, 2n, count)]);
+      await until(() => member.unreachable.length + absent.received.length >= count, "the end of the heartbeat");
+    }
+    expect(absent.received).toEqual([]);
+    expect(member.logged("peer became active")).toBe(false);
+    expect(member.gone).toEqual([]);
+  });
+
   it("detect the end of the other's process, but not a refusal", async () => {
     const [a, b] = await pair();
     a.transport.send([heartbeat(1n, 2n, 1)]);

@@ -17,7 +17,7 @@ export interface IntakeDeps extends Omit<SnapshotReceiverDeps, "commitIndex" | "
   readonly onEnded: () => void;
 }
 
-/** The peer port of a member that heals. It accepts one state that is recent enough, and ignores Raft. */
+/** The peer port of a member that heals. It accepts one state that is recent enough, and takes no part in Raft. */
 export class Intake implements PeerCallbacks {
   /** The received state. It is complete and on disk. */
   point: LogPoint | undefined;
@@ -75,10 +75,9 @@ export class Intake implements PeerCallbacks {
     return this.#receiver.stop();
   }
 
+  readonly absence = "the member is healing";
   readonly handle = async (_method: string, path: string) =>
-    path === SNAPSHOT_FORMAT_PATH
-      ? { status: 200, body: SEGMENTS_FORMAT }
-      : { status: 503, body: "the member is healing\n" };
+    path === SNAPSHOT_FORMAT_PATH ? { status: 200, body: SEGMENTS_FORMAT } : { status: 503, body: `${this.absence}\n` };
   readonly isRemoved = (): boolean => false;
   readonly onMessage = ignore;
   readonly onUnreachable = ignore;
