@@ -6,14 +6,17 @@ import type { Replica } from "../../replica/replica.ts";
 import { requestUnlessOnKeys } from "../../state/entry.ts";
 import type { Lease } from "../../state/machine.ts";
 
-/** For each lease that seemed to be replaced: an index at which that is decided. */
-const decidedAt = new WeakMap<Lease, number>();
+/** For each lease that seemed to be replaced: an index at which that is decided, unless another leader replaces the entries. */
+const decidedAt = new WeakMap<Lease, { readonly term: number; readonly index: number }>();
 
 /**
  * Guards a command that the leader of `term` has decided by its clock of leases. Only that leader may append it (lease-clock.ts).
  *
  * The command names the leases by their `ids`, and clients may choose an id again. Behind a revoke and a grant of that id, it would
  * end or shorten the new lease. So it fails with leaseNotFound there, and the next scan repeats it if the revoke is refused.
+ *
+ * A lease that has survived such a pair is not guarded for the rest of the term. Otherwise a user without permission could keep it
+ * alive by sending both requests all the time.
  */
 export function leaseGuard({ machine, raft }: Replica, term: number, ids: readonly bigint[]): Guard {
   const leases = new Map(ids.map((id) => [id, machine.leases.get(id)]));
@@ -26,9 +29,12 @@ export function leaseGuard({ machine, raft }: Replica, term: number, ids: readon
       if (leaseRevoke !== undefined) revoked.add(leaseRevoke.ID);
       const lease = leaseGrant !== undefined && revoked.has(leaseGrant.ID) ? leases.get(leaseGrant.ID) : undefined;
       if (lease === undefined) continue;
-      if (!decidedAt.has(lease)) decidedAt.set(lease, status(raft).lastIndex + batch.length);
-      // A user without permission must not keep a lease alive by sending both requests all the time.
-      const hasSurvived = machine.leases.get(lease.id) === lease && machine.appliedIndex >= (decidedAt.get(lease) ?? 0);
+      let decided = decidedAt.get(lease);
+      if (decided?.term !== term) {
+        decided = { term, index: status(raft).lastIndex + batch.length };
+        decidedAt.set(lease, decided);
+      }
+      const hasSurvived = machine.leases.get(lease.id) === lease && machine.appliedIndex >= decided.index;
       if (!hasSurvived) return true;
     }
     return false;
