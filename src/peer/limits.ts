@@ -65,7 +65,7 @@ export const DEFAULT_PEER_LIMITS = {
   /**
    * Either side aborts a snapshot transfer if no data was transferred for this long. The total time is not limited,
    * because it depends on the size. For the same reason the sender waits for the response as long as the peer is active
-   * on other connections.
+   * on other connections, or answers probes.
    */
   snapshotIdleMs: 30_000,
 };

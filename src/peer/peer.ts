@@ -242,7 +242,10 @@ export class Peer {
         timeoutMs,
       });
       this.roundTripMs = status === 200 ? env.now() - startedAt : undefined;
-      if (this.roundTripMs !== undefined) this.#roundTrips.observe(this.roundTripMs / 1_000);
+      if (this.roundTripMs !== undefined) {
+        this.#roundTrips.observe(this.roundTripMs / 1_000);
+        this.reachability.probed();
+      }
     } catch (error) {
       this.roundTripMs = undefined;
       logger.debug({ "remote-peer-id": formatId(this.#id), error: describe(error) }, "a probe of a peer failed");

@@ -11,19 +11,24 @@ export class Reachability {
   /** When the peer was lost, in milliseconds since 1970. 0 while it is active, and if it has never been. */
   lostAt = 0;
   activeSince: number | undefined;
-  /** When the peer last became inactive, or when it was added. */
-  #inactiveAt: number;
+  /** When the peer was added, last became inactive, or last answered a probe. */
+  #aliveAt: number;
 
   constructor(env: Env, logger: Logger, peerId: string) {
     this.#env = env;
     this.#logger = logger;
     this.#peerId = peerId;
-    this.#inactiveAt = env.now();
+    this.#aliveAt = env.now();
   }
 
   /** Undefined while the peer is active. */
-  get inactiveSince(): number | undefined {
-    return this.activeSince === undefined ? this.#inactiveAt : undefined;
+  get silentSince(): number | undefined {
+    return this.activeSince === undefined ? this.#aliveAt : undefined;
+  }
+
+  /** A member that heals answers probes, and stays inactive. */
+  probed(): void {
+    this.#aliveAt = this.#env.now();
   }
 
   succeeded(): void {
@@ -41,7 +46,7 @@ export class Reachability {
     this.activeSince = undefined;
     this.disconnections++;
     this.lostAt = this.#env.wallClock();
-    this.#inactiveAt = this.#env.now();
+    this.#aliveAt = this.#env.now();
     this.#logger.warn(
       { "peer-id": this.#peerId, channel, error },
       "peer became inactive (message send to peer failed)",

@@ -255,7 +255,7 @@ class Attempt {
       case "answered":
         return this.#movedAt + limits.snapshotIdleMs;
       case "waiting":
-        return Math.max(this.#movedAt, reachability.inactiveSince ?? env.now()) + limits.snapshotIdleMs;
+        return Math.max(this.#movedAt, reachability.silentSince ?? env.now()) + limits.snapshotIdleMs;
     }
   }
 }

@@ -460,6 +460,15 @@ describe("a snapshot times out if", () => {
     await patient;
     expect(b.logged("a peer's snapshot broke off")).toBe(false);
   });
+
+  it("the receiver does not respond, but not while it heals and answers probes", async () => {
+    const snapshotIdleMs = 1_500;
+    const { got, onSnapshot } = recorder({ afterFile: () => sleep(2 * snapshotIdleMs) });
+    const b = await openMember(2n, { onSnapshot, absence: "the member is healing" });
+    const a = await dialling(b.url, { limits: { snapshotIdleMs, probeIntervalMs: 20 } });
+    await send(a, 2n, countingFile([]).file);
+    expect(got.ends).toEqual(["whole"]);
+  });
 });
 
 describe("a member is not harmed by a sender of snapshots that sends", () => {
