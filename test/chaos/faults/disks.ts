@@ -25,7 +25,11 @@ function powerLoss(choose: (scene: Scene) => readonly MemberProcess[]): Fault {
     async run(scene) {
       const { random, wait } = scene;
       const members = choose(scene);
-      const struck = await ordered(members, { kind: "write-cache", ms: random.between(30, 200) }, async () => {
+      // With equal disks, a follower has synced an entry when the leader has. One that acknowledges too early would not show.
+      const fast = members.length > 1 && random.chance(0.7) ? scene.cluster.leader : undefined;
+      const ms = random.between(30, 200);
+      const cache = (member: MemberProcess) => ({ kind: "write-cache", ms: member === fast ? ms / 10 : ms }) as const;
+      const struck = await ordered(members, cache, async () => {
         await wait(random.between(500, 1_500));
         await Promise.all(members.map((member) => member.hold("SIGKILL")));
       });

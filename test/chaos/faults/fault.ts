@@ -49,10 +49,10 @@ export function majorityOf({ cluster, random, victim }: Scene): MemberProcess[] 
 /** Gives an order to test builds until `during` resolves. Returns those that have carried it out. */
 export async function ordered(
   members: readonly MemberProcess[],
-  order: Order,
+  order: Order | ((member: MemberProcess) => Order),
   during: () => Promise<unknown>,
 ): Promise<MemberProcess[]> {
-  const ends = members.map((member) => member.order(order));
+  const ends = members.map((member) => member.order(typeof order === "function" ? order(member) : order));
   await during();
   return members.filter((_, index) => ends[index]?.());
 }
