@@ -12,7 +12,7 @@ test("a lease has survived a revoke and a grant only if they were applied in the
   leases.grant(7n, 5);
   const batch = [{ leaseRevoke: { ID: 7n } }, { leaseGrant: { ID: 7n, TTL: 5 } }].map((command) => ({
     type: ENTRY_NORMAL,
-    data: encodeCommand(command, 1n, 1_000),
+    data: encodeCommand(command, 1n, 1_000) as Buffer,
   }));
   const refusal = (term: number, index: number) => {
     const hardState = { term, vote: 1n, commit: index };
