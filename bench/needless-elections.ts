@@ -1,5 +1,5 @@
 /**
- * Runs three members without a fault, and fails if they elect another leader. Needs Linux.
+ * Runs three members without a fault, and fails if they elect another leader or a put fails. Needs Linux.
  *
  * usage: node --import tsx bench/needless-elections.ts [--minutes 120] [SITUATION...]   after `npm run build`
  */
@@ -8,6 +8,10 @@ import { setTimeout as sleep } from "node:timers/promises";
 import { parseArgs } from "node:util";
 import { rpcs } from "../proto/generated/services.ts";
 import { type Cluster, quorate, startCluster } from "../test/e2e/cluster.ts";
+import { closeAll } from "./begin-load.ts";
+import { startLoop, told } from "./closed-loop.ts";
+import { openRaw } from "./lane.ts";
+import { questionsOf } from "./questions.ts";
 
 interface Situation {
   /** Clients that write without a pause, at each member. */
@@ -31,23 +35,19 @@ const { values, positionals } = parseArgs({
 const minutes = Number(values.minutes);
 if (!(minutes > 0)) throw new Error(`--minutes must be a positive number, not ${values.minutes}`);
 
-/** Returns the number of puts. */
-async function write(cluster: Cluster, writers: number, end: number): Promise<number> {
-  let puts = 0;
-  const value = "v".repeat(256);
-  const writing = cluster.members.flatMap((member) =>
-    Array.from({ length: writers }, async (_, key) => {
-      for (; performance.now() < end; puts++) {
-        // An election fails puts, and shows in the term.
-        await cluster
-          .client(member)
-          .put(`${member.name}/${key}`, value)
-          .catch(() => puts--);
-      }
-    }),
-  );
-  await Promise.all([...writing, sleep(end - performance.now())]);
-  return puts;
+/** Returns the number of puts. With grpc-js, this process would be at its limit while the members are nearly idle. */
+async function write({ members }: Cluster, writers: number, ms: number): Promise<number> {
+  const lanes = await Promise.all(members.map(({ endpoint }) => openRaw(endpoint)));
+  const ask = questionsOf({ kind: "put", keys: 10_000, valueBytes: 256 }, 0);
+  const loop = startLoop({ lanes, clientsPerLane: writers, ask });
+  await sleep(ms);
+  await loop.stop();
+  closeAll(lanes);
+  if (loop.meter.faultCount > 0) {
+    console.log(`puts have failed: ${told(loop.meter)}`);
+    process.exitCode = 1;
+  }
+  return loop.answered();
 }
 
 async function elections(name: string, { writers, busyProcesses = 0, env }: Situation): Promise<number> {
@@ -64,7 +64,7 @@ async function elections(name: string, { writers, busyProcesses = 0, env }: Situ
     const end = performance.now() + minutes * 60_000;
     let puts = 0;
     while (performance.now() < end) {
-      puts += await write(cluster, writers, Math.min(end, performance.now() + 60_000));
+      puts += await write(cluster, writers, Math.min(end - performance.now(), 60_000));
       if (process.stderr.isTTY)
         process.stderr.write(`${name}: ${Math.ceil((end - performance.now()) / 60_000)} minutes left \r`);
     }
