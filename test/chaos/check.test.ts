@@ -2,8 +2,10 @@ import { writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { describe, expect, test } from "vitest";
 import type { Outcome } from "../simulator/history.ts";
-import { checkRound, operationsOf } from "./check.ts";
+import { outcomeOfError } from "../simulator/wire.ts";
+import { answeredIn, checkRound, operationsOf } from "./check.ts";
 import { OBSTACLES } from "./checkers/leases.ts";
+import { NOT_SENT } from "./clients/link.ts";
 import { FAULTS } from "./faults/table.ts";
 import { STEADY } from "./history.ts";
 import { DENIED, KEY, put, Story, UNKNOWN } from "./story.ts";
@@ -204,4 +206,13 @@ describe("the checkers of a chaos round", () => {
     expect(evidence.map(({ text }) => text)).toEqual(["stream 1: put register/0=a at 2", read]);
     expect(operationsOf(directory).map(({ text }) => text)).toEqual(["put register/0=a: revision 2", read]);
   });
+});
+
+test("only the requests that a member has answered count as checked", () => {
+  const story = new Story();
+  story.write(put(KEY, "a"));
+  story.call(put(KEY, "b"), DENIED);
+  story.call(put(KEY, "c"), UNKNOWN);
+  story.call(put(KEY, "d"), outcomeOfError(NOT_SENT.code, NOT_SENT.message));
+  expect(answeredIn(story.entries)).toBe(2);
 });

@@ -3,13 +3,15 @@ import { Helper } from "../stress/helper.ts";
 import type { ClientDesk } from "./clients/process.ts";
 import { PASSWORD, type Settings } from "./clients/site.ts";
 import { now, recordEvent } from "./events.ts";
+import { NO_OPTIMIZER } from "./programs.ts";
 
 export type Clients = Awaited<ReturnType<typeof startClients>>;
 
 /** The cluster must be new, and serve requests until this has resolved. */
 export async function startClients(settings: Omit<Settings, "role">) {
   const start = (role: Settings["role"]): Helper<ClientDesk> => {
-    const helper = new Helper<ClientDesk>("process.ts", "test/chaos/clients", [JSON.stringify({ ...settings, role })]);
+    const words = [JSON.stringify({ ...settings, role })];
+    const helper = new Helper<ClientDesk>("process.ts", "test/chaos/clients", words, [NO_OPTIMIZER]);
     void helper.ended.then((ending) => {
       const text = `the process of the clients "${role}" has ended with ${ending}`;
       if (ending !== 0) recordEvent(settings.directory, { kind: "problem", text, at: now() });

@@ -11,6 +11,7 @@ export const KEYS = {
   /** A random transaction that writes also puts a unique value here, by which the checkers recognize it. */
   mark: "mark",
   registers: "register/",
+  volleys: "volley/",
   leases: "lease/",
   /** The members write these for the lock service. */
   locks: "lock/",

@@ -6,16 +6,17 @@ import { existsSync, mkdirSync, mkdtempSync, rmSync } from "node:fs";
 import { join } from "node:path";
 import { exitCodeOf, runProgram, UsageError } from "../harness.ts";
 import { Counter, sum } from "../simulator/collections.ts";
-import { checkRound, operationsOf, type Verdict } from "./check.ts";
+import { answeredIn, checkRound, type Verdict } from "./check.ts";
 import { appendLine, eventsOf, now, readLines, recordEvent } from "./events.ts";
 import type { Feature } from "./faults/fault.ts";
 import { FAULTS } from "./faults/table.ts";
+import { historyOf } from "./history.ts";
 import { mistakes } from "./mistakes.ts";
 import { networkFeatures, PRIVATE } from "./network.ts";
 import { type Options, optionsOf, USAGE } from "./options.ts";
 import { planOf, type Settings } from "./plan.ts";
 import { checkWithPorcupine } from "./porcupine.ts";
-import { buildTestProgram, programAt, releasedProgram, root } from "./programs.ts";
+import { buildTestProgram, NO_OPTIMIZER, programAt, releasedProgram, root } from "./programs.ts";
 import { writeChaosReport } from "./report.ts";
 import { type Result, totalsText } from "./totals.ts";
 
@@ -54,7 +55,13 @@ async function setUp(options: Options): Promise<Setup> {
 
 async function play(settings: Settings, interrupted: AbortSignal): Promise<void> {
   const { directory, seconds, features } = settings;
-  const node = [process.execPath, "--import=tsx", join(import.meta.dirname, "round.ts"), JSON.stringify(settings)];
+  const node = [
+    process.execPath,
+    NO_OPTIMIZER,
+    "--import=tsx",
+    join(import.meta.dirname, "round.ts"),
+    JSON.stringify(settings),
+  ];
   const [command = "", ...words] = features.includes("namespaces") ? [...PRIVATE, ...node] : node;
   const child = spawn(command, words, { cwd: root, detached: true, stdio: ["pipe", "inherit", "inherit"] });
   const kill = (): void => {
@@ -84,9 +91,13 @@ async function play(settings: Settings, interrupted: AbortSignal): Promise<void>
   kill();
 }
 
-async function verdictsOf(directory: string, { porcupine }: Options): Promise<Verdict[]> {
+async function verdictsOf(
+  directory: string,
+  { porcupine }: Options,
+  entries = historyOf(directory),
+): Promise<Verdict[]> {
   const independent = porcupine ? await checkWithPorcupine(directory) : undefined;
-  return [...checkRound(directory), ...(independent ? [independent] : [])];
+  return [...checkRound(directory, entries), ...(independent ? [independent] : [])];
 }
 
 async function judge(directory: string, options: Options): Promise<Pick<Result, "faults" | "operations" | "failures">> {
@@ -98,7 +109,8 @@ async function judge(directory: string, options: Options): Promise<Pick<Result, 
     const problems = events.flatMap((event) => (event.kind === "problem" ? event.text : []));
     return { faults, operations: 0, failures: ["the round did not finish", ...problems] };
   }
-  const verdicts = await verdictsOf(directory, options);
+  const entries = historyOf(directory);
+  const verdicts = await verdictsOf(directory, options, entries);
   const failures = verdicts.flatMap(({ name, isSatisfied, summary }) => (isSatisfied ? [] : `${name}: ${summary}`));
   if (Object.keys(faults).length === 0) {
     const summary = "no fault took effect";
@@ -106,8 +118,7 @@ async function judge(directory: string, options: Options): Promise<Pick<Result, 
     verdicts.push({ name: "faults", isSatisfied: false, checked: 0, summary, evidence: [] });
   }
   if (failures.length > 0 || options.keep) await writeChaosReport(directory, verdicts);
-  const operations = operationsOf(directory).filter(({ outcome }) => outcome !== "unknown").length;
-  return { faults, operations, failures };
+  return { faults, operations: answeredIn(entries), failures };
 }
 
 async function checkAgain(directory: string, options: Options): Promise<boolean> {

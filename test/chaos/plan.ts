@@ -54,6 +54,10 @@ export function planOf({
     `--snapshot-catchup-entries=${random.pick([50, 5_000])}`,
     "--corrupt-check-time=10s",
     "--bcrypt-cost=4",
+    // Most requests of a round are slow, and their lines would hide the others.
+    ...(random.split("warnings").chance(0.8)
+      ? ["--warning-apply-duration=5s", "--warning-unary-request-duration=5s"]
+      : []),
   ];
   const withUsers = random.chance(0.3);
   const hasFew = faults.length <= FEW_KINDS;

@@ -15,6 +15,9 @@ const BUILDS = join(root, ".tools/chaos");
 /** The release from which members are upgraded. */
 export const UPGRADED_FROM = "c73ed26";
 
+/** The processes of a round end before optimized code has paid for its compilation. */
+export const NO_OPTIMIZER = "--no-opt";
+
 export interface Program {
   readonly command: readonly string[];
   /** It obeys the orders of inside/orders.ts. */
@@ -73,7 +76,7 @@ export async function buildTestProgram(mistake: Mistake | undefined): Promise<Pr
     plugins: [faults],
   });
   const engineFlags = execFileSync(join(root, "bin/engine-flags.sh"), { encoding: "utf8" }).match(/\S+/g) ?? [];
-  return { ...programAt(process.execPath, ...engineFlags, outfile), isTestBuild: true };
+  return { ...programAt(process.execPath, ...engineFlags, NO_OPTIMIZER, outfile), isTestBuild: true };
 }
 
 /** Builds the release once. Returns undefined in a clone that does not have its commit. */

@@ -9,7 +9,7 @@ export interface Result {
   readonly network: "namespaces" | "loopback";
   /** How often each kind took effect. */
   readonly faults: Readonly<Record<string, number>>;
-  /** The operations of clients that the checkers were given, without those of unknown outcome. */
+  /** The requests that a member has answered with a result or a refusal. */
   readonly operations: number;
   /** Empty if the round has passed. */
   readonly failures: readonly string[];

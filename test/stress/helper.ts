@@ -45,9 +45,14 @@ export class Helper<D extends Desk> {
   readonly #open = new Map<number, { resolve: (value: unknown) => void; reject: (error: Error) => void }>();
   #asked = 0;
 
-  constructor(file: string, folder = join("test", "stress"), words: readonly string[] = []) {
+  constructor(
+    file: string,
+    folder = join("test", "stress"),
+    words: readonly string[] = [],
+    nodeFlags: readonly string[] = [],
+  ) {
     this.#file = file;
-    this.#child = fork(join(root, folder, file), words, { cwd: root, execArgv: ["--import", "tsx"] });
+    this.#child = fork(join(root, folder, file), words, { cwd: root, execArgv: [...nodeFlags, "--import", "tsx"] });
     this.#child.on("message", ({ id, result, error }: Answer) => {
       const question = this.#open.get(id);
       this.#open.delete(id);

@@ -24,6 +24,13 @@ export interface Habits {
   readonly timeoutMs?: number;
 }
 
+interface Attempt<Response> {
+  readonly link: Link;
+  readonly from: number;
+  readonly until: number;
+  readonly result: Result<Response>;
+}
+
 /** Sends requests, each at most once, and records them with their outcomes. */
 export class Client {
   readonly name: string;
@@ -58,20 +65,29 @@ export class Client {
     return PutRequest.create({ key, lease, value: Buffer.from(value, "latin1") });
   }
 
-  async send({ rpc, message, recorded: request, read }: Call): Promise<Outcome> {
-    const { result, ...timed } = await this.#send(rpc, message);
+  async send(call: Call): Promise<Outcome> {
+    const attempt = await this.#send(call.rpc, call.message);
+    const outcome = this.conclude(call, attempt);
+    await this.#after(attempt.result);
+    return outcome;
+  }
+
+  /** Records a request that has ended. */
+  conclude({ recorded: request, read }: Call, attempt: Attempt<unknown>): Outcome {
+    const { result } = attempt;
     const outcome: Outcome = "response" in result ? { kind: "ok", response: read(result.response) } : failed(result);
-    this.site.record({ ...timed, kind: "call", user: this.#user, request, outcome });
+    this.site.record({ ...this.#ended(attempt), kind: "call", user: this.#user, request, outcome });
     const { knowledge } = this.site;
     if (outcome.kind === "ok") knowledge.revision = Math.max(knowledge.revision, outcome.response.revision);
-    await this.#after(result);
     return outcome;
   }
 
   /** Sends a request of another service than those of keys and leases. */
   async other<Q, A>(kind: OtherCall["kind"], subject: string, rpc: UnaryRpc<Q, A>, request: Q): Promise<Result<A>> {
-    const { result, ...timed } = await this.#send(rpc, request);
-    this.site.record({ ...timed, kind, subject, outcome: "response" in result ? { kind: "ok" } : failed(result) });
+    const attempt = await this.#send(rpc, request);
+    const { result } = attempt;
+    const outcome = "response" in result ? ({ kind: "ok" } as const) : failed(result);
+    this.site.record({ ...this.#ended(attempt), kind, subject, outcome });
     await this.#after(result);
     return result;
   }
@@ -111,7 +127,7 @@ export class Client {
     return "response" in result ? result.response.token : undefined;
   }
 
-  async #send<Q, A>(rpc: UnaryRpc<Q, A>, request: Q) {
+  async #send<Q, A>(rpc: UnaryRpc<Q, A>, request: Q): Promise<Attempt<A>> {
     const link = this.link;
     const headers = await this.prepare(link);
     const timeoutMs = this.#habits.timeoutMs ?? this.random.pick(TIMEOUTS_MS);
@@ -123,8 +139,12 @@ export class Client {
         ? link.exchange(rpc, request, headers, timeoutMs)
         : link.call(rpc, request, headers, timeoutMs));
     }
+    return { link, from, until: now(), result };
+  }
+
+  #ended({ link, from, until, result }: Attempt<unknown>) {
     if ("message" in result && OUTDATED_TOKEN.test(result.message)) this.forgetToken(link);
-    return { client: this.name, member: link.member, from, until: now(), result };
+    return { client: this.name, member: link.member, from, until };
   }
 
   async #after(result: Result<unknown>): Promise<void> {

@@ -27,18 +27,18 @@ const UNCONNECTED_MS = 2_000;
 /** The connection of one process to one member. It never repeats a request. */
 export class Link {
   readonly member: string;
-  readonly #url: string;
+  readonly url: URL;
   #client: Client;
   #heardAt = now();
 
   constructor(member: string, url: string) {
     this.member = member;
-    this.#url = url;
+    this.url = new URL(url);
     this.#client = this.#open();
   }
 
   #open(): Client {
-    return new Client(new URL(this.#url).host, credentials.createInsecure(), {
+    return new Client(this.url.host, credentials.createInsecure(), {
       "grpc.enable_retries": 0,
       "grpc.enable_http_proxy": 0,
       "grpc.enable_channelz": 0,

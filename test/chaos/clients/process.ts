@@ -9,6 +9,7 @@ import { readAtTheEnd, readEverywhere, useKeys, useRegisters } from "./keys.ts";
 import { awaitExpiries, keepSteadily, useLeases, useLock } from "./leases.ts";
 import { type Settings, Site } from "./site.ts";
 import { setUp, tryPermissions } from "./users.ts";
+import { sendVolleys } from "./volleys.ts";
 import { compactBehind, Watcher } from "./watches.ts";
 
 const FLUSH_MS = 250;
@@ -30,7 +31,12 @@ async function compactNowAndThen(): Promise<void> {
 
 const WORK: Record<Settings["role"], () => Promise<void>[]> = {
   watches: () => [...watchers.map((watcher) => watcher.run()), compactNowAndThen()],
-  keys: () => [...clients(8, "keys").map(useKeys), ...clients(2, "register").map(useRegisters), readEverywhere(site)],
+  keys: () => [
+    ...clients(8, "keys").map(useKeys),
+    ...clients(2, "register").map(useRegisters),
+    readEverywhere(site),
+    ...site.links.map((link) => sendVolleys(new Client(site, `volley-${link.member}`, { link }))),
+  ],
   sessions: () => [
     ...clients(2, "swapper").map(useRegisters),
     ...clients(6, "lease").map(useLeases),
