@@ -146,12 +146,10 @@ export class SnapshotReceiver {
     const bolt = await openBolt(file);
     const metadata = await pointOfFile(bolt);
     const named = message.snapshot.metadata;
-    if (metadata.index < named.index || metadata.term > message.term) {
-      throw new StoreFileError(
-        `it stands at entry ${metadata.index} of term ${metadata.term}, and was sent in term ${message.term} for one at ` +
-          `entry ${named.index} or later`,
-      );
-    }
+    const point = `it stands at entry ${metadata.index} of term ${metadata.term}`;
+    if (metadata.index < named.index)
+      throw new StoreFileError(`${point}, and was sent for one at entry ${named.index} or later`);
+    if (metadata.term > message.term) throw new StoreFileError(`${point}, and was sent in term ${message.term}`);
     observer.isBuildingStore = true;
     try {
       await adoptStore(bolt, backend, this.#throwIfStopped);

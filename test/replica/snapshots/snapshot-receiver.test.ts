@@ -120,7 +120,11 @@ describe("a received snapshot", () => {
     ["an invalid pair", { key: [[revisionKey(2, 0), Buffer.of(0xff)]] }, /pair is damaged/],
     ["no position", { meta: [] }, /there is no consistent_index/],
     ["an incomplete position", { meta: withMeta(CONSISTENT_INDEX, Buffer.of(1)) }, /has 1 bytes, not 8/],
-    ["an earlier position", { meta: withMeta(CONSISTENT_INDEX, encodeUint64(19)) }, /entry 19/],
+    [
+      "an earlier position",
+      { meta: withMeta(CONSISTENT_INDEX, encodeUint64(19)) },
+      /entry 19 of term 3, and was sent for one at entry 20 /,
+    ],
     ["a later term", { meta: withMeta(TERM, encodeUint64(4)) }, /of term 4, and was sent in/],
     ["no voters", { meta: withMembers({ voters: [], learners: [1n] }) }, /possible membership/],
     ["a member in both lists", { meta: withMembers({ voters: [1n], learners: [1n] }) }, /possible membership/],
