@@ -29,6 +29,8 @@ export const KEYS = {
 export const JOURNAL = "journal";
 /** The client that sends each renewal of its lease to all members. */
 export const STEADY = "steady";
+/** The names of the clients that send volleys begin with this. */
+export const VOLLEY = "volley";
 
 export type User = "root" | "app" | "guest" | "nobody";
 

@@ -16,7 +16,7 @@ const BUILDS = join(root, ".tools/chaos");
 export const UPGRADED_FROM = "c73ed26";
 
 /** The processes of a round end before optimized code has paid for its compilation. */
-export const NO_OPTIMIZER = "--no-opt";
+export const NO_OPTIMIZER = "--max-opt=1";
 
 export interface Program {
   readonly command: readonly string[];

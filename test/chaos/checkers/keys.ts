@@ -5,12 +5,17 @@ import { revisionAt } from "../../simulator/checkers/truth.ts";
 import { checkWatches as checkStreams } from "../../simulator/checkers/watch.ts";
 import { append } from "../../simulator/collections.ts";
 import type { Operation } from "../../simulator/history.ts";
-import type { Call, Watched } from "../history.ts";
+import { type Call, VOLLEY, type Watched } from "../history.ts";
 import { hasChanged, isCall, isWrite, type Replay, stampOf } from "./replay.ts";
 import { Findings, type Verdict } from "./verdict.ts";
 
 function simulated({ request, outcome, from, until }: Call): Operation {
   return { client: 0, member: 0, request, outcome, invoked: stampOf(from), returned: stampOf(until) };
+}
+
+/** One volley before the first fault would reach the least numbers of a round, so volleys are counted apart. */
+function count(findings: Findings, what: string, { client }: Call): void {
+  findings.count(client.startsWith(VOLLEY) ? `${what} in volleys` : what);
 }
 
 /**
@@ -24,7 +29,7 @@ export function checkWrites({ broken, writers }: Replay): Verdict {
   });
   for (const call of writers) {
     if (call !== undefined)
-      findings.count(call.outcome.kind === "ok" ? "acknowledged writes" : "writes without a response");
+      count(findings, call.outcome.kind === "ok" ? "acknowledged writes" : "writes without a response", call);
   }
   if (broken?.about === "write") findings.report(broken.message, ...broken.evidence);
   return findings.verdict();
@@ -45,7 +50,7 @@ export function checkLinearizable({ truth, witnesses, broken, entries }: Replay)
     const problem = (isRead ? readProblem(truth, operation) : undefined) ?? refusalProblem(truth, operation, true);
     if (problem !== undefined) findings.report(`${member}: ${problem}`, call);
     if (outcome.kind !== "ok") continue;
-    findings.count(request.kind === "txn" ? "transactions" : isRead ? "reads" : "writes");
+    count(findings, request.kind === "txn" ? "transactions" : isRead ? "reads" : "writes", call);
     const known = revisionAt(truth, call.from);
     const before = outcome.response.revision - (hasChanged(outcome.response) ? 1 : 0);
     if (before >= known) continue;
@@ -61,7 +66,7 @@ export function checkSerializable({ truth, entries }: Replay): Verdict {
   for (const call of entries.filter(isCall)) {
     const operation = simulated(call);
     if (readKind(operation) !== "serializable") continue;
-    if (call.outcome.kind === "ok") findings.count("reads");
+    if (call.outcome.kind === "ok") count(findings, "reads", call);
     const problem = readProblem(truth, operation) ?? refusalProblem(truth, operation, false);
     if (problem !== undefined) findings.report(`${call.member}: ${problem}`, call);
   }

@@ -3,7 +3,7 @@
 import { setTimeout as sleep } from "node:timers/promises";
 import { serve } from "../../stress/helper.ts";
 import { now, recordEvent } from "../events.ts";
-import { JOURNAL } from "../history.ts";
+import { JOURNAL, VOLLEY } from "../history.ts";
 import { Client } from "./client.ts";
 import { readAtTheEnd, readEverywhere, useKeys, useRegisters } from "./keys.ts";
 import { awaitExpiries, keepSteadily, useLeases, useLock } from "./leases.ts";
@@ -35,7 +35,7 @@ const WORK: Record<Settings["role"], () => Promise<void>[]> = {
     ...clients(8, "keys").map(useKeys),
     ...clients(2, "register").map(useRegisters),
     readEverywhere(site),
-    ...site.links.map((link) => sendVolleys(new Client(site, `volley-${link.member}`, { link }))),
+    ...site.links.map((link) => sendVolleys(new Client(site, `${VOLLEY}-${link.member}`, { link }))),
   ],
   sessions: () => [
     ...clients(2, "swapper").map(useRegisters),

@@ -1,14 +1,23 @@
 /** Damage to the synced data of a member that is down. The member has to return by healing. */
 import { existsSync, readdirSync, readFileSync, rmSync, statSync, writeFileSync } from "node:fs";
 import { join, relative } from "node:path";
+import { CRC, parseFrame } from "../../../storage/wal/wal-record.ts";
 import type { Random } from "../../simulator/random.ts";
 import { effectOn, type Fault, type Faults } from "./fault.ts";
 
 /** Returns the damaged content. It may change only bytes before `end`, of which at least one is not zero. */
 type Harm = (content: Buffer, at: number, end: number, random: Random) => Buffer;
 
-/** Damage to the last writes of a log looks like a write that a crash tore (storage/wal/wal-tail.ts). */
-const LAST_WRITES_BYTES = 16_384;
+/** Damage behind the last settled mark of a log looks like a write that a crash tore (storage/wal/wal-tail.ts). */
+function lastMarkIn(segment: Buffer): number {
+  let mark = 0;
+  for (let at = 0; ; ) {
+    const frame = parseFrame(segment, at, segment.length);
+    if (frame.kind !== "record") return mark;
+    if (frame.type === CRC) mark = at;
+    at = frame.end;
+  }
+}
 
 function filesIn(folder: string, pattern: RegExp): string[] {
   const names = existsSync(folder) ? readdirSync(folder).sort() : [];
@@ -25,7 +34,7 @@ function damageFile(dataDir: string, random: Random, harm: Harm, sparesNewestLog
   const groups = random.shuffled([sparesNewestLog ? log.slice(0, -1) : log, segments, table]);
   for (const file of groups.flatMap((files) => random.shuffled(files))) {
     const content = readFileSync(file);
-    const end = content.findLastIndex((byte) => byte !== 0) + 1 - (file === log.at(-1) ? LAST_WRITES_BYTES : 0);
+    const end = file === log.at(-1) ? lastMarkIn(content) : content.findLastIndex((byte) => byte !== 0) + 1;
     if (end <= 0) continue;
     const from = random.below(end);
     const at = from + content.subarray(from, end).findIndex((byte) => byte !== 0);
