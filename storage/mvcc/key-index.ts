@@ -238,7 +238,8 @@ export function compactKey(
     const oldest = reached[at] as Generation;
     const dropped = Math.min(left, keptFrom(oldest, target, at > 0));
     left -= dropped;
-    if (!dropOldest(oldest, dropped, removed)) break;
+    // A tombstone at `target` stays, and later generations of that revision can still have rows to drop.
+    if (!dropOldest(oldest, dropped, removed)) continue;
     const next = reached[at - 1] ?? newer;
     if (next === undefined) return undefined;
     next.older = undefined;
