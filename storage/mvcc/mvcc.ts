@@ -114,14 +114,14 @@ export interface Mvcc {
    * scheduledCompactRev, so that the compaction continues after a restart.
    */
   compact(revision: number): void;
-  /** The target of the unfinished compaction, if there is one. */
+  /** The target of the latest compaction, while that is unfinished. */
   readonly pendingCompaction: number | undefined;
   /**
-   * Drops old versions of up to maxKeys keys from the index and from the backend. Returns true when the pending
-   * compaction is complete; finishedCompactRev is then staged. Must not be called while a revision below the target is
-   * pinned.
+   * Drops old versions of up to maxKeys keys from the index and from the backend. Returns true when the compaction to
+   * `target` is complete; finishedCompactRev is then staged. Must not be called while a revision below the target is
+   * pinned. `target` is the pending compaction, or an earlier one that is unfinished. It must never decrease.
    */
-  compactSlice(maxKeys: number): boolean;
+  compactSlice(maxKeys: number, target?: number): boolean;
   /**
    * Keeps everything that a read as of `revision` needs, while the read takes several turns of the event loop. Only a
    * compaction with a target above `revision` has to wait for the pin. So a compaction waits only for reads that

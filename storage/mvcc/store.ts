@@ -304,31 +304,32 @@ export class Store implements Mvcc {
     );
     this.compactRevision = revision;
     this.pendingCompaction = revision;
-    this.#compaction = undefined;
     this.#highestSubAtCompactRevision = -1;
     this.#backend.put("meta", SCHEDULED_COMPACT_REVISION, encodeRevision(revision));
   }
 
-  compactSlice(maxKeys: number): boolean {
+  compactSlice(maxKeys: number, target = this.pendingCompaction): boolean {
     assert(this.#change === undefined, "a compaction ran inside a change");
     assert(maxKeys > 0, "a compaction slice of no keys was asked for");
-    const target = this.pendingCompaction;
     if (target === undefined) return true;
+    assert(target >= this.#trimmedTo && target <= this.compactRevision, "a compaction ran out of its order");
     assert((this.oldestPin ?? target) >= target, "a compaction dropped versions while a read held them");
     this.#trimmedTo = target;
-    this.#compaction ??= new Compaction(target, this.#tree, this.#backend, this.#tombstones);
+    if (this.#compaction?.target !== target)
+      this.#compaction = new Compaction(target, this.#tree, this.#backend, this.#tombstones);
     const { freedHeapBytes: freedBefore, droppedRows: droppedBefore } = this.#compaction;
     const isOver = this.#compaction.slice(maxKeys);
     this.operations.compactedRows += this.#compaction.droppedRows - droppedBefore;
     this.heapBytes -= this.#compaction.freedHeapBytes - freedBefore;
-    this.#highestSubAtCompactRevision = Math.max(
-      this.#highestSubAtCompactRevision,
-      this.#compaction.highestSubAtTarget,
-    );
+    const isLatest = target === this.compactRevision;
+    if (isLatest) {
+      const { highestSubAtTarget } = this.#compaction;
+      this.#highestSubAtCompactRevision = Math.max(this.#highestSubAtCompactRevision, highestSubAtTarget);
+    }
     if (!isOver) return false;
     this.#backend.put("meta", FINISHED_COMPACT_REVISION, encodeRevision(target));
     this.#compaction = undefined;
-    this.pendingCompaction = undefined;
+    if (isLatest) this.pendingCompaction = undefined;
     return true;
   }
 

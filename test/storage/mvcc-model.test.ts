@@ -27,6 +27,8 @@ interface World {
   backend: MemoryBackend;
   mvcc: Mvcc;
   model: Model;
+  /** The targets of the compactions that have neither finished nor been skipped, oldest first. */
+  targets: number[];
   /** The model at the last flush, and the compaction that was pending then. */
   durable: { readonly model: Model; readonly pending: number | undefined };
 }
@@ -51,6 +53,7 @@ async function run(random: Random, keys: readonly string[], steps: number, check
     backend,
     mvcc: createMvccRestore(backend).finish().mvcc,
     model: EMPTY_MODEL,
+    targets: [],
     durable: { model: EMPTY_MODEL, pending: undefined },
   };
   for (let step = 1; step <= steps; step++) {
@@ -71,9 +74,11 @@ async function runStep(world: World, random: Random, keys: readonly string[]): P
     if (room === 0 || (room < 8 && !random.chance(0.1))) return;
     const target = model.compactRevision + 1 + random.below(room);
     mvcc.compact(target);
+    world.targets.push(target);
     world.model = { ...model, compactRevision: target };
   } else if (drawn < 90) {
-    mvcc.compactSlice(1 + random.below(6));
+    if (world.targets.length > 1 && random.chance(0.1)) world.targets.shift();
+    if (mvcc.compactSlice(1 + random.below(6), world.targets[0])) world.targets.shift();
   } else if (drawn < 96) {
     await world.backend.flush();
     world.durable = { model: world.model, pending: mvcc.pendingCompaction };
@@ -87,6 +92,7 @@ async function crash(world: World): Promise<void> {
   const restored = await restoreMvcc(world.backend);
   world.mvcc = restored.mvcc;
   world.model = world.durable.model;
+  world.targets = world.durable.pending === undefined ? [] : [world.durable.pending];
   expect(world.mvcc.pendingCompaction).toBe(world.durable.pending);
   const leased = liveRows(world.model, "\0", "\0", world.model.revision).filter(({ lease }) => lease !== 0n);
   expect(restored.leased).toEqual(new Map(leased.map(({ key, lease }) => [key, lease])));

@@ -17,23 +17,37 @@ export interface CompactorDeps {
   readonly onFatal: (error: unknown) => void;
 }
 
+interface Task {
+  readonly target: number;
+  /** The compact revision before it. Undefined for one that continues after a start. */
+  readonly previous?: number;
+  readonly acceptedAt: number;
+}
+
 /** Keys that are processed in one turn of the event loop, whatever the size of a batch. This takes about a millisecond. */
 const KEYS_PER_TURN = 250;
+/** Thousands of clients can write more than that in each turn. A slice then grows, so that the removal overtakes them. */
+const KEYS_PER_PUT = 4;
+const MOST_KEYS_PER_TURN = 10_000;
+/** A compaction that has waited longer for its turn gets no hash. Members compare hashes only if they have them. */
+const HASH_WITHIN_MS = 10_000;
 
 /**
  * Removes the revisions that accepted compactions dropped. It works in slices, so that the member can do other work in
  * between (C-3).
  *
  * The hash of a compaction is computed before the removal begins (N-5), so that members return the same hash whatever
- * their progress. If another compaction is accepted during a removal, the removal pauses until the new hash is stored,
- * and then continues to the new target. The new hash does not depend on the revisions that the earlier compaction
- * removes.
+ * their progress. Compactions take turns, and each ends before the hash of the next begins. A hash also reads the rows
+ * that wait for their removal. So if hashes went first, one slow hash would slow down all later ones, and nothing would
+ * be removed any more.
  */
 export class Compactor {
   readonly #deps: CompactorDeps;
-  /** Accepted compactions without a hash, oldest first. There are at most as many as hashes are stored. */
-  readonly #unhashed: { readonly target: number; readonly previous: number }[] = [];
+  /** Oldest first. There are at most as many as hashes are stored: a later compaction also does the work of earlier ones. */
+  readonly #waiting: Task[] = [];
+  /** The current compaction. */
   #job: Promise<void> | undefined;
+  #finishedTarget = -1;
   /** Whether the removal waits for a range, which a slow client may read. */
   #isBlocked = false;
   readonly #timers: Timers;
@@ -45,16 +59,18 @@ export class Compactor {
 
   /** Called at the start. Continues a removal that was interrupted (C-4). Its hash can no longer be computed. */
   resume(): void {
-    if (this.#deps.mvcc.pendingCompaction !== undefined) this.#start();
+    const target = this.#deps.mvcc.pendingCompaction;
+    if (target !== undefined) this.#waiting.push({ target, acceptedAt: this.#deps.env.now() });
+    this.#next();
   }
 
   /**
    * Called when the state machine has accepted a compaction to `target`. `previous` is the compact revision before it.
    */
   accepted(target: number, previous: number): void {
-    this.#unhashed.push({ target, previous });
-    if (this.#unhashed.length > STORED_HASHES) this.#unhashed.shift();
-    this.#start();
+    this.#waiting.push({ target, previous, acceptedAt: this.#deps.env.now() });
+    if (this.#waiting.length > STORED_HASHES) this.#waiting.shift();
+    this.#next();
   }
 
   /** Whether a removal runs and depends on no reader of the store. */
@@ -62,10 +78,13 @@ export class Compactor {
     return this.#job !== undefined && !this.#isBlocked;
   }
 
-  /** Resolves when no removal is pending. Rejects with errors.stopped if the compactor stops before that. */
+  /** Resolves when the compactions so far have finished. Rejects with errors.stopped if the compactor stops before that. */
   async finished(): Promise<void> {
-    await this.#job;
-    if (this.#deps.mvcc.pendingCompaction !== undefined) throw errors.stopped;
+    const target = this.#deps.mvcc.pendingCompaction ?? -1;
+    while (this.#finishedTarget < target) {
+      if (this.#job === undefined) throw errors.stopped;
+      await this.#job;
+    }
   }
 
   /** Resolves when the compactor no longer uses the store. */
@@ -74,42 +93,45 @@ export class Compactor {
     await this.#job;
   }
 
-  #start(): void {
+  #next(): void {
     if (this.#job !== undefined || this.#timers.isStopped) return;
-    this.#job = this.#work()
+    const task = this.#waiting.shift();
+    if (task === undefined) return;
+    this.#job = this.#work(task)
       .catch((error: unknown) => {
+        this.#timers.stop();
         if (error !== errors.stopped) this.#deps.onFatal(error);
       })
       .then(() => {
         this.#job = undefined;
+        this.#next();
       });
   }
 
-  async #work(): Promise<void> {
-    const { env, mvcc } = this.#deps;
+  async #work({ target, previous, acceptedAt }: Task): Promise<void> {
+    const { env, storeHash, onFinished } = this.#deps;
     const startedAt = env.now();
-    await this.#remove();
-    if (!this.#timers.isStopped) this.#deps.onFinished(mvcc.compactRevision, env.now() - startedAt);
+    if (previous !== undefined && startedAt - acceptedAt <= HASH_WITHIN_MS) await storeHash(target, previous);
+    if (!(await this.#remove(target))) return;
+    this.#finishedTarget = target;
+    onFinished(target, env.now() - startedAt);
   }
 
-  async #remove(): Promise<void> {
+  /** Returns false if the compactor has stopped. */
+  async #remove(target: number): Promise<boolean> {
     const { env, mvcc, batchKeys, pauseMs } = this.#deps;
     let keysLeft = batchKeys;
-    while (!this.#timers.isStopped && mvcc.pendingCompaction !== undefined) {
-      // There is no `await` between this check and the slice. So no compaction without a hash can be accepted in
-      // between.
-      const unhashed = this.#unhashed.shift();
-      if (unhashed !== undefined) {
-        await this.#deps.storeHash(unhashed.target, unhashed.previous);
-        continue;
-      }
-      this.#isBlocked = (mvcc.oldestPin ?? mvcc.pendingCompaction) < mvcc.pendingCompaction;
+    let { puts } = mvcc.operations;
+    while (!this.#timers.isStopped) {
+      const owed = Math.min(KEYS_PER_PUT * (mvcc.operations.puts - puts), MOST_KEYS_PER_TURN);
+      puts = mvcc.operations.puts;
+      this.#isBlocked = (mvcc.oldestPin ?? target) < target;
       if (!this.#isBlocked) {
         const removedAt = env.now();
-        const keys = Math.min(keysLeft, KEYS_PER_TURN);
-        const done = mvcc.compactSlice(keys);
+        const keys = Math.max(owed, Math.min(keysLeft, KEYS_PER_TURN));
+        const done = mvcc.compactSlice(keys, target);
         this.#deps.onStaged(env.now() - removedAt);
-        if (done && mvcc.pendingCompaction === undefined) return;
+        if (done) return true;
         keysLeft -= keys;
         if (keysLeft > 0) {
           await nextTurn(env);
@@ -119,5 +141,6 @@ export class Compactor {
       keysLeft = batchKeys;
       await this.#timers.sleep(pauseMs);
     }
+    return false;
   }
 }

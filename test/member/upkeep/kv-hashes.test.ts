@@ -20,7 +20,8 @@ function walk(name: string, signal: AbortSignal): Promise<number> {
   asked.push(name);
   return new Promise((resolve, reject) => {
     finishers.push(resolve);
-    signal.addEventListener("abort", () => reject(signal.reason));
+    // Only one hash runs at a time.
+    signal.onabort = () => reject(signal.reason);
   });
 }
 
@@ -176,20 +177,62 @@ describe("C-3, N-5: removal", () => {
     await expect(hashes.ask(9)).rejects.toBe(errors.compacted);
   });
 
-  test("N-5: a compaction during the removal of another one also gets its hash, and nothing is removed meanwhile", async () => {
+  test("N-5: a compaction during the removal of another one gets its hash after that removal", async () => {
     put(30);
     compact(37);
+    const first = track(work.finished());
     await finish(3_737);
     await env.advance(5);
     expect(batchesAt).toHaveLength(1);
     compact(40);
+    const second = track(work.finished());
     await env.advance(1_000);
-    expect([batchesAt.length, mvcc.pendingCompaction]).toEqual([1, 40]);
+    expect([first.state, second.state]).toEqual([undefined, "waiting"]);
+    expect([mvcc.operations.compactedRows, mvcc.pendingCompaction]).toEqual([35, 40]);
     await finish(4_040);
     await env.advance(1_000);
-    expect(mvcc.pendingCompaction).toBeUndefined();
+    expect([second.state, mvcc.operations.compactedRows, mvcc.pendingCompaction]).toEqual([undefined, 38, undefined]);
     expect(await hashes.ask(37)).toEqual({ hash: 3_737, compactRevision: -1, hashRevision: 37 });
     expect(await hashes.ask(40)).toEqual({ hash: 4_040, compactRevision: 37, hashRevision: 40 });
+  });
+
+  test("C-3: revisions are removed although two compactions arrive during each hash", async () => {
+    for (let round = 0; round < 50; round++) {
+      for (const _ of [1, 2]) {
+        put(5);
+        compact(mvcc.currentRevision);
+      }
+      await finish(round);
+      await env.advance(100);
+    }
+    // Ten compactions wait, and the one that has begun is two behind them.
+    expect(mvcc.operations.puts - mvcc.operations.compactedRows).toBeLessThanOrEqual(12 * 5 + 1);
+    expect(faults).toEqual([]);
+  });
+
+  test("C-3: the removal overtakes clients that write more than a batch in each pause", async () => {
+    open(10, 1_000);
+    put(20_000);
+    compact(mvcc.currentRevision);
+    await finish(1);
+    for (let pause = 0; pause < 4; pause++) {
+      put(1_500);
+      await env.advance(10);
+    }
+    expect(mvcc.pendingCompaction).toBeUndefined();
+  });
+
+  test("N-5: a compaction that has waited long for its turn gets no hash, and the next one does", async () => {
+    compact(5);
+    compact(8);
+    await env.advance(11_000);
+    compact(10);
+    await finish(505);
+    await env.advance(100);
+    await finish(1_010);
+    await env.advance(100);
+    expect(asked).toEqual(["compaction 5/-1", "compaction 10/8"]);
+    expect([mvcc.pendingCompaction, mvcc.operations.compactedRows]).toEqual([undefined, 8]);
   });
 
   test("C-1: the hash of a first compaction to 0 is not returned for the current revision", async () => {
@@ -212,7 +255,7 @@ describe("C-3, N-5: removal", () => {
     compact(mvcc.currentRevision);
     await finish(1);
     await env.advance(5);
-    expect(slice.mock.calls).toEqual([[250], [250], [250], [250]]);
+    expect(slice.mock.calls.map(([keys]) => keys)).toEqual([250, 250, 250, 250]);
     expect(new Set(batchesAt).size).toBe(1);
     await env.advance(10);
     expect([slice.mock.calls.length, new Set(batchesAt).size]).toEqual([8, 2]);
