@@ -39,7 +39,7 @@ export interface WatchLimits extends StreamLimits {
   readonly maxWatchers: number;
   readonly maxWatcherKeyBytes: number;
   /**
-   * Limits for one call of `catchUp`, besides sliceRevisions: bytes to read, bytes to queue for all watchers together, and
+   * Limits for one slice of `catchUp`, besides sliceRevisions: bytes to read, bytes to queue for all watchers together, and
    * watchers to serve.
    */
   readonly sliceBytes: number;
@@ -55,7 +55,7 @@ export type WatchStream = ReturnType<WatchHub["openStream"]>;
 /** Watchers that are considered for one slice of history. Others of the same backlog follow when these have moved on. */
 const MAX_CANDIDATES = 1_024;
 
-/** What is left of the limits for one call of `catchUp`. */
+/** What is left of the limits for one slice of `catchUp`. */
 interface SliceBudget {
   revisions: number;
   bytes: number;
@@ -94,6 +94,8 @@ export class WatchHub {
   #heldKeyBytes = 0;
   #unsynced = 0;
   #armed = false;
+  /** Published since the last call of `catchUp`, while watchers waited for the next. */
+  #addedRevisions = 0;
   #servesKeys = false;
 
   /** `onWork` must only schedule calls of `catchUp`, until it returns false. It is called when there is work again. */
@@ -159,6 +161,7 @@ export class WatchHub {
     if (events.length === 0) return;
     if (revision !== this.#current + 1) fail(`revision ${revision} is published after ${this.#current}`);
     this.#current = revision;
+    if (this.#armed) this.#noteAdded(events);
     if (this.#live === this.#unsynced) return;
     const header = headerOf(revision);
     // Collected first, because #fallBehind removes watchers from the set that the loop visits.
@@ -176,16 +179,36 @@ export class WatchHub {
     this.#arm();
   }
 
-  /** Serves unsynced watchers from one bounded slice of history. Returns whether there is more to do. */
+  /**
+   * Serves unsynced watchers from one bounded slice of history. If clients write faster than that, it reads twice as much as
+   * they have added since the last call. Returns whether there is more to do.
+   */
   catchUp(): boolean {
-    const { sliceRevisions, sliceBytes, sliceWatchers } = this.#limits;
+    let owed = 2 * this.#addedRevisions;
+    this.#addedRevisions = 0;
+    do owed -= this.#serveNext();
+    while (owed > 0 && this.#hasReady);
+    this.#armed = this.#hasReady;
+    return this.#armed;
+  }
+
+  /** Returns the most revisions that such a slice can have. */
+  #serveNext(): number {
+    const { sliceRevisions, sliceKeyRevisions, sliceBytes, sliceWatchers } = this.#limits;
     const budget: SliceBudget = { revisions: sliceRevisions, bytes: sliceBytes, watchers: sliceWatchers };
     this.#servesKeys = !this.#servesKeys;
     if (this.#keyBacklogs.size > 0 && (this.#servesKeys || this.#rangeBacklog.watchers.size === 0)) {
       this.#serveKeys(budget);
-    } else this.#serveBacklog(this.#rangeBacklog, budget);
-    this.#armed = this.#hasReady;
-    return this.#armed;
+      return Math.min(sliceRevisions, sliceKeyRevisions);
+    }
+    this.#serveBacklog(this.#rangeBacklog, budget);
+    return sliceRevisions;
+  }
+
+  /** A large revision counts as several, by its share of the bytes of a slice. */
+  #noteAdded(events: readonly KeyEvent[]): void {
+    const bytes = events.reduce((sum, event) => sum + (event.type === "put" ? event.kv.length : 0), 0);
+    this.#addedRevisions += Math.max(1, (bytes / this.#limits.sliceBytes) * this.#limits.sliceRevisions);
   }
 
   get #hasReady(): boolean {
