@@ -169,7 +169,12 @@ export const flags: readonly Flag[] = [
   flag("auto-compaction-retention", "text", "0", "history to keep: 90m, 2 (hours) or a number of revisions; 0 is all"),
   flag("corrupt-check-time", "durationMs", "1m", "how often the leader compares the stores of all members; 0 is never"),
   flag("compact-hash-check-time", "durationMs", "1m", "how often hashes of compactions are compared; 0 is never"),
-  flag("compaction-batch-limit", "int", "1000", "keys that a compaction processes at a time"),
+  flag(
+    "compaction-batch-limit",
+    "int",
+    "1000",
+    "keys that a compaction processes at a time; up to ten times as many under heavy writes",
+  ),
   flag("compaction-sleep-interval", "durationMs", "10ms", "pause of a compaction after each of these batches"),
   flag("watch-progress-notify-interval", "durationMs", "10m", "how often idle watchers are notified of progress"),
   flag("warning-apply-duration", "durationMs", "100ms", "log a warning if applying a request takes longer"),

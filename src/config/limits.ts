@@ -113,7 +113,7 @@ const defaults = {
   /** Watchers of all clients, and the size of their keys. */
   watchers: 1_000_000,
   watcherKeyBytes: 256 << 20,
-  /** History that is read for watchers in one turn of the event loop. To read a revision takes 5 to 10 us. */
+  /** History that is read for watchers in one slice. To read a revision takes 5 to 10 us. */
   watchSliceRevisions: 256,
   /** Its size, and that of the responses for all watchers together. */
   watchSliceBytes: 1 << 20,

@@ -11,7 +11,7 @@ export interface WatchesDeps {
   readonly onFatal: (error: unknown) => void;
 }
 
-/** Publishes applied events. Watchers that are behind read the history, one slice per turn of the event loop. */
+/** Publishes applied events. Watchers that are behind read the history, a part in each turn of the event loop. */
 export class Watches implements Part {
   readonly hub: WatchHub;
   readonly #deps: WatchesDeps;

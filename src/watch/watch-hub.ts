@@ -54,12 +54,16 @@ export type WatchStream = ReturnType<WatchHub["openStream"]>;
 
 /** Watchers that are considered for one slice of history. Others of the same backlog follow when these have moved on. */
 const MAX_CANDIDATES = 1_024;
+/** For one call of `catchUp`, however much clients write. */
+const MAX_SLICES = 32;
 
 /** What is left of the limits for one slice of `catchUp`. */
 interface SliceBudget {
   revisions: number;
   bytes: number;
   watchers: number;
+  /** The events that were served, if the limit of bytes has ended the slice. */
+  cutAfter?: number;
 }
 
 /**
@@ -95,7 +99,7 @@ export class WatchHub {
   #unsynced = 0;
   #armed = false;
   /** Published since the last call of `catchUp`, while watchers waited for the next. */
-  #addedRevisions = 0;
+  #addedEvents = 0;
   #servesKeys = false;
 
   /** `onWork` must only schedule calls of `catchUp`, until it returns false. It is called when there is work again. */
@@ -161,7 +165,7 @@ export class WatchHub {
     if (events.length === 0) return;
     if (revision !== this.#current + 1) fail(`revision ${revision} is published after ${this.#current}`);
     this.#current = revision;
-    if (this.#armed) this.#noteAdded(events);
+    if (this.#armed) this.#addedEvents += events.length;
     if (this.#live === this.#unsynced) return;
     const header = headerOf(revision);
     // Collected first, because #fallBehind removes watchers from the set that the loop visits.
@@ -180,35 +184,29 @@ export class WatchHub {
   }
 
   /**
-   * Serves unsynced watchers from one bounded slice of history. If clients write faster than that, it reads twice as much as
-   * they have added since the last call. Returns whether there is more to do.
+   * Serves unsynced watchers from one bounded slice of history. If clients write faster than that, further slices follow, until
+   * they have twice the events that were added since the last call. Returns whether there is more to do.
    */
   catchUp(): boolean {
-    let owed = 2 * this.#addedRevisions;
-    this.#addedRevisions = 0;
+    let owed = 2 * this.#addedEvents;
+    this.#addedEvents = 0;
+    let slices = 0;
     do owed -= this.#serveNext();
-    while (owed > 0 && this.#hasReady);
+    while (owed > 0 && this.#hasReady && ++slices < MAX_SLICES);
     this.#armed = this.#hasReady;
     return this.#armed;
   }
 
-  /** Returns the most revisions that such a slice can have. */
+  /** Returns the number of events that the slice counts for. */
   #serveNext(): number {
     const { sliceRevisions, sliceKeyRevisions, sliceBytes, sliceWatchers } = this.#limits;
-    const budget: SliceBudget = { revisions: sliceRevisions, bytes: sliceBytes, watchers: sliceWatchers };
     this.#servesKeys = !this.#servesKeys;
-    if (this.#keyBacklogs.size > 0 && (this.#servesKeys || this.#rangeBacklog.watchers.size === 0)) {
-      this.#serveKeys(budget);
-      return Math.min(sliceRevisions, sliceKeyRevisions);
-    }
-    this.#serveBacklog(this.#rangeBacklog, budget);
-    return sliceRevisions;
-  }
-
-  /** A large revision counts as several, by its share of the bytes of a slice. */
-  #noteAdded(events: readonly KeyEvent[]): void {
-    const bytes = events.reduce((sum, event) => sum + (event.type === "put" ? event.kv.length : 0), 0);
-    this.#addedRevisions += Math.max(1, (bytes / this.#limits.sliceBytes) * this.#limits.sliceRevisions);
+    const isOfKeys = this.#keyBacklogs.size > 0 && (this.#servesKeys || this.#rangeBacklog.watchers.size === 0);
+    const revisions = isOfKeys ? Math.min(sliceRevisions, sliceKeyRevisions) : sliceRevisions;
+    const budget: SliceBudget = { revisions, bytes: sliceBytes, watchers: sliceWatchers };
+    if (isOfKeys) this.#serveKeys(budget);
+    else this.#serveBacklog(this.#rangeBacklog, budget);
+    return budget.cutAfter ?? revisions;
   }
 
   get #hasReady(): boolean {
@@ -217,7 +215,6 @@ export class WatchHub {
 
   /** Serves one key after the other until the budget is used up. */
   #serveKeys(budget: SliceBudget): void {
-    budget.revisions = Math.min(budget.revisions, this.#limits.sliceKeyRevisions);
     for (const [key, backlog] of this.#keyBacklogs) {
       this.#serveBacklog(backlog, budget);
       // The other keys are next.
@@ -494,6 +491,8 @@ export class WatchHub {
     const end = stoppedBefore ?? slice.next;
     const header = headerOf(this.#current);
     for (const watcher of group) this.#advance(watcher, batches.get(watcher), end, header);
+    if (stoppedBefore !== undefined || (end <= this.#current && slice.events.length < budget.revisions))
+      budget.cutAfter = slice.events.filter(({ revision }) => revision.main < end).length;
     budget.revisions -= Math.max(1, slice.events.length);
     budget.bytes -= givenBytes;
     budget.watchers -= group.length;

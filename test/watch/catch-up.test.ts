@@ -77,23 +77,24 @@ test("each turn queues a bounded number of bytes, however many watches get each 
 });
 
 test.each([
-  ["a range", { key: "a", rangeEnd: "b" }, 600, 10],
-  ["a single key", { key: "a" }, 600, 10],
-  ["large values", { key: "a", rangeEnd: "b" }, 30, 50_000],
-])("a watch of %s catches up although each turn adds more than a slice", (_, keys, puts, bytes) => {
+  ["a range", { key: "a", rangeEnd: "b" }, 600, 10, 1],
+  ["a single key", { key: "a" }, 600, 10, 1],
+  ["large values", { key: "a", rangeEnd: "b" }, 30, 50_000, 1],
+  ["many clients", { key: "a", rangeEnd: "b" }, 200, 1_000, 30],
+])("watches of %s catch up although each turn adds more than a slice", (_, keys, puts, bytes, watches) => {
   const bench = createBench();
   const write = (): void => {
     for (let i = 0; i < puts; i++) bench.put("a", Buffer.alloc(bytes));
   };
   write();
-  const client = bench.open({ ...keys, startRevision: 2 });
-  const seen: number[] = [];
+  const clients = Array.from({ length: watches }, () => bench.open({ ...keys, startRevision: 2 }));
+  const seen = clients.map((): number[] => []);
   for (let turn = 0; turn < 4; turn++) {
     write();
     bench.hub.catchUp();
-    seen.push(...revisions(client.drain(), 0n));
+    for (const [i, client] of clients.entries()) seen[i]?.push(...revisions(client.drain(), 0n));
   }
-  expect(seen).toEqual(range(2, bench.store.currentRevision));
+  expect(seen).toEqual(clients.map(() => range(2, bench.store.currentRevision)));
 });
 
 test("W-6 W-7 a watch of a deleted key from the compact revision gets the delete, which the index no longer has", () => {

@@ -28,9 +28,12 @@ interface Task {
 const KEYS_PER_TURN = 250;
 /** Thousands of clients can write more than that in each turn. A slice then grows, so that the removal overtakes them. */
 const KEYS_PER_PUT = 4;
-const MOST_KEYS_PER_TURN = 10_000;
-/** A compaction that has waited longer for its turn gets no hash. Members compare hashes only if they have them. */
-const HASH_WITHIN_MS = 10_000;
+const MOST_BATCHES_PER_TURN = 10;
+/**
+ * If a compaction has waited longer for its turn, all that wait are done as one, without a hash. Members compare hashes only if
+ * they have them.
+ */
+const LONGEST_WAIT_MS = 10_000;
 
 /**
  * Removes the revisions that accepted compactions dropped. It works in slices, so that the member can do other work in
@@ -97,7 +100,9 @@ export class Compactor {
     if (this.#job !== undefined || this.#timers.isStopped) return;
     const task = this.#waiting.shift();
     if (task === undefined) return;
-    this.#job = this.#work(task)
+    const isLate = this.#deps.env.now() - task.acceptedAt > LONGEST_WAIT_MS;
+    const { target } = (isLate && this.#waiting.splice(0).at(-1)) || task;
+    this.#job = this.#work(target, isLate ? undefined : task.previous)
       .catch((error: unknown) => {
         this.#timers.stop();
         if (error !== errors.stopped) this.#deps.onFatal(error);
@@ -108,10 +113,10 @@ export class Compactor {
       });
   }
 
-  async #work({ target, previous, acceptedAt }: Task): Promise<void> {
+  async #work(target: number, previous: number | undefined): Promise<void> {
     const { env, storeHash, onFinished } = this.#deps;
     const startedAt = env.now();
-    if (previous !== undefined && startedAt - acceptedAt <= HASH_WITHIN_MS) await storeHash(target, previous);
+    if (previous !== undefined) await storeHash(target, previous);
     if (!(await this.#remove(target))) return;
     this.#finishedTarget = target;
     onFinished(target, env.now() - startedAt);
@@ -123,7 +128,7 @@ export class Compactor {
     let keysLeft = batchKeys;
     let { puts } = mvcc.operations;
     while (!this.#timers.isStopped) {
-      const owed = Math.min(KEYS_PER_PUT * (mvcc.operations.puts - puts), MOST_KEYS_PER_TURN);
+      const owed = Math.min(KEYS_PER_PUT * (mvcc.operations.puts - puts), MOST_BATCHES_PER_TURN * batchKeys);
       puts = mvcc.operations.puts;
       this.#isBlocked = (mvcc.oldestPin ?? target) < target;
       if (!this.#isBlocked) {

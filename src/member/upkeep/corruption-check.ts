@@ -156,7 +156,8 @@ export class CorruptionCheck {
 
   /**
    * Compares the hashes that compactions computed before they removed rows, newest first. A member has no such hash for a
-   * compaction from before its start, including one that it has continued. What the compaction has left is compared instead.
+   * compaction from before its start, including one that it has continued, or one that was late (compactor.ts). What the
+   * compaction has left is compared instead.
    */
   async #checkCompactions(): Promise<void> {
     const { storedHashes, finishedCompaction, position, cluster, memberId, transport } = this.#deps;

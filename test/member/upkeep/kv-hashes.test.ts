@@ -222,16 +222,19 @@ describe("C-3, N-5: removal", () => {
     expect(mvcc.pendingCompaction).toBeUndefined();
   });
 
-  test("N-5: a compaction that has waited long for its turn gets no hash, and the next one does", async () => {
+  test("N-5: after a long wait, all compactions that wait take one walk without a hash, and the next gets one", async () => {
+    const slice = vi.spyOn(mvcc, "compactSlice");
     compact(5);
-    compact(8);
+    compact(7);
     await env.advance(11_000);
-    compact(10);
+    compact(8);
     await finish(505);
     await env.advance(100);
+    compact(10);
     await finish(1_010);
     await env.advance(100);
     expect(asked).toEqual(["compaction 5/-1", "compaction 10/8"]);
+    expect(slice.mock.calls.map(([, target]) => target)).toEqual([5, 8, 10]);
     expect([mvcc.pendingCompaction, mvcc.operations.compactedRows]).toEqual([undefined, 8]);
   });
 
