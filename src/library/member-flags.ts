@@ -170,7 +170,7 @@ export interface MemberFlags {
   readonly corruptCheckTime?: string | number | undefined;
   /** How often hashes of compactions are compared; 0 is never. Default: `1m` */
   readonly compactHashCheckTime?: string | number | undefined;
-  /** Keys that a compaction processes at a time. Default: `1000` */
+  /** Keys that a compaction processes at a time; up to ten times as many under heavy writes. Default: `1000` */
   readonly compactionBatchLimit?: number | undefined;
   /** Pause of a compaction after each of these batches. Default: `10ms` */
   readonly compactionSleepInterval?: string | number | undefined;
