@@ -10,6 +10,7 @@ import { RetriedLoad } from "./load.ts";
 import { cutAnew, segmentsOf } from "./log-cuts.ts";
 import { metricsOf, sumOf } from "./metrics.ts";
 import { SHORT_LOG } from "./reconfigure.ts";
+import { until } from "./until.ts";
 
 // The tests restart a member many times that has much to read, under load.
 vi.setConfig({ testTimeout: 300_000 });
@@ -110,15 +111,27 @@ describe("logs that are cut under load", () => {
   test("a follower that is killed repeatedly while it installs a snapshot always starts, and catches up", async () => {
     const follower = await cluster.follower();
     const others = cluster.others(follower);
+    const count = (text: string): number => others.flatMap(({ log }) => log.split(`"${text}`).slice(1)).length;
+    const sent = (): number => count("sent database snapshot");
+    const isSending = (): boolean => count("sending database") > sent() + count("failed to send database");
+    await follower.kill();
     for (let round = 0; round < 8; round++) {
-      await follower.kill();
       await load.atFullSpeed(cutAnew(others));
+      const before = sent();
       follower.start();
       await follower.logged("receiving database snapshot");
       // From the first byte of the file to the restart and the first entry after the snapshot.
-      await sleep(round * 20);
+      if (round === 5) await until("the snapshot is sent", () => sent() > before);
+      else await sleep(round * 20);
+      await follower.kill();
+      await until("the leader knows the outcome", () => !isSending());
+      if (sent() === before) continue;
+      // The leader keeps its log for a follower that has received a snapshot, until that has caught up.
+      await cluster.start([follower]);
+      await load.progress(200);
+      await follower.kill();
     }
-    await cluster.ready([follower]);
+    await cluster.start([follower]);
     await load.progress(200);
     await check();
     expect(others.map(({ log }) => log).join()).toContain('"format":"segments"');
