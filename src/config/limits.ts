@@ -39,7 +39,7 @@ const defaults = {
   freeGrowthShare: 0.25,
   /** Above this share of its memory quota, a member applies no entries while it removes compacted revisions. */
   holdApplyShare: 1.5,
-  /** Largest share of the time that the comparison of all stores may take, however short its interval is. */
+  /** Largest share of the time in which a leader reads its store for a comparison, however short its interval is. */
   corruptCheckShare: 0.05,
   /** Delay before the leader repeats a comparison that found a difference. */
   corruptAskAgainMs: 3_000,

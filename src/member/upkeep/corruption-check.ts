@@ -77,6 +77,11 @@ export class CorruptionCheck {
   #checkedCompaction = 0;
   /** Whole stores are compared only once for a compaction, because that reads all rows. */
   #triedCompaction = 0;
+  /**
+   * The time that this member has spent on its own hashes. It stands for the work of all members. The time until the others
+   * answer does not: a member that starts or is paused would put off the next check for twenty times as long.
+   */
+  #hashingMs = 0;
 
   constructor(deps: CorruptionCheckDeps) {
     this.#deps = deps;
@@ -130,16 +135,16 @@ export class CorruptionCheck {
   }
 
   #schedule(delayMs: number, intervalMs: number, work: () => Promise<void>): void {
-    const { env, log, isLeader, limits } = this.#deps;
+    const { log, isLeader, limits } = this.#deps;
     const check = async (): Promise<void> => {
-      const startedAt = env.now();
+      const before = this.#hashingMs;
       try {
         if (isLeader()) await work();
       } catch (error) {
         // For example, the member stops, is overloaded, or has no leader. The next check tries again.
         log.warn({ error: String(error) }, "failed to compare the members' stores");
       }
-      this.#schedule(Math.max(intervalMs, (env.now() - startedAt) / limits.corruptCheckShare), intervalMs, work);
+      this.#schedule(Math.max(intervalMs, (this.#hashingMs - before) / limits.corruptCheckShare), intervalMs, work);
     };
     this.#timers.after(Math.min(delayMs, MAX_DELAY_MS), () => void check());
   }
@@ -195,7 +200,10 @@ export class CorruptionCheck {
     // A member that has not finished a compaction may correctly have another hash now. The delay gives it time to finish.
     await this.#timers.sleep(this.#deps.limits.corruptAskAgainMs);
     const second = await this.#ask(revision, isFresh, timeoutMs);
-    const confirmed = blamed(second.answers, members).filter(({ id }) => suspects.some((suspect) => suspect.id === id));
+    // Only the second answers may show that a suspect has more data, which turns its blame into one for all.
+    const confirmed = blamed(second.answers, members).filter(
+      ({ id }) => id === NONE || suspects.some((suspect) => suspect.id === id),
+    );
     if (confirmed.length === 0) {
       this.#deps.log.warn(
         { revision, first: table(first.answers), second: table(second.answers) },
@@ -206,8 +214,9 @@ export class CorruptionCheck {
   }
 
   async #ask(revision: number, isFresh: boolean, timeoutMs: number): Promise<Comparison> {
-    const { cluster, memberId, position } = this.#deps;
-    const own = await this.#deps.hashKv(revision, isFresh);
+    const { env, cluster, memberId, position, hashKv } = this.#deps;
+    const startedAt = env.now();
+    const own = await hashKv(revision, isFresh).finally(() => (this.#hashingMs += env.now() - startedAt));
     const others = cluster.members().filter(({ id }) => id !== memberId);
     const before = position();
     const replies = await Promise.all(

@@ -6,6 +6,7 @@ import { CorruptionAlarm } from "../../../src/member/upkeep/corruption-alarm.ts"
 import { CorruptionCheck } from "../../../src/member/upkeep/corruption-check.ts";
 import type { KvHash } from "../../../src/member/upkeep/kv-hashes.ts";
 import { blamed, type Position, positionText } from "../../../src/member/upkeep/store-comparison.ts";
+import { sleep } from "../../../src/replica/timers.ts";
 import { FakeEnv } from "../../platform/fake-env.ts";
 import { silent } from "../../silent-logger.ts";
 import { clusterOf, memberOf, track } from "../fakes.ts";
@@ -26,6 +27,8 @@ let positions: Map<bigint, Position>;
 let headerRevisions: Map<bigint, number>;
 let finishedCompaction: number | undefined;
 let messages: string[];
+/** The time that this member needs for a hash. */
+let hashMs: number;
 const INDEX = 100;
 
 const hash = (value: number, compactRevision = -1, hashRevision = revision): KvHash => ({
@@ -74,6 +77,7 @@ function start(times: { checkMs?: number; compactionCheckMs?: number }): Corrupt
     position: () => ({ index: INDEX, revision, keys: 5 }),
     finishedCompaction: () => finishedCompaction,
     hashKv: async (at, fresh) => {
+      if (hashMs > 0) await sleep(env, hashMs);
       const reply = hashes.get(1n)?.(at, fresh);
       if (reply instanceof Error) throw reply;
       return reply as KvHash;
@@ -116,6 +120,7 @@ beforeEach(() => {
   headerRevisions = new Map();
   finishedCompaction = undefined;
   messages = [];
+  hashMs = 0;
 });
 
 describe("N-13: the leader compares all stores", () => {
@@ -189,10 +194,16 @@ describe("N-13: the leader compares all stores", () => {
   });
 
   test("a slow check runs less often, so that it takes at most a twentieth of the time", async () => {
-    hashes.set(3n, () => (env.now() % 60_000 < 6_000 ? "mvcc: required revision is a future revision" : hash(77)));
-    await checkStores(60_000 + 6_000 + 110_000);
+    hashMs = 6_000;
+    await checkStores(60_000 + 6_000 + 120_000);
     expect(asked.filter((each) => each.startsWith("2"))).toHaveLength(1);
-    await env.advance(20_000);
+    await env.advance(7_000);
+    expect(asked.filter((each) => each.startsWith("2"))).toHaveLength(2);
+  });
+
+  test("waiting for a member does not put off the next check", async () => {
+    hashes.set(3n, () => (env.now() < 66_000 ? "mvcc: required revision is a future revision" : hash(77)));
+    await checkStores(60_000 + 6_000 + 61_000);
     expect(asked.filter((each) => each.startsWith("2"))).toHaveLength(2);
   });
 });
@@ -220,6 +231,15 @@ describe("N-13: a majority never outvotes a store with more data", () => {
     headerRevisions.set(3n, 500);
     hashes.set(3n, () => hash(78));
     await checkStores(100_000);
+    expect(named()).toEqual([0n]);
+  });
+
+  test("of a member whose additional keys only the second answers show", async () => {
+    at(2n, INDEX, 10, hash(77));
+    at(3n, INDEX + 2, 4, FUTURE, 7);
+    await checkStores(61_000);
+    at(3n, INDEX, 4, FUTURE, 7);
+    await env.advance(3_000);
     expect(named()).toEqual([0n]);
   });
 
