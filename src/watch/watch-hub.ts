@@ -1,7 +1,8 @@
 import type { ResponseHeader, WatchCreateRequest, WatchResponse } from "../../proto/generated/etcdserverpb.ts";
-import { assert, fail } from "../../raft/assert.ts";
+import { fail } from "../../raft/assert.ts";
 import type { KeyEvent, Mvcc } from "../../storage/mvcc/mvcc.ts";
 import { errors } from "../api/errors.ts";
+import { Backlogs, type History, type SliceLimits } from "./backlogs.ts";
 import { collect, collectOne, type EventBatch } from "./batches.ts";
 import { type KeyRange, RangeSet, rangeEndOf, watchedRange } from "./range-set.ts";
 import {
@@ -18,7 +19,6 @@ import {
   split,
 } from "./responses.ts";
 import {
-  type Backlog,
   keyBytes,
   NO_DELETE,
   NO_PUT,
@@ -30,49 +30,27 @@ import {
 } from "./stream.ts";
 
 /** The part of the store that the hub needs. After a snapshot was installed, it must read the new store. */
-type WatchSource = Pick<Mvcc, "currentRevision" | "compactRevision" | "history" | "historyOf" | "previous">;
+type WatchSource = History & Pick<Mvcc, "currentRevision">;
 
-export interface WatchLimits extends StreamLimits {
+export interface WatchLimits extends StreamLimits, SliceLimits {
   /** Limit for the queued bytes of all streams together. Above it, each stream may hold only its equal share. */
   readonly maxQueuedBytes: number;
   /** Limits for the watches of all streams and the bytes of their keys. Further create requests are refused. */
   readonly maxWatchers: number;
   readonly maxWatcherKeyBytes: number;
-  /**
-   * Limits for one slice of `catchUp`, besides sliceRevisions: bytes to read, bytes to queue for all watchers together, and
-   * watchers to serve.
-   */
-  readonly sliceBytes: number;
-  readonly sliceWatchers: number;
-  /** The limit besides sliceRevisions for watchers of single keys. Their revisions are far apart in the store. */
-  readonly sliceKeyRevisions: number;
   /** Responses of this size or more are split for watches that requested fragments. */
   readonly fragmentBytes: number;
 }
 
 export type WatchStream = ReturnType<WatchHub["openStream"]>;
 
-/** Watchers that are considered for one slice of history. Others of the same backlog follow when these have moved on. */
-const MAX_CANDIDATES = 1_024;
-/** For one call of `catchUp`, however much clients write. */
-const MAX_SLICES = 32;
-
-/** What is left of the limits for one slice of `catchUp`. */
-interface SliceBudget {
-  revisions: number;
-  bytes: number;
-  watchers: number;
-  /** The events that were served, if the limit of bytes has ended the slice. */
-  cutAfter?: number;
-}
-
 /**
  * All watchers of this member. The code is pure and synchronous. The driver passes the events of applied entries to
  * `publish` and calls `catchUp` for history, and services read the responses of their stream with `take`.
  *
- * A synced watcher gets events as they are applied. An unsynced watcher reads history in bounded slices until it has
- * caught up. When a stream holds more than its limit, its watchers become unsynced. They then hold no events in memory,
- * only the revision at which they continue.
+ * A synced watcher gets events as they are applied. An unsynced watcher reads history in bounded slices (backlogs.ts)
+ * until it has caught up. When a stream holds more than its limit, its watchers become unsynced. They then hold no events
+ * in memory, only the revision at which they continue.
  *
  * The hub keeps this invariant for each live watcher W and each revision r that W should see: r is queued on W's
  * stream, or was taken, if and only if r <= #current and (W is synced or r < W.next).
@@ -87,9 +65,7 @@ export class WatchHub {
   readonly #budget: QueueBudget;
   readonly #streams = new Set<StreamState>();
   readonly #synced = new RangeSet<Watcher>();
-  /** Unsynced watchers whose streams were not blocked at the last check: those of ranges, and those of each single key. */
-  readonly #rangeBacklog: Backlog = { key: undefined, watchers: new Set(), sweep: false };
-  readonly #keyBacklogs = new Map<string, Backlog>();
+  readonly #backlogs: Backlogs;
   readonly #progressWatchers = new Set<Watcher>();
   /** The last published revision. The hub reports no later revision, although the store may already have one. */
   #current: number;
@@ -100,7 +76,6 @@ export class WatchHub {
   #armed = false;
   /** Published since the last call of `catchUp`, while watchers waited for the next. */
   #addedEvents = 0;
-  #servesKeys = false;
 
   /** `onWork` must only schedule calls of `catchUp`, until it returns false. It is called when there is work again. */
   constructor(source: WatchSource, limits: WatchLimits, onWork: () => void) {
@@ -109,6 +84,11 @@ export class WatchHub {
     this.#onWork = onWork;
     this.#budget = { queuedBytes: 0, queuedEvents: 0, takenEvents: 0, streams: 0, maxBytes: limits.maxQueuedBytes };
     this.#current = source.currentRevision;
+    this.#backlogs = new Backlogs(source, limits, {
+      current: () => this.#current,
+      advance: (watcher, batch, end, header) => this.#advance(watcher, batch, end, header),
+      kill: (watcher) => this.#kill(watcher),
+    });
   }
 
   get streamCount(): number {
@@ -183,51 +163,13 @@ export class WatchHub {
     this.#arm();
   }
 
-  /**
-   * Serves unsynced watchers from one bounded slice of history. If clients write faster than that, further slices follow, until
-   * they have twice the events that were added since the last call. Returns whether there is more to do.
-   */
+  /** Serves unsynced watchers from a bounded part of the history. Returns whether there is more to do. */
   catchUp(): boolean {
-    let owed = 2 * this.#addedEvents;
+    const added = this.#addedEvents;
     this.#addedEvents = 0;
-    let slices = 0;
-    do owed -= this.#serveNext();
-    while (owed > 0 && this.#hasReady && ++slices < MAX_SLICES);
-    this.#armed = this.#hasReady;
+    this.#backlogs.serve(added);
+    this.#armed = !this.#backlogs.isEmpty;
     return this.#armed;
-  }
-
-  /** Returns the number of events that the slice counts for. */
-  #serveNext(): number {
-    const { sliceRevisions, sliceKeyRevisions, sliceBytes, sliceWatchers } = this.#limits;
-    this.#servesKeys = !this.#servesKeys;
-    const isOfKeys = this.#keyBacklogs.size > 0 && (this.#servesKeys || this.#rangeBacklog.watchers.size === 0);
-    const revisions = isOfKeys ? Math.min(sliceRevisions, sliceKeyRevisions) : sliceRevisions;
-    const budget: SliceBudget = { revisions, bytes: sliceBytes, watchers: sliceWatchers };
-    if (isOfKeys) this.#serveKeys(budget);
-    else this.#serveBacklog(this.#rangeBacklog, budget);
-    return budget.cutAfter ?? revisions;
-  }
-
-  get #hasReady(): boolean {
-    return this.#rangeBacklog.watchers.size + this.#keyBacklogs.size > 0;
-  }
-
-  /** Serves one key after the other until the budget is used up. */
-  #serveKeys(budget: SliceBudget): void {
-    for (const [key, backlog] of this.#keyBacklogs) {
-      this.#serveBacklog(backlog, budget);
-      // The other keys are next.
-      if (this.#keyBacklogs.delete(key)) this.#keyBacklogs.set(key, backlog);
-      if (budget.revisions <= 0 || budget.bytes <= 0 || budget.watchers <= 0) return;
-    }
-  }
-
-  #serveBacklog(backlog: Backlog, budget: SliceBudget): void {
-    backlog.sweep = !backlog.sweep;
-    const lead = chooseLead(this.#pruneBacklog(backlog), backlog.sweep);
-    if (lead === undefined) budget.watchers--;
-    else this.#serveSlice(lead, backlog, budget);
   }
 
   /** Ends the watches that are no longer permitted. Called when permissions have changed. */
@@ -331,7 +273,7 @@ export class WatchHub {
     const taken = stream.take(maxBytes);
     if (stream.recovered) {
       stream.blocked = false;
-      for (const watcher of stream.parked) this.#addReady(watcher);
+      for (const watcher of stream.parked) this.#backlogs.add(watcher);
       stream.parked.clear();
       this.#arm();
     }
@@ -354,7 +296,7 @@ export class WatchHub {
   }
 
   #arm(): void {
-    if (this.#armed || !this.#hasReady) return;
+    if (this.#armed || this.#backlogs.isEmpty) return;
     this.#armed = true;
     this.#onWork();
   }
@@ -384,45 +326,14 @@ export class WatchHub {
     watcher.next = next;
     this.#unsynced++;
     if (watcher.stream.blocked) watcher.stream.parked.add(watcher);
-    else this.#addReady(watcher);
-  }
-
-  /** Adds the watcher behind those that have waited longer. Moves it there if it was ready before. */
-  #addReady(watcher: Watcher): void {
-    const backlog = this.#backlogOf(watcher);
-    if (watcher.backlog === backlog) backlog.watchers.delete(watcher);
-    else this.#deleteReady(watcher);
-    backlog.watchers.add(watcher);
-    watcher.backlog = backlog;
-  }
-
-  /**
-   * A watcher at exactly the compact revision waits with those of ranges, even if it has a single key: the index may lack
-   * a delete at that revision.
-   */
-  #backlogOf({ range, next }: Watcher): Backlog {
-    const { start: key, end } = range;
-    if (end !== undefined || next <= this.#source.compactRevision) return this.#rangeBacklog;
-    const known = this.#keyBacklogs.get(key);
-    if (known !== undefined) return known;
-    const backlog = { key, watchers: new Set<Watcher>(), sweep: false };
-    this.#keyBacklogs.set(key, backlog);
-    return backlog;
-  }
-
-  #deleteReady(watcher: Watcher): void {
-    const { backlog } = watcher;
-    if (backlog === undefined) return;
-    watcher.backlog = undefined;
-    backlog.watchers.delete(watcher);
-    if (backlog.watchers.size === 0 && backlog.key !== undefined) this.#keyBacklogs.delete(backlog.key);
+    else this.#backlogs.add(watcher);
   }
 
   /** Removes a live watcher from the sets of its state. */
   #detach(watcher: Watcher): void {
     if (watcher.state === "synced") this.#synced.delete(watcher);
     if (watcher.state === "unsynced") {
-      this.#deleteReady(watcher);
+      this.#backlogs.delete(watcher);
       watcher.stream.parked.delete(watcher);
       this.#unsynced--;
     }
@@ -448,83 +359,20 @@ export class WatchHub {
     this.#heldKeyBytes -= keyBytes(watcher);
   }
 
-  /**
-   * Removes the candidates that this backlog cannot serve, and returns the others. A watcher is parked if its stream is
-   * blocked, ended if a compaction overtook it, and moved if it belongs to the backlog of ranges (see #backlogOf).
-   */
-  #pruneBacklog(backlog: Backlog): Watcher[] {
-    const { compactRevision } = this.#source;
-    const ready: Watcher[] = [];
-    let candidates = 0;
-    for (const watcher of backlog.watchers) {
-      if (candidates++ === MAX_CANDIDATES) break;
-      if (watcher.stream.blocked) this.#park(watcher);
-      else if (watcher.next < compactRevision) this.#kill(watcher);
-      else if (watcher.next === compactRevision && backlog.key !== undefined) this.#addReady(watcher);
-      else ready.push(watcher);
-    }
-    return ready;
-  }
-
-  #park(watcher: Watcher): void {
-    this.#deleteReady(watcher);
-    watcher.stream.parked.add(watcher);
-  }
-
-  /** Reads one slice of history from the lead's position, and serves all watchers whose position lies in it. */
-  #serveSlice(lead: Watcher, backlog: Backlog, budget: SliceBudget): void {
-    const { key, watchers } = backlog;
-    const slice =
-      key === undefined
-        ? this.#source.history(lead.next, this.#current, budget.revisions, budget.bytes)
-        : this.#source.historyOf(key, lead.next, this.#current, budget.revisions, budget.bytes);
-    assert(slice.next > lead.next, `history from ${lead.next} made no step`);
-    const group = [lead];
-    let candidates = 0;
-    for (const watcher of watchers) {
-      if (group.length >= budget.watchers || candidates++ === MAX_CANDIDATES) break;
-      if (watcher !== lead && watcher.next >= lead.next && watcher.next < slice.next) group.push(watcher);
-    }
-    const set = new RangeSet<Watcher>();
-    for (const watcher of group) set.add(watcher);
-    const { batches, givenBytes, stoppedBefore } = collect(this.#source, slice.events, set, budget.bytes);
-    const end = stoppedBefore ?? slice.next;
-    const header = headerOf(this.#current);
-    for (const watcher of group) this.#advance(watcher, batches.get(watcher), end, header);
-    if (stoppedBefore !== undefined || (end <= this.#current && slice.events.length < budget.revisions))
-      budget.cutAfter = slice.events.filter(({ revision }) => revision.main < end).length;
-    budget.revisions -= Math.max(1, slice.events.length);
-    budget.bytes -= givenBytes;
-    budget.watchers -= group.length;
-  }
-
   /** Delivers `batch` and moves the watcher to `end`. If the stream has no room, the watcher stays at its position. */
   #advance(watcher: Watcher, batch: EventBatch | undefined, end: number, header: ResponseHeader): void {
     if (batch !== undefined && !this.#deliver(watcher, batch, header)) {
-      this.#park(watcher);
+      this.#backlogs.park(watcher);
       return;
     }
     watcher.next = Math.max(watcher.next, end);
     if (watcher.next <= this.#current) {
-      this.#addReady(watcher);
+      this.#backlogs.add(watcher);
       return;
     }
-    this.#deleteReady(watcher);
+    this.#backlogs.delete(watcher);
     watcher.state = "synced";
     this.#unsynced--;
     this.#synced.add(watcher);
   }
-}
-
-/**
- * Chooses the watcher at whose position the next slice of history starts: in a sweep the one that is furthest behind,
- * otherwise the one that has waited longest. A backlog alternates between them, because each rule alone has a flaw:
- *
- * - Furthest behind: each revision is read about once for all watchers, because the slices move forward and include the
- *   watchers that they pass. But one watcher far behind would delay all that need only the newest revisions.
- * - Longest waiting: every watcher gets its turn, but history is read again for each position.
- */
-function chooseLead(ready: readonly Watcher[], sweep: boolean): Watcher | undefined {
-  if (!sweep || ready.length === 0) return ready[0];
-  return ready.reduce((furthest, watcher) => (watcher.next < furthest.next ? watcher : furthest));
 }

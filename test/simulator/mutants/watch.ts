@@ -64,8 +64,8 @@ export const watchMutants: readonly Mutant[] = [
   },
   {
     name: "compaction-does-not-cancel-a-watch-that-catches-up",
-    file: "src/watch/watch-hub.ts",
-    from: `      else if (watcher.next < compactRevision) this.#kill(watcher);\n`,
+    file: "src/watch/backlogs.ts",
+    from: `      else if (watcher.next < compactRevision) this.#hub.kill(watcher);\n`,
     to: "",
     why: "A watch reads history that a compaction has removed since its creation.",
     seenBy: ["member", "watch"],
