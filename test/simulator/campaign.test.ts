@@ -48,6 +48,11 @@ test("every seed runs once, distributed over all processes", async () => {
   expect(all.progress()).toMatch(/^5 of 5 seeds, 0\.08 h, \d+ s a second, 0 failures, 0\.0 min left$/);
 });
 
+test("the progress of a run that only its time limits has no total", () => {
+  const timed = campaign([], { seeds: { count: Infinity, at: String }, until: Date.now() + 600_000 });
+  expect(timed.progress()).toMatch(/^0 seeds, .* min left$/);
+});
+
 test("a seed whose process exits or hangs has failed, and the others continue", async () => {
   const failed: string[] = [];
   const all = campaign(["1", "die", "hang", "4"], { seedLimitMs: 1_500, onFailure: (seed) => failed.push(seed) });

@@ -55,7 +55,7 @@ export class Campaign {
       Math.max(0, until - Date.now()),
     );
     const words = [
-      `${done}${seeds.count < Number.MAX_SAFE_INTEGER ? ` of ${seeds.count}` : ""} seeds`,
+      `${done}${seeds.count < Infinity ? ` of ${seeds.count}` : ""} seeds`,
       `${(simulatedMs / 3_600_000).toFixed(2)} h`,
       `${(simulatedMs / elapsedMs).toFixed(0)} s a second`,
       `${failures.length} failures`,

@@ -184,10 +184,11 @@ function seedsOf(options: Options): Seeds {
     return { count: 1, at: () => seed };
   }
   const first = firstSeedOf(options);
-  const fallback = minutes === undefined ? DEFAULT_SEEDS : Number.MAX_SAFE_INTEGER - first;
-  const count = seeds === undefined ? fallback : wholeNumber("seeds", seeds);
+  const at = (position: number): string => String(BigInt(first) + BigInt(position));
+  if (seeds === undefined && minutes !== undefined) return { count: Infinity, at };
+  const count = seeds === undefined ? DEFAULT_SEEDS : wholeNumber("seeds", seeds);
   if (!Number.isSafeInteger(first + count)) throw new UsageError(`--from: ${first} leaves no room for ${count} seeds`);
-  return { count, at: (position) => String(first + position) };
+  return { count, at };
 }
 
 function tellFailure(seed: string, what: Answer | WorkerFailure, replay: string): void {
