@@ -77,10 +77,7 @@ export class CorruptionCheck {
   #checkedCompaction = 0;
   /** Whole stores are compared only once for a compaction, because that reads all rows. */
   #triedCompaction = 0;
-  /**
-   * The time that this member has spent on its own hashes. It stands for the work of all members. The time until the others
-   * answer does not: a member that starts or is paused would put off the next check for twenty times as long.
-   */
+  /** Time spent on this member's own hashes. Waiting for others is excluded, because a paused member would delay the next check. */
   #hashingMs = 0;
 
   constructor(deps: CorruptionCheckDeps) {
@@ -200,10 +197,7 @@ export class CorruptionCheck {
     // A member that has not finished a compaction may correctly have another hash now. The delay gives it time to finish.
     await this.#timers.sleep(this.#deps.limits.corruptAskAgainMs);
     const second = await this.#ask(revision, isFresh, timeoutMs);
-    // Only the second answers may show that a suspect has more data, which turns its blame into one for all.
-    const confirmed = blamed(second.answers, members).filter(
-      ({ id }) => id === NONE || suspects.some((suspect) => suspect.id === id),
-    );
+    const confirmed = blamed(second.answers, members).filter(({ id }) => suspects.some((suspect) => suspect.id === id));
     if (confirmed.length === 0) {
       this.#deps.log.warn(
         { revision, first: table(first.answers), second: table(second.answers) },

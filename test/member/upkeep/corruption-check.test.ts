@@ -234,12 +234,14 @@ describe("N-13: a majority never outvotes a store with more data", () => {
     expect(named()).toEqual([0n]);
   });
 
-  test("of a member whose additional keys only the second answers show", async () => {
+  test("of a member whose additional keys only the second answers show: the next check decides, on time", async () => {
     at(2n, INDEX, 10, hash(77));
     at(3n, INDEX + 2, 4, FUTURE, 7);
     await checkStores(61_000);
     at(3n, INDEX, 4, FUTURE, 7);
     await env.advance(3_000);
+    expect(named()).toEqual([]);
+    await env.advance(63_000);
     expect(named()).toEqual([0n]);
   });
 
