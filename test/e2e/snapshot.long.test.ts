@@ -120,15 +120,16 @@ describe("logs that are cut under load", () => {
       const before = sent();
       follower.start();
       await follower.logged("receiving database snapshot");
-      // From the first byte of the file to the restart and the first entry after the snapshot.
+      // From the first byte of the file to the restart. On a slow machine, only a round that waits gets past the last byte.
       if (round === 5) await until("the snapshot is sent", () => sent() > before);
       else await sleep(round * 20);
       await follower.kill();
       await until("the leader knows the outcome", () => !isSending());
       if (sent() === before) continue;
-      // The leader keeps its log for a follower that has received a snapshot, until that has caught up.
+      // The leader keeps its log for a follower that has received a snapshot, until the follower has caught up.
       await cluster.start([follower]);
       await load.progress(200);
+      await check();
       await follower.kill();
     }
     await cluster.start([follower]);

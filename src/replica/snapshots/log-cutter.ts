@@ -7,7 +7,7 @@ export interface LogCutterDeps {
   readonly keepSegments: number;
   /** Entries above this index are in memory. The log on disk must contain them, too. */
   readonly windowStart: () => number;
-  /** Entries above this index are needed by followers that receive a snapshot. */
+  /** Entries above this index are needed by followers that receive a snapshot. A call releases those that have caught up. */
   readonly floor: () => number;
   /** The current position of the state machine, at which a snapshot can be created. */
   readonly point: () => SnapshotMetadata;
@@ -39,10 +39,12 @@ export class LogCutter {
     const through = this.#flushed;
     this.#flushed = index;
     const { wal, keepSegments, windowStart, floor, onFatal } = this.#deps;
+    // Asked at every flush. Otherwise the log stays for a follower that catches up and goes down between two cuts.
+    const held = floor();
     if (this.#stopped || this.#cutting !== undefined || keepSegments === 0 || wal.segmentCount <= keepSegments) return;
     const before = wal.firstIndex;
     this.#cutting = wal
-      .cut(Math.min(through, windowStart(), floor()), keepSegments)
+      .cut(Math.min(through, windowStart(), held), keepSegments)
       .then(() => {
         this.#cutting = undefined;
         if (wal.firstIndex > before && !this.#stopped) this.offer();

@@ -3,6 +3,7 @@ import { DEFAULT_LIMITS } from "../../../src/config/limits.ts";
 import { OutgoingStore } from "../../../src/datadir/store-file.ts";
 import { PeerCallError } from "../../../src/peer/transport.ts";
 import { Observer } from "../../../src/platform/observer.ts";
+import { LogCutter } from "../../../src/replica/snapshots/log-cutter.ts";
 import { SnapshotSender } from "../../../src/replica/snapshots/snapshot-sender.ts";
 import type { Cluster } from "../../../src/state/machine.ts";
 import { MemoryDisk } from "../../../storage/disk/memory-disk.ts";
@@ -136,6 +137,28 @@ test("keeps the log after a snapshot until the receiver has caught up, not only 
   // It has caught up with the entries in memory.
   windowStart = 5_000;
   expect(sender.floor).toBe(Number.POSITIVE_INFINITY);
+});
+
+test("does not keep the log for a receiver that has caught up before a cut was due, and is down since", async () => {
+  const cuts: number[] = [];
+  const wal = { segmentCount: 1, firstIndex: 1, cut: async (through: number) => void cuts.push(through) };
+  const cutter = new LogCutter({
+    wal,
+    keepSegments: 1,
+    windowStart: () => windowStart,
+    floor: () => sender.floor,
+    point: () => message.snapshot.metadata,
+    enqueue: () => undefined,
+    onFatal: (error) => expect.unreachable(String(error)),
+  });
+  sender.send(message);
+  await env.settle();
+  match = 100;
+  cutter.flushed(900);
+  windowStart = 1_000;
+  wal.segmentCount = 2;
+  cutter.flushed(1_100);
+  expect(cuts).toEqual([900]);
 });
 
 test("keeps the log only for a limited time if the receiver does not catch up", async () => {

@@ -15,7 +15,7 @@ export const snapshotMutants: readonly Mutant[] = [
   {
     name: "log-cut-to-what-is-applied",
     file: "src/replica/snapshots/log-cutter.ts",
-    from: `Math.min(through, windowStart(), floor())`,
+    from: `Math.min(through, windowStart(), held)`,
     to: `Math.max(through, windowStart(), this.#deps.point().index)`,
     why: "A power failure removes entries that were applied and not flushed, and the log starts after them.",
     seenBy: ["member", "durability"],
