@@ -187,7 +187,7 @@ export function onLogRead(raft: Raft, input: Input & { readonly kind: "logRead" 
   sendEntries(raft, pr, result.prevTerm, result.entries);
 }
 
-/** Allows a new request if there was no result for an election timeout. The driver has given up the old one by then. */
+/** Allows a new request if there was no result for an election timeout. */
 export function tickLogReads(raft: Raft, leadership: Leadership): void {
   for (const pr of leadership.progress) {
     if (pr.reading === undefined) continue;
@@ -209,7 +209,7 @@ export function handleAppendResponse(
   pr.recentActive = true;
   if (message.index > lastIndex(log)) return;
   if (message.reject) {
-    onRejected(pr, message.index, probePoint(log, message.rejectHint, message.logTerm));
+    onRejected(pr, message.index, probePoint(log, message));
     return;
   }
   const advanced = onAcknowledged(pr, message.index);
@@ -222,12 +222,18 @@ export function handleAppendResponse(
 
 /**
  * Returns the next index to probe. The follower has no entry of a term above `hintTerm` up to `hint`, so the logs can
- * only agree where the leader's term is not above it either. This skips whole terms in one round trip. The terms of
- * entries below the window are unknown, so there the hint of the follower is used.
+ * only agree where the leader's term is not above it either. This skips whole terms in one round trip.
+ *
+ * The terms of entries below the window are unknown, so there the hint of the follower is used. If it is the rejected
+ * index itself, the logs conflict there, perhaps for thousands of entries. The next probe then is at the start of the
+ * stored log: a follower answers a probe below its commit index with that index.
  */
-function probePoint(log: Log, hint: number, hintTerm: number): number {
+function probePoint(log: Log, rejection: Message & { readonly type: "MsgAppResp" }): number {
+  const { index, rejectHint: hint, logTerm: hintTerm } = rejection;
   const floor = log.before.index;
   const from = Math.min(hint, lastIndex(log));
+  // Not before entry 1, which a driver may refuse to read.
+  if (index < floor && hint >= index) return Math.min(index, Math.max(log.storedFrom - 1, 1));
   if (hintTerm === 0 || from < floor) return from;
   const at = lastWithTermUpTo(log, from, hintTerm, floor);
   return at === floor && floor > 0 && log.before.term > hintTerm ? floor - 1 : at;
