@@ -106,7 +106,8 @@ export class Node {
   readonly #appendsSince: number[] = [];
   /** Called when no append is in flight any more. */
   #allAppended: () => void = () => undefined;
-  #logReads = new Set<Promise<void>>();
+  /** Reads of the log in flight, by follower and first index. */
+  readonly #logReads = new Map<string, Promise<void>>();
   #isInstalling = false;
   /** Callers of `turned`, notified at the end of the turn. */
   #turned: ((isInstalling: boolean) => void)[] = [];
@@ -192,7 +193,7 @@ export class Node {
     else if (this.#state !== "replaced") return;
     this.#endTimers();
     while (this.#appendsSince.length > 0 || this.#logReads.size > 0 || this.#flusher.flushing !== undefined) {
-      await Promise.all([this.#appended(), ...this.#logReads, this.#flusher.flushing]);
+      await Promise.all([this.#appended(), ...this.#logReads.values(), this.#flusher.flushing]);
     }
     // The node may have failed, or a snapshot may have replaced its state.
     if (!this.#hasTurns) return;
@@ -374,6 +375,9 @@ export class Node {
 
   #readLog(request: LogRead): void {
     const { wal } = this.#deps;
+    // Raft repeats a request that takes long. Reads run one after another, so a slow disk would fall ever further behind.
+    const key = `${request.to}/${request.from}`;
+    if (this.#logReads.has(key)) return;
     const isHidden = request.from < FIRST_SENT;
     const reading = (isHidden ? Promise.resolve(undefined) : wal.read(request.from, request.through, request.maxBytes))
       .then((found) => {
@@ -383,8 +387,8 @@ export class Node {
         this.enqueue({ kind: "logRead", to: request.to, result });
       })
       .catch((error: unknown) => this.#fail(error))
-      .finally(() => this.#logReads.delete(reading));
-    this.#logReads.add(reading);
+      .finally(() => this.#logReads.delete(key));
+    this.#logReads.set(key, reading);
   }
 
   /**

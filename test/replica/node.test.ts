@@ -6,7 +6,7 @@ import { Observer } from "../../src/platform/observer.ts";
 import { Node } from "../../src/replica/node.ts";
 import type { Applied, StateMachine } from "../../src/state/machine.ts";
 import type { Backend } from "../../storage/backend.ts";
-import type { Wal, WalBatch } from "../../storage/wal/wal.ts";
+import type { Wal, WalBatch, WalEntries } from "../../storage/wal/wal.ts";
 import { appliedWith, gate, snapshotAt, track } from "../member/fakes.ts";
 import { FakeEnv } from "../platform/fake-env.ts";
 import { newRaft } from "../raft/setup.ts";
@@ -30,6 +30,7 @@ let applyEntry: (entry: Entry) => void;
 let held: Uint8Array[];
 let beforeDurable: () => Promise<void>;
 let onEntriesGone: () => void;
+let readLog: Wal["read"];
 
 beforeEach(() => begin({ confState: { voters: [1n], learners: [] } }));
 
@@ -39,6 +40,8 @@ async function begin(restored: Partial<Restored>): Promise<void> {
   faults = [];
   applied = [];
   onEntriesGone = () => undefined;
+  // The entries were cut from the log.
+  readLog = async () => undefined;
   flushed = [];
   snapshots = [];
   sent = [];
@@ -58,8 +61,7 @@ async function begin(restored: Partial<Restored>): Promise<void> {
   const wal = {
     append: (batch: WalBatch) =>
       new Promise<void>((resolve, reject) => appends.push({ batch, done: resolve, fail: reject })),
-    // The entries were cut from the log.
-    read: async () => undefined,
+    read: (...range: Parameters<Wal["read"]>) => readLog(...range),
   } as unknown as Wal;
   const machine = {
     get appliedIndex() {
@@ -383,4 +385,26 @@ test("a follower that needs an entry which the log no longer has gets a snapshot
   expect(faults).toEqual([]);
   expect(offered).toBe(1);
   expect(snapshots).toMatchObject([{ to: 2n, snapshot: { metadata: { index: 7, term: 2 } } }]);
+});
+
+test("a read of the log that takes many election timeouts is not started again, and its entries are sent", async () => {
+  await node.stop();
+  const confState = { voters: [1n], learners: [2n] };
+  const hardState = { term: 1, vote: 0n, commit: 5 };
+  await begin({ confState, hardState, applied: 5, before: { index: 5, term: 1 }, storedFrom: 6 });
+  await commit("a");
+  node.enqueue({ kind: "trim", index: 7 });
+  const reads: ((found: WalEntries) => void)[] = [];
+  readLog = () => new Promise((resolve) => reads.push(resolve));
+  const context = new Uint8Array(0);
+  for (let beat = 0; beat < 55; beat++) {
+    await env.advance(100);
+    node.enqueue({ kind: "message", message: { type: "MsgHeartbeatResp", from: 2n, to: 1n, term: 2, context } });
+    await syncAll();
+  }
+  expect(reads).toHaveLength(1);
+  const entries: Entry[] = [{ type: 0, index: 6, term: 2, data: new Uint8Array(0) }];
+  reads[0]?.({ prevTerm: 1, entries });
+  await env.settle();
+  expect(sent.at(-1)).toMatchObject({ type: "MsgApp", to: 2n, index: 5, entries });
 });
