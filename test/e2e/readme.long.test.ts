@@ -4,7 +4,7 @@ import { mkdtemp, rm } from "node:fs/promises";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
-import { afterAll, beforeAll, describe, expect, test } from "vitest";
+import { afterAll, afterEach, beforeAll, describe, expect, test } from "vitest";
 import { isFree } from "../../src/library/free-ports.ts";
 import { quorate, root } from "./cluster.ts";
 import { etcdBinary, run } from "./etcdctl.ts";
@@ -13,6 +13,8 @@ import { until } from "./until.ts";
 
 /** The last line that `npm start` prints about its start. */
 const READY = "Ctrl-C stops the cluster and keeps its data.\n";
+/** For each step that it announces. Installing and building take minutes beside other tests. */
+const STEP_MS = 240_000;
 
 let directory: string;
 let clone: string;
@@ -35,6 +37,7 @@ async function freeBasePort(): Promise<number> {
 class Start {
   readonly #child: ChildProcess;
   output = "";
+  #printedAt = 0;
   readonly exit: Promise<number | null>;
 
   constructor(args: readonly string[]) {
@@ -47,17 +50,21 @@ class Start {
       detached: true,
     });
     for (const stream of [this.#child.stdout, this.#child.stderr]) {
-      stream?.setEncoding("utf8").on("data", (text: string) => (this.output += text));
+      stream?.setEncoding("utf8").on("data", (text: string) => {
+        this.output += text;
+        this.#printedAt = Date.now();
+      });
     }
     this.exit = new Promise((resolve) => this.#child.on("exit", resolve));
   }
 
   async until(text: string | RegExp): Promise<void> {
-    const deadline = Date.now() + 240_000;
+    const since = Date.now();
     const found = (): boolean => (typeof text === "string" ? this.output.includes(text) : text.test(this.output));
     while (!found()) {
       if (this.#child.exitCode !== null) throw new Error(`npm start ended before it printed ${text}:\n${this.output}`);
-      if (Date.now() > deadline) throw new Error(`npm start never printed ${text}:\n${this.output}`);
+      if (Date.now() > Math.max(since, this.#printedAt) + STEP_MS)
+        throw new Error(`npm start never printed ${text}:\n${this.output}`);
       await sleep(50);
     }
   }
@@ -94,8 +101,10 @@ beforeAll(async () => {
   base = await freeBasePort();
 });
 
+// A test that fails must not leave its cluster on the ports of the next one.
+afterEach(() => Promise.all(started.splice(0).map((running) => running.end())));
+
 afterAll(async () => {
-  await Promise.all(started.map((running) => running.end()));
   await rm(directory, { recursive: true, force: true });
 });
 
@@ -236,4 +245,4 @@ Ctrl-C stops the cluster and keeps its data.
       execFileSync("git", ["status", "--porcelain", "--untracked-files=no"], { cwd: clone, encoding: "utf8" }),
     ).toBe("");
   }, 600_000);
-}, 600_000);
+}, 900_000);
