@@ -66,6 +66,7 @@ export interface Inspected extends DataDirs {
 }
 
 const NO_LIMIT = Number.MAX_SAFE_INTEGER;
+const WITH_WAL_DIR = "give quorate inspect both directories, as DATA-DIR,WAL-DIR";
 
 export async function inspectMember(place: DataDirs, deps: InspectionDeps): Promise<Inspected> {
   const nothing = {
@@ -103,8 +104,13 @@ async function inspectData(place: DataDirs, { disk, openStore }: InspectionDeps)
   const store = await readStore(path, openStore);
   const state = store.kind === "read" ? store.state : undefined;
   const look = await lookAtWal(disk, place.walDir, state?.appliedIndex ?? (store.kind === "missing" ? 0 : NO_LIMIT));
+  if (look === undefined && store.kind === "missing") {
+    const isLog = (await disk.list(place.dataDir)).some((name) => name.endsWith(".wal"));
+    return {
+      damage: [isLog ? `this is the directory of a log: ${WITH_WAL_DIR}` : "there is no data of a member here"],
+    };
+  }
   const damage = damageOf(store, look, place.walDir);
-  if (look === undefined && store.kind === "missing") return { damage };
   const entries = look?.content?.entries ?? [];
   const memberships = store.kind === "damaged" ? [] : membershipsOf(store.cluster, entries, NO_LIMIT);
   const cluster = memberships.at(-1)?.cluster;
@@ -122,10 +128,9 @@ async function inspectData(place: DataDirs, { disk, openStore }: InspectionDeps)
 }
 
 function damageOf(store: Store, look: WalLook | undefined, walDir: string): string[] {
-  if (look === undefined && store.kind === "missing") return ["there is no data of a member here"];
   const damage: string[] = [];
   if (store.kind === "damaged") damage.push(store.why);
-  if (look === undefined) damage.push(`there is no log in ${walDir}`);
+  if (look === undefined) damage.push(`there is no log in ${walDir}. If it is elsewhere, ${WITH_WAL_DIR}`);
   else if (look.damage !== undefined) damage.push(look.damage.message);
   else if (look.content !== undefined && store.kind !== "damaged") {
     const { appliedIndex: index, appliedTerm: term } =

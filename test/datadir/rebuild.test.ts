@@ -379,6 +379,9 @@ describe("quorate inspect", () => {
 
     const empty = judge([await look("nowhere")]);
     expect([empty.best, (await look("nowhere")).damage]).toEqual([undefined, ["there is no data of a member here"]]);
+    expect((await look("a/member/wal")).damage).toEqual([
+      expect.stringMatching(/directory of a log: .*DATA-DIR,WAL-DIR/),
+    ]);
   });
 
   test("a member that is started while its data is read is reported as running, not as damaged", async () => {
