@@ -8,7 +8,7 @@ import { openLevelBackend } from "../storage/store/level-backend.ts";
 import { serveClients } from "./clients/client-port.ts";
 import { withCertificateMetrics } from "./clients/metrics/certificate-metrics.ts";
 import type { ReadMetrics } from "./clients/metrics/process-metrics.ts";
-import { serveMetrics } from "./clients/metrics-port.ts";
+import { serveHealing, serveMetrics } from "./clients/metrics-port.ts";
 import type { Config } from "./config/config.ts";
 import { ConfigError } from "./config/flag-values.ts";
 import { waitForPredecessor } from "./datadir/predecessor.ts";
@@ -110,6 +110,7 @@ export async function createNodeHost(config: Config, log: Logger, ofProcess: Rea
         limits: { ...timeoutsFor(config.electionMs), connections: room.peers, callSockets: room.calls },
       }),
     serveMetrics: ({ server }) => serveMetrics(config, server, { ...ports, maxConnections: forMetrics }),
+    serveHealing: () => serveHealing(config, { ...ports, maxConnections: forMetrics }),
     serveClients: ({ server }, stopping) =>
       serveClients(config, server, { ...ports, maxConnections: room.clients - forMetrics, keptPorts, stopping }),
   };

@@ -13,13 +13,24 @@ import { ServiceManager } from "./platform/service-manager.ts";
 
 const LOG_FLUSH_MS = 2_000;
 
+const HEAL_USAGE = `Usage: quorate heal [flags]
+
+  Replaces the log and the state store of a stopped member by the state of
+  another one, and moves the former data to DATA-DIR/damaged-N. Waits until a
+  majority works without this member.
+
+  Give it the flags, variables or --config-file with which the member starts.
+  quorate --help lists them.
+`;
+
 /** Runs a member until a signal or an error ends the process. `words` are its flags. */
 export function serve(words: readonly string[]): Promise<void> {
   return runWithLog(words, runMember, "failed to start the member");
 }
 
 /** Replaces the data of a stopped member by that of another one, and ends the process. `words` are the member's flags. */
-export function healOnce(words: readonly string[]): Promise<void> {
+export async function healOnce(words: readonly string[]): Promise<void> {
+  if (words.some((word) => /^--?h(elp)?$/.test(word))) return void process.stdout.write(HEAL_USAGE);
   const run: Run = async (config, { logger }, exit) => {
     const host = await createNodeHost(config, logger, createProcessMetrics());
     // A signal ends the process at once, which is as safe as a crash.
@@ -27,7 +38,7 @@ export function healOnce(words: readonly string[]): Promise<void> {
     logger.info({}, "start the member as usual");
     await exit(0);
   };
-  return runWithLog(words, run, "failed to heal the member");
+  await runWithLog(words, run, "failed to heal the member");
 }
 
 type Run = (config: Config, log: PinoLog, exit: Exit) => Promise<void>;

@@ -4,17 +4,24 @@ import { formatAddress } from "../platform/address.ts";
 import { type ClientListener, HANDSHAKE_TIMEOUT_MS, listenClient } from "./client-listener.ts";
 import type { ClientPortOptions } from "./client-port.ts";
 import { createHttpServer, httpDefaults } from "./http-server.ts";
-import { createMetrics } from "./metrics/metrics.ts";
-import { movedTo } from "./request-target.ts";
+import { createMetrics, METRICS_TYPE } from "./metrics/metrics.ts";
+import { movedTo, splitTarget } from "./request-target.ts";
 import { createRoutes } from "./routes.ts";
 import { Http2Server, http2Defaults } from "./rpc/http2/http2-server.ts";
-import type { PlainHandler } from "./rpc/plain-http.ts";
+import { type PlainHandler, textAnswer } from "./rpc/plain-http.ts";
 
 /** Has no /version, as in etcd. */
 const SERVED = /^\/(metrics|health|(livez|readyz)(\/\w+)?)(\?|$)/;
 const NOWHERE = "/404";
 /** As in etcd, these addresses are open to every host name, and web pages cannot read them. */
 const ACCESS = { allowedHosts: ["*"], allowedOrigins: [] };
+const HEALING = "the member is healing";
+const NO_LEADER = `# HELP etcd_server_has_leader 1 if this member knows a leader, otherwise 0.
+# TYPE etcd_server_has_leader gauge
+etcd_server_has_leader 0
+`;
+
+type Options = Omit<ClientPortOptions, "stopping">;
 
 /**
  * Serves metrics and health checks on addresses of their own. They answer from the start on, while the member may still
@@ -23,10 +30,10 @@ const ACCESS = { allowedHosts: ["*"], allowedOrigins: [] };
 export async function serveMetrics(
   config: Config,
   server: Server,
-  { env, logger, tls, observer, processMetrics, maxConnections }: Omit<ClientPortOptions, "stopping">,
+  options: Options,
 ): Promise<ClientListener | undefined> {
-  const { listenMetricsUrls: urls } = config;
-  if (urls.length === 0) return undefined;
+  if (config.listenMetricsUrls.length === 0) return undefined;
+  const { env, logger, observer, processMetrics } = options;
   const metrics = createMetrics(server, observer, processMetrics);
   const all = createRoutes(server, {
     env,
@@ -39,6 +46,29 @@ export async function serveMetrics(
   });
   const plain: PlainHandler = (request, gone) =>
     all(SERVED.test(movedTo(request.target) ?? request.target) ? request : { ...request, target: NOWHERE }, gone);
+  return await listen(config, plain, options);
+}
+
+/** Answers on the same addresses for a member that heals: it is alive, so that no probe ends it, and not ready. */
+export async function serveHealing(config: Config, options: Options): Promise<ClientListener | undefined> {
+  if (config.listenMetricsUrls.length === 0) return undefined;
+  const plain: PlainHandler = async ({ target }) => {
+    const [path] = splitTarget(target);
+    if (!SERVED.test(path)) return textAnswer(404, "404 page not found\n");
+    if (path.startsWith("/livez")) return textAnswer(200, "ok\n");
+    if (path.startsWith("/readyz")) return textAnswer(503, `${HEALING}\n`);
+    if (path === "/health") return textAnswer(503, `${JSON.stringify({ health: "false", reason: HEALING })}\n`);
+    const body = `${NO_LEADER}${await options.processMetrics()}`;
+    return { status: 200, headers: { "content-type": METRICS_TYPE }, body };
+  };
+  return await listen(config, plain, options);
+}
+
+async function listen(
+  config: Config,
+  plain: PlainHandler,
+  { env, logger, tls, observer, maxConnections }: Options,
+): Promise<ClientListener> {
   const rpc = new Http2Server([], {
     ...http2Defaults,
     maxReceiveBytes: 0,
@@ -49,7 +79,7 @@ export async function serveMetrics(
     observer,
   });
   const http = createHttpServer(plain, httpDefaults, { env, logger }, ACCESS);
-  const listener = await listenClient([{ urls, rpc, http }], {
+  const listener = await listenClient([{ urls: config.listenMetricsUrls, rpc, http }], {
     maxConnections,
     handshakeTimeoutMs: HANDSHAKE_TIMEOUT_MS,
     sharesPorts: config.sharesPorts,

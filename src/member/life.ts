@@ -6,13 +6,13 @@ import type { AdoptionDeps } from "../datadir/etcd/adoption.ts";
 import type { MemberData } from "../datadir/member-data.ts";
 import type { PeerResponse } from "../peer/transport.ts";
 import { durationText } from "../platform/slow-steps.ts";
-import { SelfHealing } from "./healing/self-healing.ts";
+import { type HealingPorts, SelfHealing } from "./healing/self-healing.ts";
 import { type Member, type MemberDeps, startMember } from "./member.ts";
 
 const SLOW_SYNC_MS = 1_000;
 
 /** The machine on which a member runs: clock, disk, network and client port. */
-export interface Host extends Omit<MemberDeps, keyof LifeEvents | "onLostEntries" | "onCorrupt"> {
+export interface Host extends Omit<MemberDeps, keyof LifeEvents | "onLostEntries" | "onCorrupt">, HealingPorts {
   /** `onFailure` is called when the open store fails. The member must then stop. */
   readonly openBackend: (path: string, onFailure?: (error: unknown) => void) => Promise<Backend>;
   readonly askPeer: (url: string, path: string, timeoutMs: number) => Promise<PeerResponse>;

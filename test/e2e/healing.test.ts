@@ -3,10 +3,11 @@ import { cp, mkdir, mkdtemp, readdir, readFile, rm, symlink } from "node:fs/prom
 import { join } from "node:path";
 import { afterEach, expect, test } from "vitest";
 import { rpcs } from "../../proto/generated/services.ts";
+import { freePort } from "../ports.ts";
 import { expectSameKeys } from "./agreement.ts";
 import { type Cluster, MemberProcess, quorate, startCluster } from "./cluster.ts";
 import { changeLargest, changeValue, filesIn, flipped, walOf } from "./damage.ts";
-import { etcdBinary } from "./etcdctl.ts";
+import { etcdBinary, run } from "./etcdctl.ts";
 import { enableAuth, memberIdOf } from "./requests.ts";
 import { until } from "./until.ts";
 
@@ -123,6 +124,50 @@ test("two damaged members of three wait and change nothing", async () => {
   expect((await readFile(path)).equals(content)).toBe(true);
   expect(await readdir(damaged.dataDir)).toEqual(["member"]);
   expect(await readdir(cluster.directory)).not.toContain(empty.name);
+});
+
+test("a member that waits to heal is alive and not ready, and has its metrics again when it has healed", async () => {
+  cluster = await startCluster(3, FLAGS);
+  const url = `http://127.0.0.1:${await freePort()}`;
+  const ask = async (path: string) => {
+    const response = await fetch(`${url}${path}`);
+    return `${response.status} ${await response.text()}`;
+  };
+  await damageLog(cluster.member(0));
+  await cluster.member(1).kill();
+  const member = cluster.member(0).variant(["--heal", `--listen-metrics-urls=${url}`]);
+  commands.push(member);
+  member.start();
+  await member.logged("quorate rebuild needs no majority");
+  expect(await Promise.all(["/livez?verbose", "/readyz", "/health", "/version"].map(ask))).toEqual([
+    "200 ok\n",
+    "503 the member is healing\n",
+    '503 {"health":"false","reason":"the member is healing"}\n',
+    "404 404 page not found\n",
+  ]);
+  expect(await ask("/metrics")).toMatch(/^etcd_server_has_leader 0$[\s\S]*^process_resident_memory_bytes \d/m);
+
+  cluster.member(1).start();
+  await member.logged("ready to serve client requests");
+  expect(await ask("/readyz")).toBe("200 ok\n");
+  expect(await ask("/metrics")).toMatch(/^etcd_server_has_leader 1$/m);
+});
+
+test("a member with the log of another one is told that waiting does not help", async () => {
+  cluster = await startCluster(3, FLAGS);
+  const [member, other] = [cluster.member(0), cluster.member(1)];
+  await Promise.all([member.kill("SIGTERM"), other.kill("SIGTERM")]);
+  await rm(member.dataDir, { recursive: true });
+  await cp(other.dataDir, member.dataDir, { recursive: true });
+  other.start();
+  const command = healOnce(member);
+  await command.logged("and the log is that of");
+  await command.logged("waiting does not help");
+});
+
+test("quorate heal --help describes the command", async () => {
+  const { code, stdout } = await run(quorate, ["heal", "--help"]);
+  expect([code, stdout.split("\n")[0]]).toEqual([0, "Usage: quorate heal [flags]"]);
 });
 
 test("a member of two waits, and stops healing after ten copies", async () => {

@@ -44,6 +44,15 @@ const REPEAT_MS = 10_000;
 /** A donor may lay out a file of its whole store before it sends it. After this many election timeouts, the next one is asked. */
 const PATIENCE = { first: 5, most: 60 };
 
+const ADVICE = {
+  unknown:
+    "a member of --initial-cluster must answer, and know this one. If one answers, waiting does not help: check --name, " +
+    "--initial-cluster, --initial-advertise-peer-urls and --data-dir. The data of this member is unchanged",
+  noState:
+    "a majority of the voters must work without this member; its data is unchanged until then. If you have repaired that " +
+    "data, start the member without --heal. If only its state store is damaged, quorate rebuild needs no majority",
+};
+
 export type HealingDeps = JoinDeps & Pick<MemberDeps, "env" | "disk" | "observer" | "openBackend" | "createTransport">;
 
 /** The store of this member may have data that the others lack. Nothing was changed. */
@@ -86,7 +95,7 @@ class Healing {
           `there is none; nothing was changed. The reason to heal: ${cause}`,
       );
     }
-    log.warn({ cause }, "healing this member");
+    log.warn({ cause, "data-dir": config.dataDir }, "healing this member");
     try {
       await this.#lock(false);
       const known = (await lookAtWal(disk, config.walDir, Number.POSITIVE_INFINITY))?.content?.metadata;
@@ -139,7 +148,7 @@ class Healing {
       const answers = await this.#search.ask(known);
       const [first] = witnessesAmong(answers);
       if (first !== undefined) return { nodeID: first.own.id, clusterID: first.clusterId };
-      await this.#waitFor(answers.join("; "));
+      await this.#waitFor(answers.join("; "), ADVICE.unknown);
     }
   }
 
@@ -205,7 +214,7 @@ class Healing {
       await this.#waitFor(`${url}: ${intake.failure ?? "its state has not arrived at the peer URL of this member"}`);
       return true;
     }
-    await this.#waitFor(reasons.join("; "));
+    await this.#waitFor(reasons.join("; "), witnesses.length > 0 ? ADVICE.noState : ADVICE.unknown);
     return witnesses.length > 0 || intake.isReceiving;
   }
 
@@ -222,13 +231,10 @@ class Healing {
     }
   }
 
-  async #waitFor(reason: string): Promise<void> {
+  async #waitFor(reason: string, advice = ADVICE.noState): Promise<void> {
     const { env, log } = this.#deps;
     if (reason !== this.#logged.reason || env.now() - this.#logged.at >= REPEAT_MS) {
       this.#logged = { reason, at: env.now() };
-      const advice =
-        "a majority of the voters must work without this member; its data is unchanged until then. If you have " +
-        "repaired that data, start the member without --heal";
       log.warn({ reason, advice }, "cannot heal yet");
     }
     await this.#sleep(this.#config.electionMs / 2);

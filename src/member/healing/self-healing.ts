@@ -17,6 +17,11 @@ const MAX_COPIES = 10;
 /** A disk that hangs must not keep a damaged member running. */
 const MARK_MS = 2_000;
 
+export interface HealingPorts {
+  /** Opens the addresses for metrics while the member heals, if it has any. */
+  readonly serveHealing?: () => Promise<{ close(graceMs: number): Promise<void> } | undefined>;
+}
+
 export interface SelfHealingEvents {
   readonly onFatal: (reason: unknown) => void;
   /** The caller must end this life and open the next one. */
@@ -27,12 +32,12 @@ export class SelfHealing {
   /** Set when this life must end because of damage. Resolves after `onFatal` or `onReplaced` was called. */
   ending: Promise<void> | undefined;
   readonly #config: Config;
-  readonly #deps: HealingDeps;
+  readonly #deps: HealingDeps & HealingPorts;
   readonly #events: SelfHealingEvents;
   #isOpen = false;
   #hasHealed = false;
 
-  constructor(config: Config, deps: HealingDeps, events: SelfHealingEvents) {
+  constructor(config: Config, deps: HealingDeps & HealingPorts, events: SelfHealingEvents) {
     this.#config = config;
     this.#deps = deps;
     this.#events = events;
@@ -122,6 +127,7 @@ export class SelfHealing {
           `its --wal-dir: check the disk, and delete them; nothing was changed. The reason to heal: ${cause}`,
       );
     }
+    const port = await this.#deps.serveHealing?.();
     try {
       await heal(this.#config, this.#deps, cause, signal);
       this.#hasHealed = true;
@@ -129,6 +135,8 @@ export class SelfHealing {
       if (!(error instanceof OwnDataError)) throw error;
       // The member must run, so that the operator can compare its data and copy it.
       log.error({ reason: error.message }, "this member does not heal, because it may have the last copy of some data");
+    } finally {
+      await port?.close(0);
     }
   }
 

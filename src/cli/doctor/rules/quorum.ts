@@ -42,7 +42,7 @@ export const noLeader: Rule = (evidence) => {
     manual: NO_LEADER,
   } as const;
   const start =
-    "Start the missing members, or repair the network. Do not restart a member that still answers. If the others are lost for good, see the next section of the manual.";
+    "Start the missing members, or repair the network. One that runs may be waiting to heal: its log says so. Do not restart a member that still answers. If the others are lost for good, see the next section of the manual.";
   if (!hasMajority) {
     return {
       ...common,
@@ -100,7 +100,7 @@ export const membersDown: Rule = (evidence) => {
     title: `${down.length} of ${members.length} members unreachable${sinceText(evidence, down)}: ${listed(namesOf(down))}`,
     meaning: `${down.map(whyMissing).join(" ")}${doubt}`,
     ifIgnored: reserveText(evidence),
-    nextStep: `Check the machine and the process of ${listed(namesOf(down))}, and start it. If it ends again, its log says why. Replace a member that is lost for good.`,
+    nextStep: `Check the machine and the process of ${listed(namesOf(down))}, and start it. If it runs already or ends again, its log says why. Replace a member that is lost for good.`,
     manual: "repair.md#repair-a-cluster",
     members: namesOf(down),
   };
