@@ -4,7 +4,7 @@ import { formatAddress } from "../platform/address.ts";
 import { type ClientListener, HANDSHAKE_TIMEOUT_MS, listenClient } from "./client-listener.ts";
 import type { ClientPortOptions } from "./client-port.ts";
 import { createHttpServer, httpDefaults } from "./http-server.ts";
-import { createMetrics, METRICS_TYPE } from "./metrics/metrics.ts";
+import { createMetrics } from "./metrics/metrics.ts";
 import { movedTo, splitTarget } from "./request-target.ts";
 import { createRoutes } from "./routes.ts";
 import { Http2Server, http2Defaults } from "./rpc/http2/http2-server.ts";
@@ -16,10 +16,6 @@ const NOWHERE = "/404";
 /** As in etcd, these addresses are open to every host name, and web pages cannot read them. */
 const ACCESS = { allowedHosts: ["*"], allowedOrigins: [] };
 const HEALING = "the member is healing";
-const NO_LEADER = `# HELP etcd_server_has_leader 1 if this member knows a leader, otherwise 0.
-# TYPE etcd_server_has_leader gauge
-etcd_server_has_leader 0
-`;
 
 type Options = Omit<ClientPortOptions, "stopping">;
 
@@ -49,17 +45,18 @@ export async function serveMetrics(
   return await listen(config, plain, options);
 }
 
-/** Answers on the same addresses for a member that heals: it is alive, so that no probe ends it, and not ready. */
+/**
+ * Answers on the same addresses for a member that heals. It is alive, so that no probe ends it. It has no metrics, because
+ * alert rules must count it as down.
+ */
 export async function serveHealing(config: Config, options: Options): Promise<ClientListener | undefined> {
   if (config.listenMetricsUrls.length === 0) return undefined;
   const plain: PlainHandler = async ({ target }) => {
     const [path] = splitTarget(target);
     if (!SERVED.test(path)) return textAnswer(404, "404 page not found\n");
     if (path.startsWith("/livez")) return textAnswer(200, "ok\n");
-    if (path.startsWith("/readyz")) return textAnswer(503, `${HEALING}\n`);
     if (path === "/health") return textAnswer(503, `${JSON.stringify({ health: "false", reason: HEALING })}\n`);
-    const body = `${NO_LEADER}${await options.processMetrics()}`;
-    return { status: 200, headers: { "content-type": METRICS_TYPE }, body };
+    return textAnswer(503, `${HEALING}\n`);
   };
   return await listen(config, plain, options);
 }

@@ -145,7 +145,7 @@ test("a member that waits to heal is alive and not ready, and has its metrics ag
     '503 {"health":"false","reason":"the member is healing"}\n',
     "404 404 page not found\n",
   ]);
-  expect(await ask("/metrics")).toMatch(/^etcd_server_has_leader 0$[\s\S]*^process_resident_memory_bytes \d/m);
+  expect(await ask("/metrics")).toBe("503 the member is healing\n");
 
   cluster.member(1).start();
   await member.logged("ready to serve client requests");
@@ -153,7 +153,7 @@ test("a member that waits to heal is alive and not ready, and has its metrics ag
   expect(await ask("/metrics")).toMatch(/^etcd_server_has_leader 1$/m);
 });
 
-test("a member with the log of another one is told that waiting does not help", async () => {
+test("a member with the log of another one is told which settings to check", async () => {
   cluster = await startCluster(3, FLAGS);
   const [member, other] = [cluster.member(0), cluster.member(1)];
   await Promise.all([member.kill("SIGTERM"), other.kill("SIGTERM")]);
@@ -162,7 +162,7 @@ test("a member with the log of another one is told that waiting does not help", 
   other.start();
   const command = healOnce(member);
   await command.logged("and the log is that of");
-  await command.logged("waiting does not help");
+  await command.logged("check --name, --initial-cluster");
 });
 
 test("quorate heal --help describes the command", async () => {

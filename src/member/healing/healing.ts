@@ -46,7 +46,7 @@ const PATIENCE = { first: 5, most: 60 };
 
 const ADVICE = {
   unknown:
-    "a member of --initial-cluster must answer, and know this one. If one answers, waiting does not help: check --name, " +
+    "a member of --initial-cluster must answer, and know this one. If one lists its members and this one does not match, check --name, " +
     "--initial-cluster, --initial-advertise-peer-urls and --data-dir. The data of this member is unchanged",
   noState:
     "a majority of the voters must work without this member; its data is unchanged until then. If you have repaired that " +

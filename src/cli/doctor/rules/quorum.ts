@@ -42,7 +42,7 @@ export const noLeader: Rule = (evidence) => {
     manual: NO_LEADER,
   } as const;
   const start =
-    "Start the missing members, or repair the network. One that runs may be waiting to heal: its log says so. Do not restart a member that still answers. If the others are lost for good, see the next section of the manual.";
+    "Start the missing members, or repair the network. A running member may be waiting to heal: its log says so. Do not restart a member that still answers. If the others are lost for good, see the next section of the manual.";
   if (!hasMajority) {
     return {
       ...common,
