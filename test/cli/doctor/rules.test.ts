@@ -228,3 +228,12 @@ test("labels of metrics can contain quotes, braces and line breaks", () => {
   expect(metrics.get("a")).toBe(1_002);
   expect(metrics.series("a")[0]).toEqual({ labels: { file: 'x"} 1\n', b: "" }, value: 2 });
 });
+
+test("a disk that has ended no write for one second is slow, and hangs only after several", () => {
+  const waiting = { pending: 1, syncs: 12, syncSeconds: 2.01, quorate: { ...QUORATE, isFit: false } };
+  const title = (earlier: Changes): string | undefined =>
+    diagnose({ all: { measured: waiting }, history: [sample(3_000, earlier), sample(1_000, { measured: waiting })] })
+      .problems[0]?.title;
+  expect(title({})).toBe("The disk of m1 is slow: a write takes 1000 ms");
+  expect(title({ measured: waiting })).toBe("The disk of m1 hangs");
+});

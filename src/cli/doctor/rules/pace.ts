@@ -7,6 +7,8 @@ import { counted, MINUTE_MS, spanText } from "../wording.ts";
 const HALF_ALIVE = "repair.md#a-member-that-is-only-half-alive";
 /** The mean time of a synced write. A good disk needs a hundredth of it. */
 const SLOW_SYNC_MS = 250;
+/** A slow disk, too, may end no write between two samples. */
+const HANG_WINDOW_MS = 3_500;
 const DISK_WINDOW_MS = 5 * MINUTE_MS;
 /** With fewer writes in that window, one slow write would decide. */
 const ENOUGH_SYNCS = 20;
@@ -42,11 +44,15 @@ function slowDisk(evidence: Evidence, member: Answering): Finding | undefined {
   const { name, vitals, before } = member;
   if (vitals.measured === undefined) return undefined;
   const recent = oldestWithin(evidence, member, DISK_WINDOW_MS)?.vitals.measured;
+  const lately = oldestWithin(evidence, member, HANG_WINDOW_MS)?.vitals.measured;
+  const hasSynced = lately !== undefined && lately.syncs !== vitals.measured.syncs;
+  const isWaiting = isHanging(evidence, member);
   const ms = Math.max(
+    isWaiting ? meanSyncMs(vitals.measured, lately, 1) : 0,
     meanSyncMs(vitals.measured, before?.measured, 1),
     meanSyncMs(vitals.measured, recent, ENOUGH_SYNCS),
   );
-  const hangs = isHanging(evidence, member);
+  const hangs = isWaiting && !hasSynced;
   if (!hangs && ms < SLOW_SYNC_MS) return undefined;
   const successor = evidence.answering.find(({ isLearner, isHeard, vitals: other, before: then }) => {
     const isFast = other.measured !== undefined && meanSyncMs(other.measured, then?.measured, 1) < SLOW_SYNC_MS / 4;
