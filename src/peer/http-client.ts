@@ -17,12 +17,17 @@ export interface SocketLimits {
   readonly total: number;
   /** Whether idle connections are reused. */
   readonly kept: boolean;
+  /** How long a new connection stays open after the timeout of its first call. Default: it is closed at once. */
+  readonly acceptMs?: number;
 }
+
+const KEEPALIVE_MS = 1_000;
 
 /** HTTP calls over reused connections. Redirects are not followed. */
 export class PeerHttpClient {
   readonly #env: Env;
   readonly #maxResponseBytes: number;
+  readonly #acceptMs: number | undefined;
   readonly #dialer: PeerDialer;
   readonly #agent: http.Agent;
   readonly #cancels = new Set<(error: PeerCallError) => void>();
@@ -39,6 +44,7 @@ export class PeerHttpClient {
     });
     this.#env = env;
     this.#maxResponseBytes = maxResponseBytes;
+    this.#acceptMs = sockets.acceptMs;
   }
 
   /** Resolves with any HTTP status. Rejects with PeerCallError if there is no response. */
@@ -106,10 +112,18 @@ export class PeerHttpClient {
       };
       const aborted = (): void => fail(new PeerCallError("the call was aborted", connected));
 
-      const timer = this.#env.setTimer(
-        () => fail(new PeerCallError(`${url}${options.path}: no answer in ${timeoutMs} ms`, connected)),
-        timeoutMs,
-      );
+      const timedOut = (): void => {
+        const error = new PeerCallError(`${url}${options.path}: no answer in ${timeoutMs} ms`, connected);
+        if (this.#acceptMs === undefined || !mayAwaitAccept(request)) {
+          fail(error);
+          return;
+        }
+        reject(error);
+        // Otherwise nothing would end the connection if the peer's machine is reset.
+        request.socket?.setKeepAlive(true, KEEPALIVE_MS);
+        timer = this.#env.setTimer(() => fail(error), this.#acceptMs);
+      };
+      let timer = this.#env.setTimer(timedOut, timeoutMs);
       this.#cancels.add(fail);
       options.signal?.addEventListener("abort", aborted);
       request.on("socket", (socket) => {
@@ -136,6 +150,11 @@ export class PeerHttpClient {
 }
 
 class StaleConnectionError extends PeerCallError {}
+
+/** The peer's kernel has the connection, but its program has never answered on it. */
+function mayAwaitAccept({ socket, reusedSocket }: http.ClientRequest): boolean {
+  return socket !== null && !socket.connecting && !reusedSocket && socket.bytesRead === 0;
+}
 
 /** Calls `done` once with the body, or with undefined if the body broke off or is longer than `maxBytes`. */
 export function collect(

@@ -80,7 +80,12 @@ class HttpPeerTransport implements PeerTransport {
       identity,
       // Each peer's pipeline has its own limit.
       pipelineClient: client({ perHost: Number.POSITIVE_INFINITY, total: Number.POSITIVE_INFINITY, kept: true }),
-      callClient: client({ perHost: limits.callSockets, total: Number.POSITIVE_INFINITY, kept: true }),
+      callClient: client({
+        perHost: limits.callSockets,
+        total: Number.POSITIVE_INFINITY,
+        kept: true,
+        acceptMs: limits.callAcceptMs,
+      }),
       // Probes measure the latency, so they must not wait behind calls.
       probeClient: client({ perHost: 1, total: Number.POSITIVE_INFINITY, kept: true }),
       dialer,

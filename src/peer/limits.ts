@@ -56,6 +56,12 @@ export const DEFAULT_PEER_LIMITS = {
    * lease renewals per second with a latency of 50 ms, and the leader can accept as many from six other members.
    */
   callSockets: 128,
+  /**
+   * How long such a connection waits for its first response, although its call has timed out. Node accepts one connection
+   * in each turn of its event loop, even a closed one. If each timeout led to another connection, the accept queue of an
+   * overloaded leader would grow without end. This is the time for those of four members at 200 ms a turn.
+   */
+  callAcceptMs: 120_000,
   /** Connections to all unknown senders. They choose their own addresses. */
   remoteSockets: 16,
   /** Unknown senders that are remembered for responses. */

@@ -351,6 +351,39 @@ describe("request", () => {
     expect(most).toBe(4);
   });
 
+  describe("to a member that has not yet answered on a connection", () => {
+    async function lateMember(limits: { callAcceptMs?: number }) {
+      const answers: (() => void)[] = [];
+      let isLate = true;
+      const b = await openMember(2n, {
+        handle: async () => {
+          if (isLate) await new Promise<void>((resolve) => answers.push(resolve));
+          return { status: 200, body: "" };
+        },
+      });
+      const a = await dialling(b.url, { limits: { callSockets: 2, ...limits } });
+      const call = (timeoutMs: number) => a.transport.request(2n, { method: "POST", path: "/leases", timeoutMs });
+      const timeOut = () => expect(call(100)).rejects.toThrow("no answer in");
+      for (let left = 200; left > 0 && answers.length < 2; left--) await timeOut();
+      return { answers, call, timeOut, recover: () => (isLate = false) };
+    }
+
+    it("do not open another one after each timeout, and use it when the answer has come", async () => {
+      const { answers, call, timeOut, recover } = await lateMember({});
+      for (let left = 5; left > 0; left--) await timeOut();
+      expect(answers).toHaveLength(2);
+      recover();
+      for (const answer of answers) answer();
+      expect((await call(30_000)).status).toBe(200);
+    });
+
+    it("give the connection up in the end", async () => {
+      const { call, recover } = await lateMember({ callAcceptMs: 1_000 });
+      recover();
+      expect((await call(30_000)).status).toBe(200);
+    });
+  });
+
   it("rejects if a member of another cluster responds", async () => {
     const foreign = await openMember(2n, {
       identity: { clusterId: 0xabcn },
