@@ -27,10 +27,12 @@ const KEEPALIVE_MS = 1_000;
 export class PeerHttpClient {
   readonly #env: Env;
   readonly #maxResponseBytes: number;
-  readonly #acceptMs: number | undefined;
+  readonly #sockets: SocketLimits;
   readonly #dialer: PeerDialer;
   readonly #agent: http.Agent;
   readonly #cancels = new Set<(error: PeerCallError) => void>();
+  /** By URL: the number of connections that stay open although their first call has timed out. */
+  readonly #overdue = new Map<string, number>();
   #closed = false;
 
   constructor(env: Env, maxResponseBytes: number, dialer: PeerDialer, sockets: SocketLimits) {
@@ -44,7 +46,7 @@ export class PeerHttpClient {
     });
     this.#env = env;
     this.#maxResponseBytes = maxResponseBytes;
-    this.#acceptMs = sockets.acceptMs;
+    this.#sockets = sockets;
   }
 
   /** Resolves with any HTTP status. Rejects with PeerCallError if there is no response. */
@@ -88,6 +90,11 @@ export class PeerHttpClient {
     return new Promise((resolve, reject) => {
       if (this.#closed) throw new PeerCallError("the peer transport is closed", false);
       if (options.signal?.aborted === true) throw new PeerCallError("the call was aborted", false);
+      const { perHost, acceptMs } = this.#sockets;
+      // The agent would hold on to a waiting call, even after its timeout, until a connection is free.
+      if (this.#overdue.get(url) === perHost) {
+        throw new PeerCallError(`${url}: all ${perHost} connections wait for their first answer`, false);
+      }
       let connected = false;
       const request = http.request({
         ...requestPlace(this.#dialer.addressOf(url)),
@@ -113,15 +120,19 @@ export class PeerHttpClient {
       const aborted = (): void => fail(new PeerCallError("the call was aborted", connected));
 
       const timedOut = (): void => {
-        const error = new PeerCallError(`${url}${options.path}: no answer in ${timeoutMs} ms`, connected);
-        if (this.#acceptMs === undefined || !mayAwaitAccept(request)) {
-          fail(error);
+        const text = `${url}${options.path}: no answer in ${timeoutMs} ms`;
+        if (acceptMs === undefined || !mayAwaitAccept(request)) {
+          fail(new PeerCallError(text, connected));
           return;
         }
+        // With TLS, the request may still leave after a late handshake.
+        const error = new PeerCallError(text, true);
         reject(error);
+        this.#countOverdue(url, 1);
+        request.once("close", () => this.#countOverdue(url, -1));
         // Otherwise nothing would end the connection if the peer's machine is reset.
         request.socket?.setKeepAlive(true, KEEPALIVE_MS);
-        timer = this.#env.setTimer(() => fail(error), this.#acceptMs);
+        timer = this.#env.setTimer(() => fail(error), acceptMs);
       };
       let timer = this.#env.setTimer(timedOut, timeoutMs);
       this.#cancels.add(fail);
@@ -146,6 +157,12 @@ export class PeerHttpClient {
       });
       request.end(options.body);
     });
+  }
+
+  #countOverdue(url: string, change: number): void {
+    const count = (this.#overdue.get(url) ?? 0) + change;
+    if (count === 0) this.#overdue.delete(url);
+    else this.#overdue.set(url, count);
   }
 }
 

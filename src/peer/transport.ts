@@ -148,7 +148,7 @@ export interface PeerTransport {
 
 export class PeerCallError extends Error {
   override readonly name = "PeerCallError";
-  /** False if no byte of the request was sent, so it cannot have had an effect. */
+  /** False if no byte of the request was or will be sent, so it cannot have had an effect. */
   readonly connected: boolean;
 
   constructor(message: string, connected: boolean, cause?: unknown) {

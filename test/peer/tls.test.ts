@@ -1,10 +1,13 @@
+import { createConnection } from "node:net";
+import { pipeline } from "node:stream";
 import { type ConnectionOptions, connect } from "node:tls";
 import { afterAll, afterEach, describe, expect, it, vi } from "vitest";
 import type { TlsConfig } from "../../src/platform/tls/tls-config.ts";
 import { type Certificate, CertificateFiles, createAuthority } from "../tls/certificates.ts";
 import { memberTls, memberTlsConfig } from "../tls/member-tls.ts";
 import type { Member } from "./harness.ts";
-import { append, closeMembers, connected, heartbeat, introduce, openMember, pair, until } from "./harness.ts";
+import { append, closeMembers, connected, dialling, heartbeat, introduce, openMember, pair, until } from "./harness.ts";
+import { serveTcp } from "./sockets.ts";
 
 // The result must not depend on the DNS server of the machine.
 vi.mock("node:dns/promises", () => ({ reverse: async () => [] }));
@@ -77,6 +80,28 @@ describe("members that speak TLS with each other", () => {
     await a.transport.sendSnapshot(2n, { message, file }, new AbortController().signal);
     expect(Buffer.concat(snapshots).equals(Buffer.concat(pieces))).toBe(true);
     expect([...refusals(a), ...refusals(b)]).toEqual([]);
+  });
+
+  it("do not report a call as unsent that a late handshake delivers", async () => {
+    const paths: string[] = [];
+    const b = await openMember(2n, {
+      tls: memberTls(files, "two"),
+      handle: async (_, path) => {
+        paths.push(path);
+        return { status: 200, body: "" };
+      },
+    });
+    let accept = (): void => undefined;
+    const accepted = new Promise<void>((resolve) => (accept = resolve));
+    const url = await serveTcp(async (socket) => {
+      await accepted;
+      pipeline(socket, createConnection(b.port, "127.0.0.1"), socket, () => undefined);
+    });
+    const a = await dialling(url.replace("http", "https"), { tls: memberTls(files, "one") });
+    const call = a.transport.request(2n, { method: "POST", path: "/members/promote/3", timeoutMs: 2_000 });
+    await expect(call).rejects.toMatchObject({ connected: true });
+    accept();
+    await until(() => paths.includes("/members/promote/3"), "the call arrives");
   });
 });
 

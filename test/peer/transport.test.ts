@@ -352,35 +352,45 @@ describe("request", () => {
   });
 
   describe("to a member that has not yet answered on a connection", () => {
+    const BUSY = "all 2 connections wait for their first answer";
+
     async function lateMember(limits: { callAcceptMs?: number }) {
       const answers: (() => void)[] = [];
+      const sockets = new Set<unknown>();
       let isLate = true;
-      const b = await openMember(2n, {
-        handle: async () => {
-          if (isLate) await new Promise<void>((resolve) => answers.push(resolve));
-          return { status: 200, body: "" };
-        },
+      const url = await serveHttp((request, response) => {
+        if (request.url !== "/leases") return;
+        sockets.add(request.socket);
+        if (isLate) answers.push(() => response.end());
+        else response.end();
       });
-      const a = await dialling(b.url, { limits: { callSockets: 2, ...limits } });
+      const a = await dialling(url, { limits: { callSockets: 2, ...limits } });
       const call = (timeoutMs: number) => a.transport.request(2n, { method: "POST", path: "/leases", timeoutMs });
-      const timeOut = () => expect(call(100)).rejects.toThrow("no answer in");
-      for (let left = 200; left > 0 && answers.length < 2; left--) await timeOut();
-      return { answers, call, timeOut, recover: () => (isLate = false) };
+      for (let left = 200; left > 0 && answers.length < 2; left--) await expect(call(100)).rejects.toThrow();
+      const recover = async (): Promise<void> => {
+        isLate = false;
+        await expect.poll(async () => (await call(30_000)).status, { timeout: 30_000 }).toBe(200);
+      };
+      return { answers, sockets, call, recover };
     }
 
-    it("do not open another one after each timeout, and use it when the answer has come", async () => {
-      const { answers, call, timeOut, recover } = await lateMember({});
-      for (let left = 5; left > 0; left--) await timeOut();
-      expect(answers).toHaveLength(2);
-      recover();
+    it("opens no other one after a timeout, and uses it when the answer has come", async () => {
+      const { answers, sockets, call, recover } = await lateMember({});
+      for (let left = 5; left > 0; left--) await expect(call(100)).rejects.toThrow();
       for (const answer of answers) answer();
-      expect((await call(30_000)).status).toBe(200);
+      await recover();
+      expect(sockets.size).toBe(2);
     });
 
-    it("give the connection up in the end", async () => {
-      const { call, recover } = await lateMember({ callAcceptMs: 1_000 });
-      recover();
-      expect((await call(30_000)).status).toBe(200);
+    it("queues no call behind such connections", async () => {
+      const { call } = await lateMember({});
+      await expect(call(10_000)).rejects.toMatchObject({ message: expect.stringContaining(BUSY), connected: false });
+    });
+
+    it("gives the connection up in the end", async () => {
+      const { sockets, recover } = await lateMember({ callAcceptMs: 3_000 });
+      await recover();
+      expect(sockets.size).toBe(3);
     });
   });
 
