@@ -78,6 +78,12 @@ const fromAll = (scene: Scene): Filter => ({
   matches: [...peersOf(scene), ...clientsOf(scene)],
 });
 
+const resets = filtering((scene) => {
+  const { members, matches } = fromAll(scene);
+  const some = matches.map(([hook, condition]): Match => [hook, `${condition} ip protocol tcp numgen random mod 50 0`]);
+  return { members, detail: "one packet in 50 resets its connection", matches: some, action: "reject with tcp reset" };
+});
+
 export const partitionFaults: Faults = {
   "partition-complete": filtering(fromAll),
   "partition-peers": filtering(fromPeers),
@@ -120,16 +126,12 @@ export const partitionFaults: Faults = {
     const some = matches.map(([hook, condition]): Match => [hook, `${condition} numgen random mod 100 < ${percent}`]);
     return { members, detail: `${percent} %`, matches: some };
   }),
-  "connection-resets": filtering((scene) => {
-    const { members, matches } = fromAll(scene);
-    const some = matches.map(
-      ([hook, condition]): Match => [hook, `${condition} ip protocol tcp numgen random mod 50 0`],
-    );
-    return {
-      members,
-      detail: "one packet in 50 resets its connection",
-      matches: some,
-      action: "reject with tcp reset",
-    };
-  }),
+  "connection-resets": {
+    ...resets,
+    async run(scene) {
+      // After a reset, the released version can post a forwarded proposal again, which is then applied twice.
+      const { members, settings } = scene.cluster;
+      return members.every(({ program }) => program === settings.program) ? resets.run(scene) : undefined;
+    },
+  },
 };
