@@ -10,6 +10,8 @@ export interface Disk {
   list(path: string): Promise<readonly string[]>;
   /** Opens a file for reading and writing. Returns undefined if it does not exist. */
   open(path: string): Promise<DiskFile | undefined>;
+  /** Opens a file for reads that bypass the page cache, where the system allows that. Undefined if it does not exist. */
+  openUncached(path: string): Promise<ReadableFile | undefined>;
   /**
    * Creates an empty file with mode 0600. Rejects if the name exists. The name is durable only after `syncDirectory`.
    */
@@ -30,6 +32,8 @@ export interface Disk {
    */
   lock(path: string): Promise<{ release(): Promise<void> }>;
 }
+
+export type ReadableFile = Pick<DiskFile, "size" | "read" | "close">;
 
 export interface DiskFile {
   size(): Promise<number>;

@@ -19,6 +19,8 @@ interface FileNode {
   content: Buffer;
   /** The durable content. */
   durable: Buffer;
+  /** The numbers of the sectors whose reads fail. */
+  unreadable?: readonly number[] | undefined;
   /** The writes since the last sync, in order. */
   unsynced: { readonly at: number; readonly bytes: Buffer }[];
 }
@@ -93,6 +95,12 @@ export class MemoryDisk implements Disk {
     for (const bytes of [content, durable]) if (at < bytes.length) bytes[at] = (bytes[at] as number) ^ (1 << bit);
   }
 
+  /** Makes all reads of the sector with this byte fail with EIO, as long as the file exists. */
+  spoil(path: string, at: number): void {
+    const file = this.#file(path);
+    file.unreadable = [...(file.unreadable ?? []), Math.floor(at / SECTOR_BYTES)];
+  }
+
   async makeDirectory(path: string): Promise<void> {
     await this.#enter("makeDirectory", path);
     let at = this.#root;
@@ -120,6 +128,10 @@ export class MemoryDisk implements Disk {
     if (node === undefined) return undefined;
     if (node.kind === "directory") throw systemError("EISDIR", path);
     return new MemoryFile(this, path, node);
+  }
+
+  openUncached(path: string): Promise<DiskFile | undefined> {
+    return this.open(path);
   }
 
   async create(path: string): Promise<DiskFile> {
@@ -233,6 +245,9 @@ class MemoryFile implements DiskFile {
 
   #copy(into: Uint8Array, position: number): number {
     const found = this.#node.content.subarray(position, position + into.length);
+    const isRead = (sector: number): boolean =>
+      position < (sector + 1) * SECTOR_BYTES && position + found.length > sector * SECTOR_BYTES;
+    if (this.#node.unreadable?.some(isRead)) throw systemError("EIO", this.#path);
     into.set(found);
     return found.length;
   }
@@ -355,7 +370,7 @@ function survivingFile(node: FileNode, choose: (n: number) => number): FileNode 
   for (const pieces of sectors.values()) {
     for (const { at, bytes } of pieces.slice(0, choose(pieces.length))) content = written(content, at, bytes);
   }
-  return { kind: "file", content, durable: Buffer.from(content), unsynced: [] };
+  return { kind: "file", content, durable: Buffer.from(content), unsynced: [], unreadable: node.unreadable };
 }
 
 function directory(): DirectoryNode {

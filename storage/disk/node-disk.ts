@@ -7,6 +7,7 @@ import type { Disk, DiskFile } from "./disk.ts";
 import { writeAll } from "./file-writes.ts";
 import { lockPath } from "./node-lock.ts";
 import { SyncedWrites, writeZeros } from "./synced-writes.ts";
+import { readUncached } from "./uncached-read.ts";
 
 /**
  * An error of the file system. `code` is Node's code, such as ENOSPC or EIO. The message contains the operation and the
@@ -39,6 +40,7 @@ export const nodeDisk: Disk = {
 
   list: (path) => named("list", path, async () => ((await ignoring(["ENOENT"], fs.readdir(path))) ?? []).sort()),
   open: (path) => openFile(path, "r+"),
+  openUncached: (path) => openFile(path, "r", UncachedFile),
   create: (path) => named("create", path, async () => new NodeFile(path, await fs.open(path, "wx+", 0o600))),
   rename: (from, to) => named(`rename ${from} to`, to, () => fs.rename(from, to)),
   remove: (path) => named("remove", path, () => fs.unlink(path)),
@@ -64,10 +66,10 @@ export const readOnlyNodeDisk: Disk = {
   lock: refused,
 };
 
-function openFile(path: string, flags: "r" | "r+"): Promise<DiskFile | undefined> {
+function openFile(path: string, flags: "r" | "r+", File = NodeFile): Promise<DiskFile | undefined> {
   return named("open", path, async () => {
     const handle = await ignoring(["ENOENT"], fs.open(path, flags));
-    return handle && new NodeFile(path, handle);
+    return handle && new File(path, handle);
   });
 }
 
@@ -139,6 +141,20 @@ class NodeFile implements DiskFile {
 
   async close(): Promise<void> {
     await named("close", this.path, () => this.#synced.close().finally(() => this.#handle.close()));
+  }
+}
+
+class UncachedFile extends NodeFile {
+  readonly #handle: fs.FileHandle;
+
+  constructor(path: string, handle: fs.FileHandle) {
+    super(path, handle);
+    this.#handle = handle;
+  }
+
+  override async read(into: Uint8Array, position: number): Promise<number> {
+    const read = await named(`read at ${position} of`, this.path, () => readUncached(this.#handle, into, position));
+    return read ?? (await super.read(into, position));
   }
 }
 
