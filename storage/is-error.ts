@@ -1,3 +1,4 @@
+import { constants } from "node:os";
 import { types } from "node:util";
 
 /** `instanceof` is not enough: Jest replaces the class `Error`, but Node and native modules use the original one. */
@@ -7,7 +8,10 @@ export function isError(value: unknown): value is Error {
 
 /** Returns the code of an error of Node or LevelDB, such as ENOENT. */
 export function codeOf(error: unknown): string | undefined {
-  return isError(error) && "code" in error && typeof error.code === "string" ? error.code : undefined;
+  if (!isError(error)) return undefined;
+  // Node has no name for this number.
+  if ("errno" in error && error.errno === -constants.errno.EDQUOT) return "EDQUOT";
+  return "code" in error && typeof error.code === "string" ? error.code : undefined;
 }
 
 /** Resolves with undefined if `result` rejects with one of these codes. */

@@ -27,8 +27,9 @@ function isDamage(cause: Error): boolean {
   return cause instanceof DamageError || codeOf(cause) === "LEVEL_CORRUPTION";
 }
 
+/** Also true if the quota of the file system is used up. */
 export function isDiskFull(error: unknown): boolean {
-  return codeOf(rootCause(error)) === "ENOSPC";
+  return ["ENOSPC", "EDQUOT"].includes(codeOf(rootCause(error)) ?? "");
 }
 
 export function noRoomError(path: string): BackendError {
@@ -67,6 +68,7 @@ export function operationError(error: unknown, path: string): BackendError {
 
 /** Node and LevelDB use the same words for EMFILE. For ENFILE, "in system" follows. */
 function adviceFor(cause: Error): string {
+  if (codeOf(cause) === "EDQUOT") return "free space on its disk, or raise the quota of the file system";
   const tooMany = /too many open files(?! in system)/i.test(cause.message);
   return tooMany ? "raise the limit of open files (ulimit -n)" : "check its disk";
 }

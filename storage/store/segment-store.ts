@@ -41,6 +41,8 @@ const DEFAULTS: Omit<StoreSettings, "disk" | "directory"> = {
 const LOADED_ROWS = 1_000;
 /** A rewrite leaves this much of the disk for flushes, because a failed flush stops the member. */
 const SPARE_BYTES = 16 << 20;
+/** While a snapshot keeps the originals, a rewrite frees nothing. It must then leave all the room that the log may need. */
+const SPARE_BYTES_WITH_SNAPSHOT = 512 << 20;
 /** Synchronous reads are fastest for blocks in the page cache. `getMany` reads asynchronously after this time. */
 const BLOCKING_MS = 4;
 /** The number of its asynchronous reads at a time. Each takes a thread of the pool that also writes the log. */
@@ -49,7 +51,7 @@ const INDEX_ROW = rowOf("meta", CONSISTENT_INDEX);
 
 /** The state store: the bucket `key` in segments, and all others in a table. README.md describes it. */
 export class SegmentStore implements Backend {
-  readonly #settings: StoreSettings;
+  readonly #settings: StoreSettings & { minSaving: number };
   readonly #table: Table;
   readonly #files: SegmentSet;
   readonly #cache: RowCache;
@@ -186,7 +188,18 @@ export class SegmentStore implements Backend {
     this.#flushingBytes = 0;
   }
 
+  /** Takes every saving, as a rewrite does, so that a copy needs no more of the quota than its original. */
   async load(source: RowSource, onSlice: OnSlice): Promise<void> {
+    const { minSaving } = this.#settings;
+    if (minSaving < 1) this.#settings.minSaving = 0;
+    try {
+      await this.#load(source, onSlice);
+    } finally {
+      this.#settings.minSaving = minSaving;
+    }
+  }
+
+  async #load(source: RowSource, onSlice: OnSlice): Promise<void> {
     let flushing = Promise.resolve();
     for (const bucket of BUCKETS) {
       for await (const rows of slices(source, bucket, undefined, LOADED_ROWS)) {
@@ -274,7 +287,8 @@ export class SegmentStore implements Backend {
     if (groups.length > 0) await flushed();
     let isDiskTooFull = false;
     for (const [done, group] of groups.entries()) {
-      if (this.#settings.freeBytes !== undefined && !fits(group, await this.#settings.freeBytes())) {
+      const freeBytes = this.#settings.freeBytes ? await this.#settings.freeBytes() : Number.POSITIVE_INFINITY;
+      if (!this.#fits(group, freeBytes)) {
         // A later group may be smaller.
         isDiskTooFull = true;
         continue;
@@ -291,11 +305,24 @@ export class SegmentStore implements Backend {
         await Promise.allSettled(rewritten.copy.all.map(({ file }) => file.close()));
         return await this.#commit;
       }
+      // A snapshot may have begun during the rewrite.
+      if (!this.#fits(group, freeBytes)) {
+        await this.#guarded(Promise.all(rewritten.copy.all.map(({ file }) => file.remove())));
+        isDiskTooFull = true;
+        continue;
+      }
       this.#commit = this.#guarded(this.#files.replace(rewritten));
       await this.#commit;
       onProgress?.((done + 1) / groups.length);
     }
     if (isDiskTooFull) throw noRoomError(this.#settings.directory);
+  }
+
+  /** Whether the disk has room for a copy of the rows that these segments keep. */
+  #fits(group: readonly Segment[], freeBytes: number): boolean {
+    const keptBytes = group.reduce((sum, { file, droppedShare }) => sum + file.bytes * (1 - droppedShare), 0);
+    const isRetained = this.hasSnapshots && group.some(({ users }) => users > 1);
+    return keptBytes === 0 || keptBytes + (isRetained ? SPARE_BYTES_WITH_SNAPSHOT : SPARE_BYTES) <= freeBytes;
   }
 
   #guarded<T>(work: Promise<T>): Promise<T> {
@@ -342,10 +369,4 @@ const ZEROS = new ArrayBuffer(64 << 10);
 
 function zeros(length: number): Uint8Array {
   return length > ZEROS.byteLength ? new Uint8Array(length) : new Uint8Array(ZEROS, 0, length);
-}
-
-/** Whether the disk has room for a copy of the rows that these segments keep. */
-function fits(group: readonly Segment[], freeBytes: number): boolean {
-  const keptBytes = group.reduce((sum, { file, droppedShare }) => sum + file.bytes * (1 - droppedShare), 0);
-  return keptBytes === 0 || keptBytes + SPARE_BYTES <= freeBytes;
 }

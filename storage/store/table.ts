@@ -36,8 +36,11 @@ export class Table {
   /** The changes of a flush that waits for its segments. */
   #flushing: Changes = new Map();
   #sum = 0;
-  /** The size of the values that are written. Keys do not count: LevelDB only stores how each differs from the one before it. */
-  bytes = 0;
+  /**
+   * The size of the values that are written. Keys do not count: LevelDB only stores how each differs from the one before it. The
+   * seal counts as its 32 bits, so that no store has the size 0. etcdctl divides by the size.
+   */
+  bytes = 4;
   readonly isNew: boolean;
 
   /** Throws DamageError. */

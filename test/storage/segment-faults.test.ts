@@ -1,3 +1,4 @@
+import { constants } from "node:os";
 import { setImmediate } from "node:timers/promises";
 import { expect, test } from "vitest";
 import type { Backend } from "../../storage/backend.ts";
@@ -143,14 +144,19 @@ test("a rewrite does not commit deletes that are only staged", async () => {
   agree(await readAndClose(openOn(disk.crash(() => 0))), content.slice(1));
 });
 
-test("a full disk during a rewrite leaves a usable store, and no file of the copy", async () => {
+test.each([
+  ["a full disk", { code: "ENOSPC" }],
+  ["a quota of the file system", { code: "UNKNOWN", errno: -constants.errno.EDQUOT }],
+])("%s during a rewrite leaves a usable store, and no file of the copy", async (message, fields) => {
   for (let at = 1, isReached = true; isReached; at++) {
     const [disk, failures] = [new MemoryDisk(), [] as Error[]];
     const store = await filled(disk, createRandom(1), (error) => failures.push(error));
     const content = await contentOf(store);
     let left = at;
     disk.before = ({ kind, path }) => {
-      if (path.endsWith(".seg") && ["create", "write", "sync"].includes(kind) && --left === 0) failWith("ENOSPC")();
+      if (path.endsWith(".seg") && ["create", "write", "sync"].includes(kind) && --left === 0) {
+        throw Object.assign(new Error(message), fields);
+      }
     };
     const isFull = await store.compact().then(() => false, isDiskFull);
     isReached = left <= 0;
@@ -174,6 +180,22 @@ test("a rewrite does not begin if it would take the last free space", async () =
   free = 17 << 20;
   await store.compact();
   agree([store.droppedBytes, await contentOf(store)], [0, content], "after the rewrite");
+});
+
+test.each(["before", "during"])("a rewrite leaves room for the log if a snapshot begins %s it", async (when) => {
+  const disk = new MemoryDisk();
+  await (await filled(disk, createRandom(1))).close();
+  const store = await openMemoryStore({ disk, directory: "/state", ...TINY, freeBytes: async () => 120e6 });
+  const [files, content] = [segmentsOn(disk), await contentOf(store)];
+  let snapshot = when === "before" ? store.snapshot() : undefined;
+  disk.before = ({ kind, path }) => {
+    if (kind === "create" && path.endsWith(".seg")) snapshot ??= store.snapshot();
+  };
+  expect(await store.compact().then(() => false, isDiskFull)).toBe(true);
+  expect(files).toEqual(expect.arrayContaining(segmentsOn(disk)));
+  await snapshot?.close();
+  await store.compact();
+  agree([store.droppedBytes, await contentOf(store)], [0, content], "after the snapshot");
 });
 
 test("a flipped bit, and a file that is cut, missing or from another store, is refused with its name", async () => {
