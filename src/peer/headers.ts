@@ -1,6 +1,7 @@
 /** HTTP headers in which members identify themselves, and the checks for them. */
 import type { NodeId } from "../../raft/types.ts";
 import { parseAddress } from "../platform/address.ts";
+import { claimHeaders, HISTORY_MISMATCH, isForeign } from "./history-claim.ts";
 import type { HttpHeaders, PeerIdentity, PeerResponse } from "./transport.ts";
 
 /** Ids are lower-case hexadecimal without padding in URLs, headers and logs. */
@@ -23,6 +24,7 @@ export function requestHeaders(identity: PeerIdentity): Record<string, string> {
     "X-Min-Cluster-Version": MIN_CLUSTER_VERSION,
     "X-Etcd-Cluster-ID": formatId(identity.clusterId),
     "X-PeerURLs": identity.peerUrls.map(inAscii).join(","),
+    ...claimHeaders(identity),
   };
 }
 
@@ -47,8 +49,11 @@ export function senderMismatch(identity: PeerIdentity, headers: HttpHeaders): st
   const own = minor(identity.serverVersion) ?? 0;
   if (version === undefined || demanded === undefined) return INCOMPATIBLE_VERSION;
   if (version < (minor(MIN_CLUSTER_VERSION) as number) || demanded > own) return INCOMPATIBLE_VERSION;
-  if (header(headers, "x-etcd-cluster-id") !== formatId(identity.clusterId)) return CLUSTER_ID_MISMATCH;
-  return undefined;
+  return isOfCluster(identity, headers) ? undefined : CLUSTER_ID_MISMATCH;
+}
+
+export function isOfCluster({ clusterId }: PeerIdentity, headers: HttpHeaders): boolean {
+  return header(headers, "x-etcd-cluster-id") === formatId(clusterId);
 }
 
 /** Returns why the response to a stream dial must not be accepted, or undefined. */
@@ -57,7 +62,7 @@ export function answerMismatch(identity: PeerIdentity, headers: HttpHeaders): st
   if (version === undefined || version < (minor(MIN_CLUSTER_VERSION) as number)) return INCOMPATIBLE_VERSION;
   const cluster = header(headers, "x-etcd-cluster-id");
   if (cluster !== undefined && cluster !== formatId(identity.clusterId)) return CLUSTER_ID_MISMATCH;
-  return undefined;
+  return isForeign(identity, headers) ? HISTORY_MISMATCH : undefined;
 }
 
 /**
@@ -71,7 +76,7 @@ export function provesRemoval(
   { status, headers }: Omit<PeerResponse, "body">,
   text: string,
 ): boolean {
-  if (header(headers, "x-etcd-cluster-id") !== formatId(identity.clusterId)) return false;
+  if (!isOfCluster(identity, headers) || isForeign(identity, headers)) return false;
   return status === 410 || (status === 403 && text.includes("removed member"));
 }
 

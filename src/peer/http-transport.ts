@@ -5,6 +5,7 @@ import { microtask } from "../platform/microtask.ts";
 import type { TlsFiles } from "../platform/tls/tls-files.ts";
 import { PeerDialer } from "./dialer.ts";
 import { formatId, header, requestHeaders } from "./headers.ts";
+import { HISTORY_MISMATCH, HISTORY_PATH, refusesResponse } from "./history-claim.ts";
 import { PeerHttpClient, type SocketLimits } from "./http-client.ts";
 import { DEFAULT_PEER_LIMITS, type PeerLimits } from "./limits.ts";
 import { NameLookup } from "./name-lookup.ts";
@@ -56,7 +57,7 @@ class HttpPeerTransport implements PeerTransport {
    * Senders that are not members as far as this member knows. They get responses through a pipeline. The oldest is
    * first.
    */
-  readonly #remotes = new Map<NodeId, Pipeline>();
+  readonly #remotes = new Map<NodeId, { readonly urls: UrlPicker; readonly pipeline: Pipeline }>();
   readonly #remoteClient: PeerHttpClient;
   readonly #lost = new Set<NodeId>();
   readonly #names: NameLookup;
@@ -130,7 +131,7 @@ class HttpPeerTransport implements PeerTransport {
         continue;
       }
       const peer = this.#peers.get(message.to);
-      const queued = peer?.send(message) ?? this.#remotes.get(message.to)?.enqueue(message);
+      const queued = peer?.send(message) ?? this.#remotes.get(message.to)?.pipeline.enqueue(message);
       if (queued === false) this.#reportLost(message.to);
       if (queued !== undefined) continue;
       this.#context.logger.debug(
@@ -179,20 +180,23 @@ class HttpPeerTransport implements PeerTransport {
   }
 
   async request(id: NodeId, request: PeerRequest): Promise<PeerResponse> {
-    const peer = this.#peers.get(id);
+    const peer = this.#peers.get(id) ?? (request.path === HISTORY_PATH ? this.#remotes.get(id) : undefined);
     if (peer === undefined) throw new PeerCallError(`member ${formatId(id)} is not known`, false);
     const { callClient, identity } = this.#context;
     const headers = { ...requestHeaders(identity), ...request.headers };
     const answer = await callClient.callAny(peer.urls.inOrder(), { ...request, headers });
     const cluster = header(answer.headers, "x-etcd-cluster-id");
-    if (cluster === undefined || cluster === formatId(identity.clusterId)) return answer;
-    throw new PeerCallError(`the URL of member ${formatId(id)} belongs to a member of cluster ${cluster}`, true);
+    if (cluster !== undefined && cluster !== formatId(identity.clusterId)) {
+      throw new PeerCallError(`the URL of member ${formatId(id)} belongs to a member of cluster ${cluster}`, true);
+    }
+    if (refusesResponse(identity, request.path, answer.headers)) throw new PeerCallError(HISTORY_MISMATCH, true);
+    return answer;
   }
 
   async close(): Promise<void> {
     this.#closed = true;
     for (const peer of this.#peers.values()) peer.close();
-    for (const remote of this.#remotes.values()) remote.close();
+    for (const remote of this.#remotes.values()) remote.pipeline.close();
     this.#peers.clear();
     this.#remotes.clear();
     this.#context.pipelineClient.close();
@@ -239,19 +243,18 @@ class HttpPeerTransport implements PeerTransport {
       { "remote-peer-id": formatId(from), "remote-peer-urls": urls },
       "received a request from an unknown member",
     );
-    this.#remotes.set(
-      from,
-      new Pipeline({
-        ...this.#context,
-        client: this.#remoteClient,
-        urls: new UrlPicker(urls),
-        onFailure: () => this.#reportLost(from),
-      }),
-    );
+    const picker = new UrlPicker(urls);
+    const pipeline = new Pipeline({
+      ...this.#context,
+      client: this.#remoteClient,
+      urls: picker,
+      onFailure: () => this.#reportLost(from),
+    });
+    this.#remotes.set(from, { urls: picker, pipeline });
   }
 
   #removeRemote(id: NodeId): void {
-    this.#remotes.get(id)?.close();
+    this.#remotes.get(id)?.pipeline.close();
     this.#remotes.delete(id);
   }
 }

@@ -4,7 +4,8 @@ import type { Message, NodeId } from "../../raft/types.ts";
 import { sourceOf } from "../platform/address.ts";
 import { QuietLog } from "../platform/quiet-log.ts";
 import type { StreamType } from "./frames.ts";
-import { claimedUrls, formatId, header, parseId, senderMismatch } from "./headers.ts";
+import { claimedUrls, formatId, header, isOfCluster, parseId, senderMismatch } from "./headers.ts";
+import { claimHeaders, HISTORY_MISMATCH, refusesRequest } from "./history-claim.ts";
 import { describe } from "./http-client.ts";
 import { decodeMessage, isForwarded } from "./message-codec.ts";
 import type { PeerContext } from "./peer.ts";
@@ -66,6 +67,7 @@ export class PeerRouter {
     // information.
     response.on("error", (error) => logger.debug({ error: error.message }, "a peer went away before its answer"));
     response.setHeader("X-Etcd-Cluster-ID", formatId(identity.clusterId));
+    for (const [name, value] of Object.entries(claimHeaders(identity))) response.setHeader(name, value);
     const send = (reply: Reply): void => {
       if (reply !== undefined) this.#answer(request, response, "text" in reply ? this.#refuse(request, reply) : reply);
     };
@@ -81,6 +83,7 @@ export class PeerRouter {
 
   #serve(request: IncomingMessage, response: ServerResponse): Reply | Promise<Reply> {
     const path = (request.url ?? "").split("?", 1)[0] as string;
+    if (this.#isOfOtherHistory(request, path)) return refusal(412, HISTORY_MISMATCH);
     if (path === "/raft" || path === SNAPSHOT_PATH || path === SEGMENTS_PATH) {
       const from = this.#checkPost(request);
       if (typeof from !== "bigint") return from;
@@ -89,6 +92,16 @@ export class PeerRouter {
     }
     if (path.startsWith(STREAM_PREFIX)) return this.#stream(request, response, path.slice(STREAM_PREFIX.length));
     return this.#other(request, path);
+  }
+
+  /** An unknown sender is remembered, so that this member can ask it about its history. */
+  #isOfOtherHistory(request: IncomingMessage, path: string): boolean {
+    const { identity, hooks } = this.#options;
+    const { headers } = request;
+    const from = parseId(header(headers, "x-server-from") ?? "");
+    if (!isOfCluster(identity, headers) || !refusesRequest(identity, path, headers, from)) return false;
+    if (from !== undefined && !hooks.isPeer(from)) this.#addRemote(from, request);
+    return true;
   }
 
   #stream(request: IncomingMessage, response: ServerResponse, rest: string): Reply {

@@ -4,7 +4,8 @@ import type { Address } from "../platform/address.ts";
 import type { Env, Timer } from "../platform/env.ts";
 import type { PeerDialer } from "./dialer.ts";
 import type { FrameDecoder, StreamType } from "./frames.ts";
-import { answerMismatch, formatId, provesRemoval, requestHeaders } from "./headers.ts";
+import { answerMismatch, formatId, header, isOfCluster, provesRemoval, requestHeaders } from "./headers.ts";
+import { HISTORY_HEADER } from "./history-claim.ts";
 import { describe } from "./http-client.ts";
 import type { PeerLimits } from "./limits.ts";
 import { messageDecoder } from "./message-frames.ts";
@@ -88,7 +89,11 @@ export class StreamDialer {
         this.#closedPorts = 0;
         this.#schedule(timedOut, limits.answerTimeoutMs);
       },
-      onHead: (head) => (head.status === 200 ? this.#accepted(head) : this.#refused(head)),
+      onHead: (head) => {
+        if (isOfCluster(identity, head.headers))
+          identity.history?.onClaim?.(peerId, header(head.headers, HISTORY_HEADER));
+        return head.status === 200 ? this.#accepted(head) : this.#refused(head);
+      },
       onFailure: (error: NodeJS.ErrnoException) => {
         // ENOENT: the Unix socket does not exist.
         const isClosed = error.code === "ECONNREFUSED" || error.code === "ENOENT";

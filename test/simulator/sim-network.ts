@@ -1,6 +1,13 @@
 import { encode } from "../../proto/codec.ts";
 import * as raftpb from "../../proto/generated/raftpb.ts";
 import type { Message, NodeId } from "../../raft/types.ts";
+import {
+  claimHeaders,
+  HISTORY_MISMATCH,
+  isForeign,
+  refusesRequest,
+  refusesResponse,
+} from "../../src/peer/history-claim.ts";
 import { decodeMessage, isForwarded, toWire } from "../../src/peer/message-codec.ts";
 import {
   type OutgoingSnapshot,
@@ -342,6 +349,11 @@ export class Network {
   #receive(station: Station, from: Station, bytes: Uint8Array): void {
     if (station.isClosed) return;
     const sender = from.identity.memberId;
+    if (areForeign(station, from)) {
+      this.#deps.counts.add("message of another history");
+      this.#lose(from, station.identity.memberId);
+      return;
+    }
     if (station.callbacks.isRemoved(sender)) {
       this.#tellRemoved(from);
       return;
@@ -371,6 +383,7 @@ export class Network {
     world.trace.observer?.sent(station.host, receiver.host, message, bytes);
     const deliver = async (chunks: AsyncIterable<Buffer>): Promise<void> => {
       const sender = station.identity.memberId;
+      if (areForeign(receiver, station)) throw new Error(HISTORY_MISMATCH);
       if (receiver.callbacks.isRemoved(sender)) {
         this.#tellRemoved(station);
         throw new Error("the sender was removed");
@@ -429,7 +442,8 @@ export class Network {
       for (const [url] of station.peers.values()) {
         const other = url === undefined ? undefined : this.#stations.get(hostOf(url));
         if (other === undefined || !this.isConnected(station.host, other.host)) continue;
-        if (other.callbacks.isRemoved(station.identity.memberId)) this.#tellRemoved(station);
+        if (!areForeign(other, station) && other.callbacks.isRemoved(station.identity.memberId))
+          this.#tellRemoved(station);
       }
     }
   }
@@ -470,7 +484,11 @@ export class Network {
   async #request(station: Station, id: NodeId, request: PeerRequest): Promise<PeerResponse> {
     const to = this.#hostOf(station, id);
     if (to === undefined || station.isClosed) throw new PeerCallError(`member ${id.toString(16)} is not known`, false);
-    return await this.#call(station.host, station.owner, to, request);
+    const headers = { ...claimHeaders(station.identity), ...request.headers };
+    const response = await this.#call(station.host, station.owner, to, { ...request, headers });
+    if (refusesResponse(station.identity, request.path, response.headers))
+      throw new PeerCallError(HISTORY_MISMATCH, true);
+    return response;
   }
 
   #call(from: number, owner: Owner, to: number, request: PeerRequest): Promise<PeerResponse> {
@@ -505,8 +523,14 @@ export class Network {
         wasSent = true;
         // Every third machine takes only bbolt files, like a member of etcd.
         const path = request.path === SNAPSHOT_FORMAT_PATH && to % 3 === 0 ? "/unknown" : request.path;
-        station.callbacks.handle(request.method, path, body, inLowerCase(request.headers ?? {})).then(
-          (answered) => answer(answered ?? { status: 404 }),
+        const headers = inLowerCase(request.headers ?? {});
+        const claim = claimHeaders(station.identity);
+        if (refusesRequest(station.identity, path, headers)) {
+          answer({ status: 412, headers: claim, body: HISTORY_MISMATCH });
+          return;
+        }
+        station.callbacks.handle(request.method, path, body, headers).then(
+          (answered) => answer({ status: 404, ...answered, headers: { ...claim, ...answered?.headers } }),
           () => answer({ status: 500, body: "Internal Server Error\n" }),
         );
       };
@@ -537,6 +561,15 @@ export class Network {
     if (isNew) this.#turnAway();
     this.onChange();
   }
+}
+
+/** Compares the histories as a connection does, so that both members learn the claim of the other. */
+function areForeign(receiver: Station, sender: Station): boolean {
+  if (receiver.identity.history?.claim === sender.identity.history?.claim) return false;
+  const { memberId } = sender.identity;
+  if (!receiver.peers.has(memberId)) receiver.met.set(memberId, sender.host);
+  isForeign(sender.identity, claimHeaders(receiver.identity), receiver.identity.memberId);
+  return isForeign(receiver.identity, claimHeaders(sender.identity), memberId);
 }
 
 function inLowerCase(headers: Readonly<Record<string, string>>): Record<string, string> {
