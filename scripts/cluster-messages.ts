@@ -69,7 +69,8 @@ function adviceFor(error: string, logFile: string): string {
   return `See ${logFile}, and docs/repair.md.`;
 }
 
-const isFullDisk = (error: string): boolean => /ENOSPC|no space left/i.test(error);
+const isFullDisk = (error: string): boolean =>
+  /ENOSPC|no space left|quota of the file system|disk quota exceeded/i.test(error);
 
 export function lostLogMessage(logFile: string, error: string, { alert }: Style): string {
   return `${alert(`${logFile} is incomplete: ${error}`)}${isFullDisk(error) ? "\nThe disk is full. Free some space." : ""}`;

@@ -1,4 +1,5 @@
 import { readFileSync } from "node:fs";
+import { codeOf } from "../storage/is-error.ts";
 import { createProcessMetrics } from "./clients/metrics/process-metrics.ts";
 import { configOf } from "./config/command-line.ts";
 import type { Config } from "./config/config.ts";
@@ -125,8 +126,7 @@ function messageOf(error: unknown): string {
 }
 
 function adviceFor(error: unknown): string | undefined {
-  const code = error instanceof Error && "code" in error ? error.code : undefined;
-  switch (code) {
+  switch (codeOf(error)) {
     case "EADDRINUSE":
       return "another process listens there: stop it, or choose another address for the --listen-...-urls";
     case "EADDRNOTAVAIL":
@@ -142,6 +142,8 @@ function adviceFor(error: unknown): string | undefined {
       return "this member needs a directory of its own that it may write to: see --data-dir and --wal-dir";
     case "EMFILE":
       return "raise the limit of open files (ulimit -n)";
+    case "EDQUOT":
+      return "the quota of the file system is used up: this member needs room for its state, and 64 MB at a time for its log";
     case "ENOSPC":
       return "the disk is full: this member needs room for its state, and 64 MB at a time for its log";
     default:
