@@ -72,7 +72,8 @@ function parse(args: string[]) {
 
 async function goBack(config: Config, deps: SubcommandDeps): Promise<void> {
   const { dataDir, walDir } = config;
-  await refuseRunning({ path: dataDir, database: `${dataDir}/member/snap/db`, walDir });
+  const database = `${dataDir}/member/snap/db`;
+  await refuseRunning({ path: dataDir, database, walDir });
   await refuseOtherUser(config);
   const progress = createProgress(deps.err, deps.now);
   const returned = await returnToEtcd(config, {
@@ -84,7 +85,7 @@ async function goBack(config: Config, deps: SubcommandDeps): Promise<void> {
     freeBytes: nodeDiskUsage.freeBytes,
     onProgress: (done, total) => progress.at("writing the database", done, total),
   });
-  deps.out(resultOf(config, returned));
+  deps.out(resultOf(config, returned, (await stat(database)).size));
 }
 
 /** etcd could not open files that belong to another user than its directory. */
@@ -98,7 +99,17 @@ async function refuseOtherUser(config: Config): Promise<void> {
   );
 }
 
-function resultOf({ dataDir }: Config, { member, aside }: Returned): string {
+/** The quota of the member is a flag, which its directory does not record. So the advice is always given. */
+function quotaAdvice(databaseBytes: number): string {
+  const mib = Math.ceil(databaseBytes / 2 ** 20);
+  const neededMib = Math.ceil(1.25 * mib);
+  return (
+    `etcd does not compress: its database has ${mib} MiB. It needs --quota-backend-bytes=${neededMib * 2 ** 20} or more; ` +
+    `the default of 2 GiB is ${neededMib <= 2048 ? "enough" : "TOO LOW"}. A member at its quota stops all writes of the cluster.`
+  );
+}
+
+function resultOf({ dataDir }: Config, { member, aside }: Returned, databaseBytes: number): string {
   const lines =
     member === undefined
       ? [`${dataDir} is a data directory of etcd.`]
@@ -107,5 +118,5 @@ function resultOf({ dataDir }: Config, { member, aside }: Returned): string {
             `${member.appliedIndex}, revision ${member.revision}.`,
           `Start etcd ${member.etcdVersion} with the flags that this member had as an etcd.`,
         ];
-  return [...lines, `${aside} is no longer needed.`, ""].join("\n");
+  return [...lines, quotaAdvice(databaseBytes), `${aside} is no longer needed.`, ""].join("\n");
 }

@@ -1,4 +1,4 @@
-import { readdir } from "node:fs/promises";
+import { readdir, truncate } from "node:fs/promises";
 import { join } from "node:path";
 import { beforeEach, expect, test } from "vitest";
 import { readSnapFile, snapFilesIn } from "../../src/datadir/etcd/etcd-snap-files.ts";
@@ -33,6 +33,13 @@ test.each([
 ] as const)("adopt --back applies the rest of the log with the limit of the member: %s", async (_, flags, expected) => {
   expect(await typed(["adopt", "--back", dataDir, ...flags])).toMatchObject({ code: 0 });
   expect(await learners()).toEqual(LEARNERS.slice(0, expected));
+});
+
+test("adopt --back names the quota that etcd needs, also when it is repeated", async () => {
+  const back = async () => (await typed(["adopt", "--back", dataDir])).out;
+  expect(await back()).toContain("--quota-backend-bytes=2097152 or more; the default of 2 GiB is enough");
+  await truncate(join(dataDir, "member", "snap", "db"), 2 ** 31);
+  expect(await back()).toContain("--quota-backend-bytes=2684354560 or more; the default of 2 GiB is TOO LOW");
 });
 
 test("adopt --back refuses an invalid --max-learners without a change", async () => {
