@@ -11,6 +11,7 @@ export interface DefragmenterDeps {
   readonly quotaBytes: number | undefined;
   readonly size: () => BackendSize;
   readonly droppedBytes: () => number;
+  readonly hasSnapshots: () => boolean;
   readonly isNospace: () => boolean;
   /** Resolves when the accepted compactions have removed their revisions. */
   readonly removed: () => Promise<void>;
@@ -29,6 +30,7 @@ const REMOVAL_WAIT_MS = 2_000;
 /** Near the quota, even a few deleted rows are reclaimed, but only this often. */
 const FEW_ROWS_EVERY_MS = 30_000;
 const REST_MS = 60_000;
+const SNAPSHOT_POLL_MS = 1_000;
 
 /**
  * Reclaims the disk space of deleted rows, by rewriting their segments. This does not block reads or writes.
@@ -42,11 +44,13 @@ export class Defragmenter {
   #isAskedAgain = false;
   #reclaimedAt = Number.NEGATIVE_INFINITY;
   /** An attempt on a full disk takes the space that the log needs, so it is not repeated at once. */
-  #restsUntil = Number.NEGATIVE_INFINITY;
+  #isResting = false;
+  readonly #timers: Timers;
   #stopped = false;
 
   constructor(deps: DefragmenterDeps) {
     this.#deps = deps;
+    this.#timers = new Timers(deps.env);
   }
 
   /** Reclaims all space at the request of a client (N-3). */
@@ -61,7 +65,9 @@ export class Defragmenter {
     } catch (error) {
       if (this.#stopped) throw errors.stopped;
       if (!isDiskFull(error)) throw error;
-      const needed = "32 MiB and a sixteenth of the size of the store";
+      const needed = this.#deps.hasSnapshots()
+        ? "512 MiB and the size of the store, or try again when no backup, snapshot or hash reads the store"
+        : "32 MiB and a sixteenth of the size of the store";
       throw new ApiError(Code.ResourceExhausted, `quorate: the disk is too full to defragment: free ${needed}`);
     }
     // A member that stops leaves out the remaining segments.
@@ -89,7 +95,7 @@ export class Defragmenter {
     const minShare = this.#minShare();
     const dropped = this.#deps.droppedBytes();
     if (this.#stopped || dropped === 0 || dropped < minShare * this.#deps.size().inUse) return;
-    if ((minShare === USUAL_SHARE && dropped < MIN_BYTES) || this.#deps.env.now() < this.#restsUntil) return;
+    if ((minShare === USUAL_SHARE && dropped < MIN_BYTES) || this.#isResting) return;
     if (this.#reclaiming === undefined) this.#start(minShare);
     else this.#isAskedAgain = true;
   }
@@ -117,6 +123,21 @@ export class Defragmenter {
 
   stop(): void {
     this.#stopped = true;
+    this.#timers.stop();
+  }
+
+  /** Tries again later. A rewrite needs much less room once no snapshot keeps its originals. */
+  async #rest(): Promise<void> {
+    const { hasSnapshots } = this.#deps;
+    this.#isResting = true;
+    const pauseMs = hasSnapshots() ? SNAPSHOT_POLL_MS : REST_MS;
+    for (let restedMs = 0; restedMs < REST_MS; restedMs += pauseMs) {
+      await this.#timers.sleep(pauseMs);
+      if (this.#stopped) return;
+      if (!hasSnapshots()) break;
+    }
+    this.#isResting = false;
+    this.consider();
   }
 
   #minShare(): number {
@@ -135,7 +156,7 @@ export class Defragmenter {
     try {
       await this.#deps.compact(minShare);
     } catch (error) {
-      this.#restsUntil = env.now() + REST_MS;
+      if (!this.#isResting) void this.#rest();
       // The disk is full, or it has failed. The store reports the latter to the member.
       if (!this.#stopped) log.warn({ error: String(error) }, "the space of deleted rows was not given back");
       return;

@@ -211,6 +211,7 @@ function createDefragmenter(replica: Replica, removed: () => Promise<void>): Def
   return new Defragmenter({
     ...commonDeps(replica),
     size: () => backend.size(),
+    hasSnapshots: () => backend.hasSnapshots,
     droppedBytes: () => backend.droppedBytes,
     isNospace: () => machine.alarms.isActive(AlarmType.NOSPACE),
     removed,

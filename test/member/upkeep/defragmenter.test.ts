@@ -10,6 +10,7 @@ let env: FakeEnv;
 let inUse: number;
 let dropped: number;
 let isNospace: boolean;
+let hasSnapshots: boolean;
 /** A number is a compaction of the store with this `minShare`. */
 let steps: (string | number)[];
 let warnings: string[];
@@ -24,6 +25,7 @@ function open(quotaBytes: number | undefined): Defragmenter {
     quotaBytes,
     size: () => ({ total: inUse + 1, inUse }),
     droppedBytes: () => dropped,
+    hasSnapshots: () => hasSnapshots,
     isNospace: () => isNospace,
     removed: () => removed(),
     compact: async (minShare) => {
@@ -38,6 +40,7 @@ function open(quotaBytes: number | undefined): Defragmenter {
 beforeEach(() => {
   env = new FakeEnv();
   set(0);
+  hasSnapshots = false;
   warnings = [];
   steps = [];
   finish = [];
@@ -104,7 +107,20 @@ test("a failure in the background is logged, and is not repeated for a minute", 
   defragmenter.consider();
   expect(steps).toHaveLength(1);
   await env.advance(60_000);
-  defragmenter.consider();
+  expect(steps).toHaveLength(2);
+});
+
+test("a rewrite that had no room during a backup follows when the backup has ended", async () => {
+  const defragmenter = open(undefined);
+  hasSnapshots = true;
+  fail = Object.assign(new Error("no room"), { code: "ENOSPC" });
+  await expect(defragmenter.defragment()).rejects.toThrow("try again when no backup");
+  steps = [];
+  await consider(defragmenter, 50);
+  await env.advance(10_000);
+  expect(steps).toHaveLength(1);
+  hasSnapshots = false;
+  await env.advance(1_000);
   expect(steps).toHaveLength(2);
 });
 
