@@ -1,4 +1,4 @@
-import { ResponseHeader } from "../../proto/generated/etcdserverpb.ts";
+import { ResponseHeader, type TxnResponse } from "../../proto/generated/etcdserverpb.ts";
 import { type CallLimits, withLimits } from "../api/call-limits.ts";
 import { ANONYMOUS, type Caller, type Credentials } from "../api/caller.ts";
 import { errors } from "../api/errors.ts";
@@ -8,6 +8,7 @@ import type { Logger } from "../platform/log.ts";
 import type { Replica } from "../replica/replica.ts";
 import type { Command } from "../state/command.ts";
 import { quotaBytes } from "../state/commands/lookup.ts";
+import { hasOnlyNestedPuts, withOuterPut } from "../state/nested-puts.ts";
 import type { AccessControl } from "./auth/access-control.ts";
 import { type OpenHeader, Submission, type SubmissionDeps } from "./submission.ts";
 import type { Upkeep } from "./upkeep/upkeep.ts";
@@ -38,6 +39,10 @@ export class ClientWrites {
 
   /** See Server.submit. */
   readonly submit = (command: Command, call: CallLimits & Credentials, waiter: Waiter<unknown>): void => {
+    if (command.txn !== undefined && hasOnlyNestedPuts(command.txn)) {
+      this.submit({ txn: withOuterPut(command.txn) }, call, unwrapping(waiter));
+      return;
+    }
     // A login has no user yet.
     const caller = command.authenticate === undefined ? this.#access.callerOf(call) : ANONYMOUS;
     const costs = quotaBytes(command);
@@ -79,4 +84,12 @@ export class ClientWrites {
     header.memberId = this.#replica.memberId;
     header.raftTerm = this.#replica.machine.appliedTerm;
   }
+}
+
+/** Gives the waiter the response of the transaction that `withOuterPut` has wrapped. */
+function unwrapping(waiter: Waiter<unknown>): Waiter<TxnResponse> {
+  return {
+    succeed: ({ header, responses }) => waiter.succeed({ ...responses[0]?.response?.value, header }),
+    fail: (error) => waiter.fail(error),
+  };
 }

@@ -1,4 +1,5 @@
 import { decode } from "../../proto/codec.ts";
+import { AlarmType } from "../../proto/generated/etcdserverpb.ts";
 import * as raftpb from "../../proto/generated/raftpb.ts";
 import { unapplied } from "../../raft/raft.ts";
 import type { NodeId } from "../../raft/types.ts";
@@ -125,6 +126,7 @@ function createParts(
   inbox.open({
     formerLife,
     log: new QuietLog(env, log),
+    isNospace: () => replica.machine.alarms.isActive(AlarmType.NOSPACE),
     enqueue: replica.enqueue,
     receiveSnapshot: (message, file) => replica.snapshotReceiver.receive(message, file),
     routes: routesOf(parts),

@@ -1,7 +1,8 @@
-import type { Message } from "../../raft/types.ts";
+import { ENTRY_NORMAL, type Message } from "../../raft/types.ts";
 import { hexId } from "../api/ids.ts";
 import type { QuietLog } from "../platform/quiet-log.ts";
-import { isKnownCommand } from "../state/entry.ts";
+import { decodeCommand, isKnownCommand } from "../state/entry.ts";
+import { hasOnlyNestedPuts } from "../state/nested-puts.ts";
 
 /**
  * Drops forwarded proposals that this version cannot apply. A follower of another kind or version may forward such a
@@ -15,5 +16,24 @@ export function withoutUnknownCommands(message: Message, log: QuietLog): Message
     "dropped a command that a member forwarded: this version of Quorate cannot apply it",
   );
   const entries = message.entries.filter(isKnownCommand);
+  return entries.length === 0 ? undefined : { ...message, entries };
+}
+
+/**
+ * During the alarm NOSPACE, drops forwarded transactions that only some members would refuse (nested-puts.ts). They cannot be
+ * wrapped here, because their proposer would not unwrap the response.
+ */
+export function withoutNestedPuts(message: Message, isNospace: () => boolean, log: QuietLog): Message | undefined {
+  if (message.type !== "MsgProp" || !isNospace()) return message;
+  const entries = message.entries.filter(({ type, data }) => {
+    const decoded = type === ENTRY_NORMAL ? decodeCommand(data) : undefined;
+    const txn = decoded?.kind === "command" ? decoded.request.txn : undefined;
+    return txn === undefined || !hasOnlyNestedPuts(txn);
+  });
+  if (entries.length === message.entries.length) return message;
+  log.warn(
+    { "remote-peer-id": hexId(message.from) },
+    "dropped a transaction with nested puts that a member forwarded: the alarm NOSPACE is active",
+  );
   return entries.length === 0 ? undefined : { ...message, entries };
 }

@@ -10,11 +10,12 @@ import {
 import type { QuietLog } from "../platform/quiet-log.ts";
 import type { Admission } from "./admission.ts";
 import type { FormerLife } from "./former-life.ts";
-import { withoutUnknownCommands } from "./forwarded-proposals.ts";
+import { withoutNestedPuts, withoutUnknownCommands } from "./forwarded-proposals.ts";
 
 export interface PeerHandlers {
   readonly formerLife: Pick<FormerLife, "admits">;
   readonly log: QuietLog;
+  readonly isNospace: () => boolean;
   readonly enqueue: (input: Input) => void;
   readonly receiveSnapshot: PeerCallbacks["onSnapshot"];
   readonly routes: PeerHttpHandler;
@@ -46,7 +47,8 @@ export class PeerInbox implements PeerCallbacks {
       return;
     }
     const known = withoutUnknownCommands(message, handlers.log);
-    if (known !== undefined) handlers.enqueue({ kind: "message", message: known });
+    const safe = known && withoutNestedPuts(known, handlers.isNospace, handlers.log);
+    if (safe !== undefined) handlers.enqueue({ kind: "message", message: safe });
   }
 
   onUnreachable(id: NodeId): void {

@@ -137,7 +137,7 @@ export class Machine implements StateMachine {
   #alarmRefusal({ isRefusedWhenCorrupt, cost }: CommandDefinition<unknown>, payload: unknown): ApiError | undefined {
     if (this.alarms.isActive(AlarmType.CORRUPT)) return isRefusedWhenCorrupt ? errors.corrupt : undefined;
     if (cost === undefined || !this.alarms.isActive(AlarmType.NOSPACE)) return undefined;
-    return cost.quotaBytes(payload) > 0 ? errors.noSpace : undefined;
+    return cost.quotaBytes(payload) > 0 && !cost.passesAlarm?.(payload) ? errors.noSpace : undefined;
   }
 
   /** An invalid membership change has no effect here or in raft. Its proposer gets the error. */

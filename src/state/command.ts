@@ -48,6 +48,8 @@ export interface CommandCost<Request> {
   quotaBytes(request: Request): number;
   /** The bytes that it may add to the V8 heap of each member. Values do not count, because they are on the disk. */
   heapBytes(request: Request): number;
+  /** Whether the entry is applied during the alarm NOSPACE in spite of its quota bytes. */
+  passesAlarm?(request: Request): boolean;
 }
 
 export type CommandName = Exclude<keyof InternalRaftRequest, "ID" | "header" | "v2">;

@@ -2,11 +2,13 @@
  * Converts messages of the API and entries of the log for the history. Only this file of the history knows the product.
  */
 
+import { isDeepStrictEqual } from "node:util";
 import { decode } from "../../proto/codec.ts";
 import type * as pb from "../../proto/generated/etcdserverpb.ts";
 import { InternalRaftRequest } from "../../proto/generated/etcdserverpb.ts";
 import { Event, EventEventType, KeyValue as StoredKeyValue } from "../../proto/generated/mvccpb.ts";
 import { ENTRY_NORMAL, type Entry } from "../../raft/types.ts";
+import { hasOnlyNestedPuts, withOuterPut } from "../../src/state/nested-puts.ts";
 import type {
   Command,
   Compare,
@@ -47,11 +49,18 @@ export function commandOf(entry: Entry): Command | undefined {
 export function commandOfRequest(request: InternalRaftRequest): Command | undefined {
   if (request.put !== undefined) return putRequestOf(request.put);
   if (request.deleteRange !== undefined) return deleteRangeRequestOf(request.deleteRange);
-  if (request.txn !== undefined) return txnRequestOf(request.txn);
+  if (request.txn !== undefined) return txnRequestOf(asSent(request.txn));
   if (request.compaction !== undefined) return compactRequestOf(request.compaction);
   if (request.leaseGrant !== undefined) return leaseGrantRequestOf(request.leaseGrant);
   if (request.leaseRevoke !== undefined) return { kind: "leaseRevoke", id: request.leaseRevoke.ID };
   return undefined;
+}
+
+/** Returns the transaction of the client if its member has wrapped it. */
+function asSent(txn: pb.TxnRequest): pb.TxnRequest {
+  const inner = txn.success[0]?.request;
+  if (inner?.kind !== "requestTxn" || !hasOnlyNestedPuts(inner.value)) return txn;
+  return isDeepStrictEqual(txnRequestOf(withOuterPut(inner.value)), txnRequestOf(txn)) ? inner.value : txn;
 }
 
 export function compactRequestOf(request: pb.CompactionRequest): Command {

@@ -272,7 +272,7 @@ describe("alarms", () => {
       errors.noSpace,
     );
     session.txn({ success: [op.range("a")] });
-    // The puts of inner txns cost nothing, in etcd neither.
+    // Released versions apply this entry, so all later ones must.
     session.txn({ success: [op.txn({ success: [op.put("inner")] })] });
     session.txn({ success: [op.del("a")], compare: [compare("a", 0, 1, undefined)] });
     session.delete("inner");

@@ -3,12 +3,14 @@ import {
   type PutRequest,
   type RequestOp,
   ResponseHeader,
+  type TxnRequest,
 } from "../../../proto/generated/etcdserverpb.ts";
 import { ApiError, errors } from "../../api/errors.ts";
 import { AnswerBytes } from "../answer.ts";
 import { deleteRangeAccesses, putAccesses, rangeAccess, txnAccesses } from "../auth/access.ts";
 import { type CommandDefinitions, done, effectOf, failed, NO_RESULT } from "../command.ts";
 import { applyDeleteRange, applyPut, keyEffect } from "../kv.ts";
+import { hasOnlyNestedPuts } from "../nested-puts.ts";
 import { rangeResponse } from "../range.ts";
 import { applyTxn } from "../txn.ts";
 
@@ -42,15 +44,14 @@ export const keyCommands = {
     isRefusedWhenCorrupt: true,
   },
 
-  // The branch that adds more counts. As in etcd, the puts of inner transactions do not count.
   txn: {
     apply: (state, request, wanted) => applyTxn(state, request, wanted ? new AnswerBytes() : undefined),
     accesses: ({ lessor }, request) => txnAccesses(lessor, request),
     isRefusedWhenCorrupt: true,
     cost: {
-      quotaBytes: ({ success, failure }) =>
-        Math.max(sumOfPuts(success, putQuotaBytes), sumOfPuts(failure, putQuotaBytes)),
-      heapBytes: ({ success, failure }) => Math.max(sumOfPuts(success, putHeapBytes), sumOfPuts(failure, putHeapBytes)),
+      quotaBytes: (request) => txnBytes(request, putQuotaBytes),
+      heapBytes: (request) => txnBytes(request, putHeapBytes),
+      passesAlarm: hasOnlyNestedPuts,
     },
   },
 
@@ -74,10 +75,16 @@ function putHeapBytes({ key }: PutRequest): number {
   return KEY_HEAP_BYTES + key.length;
 }
 
+/** The branch that adds more counts. */
+function txnBytes({ success, failure }: TxnRequest, bytesOf: (request: PutRequest) => number): number {
+  return Math.max(sumOfPuts(success, bytesOf), sumOfPuts(failure, bytesOf));
+}
+
 function sumOfPuts(ops: readonly RequestOp[], bytesOf: (request: PutRequest) => number): number {
   let bytes = 0;
   for (const { request } of ops) {
     if (request?.kind === "requestPut") bytes += bytesOf(request.value);
+    else if (request?.kind === "requestTxn") bytes += txnBytes(request.value, bytesOf);
   }
   return bytes;
 }
