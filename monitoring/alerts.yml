@@ -32,13 +32,16 @@ groups:
           description: Its process has ended, or the network between the members is broken.
           runbook_url: docs/repair.md#repair-a-cluster
 
+      # A member that is down has the role that it reported last.
       - alert: QuorateNoMajority
-        expr: sum by (job) (up{job="quorate"}) <= count by (job) (up{job="quorate"}) / 2
+        expr: |
+          sum by (job) (up{job="quorate"} unless on (job, instance) last_over_time(etcd_server_is_learner{job="quorate"}[7d]) == 1)
+            <= count by (job) (up{job="quorate"} unless on (job, instance) last_over_time(etcd_server_is_learner{job="quorate"}[7d]) == 1) / 2
         for: 30s
         labels:
           severity: critical
         annotations:
-          summary: Only {{ $value }} members answer, which is no majority.
+          summary: Only {{ $value }} voters answer, which is no majority.
           description: The cluster accepts no writes until more members are started.
           runbook_url: docs/repair.md#find-out-why-there-is-no-leader
 

@@ -78,6 +78,7 @@ export function addWatchAndLeaseMetrics(page: MetricPage, server: Server, observ
     unsynced: ["etcd_debugging_mvcc_slow_watcher_total", "Watches that read the history."],
     queuedEvents: ["etcd_debugging_mvcc_pending_events_total", "Events that wait to be sent."],
   });
+  page.gauge("quorate_leases", "Leases that exist.", () => server.state.leases.size);
   page.counter("etcd_debugging_mvcc_events_total", "Events that were sent to watches.", () => watch().sentEvents);
   page.fields("counter", observer, {
     leasesGranted: ["etcd_debugging_lease_granted_total", "Leases that were granted."],
