@@ -82,6 +82,7 @@ export function createServer(parts: MemberParts): Server {
     downgrade: (action, version, limits) => downgrade(downgradeDeps, action, version, limits),
     isCorrupt: () => upkeep.corruptionAlarm.isCorrupt,
     onCorrupt: (callback) => upkeep.corruptionAlarm.onCorrupt(callback),
+    withdrawn: replica.withdrawn,
     status: () => statusOf(replica, upkeep, cluster.resignation),
     measure: () => measure(replica, watches, upkeep),
     onLeaderChange: (callback) => roles.add(callback),

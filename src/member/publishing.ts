@@ -27,8 +27,8 @@ export async function publish(replica: Replica, formerLife: FormerLife, departur
   await until(() => cluster.member(memberId) !== undefined);
   let mayAnnounce: boolean | undefined;
   for (;;) {
-    // The proposals of a removed member are refused. It waits here until it is stopped.
-    await until(() => !departure.isLeaving);
+    // The proposals of a removed or withdrawn member are refused. It waits here until it is stopped.
+    await until(() => !departure.isLeaving && !replica.withdrawn.aborted);
     throwIfStopping();
     try {
       // After the announcement, other members know that this member has run. If its log had only the first entries of

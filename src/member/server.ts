@@ -27,7 +27,7 @@ export interface Server {
   readonly state: StateMachine;
   readonly watch: WatchHub;
   /** Finds out who makes a call, and what the caller may do. */
-  readonly access: Pick<AccessControl, "check" | "callerOf" | "awaitLogin" | "login" | "hash">;
+  readonly access: Pick<AccessControl, "check" | "callerOf" | "awaitLogin" | "login" | "loginLocally" | "hash">;
 
   versions(): Versions;
 
@@ -101,6 +101,9 @@ export interface Server {
   isCorrupt(): boolean;
   /** Calls `callback` each time this is found, until the returned function is called. */
   onCorrupt(callback: () => void): () => void;
+
+  /** Aborted when this member has lost its data directory. Its state no longer changes, and can still be saved. */
+  readonly withdrawn: AbortSignal;
 
   status(): MemberStatus;
   /** The current values of the gauges among the metrics. */

@@ -201,6 +201,13 @@ export class Node {
     if (this.#deps.backend.stagedBytes > 0) await this.#deps.backend.flush();
   }
 
+  /** Ends all work at once, as after a failure: nothing more is acknowledged, applied or flushed. */
+  abandon(): void {
+    this.#end("failed");
+    this.#soft = { role: "follower", term: this.#soft.term, leader: 0n };
+    this.#deps.onSoftState(this.#soft);
+  }
+
   #endTimers(): void {
     this.#tickTimer?.cancel();
     this.#gatherTimer?.cancel();

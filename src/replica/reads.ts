@@ -1,6 +1,6 @@
 import type { ReadPoint } from "../../raft/types.ts";
 import { type CallLimits, PATIENT } from "../api/call-limits.ts";
-import { errors } from "../api/errors.ts";
+import { type ApiError, errors } from "../api/errors.ts";
 import { promised, type Waiter } from "../api/waiter.ts";
 import type { Limits } from "../config/limits.ts";
 import type { Env, Timer } from "../platform/env.ts";
@@ -68,7 +68,7 @@ export class Reads {
   /** The promise that callers of `sharedBarrier` get until the next round starts. */
   #shared: Promise<void> | undefined;
   #timer: Timer | undefined;
-  #stopped = false;
+  #stopped: ApiError | undefined;
 
   constructor(env: Env, options: ReadOptions, ask: (id: Uint8Array) => void, appliedIndex: () => number) {
     this.#env = env;
@@ -81,7 +81,7 @@ export class Reads {
 
   /** Notifies `waiter` when a local read is linearizable. Throws an ApiError if the read is refused at once. */
   readonly wait = (callLimits: CallLimits, waiter: Waiter<void>): void => {
-    if (this.#stopped) throw errors.stopped;
+    if (this.#stopped) throw this.#stopped;
     if (this.#count >= this.#options.limits.pendingReads) throw errors.tooManyRequests;
     this.#count++;
     const expiresAt = this.#env.now() + this.#options.requestTimeoutMs;
@@ -138,15 +138,15 @@ export class Reads {
     if (this.#round !== undefined) this.#request(this.#round);
   }
 
-  stop(): void {
-    this.#stopped = true;
+  stop(reason = errors.stopped): void {
+    this.#stopped = reason;
     this.#timer?.cancel();
     const all = [...this.#waiting, ...(this.#round?.readers ?? []), ...this.#confirmed.flatMap((r) => r.readers)];
     this.#waiting = [];
     this.#shared = undefined;
     this.#round = undefined;
     this.#confirmed = [];
-    for (const { waiter } of all) waiter.fail(errors.stopped);
+    for (const { waiter } of all) waiter.fail(reason);
   }
 
   #scheduleStart(): void {

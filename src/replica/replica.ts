@@ -14,7 +14,8 @@ import type { Disk } from "../../storage/disk/disk.ts";
 import type { Wal } from "../../storage/wal/wal.ts";
 import { type CallLimits, PATIENT } from "../api/call-limits.ts";
 import { ANONYMOUS, type Caller } from "../api/caller.ts";
-import { errors } from "../api/errors.ts";
+import { DATA_LOST } from "../api/data-lost.ts";
+import { ApiError, errors } from "../api/errors.ts";
 import { hexId } from "../api/ids.ts";
 import { promised, type Waiter } from "../api/waiter.ts";
 import { type Config, requestTimeoutMs } from "../config/config.ts";
@@ -84,6 +85,10 @@ export class Replica {
   readonly #node: Node;
   readonly #snapshotSender: SnapshotSender;
   readonly #logCutter: LogCutter;
+  readonly #withdrawal = new AbortController();
+  /** Aborted by `withdraw`. */
+  readonly withdrawn = this.#withdrawal.signal;
+  #disconnecting: Promise<void> | undefined;
   #parts: readonly Part[] = [];
   #leader = 0n;
   #isStopping = false;
@@ -190,7 +195,7 @@ export class Replica {
   }
 
   status(): Status {
-    return status(this.raft);
+    return this.withdrawn.aborted ? { ...status(this.raft), ...this.role } : status(this.raft);
   }
 
   /** Starts to send the applied state to a member, as a snapshot that Raft has not asked for. */
@@ -260,13 +265,31 @@ export class Replica {
     this.reads.stop();
   }
 
+  /**
+   * Leaves the cluster until the next start, because the files of this member are gone. The others see a member that is down.
+   * The applied state stays readable. Resolves when the connections are closed.
+   */
+  withdraw(): Promise<void> {
+    this.#withdrawal.abort();
+    this.proposals.stop();
+    // Not a Refusal: a call may have written before its read.
+    this.reads.stop(new ApiError(DATA_LOST.code, DATA_LOST.message));
+    this.#node.abandon();
+    return this.#disconnect();
+  }
+
+  #disconnect(): Promise<void> {
+    this.#disconnecting ??= this.transport.close();
+    return this.#disconnecting;
+  }
+
   /** Resolves when all callers are answered, all data is on disk, and all work has ended. */
   async stop(): Promise<void> {
     this.#isStopping = true;
     this.turnCallersAway();
     await Promise.all([...this.#parts.map((part) => part.stop?.()), this.#snapshotSender.stop()]);
     await this.#node.stop();
-    await this.transport.close();
+    await this.#disconnect();
     await Promise.all([this.snapshotReceiver.stop(), this.#logCutter.stop()]);
     await release(this.#data);
   }

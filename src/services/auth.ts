@@ -22,11 +22,16 @@ export function authService(server: Server): AnyHandler[] {
   };
 
   return [
-    unary(rpcs.AuthAuthenticate, (request, context) =>
-      server.access.login(request, context, {
-        readBarrier: () => server.readBarrier(context),
-        propose: (command) => server.propose(command, context),
-      }),
+    unary(rpcs.AuthAuthenticate, async (request, context) =>
+      server.withdrawn.aborted
+        ? {
+            header: server.header(server.state.mvcc.currentRevision),
+            token: await server.access.loginLocally(request, context),
+          }
+        : await server.access.login(request, context, {
+            readBarrier: () => server.readBarrier(context),
+            propose: (command) => server.propose(command, context),
+          }),
     ),
 
     unary(rpcs.AuthUserAdd, async (request, context) => {

@@ -12,6 +12,7 @@ import { lockService } from "./lock.ts";
 import { maintenanceService } from "./maintenance.ts";
 import type { ServiceOptions } from "./options.ts";
 import { watchService } from "./watch.ts";
+import { guardWithdrawal } from "./withdrawal-guard.ts";
 
 /** All gRPC methods that a member serves. */
 export function clientServices(server: Server, options: ServiceOptions): readonly AnyHandler[] {
@@ -26,5 +27,5 @@ export function clientServices(server: Server, options: ServiceOptions): readonl
     ...electionService(server, options.stopping),
     ...healthService(),
   ]);
-  return guardHandlers(server, options, handlers);
+  return guardWithdrawal(server, guardHandlers(server, options, handlers), handlers);
 }

@@ -11,5 +11,6 @@ export const noUsers: Server["access"] = {
   callerOf: () => ANONYMOUS,
   awaitLogin: () => undefined,
   login: notExpected,
+  loginLocally: notExpected,
   hash: notExpected,
 };

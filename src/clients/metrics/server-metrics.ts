@@ -54,6 +54,9 @@ export function addServerMetrics(page: MetricPage, server: Server, observer: Obs
   page.counter("etcd_server_learner_promote_failures", "Promotions that failed while this member led.", () =>
     Array.from(observer.failedPromotions, ([Reason, { count }]) => ({ labels: { Reason }, value: count })),
   );
+  page.gauge("quorate_data_directory_lost", "1 if the files of this member were deleted, moved or replaced.", () =>
+    server.withdrawn.aborted ? 1 : 0,
+  );
   addAlarms(page, server);
   page.gauge("etcd_debugging_auth_revision", "Revision of the users, roles and permissions.", () => {
     return state.auth.revision;

@@ -1,12 +1,13 @@
 import type { AuthenticateRequest, AuthenticateResponse } from "../../../proto/generated/etcdserverpb.ts";
 import { type CallLimits, withLimits } from "../../api/call-limits.ts";
 import { ANONYMOUS, type Caller, type Credentials } from "../../api/caller.ts";
+import { DATA_LOST } from "../../api/data-lost.ts";
 import { type ApiError, errors } from "../../api/errors.ts";
 import type { Env } from "../../platform/env.ts";
 import type { Logger } from "../../platform/log.ts";
 import type { TokenSigner } from "../../platform/token-signer.ts";
 import type { Part } from "../../replica/part.ts";
-import type { Access } from "../../state/auth/access.ts";
+import { type Access, AS_ROOT } from "../../state/auth/access.ts";
 import type { Command } from "../../state/command.ts";
 import type { Applied, StateMachine } from "../../state/machine.ts";
 import type { Passwords } from "./passwords.ts";
@@ -46,6 +47,8 @@ const PREFIX_LETTERS = 16;
 export class AccessControl implements Part {
   readonly #options: AccessControlOptions;
   readonly #tokens: SimpleTokens;
+  /** Those of `loginLocally`. */
+  readonly #localTokens: SimpleTokens;
   /** Calls with a token whose login this member has not applied yet. */
   readonly #waiting = new Set<WaitingCall>();
   /** Not above the lowest index in `#waiting`, so that calls with invented tokens cost nothing per entry. */
@@ -53,6 +56,7 @@ export class AccessControl implements Part {
 
   constructor(options: AccessControlOptions) {
     this.#options = options;
+    this.#localTokens = new SimpleTokens(options.env, options.tokenTtlMs);
     this.#tokens = new SimpleTokens(options.clock ?? options.env, options.tokenTtlMs);
   }
 
@@ -72,6 +76,7 @@ export class AccessControl implements Part {
   }
 
   stop(): void {
+    this.#localTokens.clear();
     this.#tokens.clear();
     for (const { resolve } of this.#waiting) resolve();
   }
@@ -99,8 +104,10 @@ export class AccessControl implements Part {
       return areCertificatesUsers && user !== undefined && !isProxied(credentials) ? { user, revision } : ANONYMOUS;
     }
     const caller = signer === undefined ? this.#simple(token, revision) : signed(signer, token);
-    if (caller === undefined) throw errors.invalidAuthToken;
-    return caller;
+    if (caller !== undefined) return caller;
+    const user = this.#localTokens.userOf(token);
+    if (user === undefined) throw errors.invalidAuthToken;
+    return { user, revision };
   }
 
   #simple(token: string, revision: number): Caller | undefined {
@@ -153,6 +160,23 @@ export class AccessControl implements Part {
       if (machine.auth.revision === revision)
         return signer === undefined ? response : sign(signer, response, name, revision);
     }
+  }
+
+  /**
+   * Returns a token without the log, for the backup of a member that has withdrawn. The password may have changed since then,
+   * so no other member accepts the token. Users without the role root must log in at another member.
+   */
+  async loginLocally({ name, password }: AuthenticateRequest, call: CallLimits): Promise<string> {
+    const { machine, passwords, log } = this.#options;
+    const { auth } = machine;
+    if (auth.isEnabled && auth.refusal({ user: name, revision: auth.revision }, AS_ROOT) !== undefined) throw DATA_LOST;
+    if (!(await passwords.matches(password, this.#passwordHashOf(name), call))) {
+      log.warn({ user: name }, "invalid authentication was requested");
+      throw errors.authFailed;
+    }
+    const token = `${this.#newPrefix()}.0`;
+    this.#localTokens.add(token, name);
+    return token;
   }
 
   #passwordHashOf(name: string): string {
