@@ -14,8 +14,17 @@ import {
 } from "./rules/addresses.ts";
 import { frequentElections, slowMembers } from "./rules/pace.ts";
 import { disconnected, evenVoters, membersDown, neverStarted, noLeader, promotable } from "./rules/quorum.ts";
+import { cannotRestart, damagedBlocks, lostData, sharedClientUrls } from "./rules/restart.ts";
 import { corrupt, fewFiles, space } from "./rules/space.ts";
-import { certificates, oldBackup, programOf, reportedBackup, usersOff, versions } from "./rules/upkeep.ts";
+import {
+  certificates,
+  damagedBackup,
+  oldBackup,
+  programOf,
+  reportedBackup,
+  usersOff,
+  versions,
+} from "./rules/upkeep.ts";
 import { counted, listed, visible } from "./wording.ts";
 
 const SEVERITIES: readonly Severity[] = ["critical", "warning", "notice", "ok"];
@@ -25,6 +34,9 @@ export function problemsOf(evidence: Evidence): Problem[] {
   const apply = (rule: Rule): Problem[] =>
     [rule(evidence)].flat().map((found) => ({ ...found, members: found.members ?? [] }));
   if (isNothingReachable(evidence)) return apply(nothingReachable);
+  const lost = apply(lostData);
+  // The advice of other rules may be a restart, which would destroy the last copy.
+  if (lost[0]?.severity === "critical") return [...lost, ...apply(refusedLogin)];
   const stopped = apply(noLeader);
   const slow = apply(slowMembers);
   const works = stopped.length === 0 && evidence.hasLeader;
@@ -34,9 +46,10 @@ export function problemsOf(evidence: Evidence): Problem[] {
     ...(works && !slow.some(({ kind }) => kind === "slow-disk") ? [disconnected] : []),
     ...(works && slow.length === 0 ? [frequentElections, promotable] : []),
     ...(works ? [evenVoters, usersOff] : []),
-    ...[fewFiles, certificates, oldBackup, versions],
+    ...[damagedBlocks, cannotRestart, sharedClientUrls],
+    ...[fewFiles, certificates, damagedBackup, oldBackup, versions],
   ];
-  const problems = [...stopped, ...slow, ...rules.flatMap(apply)];
+  const problems = [...lost, ...stopped, ...slow, ...rules.flatMap(apply)];
   return problems.sort((a, b) => SEVERITIES.indexOf(a.severity) - SEVERITIES.indexOf(b.severity));
 }
 
@@ -65,6 +78,9 @@ function summaryOf({ members, leader }: Evidence, problems: readonly Problem[]):
 const STATES: Readonly<Record<string, string>> = {
   "alarm-corrupt": "data differs",
   "alarm-nospace": "out of space",
+  "data-directory-lost": "data directory lost",
+  "damaged-data": "damaged data",
+  "cannot-restart": "cannot restart",
   "slow-disk": "slow disk",
   "half-alive": "half alive",
   "member-error": "reports an error",
@@ -122,5 +138,7 @@ function uncheckedOf(evidence: Evidence): string[] {
   if (backups === undefined && reportedBackup(evidence) === undefined) {
     lines.push("Backups: name their directory with --backups.");
   }
+  if (backups?.newest?.isUnchecked)
+    lines.push(`The checksum of ${backups.newest.path}: the file is packed, or you may not read it.`);
   return lines;
 }

@@ -2,7 +2,7 @@ import { X509Certificate } from "node:crypto";
 import { readFile } from "node:fs/promises";
 import { abortable, pause } from "../../connect/abortable.ts";
 import type { Session } from "../etcdctl/session.ts";
-import { backupsAt } from "./backups.ts";
+import { backupsAt, type Verdicts } from "./backups.ts";
 import { diagnosisOf, problemsOf } from "./diagnose.ts";
 import type { Diagnosis, Problem } from "./diagnosis.ts";
 import { type Evidence, evidenceOf, type Sample } from "./evidence.ts";
@@ -15,9 +15,9 @@ import { HOUR_MS, MINUTE_MS } from "./wording.ts";
 const GAP_MS = 1_000;
 /** An older survey says nothing about the present rates, or about the time at which a member was lost. */
 const STALE_MS = MINUTE_MS;
-/** These states also pass by in a healthy cluster: in an election, after a start, or on a busy machine. */
+/** These states also pass by in a healthy cluster: in an election or a renewal, after a start, or on a busy machine. */
 const UNSTEADY =
-  /^(no-leader|no-majority|members-disconnected|member-(down|not-started|cut-off|behind)|slow-disk|unreachable-timeout)$/;
+  /^(no-leader|no-majority|members-disconnected|member-(down|not-started|cut-off|behind)|slow-disk|cannot-(restart|reconnect)|unreachable-timeout)$/;
 /** They count when they have lasted this long. */
 const CONFIRM_MS = 3_000;
 
@@ -26,6 +26,7 @@ export class Doctor {
   readonly #surveyor: Surveyor;
   readonly #options: DoctorOptions;
   readonly #closed = new AbortController();
+  readonly #verdicts: Verdicts = new Map();
   #history: Sample[] = [];
   #alive: ReadonlySet<string> = new Set();
   #lostAt: ReadonlyMap<string, number> = new Map();
@@ -80,7 +81,8 @@ export class Doctor {
       options.cert === undefined ? undefined : endOf(options.cert),
     ]);
     const { at, clusterId } = survey;
-    const backups = options.backups === undefined ? undefined : await backupsAt(options.backups, clusterId);
+    const backups =
+      options.backups === undefined ? undefined : await backupsAt(options.backups, clusterId, this.#verdicts);
     const hasRates = at - last < STALE_MS;
     if (!hasRates) this.#firstSeen = new Map();
     const history = this.#history;

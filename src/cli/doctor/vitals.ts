@@ -1,4 +1,5 @@
 import type { StatusResponse } from "../../../proto/generated/etcdserverpb.ts";
+import { DATA_LOST } from "../../api/data-lost.ts";
 import { hexId } from "../../api/ids.ts";
 import type { Metrics } from "../etcdctl/metrics.ts";
 
@@ -23,8 +24,10 @@ export interface Vitals {
   /** That of etcd, which Quorate also reports. */
   readonly version: string;
   readonly alarms: readonly Alarm[];
-  /** Those of the status, apart from alarms and a missing leader. */
+  /** Those of the status, apart from alarms, lost data and a missing leader. */
   readonly errors: readonly string[];
+  /** The data directory is gone, and the member has withdrawn from the cluster. */
+  readonly hasLostData?: boolean;
   readonly measured: Measured | undefined;
 }
 
@@ -42,7 +45,8 @@ const ALARM = /^(?:memberID:(\d+)\s+)?alarm:(\w+)/;
 export function vitalsOf(status: StatusResponse | undefined, metrics: Metrics | undefined, health = ""): Vitals {
   const value = (name: string): number => metrics?.get(name) ?? 0;
   const quota = status?.dbSizeQuota || value("etcd_server_quota_backend_bytes");
-  const common = { quota: quota > 0 ? quota : undefined, measured: metrics && measuredOf(metrics) };
+  const hasLostData = status?.errors.includes(DATA_LOST.message) || value("quorate_data_directory_lost") === 1;
+  const common = { hasLostData, quota: quota > 0 ? quota : undefined, measured: metrics && measuredOf(metrics) };
   if (status !== undefined) {
     const alarms = status.errors.map((error) => ALARM.exec(error)).filter((match) => match !== null);
     return {
@@ -58,7 +62,9 @@ export function vitalsOf(status: StatusResponse | undefined, metrics: Metrics | 
       sizeInUse: status.dbSizeInUse,
       version: status.version,
       alarms: alarms.map(([, id, type = ""]) => ({ type, memberId: id && hexId(BigInt(id)) })),
-      errors: status.errors.filter((error) => !ALARM.test(error) && error !== "etcdserver: no leader"),
+      errors: status.errors.filter(
+        (error) => !ALARM.test(error) && error !== "etcdserver: no leader" && error !== DATA_LOST.message,
+      ),
     };
   }
   const raised = (metrics?.series("etcd_debugging_server_alarms") ?? [])

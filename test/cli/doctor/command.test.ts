@@ -1,3 +1,4 @@
+import { createHash } from "node:crypto";
 import { mkdtemp, rm, writeFile } from "node:fs/promises";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
@@ -34,6 +35,7 @@ test("only complete snapshots and packed files count as backups", async () => {
   onTestFinished(() => rm(directory, { recursive: true }));
   const snapshot = Buffer.alloc(4_096 + 32);
   snapshot.writeUInt32LE(0xed0cdaed, 16);
+  createHash("sha256").update(snapshot.subarray(0, 4_096)).digest().copy(snapshot, 4_096);
   const others = {
     "a.db.part": snapshot,
     "cut.db": snapshot.subarray(0, 4_000),
@@ -46,6 +48,11 @@ test("only complete snapshots and packed files count as backups", async () => {
   await writeFile(named, snapshot);
   expect((await backupsAt(directory, 0xabcn)).newest?.path).toBe(named);
   expect(await backupsAt(directory, 0xdefn)).toEqual({ isDirectory: true });
+  const verdicts = new Map();
+  for (const content of [Buffer.from(snapshot).fill(1, 900, 901), snapshot.subarray(0, 4_000)]) {
+    await writeFile(named, content);
+    expect(await backupsAt(directory, 0xabcn, verdicts)).toEqual({ isDirectory: true, damaged: named });
+  }
   await rm(named);
   await writeFile(join(directory, "whole"), snapshot);
   for (const place of [directory, join(directory, "whole")])

@@ -16,7 +16,7 @@ function whyMissing({ name, isStarted, failure, clientUrls }: Patient): string {
 
 /** Returns the pairs of running members that have no connection. */
 function brokenLinks({ members, leader }: Evidence): (readonly [Patient, Patient])[] {
-  const alive = members.filter(({ isAlive }) => isAlive);
+  const alive = members.filter(({ isAlive, vitals }) => isAlive && !vitals?.hasLostData);
   // Messages can also be lost in one direction, on connections that stay open.
   const isUnheard = (a: Patient, b: Patient): boolean => a === leader && b.isHeard === false;
   const isBroken = (a: Patient, b: Patient): boolean => isDisconnected(a, b) || isUnheard(a, b) || isUnheard(b, a);
@@ -123,7 +123,9 @@ export const neverStarted: Rule = (evidence) =>
     }));
 
 export const disconnected: Rule = (evidence) => {
-  const cutOff: readonly Patient[] = evidence.answering.filter(({ vitals }) => !vitals.hasLeader);
+  const cutOff: readonly Patient[] = evidence.answering.filter(
+    ({ vitals }) => !vitals.hasLeader && !vitals.hasLostData,
+  );
   const links = brokenLinks(evidence).filter((pair) => !pair.some((member) => cutOff.includes(member)));
   const problems = cutOff.map(
     ({ name, peerUrls }): Finding => ({

@@ -115,6 +115,7 @@ export function reportedBackup({ members, survey, options }: Evidence): number |
 
 export const oldBackup: Rule = (evidence) => {
   const { backups, options, survey, hasLeader, answering } = evidence;
+  if (backups?.damaged !== undefined) return [];
   const at = backups === undefined ? reportedBackup(evidence) : (backups.newest?.at ?? 0);
   if (at === undefined || (at > 0 && survey.at - at <= options.backupAgeMs)) return [];
   const directory = backups?.isDirectory ? options.backups : undefined;
@@ -137,7 +138,27 @@ export const oldBackup: Rule = (evidence) => {
   };
 };
 
-function isLocal(url: string): boolean {
+export const damagedBackup: Rule = (evidence) => {
+  const { backups, options, survey, hasLeader } = evidence;
+  if (backups?.damaged === undefined) return [];
+  const { damaged, newest, isDirectory } = backups;
+  const rest =
+    newest === undefined
+      ? "There is no intact one."
+      : `The next one is ${newest.path}, from ${timeText(newest.at, survey.at)}.`;
+  return {
+    kind: "damaged-backup",
+    severity: "warning",
+    title: "The newest backup is damaged",
+    meaning: `${damaged} is incomplete, or its checksum is wrong. ${rest}`,
+    ifIgnored: "A restore refuses this file.",
+    nextStep: `Check the disk of the backups, and make a new one${hasLeader ? ":" : "."}`,
+    ...(hasLeader && { command: commandOf(evidence, ["backup", (isDirectory && options.backups) || "backups"]) }),
+    manual: "backup.md#back-up",
+  };
+};
+
+export function isLocal(url: string): boolean {
   const address = parseAddress(url);
   return address?.kind !== "tcp" || /^(127(\.\d+){3}|::1|(.+\.)?localhost\.?)$/.test(address.host);
 }
