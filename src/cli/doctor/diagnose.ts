@@ -14,7 +14,7 @@ import {
 } from "./rules/addresses.ts";
 import { frequentElections, slowMembers } from "./rules/pace.ts";
 import { disconnected, evenVoters, membersDown, neverStarted, noLeader, promotable } from "./rules/quorum.ts";
-import { cannotRestart, damagedBlocks, lostData, sharedClientUrls } from "./rules/restart.ts";
+import { cannotReconnect, cannotRestart, damagedBlocks, lostData, sharedClientUrls } from "./rules/restart.ts";
 import { corrupt, fewFiles, space } from "./rules/space.ts";
 import {
   certificates,
@@ -46,7 +46,7 @@ export function problemsOf(evidence: Evidence): Problem[] {
     ...(works && !slow.some(({ kind }) => kind === "slow-disk") ? [disconnected] : []),
     ...(works && slow.length === 0 ? [frequentElections, promotable] : []),
     ...(works ? [evenVoters, usersOff] : []),
-    ...[damagedBlocks, cannotRestart, sharedClientUrls],
+    ...[damagedBlocks, cannotRestart, cannotReconnect, sharedClientUrls],
     ...[fewFiles, certificates, damagedBackup, oldBackup, versions],
   ];
   const problems = [...lost, ...stopped, ...slow, ...rules.flatMap(apply)];

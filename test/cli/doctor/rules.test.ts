@@ -237,3 +237,18 @@ test("a disk that has ended no write for one second is slow, and hangs only afte
   expect(title({})).toBe("The disk of m1 is slow: a write takes 1000 ms");
   expect(title({ measured: waiting })).toBe("The disk of m1 hangs");
 });
+
+test("a shared client URL counts only if a member has none of its own", () => {
+  const withUrls = (a: string[], b: string[]) =>
+    diagnose({ look: { hasUsers: true }, changed: { a: { clientUrls: a }, b: { clientUrls: b } } }).problems;
+  const [one, other, balancer] = ["http://a.invalid:1", "http://b.invalid:1", "http://all.invalid:1"] as const;
+  expect(withUrls([one], [one])).toMatchObject([{ kind: "same-client-url", members: ["m1", "m2"] }]);
+  expect(withUrls([one, balancer], [other, balancer])).toEqual([]);
+});
+
+test("damaged blocks and a damaged backup are one problem each", () => {
+  expect(kindsOf(diagnose({ changed: { b: { metrics: new Metrics("quorate_damaged_blocks 2") } } }))).toEqual([
+    "damaged-data",
+  ]);
+  expect(kindsOf(diagnose({ backups: { isDirectory: true, damaged: "b/1.db" } }))).toEqual(["damaged-backup"]);
+});

@@ -42,52 +42,47 @@ const obstaclesOf = ({ metrics }: Answering) =>
     peer,
   }));
 
+const ownReasons = (member: Answering): string[] =>
+  obstaclesOf(member).flatMap(({ reason, peer }) => (peer === "" ? [reason.replace(/\.$/, "")] : []));
+
 export const cannotRestart: Rule = ({ answering }) => {
-  const own = answering.flatMap((member): Finding[] => {
-    const { name } = member;
-    const reasons = obstaclesOf(member).flatMap(({ reason, peer }) =>
-      peer === "" ? [`${name}: ${reason.replace(/\.$/, "")}.`] : [],
-    );
-    if (reasons.length === 0) return [];
-    return [
-      {
-        kind: "cannot-restart",
-        severity: "warning",
-        title: `${name} would not work after a restart`,
-        meaning: reasons.join(" "),
-        ifIgnored: "The cluster loses this member at its next restart, upgrade or crash.",
-        nextStep: `Correct this on the machine of ${name} before it stops.`,
-        manual: RESTART,
-        members: [name],
-      },
-    ];
-  });
-  // Other rules report a peer that is down or cut off.
-  const links = answering
-    .flatMap((from) =>
-      obstaclesOf(from).flatMap(({ reason, peer }) => {
-        const to = answering.find(({ id }) => id === peer);
-        if (to === undefined || to.isHeard === false || from.isHeard === false || isDisconnected(from, to)) return [];
-        return [{ names: [from.name, to.name], text: `From ${from.name} to ${to.name}, ${reason}.` }];
-      }),
-    )
-    .filter(({ names }) => !own.some(({ members }) => names.some((name) => members?.includes(name))));
-  if (links.length === 0) return own;
-  const members = [...new Set(links.flatMap(({ names }) => names))].sort();
-  return [
-    ...own,
-    {
-      kind: "cannot-reconnect",
-      severity: "warning",
-      title: `Some members could not connect again: ${listed(members)}`,
-      meaning: links.map(({ text }) => text).join(" "),
-      ifIgnored: "These members lose each other when one of them restarts, or when their open connections break.",
-      nextStep:
-        "Check their peer certificates, CA files and CRLs, the DNS and the firewall. With TLS, look for `rejected connection on peer endpoint` in their logs.",
-      manual: RESTART,
-      members,
-    },
-  ];
+  const members = namesOf(answering.filter((member) => ownReasons(member).length > 0));
+  if (members.length === 0) return [];
+  const having = (reason: string) => listed(namesOf(answering.filter((member) => ownReasons(member).includes(reason))));
+  return {
+    kind: "cannot-restart",
+    severity: "warning",
+    title: `${listed(members)} would not work after a restart`,
+    meaning: [...new Set(answering.flatMap(ownReasons))].map((reason) => `${having(reason)}: ${reason}.`).join(" "),
+    ifIgnored: "The cluster loses such a member at its next restart, upgrade or crash.",
+    nextStep: "Correct this before the member stops.",
+    manual: RESTART,
+    members,
+  };
+};
+
+export const cannotReconnect: Rule = ({ answering }) => {
+  // Other rules report a member that is down, is cut off, or knows the cause.
+  const others = answering.filter((member) => member.isHeard !== false && ownReasons(member).length === 0);
+  const links = others.flatMap((from) =>
+    obstaclesOf(from).flatMap(({ reason, peer }) => {
+      const to = others.find(({ id }) => id === peer);
+      return to === undefined || isDisconnected(from, to) ? [] : [{ from: from.name, to: to.name, reason }];
+    }),
+  );
+  if (links.length === 0) return [];
+  const members = [...new Set(links.flatMap(({ from, to }) => [from, to]))].sort();
+  return {
+    kind: "cannot-reconnect",
+    severity: "warning",
+    title: `Some members could not connect again: ${listed(members)}`,
+    meaning: links.map(({ from, to, reason }) => `From ${from} to ${to}, ${reason}.`).join(" "),
+    ifIgnored: "These members lose each other when one of them restarts, or when their open connections break.",
+    nextStep:
+      "Check their peer certificates, CA files and CRLs, the DNS and the firewall. With TLS, look for `rejected connection on peer endpoint` in their logs.",
+    manual: RESTART,
+    members,
+  };
 };
 
 export const sharedClientUrls: Rule = ({ members }) => {
