@@ -9,6 +9,7 @@ import { text } from "node:stream/consumers";
 import { type Config, parseConfig } from "../config/config.ts";
 import { type Address, parseAddress } from "../platform/address.ts";
 import { commandLineOf } from "../platform/process-name.ts";
+import { withSecurityLevel } from "../platform/tls/tls-context.ts";
 import type { Run, Terminal } from "./subcommand.ts";
 
 const TIMEOUT_MS = 9_000;
@@ -64,7 +65,10 @@ function ask(config: Config): Promise<IncomingMessage> {
   const options = { ...place, path: "/health", timeout: TIMEOUT_MS };
   return new Promise((resolve, reject) => {
     const request = address.isSecure
-      ? requestHttps({ ...options, ...identityOf(config), rejectUnauthorized: false }, resolve)
+      ? requestHttps(
+          { ...options, ...withSecurityLevel(identityOf(config)), ca: [], rejectUnauthorized: false },
+          resolve,
+        )
       : requestHttp(options, resolve);
     let isSecured = false;
     request.on("socket", (socket) => socket.on("secureConnect", () => (isSecured = true)));

@@ -3,7 +3,7 @@ import { once } from "node:events";
 import { createServer } from "node:net";
 import { afterAll, expect, test } from "vitest";
 import { commonNameOf } from "../../src/clients/certificate-name.ts";
-import { chainFault } from "../../src/platform/tls/chain.ts";
+import { verifiedChain } from "../../src/platform/tls/chain.ts";
 import { pemCertificates, systemAuthorities } from "../../src/platform/tls/system-authorities.ts";
 import { TlsContext } from "../../src/platform/tls/tls-context.ts";
 import { TlsGate } from "../../src/platform/tls/tls-gate.ts";
@@ -19,9 +19,18 @@ import { isServed } from "./showcase.ts";
 const files = new CertificateFiles();
 afterAll(() => files.remove());
 
-function faultOf(pems: string, trusted = TRUSTED): string | undefined {
-  const chain = pemCertificates(pems).map((pem) => new X509Certificate(pem).raw);
-  return chainFault(chain, new TlsContext({}, Buffer.from(trusted)).authorities, "clientAuth", Date.now());
+const everyCa = new TlsContext({}, Buffer.from(TRUSTED));
+
+function faultOf(pems: string, trusted?: string): string | undefined {
+  const { authorities } = trusted === undefined ? everyCa : new TlsContext({}, Buffer.from(trusted));
+  const presented = pemCertificates(pems).map((pem) => new X509Certificate(pem));
+  const chain = verifiedChain(presented, {
+    authorities,
+    use: "clientAuth",
+    now: Date.now(),
+    isAcceptedByOpenSsl: false,
+  });
+  return typeof chain === "string" ? chain : undefined;
 }
 
 const below = (issuer: Crafted, ...extensions: Buffer[]): string =>
@@ -29,25 +38,20 @@ const below = (issuer: Crafted, ...extensions: Buffer[]): string =>
 const middle = (...extensions: Buffer[]): Crafted => craft({ extensions: [authority(), ...extensions] }, root);
 
 test("without any help of OpenSSL, chains get the decisions of etcd", () => {
-  const { authorities } = new TlsContext({}, Buffer.from(TRUSTED));
   for (const { name, cert, accepted } of KINDS) {
-    const chain = pemCertificates(cert).map((pem) => new X509Certificate(pem).raw);
-    const isValid = chainFault(chain, authorities, "clientAuth", Date.now()) === undefined;
-    expect(isValid, name).toBe(accepted === "all" || accepted.includes("client"));
+    expect(faultOf(cert) === undefined, name).toBe(accepted === "all" || accepted.includes("client"));
   }
 });
 
 test("a chain is refused if it has something that is not evaluated, or is too long", () => {
-  const key = generateKeyPairSync("rsa", { modulusLength: 1024 }).privateKey;
+  const key = generateKeyPairSync("rsa", { modulusLength: 768 }).privateKey;
   const onlyMail = extension("551d1e", sequence(der(0xa0, sequence(der(0x81, Buffer.from("example.test"))))));
-  const needsPolicy = extension("551d24", sequence(der(0x80, [0])));
   expect(faultOf(below(middle()))).toBeUndefined();
   expect(faultOf(craft({ key, extensions: [uses("any")] }, root).cert)).toBe("CERT_REJECTED");
   expect(faultOf(below(middle(onlyMail)))).toBe("CERT_REJECTED");
-  expect(faultOf(below(middle(needsPolicy)))).toBe("CERT_REJECTED");
   expect(faultOf(below(middle(), uses("code")))).toBe("CERT_REJECTED");
   const chain = [root];
-  while (chain.length < 12) chain.unshift(craft({ extensions: [authority()] }, chain[0]));
+  while (chain.length < 102) chain.unshift(craft({ extensions: [authority()] }, chain[0]));
   expect(faultOf(chain.map(({ cert }) => cert).join(""))).toBe("CERT_CHAIN_TOO_LONG");
 });
 
@@ -62,6 +66,7 @@ test("name constraints also hold for wildcards, final dots and subdomains", () =
 test("an authority that is commented out is not trusted", () => {
   const { cert } = craft({ extensions: [uses("any")] }, root);
   expect(faultOf(cert, root.cert)).toBeUndefined();
+  expect(faultOf(cert, `\uFEFF${root.cert.replaceAll("\n", "\r\n")}`)).toBeUndefined();
   expect(faultOf(cert, `# ${root.cert}`)).toBe("UNABLE_TO_GET_ISSUER_CERT_LOCALLY");
 });
 

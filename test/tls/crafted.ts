@@ -17,7 +17,7 @@ export interface Draft {
   readonly extensions: readonly Buffer[];
   /** The first and the last day, counted from today. */
   readonly days?: readonly [number, number];
-  readonly signature?: "sha1" | "pss";
+  readonly signature?: "sha1" | "sha224" | "pss";
 }
 
 export interface Crafted {
@@ -59,8 +59,9 @@ export const uses = (...names: (keyof typeof USES)[]): Buffer =>
 export const authority = (pathLength?: number): Buffer =>
   extension("551d13", sequence(TRUE, ...(pathLength === undefined ? [] : [der(0x02, [pathLength])])), true);
 
-/** A host name, ::1, an IPv4 address, or such an address with its mask, as in 10.0.0.0/255.0.0.0. */
+/** A host name, a mail address, ::1, an IPv4 address, or such an address with its mask, as in 10.0.0.0/255.0.0.0. */
 function place(text: string): Buffer {
+  if (text.includes("@")) return der(0x81, Buffer.from(text));
   if (text === "::1") return der(0x87, Buffer.alloc(15), [1]);
   return /^[\d./]+$/.test(text) ? der(0x87, text.split(/[./]/).map(Number)) : der(0x82, Buffer.from(text));
 }
@@ -70,8 +71,18 @@ const subtrees = (tag: number, texts: string[]): Buffer =>
 export const onlyFor = (...texts: string[]): Buffer => subtrees(0xa0, texts);
 export const notFor = (...texts: string[]): Buffer => subtrees(0xa1, texts);
 
+/** Policies are numbered. 0 is anyPolicy. */
+const policy = (id: number): Buffer => oid(id === 0 ? "551d2000" : `2a030${id}`);
+export const policies = (...ids: number[]): Buffer =>
+  extension("551d20", sequence(...ids.map((id) => sequence(policy(id)))));
+export const mapsPolicy = (from: number, to: number): Buffer =>
+  extension("551d21", sequence(sequence(policy(from), policy(to))));
+export const needsPolicy = (after: number, forbidsMapping = false): Buffer =>
+  extension("551d24", sequence(der(0x80, [after]), ...(forbidsMapping ? [der(0x81, [0])] : [])), true);
+
 function algorithmOf(key: KeyObject, signature: Draft["signature"]): Buffer {
   if (key.asymmetricKeyType === "ed25519") return sequence(oid("2b6570"));
+  if (signature === "sha224") return sequence(oid("2a8648ce3d040301"));
   if (key.asymmetricKeyType === "ec") return sequence(oid(signature ? "2a8648ce3d0401" : "2a8648ce3d040302"));
   if (signature !== "pss") return sequence(oid(signature ? "2a864886f70d010105" : "2a864886f70d01010b"), NULL);
   const sha256 = sequence(oid("608648016503040201"), NULL);
@@ -95,7 +106,7 @@ export function craft(draft: Draft, issuer?: Pick<Crafted, "name" | "key">): Cra
     createPublicKey(key).export({ type: "spki", format: "der" }),
     ...(extensions.length > 0 ? [der(0xa3, sequence(...extensions))] : []),
   );
-  const hash = signer.key.asymmetricKeyType === "ed25519" ? null : signature === "sha1" ? "sha1" : "sha256";
+  const hash = signer.key.asymmetricKeyType === "ed25519" ? null : signature?.startsWith("sha") ? signature : "sha256";
   const padding = signature === "pss" && { padding: constants.RSA_PKCS1_PSS_PADDING, saltLength: 32 };
   const signed = sign(hash, body, { key: signer.key, ...padding });
   return { name, key, cert: pem("CERTIFICATE", sequence(body, algorithm, bits(signed))) };

@@ -1,3 +1,4 @@
+import { writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { pathToFileURL } from "node:url";
 import { afterAll, afterEach, describe, expect, test } from "vitest";
@@ -5,9 +6,9 @@ import { MemberProcess, root as project, quorate } from "../e2e/cluster.ts";
 import { etcdBinary, hasEtcdctl } from "../e2e/etcdctl.ts";
 import { freePorts } from "../ports.ts";
 import { type Certificate, CertificateFiles } from "./certificates.ts";
-import { authority, craft, places, uses } from "./crafted.ts";
+import { authority, craft, onlyFor, places, revocationList, uses } from "./crafted.ts";
 import { canIsolate, isolation } from "./isolated.ts";
-import { HOSTS, KINDS, type Kind, root, shown, TRUSTED } from "./kinds.ts";
+import { HOSTS, KINDS, type Kind, root, shortRsa, shown, TRUSTED } from "./kinds.ts";
 import { isServed, Showcase } from "./showcase.ts";
 
 /** Quorate and a real etcd get the same certificates, and both must decide as the table in kinds.ts says. */
@@ -174,6 +175,43 @@ describe
 
     test("decides about the certificates of peers that it dials, and sends their host names", async () => {
       await expectDialled(KINDS, asPeers(binary, WITH_CA, {}), expected("server"));
+    });
+
+    test("refuses a revoked CA, whatever else is presented", async () => {
+      const extensions = [authority()];
+      const [team, other] = [craft({ extensions }, root), craft({ extensions }, root)];
+      const expired = craft({ ...team, extensions, days: [-3, -1] }, craft({ extensions }));
+      const replacement = craft({ ...team, extensions }, root);
+      const leaf = { extensions: [places("127.0.0.1")] };
+      const certificates = Object.entries({
+        revoked: [craft(leaf, team), team],
+        hidden: [craft(leaf, team), expired, team],
+        unused: [craft(leaf, other), other, team],
+        replaced: [craft(leaf, team), expired, replacement],
+      }).map(([name, chain]) => ({ ...shown(name, chain), host: "127.0.0.1" }));
+      const wanted = { revoked: false, hidden: false, unused: false, replaced: true };
+      // Newer versions of etcd read only DER.
+      const crl = join(files.directory, "revoked.crl");
+      writeFileSync(crl, revocationList(root, [team.cert]).replaceAll(/-----.*/g, ""), "base64");
+      const flags = [...WITH_CA, `--client-crl-file=${crl}`, `--peer-crl-file=${crl}`];
+      const member = await start(binary, flags, {});
+      await member.ready();
+      for (const port of [member.clientPort, member.peerPort])
+        expect.soft(await servedAt(port, certificates)).toEqual(wanted);
+      // etcd does not apply the list to the members that it dials.
+      const dialled = binary === quorate ? wanted : { revoked: true, hidden: true, unused: true, replaced: true };
+      await expectDialled(certificates, asPeers(binary, flags, {}), dialled);
+    });
+
+    test("serves with an RSA key of 1024 bits, and accepts a permitted mail address", async () => {
+      const short = shown("short", [craft({ key: shortRsa, extensions: [places("127.0.0.1")] }, root)]);
+      const { cert, key } = files.write("short", short);
+      const flags = [`--cert-file=${cert}`, `--key-file=${key}`];
+      const member = await start(binary, [...WITH_CA, ...flags], {});
+      await member.ready();
+      const middle = craft({ extensions: [authority(), onlyFor("a@one.lan")] }, root);
+      const mail = shown("mail", [craft({ extensions: [places("a@one.lan")] }, middle), middle]);
+      expect(await servedAt(member.clientPort, [short, mail])).toEqual({ short: true, mail: true });
     });
 
     test("matches allowed host names with wildcards", async () => {

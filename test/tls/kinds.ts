@@ -7,9 +7,13 @@ import {
   type Draft,
   der,
   extension,
+  mapsPolicy,
+  needsPolicy,
   notFor,
   onlyFor,
   places,
+  policies,
+  sequence,
   usage,
   uses,
 } from "./crafted.ts";
@@ -34,6 +38,7 @@ const EXPIRED = [-3, -1] as const;
 const UNKNOWN = extension("2a0304", der(0x05), true);
 
 const rsa = generateKeyPairSync("rsa", { modulusLength: 2048 }).privateKey;
+export const shortRsa = generateKeyPairSync("rsa", { modulusLength: 1024 }).privateKey;
 const edwards = generateKeyPairSync("ed25519").privateKey;
 const trusted: Crafted[] = [];
 
@@ -57,8 +62,17 @@ function kind(name: string, accepted: Roles, chain: readonly Crafted[], host = "
 
 const leaf = (...extensions: Buffer[]): Crafted[] => [craft({ extensions }, root)];
 
+const keyId = (id: number): Buffer => extension("551d0e", der(0x04, [id]));
+const signedBy = (id: number): Buffer => extension("551d23", sequence(der(0x80, [id])));
+
+/** The intermediate has the name of the root, whose key identifier must be 1. */
+function selfIssued(top: Crafted, use: Buffer): Crafted[] {
+  const middle = craft({ name: top.name, extensions: [...CA, keyId(2), signedBy(1)] }, top);
+  return [craft({ extensions: [LOCAL, use, signedBy(2)] }, middle), middle];
+}
+
 /**
- * Each kind of chain comes twice. OpenSSL decides about the first. It always refuses the second, whose extended key
+ * Each kind of chain comes twice. OpenSSL may accept the first. It always refuses the second, whose extended key
  * usage is anyExtendedKeyUsage, so that the product has to find every other fault by itself.
  */
 function chains(suffix: string, use: Buffer): Kind[] {
@@ -79,6 +93,21 @@ function chains(suffix: string, use: Buffer): Kind[] {
   const forged = { name: root.name, key: stranger.key };
   const lookalike = craft({ ...forged, extensions: CA });
   const former = ownRoot({ days: EXPIRED });
+  /** Each list has the further extensions of one certificate, from the top. */
+  const withPolicies = (...lists: Buffer[][]): Crafted[] => {
+    const [, ...above] = via(root, ...lists.slice(0, -1).map((list) => ({ extensions: [...CA, ...list] })));
+    return [end(above[0], { extensions: [LOCAL, use, ...(lists.at(-1) ?? [])] }), ...above];
+  };
+  const strict = [needsPolicy(0), policies(1)];
+  const again = (ca: Crafted, issuer: Crafted, changes: Partial<Draft> = {}): Crafted =>
+    craft({ ...ca, extensions: CA, ...changes }, issuer);
+  const [old, next] = [craft({ extensions: CA }), craft({ extensions: CA })];
+  for (const each of [again(old, next), again(next, old), old, next]) trust(each);
+  const lower = craft({ extensions: CA }, middle);
+  const last = ownRoot({ extensions: [authority(0), keyId(1)] });
+  const renewed = craft({ extensions: CA }, root);
+  trust(again(renewed, root, { days: EXPIRED }));
+  const namesake = ownRoot({});
   const rows: [string, Roles, Crafted[]][] = [
     ["signed by the root", "all", [end(root)]],
     ["shown with the root", "all", [end(root), root]],
@@ -134,6 +163,44 @@ function chains(suffix: string, use: Buffer): Kind[] {
       "none",
       [end(ownRoot({ extensions: [...CA, onlyFor("10.0.0.0/255.0.0.0")] }))],
     ],
+    ["a wildcard that covers an excluded name", "none", limited(notFor("one.two.lan"), "*.two.lan")],
+    [
+      "a common name that is not permitted",
+      "all",
+      [end(ownRoot({ extensions: [...CA, onlyFor("lan")] }), { name: "a.test" })],
+    ],
+    ["a mail address that is not permitted", "none", limited(onlyFor("a@one.lan"), "b@one.lan")],
+    ["a root without basic constraints", "none", [end(ownRoot({ extensions: [usage("keyCertSign")] }))]],
+    ["SHA-224", "none", [end(root, { signature: "sha224" })]],
+    ["RSA-1024", "all", [end(root, { key: shortRsa })]],
+    ["a root with RSA-1024", "all", [end(ownRoot({ key: shortRsa }))]],
+    ["a self-issued CA below path length 0", "none", selfIssued(last, use)],
+    ["a self-issued CA", "all", selfIssued(ownRoot({ extensions: [...CA, keyId(1)] }), use)],
+    ["a required policy", "all", withPolicies(strict, [policies(1)])],
+    ["no required policy", "none", withPolicies(strict, [])],
+    ["another than the required policy", "none", withPolicies(strict, [policies(2)])],
+    ["a policy that is required from here", "none", withPolicies([needsPolicy(1)], [])],
+    ["a policy that is required further down", "all", withPolicies([needsPolicy(2)], [])],
+    ["anyPolicy", "all", withPolicies(strict, [policies(0)])],
+    ["a forbidden anyPolicy", "none", withPolicies([...strict, extension("551d36", der(0x02, [0]))], [policies(0)])],
+    ["a mapped policy", "all", withPolicies([...strict, mapsPolicy(1, 2)], [policies(2)])],
+    [
+      "a forbidden mapping",
+      "none",
+      withPolicies([needsPolicy(0, true), policies(1)], [policies(1), mapsPolicy(1, 2)], [policies(2)]),
+    ],
+    ["cross-signed roots", "all", [end(old)]],
+    ["an intermediate of cross-signed roots", "all", via(next, {})],
+    ["unknown cross-signed CAs", "none", [end(middle), again(middle, stranger), again(stranger, middle)]],
+    ["intermediates in the wrong order", "all", [end(lower), middle, stranger, lower]],
+    [
+      "an expired intermediate before its successor",
+      "all",
+      [end(middle), again(middle, root, { days: EXPIRED }), middle],
+    ],
+    ["an intermediate that is trusted only in its expired form", "all", [end(renewed), renewed]],
+    ["the first of two roots with one name", "all", [end(namesake)]],
+    ["the second of two roots with one name", "all", [end(ownRoot({ name: namesake.name }))]],
   ];
   return rows.map(([name, accepted, chain]) => kind(`${name}${suffix}`, accepted, chain));
 }

@@ -1,8 +1,8 @@
 import { once } from "node:events";
 import type { Address } from "../../platform/address.ts";
-import { chainOf } from "../../platform/tls/chain.ts";
 import { connectSecurely } from "../../platform/tls/secure-connection.ts";
 import type { TlsContext } from "../../platform/tls/tls-context.ts";
+import { chainForReport } from "../../platform/tls/verdict.ts";
 import { socketTo } from "../etcdctl/metrics.ts";
 
 export interface CertificateEnd {
@@ -31,7 +31,8 @@ export async function shakeHands(
   socket.on("error", () => undefined);
   try {
     await once(socket, "secureConnect", { signal });
-    const certificates = chainOf(socket.getPeerCertificate(true)).map(({ subject, valid_to }, depth) => ({
+    const chain = chainForReport(socket, context).map((certificate) => certificate.toLegacyObject());
+    const certificates = chain.map(({ subject, valid_to }, depth) => ({
       what: depth === 0 ? "the certificate for clients" : `the certificate of the authority "${subject?.CN ?? ""}"`,
       endsAt: Date.parse(valid_to),
     }));

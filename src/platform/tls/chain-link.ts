@@ -1,14 +1,16 @@
 import { type KeyObject, X509Certificate } from "node:crypto";
-import { BIT_STRING, BOOLEAN, DerReader, INTEGER, OBJECT_ID, OCTET_STRING, SEQUENCE } from "./der-reader.ts";
+import { BIT_STRING, BOOLEAN, DerReader, INTEGER, idIn, limitIn, OCTET_STRING, SEQUENCE } from "./der-reader.ts";
 import { constraintsIn, type NameConstraints, type Names, namesIn } from "./name-constraints.ts";
+import { POLICY_EXTENSIONS, type Policies, policiesIn } from "./policies.ts";
 
 /** The fields of a certificate that decide whether a chain is valid (RFC 5280, section 4). */
 export interface ChainLink {
   readonly certificate: X509Certificate;
   readonly key: KeyObject;
+  readonly encodedKey: Buffer;
   readonly issuer: Buffer;
   readonly subject: Buffer;
-  /** False for SHA-1, MD5 and unknown algorithms. */
+  /** False for SHA-224, SHA-1, MD5 and unknown algorithms. */
   readonly hasStrongSignature: boolean;
   /** The identifiers of its extended key usages, in hexadecimal DER. Undefined allows all. */
   readonly uses: readonly string[] | undefined;
@@ -19,7 +21,8 @@ export interface ChainLink {
   readonly maxPathLength: number;
   readonly names: Names;
   readonly nameConstraints: NameConstraints | undefined;
-  /** It has policy constraints, or a critical extension that is not known here. */
+  readonly policies: Policies;
+  /** It has a type of name constraints or a critical extension that is not evaluated here. */
   readonly hasOtherConstraints: boolean;
 }
 
@@ -32,15 +35,13 @@ const KEY_USAGE = "551d0f";
 const ALTERNATIVE_NAMES = "551d11";
 const BASIC_CONSTRAINTS = "551d13";
 const NAME_CONSTRAINTS = "551d1e";
-const POLICIES = "551d20";
-const POLICY_CONSTRAINTS = "551d24";
 const EXTENDED_KEY_USAGE = "551d25";
 const MAY_BE_CRITICAL = [
   KEY_USAGE,
   ALTERNATIVE_NAMES,
   BASIC_CONSTRAINTS,
   NAME_CONSTRAINTS,
-  POLICIES,
+  ...POLICY_EXTENSIONS,
   EXTENDED_KEY_USAGE,
 ];
 
@@ -51,9 +52,9 @@ const RSA_PSS = "2a864886f70d01010a";
 const STRONG_HASH = /^60864801650304020[123]$/;
 
 /** Returns undefined if the certificate is damaged or cannot be evaluated. It then cannot be a part of a chain. */
-export function linkOf(pemOrDer: string | Buffer): ChainLink | undefined {
+export function linkOf(certificate: X509Certificate | string | Buffer): ChainLink | undefined {
   try {
-    return read(new X509Certificate(pemOrDer));
+    return read(certificate instanceof X509Certificate ? certificate : new X509Certificate(certificate));
   } catch {
     return undefined;
   }
@@ -68,6 +69,7 @@ function read(certificate: X509Certificate): ChainLink {
   const issuer = body.bytes(SEQUENCE);
   body.skip(SEQUENCE);
   const subject = body.bytes(SEQUENCE);
+  const encodedKey = body.bytes(SEQUENCE);
   while (!body.isAtEnd && body.tag !== EXTENSIONS) body.skip();
 
   const extensions = new Map<string, DerReader>();
@@ -77,30 +79,31 @@ function read(certificate: X509Certificate): ChainLink {
     const id = idIn(extension);
     if (isVersion1 || extensions.has(id)) throw new Error("it has an extension too many");
     if (flagIn(extension) && !MAY_BE_CRITICAL.includes(id)) hasOtherConstraints = true;
-    if (id === POLICY_CONSTRAINTS) hasOtherConstraints = true;
     extensions.set(id, extension.enter(OCTET_STRING));
   }
 
   const basic = extensions.get(BASIC_CONSTRAINTS)?.enter(SEQUENCE);
   const isAuthority = basic !== undefined && flagIn(basic);
-  const pathLength = basic?.tag === INTEGER ? basic.bytes(INTEGER) : undefined;
   // The first byte of a bit string is the number of unused bits.
   const usage = extensions.get(KEY_USAGE)?.bytes(BIT_STRING).readUInt8(1) ?? KEY_CERT_SIGN;
   const uses = extensions.get(EXTENDED_KEY_USAGE)?.enter(SEQUENCE);
   const constraints = extensions.get(NAME_CONSTRAINTS)?.enter(SEQUENCE);
+  const nameConstraints = constraints && constraintsIn(constraints);
   return {
     certificate,
     key: certificate.publicKey,
+    encodedKey,
     issuer,
     subject,
     hasStrongSignature,
     uses: uses && idsIn(uses),
     isVersion1,
     maySignCertificates: isAuthority && (usage & KEY_CERT_SIGN) !== 0,
-    maxPathLength: pathLength?.readIntBE(0, pathLength.length) ?? Number.POSITIVE_INFINITY,
+    maxPathLength: limitIn(basic, INTEGER),
     names: namesIn(extensions.get(ALTERNATIVE_NAMES)?.enter(SEQUENCE)),
-    nameConstraints: constraints && constraintsIn(constraints),
-    hasOtherConstraints,
+    nameConstraints,
+    policies: policiesIn(extensions),
+    hasOtherConstraints: hasOtherConstraints || nameConstraints?.hasOthers === true,
   };
 }
 
@@ -114,10 +117,6 @@ function isStrong(algorithm: DerReader): boolean {
 /** Reads a boolean that is left out if it is false. */
 function flagIn(reader: DerReader): boolean {
   return reader.tag === BOOLEAN && reader.bytes(BOOLEAN).readUInt8() !== 0;
-}
-
-function idIn(reader: DerReader): string {
-  return reader.bytes(OBJECT_ID).toString("hex");
 }
 
 function idsIn(reader: DerReader): string[] {

@@ -1,16 +1,17 @@
-import type { KeyObject } from "node:crypto";
-import type { DetailedPeerCertificate } from "node:tls";
+import type { KeyObject, X509Certificate } from "node:crypto";
 import { type ChainLink, linkOf } from "./chain-link.ts";
 import { allows } from "./name-constraints.ts";
+import { meetsPolicies } from "./policies.ts";
 
 const USES = { serverAuth: "2b06010505070301", clientAuth: "2b06010505070302" } as const;
 const ANY_USE = "551d2500";
 export type Use = keyof typeof USES;
 
 /** Bounds the work for one connection. */
-const MAX_CHAIN_LENGTH = 10;
-const MIN_RSA_BITS = 2048;
-const CURVES = ["prime256v1", "secp384r1", "secp521r1"];
+const MAX_ISSUERS_TRIED = 100;
+const MIN_RSA_BITS = 1024;
+const MAX_RSA_EXPONENT = 2n ** 31n - 1n;
+const CURVES = ["secp224r1", "prime256v1", "secp384r1", "secp521r1"];
 
 /** The reasons for a refusal, with the codes and texts that Node has for them. */
 export const FAULTS = {
@@ -26,80 +27,94 @@ export const FAULTS = {
 } as const;
 export type Fault = keyof typeof FAULTS;
 
-/** Returns the certificate and those above it. Node has ordered them by their names, without checking signatures. */
-export function chainOf(shown: DetailedPeerCertificate): DetailedPeerCertificate[] {
-  const chain = new Set<DetailedPeerCertificate>();
-  for (let next = shown; next !== undefined && !chain.has(next); next = next.issuerCertificate) chain.add(next);
-  return [...chain];
+/** A certificate, and its issuers up to a trusted one. */
+export type Chain = readonly [X509Certificate, ...X509Certificate[]];
+
+export interface ChainRules {
+  readonly authorities: readonly ChainLink[];
+  readonly use: Use;
+  readonly now: number;
+  /** Allows the constraints that only OpenSSL evaluates. No other check relies on OpenSSL. */
+  readonly isAcceptedByOpenSsl: boolean;
 }
 
 /**
- * Verifies a chain by the rules of Go, without relying on any check of OpenSSL. Returns undefined if it leads from its
- * first certificate to one of the authorities.
- *
- * It is stricter than Go in two ways. It refuses constraints on anything but host names and IP addresses, and keys that
- * some versions of Node consider too short.
+ * Finds a chain from the first certificate to one of the authorities that is valid by the rules of Go. The other
+ * certificates may be in any order, and need not belong to it.
  */
-export function chainFault(
-  chain: readonly Buffer[],
-  authorities: readonly ChainLink[],
-  use: Use,
-  now: number,
-): Fault | undefined {
-  let fault: Fault = "UNABLE_TO_GET_ISSUER_CERT_LOCALLY";
-  const below: ChainLink[] = [];
-  for (const der of chain) {
-    if (below.length === MAX_CHAIN_LENGTH) return "CERT_CHAIN_TOO_LONG";
-    const link = linkOf(der);
-    if (link === undefined) return "CERT_REJECTED";
-    const own = ownFault(link, use, now) ?? issuerFault(link, below, link.maySignCertificates);
-    if (own !== undefined) return own;
-    below.push(link);
-    if (authorities.some(({ certificate }) => certificate.raw.equals(der))) return nameFault(below);
-    // Several authorities can have the same name, for example an expired one and its successor.
-    for (const authority of authorities.filter(({ subject }) => subject.equals(link.issuer))) {
-      const maySign = authority.maySignCertificates || authority.isVersion1;
+export function verifiedChain([own, ...others]: readonly X509Certificate[], rules: ChainRules): Chain | Fault {
+  const { authorities } = rules;
+  const leaf = own && linkOf(own);
+  if (leaf === undefined) return "CERT_REJECTED";
+  const ofLeaf = ownFault(leaf, rules);
+  if (ofLeaf !== undefined) return ofLeaf;
+  if (authorities.some(({ certificate }) => certificate.raw.equals(leaf.certificate.raw))) return [leaf.certificate];
+
+  const links = [...authorities, ...others.flatMap((each) => linkOf(each) ?? [])];
+  let fault: Fault | undefined;
+  let tried = 0;
+  const complete = (below: readonly ChainLink[], last: ChainLink): ChainLink[] | undefined => {
+    for (const issuer of possibleIssuers(last, links)) {
+      // CAs that have signed each other form a cycle.
+      if (below.slice(1).some((link) => isSameAuthority(link, issuer))) continue;
+      if (++tried > MAX_ISSUERS_TRIED) return undefined;
+      const isTrusted = authorities.includes(issuer);
+      const chain = [...below, issuer];
       const found =
-        ownFault(authority, use, now) ?? issuerFault(authority, below, maySign) ?? nameFault([...below, authority]);
-      if (found === undefined) return undefined;
-      fault = found;
+        ownFault(issuer, rules) ??
+        issuerFault(issuer, isTrusted, last, below.length - 1) ??
+        (isTrusted ? constraintFault(chain) : undefined);
+      fault ??= found;
+      if (found !== undefined) continue;
+      const whole = isTrusted ? chain : complete(chain, issuer);
+      if (whole !== undefined) return whole;
     }
-  }
-  return fault;
+    return undefined;
+  };
+  const chain = complete([leaf], leaf);
+  if (chain !== undefined) return [leaf.certificate, ...chain.slice(1).map(({ certificate }) => certificate)];
+  return tried > MAX_ISSUERS_TRIED ? "CERT_CHAIN_TOO_LONG" : (fault ?? "UNABLE_TO_GET_ISSUER_CERT_LOCALLY");
+}
+
+/** Several CAs can have the same name. Those with a matching key identifier come first. */
+function possibleIssuers({ issuer, certificate }: ChainLink, links: readonly ChainLink[]): Set<ChainLink> {
+  const named = links.filter(({ subject }) => subject.equals(issuer));
+  return new Set([...named.filter((link) => certificate.checkIssued(link.certificate)), ...named]);
+}
+
+function isSameAuthority(a: ChainLink, b: ChainLink): boolean {
+  return a.subject.equals(b.subject) && a.encodedKey.equals(b.encodedKey);
 }
 
 /** Like Go, ignores the key usage, and applies the extended key usage of an authority to all certificates below it. */
 function ownFault(
   { certificate, key, uses, hasOtherConstraints }: ChainLink,
-  use: Use,
-  now: number,
+  { use, now, isAcceptedByOpenSsl }: ChainRules,
 ): Fault | undefined {
   // A date that cannot be parsed fails these comparisons.
   if (!(now >= Date.parse(certificate.validFrom))) return "CERT_NOT_YET_VALID";
   if (!(now <= Date.parse(certificate.validTo))) return "CERT_HAS_EXPIRED";
   if (uses !== undefined && !uses.includes(USES[use]) && !uses.includes(ANY_USE)) return "INVALID_PURPOSE";
-  return hasOtherConstraints || !isStrong(key) ? "CERT_REJECTED" : undefined;
+  return (hasOtherConstraints && !isAcceptedByOpenSsl) || !isStrong(key) ? "CERT_REJECTED" : undefined;
 }
 
-/** `below` is the chain so far. The issuer must have signed its last certificate. */
-function issuerFault(issuer: ChainLink, below: readonly ChainLink[], maySign: boolean): Fault | undefined {
-  const signed = below.at(-1);
-  if (signed === undefined) return undefined;
-  if (!issuer.subject.equals(signed.issuer)) return "UNABLE_TO_GET_ISSUER_CERT_LOCALLY";
-  if (!maySign) return "INVALID_CA";
-  if (below.length - 1 > issuer.maxPathLength) return "PATH_LENGTH_EXCEEDED";
+/** Unlike in RFC 5280, a self-issued CA also counts for `pathLength`. */
+function issuerFault(issuer: ChainLink, isTrusted: boolean, signed: ChainLink, pathLength: number): Fault | undefined {
+  if (!issuer.maySignCertificates && !(isTrusted && issuer.isVersion1)) return "INVALID_CA";
+  if (pathLength > issuer.maxPathLength) return "PATH_LENGTH_EXCEEDED";
   if (!signed.hasStrongSignature) return "CERT_REJECTED";
   return signed.certificate.verify(issuer.key) ? undefined : "CERT_SIGNATURE_FAILURE";
 }
 
 /** Is checked last, because it can take long: only certificates that a trusted authority has signed get here. */
-function nameFault(chain: readonly ChainLink[]): Fault | undefined {
+function constraintFault(chain: readonly ChainLink[]): Fault | undefined {
   const isViolated = ({ nameConstraints }: ChainLink, depth: number): boolean =>
     nameConstraints !== undefined && !chain.slice(0, depth).every(({ names }) => allows(nameConstraints, names));
-  return chain.some(isViolated) ? "CERT_REJECTED" : undefined;
+  return chain.some(isViolated) || !meetsPolicies(chain.slice(0, -1).reverse()) ? "CERT_REJECTED" : undefined;
 }
 
 function isStrong({ asymmetricKeyType: type, asymmetricKeyDetails: details }: KeyObject): boolean {
-  if (type === "rsa") return (details?.modulusLength ?? 0) >= MIN_RSA_BITS;
+  const { modulusLength = 0, publicExponent = 0n } = details ?? {};
+  if (type === "rsa") return modulusLength >= MIN_RSA_BITS && publicExponent <= MAX_RSA_EXPONENT;
   return type === "ec" ? CURVES.includes(details?.namedCurve ?? "") : type === "ed25519";
 }

@@ -47,3 +47,15 @@ export class DerReader {
     this.bytes(tag);
   }
 }
+
+/** Reads an object identifier, in hexadecimal. */
+export function idIn(reader: DerReader): string {
+  return reader.bytes(OBJECT_ID).toString("hex");
+}
+
+/** Reads an integer that is left out if there is no limit. */
+export function limitIn(reader: DerReader | undefined, tag: number): number {
+  if (reader?.tag !== tag) return Number.POSITIVE_INFINITY;
+  const bytes = reader.bytes(tag);
+  return bytes.readIntBE(0, bytes.length);
+}

@@ -11,6 +11,8 @@ export interface NameConstraints {
   /** An empty list permits all names of its type. */
   readonly permitted: Names;
   readonly excluded: Names;
+  /** There are also constraints that `allows` does not enforce, such as those for mail addresses. */
+  readonly hasOthers: boolean;
 }
 
 const PERMITTED = 0xa0;
@@ -25,20 +27,20 @@ export function namesIn(list: DerReader | undefined): Names {
   return names;
 }
 
-/** Throws if there is a constraint for another type of names, because it would not be enforced. */
 export function constraintsIn(extension: DerReader): NameConstraints {
+  let hasOthers = false;
   const subtrees = (tag: number): Names => {
     const names: Names = { hosts: [], addresses: [] };
     if (extension.tag !== tag) return names;
     for (const list = extension.enter(tag); !list.isAtEnd; ) {
       const subtree = list.enter(SEQUENCE);
-      if (!readName(subtree, names) || !subtree.isAtEnd) throw new Error("it has an unsupported name constraint");
+      if (!readName(subtree, names) || !subtree.isAtEnd) hasOthers = true;
     }
     return names;
   };
   const constraints = { permitted: subtrees(PERMITTED), excluded: subtrees(EXCLUDED) };
   if (!extension.isAtEnd) throw new Error("its name constraints are damaged");
-  return constraints;
+  return { ...constraints, hasOthers };
 }
 
 function readName(reader: DerReader, { hosts, addresses }: Names): boolean {

@@ -1,15 +1,10 @@
 import { isIP } from "node:net";
-import {
-  type ConnectionOptions,
-  checkServerIdentity,
-  connect,
-  type DetailedPeerCertificate,
-  type TLSSocket,
-} from "node:tls";
+import { type ConnectionOptions, checkServerIdentity, connect, type TLSSocket } from "node:tls";
 import type { Address } from "../address.ts";
-import { reconsiderRefusal } from "./second-opinion.ts";
-import { ShownCertificate } from "./shown-certificate.ts";
+import { preventGuessing } from "./peer-chains.ts";
+import type { ShownCertificate } from "./shown-certificate.ts";
 import type { TlsContext } from "./tls-context.ts";
+import { judgeCertificate, NOT_JUDGED, takeCertificate } from "./verdict.ts";
 
 export interface ServerRules {
   /** False accepts any certificate. */
@@ -31,15 +26,16 @@ export function connectSecurely(
   { verifiesServer, otherName, refusal }: ServerRules,
 ): TLSSocket {
   const host = address.kind === "unix" ? "localhost" : address.host;
-  const socket = connect({
+  const socket: TLSSocket = connect({
     ...options,
     // The server name (SNI) must not be an IP address, and has no final dot (RFC 6066).
     ...(isIP(host) === 0 && { servername: host.replace(/\.$/, "") }),
     secureContext: context.secureContext,
     rejectUnauthorized: verifiesServer,
     checkServerIdentity(_, shown) {
-      // Node passes the certificate with those above it.
-      const certificate = new ShownCertificate(shown as DetailedPeerCertificate);
+      if (!verifiesServer) return undefined;
+      const certificate = takeCertificate(socket);
+      if (certificate === undefined) return new Error(NOT_JUDGED);
       if (!certificate.isFor(host) && (otherName === undefined || !certificate.isFor(otherName))) {
         const advice = `the certificate is not for ${host}: it needs that name as a subject alternative name`;
         return checkServerIdentity(host, shown) ?? new Error(advice);
@@ -49,6 +45,9 @@ export function connectSecurely(
     },
   });
   // The socket gets a new handle for each address that it tries, so only the last one counts.
-  if (verifiesServer) socket.prependOnceListener("secure", () => reconsiderRefusal(socket, context, "serverAuth"));
+  socket.prependOnceListener("secure", () => {
+    preventGuessing(socket);
+    if (verifiesServer) judgeCertificate(socket, context, "serverAuth");
+  });
   return socket;
 }

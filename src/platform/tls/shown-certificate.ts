@@ -1,19 +1,12 @@
-import { X509Certificate } from "node:crypto";
+import type { X509Certificate } from "node:crypto";
 import { isIP } from "node:net";
-import type { DetailedPeerCertificate, TLSSocket } from "node:tls";
-import { chainOf } from "./chain.ts";
 import { serialOf } from "./revocation-list.ts";
 import type { CertificateRules } from "./tls-config.ts";
 
 /** A host name in lower case, without a final dot. Only such a name can match a wildcard. */
 const HOST_NAME = /^\w[\w-]*(\.\w[\w-]*)*$/;
 
-/**
- * The certificate that the other side of a connection has shown. Its signatures and dates are already checked.
- *
- * It is read with `getPeerCertificate`. Each call of `getPeerX509Certificate` removes certificates from the chain of the
- * connection in Node 20, so a second call would return another certificate.
- */
+/** The certificate that the other side of a connection has shown. Its signatures and dates are already checked. */
 export class ShownCertificate {
   readonly #certificate: X509Certificate;
   /** If there are several, the last one, as in etcd. */
@@ -21,23 +14,17 @@ export class ShownCertificate {
   /** The IP addresses and host names for which the certificate is valid. */
   readonly addresses: readonly string[];
   readonly hostnames: readonly string[];
-  /** The serial numbers of the certificate and of the intermediate authorities above it. */
+  /** The serial numbers of all certificates that were presented or verified. */
   readonly #serials: readonly string[];
 
-  constructor(shown: DetailedPeerCertificate) {
-    this.#certificate = new X509Certificate(shown.raw);
-    const name = shown.subject.CN ?? "";
+  constructor(own: X509Certificate, all: readonly X509Certificate[]) {
+    this.#certificate = own;
+    const name = own.toLegacyObject().subject?.CN ?? "";
     this.commonName = Array.isArray(name) ? (name.at(-1) ?? "") : name;
     const alternatives = alternativesIn(this.#certificate.subjectAltName ?? "");
     this.addresses = alternatives.filter(({ kind }) => kind === "IP Address").map(({ value }) => value);
     this.hostnames = alternatives.filter(({ kind }) => kind === "DNS").map(({ value }) => value);
-    this.#serials = chainOf(shown).map(({ serialNumber }) => serialOf(serialNumber));
-  }
-
-  /** Returns undefined if the other side has shown none. */
-  static of(socket: TLSSocket): ShownCertificate | undefined {
-    const shown = socket.getPeerCertificate(true);
-    return shown?.raw === undefined ? undefined : new ShownCertificate(shown);
+    this.#serials = all.map(({ serialNumber }) => serialOf(serialNumber));
   }
 
   /**

@@ -131,16 +131,18 @@ function materialOf({ files: names, protocols, clientCertRequired }: TlsConfig, 
   checkPair(names.cert, names.key, cert, key);
   checkPair(names.clientCert, names.clientKey, clientCert, clientKey);
   const expiries = expiriesOf(names, contents);
+  const revoked = revokedIn(names.crl, crl);
   const clientOptions = contextOptions(protocols, clientCert ?? cert, clientKey ?? key);
   return {
     // A server that asks for no certificates needs no authorities.
     server: contextOf(
       contextOptions(protocols, cert, key),
       ca ?? (clientCertRequired ? undefined : NO_AUTHORITIES),
+      revoked,
       names.cert,
     ),
-    client: contextOf(clientOptions, ca, names.clientCert ?? names.cert),
-    revoked: revokedIn(names.crl, crl),
+    client: contextOf(clientOptions, ca, revoked, names.clientCert ?? names.cert),
+    revoked,
     expiries,
   };
 }
@@ -178,9 +180,14 @@ function contextOptions(
 }
 
 /** Throws, for example, if a key is too short for OpenSSL. */
-function contextOf(options: SecureContextOptions, ca: Buffer | undefined, cert: NamedFile | undefined): TlsContext {
+function contextOf(
+  options: SecureContextOptions,
+  ca: Buffer | undefined,
+  revoked: ReadonlySet<string>,
+  cert: NamedFile | undefined,
+): TlsContext {
   try {
-    return new TlsContext(options, ca);
+    return new TlsContext(options, ca, revoked);
   } catch (thrown) {
     const files = cert === undefined ? "these files" : `--${cert.flag} ${cert.path} and its key`;
     throw new Error(`cannot use TLS with ${files}: ${textOf(thrown)}`);

@@ -4,10 +4,10 @@ import { remoteOf, sourceOf } from "../address.ts";
 import type { Env } from "../env.ts";
 import type { Logger } from "../log.ts";
 import { QuietLog } from "../quiet-log.ts";
-import { reconsiderRefusal } from "./second-opinion.ts";
-import { ShownCertificate } from "./shown-certificate.ts";
+import type { ShownCertificate } from "./shown-certificate.ts";
 import { type HostLookup, sourceRefusal } from "./source-check.ts";
 import type { TlsFiles, TlsMaterial } from "./tls-files.ts";
+import { judgeCertificate, NOT_JUDGED, takeCertificate } from "./verdict.ts";
 
 export interface TlsGateOptions {
   readonly files: TlsFiles;
@@ -58,7 +58,7 @@ export class TlsGate {
     this.#use(this.#material);
     if (clientCertRequired) {
       // No other event passes the TLS socket before Node decides about the certificate. The keys are not used.
-      this.#server.on("keylog", (_, socket) => reconsiderRefusal(socket, this.#material.server, "clientAuth"));
+      this.#server.on("keylog", (_, socket) => judgeCertificate(socket, this.#material.server, "clientAuth"));
     }
     this.#server.on("tlsClientError", (error: TlsError, socket) => {
       this.#failed(socket, error);
@@ -92,9 +92,10 @@ export class TlsGate {
     const { config } = files;
     // A failed connection concerns only its client.
     socket.on("error", (error) => logger.debug({ error: String(error) }, `${config.endpoint} connection failed`));
-    const certificate = config.clientCertRequired ? ShownCertificate.of(socket) : undefined;
+    const certificate = takeCertificate(socket);
     const refusal = certificate?.refusal(this.#material.revoked, config);
-    if (certificate === undefined) this.#secured(socket);
+    if (!config.clientCertRequired) this.#secured(socket);
+    else if (certificate === undefined) this.#refuse(socket, undefined, NOT_JUDGED);
     else if (refusal !== undefined) this.#refuse(socket, certificate, refusal);
     else if (config.checksSource && hosts !== undefined) void this.#checkSource(socket, certificate, hosts);
     else this.#secured(socket);
@@ -113,8 +114,8 @@ export class TlsGate {
     else this.#refuse(socket, certificate, refusal);
   }
 
-  #refuse(socket: TLSSocket, { addresses, hostnames }: ShownCertificate, error: string): void {
-    this.#log(socket, socket.servername, { "ip-addresses": addresses, "dns-names": hostnames, error });
+  #refuse(socket: TLSSocket, shown: ShownCertificate | undefined, error: string): void {
+    this.#log(socket, socket.servername, { "ip-addresses": shown?.addresses, "dns-names": shown?.hostnames, error });
     socket.destroy();
   }
 
