@@ -5,10 +5,9 @@ import { nodeDisk } from "../storage/disk/node-disk.ts";
 import { hasOpenFilesIn, lockHolder } from "../storage/disk/node-lock.ts";
 import { withoutSync } from "../storage/disk/unsynced-disk.ts";
 import { openLevelBackend } from "../storage/store/level-backend.ts";
-import { serveClients } from "./clients/client-port.ts";
+import { MemberPorts } from "./clients/member-ports.ts";
 import { withCertificateMetrics } from "./clients/metrics/certificate-metrics.ts";
 import type { ReadMetrics } from "./clients/metrics/process-metrics.ts";
-import { serveHealing, serveMetrics } from "./clients/metrics-port.ts";
 import type { Config } from "./config/config.ts";
 import { ConfigError } from "./config/flag-values.ts";
 import { waitForPredecessor } from "./datadir/predecessor.ts";
@@ -23,7 +22,7 @@ import { forDistance } from "./platform/distance.ts";
 import type { Env } from "./platform/env.ts";
 import { heapLimitBytes } from "./platform/heap-limit.ts";
 import { KeptPorts } from "./platform/kept-ports.ts";
-import { checkFree } from "./platform/listener.ts";
+import { openAhead } from "./platform/listener.ts";
 import type { Logger } from "./platform/log.ts";
 import { createNodeEnv } from "./platform/node-env.ts";
 import { Observer } from "./platform/observer.ts";
@@ -63,16 +62,24 @@ export async function createNodeHost(config: Config, log: Logger, ofProcess: Rea
   const forMetrics = config.listenMetricsUrls.length === 0 ? 0 : Math.min(METRICS_CONNECTIONS, room.clients >> 2);
   const observer = new Observer({ hasCallSeconds: config.hasExtensiveMetrics });
   const processMetrics = withCertificateMetrics(ofProcess, clients ? [clients, peers] : [peers]);
-  const ports = { env, logger: log, tls: clients, observer, processMetrics };
+  const maxConnections = { clients: room.clients - forMetrics, metrics: forMetrics };
+  const ports = new MemberPorts(config, { env, logger: log, tls: clients, observer, processMetrics, maxConnections });
   const passwords = createPasswords(config.bcryptCost);
-  const keptPorts = new KeptPorts(env, room.clients - forMetrics);
+  const { listenPeerUrls, sharesPorts } = config;
+  const keptPorts = new KeptPorts();
+  let hasPeerPorts = false;
+  const openPorts = async (): Promise<void> => {
+    if (!hasPeerPorts) await openAhead(listenPeerUrls, keptPorts, { endpoint: "peer", logger: log, sharesPorts });
+    hasPeerPorts = true;
+    await ports.open();
+  };
   return {
     env,
     log,
     observer,
     disk: config.unsafeNoFsync ? withoutSync(nodeDisk) : nodeDisk,
     heapBytes: heapLimitBytes(),
-    adoption: { usage: nodeDiskUsage, now: env.now, checkAddresses: () => checkAddresses(config) },
+    adoption: { usage: nodeDiskUsage, now: env.now, checkAddresses: openPorts },
     passwords,
     waitForPredecessor: () =>
       waitForPredecessor(config, {
@@ -80,10 +87,11 @@ export async function createNodeHost(config: Config, log: Logger, ofProcess: Rea
         log,
         lockHolder,
         hasOpenFilesIn,
-        checkAddresses: () => checkAddresses(config),
+        // Shared ports would take connections away from the predecessor.
+        checkAddresses: sharesPorts ? async () => undefined : openPorts,
       }),
     async close() {
-      await Promise.all([passwords.close(), keptPorts.close()]);
+      await Promise.all([passwords.close(), keptPorts.close(), ports.close(0)]);
     },
     signer: await openTokenSigner(config),
     // The store is always synced: it would be damaged by a crash otherwise.
@@ -102,24 +110,21 @@ export async function createNodeHost(config: Config, log: Logger, ofProcess: Rea
         env,
         logger: log,
         identity,
-        listenUrls: config.listenPeerUrls,
-        sharesPorts: config.sharesPorts,
+        listenUrls: listenPeerUrls,
+        sharesPorts,
+        keptPorts,
         ownAddress: config.ownAddress,
         tls: peers,
         callbacks,
         limits: { ...timeoutsFor(config.electionMs), connections: room.peers, callSockets: room.calls },
       }),
-    serveMetrics: ({ server }) => serveMetrics(config, server, { ...ports, maxConnections: forMetrics }),
-    serveHealing: () => serveHealing(config, { ...ports, maxConnections: forMetrics }),
-    serveClients: ({ server }, stopping) =>
-      serveClients(config, server, { ...ports, maxConnections: room.clients - forMetrics, keptPorts, stopping }),
+    // The data directory often tells more, such as which process runs this member already.
+    openPorts: () => openPorts().catch((error: unknown) => log.warn({ error: String(error) }, "cannot listen yet")),
+    attachPorts: ({ server }, stopping, isReplayed) => ports.attach(server, stopping, isReplayed),
+    setHealing: (isHealing) => {
+      ports.isHealing = isHealing;
+    },
   };
-}
-
-async function checkAddresses(config: Config): Promise<void> {
-  if (config.sharesPorts) return;
-  const { listenPeerUrls, listenClientUrls, listenClientHttpUrls, listenMetricsUrls } = config;
-  await checkFree([...listenPeerUrls, ...listenClientUrls, ...listenClientHttpUrls, ...listenMetricsUrls]);
 }
 
 async function openTlsFiles(config: TlsConfig, env: Env, log: Logger): Promise<TlsFiles> {

@@ -35,6 +35,9 @@ export class ApiError extends Error {
 /** Marks a call that had no effect, for errors whose code and message do not say so. */
 export class Refusal extends ApiError {}
 
+/** The member has not finished its start. The gRPC server makes the client repeat the call at another member. */
+export class NotReady extends Refusal {}
+
 /** The trailer of a Refusal has the value "true". Clients of etcd ignore it. */
 export const REFUSAL_TRAILER = "quorate-refused";
 

@@ -7,11 +7,13 @@ import { Listener, type ListenerOptions } from "../platform/listener.ts";
 import { peek } from "../platform/peek.ts";
 import type { TlsFiles } from "../platform/tls/tls-files.ts";
 import { PREFACE } from "./rpc/http2/protocol.ts";
+import type { WaitingRoom } from "./waiting-room.ts";
 
 /** `handshakeTimeoutMs` also limits the time until the first bytes, which identify the protocol. */
 export interface ClientListenerOptions extends Omit<ListenerOptions, "endpoint" | "tls"> {
   /** Needed for URLs that use TLS. */
   readonly tls?: TlsFiles | undefined;
+  readonly waitingRoom?: WaitingRoom;
 }
 
 /** Addresses for clients, and the servers behind them. */
@@ -46,14 +48,20 @@ export async function listenClient(
   return port;
 }
 
+interface Serving {
+  accept(socket: Socket, isHttp2: boolean): void;
+  /** Waits for running requests, at most graceMs, and closes the connections. */
+  finish(graceMs: number): Promise<void>;
+}
+
 export class ClientListener {
   /** For each item of `listenClient`. */
   readonly addresses: (readonly Address[])[] = [];
   readonly #options: ClientListenerOptions;
   readonly #listener: Listener;
-  /** Each finishes the requests of one server. */
-  readonly #finishers: ((graceMs: number) => Promise<void>)[] = [];
-  /** The connections whose protocol is not known yet. */
+  /** For each item of `listenClient`. */
+  #servings: Serving[] = [];
+  /** The connections that no server has yet. */
   readonly #undecided = new Set<Socket>();
   #isClosing = false;
 
@@ -72,44 +80,67 @@ export class ClientListener {
   }
 
   async listen(addresses: ClientAddresses): Promise<void> {
-    const { urls, rpc, http } = addresses;
-    this.addresses.push(await this.#listener.listen(urls, (socket) => this.#serve(socket, addresses)));
-    this.#finishers.push((graceMs) => rpc.close(graceMs));
-    if (http === undefined) return;
-    http.on("request", ({ socket }) => this.#listener.used(socket));
-    // A server without WebSockets must have no listener: Node would leave the upgrade to it.
-    if (http.listenerCount("upgrade") > 0) http.on("upgrade", ({ socket }) => this.#listener.used(socket));
-    const connections = countRequests(http);
-    this.#finishers.push((graceMs) => finishHttp(http, connections, graceMs, this.#options.env));
+    const position = this.#servings.push(this.#servingOf(addresses)) - 1;
+    this.addresses.push(await this.#listener.listen(addresses.urls, (socket) => this.#serve(socket, position)));
   }
 
-  /**
-   * Stops listening and waits for running requests. Closes the remaining connections after graceMs. With `isReplaced`, new
-   * connections wait for the next listener.
-   */
-  async close(graceMs: number, isReplaced = false): Promise<void> {
+  /** Passes new connections to other servers for the same addresses. The former ones end as with `close`. */
+  async replace(all: readonly ClientAddresses[], graceMs: number): Promise<void> {
+    const former = this.#servings;
+    this.#servings = all.map((addresses) => this.#servingOf(addresses));
+    await Promise.all(former.map((serving) => serving.finish(graceMs)));
+  }
+
+  /** Stops listening and waits for running requests. Closes the remaining connections after graceMs. */
+  async close(graceMs: number): Promise<void> {
     if (this.#isClosing) return;
     this.#isClosing = true;
-    this.#listener.stopAccepting(isReplaced);
+    this.#listener.stopAccepting();
     for (const socket of this.#undecided) socket.destroy();
-    await Promise.all(this.#finishers.map((finish) => finish(graceMs)));
+    await this.replace([], graceMs);
     await this.#listener.close();
   }
 
+  #servingOf({ rpc, http }: ClientAddresses): Serving {
+    http?.on("request", ({ socket }) => this.#listener.used(socket));
+    // A server without WebSockets must have no listener: Node would leave the upgrade to it.
+    if (http?.listenerCount("upgrade")) http.on("upgrade", ({ socket }) => this.#listener.used(socket));
+    const requests = http && countRequests(http);
+    const httpSockets = new Set<Socket>();
+    return {
+      accept: (socket, isHttp2) => {
+        if (isHttp2) return rpc.accept(socket, () => this.#listener.used(socket));
+        if (http === undefined) return void socket.destroy();
+        httpSockets.add(socket);
+        socket.once("close", () => httpSockets.delete(socket));
+        http.emit("connection", socket);
+        socket.resume();
+      },
+      finish: async (graceMs) => {
+        await Promise.all([
+          rpc.close(graceMs),
+          http && requests && finishHttp(http, requests, graceMs, this.#options.env),
+        ]);
+        for (const socket of httpSockets) socket.destroy();
+      },
+    };
+  }
+
   /** Passes a connection to the server for its protocol. */
-  #serve(socket: Socket, { rpc, http }: ClientAddresses): void {
-    const { env, handshakeTimeoutMs: timeoutMs } = this.#options;
+  #serve(socket: Socket, position: number): void {
+    const { env, handshakeTimeoutMs: timeoutMs, waitingRoom } = this.#options;
     this.#undecided.add(socket);
     socket.once("close", () => this.#undecided.delete(socket));
     const late = (): void => this.#listener.logLate(socket, "it sent no request");
     peek(socket, { env, timeoutMs, late, decide: protocolOf }, (protocol) => {
-      this.#undecided.delete(socket);
-      if (protocol === "http2") rpc.accept(socket, () => this.#listener.used(socket));
-      else if (http === undefined) socket.destroy();
-      else {
-        http.emit("connection", socket);
-        socket.resume();
-      }
+      const serve = (): void => {
+        this.#undecided.delete(socket);
+        const serving = this.#servings[position];
+        if (serving === undefined || socket.destroyed) socket.destroy();
+        else serving.accept(socket, protocol === "http2");
+      };
+      if (waitingRoom === undefined) serve();
+      else waitingRoom.admit(socket, protocol === "http2", serve);
     });
   }
 }

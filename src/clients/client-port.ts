@@ -4,13 +4,13 @@ import { minLeaseTtlSeconds } from "../datadir/restored-machine.ts";
 import type { Server } from "../member/server.ts";
 import { type Address, formatAddress } from "../platform/address.ts";
 import type { Env } from "../platform/env.ts";
-import type { KeptPorts } from "../platform/kept-ports.ts";
 import type { Logger } from "../platform/log.ts";
 import type { Observer } from "../platform/observer.ts";
 import type { TlsFiles } from "../platform/tls/tls-files.ts";
 import { clientServices } from "../services/client-services.ts";
 import { logSlowRequests } from "../services/slow-requests.ts";
-import { type ClientListener, HANDSHAKE_TIMEOUT_MS, listenClient } from "./client-listener.ts";
+import { absentRoutes, absentServices, meansReady, STARTING } from "./absence.ts";
+import type { ClientAddresses, ClientListener } from "./client-listener.ts";
 import { corsHeaders } from "./http-access.ts";
 import { createHttpServer, httpDefaults } from "./http-server.ts";
 import { countedHandler } from "./json/counted-handler.ts";
@@ -19,7 +19,8 @@ import { Gateway } from "./json/gateway.ts";
 import { createMetrics } from "./metrics/metrics.ts";
 import type { ReadMetrics } from "./metrics/process-metrics.ts";
 import { createRoutes } from "./routes.ts";
-import { Http2Server, http2Defaults } from "./rpc/http2/http2-server.ts";
+import { type Http2Options, Http2Server, http2Defaults } from "./rpc/http2/http2-server.ts";
+import type { PlainHandler } from "./rpc/plain-http.ts";
 import { acceptWebSockets } from "./websocket-upgrades.ts";
 
 export interface ClientPortOptions {
@@ -28,8 +29,11 @@ export interface ClientPortOptions {
   readonly tls: TlsFiles | undefined;
   readonly observer: Observer;
   readonly processMetrics: ReadMetrics;
-  readonly maxConnections: number;
-  readonly keptPorts?: KeptPorts;
+  readonly onSentAway: Http2Options["onSentAway"];
+}
+
+interface LifeStage {
+  readonly isStarting: () => boolean;
   /** Aborted when the member begins to stop. */
   readonly stopping: AbortSignal;
 }
@@ -37,14 +41,17 @@ export interface ClientPortOptions {
 /** A request may be this much longer in JSON than in gRPC. Base64 takes a third more, and short fields take more. */
 const JSON_LENGTH_FACTOR = 4;
 
-/** Opens the client port: gRPC and plain HTTP, on the same addresses unless plain HTTP has its own. */
-export async function serveClients(
+/** Creates the servers of the client port for one life of the member. */
+export function clientServers(
   config: Config,
   server: Server,
-  { env, logger, tls, observer, processMetrics, maxConnections, keptPorts, stopping }: ClientPortOptions,
-): Promise<ClientListener> {
+  { stopping, isStarting }: LifeStage,
+  options: ClientPortOptions,
+): ClientAddresses[] {
+  const { env, logger, observer, processMetrics } = options;
   const { limits, allowedOrigins: cors } = config;
   const services = clientServices(server, {
+    isStarting,
     env,
     observer,
     stopping,
@@ -65,7 +72,7 @@ export async function serveClients(
     logsAll: config.log.level === "debug",
   });
   const requestMs = requestTimeoutMs(config);
-  const plain = createRoutes(server, {
+  const routes = createRoutes(server, {
     env,
     logger,
     observer,
@@ -74,6 +81,30 @@ export async function serveClients(
     requestTimeoutMs: requestMs,
     cors,
   });
+  const starting = absentRoutes(() => STARTING);
+  const plain: PlainHandler = (request, gone) =>
+    (isStarting() && meansReady(request.target) ? starting : routes)(request, gone);
+  return serversOf(config, handlers, plain, options, server);
+}
+
+/** Creates the servers of the client port for the time in which the member has no state to answer from. */
+export function absentClientServers(
+  config: Config,
+  reason: () => string,
+  options: ClientPortOptions,
+): ClientAddresses[] {
+  return serversOf(config, absentServices(reason), absentRoutes(reason), options);
+}
+
+/** gRPC and plain HTTP have the same addresses, unless plain HTTP has its own. */
+function serversOf(
+  config: Config,
+  handlers: readonly AnyHandler[],
+  plain: PlainHandler,
+  { env, logger, observer, onSentAway }: ClientPortOptions,
+  server?: Server,
+): ClientAddresses[] {
+  const { limits, allowedOrigins: cors } = config;
   const maxReceiveBytes = config.maxRequestBytes + limits.grpcOverheadBytes;
   const maxTextBytes = Math.min(JSON_LENGTH_FACTOR * maxReceiveBytes, limits.gatewayHeldBytes);
   const gateway = new Gateway({
@@ -104,34 +135,24 @@ export async function serveClients(
       keepaliveIntervalMs: config.keepaliveIntervalMs,
       keepaliveTimeoutMs: config.keepaliveTimeoutMs,
       ...more,
+      onSentAway,
       env,
       logger,
       observer,
     });
   const { listenClientUrls: urls, listenClientHttpUrls: httpUrls } = config;
-  const isSplit = httpUrls.length > 0;
-  const listener = await listenClient(
-    isSplit
-      ? [
-          { urls, rpc: grpcServer(handlers, {}) },
-          { urls: httpUrls, rpc: grpcServer([], plainHttp), http },
-        ]
-      : [{ urls, rpc: grpcServer(handlers, plainHttp), http }],
-    {
-      maxConnections,
-      handshakeTimeoutMs: HANDSHAKE_TIMEOUT_MS,
-      sharesPorts: config.sharesPorts,
-      keptPorts,
-      tls,
-      env,
-      logger,
-    },
-  );
+  if (httpUrls.length === 0) return [{ urls, rpc: grpcServer(handlers, plainHttp), http }];
+  return [
+    { urls, rpc: grpcServer(handlers, {}) },
+    { urls: httpUrls, rpc: grpcServer([], plainHttp), http },
+  ];
+}
+
+export function logReady(logger: Logger, listener: ClientListener): void {
   logger.info({}, "ready to serve client requests");
   const [clientAddresses = [], httpAddresses = []] = listener.addresses;
-  logServing(logger, isSplit ? "grpc" : "grpc+http", clientAddresses);
+  logServing(logger, httpAddresses.length > 0 ? "grpc" : "grpc+http", clientAddresses);
   logServing(logger, "http", httpAddresses);
-  return listener;
 }
 
 function logServing(logger: Logger, traffic: string, addresses: readonly Address[]): void {

@@ -1,11 +1,11 @@
 import { type Config, requestTimeoutMs } from "../config/config.ts";
 import type { Server } from "../member/server.ts";
-import { formatAddress } from "../platform/address.ts";
-import { type ClientListener, HANDSHAKE_TIMEOUT_MS, listenClient } from "./client-listener.ts";
+import { absentRoutes } from "./absence.ts";
+import type { ClientAddresses } from "./client-listener.ts";
 import type { ClientPortOptions } from "./client-port.ts";
 import { createHttpServer, httpDefaults } from "./http-server.ts";
 import { createMetrics } from "./metrics/metrics.ts";
-import { movedTo, splitTarget } from "./request-target.ts";
+import { movedTo } from "./request-target.ts";
 import { createRoutes } from "./routes.ts";
 import { Http2Server, http2Defaults } from "./rpc/http2/http2-server.ts";
 import { type PlainHandler, textAnswer } from "./rpc/plain-http.ts";
@@ -15,20 +15,10 @@ const SERVED = /^\/(metrics|health|(livez|readyz)(\/\w+)?)(\?|$)/;
 const NOWHERE = "/404";
 /** As in etcd, these addresses are open to every host name, and web pages cannot read them. */
 const ACCESS = { allowedHosts: ["*"], allowedOrigins: [] };
-const HEALING = "the member is healing";
 
-type Options = Omit<ClientPortOptions, "stopping">;
-
-/**
- * Serves metrics and health checks on addresses of their own. They answer from the start on, while the member may still
- * look for a leader. Resolves with undefined if there are no such addresses.
- */
-export async function serveMetrics(
-  config: Config,
-  server: Server,
-  options: Options,
-): Promise<ClientListener | undefined> {
-  if (config.listenMetricsUrls.length === 0) return undefined;
+/** Serves metrics and health checks on addresses of their own, if there are any. They need no leader. */
+export function metricsServers(config: Config, server: Server, options: ClientPortOptions): ClientAddresses[] {
+  if (config.listenMetricsUrls.length === 0) return [];
   const { env, logger, observer, processMetrics } = options;
   const metrics = createMetrics(server, observer, processMetrics);
   const all = createRoutes(server, {
@@ -42,30 +32,27 @@ export async function serveMetrics(
   });
   const plain: PlainHandler = (request, gone) =>
     all(SERVED.test(movedTo(request.target) ?? request.target) ? request : { ...request, target: NOWHERE }, gone);
-  return await listen(config, plain, options);
+  return serversOf(config, plain, options);
 }
 
-/**
- * Answers on the same addresses for a member that heals. It is alive, so that no probe ends it. It has no metrics, because
- * alert rules must count it as down.
- */
-export async function serveHealing(config: Config, options: Options): Promise<ClientListener | undefined> {
-  if (config.listenMetricsUrls.length === 0) return undefined;
-  const plain: PlainHandler = async ({ target }) => {
-    const [path] = splitTarget(target);
-    if (!SERVED.test(path)) return textAnswer(404, "404 page not found\n");
-    if (path.startsWith("/livez")) return textAnswer(200, "ok\n");
-    if (path === "/health") return textAnswer(503, `${JSON.stringify({ health: "false", reason: HEALING })}\n`);
-    return textAnswer(503, `${HEALING}\n`);
-  };
-  return await listen(config, plain, options);
+/** Answers on the same addresses between the lives of the member. */
+export function absentMetricsServers(
+  config: Config,
+  reason: () => string,
+  options: ClientPortOptions,
+): ClientAddresses[] {
+  if (config.listenMetricsUrls.length === 0) return [];
+  const absent = absentRoutes(reason);
+  const plain: PlainHandler = async (request, gone) =>
+    SERVED.test(request.target) ? await absent(request, gone) : textAnswer(404, "404 page not found\n");
+  return serversOf(config, plain, options);
 }
 
-async function listen(
+function serversOf(
   config: Config,
   plain: PlainHandler,
-  { env, logger, tls, observer, maxConnections }: Options,
-): Promise<ClientListener> {
+  { env, logger, observer }: ClientPortOptions,
+): ClientAddresses[] {
   const rpc = new Http2Server([], {
     ...http2Defaults,
     maxReceiveBytes: 0,
@@ -76,14 +63,5 @@ async function listen(
     observer,
   });
   const http = createHttpServer(plain, httpDefaults, { env, logger }, ACCESS);
-  const listener = await listenClient([{ urls: config.listenMetricsUrls, rpc, http }], {
-    maxConnections,
-    handshakeTimeoutMs: HANDSHAKE_TIMEOUT_MS,
-    sharesPorts: config.sharesPorts,
-    tls,
-    env,
-    logger,
-  });
-  for (const address of listener.addresses.flat()) logger.info({ address: formatAddress(address) }, "serving metrics");
-  return listener;
+  return [{ urls: config.listenMetricsUrls, rpc, http }];
 }

@@ -18,6 +18,8 @@ export function openGrpcClient(endpoint: string, options: ChannelSettings): Clie
     "grpc.enable_http_proxy": 0,
     // A record in the DNS could otherwise make grpc-js repeat writes.
     "grpc.service_config_disable_resolution": 1,
+    // A member that is not ready keeps the connections of this client, which tries another member by itself.
+    "grpc.primary_user_agent": "quorate",
     "grpc.max_receive_message_length": -1,
     "grpc.keepalive_time_ms": options.keepaliveMs,
     "grpc.keepalive_timeout_ms": options.keepaliveTimeoutMs,

@@ -135,7 +135,7 @@ export class LocalTestMember implements TestMember, MemberState {
 
   async #createHost(): Promise<NodeHost> {
     const { network, clock, log, isInMemory } = this.#deps;
-    const host = await createNodeHost(this.#config, log, readProcessMetrics);
+    const host = await createNodeHost({ ...this.#config, listenPeerUrls: [] }, log, readProcessMetrics);
     // The locks of the last life are gone.
     this.#disk = this.#disk.restart();
     const disk: Disk = this.#disk;

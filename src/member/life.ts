@@ -8,6 +8,7 @@ import type { PeerResponse } from "../peer/transport.ts";
 import { durationText } from "../platform/slow-steps.ts";
 import { type HealingPorts, SelfHealing } from "./healing/self-healing.ts";
 import { type Member, type MemberDeps, startMember } from "./member.ts";
+import { replayCheck } from "./replay.ts";
 
 const SLOW_SYNC_MS = 1_000;
 
@@ -19,17 +20,22 @@ export interface Host extends Omit<MemberDeps, keyof LifeEvents | "onLostEntries
   readonly resolveHost: (host: string) => Promise<string>;
   /** Finds the other members for the flags --discovery-... */
   readonly discover?: (config: Config) => Promise<Config>;
-  /** Opens the addresses for metrics of a member that has just started, if it has any. */
-  readonly serveMetrics?: (member: Member) => Promise<OpenClientPort | undefined>;
-  /** Opens the client port of a member that is ready. `stopping` is aborted when the member begins to stop. */
-  readonly serveClients: (member: Member, stopping: AbortSignal) => Promise<OpenClientPort>;
+  /** Opens all ports before the first life, if they are free. Otherwise the life reports the error. */
+  readonly openPorts?: () => Promise<void>;
+  /**
+   * Connects a member that has just started with the ports for clients and metrics. Clients get its status as soon as
+   * `isReplayed` returns true. `stopping` is aborted when the member begins to stop.
+   */
+  readonly attachPorts: (member: Member, stopping: AbortSignal, isReplayed: () => boolean) => Promise<LifePorts>;
   /** Only needed for --adopt-etcd. */
   readonly adoption?: AdoptionDeps["adoption"];
   /** Called after the data directory was opened. The member starts with the data that it returns. */
   readonly onOpened?: (data: MemberData) => Promise<MemberData>;
 }
 
-export interface OpenClientPort {
+export interface LifePorts {
+  /** Serves all requests from now on. */
+  ready(): void;
   /** Running calls may take `graceMs`. Then they are canceled. With `isReplaced`, new clients wait for the next life. */
   close(graceMs: number, isReplaced?: boolean): Promise<void>;
 }
@@ -44,7 +50,7 @@ export interface Life {
   readonly member: Member;
   /** Resolves when the member serves clients, or when its life has ended before that. */
   serve(): Promise<void>;
-  /** Resolves when all data is on disk and all work has ended. See OpenClientPort.close. */
+  /** Resolves when all data is on disk and all work has ended. See LifePorts.close. */
   end(graceMs: number, isReplaced?: boolean): Promise<void>;
 }
 
@@ -78,6 +84,7 @@ export async function openLife(
   const open = () => bootstrap(config, { ...host, openBackend, onWalSync, onWalWrite });
   const found = await (healing?.open(open, signal) ?? open());
   const data = (await host.onOpened?.(found)) ?? found;
+  const isReplayed = replayCheck(data);
   const member = await startMember(config, data, { ...host, ...events, ...healing?.watch(data) });
   healing?.started(member, data);
   log.info(
@@ -92,15 +99,12 @@ export async function openLife(
   const stopping = new AbortController();
   const hasEnded = (): boolean => stopping.signal.aborted;
   /** They may still be opening when the life ends. The next life needs their addresses. */
-  const ports: Promise<OpenClientPort | undefined>[] = [];
-  const opened = async (port: Promise<OpenClientPort | undefined>): Promise<void> => {
-    ports.push(port);
-    await port;
-  };
+  let attaching: Promise<LifePorts> | undefined;
   return {
     member,
     async serve() {
-      if (host.serveMetrics !== undefined) await opened(host.serveMetrics(member));
+      attaching = host.attachPorts(member, stopping.signal, isReplayed);
+      const ports = await attaching;
       try {
         await member.ready;
       } catch (error) {
@@ -109,13 +113,13 @@ export async function openLife(
         if (healing?.ending !== undefined) return await healing.ending;
         throw error;
       }
-      if (!hasEnded()) await opened(host.serveClients(member, stopping.signal));
+      if (!hasEnded()) ports.ready();
     },
     async end(graceMs, isReplaced = false) {
       stopping.abort();
       // `serve` has reported a port that could not be opened.
-      const open = await Promise.all(ports.map((port) => port.catch(() => undefined)));
-      await Promise.all(open.map((port) => port?.close(graceMs, isReplaced)));
+      const ports = await attaching?.catch(() => undefined);
+      await ports?.close(graceMs, isReplaced);
       await member.stop();
     },
   };

@@ -58,7 +58,8 @@ export class MemberRunner {
    * start.
    */
   async start(): Promise<void> {
-    await this.#live();
+    await this.#host.openPorts?.();
+    if (!this.#isStopping) await this.#live();
     // A new member often gets a snapshot before it has served anybody.
     while (this.#restarting !== undefined) await this.#restarting;
   }

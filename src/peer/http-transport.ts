@@ -1,5 +1,6 @@
 import type { Message, NodeId } from "../../raft/types.ts";
 import type { Env } from "../platform/env.ts";
+import type { KeptPorts } from "../platform/kept-ports.ts";
 import type { Logger } from "../platform/log.ts";
 import { microtask } from "../platform/microtask.ts";
 import type { TlsFiles } from "../platform/tls/tls-files.ts";
@@ -34,6 +35,8 @@ export interface PeerTransportOptions {
   readonly listenUrls: readonly string[];
   /** Other processes may listen on the same ports. */
   readonly sharesPorts?: boolean;
+  /** Keeps the ports open before and after this transport. */
+  readonly keptPorts?: KeptPorts;
   /** Connections to peers come from this IP address. */
   readonly ownAddress?: string | undefined;
   /** Needed for URLs that use TLS. */
@@ -99,11 +102,12 @@ class HttpPeerTransport implements PeerTransport {
     };
   }
 
-  async listen({ listenUrls, sharesPorts = false, tls }: PeerTransportOptions): Promise<void> {
+  async listen({ listenUrls, sharesPorts = false, keptPorts, tls }: PeerTransportOptions): Promise<void> {
     this.#closeListener = await listenForPeers({
       ...this.#context,
       listenUrls,
       sharesPorts,
+      keptPorts,
       names: this.#names,
       tls,
       hooks: {

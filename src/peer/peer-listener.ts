@@ -1,5 +1,6 @@
 import { reverse } from "node:dns/promises";
 import * as http from "node:http";
+import type { KeptPorts } from "../platform/kept-ports.ts";
 import { Listener } from "../platform/listener.ts";
 import type { HostLookup } from "../platform/tls/source-check.ts";
 import type { TlsFiles } from "../platform/tls/tls-files.ts";
@@ -9,6 +10,7 @@ import { PeerRouter, type RouterOptions } from "./peer-router.ts";
 export interface PeerListenerOptions extends RouterOptions {
   readonly listenUrls: readonly string[];
   readonly sharesPorts: boolean;
+  readonly keptPorts: KeptPorts | undefined;
   readonly names: NameLookup;
   readonly tls: TlsFiles | undefined;
 }
@@ -32,6 +34,7 @@ export async function listenForPeers(options: PeerListenerOptions): Promise<() =
     maxConnections: limits.connections,
     handshakeTimeoutMs: limits.headerTimeoutMs,
     sharesPorts,
+    keptPorts: options.keptPorts,
     ...(tls?.config.files.cert && { tls: { files: tls, hosts: hostLookup(names) } }),
     env,
     logger,

@@ -111,11 +111,10 @@ export class Listener {
     );
   }
 
-  /** Open connections are not affected. With `isReplaced`, new ones wait for the next listener on these addresses. */
-  stopAccepting(isReplaced = false): void {
+  /** Open connections are not affected. */
+  stopAccepting(): void {
     if (this.#closed !== undefined) return;
-    const { keptPorts } = this.#options;
-    const kept = isReplaced ? keptPorts : undefined;
+    const { keptPorts: kept } = this.#options;
     for (const { name, server } of this.#servers) kept?.keep(name, server);
     const closed = kept === undefined ? this.#servers : [];
     this.#closed = Promise.all(
@@ -136,7 +135,7 @@ export class Listener {
   async #open(place: Place, start: Serve): Promise<Address[]> {
     const { address, urls, schemes } = place;
     const accept: Serve = (socket) => this.#accept(socket, start);
-    const name = `${this.#servers.length} ${urls.join()}`;
+    const name = nameOf(this.#servers.length, place);
     const { endpoint, logger, keptPorts, sharesPorts } = this.#options;
     let server = keptPorts?.take(name, accept);
     if (server === undefined) {
@@ -267,15 +266,28 @@ function isShared({ address, urls, schemes }: Omit<Place, "isDualStack">, url: s
   return urls.some((one) => isSamePlace(one, url));
 }
 
-/** Rejects with Node's error if another process listens on one of the URLs, or if this machine does not have its address. */
-export async function checkFree(urls: readonly string[]): Promise<void> {
-  for (const place of placesOf(urls)) {
-    // A stale Unix socket looks like one in use. It is removed when the member listens.
-    if (place.address.kind === "unix") continue;
-    const server = createServer();
-    await bind(server, place, false);
-    await once(server.close(), "close");
+/** Opens the ports of a later listener that has these URLs and `keptPorts`. No port is open if it rejects. */
+export async function openAhead(
+  urls: readonly string[],
+  keptPorts: KeptPorts,
+  { endpoint, logger, sharesPorts }: Pick<ListenerOptions, "endpoint" | "logger" | "sharesPorts">,
+): Promise<void> {
+  try {
+    for (const [position, place] of placesOf(urls).entries()) {
+      const server = createServer({ noDelay: true });
+      await bind(server, place, sharesPorts === true);
+      logFailures(server, place.urls, endpoint, logger);
+      keptPorts.keep(nameOf(position, place), server);
+    }
+  } catch (error) {
+    await keptPorts.close();
+    throw error;
   }
+}
+
+/** Several URLs can be equal if they have port 0. */
+function nameOf(position: number, { urls }: Place): string {
+  return `${position} ${urls.join()}`;
 }
 
 async function bind(server: Server, { address, isDualStack }: Place, isShared: boolean): Promise<void> {

@@ -1,7 +1,7 @@
-import type { RangeRequest } from "../../proto/generated/etcdserverpb.ts";
+import type { MemberListRequest, RangeRequest } from "../../proto/generated/etcdserverpb.ts";
 import { AlarmType } from "../../proto/generated/etcdserverpb.ts";
 import { rpcs } from "../../proto/generated/services.ts";
-import { type ApiError, errors } from "../api/errors.ts";
+import { type ApiError, errors, NotReady } from "../api/errors.ts";
 import type {
   AnyHandler,
   CallContext,
@@ -23,6 +23,18 @@ const servedByLearner = new Map<string, (request: unknown) => boolean>([
   [rpcs.MaintenanceSnapshot.path, () => true],
   [rpcs.KVRange.path, (request) => (request as RangeRequest).serializable],
 ]);
+
+/** Whether a member that is not ready serves the request. */
+function isServedWhileStarting(server: Server, path: string, request: unknown): boolean {
+  if (path === rpcs.ClusterMemberList.path) return !(request as MemberListRequest).linearizable;
+  if (path !== rpcs.MaintenanceSnapshot.path) return path === rpcs.MaintenanceStatus.path;
+  // Without a leader, this may be the last copy. With one, it is an old copy. A member that has never served has none.
+  const hasServed = (server.state.cluster.member(server.memberId)?.clientURLs.length ?? 0) > 0;
+  return hasServed && server.status().leader === 0n;
+}
+
+/** Clients know that they can repeat a request after this text. */
+const notReady = new NotReady(errors.noLeader.code, errors.noLeader.message);
 
 /** The methods that a member refuses when its store was found to differ from those of the other members (N-13). */
 const refusedWhenCorrupt: ReadonlySet<string> = new Set([
@@ -51,7 +63,9 @@ export function guardHandlers(server: Server, options: ServiceOptions, handlers:
     context: CallContext,
     requests: ClientVersions | undefined,
   ): ApiError | undefined => {
-    if (server.state.cluster.version === undefined) return errors.notCapable;
+    if (options.isStarting?.() === true) {
+      if (!isServedWhileStarting(server, path, request)) return notReady;
+    } else if (server.state.cluster.version === undefined) return errors.notCapable;
     if (isLearner() && servedByLearner.get(path)?.(request) !== true) return errors.notSupportedForLearner;
     const version = context.metadata("client-api-version");
     if (!isUtf8(version)) return errors.invalidClientApiVersion;

@@ -15,6 +15,7 @@ export function maintenanceService(server: Server, options: ServiceOptions): Any
   return [
     unary(rpcs.MaintenanceStatus, async () => {
       const { errors, dbSizeQuota, ...status } = server.status();
+      const isCatchingUp = options.isStarting?.() === true && status.leader !== 0n;
       const isOf36 = hasFieldsOf36();
       return {
         header: server.header(mvcc.currentRevision),
@@ -22,7 +23,11 @@ export function maintenanceService(server: Server, options: ServiceOptions): Any
         storageVersion: server.versions().storage ?? "",
         dbSizeQuota: isOf36 ? dbSizeQuota : 0,
         downgradeInfo: isOf36 ? cluster.downgrade : undefined,
-        errors: [...errors, ...alarms.list(AlarmType.NONE).map(alarmText)],
+        errors: [
+          ...errors,
+          ...(isCatchingUp ? ["etcdserver: the member is starting"] : []),
+          ...alarms.list(AlarmType.NONE).map(alarmText),
+        ],
         ...status,
       };
     }),

@@ -8,6 +8,8 @@ export interface ServiceOptions {
   readonly observer?: Observer;
   /** Aborted when the member begins to stop. */
   readonly stopping: AbortSignal;
+  /** True until the member is ready. It serves few methods before that (guard.ts). */
+  readonly isStarting?: () => boolean;
   readonly electionMs: number;
   readonly maxTxnOps: number;
   /** Interval of progress notifications (W-12). Up to a tenth is added at random, so that members do not act in step. */

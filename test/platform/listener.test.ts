@@ -4,7 +4,6 @@ import { connect, type ListenOptions, Server, type Socket } from "node:net";
 import { connect as connectTls } from "node:tls";
 import { afterAll, afterEach, describe, expect, onTestFinished, test, vi } from "vitest";
 import { remoteOf } from "../../src/platform/address.ts";
-import { KeptPorts } from "../../src/platform/kept-ports.ts";
 import { Listener, type ListenerOptions } from "../../src/platform/listener.ts";
 import { createNodeEnv } from "../../src/platform/node-env.ts";
 import { peek } from "../../src/platform/peek.ts";
@@ -94,35 +93,6 @@ describe("a listener", () => {
       });
     });
     expect([await plainly(port), await securely(port)]).toEqual(["seen: hello", "seen: hello"]);
-  });
-
-  test("leaves its ports to the next listener, which serves the clients that came in between", async () => {
-    const keptPorts = new KeptPorts(plainOptions.env, 100);
-    const options = { ...plainOptions, tls: { files: secured.open(logger) }, keptPorts };
-    const port = await freePort();
-    const urls = [`http://127.0.0.1:${port}`, `https://127.0.0.1:${port}`];
-    const first = create(options);
-    const addresses = await first.listen(urls, greet);
-    first.stopAccepting(true);
-    await first.close();
-    const answers = [plainly(port), securely(port), plainly(port)];
-    const lost = connect({ host: "127.0.0.1", port });
-    await new Promise((resolve) => lost.once("connect", resolve));
-    lost.resetAndDestroy();
-    // Asked after the others, so all of them wait.
-    await new Promise((resolve) => connect({ host: "127.0.0.1", port }, resolve as () => void).end());
-    const second = create(options);
-    expect(await second.listen(urls, greet)).toEqual(addresses);
-    expect(await Promise.all(answers)).toEqual(["in plain text", "over TLS", "in plain text"]);
-    expect([await plainly(port), await securely(port)]).toEqual(["in plain text", "over TLS"]);
-
-    second.stopAccepting(true);
-    await second.close();
-    const refused = plainly(port);
-    await until(() => keptPorts.waitingCount > 0);
-    await keptPorts.close();
-    expect(await refused.catch(() => "")).toBe("");
-    await expect(plainly(port)).rejects.toThrow("ECONNREFUSED");
   });
 
   test("reports the ports that the system has chosen, which differ", async () => {

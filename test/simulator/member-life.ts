@@ -190,11 +190,17 @@ export class Life implements Owner {
           observeMachine(booted.machine, observer);
           return booted;
         },
-        serveClients: async ({ server }, stopping) => {
-          this.endpoint.handlers = this.#handlers(server, stopping);
-          port.open(this.endpoint);
-          this.#deps.onChange();
-          return { close: (graceMs) => (graceMs === 0 ? Promise.resolve() : world.delay(this, graceMs, "grace")) };
+        attachPorts: async ({ server }, stopping) => {
+          let isServing = false;
+          return {
+            ready: () => {
+              isServing = true;
+              this.endpoint.handlers = this.#handlers(server, stopping);
+              port.open(this.endpoint);
+              this.#deps.onChange();
+            },
+            close: (graceMs) => (graceMs === 0 || !isServing ? Promise.resolve() : world.delay(this, graceMs, "grace")),
+          };
         },
       },
       {

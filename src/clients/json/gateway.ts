@@ -24,7 +24,7 @@ export interface GatewayOptions extends RequestLimits {
   readonly logger: Logger;
   /** The handlers of the gRPC methods. */
   readonly handlers: readonly AnyHandler[];
-  readonly server: Pick<Server, "state">;
+  readonly server: Pick<Server, "state"> | undefined;
   readonly areCertificatesUsers: boolean;
   /** The size of a request in gRPC, which etcd's gateway sends to its own gRPC server. */
   readonly maxReceiveBytes: number;
@@ -73,7 +73,7 @@ export class Gateway {
     if (rpc === undefined) throw notFound;
     if (method !== "POST") throw methodNotAllowed;
     const { areCertificatesUsers, server } = this.#options;
-    if (areCertificatesUsers && certificateName && server.state.auth.isEnabled) throw namedCertificate;
+    if (areCertificatesUsers && certificateName && server?.state.auth.isEnabled) throw namedCertificate;
     return must(this.#handlers.get(rpc), rpc);
   }
 

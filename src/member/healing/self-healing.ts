@@ -18,8 +18,8 @@ const MAX_COPIES = 10;
 const MARK_MS = 2_000;
 
 export interface HealingPorts {
-  /** Opens the addresses for metrics while the member heals, if it has any. */
-  readonly serveHealing?: () => Promise<{ close(graceMs: number): Promise<void> } | undefined>;
+  /** The ports tell probes whether the member heals. */
+  readonly setHealing?: (isHealing: boolean) => void;
 }
 
 export interface SelfHealingEvents {
@@ -127,7 +127,7 @@ export class SelfHealing {
           `its --wal-dir: check the disk, and delete them; nothing was changed. The reason to heal: ${cause}`,
       );
     }
-    const port = await this.#deps.serveHealing?.();
+    this.#deps.setHealing?.(true);
     try {
       await heal(this.#config, this.#deps, cause, signal);
       this.#hasHealed = true;
@@ -136,7 +136,7 @@ export class SelfHealing {
       // The member must run, so that the operator can compare its data and copy it.
       log.error({ reason: error.message }, "this member does not heal, because it may have the last copy of some data");
     } finally {
-      await port?.close(0);
+      this.#deps.setHealing?.(false);
     }
   }
 

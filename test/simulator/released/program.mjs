@@ -58,7 +58,9 @@ export const program = {
           if (stopping.signal.aborted) return;
           throw error;
         }
-        if (!stopping.signal.aborted) port = await host.serveClients(member, stopping.signal);
+        if (stopping.signal.aborted) return;
+        port = await host.attachPorts(member, stopping.signal);
+        port.ready();
       },
       async end(graceMs) {
         stopping.abort();

@@ -9,7 +9,7 @@ import { Keepalive } from "./keepalive.ts";
 import { ConnectionError, ErrorCode, Flag, FrameType, MAX_STREAM_ID, PING_BYTES, protocolError } from "./protocol.ts";
 import type { ServerContext } from "./server-context.ts";
 import { SettingsExchange } from "./settings-exchange.ts";
-import type { StreamReceiver } from "./stream.ts";
+import type { Http2Stream, StreamReceiver } from "./stream.ts";
 import { type RequestRouter, StreamFrames } from "./stream-frames.ts";
 import { StreamTable } from "./stream-table.ts";
 
@@ -85,6 +85,13 @@ export class Connection {
     this.#output.writeGoaway(MAX_STREAM_ID, ErrorCode.noError, "");
     this.#output.wrote();
     this.#streams.whenEmpty(() => this.#end(ErrorCode.noError, ""));
+  }
+
+  /** §8.7: a refused stream had no effect, so gRPC repeats its call. After GOAWAY, it uses another connection for that. */
+  sendAway(stream: Http2Stream, onFirst: (source: string | undefined) => void): void {
+    if (!this.#isDraining) onFirst(this.#socket.remoteAddress);
+    this.drain();
+    this.#streamFrames.refuse(stream);
   }
 
   /** Calls `act` for the receiver of each open stream; `act` may end the stream. */

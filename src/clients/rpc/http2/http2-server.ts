@@ -30,6 +30,8 @@ export interface Http2Options extends RpcLimits, Pick<ServerContext, "limits" | 
   readonly plain?: PlainHandler;
   /** Serves requests to the JSON gateway, also on encrypted connections only. */
   readonly serveJson?: (exchange: Exchange) => Promise<void>;
+  /** Called once for a connection that ends because the member is not ready. */
+  readonly onSentAway?: ((source: string | undefined, userAgent: string) => void) | undefined;
   /** Counts the calls and their messages. */
   readonly observer: Observer;
 }
@@ -155,6 +157,11 @@ export class Http2Server implements RpcServer, ConnectionHost, CallHost {
   }
 
   // CallHost
+
+  sendAway(client: ClientAccount, stream: Http2Stream, userAgent: string): void {
+    const connection = [...this.#connections].find((each) => each.client === client);
+    connection?.sendAway(stream, (source) => this.options.onSentAway?.(source, userAgent));
+  }
 
   over(call: GrpcCall): void {
     if (call.isUnary && --this.#unaryCalls === 0) this.#onProgress?.();

@@ -120,6 +120,11 @@ export class StreamFrames {
     } else this.#open(streamId, endsStream, head);
   }
 
+  refuse(stream: Http2Stream): void {
+    this.#output.writeReset(stream.id, ErrorCode.refusedStream);
+    this.#drop(stream);
+  }
+
   #open(streamId: number, endsStream: boolean, head: ValidHead): void {
     const { streamWindowBytes } = this.#settings;
     const stream = new Http2Stream(streamId, this.#output, streamWindowBytes, head.contentLength, this.receivedAtMs);

@@ -1,0 +1,37 @@
+/** The answers of a member that cannot serve a request yet. */
+import { rpcs } from "../../proto/generated/services.ts";
+import { Code, NotReady } from "../api/errors.ts";
+import { type AnyHandler, type Rpc, stream, unary } from "../api/rpc.ts";
+import { splitTarget } from "./request-target.ts";
+import { type PlainHandler, textAnswer } from "./rpc/plain-http.ts";
+
+export const STARTING = "the member is starting";
+export const HEALING = "the member is healing";
+
+/** The member is alive, so that no probe ends it. It has no metrics, because alert rules must count it as down. */
+export function absentRoutes(reason: () => string): PlainHandler {
+  return async ({ target }) => {
+    const [path] = splitTarget(target);
+    if (/^\/livez(\/|$)/.test(path)) return textAnswer(200, "ok\n");
+    return textAnswer(
+      503,
+      `${path === "/health" ? JSON.stringify({ health: "false", reason: reason() }) : reason()}\n`,
+    );
+  };
+}
+
+export function absentServices(reason: () => string): AnyHandler[] {
+  const refuse = (): never => {
+    throw new NotReady(Code.Unavailable, `etcdserver: ${reason()}`);
+  };
+  return (Object.values(rpcs) as Rpc<unknown, unknown>[]).map((rpc) =>
+    rpc.stream === "unary" ? unary(rpc, refuse) : stream(rpc, refuse),
+  );
+}
+
+/** Whether scripts and probes conclude from a success of this request that the member is ready. */
+export function meansReady(target: string): boolean {
+  const [path, query] = splitTarget(target);
+  if (path === "/health") return new URLSearchParams(query.slice(1)).get("serializable") !== "true";
+  return /^\/(version|readyz)(\/|$)/.test(path);
+}
