@@ -11,6 +11,7 @@ import { nodeDiskUsage } from "../../storage/disk/disk-usage.ts";
 import { lockHolder } from "../../storage/disk/node-lock.ts";
 import { findEtcdData } from "../datadir/etcd/etcd-data.ts";
 import { keepOwnAdvice } from "../datadir/etcd/etcd-refusal.ts";
+import { hasPlaceholder, PLACEHOLDER_TEXT } from "../datadir/etcd/placeholder.ts";
 import { RestoreError } from "./new-member.ts";
 
 export interface EtcdDirectory {
@@ -31,6 +32,7 @@ export async function findEtcd(disk: Disk, path: string, givenWalDir: string | u
     if ((await namesIn(join(path, "member"))).includes("state")) {
       throw new RestoreError(`${path} is a data directory of Quorate: start a member with --data-dir ${path} instead`);
     }
+    if (await hasPlaceholder(disk, join(path, "member"))) throw new RestoreError(`${database} ${PLACEHOLDER_TEXT}`);
     throw new RestoreError(`${path} is not the data directory of an etcd: there is no ${database}`);
   }
   if (found.log === "etcd") return { path, database, walDir, hasState: found.hasState };

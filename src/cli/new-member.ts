@@ -26,6 +26,7 @@ import {
 import { createWal } from "../../storage/wal/wal-log.ts";
 import { clusterIdOf, hexId } from "../api/ids.ts";
 import type { Config } from "../config/config.ts";
+import { ensurePlaceholder } from "../datadir/etcd/placeholder.ts";
 import { foundingOf } from "../datadir/founding.ts";
 import { restoreMachine } from "../datadir/restored-machine.ts";
 import { isUndecided, memberDirOf, nameState, settleState, stateFiles } from "../datadir/state-files.ts";
@@ -152,6 +153,7 @@ async function build(config: Config, deps: MakeDeps, bumpRevision: number, fill:
   const wal = await createWal(disk, config.walDir, metadata, first, { segmentBytes: config.walSegmentBytes });
   await wal.close();
   await settleState(disk, memberDir, async () => ({ index, term }));
+  await ensurePlaceholder(disk, memberDir);
   return {
     memberId,
     clusterId,

@@ -9,6 +9,7 @@ import type { BoltFile } from "../../storage/bbolt/page-file.ts";
 import { boltBytes } from "../../storage/bbolt/reader.ts";
 import type { DiskFile } from "../../storage/disk/disk.ts";
 import { nodeDiskUsage } from "../../storage/disk/disk-usage.ts";
+import { PLACEHOLDER_BYTES, PLACEHOLDER_TEXT } from "../datadir/etcd/placeholder.ts";
 import { FILE_HASH_BYTES } from "../datadir/store-file.ts";
 import { describeForeignFile, START_BYTES } from "./foreign-file.ts";
 import { RestoreError } from "./new-member.ts";
@@ -103,6 +104,7 @@ async function measure(file: DiskFile, path: string): Promise<{ readonly bytes: 
   const needed = await boltBytes(file).catch((error: unknown) => {
     throw error instanceof BoltError ? inFile(path, error) : error;
   });
+  if (size === PLACEHOLDER_BYTES && needed < size) throw new RestoreError(`${path} ${PLACEHOLDER_TEXT}`);
   const hasHash = size % SECTOR_BYTES === FILE_HASH_BYTES;
   // The db of a data directory can be longer than its database.
   if (size < needed || (!hasHash && size % SECTOR_BYTES !== 0)) {

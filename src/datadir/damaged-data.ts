@@ -15,6 +15,7 @@ import { type LogPoint, WalDamagedError, type WalMetadata } from "../../storage/
 import { createWal } from "../../storage/wal/wal-log.ts";
 import type { Config } from "../config/config.ts";
 import { ConfigError } from "../config/flag-values.ts";
+import { ensurePlaceholder, hasPlaceholder } from "./etcd/placeholder.ts";
 import { memberDirOf, nameOf, stateFiles } from "./state-files.ts";
 
 const HEALING_MARK = "healing";
@@ -92,6 +93,7 @@ export async function replaceData(
   const first = { snapshot: point, hardState, entries: [], mustSync: true };
   const wal = await createWal(disk, config.walDir, metadata, first, { segmentBytes: config.walSegmentBytes });
   await wal.close();
+  await ensurePlaceholder(disk, memberDir);
   await disk.removeTree(incoming);
   await unmarkDamaged(disk, memberDir);
   await disk.remove(`${memberDir}/${HEALING_MARK}`);
@@ -119,7 +121,9 @@ async function moveAside(disk: Disk, config: Config, isLogApart: boolean): Promi
   const name = `damaged-${Math.max(0, ...(await asideNumbers(disk, config))) + 1}`;
   const aside = `${dataDir}/${name}`;
   const logAside = isLogApart ? `${walDir}/${name}` : `${aside}/member/wal`;
+  const keepsSnap = await hasPlaceholder(disk, memberDir);
   const stays = (file: string): boolean =>
+    (keepsSnap && file === "snap") ||
     [HEALING_MARK, DAMAGED_MARK].includes(file) ||
     file.startsWith("lock") ||
     ASIDE.test(file) ||

@@ -9,6 +9,7 @@
  * 3. `snap` is renamed to `etcd-before-adoption`. From now on the directory is one of Quorate.
  * 4. An empty file named `snap` is created. An etcd that is started by mistake exits because of it. Otherwise it would
  *    continue as this member without its keys, and a later adoption would mistake its database for the current data.
+ *    The start of the member replaces it by the placeholder, which has the same effect (placeholder.ts).
  *
  * The store contains what the database contained. The member then applies the later entries of its log when they are
  * committed, as after every start.

@@ -1,7 +1,7 @@
 /**
  * Detects the data of an etcd in the directories of a member.
  *
- * etcd stores its keys in `member/snap/db`. Quorate stores them in `member/state` and never creates `member/snap`. The
+ * etcd stores its keys in `member/snap/db`. Quorate stores them in `member/state`, and has a placeholder there. The
  * logs have the same format. So Quorate must not start on such data: it would only serve the keys that are still in the
  * log.
  *
@@ -17,6 +17,7 @@ import { ignoring } from "../../../storage/is-error.ts";
 import { AUTH_ENABLED, CONSISTENT_INDEX, decodeUint64 } from "../../../storage/schema.ts";
 import { type LogOrigin, originOfLog } from "../../../storage/wal/wal-origin.ts";
 import type { DataDirs } from "../state-files.ts";
+import { hasPlaceholder } from "./placeholder.ts";
 
 /**
  * A file in the directory of an adopted member. The first segments of its log are from etcd. So without this file, a member
@@ -57,9 +58,10 @@ export async function findEtcdData(disk: Disk, { dataDir, walDir }: DataDirs): P
   return isByMistake ? undefined : { database, log, hasState };
 }
 
-/** Whether `snap` contains a database. In the directory of an adopted member, `snap` is a file (adoption.ts). */
+/** Whether `snap` contains a database. During an adoption, `snap` is a file (adoption.ts). */
 export async function hasEtcdDatabase(disk: Disk, memberDir: string): Promise<boolean> {
-  return (await ignoring(["ENOTDIR"], disk.list(`${memberDir}/snap`)))?.includes("db") === true;
+  const names = await ignoring(["ENOTDIR"], disk.list(`${memberDir}/snap`));
+  return names?.includes("db") === true && !(await hasPlaceholder(disk, memberDir));
 }
 
 /** `isEmpty` means that there are no keys, leases and users. */

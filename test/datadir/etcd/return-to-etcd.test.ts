@@ -3,6 +3,7 @@ import { encode } from "../../../proto/codec.ts";
 import { InternalRaftRequest, PutRequest, RequestHeader } from "../../../proto/generated/etcdserverpb.ts";
 import { ClusterVersionSetRequest } from "../../../proto/generated/membershippb.ts";
 import type { Entry } from "../../../raft/types.ts";
+import { hasEtcdDatabase } from "../../../src/datadir/etcd/etcd-data.ts";
 import { type Returned, returnToEtcd } from "../../../src/datadir/etcd/return-to-etcd.ts";
 import { release } from "../../../src/datadir/member-data.ts";
 import { sourceOf, writtenFile } from "../../storage/bolt-files.ts";
@@ -76,7 +77,7 @@ test("after a power failure at any operation, exactly one program starts, and th
   const seen = new Set<string>();
   for await (const { survivor } of member.powerFailures(2, returnOn)) {
     const names = await survivor.disk.list(MEMBER_DIR);
-    if (names.includes("snap")) {
+    if (await hasEtcdDatabase(survivor.disk, MEMBER_DIR)) {
       await expect(survivor.start(...URLS)).rejects.toThrow("/a holds the data of an etcd");
       expect(await startEtcd(survivor.disk, MEMBER_DIR)).toEqual(whole);
       seen.add(names.includes("state") ? "both" : "etcd");
