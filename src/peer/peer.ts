@@ -204,6 +204,11 @@ export class Peer {
         } else {
           this.#quietLog.warn({ ...fields, error: reason }, "failed to dial a stream of remote peer; trying on");
         }
+        if (reason.endsWith("cluster ID mismatch")) {
+          // Start scripts wait for this field.
+          const line = { ...fields, error: "cluster ID mismatch" };
+          this.#quietLog.warn(line, "request sent was ignored by remote peer due to cluster ID mismatch");
+        }
         this.reachability.failed(type, reason);
       },
       onPortsClosed: () => {

@@ -77,10 +77,7 @@ describe("two members", () => {
     expect(new Set(a.gone)).toEqual(new Set([2n]));
     // A member of another cluster now listens there. It refuses the streams, but it is running.
     const back = await openMember(2n, { port: b.port, identity: { clusterId: 99n } });
-    await until(
-      () => a.lines.some(({ fields }) => String(fields["error"]).includes("cluster ID mismatch")),
-      "a refusal",
-    );
+    await until(() => a.lines.some(({ fields }) => fields["error"] === "cluster ID mismatch"), "a refusal");
     const told = a.gone.length;
     await sleep(200);
     expect(a.gone.length).toBe(told);
