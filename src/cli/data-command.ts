@@ -27,6 +27,7 @@ export function dataCommand({ usage, ownFlag, run }: DataCommand): Run {
       options: {
         "wal-dir": TEXT,
         "write-out": { ...TEXT, short: "w" },
+        output: TEXT,
         ...(ownFlag && { [ownFlag]: TEXT }),
         help: HELP,
       },
@@ -34,7 +35,13 @@ export function dataCommand({ usage, ownFlag, run }: DataCommand): Run {
     });
     if (values.help === true) return deps.out(usage);
     const given = values as Readonly<Record<string, string | undefined>>;
-    const { "data-dir": dataDir, "wal-dir": walDir, "write-out": formatName = "simple", rev = "0" } = given;
+    const {
+      "data-dir": dataDir,
+      "wal-dir": walDir,
+      output = "simple",
+      "write-out": formatName = output,
+      rev = "0",
+    } = given;
     const paths = dataDir === undefined ? positionals : [dataDir, ...positionals];
     const [path] = paths;
     if (path === undefined || paths.length !== 1) {

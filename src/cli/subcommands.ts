@@ -20,7 +20,7 @@ const CLIENT_COMMANDS: ReadonlySet<string> = new Set([
 
 /** Their flags may stand before the name of the command. Members have no such flags, but `-wal-dir` is no `-w`. */
 const CLIENT_FLAG =
-  /^(--(endpoints|write-out|hex|user|password|cacert|cert|key|(command|dial)-timeout|insecure-(transport|skip-tls-verify))(=|$)|-w(?!al-|arning-|atch-))/;
+  /^(--(endpoints|write-out|output|hex|user|password|cacert|cert|key|(command|dial)-timeout|insecure-(transport|skip-tls-verify))(=|$)|-w(?!al-|arning-|atch-))/;
 
 /**
  * Returns the subcommand of a command line, or undefined if the command line starts a member. `program` is the name under

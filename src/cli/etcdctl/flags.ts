@@ -6,6 +6,8 @@ import { parseInt64, quotedText } from "./go-text.ts";
 export interface Flag {
   readonly name: string;
   readonly short?: string;
+  /** Another name on the command line. */
+  readonly alias?: string;
   /** The values of a list are separated by commas. */
   readonly kind: "bool" | "text" | "number" | "duration" | "list";
   readonly fallback?: string;
@@ -110,7 +112,7 @@ function* flagsIn(known: readonly Flag[], word: string): Generator<FlagInWord> {
   if (long !== null) {
     const [, name, value] = long;
     if (name === "help") return yield { flag: "help" };
-    const flag = known.find((flag) => flag.name === name);
+    const flag = known.find((flag) => flag.name === name || flag.alias === name);
     if (flag === undefined) throw usageError(`unknown flag: --${name}`);
     return yield { flag, value: value ?? (flag.kind === "bool" ? "true" : undefined) };
   }

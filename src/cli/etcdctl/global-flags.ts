@@ -16,6 +16,7 @@ export const globalFlags: readonly Flag[] = [
   {
     name: "write-out",
     short: "w",
+    alias: "output",
     kind: "text",
     fallback: "simple",
     help: "format of the output: simple, json, fields, table or protobuf",

@@ -33,9 +33,9 @@ export function listOf(program: string, commands: readonly Command[], group: str
 }
 
 function flagLines(flags: readonly Flag[]): string[] {
-  const names = flags.map(({ name, short, kind }) => {
+  const names = flags.map(({ name, short, alias, kind }) => {
     const value = kind === "bool" ? "" : ` ${VALUES[kind]}`;
-    return `${short === undefined ? "" : `-${short}, `}--${name}${value}`;
+    return `${short === undefined ? "" : `-${short}, `}--${name}${alias === undefined ? "" : `, --${alias}`}${value}`;
   });
   const width = Math.max(...names.map(({ length }) => length));
   return flags.map((flag, i) => {

@@ -3,15 +3,17 @@ import { RangeRequestSortOrder, RangeRequestSortTarget } from "../../../proto/ge
 import { rpcs } from "../../../proto/generated/services.ts";
 import { type WireRange, wireKey, wireRange } from "../../connect/key-range.ts";
 import type { Action } from "./command.ts";
-import { badArguments, CommandFailure, Exit, parsedArgument } from "./failure.ts";
+import { badArguments, CommandFailure, Exit } from "./failure.ts";
 import type { ParsedWords } from "./flags.ts";
-import { clamped, parseInt64 } from "./go-text.ts";
+import { clamped } from "./go-text.ts";
 import { deleteViews, putViews, rangeViews } from "./key-views.ts";
+import { leaseIdOf } from "./lease-id.ts";
+import type { Session } from "./session.ts";
 
 type Words = Pick<ParsedWords, "args" | "flags">;
 
 export const put: Action = async ({ args, flags, input, session, printer }) => {
-  const request = await putRequest({ args, flags }, async () => input.all());
+  const request = await putRequest({ args, flags }, session, async () => input.all());
   const response = await (await session.connection).call(rpcs.KVPut, request);
   printer.response(rpcs.KVPut, response, putViews(printer, response));
 };
@@ -39,6 +41,7 @@ export const del: Action = async ({ args, flags, session, printer }) => {
 /** `readValue` returns the value if the command line has none. */
 export async function putRequest(
   { args, flags }: Words,
+  session: Session,
   readValue: () => Promise<Uint8Array>,
 ): Promise<Partial<PutRequest>> {
   const [key, given, ...more] = args;
@@ -48,10 +51,8 @@ export async function putRequest(
   if (ignoreValue && given !== undefined) {
     throw badArguments("put command needs only 1 argument when 'ignore-value' is set");
   }
-  const lease = parsedArgument(
-    () => parseInt64(flags.text("lease"), 16),
-    (why) => `bad lease ID (${why}), expecting ID in Hex`,
-  );
+  const refusal = (why: string) => badArguments(`bad lease ID (${why}), expecting ID in Hex`);
+  const lease = await leaseIdOf(flags.text("lease"), session, refusal);
   let value: Uint8Array = new Uint8Array();
   if (!ignoreValue) {
     value = given === undefined ? await readValue() : Buffer.from(given);

@@ -9,10 +9,12 @@ import { rpcs } from "../../../proto/generated/services.ts";
 import type { Connection } from "../../connect/connection.ts";
 import { RequestError, requestErrorOf } from "../../connect/request-error.ts";
 import type { Action } from "./command.ts";
-import { CommandFailure, Exit, onlyArgument, parsedArgument, requestMessage } from "./failure.ts";
+import { badArguments, CommandFailure, Exit, onlyArgument, parsedArgument, requestMessage } from "./failure.ts";
 import { clamped, parseInt64, quoted } from "./go-text.ts";
 import { type JsonValue, messageValue } from "./json.ts";
+import { leaseIdOf } from "./lease-id.ts";
 import { leaseText, type Printer } from "./printer.ts";
+import type { Session } from "./session.ts";
 
 interface LeaseViews {
   readonly simple: readonly string[];
@@ -51,7 +53,7 @@ export const grant: Action = async ({ args, session, printer }) => {
 };
 
 export const revoke: Action = async ({ args, session, printer }) => {
-  const ID = leaseIdOf(args, "lease revoke command needs 1 argument");
+  const ID = await idIn(args, session, "lease revoke command needs 1 argument");
   const connection = await session.connection;
   const response = await connection.call(rpcs.LeaseLeaseRevoke, { ID }).catch((error) => {
     throw new CommandFailure(Exit.failed, `failed to revoke lease (${requestMessage(error)})`);
@@ -64,7 +66,9 @@ export const revoke: Action = async ({ args, session, printer }) => {
 };
 
 export const timeToLive: Action = async ({ args, flags, session, printer }) => {
-  const id = leaseIdOf(args, "lease timetolive command needs lease ID as argument");
+  const id = await idIn(args, session, "lease timetolive command needs lease ID as argument", NO_LIMIT.timeoutMs).catch(
+    asNoConnection,
+  );
   const request = { ID: id, keys: flags.bool("keys") };
   const { header, ID, TTL, grantedTTL, keys } = await (await session.connection)
     .call(rpcs.LeaseLeaseTimeToLive, request, NO_LIMIT)
@@ -93,7 +97,10 @@ export const list: Action = async ({ session, printer }) => {
 };
 
 export const keepAlive: Action = async ({ args, flags, session, printer }) => {
-  const id = leaseIdOf(args, "lease keep-alive command needs lease ID as argument");
+  const timeoutMs = flags.bool("once") ? session.timeoutMs : NO_LIMIT.timeoutMs;
+  const id = await idIn(args, session, "lease keep-alive command needs lease ID as argument", timeoutMs).catch(
+    asNoConnection,
+  );
   const showRenewal = ({ header, ID, TTL }: LeaseKeepAliveResponse): void =>
     show(printer, header, {
       simple: [`lease ${leaseText(ID)} keepalived with TTL(${TTL})`],
@@ -135,13 +142,10 @@ async function renewed(
 }
 
 function asNoConnection(error: unknown): never {
-  throw new CommandFailure(Exit.noConnection, requestMessage(error));
+  throw error instanceof CommandFailure ? error : new CommandFailure(Exit.noConnection, requestMessage(error));
 }
 
-function leaseIdOf(args: readonly string[], usage: string): bigint {
-  const text = onlyArgument(args, usage);
-  return parsedArgument(
-    () => parseInt64(text, 16),
-    (why) => `bad lease ID arg (${why}), expecting ID in Hex`,
-  );
+function idIn(args: readonly string[], session: Session, usage: string, timeoutMs?: number): Promise<bigint> {
+  const refusal = (why: string) => badArguments(`bad lease ID arg (${why}), expecting ID in Hex`);
+  return leaseIdOf(onlyArgument(args, usage), session, refusal, timeoutMs);
 }

@@ -128,7 +128,7 @@ function nameAt(words: readonly string[], from: number): number | undefined {
     const word = words[at] as string;
     if (word === "--") return undefined;
     if (!word.startsWith("-")) return at;
-    const flag = flags.find(({ name, short }) => word === `--${name}` || word === `-${short}`);
+    const flag = flags.find(({ name, short, alias = name }) => [`--${name}`, `--${alias}`, `-${short}`].includes(word));
     if (flag !== undefined && flag.kind !== "bool") at++;
   }
   return undefined;

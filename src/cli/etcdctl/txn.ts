@@ -15,6 +15,8 @@ import { clamped, parseInt64, unquoted } from "./go-text.ts";
 import type { Input } from "./input.ts";
 import { txnViews } from "./key-views.ts";
 import { deleteRequest, putRequest, rangeRequest } from "./keys.ts";
+import { leaseIdOf } from "./lease-id.ts";
+import type { Session } from "./session.ts";
 
 export const txn: Action = async ({ args, flags, input, session, printer, deps, commands }) => {
   if (args.length > 0) throw badArguments("txn command does not accept argument");
@@ -23,11 +25,11 @@ export const txn: Action = async ({ args, flags, input, session, printer, deps, 
     if (flags.bool("interactive")) deps.out(`${text}:\n`);
   };
   prompt("compares");
-  const compare = (await linesOf(input)).map(compareOf);
+  const compare = await Promise.all((await linesOf(input)).map((line) => compareOf(line, session)));
   prompt("success requests (get, put, del)");
-  const success = await Promise.all((await linesOf(input)).map((line) => requestOf(commands, line)));
+  const success = await Promise.all((await linesOf(input)).map((line) => requestOf(commands, line, session)));
   prompt("failure requests (get, put, del)");
-  const failure = await Promise.all((await linesOf(input)).map((line) => requestOf(commands, line)));
+  const failure = await Promise.all((await linesOf(input)).map((line) => requestOf(commands, line, session)));
   const response = await connection.call(
     rpcs.KVTxn,
     { compare, success, failure },
@@ -57,7 +59,7 @@ const OPERATORS: Readonly<Record<string, number>> = {
 };
 
 /** Parses a condition, such as `value("key") = "text"`. */
-function compareOf(line: string): Compare {
+async function compareOf(line: string, session: Session): Promise<Compare> {
   const malformed = (why = ""): CommandFailure => invalid(`malformed comparison: ${line}${why}`);
   const [, target = "", rest = ""] = /^([^(]*)\(([\s\S]*)$/.exec(line) ?? [];
   const key = unquoted(rest);
@@ -66,11 +68,12 @@ function compareOf(line: string): Compare {
   if (key === undefined || value === undefined) throw malformed();
   const result = OPERATORS[operator];
   if (result === undefined) throw malformed(` (unknown operator ${operator})`);
-  const number = (base: 10 | 16 = 10): bigint => {
+  const noNumber = (): CommandFailure => invalid(`invalid txn compare request: ${line}`);
+  const number = (): bigint => {
     try {
-      return parseInt64(value.bytes.toString(), base);
+      return parseInt64(value.bytes.toString());
     } catch {
-      throw invalid(`invalid txn compare request: ${line}`);
+      throw noNumber();
     }
   };
   const compare = (compared: number, targetUnion: Compare["targetUnion"]): Compare =>
@@ -89,14 +92,17 @@ function compareOf(line: string): Compare {
     case "value":
       return compare(CompareCompareTarget.VALUE, { kind: "value", value: value.bytes });
     case "lease":
-      return compare(CompareCompareTarget.LEASE, { kind: "lease", value: number(16) });
+      return compare(CompareCompareTarget.LEASE, {
+        kind: "lease",
+        value: await leaseIdOf(value.bytes.toString(), session, noNumber),
+      });
     default:
       throw malformed(` (unknown target ${target})`);
   }
 }
 
 /** Parses a request, which is written like a command. */
-async function requestOf(commands: readonly Command[], line: string): Promise<RequestOp> {
+async function requestOf(commands: readonly Command[], line: string, session: Session): Promise<RequestOp> {
   const [name = "", ...words] = wordsOf(line);
   if (words.length === 0) throw invalid(`invalid txn compare request: ${line}`);
   const command = ["put", "get", "del"].includes(name) ? commands.find((each) => each.name === name) : undefined;
@@ -104,7 +110,7 @@ async function requestOf(commands: readonly Command[], line: string): Promise<Re
   if (parsed === undefined) throw invalid(`invalid txn request: ${line}`);
   switch (name) {
     case "put": {
-      const value = PutRequest.create(await putRequest(parsed, async () => new Uint8Array()));
+      const value = PutRequest.create(await putRequest(parsed, session, async () => new Uint8Array()));
       return { request: { kind: "requestPut", value } };
     }
     case "get":
