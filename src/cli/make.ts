@@ -1,7 +1,8 @@
 /** The command line of the subcommands that create the data directory of a member: `restore` and `import`. */
+import { readFileSync } from "node:fs";
 import { parseArgs } from "node:util";
 import type { Disk } from "../../storage/disk/disk.ts";
-import { type Config, checkInitialCluster } from "../config/config.ts";
+import { type Config, checkInitialCluster, parseConfig } from "../config/config.ts";
 import { boolOf } from "../config/flag-values.ts";
 import { configOf, etcdutlCommand, UsageError, wholeNumber } from "./command-line.ts";
 import { type Made, type MakeDeps, refuseNonEmpty, resultOf } from "./new-member.ts";
@@ -13,12 +14,17 @@ type Option = readonly [name: string, fallback: string, help: string];
 
 /** The flags of `etcdutl snapshot restore`, with the same defaults. A member has those of the first list, too. */
 const MEMBER_OPTIONS: readonly Option[] = [
-  ["data-dir", "", "the directory to create (required); it must be missing or empty"],
+  ["data-dir", "", "the directory to create (required without --config-file); it must be missing or empty"],
   ["wal-dir", "", "where this member keeps its log (default: DATA-DIR/member/wal)"],
   ["name", "default", "name of this member"],
   ["initial-cluster", "default=http://localhost:2380", "all members of the new cluster: n1=url,n2=url"],
   ["initial-cluster-token", "etcd-cluster", "must differ between clusters, so that their ids differ"],
   ["initial-advertise-peer-urls", "http://localhost:2380", "peer URLs of this member, as in --initial-cluster"],
+];
+const FILE_OPTION: Option = [
+  "config-file",
+  "",
+  "the member's YAML file, for those of the flags above that are not given",
 ];
 const BUMP_OPTIONS: readonly Option[] = [
   ["bump-revision", "0", "raise the latest revision by this, for clients that know revisions from after the backup"],
@@ -55,11 +61,13 @@ interface Maker {
 }
 
 export function makerCommand(maker: Maker): Run {
-  const options = [...MEMBER_OPTIONS, ...BUMP_OPTIONS, maker.ownOption];
+  const options = [...MEMBER_OPTIONS, FILE_OPTION, ...BUMP_OPTIONS, maker.ownOption];
   return etcdutlCommand(async (words, deps) => {
     const parsed = parse(options, words);
     if (parsed === "help") return deps.out(usageOf(maker, options));
-    const args = argumentsOf(parsed.values, parsed.sources, maker.noSource);
+    const defaults = options.map(([name, fallback]) => [name, fallback] as const);
+    const values = new Map([...defaults, ...valuesInFile(parsed.values, deps.err), ...parsed.values]);
+    const args = argumentsOf(values, parsed.sources, maker.noSource);
     const { disk, readOnlyDisk: sourceDisk, openBackend } = deps;
     const progress = createProgress(deps.err, deps.now);
     const signal = deps.interruption();
@@ -80,7 +88,7 @@ function usageOf({ usage, about }: Maker, options: readonly Option[]): string {
   return [...lines, "  --help", "        print this and exit", ""].join("\n");
 }
 
-/** Returns the value of each flag, and the other words. Throws UsageError. */
+/** Returns the flags that are given, and the other words. Throws UsageError. */
 function parse(options: readonly Option[], words: readonly string[]) {
   const types = new Map(
     options.map(([name, fallback]) => [name, fallback === "false" ? "boolean" : "string"] as const),
@@ -91,7 +99,7 @@ function parse(options: readonly Option[], words: readonly string[]) {
     strict: false,
     tokens: true,
   });
-  const values = new Map(options.map(([name, fallback]) => [name, fallback]));
+  const values = new Map<string, string>();
   for (const token of tokens) {
     if (token.kind !== "option") continue;
     const { name, value } = token;
@@ -101,6 +109,29 @@ function parse(options: readonly Option[], words: readonly string[]) {
     values.set(name, value ?? "true");
   }
   return { values, sources: positionals };
+}
+
+/** Returns the values of MEMBER_OPTIONS with which a member starts from --config-file. Throws UsageError and ConfigError. */
+function valuesInFile(given: ReadonlyMap<string, string>, err: (text: string) => void): [string, string][] {
+  const path = given.get("config-file");
+  if (path === undefined) return [];
+  const parsed = parseConfig([`--config-file=${path}`], {}, (file) => readFileSync(file, "utf8"));
+  if (path === "" || parsed.kind !== "run") throw new UsageError("flag needs an argument: --config-file");
+  const { config } = parsed;
+  // Each member would otherwise become a cluster of its own.
+  if (config.discovery !== undefined && !given.has("initial-cluster")) {
+    throw new UsageError(`${path} finds the members by discovery: name all of them with --initial-cluster`);
+  }
+  for (const warning of config.warnings) err(`warning: ${warning}\n`);
+  return Object.entries({
+    "data-dir": config.dataDir,
+    // The default follows a --data-dir on the command line.
+    "wal-dir": config.walDir === `${config.dataDir}/member/wal` ? "" : config.walDir,
+    name: config.name,
+    "initial-cluster": config.initialCluster.flatMap(({ name, urls }) => urls.map((url) => `${name}=${url}`)).join(),
+    "initial-cluster-token": config.initialClusterToken,
+    "initial-advertise-peer-urls": config.advertisePeerUrls.join(),
+  });
 }
 
 /** Throws UsageError and ConfigError. */

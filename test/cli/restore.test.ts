@@ -53,6 +53,30 @@ async function left(): Promise<string[]> {
 }
 
 describe("quorate restore", () => {
+  test("--config-file makes the same member as its flags, and a flag has precedence", async () => {
+    const [dir, other, path] = [join(root, "a"), join(root, "other"), join(root, "a.yaml")];
+    await writeFile(path, JSON.stringify({ ...A, "data-dir": dir, "initial-cluster-token": "t", nmae: "b" }));
+    const { out } = await typed(restore(join(root, "flags"), file, "--initial-cluster-token=t"));
+    const made = (at: string) => ({
+      code: 0,
+      out: out.replace(/^[^:]*/, at),
+      err: expect.stringContaining("unknown key nmae"),
+    });
+    expect(await typed(["restore", file, "--data-dir", other, "--config-file", path])).toEqual(made(other));
+    expect(await typed(["restore", file, "--config-file", path])).toEqual(made(dir));
+    await release(await started(dir));
+  });
+
+  test("--config-file must exist, and name the members", async () => {
+    const path = join(root, "a.yaml");
+    const error = async (named = path) => (await typed(["restore", file, `--config-file=${named}`])).err;
+    expect(await error("")).toContain("flag needs an argument");
+    expect(await error()).toContain("cannot read --config-file");
+    await writeFile(path, JSON.stringify({ "data-dir": join(root, "a"), "discovery-srv": "members.invalid" }));
+    expect(await error()).toContain("name all of them with --initial-cluster");
+    expect(await left()).toEqual(["a.yaml"]);
+  });
+
   test("N-9: the content is restored without the old cluster, and the log starts after the founding entries of the new one", async () => {
     const dir = join(root, "a");
     const { code, out } = await typed(restore(dir));
