@@ -52,3 +52,10 @@ test("batches keep to the default limits of a transaction", () => {
   expect(sizes(new Array(300).fill(4))).toEqual([128, 128, 44]);
   expect(sizes([1_000_000, 4, 4, 700_000])).toEqual([1, 2, 1]);
 });
+
+test("warns of typed words that happen to be base64, but not of binary values in an export", () => {
+  expect(read('{"kvs":[{"key":"YQ==","value":"8080"},{"key":"port","value":"YWJj"}]}').warnings).toEqual([
+    expect.stringMatching(/"8080" becomes the bytes \\xf3O4.*"ODA4MA==".* 1 more/),
+  ]);
+  expect(read('{"kvs":[{"key":"YQ==","value":"8080","mod_revision":2}]}').warnings).toEqual([]);
+});

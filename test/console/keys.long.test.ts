@@ -147,6 +147,13 @@ describeConsole("keys", (stage) => {
     const input = page.locator("[type=file]");
     await input.setInputFiles(fileOf([["fine", "1"], [""]]));
     await shows(page, 'Entry 2 of "kvs" has no key.');
+    const kvs = Object.entries({ port: "8080", motto: btoa("long".repeat(99)), none: "" }).map(([key, value]) => ({
+      key: btoa(key),
+      value,
+    }));
+    await input.setInputFiles({ ...fileOf([]), buffer: Buffer.from(JSON.stringify({ kvs })) });
+    for (const text of ["port = \\xf3O4", "motto = long", 'write "ODA4MA=="']) await shows(page, text);
+    await picture(page, "import");
     await input.setInputFiles({ ...fileOf([]), buffer });
     for (const text of ["add 1 key", "overwrite 1 key", "as in the file: 3 keys"]) await shows(page, text);
     expect([await client.get("fine"), await client.get("config/features")]).toEqual([undefined, undefined]);

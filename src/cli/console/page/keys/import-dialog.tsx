@@ -123,8 +123,7 @@ async function planOf(file: File, ...[signal, report]: Parameters<Work>): Promis
 }
 
 function PlanView({ plan }: { readonly plan: Plan }) {
-  const keysWhere = (exists: boolean) =>
-    plan.puts.filter((put) => put.modRevision > 0 === exists).map(({ key }) => key);
+  const keysWhere = (exists: boolean) => plan.puts.filter((put) => put.modRevision > 0 === exists);
   return (
     <>
       <p>{plan.puts.length > 0 ? "Nothing is changed yet. The import would:" : "There is nothing to import."}</p>
@@ -147,19 +146,32 @@ function OutcomeView({ outcome: { written, total, skipped } }: { readonly outcom
         Imported {numberText(written)} of {keysText(total)}.{" "}
         {written + skipped.length < total && "Choose the file again to continue."}
       </p>
-      <KeyList title="Not written, because others changed them meanwhile:" keys={skipped} />
+      <KeyList title="Not written, because others changed them meanwhile:" keys={skipped.map((key) => ({ key }))} />
     </>
   );
 }
 
-function KeyList({ title, keys }: { readonly title: string; readonly keys: readonly string[] }) {
+type Listed = Pick<ImportedPair, "key"> & Partial<ImportedPair>;
+
+function KeyList({ title, keys }: { readonly title: string; readonly keys: readonly Listed[] }) {
   if (keys.length === 0) return null;
   return (
     <details open={keys.length <= 5}>
       <summary>
         <strong>{`${title} ${keysText(keys.length)}`}</strong>
       </summary>
-      <List class="key-list" items={keys} show={(key) => <UserText bytes={key} />} />
+      <List class="key-list" items={keys} show={lineOf} />
     </details>
+  );
+}
+
+/** Shows the value as it would be stored. */
+function lineOf({ key, value }: Listed) {
+  return (
+    <>
+      <UserText bytes={key} />
+      {value !== undefined && <span class="muted">{value === "" ? " with an empty value" : " = "}</span>}
+      {value && <UserText bytes={atob(value)} most={80} />}
+    </>
   );
 }

@@ -1,4 +1,5 @@
 /** Reads an export of the console, or the output of `etcdctl get -w json`. */
+import { textOf, visible } from "../../text.ts";
 
 /** The key has one character for each byte. The value is in base64. */
 export interface ImportedPair {
@@ -29,6 +30,7 @@ export function readImportFile(bytes: Uint8Array): ImportFile {
   if (rows.length === 0) throw new Error("The file contains no keys.");
   const places = new Map<string, number>();
   let leases = 0;
+  const suspects: string[] = [];
   const pairs = rows.map((row: unknown, at): ImportedPair => {
     const wrong = (what: string): Error => new Error(`Entry ${at + 1} of "kvs" ${what}`);
     if (!isObject(row)) throw wrong("is no object.");
@@ -42,9 +44,18 @@ export function readImportFile(bytes: Uint8Array): ImportFile {
     if (places.has(name)) throw wrong(`has the same key as entry ${places.get(name)}.`);
     places.set(name, at + 1);
     if (Number(lease) !== 0) leases++;
+    // Exports have revisions, so an entry without one was probably typed.
+    if (row["mod_revision"] === undefined) suspects.push(...[key, value].filter(mayBePlainText));
     return { key: name, value };
   });
   const warnings = [];
+  const [suspect] = suspects;
+  if (suspect !== undefined) {
+    warnings.push(
+      `Keys and values are read as base64, so "${suspect}" becomes the bytes ${visible(atob(suspect))}. ` +
+        `For the text ${suspect}, write "${btoa(suspect)}".${suspects.length > 1 ? ` The file has ${suspects.length - 1} more like this.` : ""}`,
+    );
+  }
   if (more === true || (count !== undefined && Number(count) > pairs.length)) {
     warnings.push(`The file has only ${pairs.length} of the ${Number(count) || "more"} keys that were asked for.`);
   }
@@ -95,3 +106,7 @@ const isObject = (value: unknown): value is Record<string, unknown> =>
 
 const isBase64 = (value: unknown): value is string =>
   typeof value === "string" && value.length % 4 === 0 && /^[A-Za-z0-9+/]*={0,2}$/.test(value);
+
+/** Words such as `8080` and `true` are valid base64, but not that of any text. */
+const mayBePlainText = (base64: string): boolean =>
+  base64.length <= 64 && !base64.endsWith("=") && textOf(atob(base64)) === undefined;
