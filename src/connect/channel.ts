@@ -2,12 +2,20 @@
 import type { Codec } from "../../proto/codec.ts";
 import type { TlsContext } from "../platform/tls/tls-context.ts";
 
+/** How errors name the user's settings. */
+export interface TlsSettingNames {
+  readonly ca: string;
+  readonly certificate: string;
+}
+
 export interface ChannelSettings {
+  /** Default: the flags of etcdctl. */
+  readonly tlsNames?: TlsSettingNames;
   /** For URLs that use TLS. Default: the authorities of the operating system, and no certificate. */
   readonly secureContext?: TlsContext | undefined;
   /** False accepts any certificate of the server. */
   readonly verifiesServer?: boolean;
-  /** The idle time during a call after which the client sends a ping, and the timeout of that ping. */
+  /** The time between pings during a call, and the time after a ping in which any byte must arrive. */
   readonly keepaliveMs: number;
   readonly keepaliveTimeoutMs: number;
   /** The longest time between two attempts to connect. Default: two minutes. */
@@ -76,12 +84,13 @@ export interface Channel {
   close(): void;
 }
 
-/** The message of a failed call, without the name of its status and without an empty note of grpc-js. */
+/** The message of a failed call, without the name of its status, and without the time and the empty note of grpc-js. */
 export function grpcErrorText(error: unknown): string {
   const { details, message } = error as Partial<CallError>;
   // grpc-js has no reason for a failure only if it comes from a proxy.
   return (details ?? message ?? String(error))
     .replace(/ Resolution note: $/, "")
+    .replace(/(Last error: .*) \(\d{4}-[\d:.T-]+Z\)/, "$1")
     .replace("Last error: undefined", `Last error: ${NO_TUNNEL}`);
 }
 

@@ -74,6 +74,7 @@ export function connect(given: string | readonly string[] | ConnectOptions): Cli
   const settings = {
     secureContext: tls && secureContextOf(tls),
     verifiesServer: tls?.insecureSkipVerify !== true,
+    tlsNames: { ca: "tls.ca", certificate: "tls.cert and tls.key" },
     keepaliveMs: KEEPALIVE_MS,
     keepaliveTimeoutMs: KEEPALIVE_TIMEOUT_MS,
     reconnectMs: RECONNECT_MS,

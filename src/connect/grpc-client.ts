@@ -1,16 +1,15 @@
 import { isIP } from "node:net";
-import { ChannelCredentials, type ChannelOptions, Client, Metadata } from "@grpc/grpc-js";
+import { type ChannelOptions, Client, Metadata } from "@grpc/grpc-js";
 import { decode, encode } from "../../proto/codec.ts";
 import { type Address, parseAddress } from "../platform/address.ts";
-import { TlsContext } from "../platform/tls/tls-context.ts";
 import type { ChannelSettings, UnaryRpc } from "./channel.ts";
 import { proxyFor } from "./proxy.ts";
-import { TlsCredentials } from "./tls-credentials.ts";
+import { SocketCredentials } from "./socket-credentials.ts";
 
 /** Opens a client of another cluster or member. `endpoint` is a client URL, or host:port. */
 export function openGrpcClient(endpoint: string, options: ChannelSettings): Client {
   const address = parseAddress(endpoint);
-  const credentials = address?.isSecure ? secured(address, options) : ChannelCredentials.createInsecure();
+  const credentials = new SocketCredentials(address, options);
   const { target, tunnel } = routeTo(endpoint, address);
   return new Client(target, credentials, {
     ...tunnel,
@@ -66,10 +65,6 @@ export function metadataOf(token: string | undefined): Metadata {
   const metadata = new Metadata();
   if (token !== undefined) metadata.set("token", token);
   return metadata;
-}
-
-function secured(address: Address, { secureContext, verifiesServer = true }: ChannelSettings): ChannelCredentials {
-  return new TlsCredentials(address, secureContext ?? new TlsContext({}, undefined), verifiesServer);
 }
 
 /** Returns where grpc-js connects to, and for a proxy the options with which it opens a tunnel to the endpoint. */

@@ -5,6 +5,7 @@ import type { Metadata, UnaryRpc } from "../../connect/channel.ts";
 import { encodeRequest } from "../../connect/endpoint.ts";
 import { type RequestError, requestErrorOf } from "../../connect/request-error.ts";
 import { wallNow } from "../../connect/timers.ts";
+import { withoutTlsCause } from "../../connect/tls-causes.ts";
 import { parseAddress } from "../../platform/address.ts";
 import { messageOf } from "../etcdctl/failure.ts";
 import { type Metrics, metricsOf, pageOf } from "../etcdctl/metrics.ts";
@@ -85,10 +86,7 @@ export async function lookAt(session: Session, target: Target, timeoutMs: number
     const health = await pageOf(session, url, "/health?serializable=true", timeoutMs).catch(() => undefined);
     return { ...look, health: health?.body };
   }
-  const text = error.message
-    .replace(/^No connection established\. Last error: | \(\d{4}-.*Z\)$/g, "")
-    .replace(/^.*:SSL routines:[^:]*:([^:]+):.*$/s, "$1")
-    .trim();
+  const text = withoutTlsCause(error.message).replace(/^No connection established\. Last error: /, "");
   const known = error.code === "DeadlineExceeded" ? "timeout" : FAILURES.find(([, sign]) => sign.test(text))?.[0];
   // In the remaining cases, the server has closed the connection without a reason.
   const spoken = known === undefined && address?.isSecure === false ? await shake() : handshake;

@@ -1,9 +1,11 @@
 import { rpcs } from "../../../proto/generated/services.ts";
+import type { TlsSettingNames } from "../../connect/channel.ts";
 import { Connection } from "../../connect/connection.ts";
 import { Endpoint } from "../../connect/endpoint.ts";
 import { Endpoints } from "../../connect/endpoints.ts";
 import { Login, type User } from "../../connect/login.ts";
 import { RequestError } from "../../connect/request-error.ts";
+import { hasTlsCause, tlsFlags } from "../../connect/tls-causes.ts";
 import { isSecureUrl } from "../../platform/address.ts";
 import type { Logger } from "../../platform/log.ts";
 import { type OutgoingFiles, outgoingTls } from "../../platform/tls/outgoing.ts";
@@ -24,6 +26,7 @@ export interface Access {
   readonly secureContext: () => Promise<TlsContext>;
   readonly isSecure: boolean;
   readonly verifiesServer: boolean;
+  readonly tlsNames: TlsSettingNames;
 }
 
 export interface SessionDeps {
@@ -83,7 +86,8 @@ export class Session {
     try {
       await endpoints.connect(Date.now() + this.#flags.milliseconds("dial-timeout"));
     } catch (error) {
-      throw error instanceof RequestError ? new CommandFailure(Exit.failed, error.message, ADVICE) : error;
+      if (!(error instanceof RequestError)) throw error;
+      throw new CommandFailure(Exit.failed, error.message, hasTlsCause(error.message) ? undefined : ADVICE);
     }
     await connection.ready().catch((error: unknown) => {
       throw new CommandFailure(Exit.noConnection, requestMessage(error), adviceFor(error));
@@ -122,11 +126,12 @@ export class Session {
   }
 
   async #open(addresses: readonly string[], given?: Access) {
-    const { user, secureContext, isSecure, verifiesServer } = given ?? (await this.#ownAccess());
+    const { user, secureContext, isSecure, verifiesServer, tlsNames } = given ?? (await this.#ownAccess());
     const urls = addresses.map((address) => urlOf(address, isSecure));
     const options = {
       secureContext: urls.some(isSecureUrl) ? await secureContext() : undefined,
       verifiesServer,
+      tlsNames,
       keepaliveMs: Math.max(MIN_KEEPALIVE_MS, this.#flags.milliseconds("keepalive-time")),
       keepaliveTimeoutMs: this.#flags.milliseconds("keepalive-timeout"),
       reconnectMs: 1_000,
@@ -169,6 +174,7 @@ export async function accessOf(flags: Flags, { input, log }: SessionDeps, prefix
     secureContext,
     isSecure: hasFiles || !flags.bool(`${prefix}insecure-transport`),
     verifiesServer: prefix !== "" || !flags.bool("insecure-skip-tls-verify"),
+    tlsNames: tlsFlags(prefix),
   };
 }
 

@@ -5,6 +5,7 @@ import { rpcs } from "../../../proto/generated/services.ts";
 import type { RegistryConfig } from "../../config/discovery.ts";
 import { grpcErrorText, type UnaryRpc } from "../../connect/channel.ts";
 import { callUnary, openGrpcClient } from "../../connect/grpc-client.ts";
+import { tlsFlags } from "../../connect/tls-causes.ts";
 import { type Registry, type RegistryPair, RegistryRefusal } from "../../datadir/discovery/registry.ts";
 import type { TlsContext } from "../../platform/tls/tls-context.ts";
 
@@ -36,7 +37,7 @@ export class GrpcRegistry implements Registry {
     this.#config = config;
     this.#endpoints = config.endpoints.map((url) => ({
       url,
-      client: openGrpcClient(url, { ...config, secureContext }),
+      client: openGrpcClient(url, { ...config, secureContext, tlsNames: tlsFlags("discovery-") }),
     }));
   }
 

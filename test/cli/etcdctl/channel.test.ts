@@ -150,6 +150,20 @@ describe.each([CommandChannel, GrpcJsChannel])("$name", (Channel) => {
     await expect(ask(endpoint)).rejects.toMatchObject({ code: 14, details: "Connection dropped" });
   });
 
+  test("any byte is a sign of life, until the bytes end", async () => {
+    const settings = Buffer.from([0, 0, 0, 4, 0, 0, 0, 0, 0]);
+    // The start of a frame of an unknown type, whose payload comes byte by byte.
+    const header = Buffer.from([0, 1, 0, 0x77, 0, 0, 0, 0, 0]);
+    let unsent = 40;
+    const server = createTcpServer({ noDelay: true }, (socket) => {
+      socket.resume().write(Buffer.concat([settings, header]));
+      const drip = setInterval(() => (--unsent > 0 ? socket.write("x") : clearInterval(drip)), 50);
+    });
+    const endpoint = at(await listen(server), { keepaliveMs: 20, keepaliveTimeoutMs: 1_000 });
+    await expect(ask(endpoint)).rejects.toMatchObject({ code: 14, details: "Connection dropped" });
+    expect(unsent).toBe(0);
+  });
+
   test("a stream has many messages, and the server learns that it is canceled", async () => {
     const streams: ServerHttp2Stream[] = [];
     const port = await serve((stream) => {

@@ -11,6 +11,7 @@ import type {
   StreamCall,
   UnaryRpc,
 } from "../../../connect/channel.ts";
+import { explainFailure } from "../../../connect/tls-causes.ts";
 import { parseAddress, type SocketPlace } from "../../../platform/address.ts";
 import { messageOf } from "../failure.ts";
 import { Exchange } from "./exchange.ts";
@@ -190,6 +191,8 @@ export class CommandChannel implements Channel {
   }
 
   #shakeHands(socket: Socket, route: Route, onReady: () => void): Promise<void> {
+    // The route has done this for TLS, before its handshake.
+    if (!route.isSecure) explainFailure(socket, this.#settings);
     return new Promise((resolve, reject) => {
       const wire: Wire = new Wire(socket, route, this.#settings, {
         ready: () => {

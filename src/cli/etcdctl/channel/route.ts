@@ -3,9 +3,10 @@ import { once } from "node:events";
 import { connect, isIP, type Socket } from "node:net";
 import { type ChannelSettings, NO_TUNNEL } from "../../../connect/channel.ts";
 import { type HttpProxy, proxyFor } from "../../../connect/proxy.ts";
+import { explainFailure } from "../../../connect/tls-causes.ts";
 import { type Address, formatAddress, parseAddress, placeOf, type SocketPlace } from "../../../platform/address.ts";
 
-type TlsSettings = Pick<ChannelSettings, "secureContext" | "verifiesServer">;
+type TlsSettings = Pick<ChannelSettings, "secureContext" | "verifiesServer" | "tlsNames">;
 
 export class Route {
   /** As `hostName` of a channel. */
@@ -66,6 +67,7 @@ export class Route {
     const secured = connectSecurely({ socket, ALPNProtocols: ["h2"] }, this.#address, secureContext, {
       verifiesServer,
     });
+    explainFailure(secured, this.#settings);
     opened(secured);
     // Not a step: it reports the end of the socket below it, with a better text.
     await new Promise((resolve, reject) => secured.once("secureConnect", resolve).on("error", reject));

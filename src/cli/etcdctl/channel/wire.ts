@@ -75,8 +75,11 @@ export class Wire implements Carrier {
   #usedBytes = 0;
   /** A header block whose last frame has not arrived. */
   #block: { readonly id: number; readonly isLast: boolean; bytes: Buffer } | undefined;
-  /** Until the next PING, or until its answer. */
+  /** Until the next PING, or until its timeout. */
   #keepalive: NodeJS.Timeout | undefined;
+  /** A PING was sent, and nothing has arrived since. */
+  #awaitsSignOfLife = false;
+  #isPingUnacknowledged = false;
 
   constructor(socket: Socket, route: Route, settings: ChannelSettings, events: WireEvents) {
     this.#socket = socket;
@@ -184,11 +187,21 @@ export class Wire implements Carrier {
   #ping(): void {
     this.#keepalive = undefined;
     if (this.#streams.size + this.#waiting.size === 0) return;
-    this.#send(frame(FrameType.ping, Flag.none, 0, Buffer.alloc(PING_BYTES)));
+    // Several PINGs behind a large request would arrive together, which members also refuse.
+    if (!this.#isPingUnacknowledged) this.#send(frame(FrameType.ping, Flag.none, 0, Buffer.alloc(PING_BYTES)));
+    this.#isPingUnacknowledged = true;
+    this.#awaitsSignOfLife = true;
     this.#keepalive = timer(this.#settings.keepaliveTimeoutMs, () => this.#drop());
   }
 
   #read(chunk: Buffer): void {
+    // Any byte counts. On a slow link, the acknowledgement is behind seconds of data.
+    if (this.#awaitsSignOfLife) {
+      this.#awaitsSignOfLife = false;
+      clearTimeout(this.#keepalive);
+      this.#keepalive = undefined;
+      this.#updateStreams();
+    }
     try {
       this.#reader.push(chunk);
     } catch (error) {
@@ -224,11 +237,8 @@ export class Wire implements Carrier {
         if (!isAck) this.#receiveSettings(payload);
         break;
       case FrameType.ping:
-        if (isAck) {
-          clearTimeout(this.#keepalive);
-          this.#keepalive = undefined;
-          this.#updateStreams();
-        } else this.#send(frame(type, Flag.ack, 0, payload));
+        if (isAck) this.#isPingUnacknowledged = false;
+        else this.#send(frame(type, Flag.ack, 0, payload));
         break;
       case FrameType.goaway:
         this.#drain(payload.readUInt32BE(0) & MAX_STREAM_ID);

@@ -10,6 +10,9 @@ import type { SettingsExchange } from "./settings-exchange.ts";
 import { Http2Stream, type StreamReceiver } from "./stream.ts";
 import type { StreamTable } from "./stream-table.ts";
 
+/** A client that sends DATA frames of at least this size gets a sign of life this often. */
+const UPLOAD = { frameBytes: 4 << 10, signOfLifeMs: 500 };
+
 export interface RequestRouter {
   resolve(fields: HeaderList): RequestHead;
   /** Returns the receiver of the stream's data. Its `opened` is called when the stream is in the table. */
@@ -29,6 +32,7 @@ export class StreamFrames {
   readonly #settings: SettingsExchange;
   /** The bytes that the client has sent since the last WINDOW_UPDATE of the connection. */
   #usedBytes = 0;
+  #signOfLifeAtMs: number | undefined;
 
   constructor({ server, client, streams, output }: ConnectionParts, router: RequestRouter, settings: SettingsExchange) {
     this.#server = server;
@@ -50,7 +54,7 @@ export class StreamFrames {
       throw new ConnectionError(ErrorCode.flowControlError, "DATA beyond the connection's window");
     }
     const padding = paddingOf(flags, buffer, start, end);
-    const refund = refundOf(this.#usedBytes, connectionWindowBytes);
+    const refund = this.#owesSignOfLife(bytes) ? this.#usedBytes : refundOf(this.#usedBytes, connectionWindowBytes);
     this.#usedBytes -= refund;
     if (refund > 0) this.#output.writeWindowUpdate(0, refund);
 
@@ -59,6 +63,15 @@ export class StreamFrames {
     else if (stream.remoteEnded) this.#streamError(stream, ErrorCode.streamClosed);
     else if (!stream.received(bytes)) this.#streamError(stream, ErrorCode.flowControlError);
     else this.#body(stream, (flags & Flag.endStream) !== 0, buffer, start + padding.head, end - padding.tail);
+  }
+
+  /** On a slow link, a client's PING waits behind its large request. An early WINDOW_UPDATE shows that this member is alive. */
+  #owesSignOfLife(bytes: number): boolean {
+    if (bytes < UPLOAD.frameBytes) return false;
+    this.#signOfLifeAtMs ??= this.receivedAtMs;
+    if (this.receivedAtMs - this.#signOfLifeAtMs < UPLOAD.signOfLifeMs) return false;
+    this.#signOfLifeAtMs = this.receivedAtMs;
+    return true;
   }
 
   /** Hands over a piece of a request's body. */

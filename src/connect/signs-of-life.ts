@@ -1,0 +1,41 @@
+import type { Socket } from "node:net";
+import { clearInterval, setInterval } from "./timers.ts";
+
+interface Session {
+  ping(done: (error: Error | null) => void): boolean;
+}
+
+const CHECKS_PER_TIMEOUT = 10;
+
+/**
+ * Makes any byte that arrives count as the answer to a ping. grpc-js waits for the acknowledgement, which on a slow link is
+ * behind seconds of data. `carrier` is the socket of its HTTP/2 session, and `tcp` the same one or the one below TLS.
+ *
+ * grpc-js does not expose the session, but Node keeps it in the socket, under a key that is not documented.
+ * Without that, only acknowledgements count.
+ */
+export function countBytesAsSignsOfLife(carrier: Socket, tcp: Socket, timeoutMs: number): void {
+  const session = Reflect.ownKeys(carrier)
+    .map((key): Partial<Session> | null | undefined => Reflect.get(carrier, key))
+    .find((value): value is Session => typeof value?.ping === "function");
+  if (session === undefined) return;
+  const send = session.ping.bind(session);
+  let isUnacknowledged = false;
+  let answer: ((error: Error | null) => void) | undefined;
+  session.ping = (done) => {
+    // Node limits the number of unacknowledged pings.
+    isUnacknowledged ||= send((error) => {
+      isUnacknowledged = false;
+      answer?.(error);
+    });
+    if (!isUnacknowledged) return false;
+    const before = tcp.bytesRead;
+    const checks = setInterval(() => tcp.bytesRead > before && answer?.(null), timeoutMs / CHECKS_PER_TIMEOUT).unref();
+    answer = (error) => {
+      answer = undefined;
+      clearInterval(checks);
+      done(error);
+    };
+    return true;
+  };
+}
