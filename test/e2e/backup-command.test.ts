@@ -1,8 +1,10 @@
+import { once } from "node:events";
 import { mkdtemp, readdir, rm, stat, writeFile } from "node:fs/promises";
+import { connect, createServer } from "node:net";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import { afterAll, beforeAll, describe, expect, test } from "vitest";
-import { freePorts } from "../ports.ts";
+import { afterAll, beforeAll, describe, expect, onTestFinished, test } from "vitest";
+import { freePort, freePorts } from "../ports.ts";
 import { type Cluster, quorate, startCluster } from "./cluster.ts";
 import { etcdBinary, run } from "./etcdctl.ts";
 import { metricsOf, sumOf } from "./metrics.ts";
@@ -61,6 +63,31 @@ describe.each(programs)("quorate backup of %s", (program, binary) => {
     const path = join(directory, "single.db");
     const result = await run(quorate, ["snapshot", "save", path, `--endpoints=${cluster.member(0).endpoint}`], { env });
     expect(result).toEqual({ code: 0, stdout: `Snapshot saved at ${path}\n`, stderr: "" });
+  });
+
+  test("takes the next endpoint whenever its source dies during the download", async () => {
+    await cluster.client().put("large", "x".repeat(500_000));
+    const { endpoint } = cluster.member(0);
+    const relay = createServer((client) => {
+      const member = connect(Number(endpoint.split(":").at(-1)), "127.0.0.1");
+      client.on("error", () => member.destroy()).pipe(member);
+      member.on("data", (chunk) => (member.bytesRead < 200_000 ? client.write(chunk) : member.destroy()));
+      for (const event of ["error", "close"]) member.on(event, () => client.end());
+    });
+    const port = await freePort();
+    await once(relay.listen(port, "127.0.0.1"), "listening");
+    onTestFinished(() => void relay.close());
+    const dying = `127.0.0.1:${port}`;
+    const before = await readdir(directory);
+    expect(await backUp([dying], "--keep=1")).toMatchObject({
+      code: 1,
+      stderr: expect.stringContaining("no backup was saved"),
+    });
+    expect(await readdir(directory)).toEqual(before);
+    const { code, stdout, stderr } = await backUp([dying, dying, endpoint]);
+    expect([code, stdout]).toEqual([0, expect.stringContaining(": 2 keys")]);
+    expect(stderr.match(/The backup from .* has failed/g)).toHaveLength(2);
+    expect(await readdir(directory)).toHaveLength(before.length + 1);
   });
 
   test("changes nothing if the member may be out of date", async () => {

@@ -4,9 +4,10 @@ import { join } from "node:path";
 import { rpcs } from "../../../proto/generated/services.ts";
 import { hexId } from "../../api/ids.ts";
 import type { Connection } from "../../connect/connection.ts";
+import { hasTlsCause } from "../../connect/tls-causes.ts";
 import type { ClientDeps, Run } from "../subcommand.ts";
-import type { Action } from "./command.ts";
-import { badArguments, CommandFailure, Exit, isRequestError, messageOf, requestMessage } from "./failure.ts";
+import type { Action, Call } from "./command.ts";
+import { badArguments, CommandFailure, Exit, isRequestError, requestMessage } from "./failure.ts";
 import type { Session } from "./session.ts";
 import { saveSnapshot } from "./snapshots.ts";
 
@@ -15,6 +16,10 @@ const NAME = /^backup-\d{8}T\d{6}Z-([0-9a-f]+)-rev(\d+)\.db$/;
 
 /** Returns the id of the cluster if this command has named the file. */
 export const clusterOfBackup = (name: string): string | undefined => NAME.exec(name)?.[1];
+
+const NOT_SAVED = "no backup was saved, and none deleted";
+const ADVICE =
+  "`quorate doctor` says why. `quorate snapshot save FILE` saves what one member has, also without a majority.";
 
 interface Source {
   readonly connection: Connection;
@@ -26,7 +31,8 @@ interface Source {
 /** `status` is the subcommand that reads all rows of a file. */
 export const backupWith =
   (loadStatus: () => Promise<Run<ClientDeps>>): Action =>
-  async ({ args, flags, session, deps }) => {
+  async (call) => {
+    const { args, flags, deps } = call;
     const [directory, ...more] = args;
     if (!directory || more.length > 0) throw badArguments("backup expects one argument <directory>");
     const keep = Number(flags.number("keep"));
@@ -34,47 +40,70 @@ export const backupWith =
     // The single executable starts again for this, so it must come before any effect or question.
     await deps.loadStores();
     await mkdir(directory, { recursive: true, mode: 0o700 });
-    const source = await currentMember(session);
-    const time = deps.wallTime().replace(/[-:]|\.\d+/g, "");
-    const name = `backup-${time}-${source.clusterId}-rev${source.revision}.db`;
-    const path = join(directory, name);
-    const limit = flags.isGiven("command-timeout") ? [AbortSignal.timeout(session.timeoutMs)] : [];
-    const signal = AbortSignal.any([deps.interruption(), ...limit]);
-    const status = await loadStatus();
-    let keys = 0;
-    await saveSnapshot(path, source.connection, signal, async (part) => {
-      let printed = "";
-      const out = (text: string | Uint8Array): string => (printed += text);
-      if ((await status(["--write-out=json", part], { ...deps, out })) !== 0) throw new Error("its check has failed");
-      keys = (JSON.parse(printed) as { totalKey: number }).totalKey;
-    }).catch((error: unknown) => {
-      throw new CommandFailure(Exit.failed, `no backup was saved, and none deleted: ${requestMessage(error)}`);
-    });
-    deps.out(`Saved and checked ${path}: ${keys} ${keys === 1 ? "key" : "keys"}\n`);
+    const { source, name, keys } = await saveFromAny(call, directory, await loadStatus());
+    deps.out(`Saved and checked ${join(directory, name)}: ${keys} ${keys === 1 ? "key" : "keys"}\n`);
     if (keep > 0) await prune(directory, name, source, keep, deps);
   };
 
-/** A member that is cut off would give an old state. One that answers a linearizable read has all acknowledged writes. */
-async function currentMember(session: Session): Promise<Source> {
+/** Tries the endpoints in their order. */
+async function saveFromAny({ flags, session, deps }: Call, directory: string, status: Run<ClientDeps>) {
   const failures: string[] = [];
+  /** Set with the first download. Before it, an interrupt ends the process. */
+  let interrupted: AbortSignal | undefined;
   for (const address of await session.addresses) {
+    const source = await currentMember(session, address);
+    if (typeof source === "string") {
+      failures.push(`  ${address}: ${source}`);
+      continue;
+    }
+    const time = deps.wallTime().replace(/[-:]|\.\d+/g, "");
+    const name = `backup-${time}-${source.clusterId}-rev${source.revision}.db`;
+    const limit = flags.isGiven("command-timeout") ? [AbortSignal.timeout(session.timeoutMs)] : [];
+    interrupted ??= deps.interruption();
+    const signal = AbortSignal.any([interrupted, ...limit]);
     try {
-      const connection = await session.connect([address]);
-      const { header } = await connection.call(rpcs.KVRange, { key: "\0", countOnly: true }, { isRepeatable: true });
-      return { connection, clusterId: hexId(header?.clusterId ?? 0n), revision: header?.revision ?? 0 };
+      let keys = 0;
+      await saveSnapshot(join(directory, name), source.connection, signal, async (part) => {
+        let printed = "";
+        const out = (text: string | Uint8Array): string => (printed += text);
+        if ((await status(["--write-out=json", part], { ...deps, out })) !== 0) throw new Error("its check has failed");
+        keys = (JSON.parse(printed) as { totalKey: number }).totalKey;
+      });
+      return { source, name, keys };
     } catch (error) {
-      if (isRequestError(error) && (error.reason === "userEmpty" || error.reason === "permissionDenied")) {
-        throw new CommandFailure(Exit.failed, error.message, "A backup needs a user with the role root: use --user.");
-      }
-      if (!isRequestError(error) && !(error instanceof CommandFailure)) throw error;
-      failures.push(`  ${address}: ${isRequestError(error) ? requestMessage(error) : messageOf(error)}`);
+      const why = requestMessage(error);
+      // Another member cannot help with an error of this machine's disk.
+      const isLocal = error instanceof Error && "syscall" in error;
+      if (isLocal || interrupted.aborted) throw new CommandFailure(Exit.failed, `${NOT_SAVED}: ${why}`);
+      deps.err(`The backup from ${address} has failed: ${why}\n`);
+      failures.push(`  ${address}: ${why}`);
     }
   }
+  const reasons = failures.join("\n");
+  if (interrupted !== undefined) throw new CommandFailure(Exit.failed, `${NOT_SAVED}:\n${reasons}`);
   throw new CommandFailure(
     Exit.failed,
-    `no member has confirmed that its data is current:\n${failures.join("\n")}`,
-    "`quorate doctor` says why. `quorate snapshot save FILE` saves what one member has, also without a majority.",
+    `no member has confirmed that its data is current:\n${reasons}`,
+    failures.every(hasTlsCause) ? undefined : ADVICE,
   );
+}
+
+/**
+ * Returns the member, or why it is no source. A member that is cut off would give an old state. One that answers a linearizable
+ * read has all acknowledged writes.
+ */
+async function currentMember(session: Session, address: string): Promise<Source | string> {
+  try {
+    const connection = await session.connect([address]);
+    const { header } = await connection.call(rpcs.KVRange, { key: "\0", countOnly: true }, { isRepeatable: true });
+    return { connection, clusterId: hexId(header?.clusterId ?? 0n), revision: header?.revision ?? 0 };
+  } catch (error) {
+    if (isRequestError(error) && (error.reason === "userEmpty" || error.reason === "permissionDenied")) {
+      throw new CommandFailure(Exit.failed, error.message, "A backup needs a user with the role root: use --user.");
+    }
+    if (!isRequestError(error) && !(error instanceof CommandFailure)) throw error;
+    return requestMessage(error);
+  }
 }
 
 /**
