@@ -5336,6 +5336,7 @@ export interface InternalRaftRequest {
   readonly clusterMemberAttrSet?: membershippb.ClusterMemberAttrSetRequest | undefined;
   readonly downgradeInfoSet?: membershippb.DowngradeInfoSetRequest | undefined;
   readonly downgradeVersionTest?: DowngradeVersionTestRequest | undefined;
+  readonly history?: History | undefined;
 }
 export function sizeInternalRaftRequest(m: InternalRaftRequest): number {
   let size = 0;
@@ -5380,6 +5381,7 @@ export function sizeInternalRaftRequest(m: InternalRaftRequest): number {
     size += 2 + sizeDelimited(membershippb.sizeDowngradeInfoSetRequest(m.downgradeInfoSet));
   if (m.downgradeVersionTest !== undefined)
     size += 3 + sizeDelimited(sizeDowngradeVersionTestRequest(m.downgradeVersionTest));
+  if (m.history !== undefined) size += 3 + sizeDelimited(sizeHistory(m.history));
   return size;
 }
 export function writeInternalRaftRequest(m: InternalRaftRequest, out: Buffer, start: number): number {
@@ -5571,6 +5573,13 @@ export function writeInternalRaftRequest(m: InternalRaftRequest, out: Buffer, st
     at = writeUint(sizeDowngradeVersionTestRequest(m.downgradeVersionTest), out, at);
     at = writeDowngradeVersionTestRequest(m.downgradeVersionTest, out, at);
   }
+  if (m.history !== undefined) {
+    out[at++] = 130;
+    out[at++] = 181;
+    out[at++] = 24;
+    at = writeUint(sizeHistory(m.history), out, at);
+    at = writeHistory(m.history, out, at);
+  }
   return at;
 }
 export function readInternalRaftRequest(reader: Reader, end: number): InternalRaftRequest {
@@ -5710,6 +5719,10 @@ export function readInternalRaftRequest(reader: Reader, end: number): InternalRa
         reader.expect(tag, 2);
         m.downgradeVersionTest = reader.message(readDowngradeVersionTestRequest);
         break;
+      case 50000:
+        reader.expect(tag, 2);
+        m.history = reader.message(readHistory);
+        break;
       default:
         reader.skip(tag);
     }
@@ -5721,6 +5734,66 @@ export const InternalRaftRequest: Codec<InternalRaftRequest> = {
   size: sizeInternalRaftRequest,
   write: writeInternalRaftRequest,
   read: readInternalRaftRequest,
+};
+
+export interface History {
+  readonly id: string;
+  readonly origin: string;
+  readonly since: string;
+}
+export function sizeHistory(m: History): number {
+  let size = 0;
+  if (m.id !== "") size += 1 + sizeString(m.id);
+  if (m.origin !== "") size += 1 + sizeString(m.origin);
+  if (m.since !== "") size += 1 + sizeString(m.since);
+  return size;
+}
+export function writeHistory(m: History, out: Buffer, start: number): number {
+  let at = start;
+  if (m.id !== "") {
+    out[at++] = 10;
+    at = writeString(m.id, out, at);
+  }
+  if (m.origin !== "") {
+    out[at++] = 18;
+    at = writeString(m.origin, out, at);
+  }
+  if (m.since !== "") {
+    out[at++] = 26;
+    at = writeString(m.since, out, at);
+  }
+  return at;
+}
+export function readHistory(reader: Reader, end: number): History {
+  let id: string = "";
+  let origin: string = "";
+  let since: string = "";
+  while (reader.position < end) {
+    const tag = reader.tag(end);
+    switch (tag >>> 3) {
+      case 1:
+        reader.expect(tag, 2);
+        id = reader.string();
+        break;
+      case 2:
+        reader.expect(tag, 2);
+        origin = reader.string();
+        break;
+      case 3:
+        reader.expect(tag, 2);
+        since = reader.string();
+        break;
+      default:
+        reader.skip(tag);
+    }
+  }
+  return { id, origin, since };
+}
+export const History: Codec<History> = {
+  create: (init = {}) => ({ id: "", origin: "", since: "", ...init }),
+  size: sizeHistory,
+  write: writeHistory,
+  read: readHistory,
 };
 
 export interface EmptyResponse {}

@@ -31,6 +31,7 @@ import {
 import type { MemberData } from "./member-data.ts";
 import { membersAfter } from "./members-ahead.ts";
 import { openNospaceNote } from "./nospace-note.ts";
+import { forgetHistory, openHistory } from "./own-history.ts";
 import { reportEvery } from "./report-every.ts";
 import { restoreMachine } from "./restored-machine.ts";
 import { StartResources } from "./start-resources.ts";
@@ -44,7 +45,7 @@ const NO_HARD_STATE: HardState = { term: 0, vote: 0n, commit: 0 };
 const NO_MEMBERS: ConfState = { voters: [], learners: [] };
 
 export interface BootDeps extends JoinDeps {
-  readonly env: Pick<Env, "random">;
+  readonly env: Pick<Env, "random" | "wallClock">;
   readonly disk: Disk;
   readonly openBackend: (path: string) => Promise<Backend>;
   readonly onWalSync?: WalOptions["onSync"];
@@ -126,6 +127,7 @@ async function openData(
   refuseNewerCluster(machine.cluster);
   if (!isLogThere) {
     refuseLostLog(config, machine);
+    await forgetHistory(disk, memberDir);
     await disk.makeDirectory(config.walDir);
     await resources.lock(`${config.walDir}/lock`);
   }
@@ -145,6 +147,7 @@ async function openData(
     isFounding: isFounding(opened.restored),
     ahead: { index: hardState.commit, cluster: membersAfter(machine.cluster, committed, config.maxLearners) },
     forcedBehind: undefined,
+    history: await openHistory(deps, memberDir, { memberId, machine, restored: opened.restored }),
     nospaceNote: await openNospaceNote(disk, memberDir),
   };
 }

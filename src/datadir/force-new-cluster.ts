@@ -19,9 +19,9 @@
  * no other member can have been the leader, and this member has its own vote in that term. The new term also makes its
  * log newer than all others in later elections.
  *
- * One case remains. Members that were added after this member had lost contact are unknown to it. If they have a majority
- * in their own list, they can depose this member as soon as it is not the only voter. Both clusters have the same id, and
- * etcd's format cannot tell them apart. So the flag must not be used while the majority is only out of reach.
+ * The cluster gets a new history id. It is stored before the entries, and counts only once the log has them. Members of etcd and of
+ * earlier releases have no such id. If some were added after this member had lost contact, and have a majority in their own
+ * list, they can depose it as soon as it is not the only voter.
  */
 
 import { encode } from "../../proto/codec.ts";
@@ -33,9 +33,12 @@ import { hexId } from "../api/ids.ts";
 import type { Config } from "../config/config.ts";
 import { ConfigError } from "../config/flag-values.ts";
 import type { Cluster, ClusterMember } from "../state/machine.ts";
+import { writeHistoryFile } from "./history-file.ts";
 import { askMembers, type JoinDeps } from "./join.ts";
 import type { MemberData } from "./member-data.ts";
 import { membersAfter, membershipsOf, notOutdated } from "./members-ahead.ts";
+import { drawHistory, type HistoryDeps } from "./own-history.ts";
+import { memberDirOf } from "./state-files.ts";
 
 /**
  * With pre-vote, terms only rise with elections. Without it, a member that is cut off raises its term after each
@@ -47,7 +50,7 @@ const ASK_MS = 2_000;
 type Opened = Omit<MemberData, "unlock">;
 
 /** Writes the changes to the log. Throws ConfigError if this member must not become a cluster of its own. */
-export async function forceNewCluster(config: Config, deps: JoinDeps, opened: Opened): Promise<Opened> {
+export async function forceNewCluster(config: Config, deps: JoinDeps & HistoryDeps, opened: Opened): Promise<Opened> {
   const { memberId, clusterId, machine, restored, wal } = opened;
   const cluster = membersAfter(machine.cluster, restored.entries, config.maxLearners);
   const own = cluster.member(memberId);
@@ -66,10 +69,12 @@ export async function forceNewCluster(config: Config, deps: JoinDeps, opened: Op
   const changes = [...(own.isLearner ? [promotionOf(own.id)] : []), ...others.map(({ id }) => removalOf(id))];
   const entries = entriesOf(changes, term, end.index + 1);
   const hardState: HardState = { term, vote: memberId, commit: end.index + entries.length };
+  const history = drawHistory(deps.env, "forced");
   deps.log.warn(
     {
       "member-id": hexId(memberId),
       "cluster-id": hexId(clusterId),
+      "history-id": history.id,
       "removed-members": others.map(({ id }) => hexId(id)),
       "was-committed": restored.hardState.commit,
       "last-index": end.index,
@@ -78,12 +83,15 @@ export async function forceNewCluster(config: Config, deps: JoinDeps, opened: Op
     },
     "forcing a new cluster of this member alone: all of its log counts as committed, and all others are removed for good",
   );
+  await writeHistoryFile(deps.disk, memberDirOf(config), { ...opened.history, forced: { history, term } });
   await wal.append({ hardState, entries, mustSync: true });
+  await writeHistoryFile(deps.disk, memberDirOf(config), { history });
   const all = { ...restored, hardState, entries: [...restored.entries, ...entries] };
   return {
     ...opened,
     restored: all,
     ahead: { index: hardState.commit, cluster: membersAfter(machine.cluster, all.entries, config.maxLearners) },
+    history: { history },
     isFounding: false,
     forcedBehind: end,
   };

@@ -3,6 +3,7 @@ import type { Backend } from "../../storage/backend.ts";
 import type { MemberRecord } from "../../storage/stored-json.ts";
 import type { LogPoint, Wal } from "../../storage/wal/wal.ts";
 import type { StateMachine } from "../state/machine.ts";
+import type { HistoryRecord } from "./history-file.ts";
 import type { MembershipFrom } from "./members-ahead.ts";
 import type { NospaceNote } from "./nospace-note.ts";
 
@@ -28,6 +29,7 @@ export interface MemberData {
   readonly ahead: MembershipFrom;
   /** The end of the old log, if this start made the member a cluster of one. */
   readonly forcedBehind: LogPoint | undefined;
+  readonly history: HistoryRecord;
   readonly nospaceNote: NospaceNote;
   /** Releases the locks of the data and WAL directories. Must be called last. */
   readonly unlock: () => Promise<void>;

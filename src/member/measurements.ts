@@ -1,5 +1,6 @@
 import type { PeerTraffic } from "../peer/transport.ts";
 import type { Replica } from "../replica/replica.ts";
+import type { HistoryKeeper } from "./history/history-keeper.ts";
 import type { Upkeep } from "./upkeep/upkeep.ts";
 import type { Watches } from "./watches.ts";
 
@@ -12,7 +13,7 @@ export interface PeerMeasurements {
   readonly traffic: PeerTraffic;
 }
 
-export function measure(replica: Replica, { hub }: Watches, { memory }: Upkeep) {
+export function measure(replica: Replica, { hub }: Watches, { memory }: Upkeep, history: HistoryKeeper) {
   const { machine, backend, wal, proposals } = replica;
   return {
     isLeader: replica.isLeader,
@@ -34,6 +35,8 @@ export function measure(replica: Replica, { hub }: Watches, { memory }: Upkeep) 
     stateHeapBytes: machine.mvcc.heapBytes + machine.leases.heapBytes,
     stateHeapQuotaBytes: memory.quotaBytes,
     peers: peersOf(replica),
+    /** That of this member, and then those of the peers that have another one. */
+    histories: [{ id: replica.memberId, ...history.summary }, ...history.others.list()],
   };
 }
 

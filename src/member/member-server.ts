@@ -84,7 +84,7 @@ export function createServer(parts: MemberParts): Server {
     onCorrupt: (callback) => upkeep.corruptionAlarm.onCorrupt(callback),
     withdrawn: replica.withdrawn,
     status: () => statusOf(replica, upkeep, cluster.resignation),
-    measure: () => measure(replica, watches, upkeep),
+    measure: () => measure(replica, watches, upkeep, cluster.history),
     onLeaderChange: (callback) => roles.add(callback),
   };
 }

@@ -7,6 +7,7 @@ import { limitsOf, PATIENT } from "../api/call-limits.ts";
 import { type Config, requestTimeoutMs } from "../config/config.ts";
 import { refuseSecondLife } from "../datadir/join.ts";
 import { type MemberData, release } from "../datadir/member-data.ts";
+import { memberDirOf } from "../datadir/state-files.ts";
 import type { PeerCallbacks, PeerHttpHandler, PeerIdentity, PeerTransport } from "../peer/transport.ts";
 import type { Env } from "../platform/env.ts";
 import { QuietLog } from "../platform/quiet-log.ts";
@@ -25,6 +26,8 @@ import { strainText } from "./cluster/resignation.ts";
 import { versionsOf } from "./cluster/versions.ts";
 import { CountedChanges } from "./counted-changes.ts";
 import { Donor } from "./healing/donor.ts";
+import { HistoryKeeper } from "./history/history-keeper.ts";
+import { KnownHistory } from "./history/known-history.ts";
 import { LeaseKeeper } from "./leases/lease-keeper.ts";
 import { createServer, type MemberParts, RoleListeners } from "./member-server.ts";
 import { createPeerRoutes } from "./peer-routes.ts";
@@ -85,9 +88,10 @@ export async function startMember(config: Config, data: MemberData, deps: Member
   let close = (): Promise<void> => release(data);
   try {
     const inbox = new PeerInbox(new Admission(data.memberId, data.machine, data.ahead));
-    const transport = await deps.createTransport(identityOf(config, data), inbox);
+    const known = new KnownHistory(deps, memberDirOf(config), data.history);
+    const transport = await deps.createTransport(identityOf(config, data, known), inbox);
     close = () => transport.close().finally(() => release(data));
-    const parts = createParts(config, data, deps, transport, inbox);
+    const parts = createParts(config, data, deps, transport, inbox, known);
     close = () => parts.replica.stop();
     return run(parts);
   } catch (error) {
@@ -103,6 +107,7 @@ function createParts(
   deps: MemberDeps,
   transport: PeerTransport,
   inbox: PeerInbox,
+  known: KnownHistory,
 ): MemberParts {
   const { env, clock = env, log, onFatal, heapBytes = Number.POSITIVE_INFINITY } = deps;
   const { machine } = data;
@@ -120,7 +125,8 @@ function createParts(
   const leases = new LeaseKeeper(replica, clock);
   const upkeep = new Upkeep(replica, { clock, heapBytes, nospaceNote: data.nospaceNote, onFatal });
   if (deps.onCorrupt !== undefined) upkeep.corruptionAlarm.onCorrupt(deps.onCorrupt);
-  const cluster = new ClusterKeeper(replica, data, formerLife, deps.onRemoved);
+  const history = new HistoryKeeper(replica, data, known);
+  const cluster = new ClusterKeeper(replica, data, formerLife, history, deps.onRemoved);
   const roles = new RoleListeners();
   const parts = { replica, access, watches, leases, upkeep, cluster, roles };
   inbox.open({
@@ -137,7 +143,7 @@ function createParts(
 
 function run(parts: MemberParts): Member {
   const { replica, access, watches, leases, upkeep, cluster, roles } = parts;
-  replica.run([access, watches, leases, upkeep, cluster, roles, new CountedChanges(replica.observer)]);
+  replica.run([access, watches, leases, upkeep, cluster.history, cluster, roles, new CountedChanges(replica.observer)]);
   const checkOwnStore = () => upkeep.corruptionCheck.checkOwnStore();
   const ready = replica.config.initialCorruptCheck ? cluster.ready.then(checkOwnStore) : cluster.ready;
   // If the member stops before it is ready, only callers that await `ready` get the error.
@@ -159,8 +165,9 @@ function run(parts: MemberParts): Member {
   };
 }
 
-function identityOf(config: Config, { memberId, clusterId, machine }: MemberData): PeerIdentity {
+function identityOf(config: Config, { memberId, clusterId, machine }: MemberData, history: KnownHistory): PeerIdentity {
   return {
+    history,
     memberId,
     clusterId,
     get serverVersion() {
@@ -209,6 +216,7 @@ function routesOf({ replica, access, leases, upkeep, cluster }: MemberParts): Pe
     },
     readBarrier: () => replica.reads.barrier(PATIENT),
     hashKv: (revision, isFresh) => upkeep.hashes.ask(revision, isFresh),
+    history: (question) => cluster.history.answer(question),
     strain: () => strainText(replica),
     position: () => positionOf(replica.machine),
     versions: () => versionsOf(members, config.etcdVersion),

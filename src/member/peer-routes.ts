@@ -13,6 +13,7 @@ import type { Credentials } from "../api/caller.ts";
 import { ApiError, errors } from "../api/errors.ts";
 import { hexId } from "../api/ids.ts";
 import { SEGMENTS_FORMAT } from "../datadir/store-file.ts";
+import { HISTORY_PATH } from "../peer/history-claim.ts";
 import type { HttpHeaders, PeerHttpAnswer, PeerHttpHandler } from "../peer/transport.ts";
 import { withAnnounced } from "../replica/former-life.ts";
 import { SNAPSHOT_FORMAT_PATH } from "../replica/snapshots/snapshot-receiver.ts";
@@ -36,6 +37,7 @@ export interface PeerRouteDeps {
   readonly readBarrier: () => Promise<void>;
   readonly hashKv: (revision: number, isFresh: boolean) => Promise<KvHash>;
   readonly position: () => Position;
+  readonly history: (question: Buffer) => Promise<PeerHttpAnswer>;
   readonly strain: () => string;
   readonly donate: (to: bigint) => Promise<Donation>;
   readonly versions: () => Versions;
@@ -68,6 +70,8 @@ export function createPeerRoutes(deps: PeerRouteDeps): PeerHttpHandler {
         return method === "GET" ? hashAnswer(deps, body) : wrongMethod("GET");
       case "/downgrade/enabled":
         return method === "GET" ? downgradeAnswer(deps) : wrongMethod("GET");
+      case HISTORY_PATH:
+        return method === "GET" ? deps.history(body) : wrongMethod("GET");
       case STRAIN_PATH:
         return method === "GET" ? text(200, deps.strain()) : wrongMethod("GET");
       case SNAPSHOT_FORMAT_PATH:

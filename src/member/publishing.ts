@@ -5,14 +5,20 @@ import type { FormerLife } from "../replica/former-life.ts";
 import type { Replica } from "../replica/replica.ts";
 import { sleep } from "../replica/timers.ts";
 import type { Departure } from "./cluster/departure.ts";
+import type { HistoryKeeper } from "./history/history-keeper.ts";
 
 /**
  * Announces this member's name and client URLs through the log, and resolves when the cluster version is known. The
  * member can then serve clients. Rejects if the member stops before that, or must not announce itself.
  */
-export async function publish(replica: Replica, formerLife: FormerLife, departure: Departure): Promise<void> {
+export async function publish(
+  replica: Replica,
+  formerLife: FormerLife,
+  departure: Departure,
+  history: HistoryKeeper,
+): Promise<void> {
   const { env, log, memberId } = replica;
-  const { name, advertiseClientUrls, heartbeatMs } = replica.config;
+  const { name, heartbeatMs } = replica.config;
   const { cluster } = replica.machine;
   const throwIfStopping = (): void => {
     if (replica.isStopping) throw errors.stopped;
@@ -37,8 +43,7 @@ export async function publish(replica: Replica, formerLife: FormerLife, departur
       await replica.reads.barrier(PATIENT);
       mayAnnounce ??= formerLife.mayAnnounce(cluster.members());
       if (!mayAnnounce) break;
-      const memberAttributes = { name, clientUrls: [...advertiseClientUrls] };
-      await replica.propose({ clusterMemberAttrSet: { memberID: memberId, memberAttributes } });
+      await history.announce();
       break;
     } catch (error) {
       log.warn({ error: String(error) }, "failed to publish local member to cluster through raft; trying again");

@@ -83,7 +83,8 @@ export class PeerRouter {
 
   #serve(request: IncomingMessage, response: ServerResponse): Reply | Promise<Reply> {
     const path = (request.url ?? "").split("?", 1)[0] as string;
-    if (this.#isOfOtherHistory(request, path)) return refusal(412, HISTORY_MISMATCH);
+    // Not logged here, because it is normal until a new member has learned its history.
+    if (this.#isOfOtherHistory(request, path)) return { status: 412, body: `${HISTORY_MISMATCH}\n` };
     if (path === "/raft" || path === SNAPSHOT_PATH || path === SEGMENTS_PATH) {
       const from = this.#checkPost(request);
       if (typeof from !== "bigint") return from;

@@ -87,7 +87,7 @@ export class Replica {
   readonly #logCutter: LogCutter;
   readonly #withdrawal = new AbortController();
   /** Aborted by `withdraw`. */
-  readonly withdrawn = this.#withdrawal.signal;
+  readonly withdrawn: AbortSignal = this.#withdrawal.signal;
   #disconnecting: Promise<void> | undefined;
   #parts: readonly Part[] = [];
   #leader = 0n;
@@ -247,6 +247,12 @@ export class Replica {
       this.#confirming = { round, term, done };
     }
     return this.#confirming.done;
+  }
+
+  /** Closes the streams to all peers, and opens new ones. */
+  reconnect(): void {
+    this.transport.setPeers([]);
+    this.#setPeers();
   }
 
   /** Called when a part has removed compacted rows. */

@@ -52,7 +52,7 @@ export interface CommandCost<Request> {
   passesAlarm?(request: Request): boolean;
 }
 
-export type CommandName = Exclude<keyof InternalRaftRequest, "ID" | "header" | "v2">;
+export type CommandName = Exclude<keyof InternalRaftRequest, "ID" | "header" | "v2" | "history">;
 
 /** Definitions by the name of their field in InternalRaftRequest. */
 export type CommandDefinitions = {

@@ -5,6 +5,7 @@
 import { performance } from "node:perf_hooks";
 
 export const realImmediate = setImmediate;
+const RealDate = Date;
 
 /** Properties that can be replaced. */
 function slots(owner: object, ...names: readonly string[]) {
@@ -30,7 +31,9 @@ export interface RealWorldGuard {
 export function createRealWorldGuard(onReached: (what: string) => void): RealWorldGuard {
   const saved = SLOTS.map(({ owner, name }) => owner[name]);
   const refusals = SLOTS.map(({ name }) => {
-    const refuse = function refused(): never {
+    const refuse = function refused(time?: unknown): Date {
+      // A date of a given time does not read the clock.
+      if (name === "Date" && new.target && typeof time === "number") return new RealDate(time);
       onReached(name);
       throw new Error(`simulated code reached the real ${name}`);
     };

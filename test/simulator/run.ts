@@ -5,6 +5,7 @@ import { Counter } from "./collections.ts";
 import { Faults } from "./faults/faults.ts";
 import { History, type Operation, type RunFacts, type Violation } from "./history.ts";
 import { attachProbeCheckers, type Checked, checkHistory } from "./judge.ts";
+import { loseMajority } from "./lost-majority.ts";
 import type { Machine } from "./machine.ts";
 import type { LifeDeps } from "./member-life.ts";
 import { Operator } from "./operator.ts";
@@ -66,12 +67,13 @@ const TICK_MS = 1_000;
 /** Runs one seed, from the first start to the last check. */
 export async function runPlan(drawn: Plan, options: RunOptions = {}): Promise<RunResult> {
   // The released version does not know the flag.
-  const plan = options.released === undefined ? drawn : { ...drawn, heals: false };
+  const plan = options.released === undefined ? drawn : { ...drawn, heals: false, losesMajority: false };
   const before = process.cpuUsage();
   options.released?.setLimits(limitsOfPlan(plan));
   const run = new Run(plan, await prepareFounders(plan), options);
   const { world, history, counts } = run.simulation;
   await world.run();
+  if (plan.losesMajority && history.violations.length === 0) await loseMajority(run.simulation, factsOf(plan));
   const checked = run.judge();
   if (options.recorder !== undefined) options.recorder.result = { history, checked };
   const operations = new Counter();

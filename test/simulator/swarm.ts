@@ -230,6 +230,8 @@ function drawCluster(seed: string) {
     leaseCheckpoints: random.split("lease checkpoints").chance(0.2),
     /** Members run with --heal, so they return after damage to their disks. */
     heals: random.split("healing").chance(0.4),
+    /** At the end, a majority loses its disks and founds the cluster again (lost-majority.ts). */
+    losesMajority: random.split("lost majority").chance(0.4),
     workload: drawWorkload(random, clients),
     membership: drawMembership(new Random(seed).split("membership")),
     users: drawUsers(new Random(seed).split("users")),

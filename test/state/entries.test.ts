@@ -11,7 +11,7 @@ import { compare, dump, op, putRequest, Session, unknownCommand } from "./harnes
 
 const AUTH_READS = ["authStatus", "authUserGet", "authUserList", "authRoleGet", "authRoleList"];
 
-const everyPayload: Required<Command> = {
+const everyPayload: Required<Omit<Command, "history">> = {
   range: pb.RangeRequest.create({ key: "a" }),
   put: putRequest("a"),
   deleteRange: pb.DeleteRangeRequest.create({ key: "a" }),

@@ -1,6 +1,7 @@
 import type { Server } from "../../member/server.ts";
 import type { Observer } from "../../platform/observer.ts";
 import { addGrpcMetrics } from "./grpc-metrics.ts";
+import { addHistoryMetrics } from "./history-metrics.ts";
 import { MetricPage } from "./metric-page.ts";
 import { addPeerMetrics } from "./network-metrics.ts";
 import type { ReadMetrics } from "./process-metrics.ts";
@@ -20,6 +21,7 @@ export function createMetrics(server: Server, observer: Observer, ofProcess: Rea
   addKeyMetrics(page, server);
   addWatchAndLeaseMetrics(page, server, observer);
   addPeerMetrics(page, server);
+  addHistoryMetrics(page, server);
   addSnapshotMetrics(page, observer);
   addGrpcMetrics(page, observer);
   return async () => `${await page.registry.metrics()}${await ofProcess()}`;

@@ -10,6 +10,7 @@ import type { Part } from "../../replica/part.ts";
 import type { Replica } from "../../replica/replica.ts";
 import type { Trouble } from "../../replica/strain.ts";
 import type { Applied } from "../../state/machine.ts";
+import type { HistoryKeeper } from "../history/history-keeper.ts";
 import { publish } from "../publishing.ts";
 import { ClusterVersion, versionGuard } from "./cluster-version.ts";
 import { Departure } from "./departure.ts";
@@ -26,6 +27,7 @@ export class ClusterKeeper implements Part {
   readonly membership: Membership;
   readonly version: ClusterVersion;
   readonly departure: Departure;
+  readonly history: HistoryKeeper;
   readonly #replica: Replica;
   readonly #data: MemberData;
   readonly #formerLife: FormerLife;
@@ -37,13 +39,20 @@ export class ClusterKeeper implements Part {
     this.#setReady = resolve;
   });
 
-  constructor(replica: Replica, data: MemberData, formerLife: FormerLife, onRemoved: () => void) {
+  constructor(
+    replica: Replica,
+    data: MemberData,
+    formerLife: FormerLife,
+    history: HistoryKeeper,
+    onRemoved: () => void,
+  ) {
     const { config, env, log, machine, memberId, raft, transport } = replica;
     const { cluster } = machine;
     const softState = (): SoftState => replica.role;
     const common = { env, log, memberId, cluster, raft, transport, softState };
     this.#replica = replica;
     this.#data = data;
+    this.history = history;
     this.#formerLife = formerLife;
     this.leadership = new Leadership({
       ...common,
@@ -80,7 +89,7 @@ export class ClusterKeeper implements Part {
     if (machine.cluster.isRemoved(memberId)) this.departure.leave("applied");
     this.#formerLife.start();
     if (config.initialElectionTickAdvance) advanceFirstElection(this.#replica);
-    const published = publish(this.#replica, this.#formerLife, this.departure);
+    const published = publish(this.#replica, this.#formerLife, this.departure, this.history);
     // The error is for callers that await `ready`.
     this.ready.then(
       () => warnOfOtherLimit(config.maxLearners, machine.cluster, log),

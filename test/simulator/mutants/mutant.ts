@@ -51,6 +51,7 @@ export type Checker =
   | "permissions"
   | "answers-permitted"
   | "store"
+  | "histories"
   | "second life"
   | "damaged log"
   | "member";

@@ -1,5 +1,6 @@
 import { UsageError } from "../../harness.ts";
 import { healingMutants } from "./healing.ts";
+import { historyMutants } from "./histories.ts";
 import { membershipMutants } from "./membership.ts";
 import type { Mutant } from "./mutant.ts";
 import { raftMutants } from "./raft.ts";
@@ -18,6 +19,7 @@ export const mutants: readonly Mutant[] = [
   ...storeMutants,
   ...snapshotMutants,
   ...healingMutants,
+  ...historyMutants,
   ...stateMutants,
   ...serverMutants,
   ...slowLeaderMutants,

@@ -1,0 +1,19 @@
+/** What the log, `doctor` and `inspect` say about histories. */
+
+export const HISTORY_ADVICE =
+  "Choose one history. Stop the members of the other one, and move their data directories away. If the chosen one has a " +
+  "majority, start them with --heal and --initial-cluster-state=existing, or add them as new members. Otherwise start its most " +
+  "recent member with --force-new-cluster, and add the others as new members.";
+
+export interface HistoryContent {
+  readonly history: { readonly id: string; readonly origin: string; readonly since: string } | undefined;
+  readonly revision?: number | undefined;
+  readonly keys?: number | undefined;
+}
+
+/** Such as "history 0123456789abcdef (founded 2026-01-31T12:00:00Z) with 3 keys at revision 7". */
+export function historyText({ history, revision, keys }: HistoryContent): string {
+  const name = history ? `history ${history.id} (${history.origin} ${history.since})` : "a history without an id";
+  const content = keys === undefined ? "" : ` with ${keys} ${keys === 1 ? "key" : "keys"}`;
+  return `${name}${content}${revision === undefined ? "" : ` at revision ${revision}`}`;
+}
