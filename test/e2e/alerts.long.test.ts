@@ -1,9 +1,12 @@
 import { randomBytes } from "node:crypto";
-import { afterAll, beforeAll, describe, expect, test } from "vitest";
+import { mkdtemp, rm, writeFile } from "node:fs/promises";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
+import { afterAll, beforeAll, describe, expect, onTestFinished, test } from "vitest";
 import { type Cluster, quorate, startCluster } from "./cluster.ts";
 import { patient, run } from "./etcdctl.ts";
 import { hangDisk, MAY_HANG } from "./hanging-disk.ts";
-import { alertQueries, dashboardQueries } from "./monitoring.ts";
+import { alertQueries, alertsFile, dashboardQueries } from "./monitoring.ts";
 import { hasPrometheus, Prometheus } from "./prometheus.ts";
 import { until } from "./until.ts";
 
@@ -89,4 +92,29 @@ describe.skipIf(!hasPrometheus)("Prometheus with the project's own rules", () =>
     const { stdout } = await run(quorate, ["alarm", "list", "--names", `--endpoints=${cluster.endpoints}`, ...patient]);
     expect(stdout).toMatch(new RegExp(`│ NOSPACE │ +${name} │ +${id} │`));
   });
+});
+
+test.skipIf(!hasPrometheus)("a learner does not count for the majority, whether it is up or down", async () => {
+  const directory = await mkdtemp(join(tmpdir(), "quorate-alerts-"));
+  onTestFinished(() => rm(directory, { recursive: true }));
+  const series = (name: string, instance: string, values: string) => ({
+    series: `${name}{job="quorate",instance="${instance}"}`,
+    values,
+  });
+  const up = { a: "1x60", b: "1x30 0x30", c: "0x60", x: "1 0x30 1x30", y: "1 0x30 1x30" };
+  const input_series = [
+    ...Object.entries(up).map(([instance, values]) => series("up", instance, values)),
+    ...["x", "y"].map((instance) => series("etcd_server_is_learner", instance, "1 stale")),
+  ];
+  const expr = 'count(ALERTS{alertname="QuorateNoMajority"})';
+  const promql_expr_test = [
+    { expr, eval_time: "20m", exp_samples: [] },
+    { expr, eval_time: "50m", exp_samples: [{ value: 1 }] },
+  ];
+  const file = join(directory, "test.yml");
+  await writeFile(
+    file,
+    JSON.stringify({ rule_files: [alertsFile], tests: [{ interval: "1m", input_series, promql_expr_test }] }),
+  );
+  expect(await run("promtool", ["test", "rules", file])).toMatchObject({ code: 0, stderr: "" });
 });
