@@ -2,12 +2,14 @@
 import { mkdir, readdir, rm } from "node:fs/promises";
 import { join } from "node:path";
 import { rpcs } from "../../../proto/generated/services.ts";
+import { DATA_LOST } from "../../api/data-lost.ts";
 import { hexId } from "../../api/ids.ts";
 import type { Connection } from "../../connect/connection.ts";
 import { hasTlsCause } from "../../connect/tls-causes.ts";
 import type { ClientDeps, Run } from "../subcommand.ts";
 import type { Action, Call } from "./command.ts";
 import { badArguments, CommandFailure, Exit, isRequestError, requestMessage } from "./failure.ts";
+import { lastCopy, whenLost } from "./last-copy.ts";
 import type { Session } from "./session.ts";
 import { saveSnapshot } from "./snapshots.ts";
 
@@ -26,6 +28,8 @@ interface Source {
   readonly clusterId: string;
   /** The backup contains at least this revision. */
   readonly revision: number;
+  /** Only set by `lastCopy`. */
+  readonly unasked?: readonly string[];
 }
 
 /** `status` is the subcommand that reads all rows of a file. */
@@ -42,7 +46,11 @@ export const backupWith =
     await mkdir(directory, { recursive: true, mode: 0o700 });
     const { source, name, keys } = await saveFromAny(call, directory, await loadStatus());
     deps.out(`Saved and checked ${join(directory, name)}: ${keys} ${keys === 1 ? "key" : "keys"}\n`);
-    if (keep > 0) await prune(directory, name, source, keep, deps);
+    if (source.unasked?.length) {
+      const doubt = `no majority has confirmed this backup, and ${source.unasked.join(", ")} may have later writes`;
+      throw new CommandFailure(Exit.failed, doubt, "Name all members that still run in --endpoints.");
+    }
+    if (keep > 0 && source.unasked === undefined) await prune(directory, name, source, keep, deps);
   };
 
 /** Tries the endpoints in their order. */
@@ -50,8 +58,7 @@ async function saveFromAny({ flags, session, deps }: Call, directory: string, st
   const failures: string[] = [];
   /** Set with the first download. Before it, an interrupt ends the process. */
   let interrupted: AbortSignal | undefined;
-  for (const address of await session.addresses) {
-    const source = await currentMember(session, address);
+  for await (const [address, source] of sources(session)) {
     if (typeof source === "string") {
       failures.push(`  ${address}: ${source}`);
       continue;
@@ -88,6 +95,17 @@ async function saveFromAny({ flags, session, deps }: Call, directory: string, st
   );
 }
 
+async function* sources(session: Session): AsyncGenerator<readonly [address: string, source: Source | string]> {
+  let isAnyLost = false;
+  for (const address of await session.addresses) {
+    const source = await currentMember(session, address);
+    isAnyLost ||= source === DATA_LOST.message;
+    yield [address, source];
+  }
+  const last = isAnyLost ? await lastCopy(session) : undefined;
+  if (last !== undefined) yield [last.address, last];
+}
+
 /**
  * Returns the member, or why it is no source. A member that is cut off would give an old state. One that answers a linearizable
  * read has all acknowledged writes.
@@ -95,7 +113,11 @@ async function saveFromAny({ flags, session, deps }: Call, directory: string, st
 async function currentMember(session: Session, address: string): Promise<Source | string> {
   try {
     const connection = await session.connect([address]);
-    const { header } = await connection.call(rpcs.KVRange, { key: "\0", countOnly: true }, { isRepeatable: true });
+    const { header } = await connection.call(
+      rpcs.KVRange,
+      { key: "\0", countOnly: true },
+      { isRepeatable: true, signal: whenLost(connection) },
+    );
     return { connection, clusterId: hexId(header?.clusterId ?? 0n), revision: header?.revision ?? 0 };
   } catch (error) {
     if (isRequestError(error) && (error.reason === "userEmpty" || error.reason === "permissionDenied")) {
