@@ -126,7 +126,13 @@ export class PeerRouter {
       this.#addRemote(from, request);
       return refusal(404, "error sender not found");
     }
-    if (header(request.headers, "x-raft-to") !== formatId(identity.memberId)) return refusal(412, "to field mismatch");
+    const [own, to] = [formatId(identity.memberId), header(request.headers, "x-raft-to")];
+    if (to !== own) {
+      // Start scripts wait for this text.
+      const fields = { "local-member-id": own, "remote-peer-id-from": id, "remote-peer-id-header": to };
+      this.#quietLog.warn(fields, "ignored streaming request; ID mismatch");
+      return refusal(412, "to field mismatch");
+    }
     response.writeHead(200, { "Transfer-Encoding": "chunked" });
     response.flushHeaders();
     hooks.acceptStream(from, type, response);

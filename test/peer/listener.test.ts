@@ -58,6 +58,7 @@ describe("a member's peer listener", () => {
     const headers = { ...good, "X-Raft-To": "1" };
     const answer = await call(member.port, "GET", "/raft/stream/message/ab", headers);
     expect([answer.status, answer.text]).toEqual([412, "to field mismatch\n"]);
+    expect(member.logged("ignored streaming request; ID mismatch")).toBe(true);
   });
 
   it("refuses a removed member with 410 for streams and 403 for POSTs", async () => {
