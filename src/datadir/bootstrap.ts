@@ -18,6 +18,7 @@ import { HEAL_ADVICE, LostDataError, refuseHalfHealed } from "./damaged-data.ts"
 import { type AdoptionDeps, adoptEtcd } from "./etcd/adoption.ts";
 import { refuseEtcdData } from "./etcd/etcd-refusal.ts";
 import { refuseLowerVersion, refuseNewerCluster } from "./etcd/etcd-version.ts";
+import { ensurePlaceholder, hasPlaceholder } from "./etcd/placeholder.ts";
 import { forceNewCluster, refuseTornForce } from "./force-new-cluster.ts";
 import { foundingOf } from "./founding.ts";
 import {
@@ -79,12 +80,14 @@ export async function bootstrap(config: Config, deps: BootDeps): Promise<MemberD
   // If the configuration or the other members do not allow a first start, it must not leave any files behind.
   const { state } = stateFiles(memberDirOf(config));
   const isFirst = !isLogThere && (await disk.list(state)).length === 0;
+  if (isFirst) await refuseLonePlaceholder(disk, config);
   const planned = isFirst ? await firstStart(config, deps) : undefined;
 
   const resources = new StartResources(disk);
   try {
     const opened = await openData(config, deps, planned, resources, adopted);
     if (!config.forceNewCluster) refuseTornForce(config, opened);
+    await ensurePlaceholder(disk, memberDirOf(config), log);
     const { unlock } = resources;
     return { ...(config.forceNewCluster ? await forceNewCluster(config, deps, opened) : opened), unlock };
   } catch (error) {
@@ -173,6 +176,15 @@ async function refuseUnfinished(disk: Disk, config: Config): Promise<void> {
   throw new ConfigError(
     `${config.dataDir} contains the remains of an interrupted restore, and there is no log in ${config.walDir}: remove ` +
       "the directory and restore it again, or set the --wal-dir of this member; nothing was changed",
+  );
+}
+
+async function refuseLonePlaceholder(disk: Disk, config: Config): Promise<void> {
+  const memberDir = memberDirOf(config);
+  if (!(await hasPlaceholder(disk, memberDir))) return;
+  throw new LostDataError(
+    `there is no log in ${config.walDir} and no state store, and the placeholder ${memberDir}/snap/db contains no data: ` +
+      `restore a backup, ${HEAL_ADVICE}, or remove ${memberDir} to start as a new member; nothing was changed`,
   );
 }
 

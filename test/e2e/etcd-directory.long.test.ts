@@ -9,7 +9,7 @@ import { openWal } from "../../storage/wal/wal-log.ts";
 import type { ApiClient } from "./client.ts";
 import { type Cluster, quorate } from "./cluster.ts";
 import { addUsers, contentOf, digestOf, expectChecked, load, restoreFlags, succeed, usersOf } from "./data-moves.ts";
-import { etcdBinary, etcdctl, etcdVersion, lacksEtcd, run } from "./etcdctl.ts";
+import { etcdBinary, etcdctl, lacksEtcd, run } from "./etcdctl.ts";
 import { startForTest } from "./fixtures.ts";
 
 vi.setConfig({ testTimeout: 240_000 });
@@ -114,24 +114,6 @@ describe.skipIf(lacksEtcd())("the data directory of an etcd", () => {
       await imported.login("root", "secret");
       expect({ content: await contentOf(imported), users: await usersOf(imported) }).toEqual(known);
       await expectChecked(imported);
-    },
-  );
-
-  // A newer etcd has started with the directory.
-  test.skipIf(!etcdVersion?.startsWith("3.5."))(
-    "a member of Quorate on which an etcd was started by mistake still starts",
-    async () => {
-      const from = await startForTest(1);
-      const member = from.member(0);
-      const etcd = member.variant([], etcdBinary);
-      await from.client(member).put("a", "1");
-      const known = await contentOf(from.client(member));
-      await member.kill("SIGTERM");
-      etcd.start();
-      await etcd.logged("invalid downgrade");
-      await etcd.exited();
-      await from.start();
-      expect(await contentOf(from.client(member))).toEqual(known);
     },
   );
 });

@@ -159,8 +159,8 @@ test("after a power failure at any operation, etcd or Quorate can start", async 
       seen.add("Quorate");
     }
     expect(await adopted(survivor)).toEqual(CONTINUED);
-    // An empty file, at which an etcd exits that is started by mistake.
-    expect(await survivor.disk.list("/a/member")).toContain("snap");
+    // The placeholder, at which an etcd exits that is started by mistake.
+    expect(await survivor.disk.list(SNAP_DIR)).toEqual(["db"]);
     expect(await hasEtcdDatabase(survivor.disk, "/a/member")).toBe(false);
   }
   expect([...seen].sort()).toEqual(["Quorate", "both", "etcd"]);
