@@ -8,6 +8,7 @@ import { request as requestHttps } from "node:https";
 import { text } from "node:stream/consumers";
 import { type Config, parseConfig } from "../config/config.ts";
 import { type Address, parseAddress } from "../platform/address.ts";
+import { ONLY_IF_READY } from "../platform/listener.ts";
 import { commandLineOf } from "../platform/process-name.ts";
 import { withSecurityLevel } from "../platform/tls/tls-context.ts";
 import type { Run, Terminal } from "./subcommand.ts";
@@ -19,7 +20,7 @@ const LOOPBACK: ReadonlyMap<string, string> = new Map([
   ["::", "::1"],
 ]);
 
-/** The member opens its client port only when it is ready. So it serves its clients, although it refused this one. */
+/** Only a ready member begins a handshake for ONLY_IF_READY. So it serves its clients, although it refused this one. */
 class RefusedCertificate extends Error {
   override readonly message = "ready; /health needs the certificate of a client";
 }
@@ -66,7 +67,13 @@ function ask(config: Config): Promise<IncomingMessage> {
   return new Promise((resolve, reject) => {
     const request = address.isSecure
       ? requestHttps(
-          { ...options, ...withSecurityLevel(identityOf(config)), ca: [], rejectUnauthorized: false },
+          {
+            ...options,
+            ...withSecurityLevel(identityOf(config)),
+            servername: ONLY_IF_READY,
+            ca: [],
+            rejectUnauthorized: false,
+          },
           resolve,
         )
       : requestHttp(options, resolve);
@@ -75,7 +82,9 @@ function ask(config: Config): Promise<IncomingMessage> {
     request.on("timeout", () => request.destroy(new Error(`no answer within ${TIMEOUT_MS} ms`)));
     request.on("error", (error: NodeJS.ErrnoException) => {
       const isRefused = isSecured && /^(ECONNRESET|ERR_SSL_.*)$/.test(error.code ?? "");
-      reject(isRefused ? new RefusedCertificate() : error);
+      const isUnready = address.isSecure && !isSecured && error.code === "ECONNRESET";
+      if (isUnready) reject(new Error(`the member is not ready: ${error.message}`));
+      else reject(isRefused ? new RefusedCertificate() : error);
     });
     request.end();
   });

@@ -45,7 +45,14 @@ export class MemberPorts {
     if (this.#listeners !== undefined) return this.#listeners;
     const [config, options] = [this.#config, this.#options];
     const { env, logger, tls, maxConnections } = options;
-    const common = { handshakeTimeoutMs: HANDSHAKE_TIMEOUT_MS, sharesPorts: config.sharesPorts, tls, env, logger };
+    const common = {
+      handshakeTimeoutMs: HANDSHAKE_TIMEOUT_MS,
+      sharesPorts: config.sharesPorts,
+      isReady: this.#room.isReady,
+      tls,
+      env,
+      logger,
+    };
     const clients = await listenClient(absentClientServers(config, this.#reason, options), {
       ...common,
       maxConnections: maxConnections.clients,

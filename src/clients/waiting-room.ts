@@ -15,7 +15,7 @@ const FRAME_HEAD_BYTES = 9;
 const PROBE = /^GET \/(livez|readyz|health|metrics)/;
 
 /** What the member can serve: no gRPC method, only its status and member list, or everything. */
-export type Offer = "nothing" | "status" | "everything";
+type Offer = "nothing" | "status" | "everything";
 
 interface SentAway {
   readonly source: string | undefined;
@@ -38,6 +38,8 @@ export class WaitingRoom {
   constructor(env: Env) {
     this.#env = env;
   }
+
+  readonly isReady = (): boolean => this.#offer === "everything";
 
   offer(offer: Offer): void {
     this.#offer = offer;
@@ -63,7 +65,7 @@ export class WaitingRoom {
 
   /** Calls `serve` now or later, or closes the connection. The socket is paused, and has all its bytes then. */
   admit(socket: Socket, isHttp2: boolean, serve: () => void): void {
-    if (this.#offer === "everything" || (!isHttp2 && !this.#isExpected)) serve();
+    if (this.isReady() || (!isHttp2 && !this.#isExpected)) serve();
     else this.#hold(socket, isHttp2, serve);
   }
 

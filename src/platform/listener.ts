@@ -23,6 +23,8 @@ export interface ListenerOptions {
   readonly sharesPorts?: boolean;
   /** Listening sockets that an earlier listener left for this one, or that this one leaves for the next. */
   readonly keptPorts?: KeptPorts | undefined;
+  /** While it returns false, a TLS connection to the server name ONLY_IF_READY is closed before its handshake. */
+  readonly isReady?: () => boolean;
   /** Needed for URLs whose scheme uses TLS. */
   readonly tls?: Omit<TlsGateOptions, "handshakeTimeoutMs" | "env" | "logger">;
   readonly env: Env;
@@ -40,6 +42,9 @@ const IDLE_PER_SOURCE = 5_000;
  * loop. With its own default of 511, the kernel drops connections when many clients reconnect at the same time.
  */
 const BACKLOG = 4_096;
+
+/** Lets a health check without a client certificate find out whether the member is ready. */
+export const ONLY_IF_READY = "ready.quorate.invalid";
 
 /** The first byte of a TLS connection. No request of HTTP begins with it. */
 const TLS_HANDSHAKE = 0x16;
@@ -171,11 +176,12 @@ export class Listener {
   }
 
   #secured(schemes: Place["schemes"], serve: Serve, gate: TlsGate): Serve {
-    const { env, handshakeTimeoutMs: timeoutMs } = this.#options;
+    const { env, handshakeTimeoutMs: timeoutMs, isReady } = this.#options;
     return (socket) => {
       const late = (): void => gate.timedOut(socket);
       peek(socket, { env, timeoutMs, late, decide: protocolOf }, (protocol) => {
         if (protocol === "other" && schemes === "both") serve(socket);
+        else if (protocol === "check" && isReady?.() === false) socket.destroy();
         else this.#handshakes.add(socket, () => gate.accept(socket));
       });
     };
@@ -232,11 +238,12 @@ function logFailures(server: Server, urls: readonly string[], endpoint: string, 
 }
 
 /** Returns undefined until the first message of TLS is complete. Until then, a connection needs no memory for TLS. */
-function protocolOf(seen: Buffer): "tls" | "other" | undefined {
+function protocolOf(seen: Buffer): "tls" | "check" | "other" | undefined {
   if (seen[0] !== TLS_HANDSHAKE) return "other";
   if (seen.length < RECORD_HEAD_BYTES) return undefined;
   const length = Math.min(RECORD_HEAD_BYTES + seen.readUInt16BE(3), LONGEST_HELLO_BYTES);
-  return seen.length < length ? undefined : "tls";
+  if (seen.length < length) return undefined;
+  return seen.includes(ONLY_IF_READY) ? "check" : "tls";
 }
 
 /** Two URLs of the same address share a socket if one of them uses TLS and the other does not, as in etcd. */

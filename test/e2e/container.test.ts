@@ -91,6 +91,15 @@ describe("the health check of the image", () => {
     expect(await check(pid)).toMatchObject({ code: 1, stdout: expect.stringContaining("no member runs here") });
   });
 
+  test("fails without a majority, also if the member refuses its own certificate", async () => {
+    const certificates = new Certificates();
+    certificates.files.write("member", certificates.authority.issue("member", "serverAuth"));
+    const member = forTest(await createSecureCluster(certificates, [quorate, quorate])).member(0);
+    member.start();
+    await member.logged("joined the cluster's peers");
+    expect(await check(member.pid)).toMatchObject({ code: 1, stdout: expect.stringContaining("not ready") });
+  });
+
   test.each([
     ["both", '{"health":"true","reason":""}\n'],
     ["serverAuth", "ready; /health needs the certificate of a client\n"],

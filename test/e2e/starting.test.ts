@@ -40,6 +40,8 @@ test("all ports are open, and /livez answers, before the member has any data", a
   }
   expect(await ask(member.clientPort, "/v3/maintenance/status")).toMatch(/^503 .*"code": ?14/);
   expect(await ask(member.clientPort, "/v3/watch")).toMatch(/^503 .*is starting/);
+  const doctor = await run(quorate, ["doctor", `--endpoints=${member.endpoint}`, ...patient]);
+  expect(doctor.stdout).toContain("the member is starting");
   expect(await member.kill("SIGTERM")).toEqual({ code: null, signal: "SIGTERM" });
 });
 

@@ -15,6 +15,7 @@ import { type Handshake, shakeHands } from "./handshake.ts";
 export type FailureKind =
   | "refused"
   | "timeout"
+  | "starting"
   | "no-route"
   | "unknown-host"
   | "bad-address"
@@ -88,6 +89,11 @@ export async function lookAt(session: Session, target: Target, timeoutMs: number
   }
   const text = withoutTlsCause(error.message).replace(/^No connection established\. Last error: /, "");
   const known = error.code === "DeadlineExceeded" ? "timeout" : FAILURES.find(([, sign]) => sign.test(text))?.[0];
+  if (known === undefined || known === "timeout") {
+    const { whyNoMetrics = "" } = metrics;
+    const absence = /the member is (starting|healing)$/.exec(whyNoMetrics)?.[0];
+    if (absence !== undefined) return { ...look, failure: { kind: "starting", text: absence } };
+  }
   // In the remaining cases, the server has closed the connection without a reason.
   const spoken = known === undefined && address?.isSecure === false ? await shake() : handshake;
   const guessed = (): FailureKind => {

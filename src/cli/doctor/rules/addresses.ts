@@ -16,8 +16,13 @@ const CAUSES: Readonly<Record<FailureKind, readonly [cause: string, nextStep: st
   ],
   timeout: [
     "there is no answer in time",
-    "Check the machine, the firewall, and whether the process is paused or overloaded. A member that has just started answers only when it has found a majority, so start the others, too.",
+    "Check the machine, the firewall, and whether the process is paused or overloaded. An etcd that has just started answers only when it has found a majority, so start the others, too.",
     "repair.md#find-out-why-there-is-no-leader",
+  ],
+  starting: [
+    "the member is starting or healing",
+    "Wait. Its log shows the progress, or what it waits for.",
+    "repair.md#repair-a-cluster",
   ],
   "no-route": ["there is no way to the address", "Check the machine, the routes, the firewall and the proxy.", START],
   "unknown-host": ["the host name is unknown", "Correct the name in --endpoints, or check the DNS.", START],
