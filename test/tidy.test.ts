@@ -112,7 +112,9 @@ describe("import rules (docs/architecture.md)", () => {
   });
 
   test("4: replica and member know the peers only as an interface; only main.ts imports a subcommand", () => {
-    expect(violations(/^src\/(replica|member)\//, /^(?!src\/peer\/)|^src\/peer\/transport\.ts$/)).toEqual([]);
+    expect(
+      violations(/^src\/(replica|member)\//, /^(?!src\/peer\/)|^src\/peer\/(transport|history-claim)\.ts$/),
+    ).toEqual([]);
     const users = all.filter(({ file, target }) => /^src\/cli\//.test(target) && !/^src\/cli\//.test(file));
     expect([...new Set(users.map(({ file }) => file))]).toEqual(["src/main.ts"]);
   });

@@ -65,7 +65,7 @@ function textOf(inspected: readonly Inspected[], verdict: Judgement): string {
 }
 
 function linesOf(inspected: Inspected): string[] {
-  const { dataDir, isRunning, runsAs, etcd, memberId, clusterId, log, state, members, damage } = inspected;
+  const { dataDir, isRunning, runsAs, etcd, memberId, clusterId, history, log, state, members, damage } = inspected;
   const lines = [dataDir];
   const row = (label: string, text: string): void => void lines.push(...wrapped(`  ${label}`, text));
   if (isRunning) row("in use", `by ${processOf({ pid: runsAs })}; not inspected`);
@@ -75,6 +75,7 @@ function linesOf(inspected: Inspected): string[] {
     const kind = own?.isLearner === true ? ", a learner" : "";
     row("member", `${hexId(memberId)}${own?.name ? ` (${own.name})` : ""}${kind}, cluster ${hexId(clusterId)}`);
   }
+  if (history !== undefined) row("history", `${history.id}, ${history.origin} ${history.since}`);
   if (log !== undefined) {
     const { firstIndex, lastIndex, lastTerm, tornBytes } = log;
     const range = lastIndex < firstIndex ? `no entries after ${lastIndex}` : `entries ${firstIndex} to ${lastIndex}`;
@@ -103,7 +104,8 @@ function etcdText({ database, log, hasState }: EtcdData): string {
   return parts.join("; ");
 }
 
-function verdictOf({ best, hasQuorum }: Judgement): string {
+function verdictOf({ best, hasQuorum, hasSeveralHistories }: Judgement): string {
+  if (hasSeveralHistories) return "These members have different histories, so they do not work together.";
   if (best === undefined) {
     return (
       "No member can be started with this data as it is. If other members run, `quorate rebuild` repairs a state store. A member " +

@@ -12,7 +12,10 @@ import type { ClusterMember } from "../state/machine.ts";
 import { storedPoint } from "../state/open-machine.ts";
 import { type EtcdData, findEtcdData } from "./etcd/etcd-data.ts";
 import { importAdvice } from "./etcd/etcd-refusal.ts";
+import { type History, readHistoryFile } from "./history-file.ts";
+import { HISTORY_ADVICE, historyText } from "./history-text.ts";
 import { membershipsOf, notOutdated, scratchCluster } from "./members-ahead.ts";
+import { historyAt } from "./own-history.ts";
 import { type DataDirs, stateToOpen } from "./state-files.ts";
 
 export interface InspectionDeps {
@@ -38,6 +41,7 @@ export interface InspectedState {
   readonly appliedIndex: number;
   readonly appliedTerm: number;
   readonly revision: number;
+  readonly keys: number;
 }
 
 /** The voting members from an entry of the log on. */
@@ -55,6 +59,7 @@ export interface Inspected extends DataDirs {
   readonly etcd: EtcdData | undefined;
   readonly memberId: bigint | undefined;
   readonly clusterId: bigint | undefined;
+  readonly history?: History | undefined;
   readonly log: InspectedLog | undefined;
   readonly state: InspectedState | undefined;
   /** The members after all entries of the log. Empty if the state store cannot be read. */
@@ -115,10 +120,12 @@ async function inspectData(place: DataDirs, { disk, openStore }: InspectionDeps)
   const memberships = store.kind === "damaged" ? [] : membershipsOf(store.cluster, entries, NO_LIMIT);
   const cluster = memberships.at(-1)?.cluster;
   const { nodeID: memberId, clusterID: clusterId } = look?.content?.metadata ?? {};
+  const log = look && logOf(look);
   return {
     memberId,
     clusterId,
-    log: look && logOf(look),
+    history: historyAt(await readHistoryFile(disk, `${place.dataDir}/member`), log?.lastTerm ?? 0),
+    log,
     state,
     members: cluster?.members() ?? [],
     voters: memberships.map(({ index, cluster }) => ({ index, ids: votersOf(cluster.members()) })),
@@ -174,7 +181,7 @@ async function readStore(path: string, openStore: InspectionDeps["openStore"]): 
     const cluster = new ClusterState(backend, NO_LIMIT, await all("members"), await all("members_removed"));
     await rows.close();
     const { index: appliedIndex, term: appliedTerm } = storedPoint(backend);
-    const state = { appliedIndex, appliedTerm, revision: mvcc.currentRevision };
+    const state = { appliedIndex, appliedTerm, revision: mvcc.currentRevision, keys: mvcc.keyCount };
     return { kind: "read", state, cluster };
   } catch (error) {
     if (isCopyFailure(error)) throw error;
@@ -190,6 +197,8 @@ export interface Judgement {
   readonly best: Inspected | undefined;
   /** Whether a majority of the members is here and intact. Then nothing is lost. */
   readonly hasQuorum: boolean;
+  /** The operator has to choose one. */
+  readonly hasSeveralHistories?: boolean;
   readonly remarks: readonly string[];
 }
 
@@ -209,6 +218,11 @@ export function judge(inspected: readonly Inspected[]): Judgement {
   if (clusters.size > 1) {
     remarks.push("these are members of different clusters: inspect one cluster at a time");
     return { best: undefined, hasQuorum: false, remarks };
+  }
+  const histories = historiesOf(inspected);
+  if (histories.length > 1) {
+    remarks.push(...histories, HISTORY_ADVICE);
+    return { best: undefined, hasQuorum: false, hasSeveralHistories: true, remarks };
   }
   const usable = inspected.filter((member) => member.damage.length === 0 && isMember(member));
   const [best] = [...usable].sort((a, b) => compareLogs(logIn(b), logIn(a)));
@@ -239,6 +253,26 @@ export function judge(inspected: readonly Inspected[]): Judgement {
     return here.length > ids.length / 2;
   });
   return { best, hasQuorum, remarks };
+}
+
+/** Describes each history. Data without an id is one of its own if its member has run, but not in a history with an id. */
+function historiesOf(inspected: readonly Inspected[]): string[] {
+  const hasRunIn = ({ members }: Inspected, { memberId }: Inspected): boolean =>
+    members.some(({ id, clientURLs }) => id === memberId && clientURLs.length > 0);
+  const named = inspected.filter(({ history }) => history !== undefined);
+  const witnesses = named.filter((each) => hasRunIn(each, each));
+  const strangers = inspected.filter(
+    (each) =>
+      !named.includes(each) &&
+      witnesses.length > 0 &&
+      hasRunIn(each, each) &&
+      !witnesses.some((other) => hasRunIn(other, each)),
+  );
+  const newestFirst = [...named, ...strangers].sort((a, b) => (b.state?.revision ?? 0) - (a.state?.revision ?? 0));
+  return [...new Set(newestFirst.map(({ history }) => history?.id))].map((id) => {
+    const side = newestFirst.filter(({ history }) => history?.id === id);
+    return `${side.map(({ dataDir }) => dataDir).join(", ")}: ${historyText({ history: side[0]?.history, ...side[0]?.state })}`;
+  });
 }
 
 function votersOf(members: readonly ClusterMember[]): bigint[] {

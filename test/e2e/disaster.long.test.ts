@@ -94,7 +94,7 @@ describe("a lost quorum", () => {
     await client.put("after", "2");
     const { raftTerm } = await client.status();
     old.start();
-    expect(await old.exited()).toEqual({ code: 0, signal: null });
+    await old.logged("has another history");
     await client.put("after", "3");
     expect((await client.status()).raftTerm).toBe(raftTerm);
   });

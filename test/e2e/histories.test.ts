@@ -1,6 +1,8 @@
 import { rename, rm, writeFile } from "node:fs/promises";
 import { join } from "node:path";
 import { expect, test } from "vitest";
+import { decode } from "../../proto/codec.ts";
+import { KeyValue } from "../../proto/generated/mvccpb.ts";
 import { type Cluster, type MemberProcess, quorate } from "./cluster.ts";
 import { restore, succeed } from "./data-moves.ts";
 import { etcdBinary, run } from "./etcdctl.ts";
@@ -21,68 +23,81 @@ async function claimsOf(members: readonly MemberProcess[]): Promise<string> {
 }
 
 async function keysAt(cluster: Cluster, member: MemberProcess): Promise<string[]> {
-  return (await cluster.client(member).range({ key: "\0", rangeEnd: "\0" })).kvs.map(({ key }) => key);
+  return (await cluster.client(member).range({ key: "\0", rangeEnd: "\0" })).kvs.map(
+    (pair) => decode(KeyValue, pair).key,
+  );
 }
 
-test.each([true, false])("an old volume is left out of a new founding, and either can continue (with id: %s)", async (hasId) => {
-  const cluster = await startForTest(3, ["--heal"]);
-  const old = cluster.member(0);
-  const emptied = cluster.others(old);
-  await cluster.client(old).put("old", "1");
-  const oldText = hasId ? `history ${await claimsOf(cluster.members)} (founded` : "a history without an id";
-  await stop(cluster.members);
-  if (!hasId) await rm(fileOf(old));
-  for (const { dataDir } of emptied) await rm(dataDir, { recursive: true });
-  await cluster.start(emptied);
-  const fresh = cluster.member(1);
-  await cluster.client(fresh).put("new", "1");
-  const newId = await claimsOf(emptied);
-  const expectBoth = (text: string): void => {
-    for (const part of [oldText, `history ${newId} (founded`, "with 1 key", "Choose one history"]) {
-      expect(text.replaceAll(/\s+/g, " ")).toContain(part);
+test.each([true, false])(
+  "an old volume is left out of a new founding, and either can continue (with id: %s)",
+  async (hasId) => {
+    const cluster = await startForTest(3, ["--heal"]);
+    const old = cluster.member(0);
+    const emptied = cluster.others(old);
+    await cluster.client(old).put("old", "1");
+    const oldText = hasId ? `history ${await claimsOf(cluster.members)} (founded` : "a history without an id";
+    await stop(cluster.members);
+    if (!hasId) await rm(fileOf(old));
+    for (const { dataDir } of emptied) await rm(dataDir, { recursive: true });
+    await cluster.start(emptied);
+    const fresh = cluster.member(1);
+    await cluster.client(fresh).put("new", "1");
+    const newId = await claimsOf(emptied);
+    const expectBoth = (text: string): void => {
+      for (const part of [oldText, `history ${newId} (founded`, "with 1 key", "Choose one history"]) {
+        expect(text.replaceAll(/\s+/g, " ")).toContain(part);
+      }
+    };
+
+    old.start();
+    for (const member of [old, fresh]) {
+      await member.logged(OTHER);
+      expectBoth(member.log);
+      expectBoth((await run(quorate, ["doctor", `--endpoints=${member.endpoint}`])).stdout);
     }
-  };
+    expect(await keysAt(cluster, fresh)).toEqual(["new"]);
+    const read = await run(quorate, [
+      "get",
+      "old",
+      "--consistency=s",
+      "--command-timeout=1s",
+      `--endpoints=${old.endpoint}`,
+    ]);
+    expect([read.code, read.stdout]).toEqual([1, ""]);
+    await stop(cluster.members);
+    expectBoth((await run(quorate, ["inspect", ...cluster.members.map(({ dataDir }) => dataDir)])).stdout);
 
-  old.start();
-  for (const member of [old, fresh]) {
-    await member.logged(OTHER);
-    expectBoth(member.log);
-    expectBoth((await run(quorate, ["doctor", `--endpoints=${member.endpoint}`])).stdout);
-  }
-  expect(await keysAt(cluster, fresh)).toEqual(["new"]);
-  const read = await run(quorate, ["get", "old", "--consistency=s", "--command-timeout=1s", `--endpoints=${old.endpoint}`]);
-  expect([read.code, read.stdout]).toEqual([1, ""]);
-  await stop(cluster.members);
-  expectBoth((await run(quorate, ["inspect", ...cluster.members.map(({ dataDir }) => dataDir)])).stdout);
+    await cluster.start(emptied);
+    const aside = `${old.dataDir}.old`;
+    await rename(old.dataDir, aside);
+    const healed = cluster.replace(old, old.variant(["--initial-cluster-state=existing"]));
+    await cluster.start([healed]);
+    expect([await keysAt(cluster, healed), await claimsOf(cluster.members)]).toEqual([["new"], newId]);
+    await stop(cluster.members);
 
-  await cluster.start(emptied);
-  const aside = `${old.dataDir}.old`;
-  await rename(old.dataDir, aside);
-  const healed = cluster.replace(old, old.variant(["--initial-cluster-state=existing"]));
-  await cluster.start([healed]);
-  expect([await keysAt(cluster, healed), await claimsOf(cluster.members)]).toEqual([["new"], newId]);
-  await stop(cluster.members);
+    // The forced member has removed the others, and must not stop them.
+    const forced = cluster.replace(healed, old.variant([`--data-dir=${aside}`, "--force-new-cluster"]));
+    await cluster.start([forced]);
+    await cluster.start(emptied);
+    await forced.logged(OTHER);
+    expect([await keysAt(cluster, forced), await keysAt(cluster, fresh)]).toEqual([["old"], ["new"]]);
+  },
+);
 
-  // The forced member has removed the others, and must not stop them.
-  const forced = cluster.replace(healed, old.variant([`--data-dir=${aside}`, "--force-new-cluster"]));
-  await cluster.start([forced]);
-  await cluster.start(emptied);
-  await forced.logged(OTHER);
-  expect([await keysAt(cluster, forced), await keysAt(cluster, fresh)]).toEqual([["old"], ["new"]]);
-});
-
-test("separately restored members agree on a new id", async () => {
+test("separately restored members agree on an id, and on another one at the next restore of that file", async () => {
   const cluster = await startForTest(3);
   const old = cluster.member(0);
   const backup = join(cluster.directory, "backup.db");
   await cluster.client(old).put("saved", "1");
   await succeed(quorate, "snapshot", "save", backup, `--endpoints=${old.endpoint}`);
-  await stop(cluster.members);
-  for (const member of cluster.others(old)) {
-    await rm(member.dataDir, { recursive: true });
-    await restore(backup, member);
+  for (const members of [cluster.members, cluster.others(old)]) {
+    await stop(cluster.members);
+    for (const member of members) {
+      await rm(member.dataDir, { recursive: true });
+      await restore(backup, member);
+    }
+    await cluster.start(members);
   }
-  await cluster.start(cluster.others(old));
   old.start();
   await old.logged(`That one has history ${await claimsOf(cluster.others(old))} (restored`);
 });
@@ -105,15 +120,18 @@ test("members that have lost the id learn it again, and a cluster without one ge
   expect(await claimsOf(cluster.members)).not.toBe(id);
 });
 
-test.skipIf(etcdBinary === undefined)("an etcd applies the entry with the id, and learns the id when it is adopted", async () => {
-  const cluster = await createForTest(3, [], [etcdBinary as string, quorate, quorate]);
-  const etcd = cluster.member(0);
-  await cluster.start(cluster.others(etcd));
-  const id = await claimsOf(cluster.others(etcd));
-  expect(id).toMatch(ID);
-  await cluster.start([etcd]);
-  await cluster.client(etcd).put("key", "1");
-  await stop([etcd]);
-  await cluster.start([cluster.replace(etcd, etcd.variant(["--adopt-etcd"], quorate))]);
-  expect(await claimsOf(cluster.members)).toBe(id);
-});
+test.skipIf(etcdBinary === undefined)(
+  "an etcd applies the entry with the id, and learns the id when it is adopted",
+  async () => {
+    const cluster = await createForTest(3, [], [etcdBinary as string, quorate, quorate]);
+    const etcd = cluster.member(0);
+    await cluster.start(cluster.others(etcd));
+    const id = await claimsOf(cluster.others(etcd));
+    expect(id).toMatch(ID);
+    await cluster.start([etcd]);
+    await cluster.client(etcd).put("key", "1");
+    await stop([etcd]);
+    await cluster.start([cluster.replace(etcd, etcd.variant(["--adopt-etcd"], quorate))]);
+    expect(await claimsOf(cluster.members)).toBe(id);
+  },
+);

@@ -12,6 +12,7 @@ import {
   nothingReachable,
   refusedLogin,
 } from "./rules/addresses.ts";
+import { differentHistories } from "./rules/histories.ts";
 import { frequentElections, slowMembers } from "./rules/pace.ts";
 import { disconnected, evenVoters, membersDown, neverStarted, noLeader, promotable } from "./rules/quorum.ts";
 import { cannotReconnect, cannotRestart, damagedBlocks, lostData, sharedClientUrls } from "./rules/restart.ts";
@@ -37,6 +38,10 @@ export function problemsOf(evidence: Evidence): Problem[] {
   const lost = apply(lostData);
   // The advice of other rules may be a restart, which would destroy the last copy.
   if (lost[0]?.severity === "critical") return [...lost, ...apply(refusedLogin)];
+  const histories = apply(differentHistories);
+  // The rules on members would call those of another history down, and advise to replace them.
+  if (histories.length > 0)
+    return [...histories, ...lost, ...[corrupt, space, refusedLogin, certificates].flatMap(apply)];
   const stopped = apply(noLeader);
   const slow = apply(slowMembers);
   const works = stopped.length === 0 && evidence.hasLeader;
@@ -77,6 +82,7 @@ function summaryOf({ members, leader }: Evidence, problems: readonly Problem[]):
 
 const STATES: Readonly<Record<string, string>> = {
   "alarm-corrupt": "data differs",
+  "different-histories": "left out by its history",
   "alarm-nospace": "out of space",
   "data-directory-lost": "data directory lost",
   "damaged-data": "damaged data",

@@ -88,7 +88,7 @@ test("after a power failure at any operation, exactly one program starts, and th
     }
     await returnOn(survivor);
     expect(await startEtcd(survivor.disk, MEMBER_DIR)).toEqual(whole);
-    expect(await survivor.disk.list(MEMBER_DIR)).toEqual(["quorate-before-return", "snap", "wal"]);
+    expect(await survivor.disk.list(MEMBER_DIR)).toEqual(["history", "quorate-before-return", "snap", "wal"]);
   }
   expect([...seen].sort()).toEqual(["both", "etcd", "quorate"]);
 });

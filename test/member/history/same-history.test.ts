@@ -13,9 +13,19 @@ test.each<[string, Partial<OwnFacts>, Partial<Report>, boolean]>([
   ["a founder meets an old member", NEW, {}, false],
   ["the same, with equal empty entries", { ...NEW, ...entry(2, 0) }, entry(2, 0), false],
   ["the same, with equal founding entries", { ...NEW, ...entry(1, 7) }, entry(1, 7), false],
-  ["a founder whose leader is about to give an id", { ...NEW, followsAnother: true }, { standing: "not started" }, false],
+  [
+    "a founder whose leader is about to give an id",
+    { ...NEW, followsAnother: true },
+    { standing: "not started" },
+    false,
+  ],
   ["a first leader that lost its committed entry", { ...NEW, candidate: history.id }, {}, true],
-  ["a first leader whose entry was replaced", { ...NEW, ...entry(2, 7) }, { standing: "not started", ...entry(3, 0) }, true],
+  [
+    "a first leader whose entry was replaced",
+    { ...NEW, ...entry(2, 7) },
+    { standing: "not started", ...entry(3, 0) },
+    true,
+  ],
   ["an old member meets a founder", {}, { claim: "new", history: undefined }, false],
   ["an old volume has never run in this history", {}, { standing: "not started" }, false],
   ["an old volume has other commands", entry(2, 7), entry(2, 8), false],
@@ -23,7 +33,12 @@ test.each<[string, Partial<OwnFacts>, Partial<Report>, boolean]>([
   ["a member was down until the logs were cut", {}, {}, true],
   ["the peer does not know this member yet", entry(2, 7), { standing: "unknown", ...entry(2, 7) }, true],
   ["a member was removed while it was down", entry(2, 7), { standing: "removed", ...entry(2, 7) }, true],
-  ["a member was removed by force", entry(2, 7), { standing: "removed", history: { ...history, origin: "forced" }, ...entry(2, 7) }, false],
+  [
+    "a member was removed by force",
+    entry(2, 7),
+    { standing: "removed", history: { ...history, origin: "forced" }, ...entry(2, 7) },
+    false,
+  ],
 ])("%s", (_, own, peer, isSame) => {
   expect(isSameHistory({ ...OLD, ...own }, { ...PEER, ...peer })).toBe(isSame);
 });
