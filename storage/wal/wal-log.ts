@@ -229,6 +229,10 @@ class Log implements Wal {
     return this.#segments.length;
   }
 
+  get written(): Wal["written"] {
+    return { paths: this.#segments.map(({ path }) => path), end: this.#tail.offset };
+  }
+
   append(batch: WalBatch): Promise<void> {
     return new Promise((resolve, reject) => {
       if (this.#failure !== undefined) throw this.#failure.error;

@@ -6,7 +6,7 @@ import { closing } from "../disk/files.ts";
 import { type LogPoint, WalDamagedError, type WalOptions, type WalReplay } from "./wal.ts";
 import type { WalIndex } from "./wal-index.ts";
 import { type LogContent, Replay, type SegmentEnd } from "./wal-replay.ts";
-import { foreign, type Mismatch, openSegment, type SegmentName, segmentsIn } from "./wal-segment.ts";
+import { foreign, type Mismatch, openSegment, reportingDamage, type SegmentName, segmentsIn } from "./wal-segment.ts";
 
 /**
  * Like `openWal`, but changes nothing, not even a torn write at the end. For a log that another program wrote. Nothing
@@ -122,7 +122,7 @@ export async function replaySegments(
     const isLast = i === segments.length - 1;
     const file = await openSegment(disk, segment);
     try {
-      const end = await replay.segment(segment, file, size, isLast);
+      const end = await replay.segment(segment, reportingDamage(file, segment.path), size, isLast);
       done += size;
       options.onProgress?.(done, total);
       if (isLast) return { file, size, end };

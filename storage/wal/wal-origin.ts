@@ -1,11 +1,12 @@
 /** Finds out whether Quorate or etcd created a log. Both write the same records. */
 import type { Disk } from "../disk/disk.ts";
-import { CRC, type Frame, HARD_STATE, parseFrame } from "./wal-record.ts";
-import { segmentsIn, Window } from "./wal-segment.ts";
+import { isUnreadable } from "../disk/unreadable.ts";
+import { CRC, HARD_STATE } from "./wal-record.ts";
+import { asDamage, segmentsIn, Window } from "./wal-segment.ts";
 
 export type LogOrigin = "none" | "quorate" | "etcd";
 
-const CHUNK_BYTES = 64 << 10;
+const CHUNK_BYTES = 4096;
 /** The segments of both programs begin with a crc record and the metadata. */
 const FIRST_RECORDS = 2;
 
@@ -17,14 +18,14 @@ const FIRST_RECORDS = 2;
  */
 export async function originOfLog(disk: Disk, directory: string): Promise<LogOrigin> {
   const [first] = await segmentsIn(disk, directory);
-  const file = first && (await disk.open(first.path));
+  const file = first && (await disk.open(first.path).catch(asDamage(first.path, 0)));
   if (file === undefined) return "none";
   try {
     const window = new Window(file, await file.size(), { chunkBytes: CHUNK_BYTES, keep: false });
     let offset = 0;
     let isHeadOver = false;
     for (let record = 0; ; record++) {
-      const frame = await frameAt(window, offset);
+      const frame = await window.frameAt(offset);
       if (frame.kind === "end" && record >= FIRST_RECORDS) return "etcd";
       if (frame.kind !== "record") return "quorate";
       if (frame.type === CRC && record >= FIRST_RECORDS) return "quorate";
@@ -32,17 +33,10 @@ export async function originOfLog(disk: Disk, directory: string): Promise<LogOri
       isHeadOver = frame.type === HARD_STATE;
       offset = window.start + frame.end;
     }
+  } catch (error) {
+    if (isUnreadable(error)) return "quorate";
+    throw error;
   } finally {
     await file.close();
-  }
-}
-
-/** Parses the frame at an offset of the file. Its positions refer to `window.bytes`. */
-async function frameAt(window: Window, offset: number): Promise<Frame> {
-  await window.load(offset, 8);
-  for (;;) {
-    const frame = parseFrame(window.bytes, offset - window.start, window.length);
-    if (frame.kind !== "short" || offset + frame.bytes > window.size) return frame;
-    await window.load(offset, frame.bytes);
   }
 }

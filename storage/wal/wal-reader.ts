@@ -6,7 +6,7 @@ import type { Disk, DiskFile } from "../disk/disk.ts";
 import type { WalEntries } from "./wal.ts";
 import type { WalIndex } from "./wal-index.ts";
 import { ENTRY, parseFrame } from "./wal-record.ts";
-import { damaged, openSegment, type SegmentName, Window } from "./wal-segment.ts";
+import { damaged, openSegment, reportingDamage, type SegmentName, Window } from "./wal-segment.ts";
 import { checksum } from "./wal-tail.ts";
 
 const CHUNK_BYTES = 128 * 1024;
@@ -70,7 +70,10 @@ export class WalReader {
       const segment = this.#segment(place.segment);
       if (segment === undefined) throw new Error(`no segment ${place.segment} for entry ${next}`);
       const file = await this.#open(segment);
-      const window = new Window(file, await file.size(), { chunkBytes: CHUNK_BYTES, keep: true });
+      const window = new Window(reportingDamage(file, segment.path), await file.size(), {
+        chunkBytes: CHUNK_BYTES,
+        keep: true,
+      });
       let { offset, crc } = place;
       for (let index = pointIndex; index <= stop; ) {
         const at = offset - window.start;

@@ -24,7 +24,7 @@ export const SNAPSHOT = 5;
 /** A crc record has no data: 8 bytes for the length, 4 to 8 for the record, and padding. */
 export const CRC_FRAME_BYTES = 16;
 /** The maximum size of the length field, type, crc, and length of the data. */
-const MAX_HEADER_BYTES = 8 + 2 + 6 + 8;
+export const MAX_HEADER_BYTES = 8 + 2 + 6 + 8;
 
 /** All positions refer to the parsed buffer. */
 interface RecordFields {
@@ -129,6 +129,29 @@ function parseVarint(buffer: Buffer, start: number, end: number, maxBytes: numbe
   return { kind: "malformed", at: start + maxBytes - 1 };
 }
 
+/**
+ * Returns the type of a record whose checksum is correct. It differs from `frame.type` if the type was changed, which
+ * the fields of the data show. `offset` is the position of the frame in its file.
+ */
+export function typeByContent(buffer: Buffer, { type, dataStart, dataEnd }: RecordFrame, offset: number): number {
+  let at = dataStart;
+  let numbers = 0;
+  while (numbers < 3 && at < dataEnd && buffer[at] === 8 * (numbers + 1)) {
+    do at++;
+    while ((buffer[at] as number) >= 0x80);
+    at++;
+    numbers++;
+  }
+  if (numbers < 2) return type;
+  if (numbers === 2) return offset === CRC_FRAME_BYTES ? METADATA : SNAPSHOT;
+  // An entry without data has type 0, and no hard state has term 0.
+  return at < dataEnd || buffer[dataStart + 1] === 0 ? ENTRY : HARD_STATE;
+}
+
+export function isOneBit(value: number): boolean {
+  return value !== 0 && (value & (value - 1)) === 0;
+}
+
 /** Returns an upper bound of the frame's size. */
 export function entryFrameBound(entry: Entry): number {
   return entry.data.length + 72;
@@ -173,11 +196,11 @@ export class RecordWriter {
   }
 
   metadata(data: Uint8Array): void {
-    this.#record(METADATA, data);
+    this.record(METADATA, data);
   }
 
   snapshot(data: Uint8Array): void {
-    this.#record(SNAPSHOT, data);
+    this.record(SNAPSHOT, data);
   }
 
   hardState(state: HardState): void {
@@ -215,7 +238,7 @@ export class RecordWriter {
     this.#length = to;
   }
 
-  #record(type: number, data: Uint8Array): void {
+  record(type: number, data: Uint8Array): void {
     this.#crc = crc32c(data, this.#crc);
     this.#header(type, data.length);
     this.#append(data);

@@ -16,12 +16,11 @@ import * as raftpb from "../../proto/generated/raftpb.ts";
 import * as walpb from "../../proto/generated/walpb.ts";
 import { must } from "../../raft/assert.ts";
 import type { Entry, EntryType, HardState } from "../../raft/types.ts";
-import type { DiskFile } from "../disk/disk.ts";
 import type { LogPoint, WalMetadata } from "./wal.ts";
 import { type Place, WalIndex } from "./wal-index.ts";
 import { CRC, ENTRY, type Frame, HARD_STATE, METADATA, parseFrame, type RecordFrame, SNAPSHOT } from "./wal-record.ts";
 import { entryFault, hardStateFault, placeFault } from "./wal-rules.ts";
-import { damaged, endOfContent, type SegmentName, Window } from "./wal-segment.ts";
+import { damaged, endOfContent, type Reads, type SegmentName, Window } from "./wal-segment.ts";
 import { checksum, expectedAt, judgeTail, mendRecord, SECTOR_BYTES, type Tail } from "./wal-tail.ts";
 
 const CHUNK_BYTES = 1 << 20;
@@ -107,7 +106,7 @@ export class Replay {
   }
 
   /** Reads a segment to its end. Throws WalDamagedError. */
-  async segment(name: SegmentName, file: DiskFile, size: number, isLast: boolean): Promise<SegmentEnd> {
+  async segment(name: SegmentName, file: Reads, size: number, isLast: boolean): Promise<SegmentEnd> {
     const window = new Window(file, size, { chunkBytes: CHUNK_BYTES, keep: false });
     const mends: { readonly offset: number; readonly bytes: Buffer }[] = [];
     let offset = 0;
@@ -266,8 +265,8 @@ export class Replay {
   }
 }
 
-async function loadTail(
-  file: DiskFile,
+export async function loadTail(
+  file: Reads,
   offset: number,
   contentEnd: number,
   size: number,
@@ -288,7 +287,7 @@ async function loadTail(
   }
 }
 
-function describe(bytes: Buffer, frame: Frame, crc: number): string {
+export function describe(bytes: Buffer, frame: Frame, crc: number): string {
   switch (frame.kind) {
     case "end":
       return "the record's length is zero";

@@ -1,7 +1,10 @@
 import { posix } from "node:path";
-import type { Disk, DiskFile } from "../disk/disk.ts";
+import type { Disk, DiskFile, ReadableFile } from "../disk/disk.ts";
 import { hex16 } from "../disk/files.ts";
+import { isUnreadable } from "../disk/unreadable.ts";
+import { codeOf } from "../is-error.ts";
 import { WalDamagedError } from "./wal.ts";
+import { type Frame, parseFrame } from "./wal-record.ts";
 
 /** A file of the log. `index` is the index of the next entry at the time when the file was created. */
 export interface SegmentName {
@@ -12,6 +15,10 @@ export interface SegmentName {
 
 /** The name of the next segment until it is used. After a crash, such a file is deleted. */
 export const PREPARED_NAME = "0.tmp";
+/** A repaired segment has this suffix until it replaces the damaged one. */
+export const REPAIRED_SUFFIX = ".new";
+/** This file exists while repaired segments replace the damaged ones. All of them are on disk by then. */
+export const REPAIRING_NAME = "repairing";
 
 export function segmentPath(directory: string, sequence: number, index: number): string {
   return posix.join(directory, `${hex16(sequence)}-${hex16(index)}.wal`);
@@ -33,17 +40,32 @@ export async function prepareSegment(disk: Disk, directory: string, bytes: numbe
 }
 
 export async function openSegment(disk: Disk, segment: SegmentName): Promise<DiskFile> {
-  const file = await disk.open(segment.path);
+  const file = await disk.open(segment.path).catch(asDamage(segment.path, 0));
   if (file === undefined) throw damaged(segment.path, 0, undefined, "the file has vanished");
   return file;
 }
+
+/** Returns a handler for the error of a read, which throws WalDamagedError if the disk has lost the data. */
+export function asDamage(path: string, offset: number): (error: unknown) => never {
+  return (error) => {
+    if (!isUnreadable(error)) throw error;
+    throw damaged(path, offset, undefined, `a read from there on failed with ${codeOf(error)}`, error);
+  };
+}
+
+/** Returns the file with reads that throw WalDamagedError if the disk has lost the data. */
+export function reportingDamage(file: ReadableFile, path: string): Reads {
+  return { read: (into, position) => file.read(into, position).catch(asDamage(path, position)) };
+}
+
+export type Reads = Pick<DiskFile, "read">;
 
 export async function segmentsIn(disk: Disk, directory: string): Promise<SegmentName[]> {
   return segmentsAmong(directory, await disk.list(directory));
 }
 
-/** Returns the segments among the names of a directory, in ascending order. Ignores other files. */
-export function segmentsAmong(directory: string, names: readonly string[]): SegmentName[] {
+/** Like `segmentsAmong`, but without its checks. */
+export function namedSegments(directory: string, names: readonly string[]): SegmentName[] {
   const segments: SegmentName[] = [];
   for (const name of names) {
     const parts = /^([0-9a-f]{16})-([0-9a-f]{16})\.wal$/.exec(name);
@@ -51,13 +73,23 @@ export function segmentsAmong(directory: string, names: readonly string[]): Segm
     const sequence = Number.parseInt(parts[1] as string, 16);
     const index = Number.parseInt(parts[2] as string, 16);
     const path = posix.join(directory, name);
-    if (!Number.isSafeInteger(sequence) || !Number.isSafeInteger(index)) {
-      throw new WalDamagedError(`WAL segment ${path} has a name out of range. ${WHAT_TO_DO}`);
-    }
     segments.push({ sequence, index, path });
   }
-  segments.sort((a, b) => a.sequence - b.sequence);
+  return segments.sort((a, b) => a.sequence - b.sequence);
+}
+
+/** Returns the segments among the names of a directory, in ascending order. Ignores other files. */
+export function segmentsAmong(directory: string, names: readonly string[]): SegmentName[] {
+  if (names.includes(REPAIRING_NAME)) {
+    throw new WalDamagedError(
+      `A repair of the log in ${directory} was interrupted. Finish it: quorate heal, with the flags of this member`,
+    );
+  }
+  const segments = namedSegments(directory, names);
   for (const [i, segment] of segments.entries()) {
+    if (!Number.isSafeInteger(segment.sequence) || !Number.isSafeInteger(segment.index)) {
+      throw new WalDamagedError(`WAL segment ${segment.path} has a name out of range. ${WHAT_TO_DO}`);
+    }
     const before = segments[i - 1];
     if (before !== undefined && segment.sequence !== before.sequence + 1) {
       throw new WalDamagedError(
@@ -68,7 +100,7 @@ export function segmentsAmong(directory: string, names: readonly string[]): Segm
   return segments;
 }
 
-const WHAT_TO_DO =
+export const WHAT_TO_DO =
   "The log was not changed. This member must not continue with a damaged log, because it would forget entries or votes that " +
   "other members rely on. Get new data from the other members (quorate heal, with the flags of this member), " +
   "restore its original files, or replace the member (etcdctl member " +
@@ -111,7 +143,7 @@ export function damaged(
 
 /** A part of a file that moves forward during reading. */
 export class Window {
-  readonly #file: DiskFile;
+  readonly #file: Reads;
   readonly #chunkBytes: number;
   readonly #keep: boolean;
   readonly size: number;
@@ -122,7 +154,7 @@ export class Window {
   length = 0;
 
   /** With `keep`, views of the bytes stay valid after the window has moved. */
-  constructor(file: DiskFile, size: number, options: { readonly chunkBytes: number; readonly keep: boolean }) {
+  constructor(file: Reads, size: number, options: { readonly chunkBytes: number; readonly keep: boolean }) {
     this.#file = file;
     this.size = size;
     this.#chunkBytes = options.chunkBytes;
@@ -139,10 +171,20 @@ export class Window {
     this.length = await this.#file.read(this.bytes.subarray(0, length), offset);
     if (this.length < length) throw new Error(`a file of ${this.size} bytes ended at ${offset + this.length}`);
   }
+
+  /** Parses the frame at an offset of the file. Its positions refer to `bytes`. */
+  async frameAt(offset: number): Promise<Frame> {
+    await this.load(offset, 8);
+    for (;;) {
+      const frame = parseFrame(this.bytes, offset - this.start, this.length);
+      if (frame.kind !== "short" || offset + frame.bytes > this.size) return frame;
+      await this.load(offset, frame.bytes);
+    }
+  }
 }
 
 /** Returns the position after the last byte that is not zero, or `start` if there is none after it. */
-export async function endOfContent(file: DiskFile, start: number, size: number): Promise<number> {
+export async function endOfContent(file: Reads, start: number, size: number): Promise<number> {
   const buffer = Buffer.allocUnsafeSlow(Math.min(1 << 20, Math.max(size - start, 0)));
   const zeros = Buffer.alloc(buffer.length);
   let end = start;

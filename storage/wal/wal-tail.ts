@@ -32,8 +32,9 @@
  * length field are in the lost sector. In the second case, only the last 8 bytes of a record are, and at most one of
  * them was not zero.
  *
- * **What cannot be detected:** whole sectors of the last write that became zero after it was acknowledged, and a
- * missing last segment.
+ * **What cannot be detected:** acknowledged sectors that became zero if no settled mark remains after them, several
+ * changed bytes in a record of the last write whose own data has a sector of zeros or ends the log with zeros, and a
+ * missing last segment. A single flipped bit is always detected.
  */
 
 import { writeUint } from "../../proto/codec.ts";
@@ -41,6 +42,7 @@ import { crc32c, oneByteApart } from "../crc32c.ts";
 import {
   CRC,
   CRC_FRAME_BYTES,
+  isOneBit,
   type Malformed,
   parseFrame,
   type RecordFrame,
@@ -165,7 +167,7 @@ function lacksSector(tail: Tail, frameEnd: number): boolean {
 function oneByteExplains(frame: RecordFrame, actual: number): boolean {
   const length = frame.dataEnd - frame.dataStart;
   const change = oneByteApart(frame.crc, actual, length);
-  if (change !== undefined && (length <= MAX_ANY_BYTE_BYTES || (change.xor & (change.xor - 1)) === 0)) return true;
+  if (change !== undefined && (length <= MAX_ANY_BYTE_BYTES || isOneBit(change.xor))) return true;
   const expected = varint(actual);
   const found = varint(frame.crc);
   return found.length === expected.length && differsInOneByte(found, expected, found.length);
@@ -202,7 +204,7 @@ function sectorOf(tail: Tail, at: number): number {
   return at - ((tail.offset + at) % SECTOR_BYTES);
 }
 
-function isZero(bytes: Buffer, start: number, end: number): boolean {
+export function isZero(bytes: Buffer, start: number, end: number): boolean {
   for (let at = Math.max(start, 0); at < Math.min(end, bytes.length); at++) if (bytes[at] !== 0) return false;
   return true;
 }

@@ -44,6 +44,8 @@ export interface Wal {
   readonly firstIndex: number;
   readonly lastIndex: number;
   readonly segmentCount: number;
+  /** The files, oldest first, and the offset in the last one up to which all writes have finished. */
+  readonly written: { readonly paths: readonly string[]; readonly end: number };
   /**
    * Writes the batch. Syncs it if `mustSync` is set or the batch has entries or a snapshot. Resolves when the write and
    * the sync are done.
