@@ -74,11 +74,39 @@ export interface Backend {
    */
   compact(options?: CompactOptions): Promise<void>;
 
+  readonly integrity: Integrity;
+
   close(): Promise<void>;
 }
 
+/**
+ * The damage in the bucket `key`. A snapshot or a rewrite that meets damage rejects, and the store can still be used. `get` and
+ * `getMany` make the store fail, because they may interrupt the apply of an entry.
+ */
+export interface Integrity {
+  /** Describes each damaged block that was found. `compact` removes those that are not lost. */
+  readonly damage: readonly string[];
+  /** Called when another damaged block is found. It must not use the store. */
+  onDamage: ((description: string) => void) | undefined;
+  /** The damaged blocks with rows that the store needs, and has no copy of. */
+  lost(): readonly LostBlock[];
+  /** Checks all blocks on the disk. Yields the number of bytes after each step. */
+  scrub(): AsyncGenerator<number, void, undefined>;
+  /** Returns a row for another store, even a deleted one. Undefined if it is missing or damaged. */
+  copyOf(key: string): Promise<Uint8Array | undefined>;
+}
+
+export interface LostBlock {
+  readonly description: string;
+  /** The rows that the store needs, and the size of their values. */
+  readonly keys: readonly string[];
+  readonly bytes: number;
+  /** Keeps the values of `keys` in memory until `compact`. Returns false if they cannot be those that the block had. */
+  supply(values: readonly Uint8Array[]): boolean;
+}
+
 export interface CompactOptions {
-  /** Files in which deleted rows have a smaller share stay as they are. Default: 0. */
+  /** Files in which deleted rows have a smaller share stay as they are, unless they are damaged. Default: 0. */
   readonly minShare?: number;
   /** Resolves when all changes that are staged at its call are durable. Needed if others call `flush`. */
   readonly flushed?: () => Promise<void>;
@@ -114,6 +142,8 @@ export interface StoredFiles {
   without(rows: RowSource): RowSource;
   /** The size of all chunks. */
   readonly bytes: number;
+  /** The approximate size of their rows that are not deleted, without compression. */
+  readonly rowBytes: number;
   chunks(): AsyncGenerator<Buffer, void, undefined>;
 }
 

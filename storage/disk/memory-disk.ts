@@ -247,7 +247,7 @@ class MemoryFile implements DiskFile {
     const found = this.#node.content.subarray(position, position + into.length);
     const isRead = (sector: number): boolean =>
       position < (sector + 1) * SECTOR_BYTES && position + found.length > sector * SECTOR_BYTES;
-    if (this.#node.unreadable?.some(isRead)) throw systemError("EIO", this.#path);
+    if (this.#node.unreadable?.some(isRead)) throw Object.assign(systemError("EIO", this.#path), { syscall: "read" });
     into.set(found);
     return found.length;
   }

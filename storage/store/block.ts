@@ -71,18 +71,28 @@ export function foreignValuesOf(block: Buffer, valueBytes: number): Buffer | und
   }
 }
 
-export function directoryBytesOf(block: Buffer): number {
-  return block.length - HEADER_BYTES - block.readUInt32LE(8);
+export function directoryBytesOf(header: Buffer): number {
+  return blockBytesAt(header, 0) - HEADER_BYTES - header.readUInt32LE(8);
+}
+
+export function directoryOf(block: Buffer): Buffer {
+  return block.subarray(HEADER_BYTES + block.readUInt32LE(8));
+}
+
+/** Whether these values give a block with this checksum. Without compression, that cannot be ruled out. */
+export function mayHaveChecksum(checksum: number, values: Buffer, rows: RowIndex, from: number, to: number): boolean {
+  const out = Buffer.allocUnsafeSlow(maxBlockBytes(values.length, to - from));
+  const matches = (minSaving: number) => checksumOf(encodeBlock(out, values, rows, from, to, minSaving)) === checksum;
+  return compress === undefined || matches(0) || matches(1);
 }
 
 function bodyOf(block: Buffer): Buffer {
   return block.subarray(HEADER_BYTES, HEADER_BYTES + block.readUInt32LE(8));
 }
 
-/** Calls `onRow` for each row of an intact block. */
-export function readDirectory(block: Buffer, onRow: (main: number, change: number, length: number) => void): void {
-  const reader = new Reader(block);
-  reader.position = HEADER_BYTES + block.readUInt32LE(8);
+/** Calls `onRow` for each row in the directory of an intact block. */
+export function readDirectory(directory: Buffer, onRow: (main: number, change: number, length: number) => void): void {
+  const reader = new Reader(directory);
   for (let main = 0; reader.position < reader.end; ) {
     main += reader.uint64();
     onRow(main, reader.uint32(), reader.uint32());

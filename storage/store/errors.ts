@@ -1,3 +1,4 @@
+import { isUnreadable } from "../disk/unreadable.ts";
 import { codeOf, isError } from "../is-error.ts";
 
 /** The state store cannot be opened, read or written. The message says what to do. */
@@ -12,9 +13,9 @@ export class DamageError extends Error {
 
 function damagedError(path: string, cause: Error): BackendError {
   return new BackendError(
-    `the state store ${path} is damaged (${cause.message}): it was not changed. If the log of this member is intact, get ` +
-      "the state from another running member: quorate rebuild --data-dir DATA-DIR --endpoints CLIENT-URL[,CLIENT-URL]. " +
-      "quorate heal, with the flags of this member, replaces both store and log. Without other members, restore a backup",
+    `the state store ${path} is damaged (${cause.message}): it was not changed. Repair it from the other members: quorate ` +
+      "heal, with the flags of this member, or quorate rebuild --data-dir DATA-DIR --endpoints CLIENT-URL[,CLIENT-URL]. " +
+      "Without other members, restore a backup",
     { cause },
   );
 }
@@ -24,7 +25,8 @@ export function isStoreDamage(error: unknown): boolean {
 }
 
 function isDamage(cause: Error): boolean {
-  return cause instanceof DamageError || codeOf(cause) === "LEVEL_CORRUPTION";
+  const isLostRead = isUnreadable(cause) && Reflect.get(cause, "syscall") === "read";
+  return cause instanceof DamageError || isLostRead || codeOf(cause) === "LEVEL_CORRUPTION";
 }
 
 /** Also true if the quota of the file system is used up. */

@@ -70,9 +70,9 @@ export async function openLevelBackend(directory: string, given: LevelBackendOpt
  * Opens a store without changing it. It must not be flushed. A store of format 4 is converted into temporary files. Returns
  * undefined if there is no store. Throws BackendError.
  */
-export async function inspectLevelBackend(directory: string): Promise<Backend | undefined> {
+export async function inspectLevelBackend(directory: string, isForRepair = false): Promise<Backend | undefined> {
   const open = async (): Promise<Backend> =>
-    SegmentStore.open({ disk: readOnlyNodeDisk, directory }, await readLevelTable(join(directory, TABLE)));
+    SegmentStore.open({ disk: readOnlyNodeDisk, directory, isForRepair }, await readLevelTable(join(directory, TABLE)));
   try {
     if (await isMarked(readOnlyNodeDisk, directory)) return await open();
     const files = await checkedFiles(directory);
@@ -98,7 +98,8 @@ async function temporaryCopy(source: string, files: LevelFiles): Promise<Backend
     await nodeDisk.remove(path);
     return file;
   };
-  const store = scratchStore({ disk: withoutSync({ ...readOnlyNodeDisk, create }), directory: tmpdir(), minSaving: 0 });
+  const disk = withoutSync({ ...readOnlyNodeDisk, create, open: async () => undefined });
+  const store = scratchStore({ disk, directory: tmpdir(), minSaving: 0 });
   try {
     await copyFormat4(source, files, store);
     return store;

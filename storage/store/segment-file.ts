@@ -1,18 +1,23 @@
 import { must } from "../../raft/assert.ts";
 import type { ChunkReader } from "../chunk-reader.ts";
-import type { Disk, DiskFile } from "../disk/disk.ts";
+import type { Disk, DiskFile, ReadableFile } from "../disk/disk.ts";
+import { isUnreadable, readIfReadable } from "../disk/unreadable.ts";
+import { ignoring } from "../is-error.ts";
 import {
   blockBytesAt,
   checksumOf,
   directoryBytesOf,
+  directoryOf,
   encodeBlock,
   HEADER_BYTES,
   isIntact,
   maxBlockBytes,
+  mayHaveChecksum,
   readDirectory,
   valuesOf,
 } from "./block.ts";
 import { DamageError } from "./errors.ts";
+import { entryBytesOf, IndexFile } from "./index-file.ts";
 import { Column, type RowIndex } from "./row-index.ts";
 
 export interface FileSettings {
@@ -24,6 +29,8 @@ export interface FileSettings {
   readonly writeBytes: number;
   /** See `encodeBlock`. */
   readonly minSaving: number;
+  /** Called once for each damaged block. */
+  readonly onDamage?: (description: string) => void;
 }
 
 /** Called when the index has the rows of the block, from `firstRow` on. */
@@ -35,6 +42,8 @@ export const MAX_RECEIVED_BYTES = 16 << 20;
 const MAX_RECEIVED_DIRECTORY_BYTES = 128 << 10;
 
 const SCAN_BYTES = 1 << 20;
+/** The scrub copies up to this many damaged blocks of a file from the page cache into memory. */
+const RESCUED_BLOCKS = 64;
 /** After this many incompressible blocks, only one in this many is tried. That saves a third of the time of a write. */
 const UNCOMPRESSED_RUN = 16;
 
@@ -47,13 +56,20 @@ export class SegmentFile {
   readonly name: string;
   /** Depends on all blocks, so that a file of another store or of another time is not mistaken for this one. */
   checksum = 0;
+  /** Describes the damaged blocks that were found, by their numbers. */
+  readonly damage = new Map<number, string>();
+  /** Intact values for rows of damaged blocks. */
+  readonly #copies = new Map<number, Buffer>();
+  readonly #indexFile: IndexFile;
   readonly #id = ++files;
   readonly #settings: FileSettings;
   readonly #index: RowIndex;
-  /** The first row and the offset of each block. Both have one more element, for the next block. */
+  /** The first row and the offset of each block, and of its entry in the index file. All have one more element, for the next block. */
   readonly #firstRows = new Column();
   readonly #offsets = new Column();
-  /** Undefined until the first write of a new segment. */
+  readonly #entryOffsets = new Column();
+  readonly #checksums = new Column();
+  /** Undefined until the first write of a new segment, and if the file is missing. */
   #file: DiskFile | undefined;
   #uncompressed = 0;
 
@@ -63,6 +79,8 @@ export class SegmentFile {
     this.#index = index;
     this.#firstRows.push(0);
     this.#offsets.push(0);
+    this.#entryOffsets.push(0);
+    this.#indexFile = new IndexFile(settings.disk, this.#path);
   }
 
   get rows(): number {
@@ -79,13 +97,32 @@ export class SegmentFile {
 
   /**
    * Checks the first `bytes` of an existing file, and adds their rows to the index. Bytes that a crash has left after them
-   * are overwritten later. Rejects with DamageError.
+   * are overwritten later. Rejects with DamageError if a block is damaged, and the index file does not describe it.
    */
   async open(bytes: number, checksum: number): Promise<void> {
-    const file = await this.#settings.disk.open(this.#path);
-    if (file === undefined) throw new DamageError(`${this.name}: the file is missing`);
-    this.#file = file;
-    await this.#scanAll(bytes, checksum, (into, position) => file.read(into, position));
+    this.#file = await this.#settings.disk.open(this.#path);
+    while (this.bytes < bytes) {
+      try {
+        if (this.#file === undefined) throw this.#missing();
+        await this.#scanAll(bytes, (into, position) => readFrom(this.#file, into, position));
+      } catch (error) {
+        const from = this.bytes;
+        if (error instanceof DamageError) await this.#scanByIndexFile(Math.min(bytes, from + SCAN_BYTES), bytes);
+        if (this.bytes === from) throw error;
+      }
+    }
+    this.#checkIdentity(checksum);
+  }
+
+  /** Adds blocks one by one, also damaged ones, up to about the offset `until`. Ends early if the index file lacks one. */
+  async #scanByIndexFile(until: number, fileBytes: number): Promise<void> {
+    while (this.bytes < until && this.rows === this.#index.count) {
+      const outline = await this.#indexFile.read(this.#entryOffsets.last);
+      if (outline === undefined || this.bytes + blockBytesAt(outline.header, 0) > fileBytes) return;
+      readDirectory(outline.directory, this.#addRow);
+      this.#add(outline.header, this.#index.count);
+      await this.#intactBlock(this.#file, this.#checksums.length - 1);
+    }
   }
 
   /** Like `open`, for a new file with the next `bytes` of `input`. It is not synced. */
@@ -98,22 +135,26 @@ export class SegmentFile {
       await file.write(into.subarray(0, read), position);
       return read;
     };
-    await this.#scanAll(bytes, checksum, copy, isValid);
+    await this.#scanAll(bytes, copy, isValid);
+    this.#checkIdentity(checksum);
   }
 
   /** Gets each byte once from `read`, in their order. */
   async #scanAll(
     bytes: number,
-    checksum: number,
-    read: (into: Buffer, position: number) => Promise<number>,
+    read: (into: Buffer, position: number) => Promise<number | undefined>,
     isValid?: BlockCheck,
   ): Promise<void> {
     let memory = Buffer.allocUnsafeSlow(Math.min(SCAN_BYTES, bytes));
     for (let kept = 0; this.bytes < bytes; ) {
       const wanted = memory.subarray(0, bytes - this.bytes);
-      const end = this.bytes + kept + (await read(wanted.subarray(kept), this.bytes + kept));
+      const added = await read(wanted.subarray(kept), this.bytes + kept);
+      if (added === undefined) throw this.#unreadableAt(this.bytes);
+      const end = this.bytes + kept + added;
       if (end < this.bytes + wanted.length) throw new DamageError(`${this.name} ends at offset ${end}, not ${bytes}`);
+      const entryOffset = this.#entryOffsets.last;
       const scanned = this.#scan(wanted, isValid);
+      if (isValid !== undefined) await this.#indexFile.append(wanted.subarray(0, scanned), entryOffset);
       if (scanned === 0) {
         const blockBytes = wanted.length < HEADER_BYTES ? Number.POSITIVE_INFINITY : blockBytesAt(wanted, 0);
         if (blockBytes > bytes - this.bytes) throw this.#damageAt(this.bytes);
@@ -121,37 +162,50 @@ export class SegmentFile {
       }
       kept = wanted.copy(memory, 0, scanned);
     }
+  }
+
+  #checkIdentity(checksum: number): void {
     if (this.checksum !== checksum) throw new DamageError(`${this.name} is not the file that this store has written`);
   }
 
   /** Adds the whole blocks at the start of `bytes`, and returns their size. */
   #scan(bytes: Buffer, isValid: BlockCheck | undefined): number {
-    const index = this.#index;
-    const onRow = (main: number, change: number, length: number): void => {
-      if (!index.fits(main, length)) throw this.#invalid();
-      index.add(main, change, length);
-    };
     let at = 0;
     while (at + HEADER_BYTES <= bytes.length && at + blockBytesAt(bytes, at) <= bytes.length) {
       const block = bytes.subarray(at, at + blockBytesAt(bytes, at));
       if (!isIntact(block)) throw this.#damageAt(this.bytes);
       if (isValid !== undefined && directoryBytesOf(block) > MAX_RECEIVED_DIRECTORY_BYTES) throw this.#invalid();
-      readDirectory(block, onRow);
+      readDirectory(directoryOf(block), this.#addRow);
       if (isValid?.(block, this.rows) === false) throw this.#invalid();
-      this.#add(block, index.count);
+      this.#add(block, this.#index.count);
       at += block.length;
     }
     return at;
   }
 
-  #add(block: Buffer, endRow: number): void {
+  readonly #addRow = (main: number, change: number, length: number): void => {
+    if (!this.#index.fits(main, length)) throw this.#invalid();
+    this.#index.add(main, change, length);
+  };
+
+  #add(header: Buffer, endRow: number): void {
     this.#firstRows.push(endRow);
-    this.#offsets.push(this.bytes + block.length);
-    this.checksum = (Math.imul(this.checksum, 31) + checksumOf(block)) >>> 0;
+    this.#offsets.push(this.bytes + blockBytesAt(header, 0));
+    this.#entryOffsets.push(this.#entryOffsets.last + entryBytesOf(header));
+    this.#checksums.push(checksumOf(header));
+    this.checksum = (Math.imul(this.checksum, 31) + checksumOf(header)) >>> 0;
+  }
+
+  #missing(): DamageError {
+    return new DamageError(`${this.name}: the file is missing`);
   }
 
   #invalid(): DamageError {
     return new DamageError(`${this.name} has an invalid block at offset ${this.bytes}`);
+  }
+
+  #unreadableAt(offset: number): DamageError {
+    return new DamageError(`${this.name} cannot be read at offset ${offset}: the disk reports an I/O error`);
   }
 
   #damageAt(offset: number): DamageError {
@@ -183,6 +237,7 @@ export class SegmentFile {
         used += block.length;
       }
       await this.#file.write(memory.subarray(0, used), this.bytes);
+      await this.#indexFile.append(memory.subarray(0, used), this.#entryOffsets.last);
       // Only now may these rows be read from the file.
       for (const [block, endRow] of blocks) this.#add(block, endRow);
     }
@@ -197,24 +252,24 @@ export class SegmentFile {
     return block;
   }
 
-  sync(): Promise<void> {
-    return this.#opened.sync();
-  }
-
-  get #opened(): DiskFile {
-    return must(this.#file, "a segment was used before its first write");
+  async sync(): Promise<void> {
+    await must(this.#file, "a segment was synced before its first write").sync();
+    await this.#indexFile.sync();
   }
 
   /** Blocks the event loop. The result is only valid until the next call for any file. Throws DamageError. */
   valueNow(row: number): Buffer {
     const firstRows = this.#firstRows;
     if (last.file !== this.#id || row < firstRows.at(last.block) || row >= firstRows.at(last.block + 1)) {
+      const copy = this.#copies.get(row);
+      if (copy !== undefined) return copy;
       const block = firstRows.floor(row);
       const offset = this.#offsets.at(block);
       const length = this.#offsets.at(block + 1) - offset;
       const bytes = length > last.bytes.length ? Buffer.allocUnsafeSlow(length) : last.bytes.subarray(0, length);
       last.file = 0;
-      last.values = this.#checkedValues(block, bytes, this.#opened.readNow(bytes, offset));
+      if (!this.#check(block, bytes, readNowFrom(this.#file, bytes, offset))) throw this.#damageOf(block);
+      last.values = this.#valuesOf(block, bytes);
       last.file = this.#id;
       last.block = block;
     }
@@ -223,45 +278,125 @@ export class SegmentFile {
 
   /** Returns the values of these rows, which must ascend. Also reads the rows between them. Rejects with DamageError. */
   async values(rows: readonly number[]): Promise<Buffer[]> {
-    const offsets = this.#offsets;
-    let block = this.#firstRows.floor(rows[0] as number);
-    const start = offsets.at(block);
-    const bytes = Buffer.allocUnsafeSlow(offsets.at(this.#firstRows.floor(rows.at(-1) as number) + 1) - start);
-    const end = start + (await this.#opened.read(bytes, start));
+    const firstRows = this.#firstRows;
+    let block = firstRows.floor(rows[0] as number);
+    const { intact } = await this.#read(this.#file, block, firstRows.floor(rows.at(-1) as number) + 1);
     let values: Buffer | undefined;
     return rows.map((row) => {
-      for (; row >= this.#firstRows.at(block + 1); block++) values = undefined;
-      const offset = offsets.at(block);
-      values ??= this.#checkedValues(
-        block,
-        bytes.subarray(offset - start, offsets.at(block + 1) - start),
-        end - offset,
-      );
+      for (; row >= firstRows.at(block + 1); block++) values = undefined;
+      if (values === undefined) {
+        const copy = this.#copies.get(row);
+        if (copy !== undefined) return copy;
+        const bytes = intact(block);
+        if (bytes === undefined) throw this.#damageOf(block);
+        values = this.#valuesOf(block, bytes);
+      }
       return this.#valueIn(values, block, row);
     });
   }
 
   /** Yields the blocks in the first `bytes` of the file, about `writeBytes` at a time. Rejects with DamageError. */
   async *blocks(bytes: number): AsyncGenerator<Buffer, void, undefined> {
-    const offsets = this.#offsets;
-    for (let block = 0, start = 0; start < bytes; start = offsets.at(block)) {
-      const end = Math.max(block + 1, offsets.floor(Math.min(bytes, start + this.#settings.writeBytes)));
-      const chunk = Buffer.allocUnsafeSlow(offsets.at(end) - start);
-      const read = await this.#opened.read(chunk, start);
-      for (; block < end; block++) {
-        const at = offsets.at(block) - start;
-        this.#check(block, chunk.subarray(at, offsets.at(block + 1) - start), read - at);
-      }
+    for (let block = 0; this.#offsets.at(block) < bytes; ) {
+      const end = this.#stepEnd(block, bytes);
+      const { chunk, intact } = await this.#read(this.#file, block, end);
+      for (; block < end; block++) if (intact(block) === undefined) throw this.#damageOf(block);
       yield chunk;
     }
   }
 
-  #check(block: number, bytes: Buffer, readBytes: number): void {
-    if (readBytes < bytes.length || !isIntact(bytes)) throw this.#damageAt(this.#offsets.at(block));
+  #stepEnd(block: number, bytes: number): number {
+    const offsets = this.#offsets;
+    return Math.max(block + 1, offsets.floor(Math.min(bytes, offsets.at(block) + this.#settings.writeBytes)));
   }
 
-  #checkedValues(block: number, bytes: Buffer, readBytes: number): Buffer {
-    this.#check(block, bytes, readBytes);
+  /** Checks about `writeBytes` on the disk from the block at this offset on, and completes the index file. Returns their size. */
+  async scrub(offset: number): Promise<number> {
+    const first = this.#offsets.floor(offset);
+    const end = this.#stepEnd(first, this.bytes);
+    const file = await this.#settings.disk.openUncached(this.#path);
+    const { chunk, intact } = await this.#read(file ?? this.#file, first, end).finally(() => file?.close());
+    let isWhole = true;
+    for (let block = first; block < end; block++) {
+      if (intact(block) !== undefined) continue;
+      isWhole = false;
+      // The page cache, or the open file, may still have what the disk has lost.
+      const cached = this.damage.size <= RESCUED_BLOCKS ? await this.#intactBlock(this.#file, block) : undefined;
+      const values = cached && this.#valuesOf(block, cached);
+      if (values) for (const row of this.lostRows(block)) this.#copies.set(row, this.#valueIn(values, block, row));
+    }
+    if (isWhole && file !== undefined) await this.#indexFile.restore(chunk, this.#entryOffsets.at(first));
+    return chunk.length;
+  }
+
+  /** The rows of a damaged block of which there is no copy. */
+  lostRows(block: number): number[] {
+    const from = this.#firstRows.at(block);
+    const rows = Array.from({ length: this.#firstRows.at(block + 1) - from }, (_, i) => from + i);
+    return rows.filter((row) => !this.#copies.has(row));
+  }
+
+  /** See LostBlock.supply. The checksum can only be compared if the values are those of the whole block. */
+  supply(block: number, rows: readonly number[], values: readonly Uint8Array[]): boolean {
+    const index = this.#index;
+    const [from, to] = [this.#firstRows.at(block), this.#firstRows.at(block + 1)];
+    if (rows.some((row, i) => index.length(row) !== values[i]?.length)) return false;
+    const checksum = this.#checksums.at(block);
+    if (rows.length === to - from && !mayHaveChecksum(checksum, Buffer.concat(values), index, from, to)) return false;
+    for (const [i, row] of rows.entries()) this.#copies.set(row, Buffer.from(values[i] as Uint8Array));
+    return true;
+  }
+
+  /** Reads the blocks `first` to `end` - 1. `intact` checks one of them, and returns it unless it is damaged. */
+  async #read(
+    file: ReadableFile | undefined,
+    first: number,
+    end: number,
+  ): Promise<{ readonly chunk: Buffer; readonly intact: (block: number) => Buffer | undefined }> {
+    const start = this.#offsets.at(first);
+    const at = (block: number): number => this.#offsets.at(block) - start;
+    const chunk = Buffer.allocUnsafeSlow(at(end));
+    const read = await readFrom(file, chunk, start);
+    // An unreadable sector must not cost the blocks around it.
+    const readOfEach: (number | undefined)[] = [];
+    for (let block = first; read === undefined && end > first + 1 && block < end; block++) {
+      readOfEach.push(await readFrom(file, chunk.subarray(at(block), at(block + 1)), start + at(block)));
+    }
+    const intact = (block: number): Buffer | undefined => {
+      const bytes = chunk.subarray(at(block), at(block + 1));
+      const readBytes = read === undefined ? readOfEach[block - first] : read - at(block);
+      return this.#check(block, bytes, readBytes) ? bytes : undefined;
+    };
+    return { chunk, intact };
+  }
+
+  async #intactBlock(file: ReadableFile | undefined, block: number): Promise<Buffer | undefined> {
+    return (await this.#read(file, block, block + 1)).intact(block);
+  }
+
+  /** Returns whether the block is intact, and notes it if not. `readBytes` is undefined if the disk could not read it. */
+  #check(block: number, bytes: Buffer, readBytes: number | undefined): boolean {
+    const isRead = readBytes !== undefined && readBytes >= bytes.length;
+    if (isRead && isIntact(bytes) && checksumOf(bytes) === this.#checksums.at(block)) return true;
+    if (this.damage.has(block)) return false;
+    const { message } = this.#describe(this.#offsets.at(block), bytes, readBytes);
+    this.damage.set(block, message);
+    this.#settings.onDamage?.(message);
+    return false;
+  }
+
+  #describe(offset: number, bytes: Buffer, readBytes: number | undefined): DamageError {
+    if (this.#file === undefined) return this.#missing();
+    if (readBytes === undefined) return this.#unreadableAt(offset);
+    if (readBytes >= bytes.length) return this.#damageAt(offset);
+    return new DamageError(`${this.name} ends at offset ${offset + readBytes}, within or before a block`);
+  }
+
+  #damageOf(block: number): DamageError {
+    return new DamageError(this.damage.get(block));
+  }
+
+  #valuesOf(block: number, bytes: Buffer): Buffer {
     const index = this.#index;
     return valuesOf(bytes, index.start(this.#firstRows.at(block + 1)) - index.start(this.#firstRows.at(block)));
   }
@@ -277,8 +412,22 @@ export class SegmentFile {
   }
 
   async remove(): Promise<void> {
-    if (this.#file === undefined) return;
     await this.close();
-    await this.#settings.disk.remove(this.#path);
+    await ignoring(["ENOENT"], this.#settings.disk.remove(this.#path));
+    await this.#indexFile.remove();
+  }
+}
+
+/** A missing file reads like an empty one. Returns undefined if the disk cannot read the data. */
+function readFrom(file: ReadableFile | undefined, into: Buffer, position: number): Promise<number | undefined> {
+  return file === undefined ? Promise.resolve(0) : readIfReadable(file, into, position);
+}
+
+function readNowFrom(file: DiskFile | undefined, into: Buffer, position: number): number | undefined {
+  try {
+    return file?.readNow(into, position) ?? 0;
+  } catch (error) {
+    if (isUnreadable(error)) return undefined;
+    throw error;
   }
 }

@@ -1,6 +1,7 @@
 import { slices } from "../row-slices.ts";
 import { latin1 } from "../schema.ts";
 import { DamageError } from "./errors.ts";
+import { indexNameOf } from "./index-file.ts";
 import { rangeOf, Segment, type SegmentState, Segments } from "./segment.ts";
 import type { FileSettings } from "./segment-file.ts";
 import type { Changes, Table } from "./table.ts";
@@ -12,7 +13,7 @@ export interface SegmentSettings extends FileSettings {
 
 /** The rows of the table with the records of the segments. The name of the file follows. */
 const RECORDS = "segments/";
-const NAME = /^\d+\.seg$/;
+const NAME = /^\d+\.(seg|idx)$/;
 /**
  * A segment of a large store is full at this share of the store. So 32 GiB take fewer than 100 open files, and a rewrite needs no
  * more free space than this share.
@@ -21,6 +22,7 @@ const FULL_SHARE = 1 / 16;
 /** Rows that a rewrite copies in one turn of the event loop. */
 const REWRITTEN_ROWS = 500;
 
+/** Whether this is the name of a segment, or of its index file. */
 export function isSegmentName(name: string): boolean {
   return NAME.test(name);
 }
@@ -72,7 +74,8 @@ export class SegmentSet {
       await all.at(-1)?.open(Buffer.from(record));
     }
     all.sort((a, b) => a.index.compare(0, b.index.main(0), b.index.change(0)));
-    this.#unlisted = names.filter((name) => !records.has(name));
+    const listed = new Set([...records.keys()].flatMap((name) => [name, indexNameOf(name)]));
+    this.#unlisted = names.filter((name) => !listed.has(name));
     this.#lastNumber = Math.max(0, ...names.map((name) => Number.parseInt(name, 10)));
     this.bytes = sum(all, ({ file }) => file.bytes);
   }
@@ -119,16 +122,18 @@ export class SegmentSet {
   }
 
   /**
-   * Seals the segments in which dropped rows have at least this share, and returns them in groups that fit into one segment. Small
-   * neighbours join a group, so that their number does not grow.
+   * Seals the segments that are damaged, or in which dropped rows have at least this share, and returns them in groups that fit into
+   * one segment. Small neighbours join a group, so that their number does not grow. A segment with lost rows cannot be copied.
    */
   sealGroups(minShare: number): Segment[][] {
     const fullSize = this.#fullSize;
-    const isDue = ({ droppedShare }: Segment): boolean => droppedShare > 0 && droppedShare >= minShare;
+    const isDue = ({ isDamaged, droppedShare }: Segment): boolean =>
+      isDamaged || (droppedShare > 0 && droppedShare >= minShare);
     const keptSize = ({ size, droppedShare }: Segment): number => size * (1 - droppedShare);
     const groups: Segment[][] = [[]];
     for (const segment of this.segments.all) {
-      const isIncluded = isDue(segment) || (segment.size < fullSize / 2 && segment !== this.segments.all.at(-1));
+      const isSmall = segment.size < fullSize / 2 && segment !== this.segments.all.at(-1);
+      const isIncluded = (isDue(segment) || isSmall) && segment.lostBlocks().length === 0;
       const group = groups.at(-1) as Segment[];
       if (isIncluded && sum([...group, segment], keptSize) <= fullSize) group.push(segment);
       else groups.push(isIncluded ? [segment] : []);

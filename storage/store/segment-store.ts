@@ -3,10 +3,11 @@ import type { Backend, BackendSize, BackendSnapshot, Bucket, CompactOptions, OnS
 import type { ChunkReader } from "../chunk-reader.ts";
 import { slices } from "../row-slices.ts";
 import { BUCKETS, CONSISTENT_INDEX, encodeUint64, isRevisionKey, mainOf } from "../schema.ts";
-import { BackendError, isDiskFull, noRoomError, openError, operationError } from "./errors.ts";
+import { BackendError, DamageError, isDiskFull, noRoomError, openError, operationError } from "./errors.ts";
 import { RowCache } from "./row-cache.ts";
 import { changeOf } from "./row-index.ts";
 import { rangeOf, type Segment, storedValues, type ValuesOf } from "./segment.ts";
+import { SegmentIntegrity } from "./segment-integrity.ts";
 import { SegmentSet, type SegmentSettings } from "./segment-set.ts";
 import { Table, type TableFile } from "./table.ts";
 import { filesOf, receiveFiles } from "./transfer.ts";
@@ -19,6 +20,8 @@ export interface StoreSettings extends SegmentSettings {
   readonly loadBytes: number;
   /** The free space of the disk, if it is known. */
   readonly freeBytes?: () => Promise<number>;
+  /** Opens the store even if it has lost rows, so that it can be repaired. */
+  readonly isForRepair?: boolean | undefined;
   /** In milliseconds. */
   readonly now: () => number;
   /** Called once, with the first error of the open store. The operation itself also fails. The member must then stop. */
@@ -51,6 +54,7 @@ const INDEX_ROW = rowOf("meta", CONSISTENT_INDEX);
 
 /** The state store: the bucket `key` in segments, and all others in a table. README.md describes it. */
 export class SegmentStore implements Backend {
+  readonly integrity: SegmentIntegrity;
   readonly #settings: StoreSettings & { minSaving: number };
   readonly #table: Table;
   readonly #files: SegmentSet;
@@ -70,10 +74,11 @@ export class SegmentStore implements Backend {
 
   /** For a new store. An existing one needs `open`. */
   constructor(options: StoreOptions, file: TableFile) {
-    this.#settings = { ...DEFAULTS, ...options };
+    this.#settings = { ...DEFAULTS, ...options, onDamage: (description) => this.integrity.onDamage?.(description) };
     this.#table = new Table(file);
     this.#nextTurn = file.nextTurn;
     this.#files = new SegmentSet(this.#settings, this.#table);
+    this.integrity = new SegmentIntegrity(this.#files);
     this.#cache = new RowCache(this.#settings.cacheBytes, this.#settings.listCacheBytes);
   }
 
@@ -83,6 +88,8 @@ export class SegmentStore implements Backend {
     try {
       store = new SegmentStore(options, file);
       await store.#files.open();
+      const [lost] = options.isForRepair ? [] : store.integrity.lost();
+      if (lost !== undefined) throw new DamageError(lost.description);
       if (store.#table.isNew) await store.#table.write(new Map());
       return store;
     } catch (error) {
@@ -236,7 +243,9 @@ export class SegmentStore implements Backend {
         assert(segments !== undefined, "a closed snapshot was read");
         assert(limit > 0, "a range of no rows was asked for");
         if (bucket !== "key") return table.range(rowOf(bucket, ""), from, to, limit);
-        return await this.#guarded(rangeOf(states, from, to, limit, valuesOf));
+        return await rangeOf(states, from, to, limit, valuesOf).catch((error: unknown) => {
+          throw this.#copyFailed(error);
+        });
       };
     const lengthsOf: ValuesOf = async ({ index }, rows) => {
       await this.#nextTurn?.();
@@ -245,7 +254,7 @@ export class SegmentStore implements Backend {
     return {
       range: rangeWith(storedValues),
       sizes: { range: rangeWith(lengthsOf) },
-      files: filesOf(states, (error) => this.#failed(error)),
+      files: filesOf(states, (error) => this.#copyFailed(error)),
       close: async () => {
         const used = segments;
         if (used === undefined) return;
@@ -297,7 +306,7 @@ export class SegmentStore implements Backend {
       if (group.some(({ committed, index }) => committed.rows < index.count)) return;
       const rewritten = await this.#files.rewrite(group, checkOpen).catch((error: unknown) => {
         // The store is as it was, and may still have room for its flushes.
-        throw isDiskFull(error) ? operationError(error, this.#settings.directory) : this.#failed(error);
+        throw isDiskFull(error) ? operationError(error, this.#settings.directory) : this.#copyFailed(error);
       });
       // A running flush refers to the old segments. This loop resumes before the caller of that flush can start another.
       while (this.#flush !== undefined) await this.#commit.catch(() => undefined);
@@ -329,6 +338,11 @@ export class SegmentStore implements Backend {
     return work.catch((error: unknown) => {
       throw this.#failed(error);
     });
+  }
+
+  /** Damage that a copy meets does not stop the member. The copy may be for a peer that is down, so the majority needs this one. */
+  #copyFailed(cause: unknown): BackendError {
+    return cause instanceof DamageError ? operationError(cause, this.#settings.directory) : this.#failed(cause);
   }
 
   /** Returns the error to throw, and reports it if it is the first. Nothing is committed after it. */

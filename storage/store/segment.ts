@@ -1,4 +1,4 @@
-import type { Rows } from "../backend.ts";
+import type { LostBlock, Rows } from "../backend.ts";
 import type { ChunkReader } from "../chunk-reader.ts";
 import { isRevisionKey, mainOf } from "../schema.ts";
 import { changeOf, RowIndex, RowSet } from "./row-index.ts";
@@ -49,6 +49,7 @@ export class Segment {
     new RowSet(record.subarray(RECORD_BYTES)).visit((row) => this.drop(row));
     this.#state = undefined;
     this.committed = this.state;
+    if (this.isDamaged) this.seal();
   }
 
   /** Fills a new segment with a file of another store. Its rows are not committed yet. Rejects with DamageError. */
@@ -121,6 +122,27 @@ export class Segment {
     if (this.#tailRow === this.index.count) this.#moveTail(this.#tailRow, 0);
   }
 
+  get isDamaged(): boolean {
+    return this.file.damage.size > 0;
+  }
+
+  /** See Integrity.lost. */
+  lostBlocks(): LostBlock[] {
+    const { file, index } = this;
+    return [...file.damage].flatMap(([block, description]) => {
+      const rows = file.lostRows(block).filter((row) => !this.isDropped(row));
+      if (rows.length === 0) return [];
+      return {
+        description,
+        get keys() {
+          return rows.map((row) => index.key(row));
+        },
+        bytes: rows.reduce((sum, row) => sum + index.length(row), 0),
+        supply: (values: readonly Uint8Array[]) => file.supply(block, rows, values),
+      };
+    });
+  }
+
   isDropped(row: number): boolean {
     return this.#dropped.has(row);
   }
@@ -187,6 +209,11 @@ export class Segments {
 
   /** Returns the segment of a row that exists, and sets `foundRow`. */
   find(main: number, change: number): Segment | undefined {
+    const segment = this.findEvenIfDropped(main, change);
+    return segment?.isDropped(this.foundRow) ? undefined : segment;
+  }
+
+  findEvenIfDropped(main: number, change: number): Segment | undefined {
     const { all } = this;
     let low = 0;
     for (let high = all.length - 1; low < high; ) {
@@ -196,7 +223,7 @@ export class Segments {
     }
     const segment = all[low];
     this.foundRow = segment?.index.find(main, change) ?? -1;
-    return this.foundRow < 0 || segment?.isDropped(this.foundRow) ? undefined : segment;
+    return this.foundRow < 0 ? undefined : segment;
   }
 
   /** No effect if the row does not exist. */

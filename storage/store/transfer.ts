@@ -17,14 +17,14 @@ const MAX_FILES = 256;
 
 /**
  * Returns what is in the files of these segments now, up to the first row that is only in memory, and before the first segment
- * with a value that is too large for a receiver. The states must be the current ones, and the caller must retain the segments.
+ * that is damaged or has a value that is too large for a receiver. The states must be the current ones, and the caller must retain the segments.
  * An error of a read passes through `onError`.
  */
 export function filesOf(states: readonly SegmentState[], onError: (error: unknown) => Error): StoredFiles | undefined {
   const unwritten = states.findIndex(({ segment, rows }) => segment.file.rows < rows);
-  const tooLarge = states.findIndex(({ segment }) => segment.index.longest > MAX_RECEIVED_BYTES / 2);
+  const unfit = states.findIndex(({ segment }) => segment.isDamaged || segment.index.longest > MAX_RECEIVED_BYTES / 2);
   const files = states
-    .slice(0, Math.min(MAX_FILES, unwritten < 0 ? MAX_FILES : unwritten + 1, tooLarge < 0 ? MAX_FILES : tooLarge))
+    .slice(0, Math.min(MAX_FILES, unwritten < 0 ? MAX_FILES : unwritten + 1, unfit < 0 ? MAX_FILES : unfit))
     .filter(({ segment }) => segment.file.rows > 0)
     .map(({ segment, dropped }) => {
       const { rows, bytes, checksum } = segment.file;
@@ -38,6 +38,7 @@ export function filesOf(states: readonly SegmentState[], onError: (error: unknow
       range: (bucket, from, to, limit) => rows.range(bucket, bucket === "key" && from < next ? next : from, to, limit),
     }),
     bytes: files.reduce((sum, { bytes, rows }) => sum + HEAD_BYTES + bytes + bitBytes(rows), COUNT_BYTES),
+    rowBytes: files.reduce((sum, { segment }) => sum + segment.size * (1 - segment.droppedShare), 0),
     async *chunks() {
       try {
         yield numbers(files.length);

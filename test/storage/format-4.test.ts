@@ -61,7 +61,7 @@ function copyOf(path: string): string {
 
 async function expectConverted(path: string, content: string[]): Promise<void> {
   agree(await readAndClose(openLevelBackend(path)), content);
-  expect(readdirSync(path).filter((name) => !name.endsWith(".seg"))).toEqual(["CURRENT", "table"]);
+  expect(readdirSync(path).filter((name) => !/\.(seg|idx)$/.test(name))).toEqual(["CURRENT", "table"]);
   agree(await readAndClose(inspectLevelBackend(path)), content);
 }
 

@@ -3,6 +3,7 @@ import type { Backend, BackendSize, BackendSnapshot, Bucket, OnSlice, RowSource 
 import { lowerBound } from "../../storage/mvcc/lower-bound.ts";
 import { slices } from "../../storage/row-slices.ts";
 import { BUCKETS, CONSISTENT_INDEX, encodeUint64 } from "../../storage/schema.ts";
+import { scratchStore } from "../../storage/store/memory-store.ts";
 
 export interface MemoryBackendOptions {
   /** A flush awaits this before its batch becomes durable. If it rejects, nothing becomes durable. */
@@ -31,6 +32,7 @@ function sizeOf(key: string, value: Uint8Array | undefined): number {
 }
 
 export class MemoryBackend implements Backend {
+  readonly integrity = scratchStore().integrity;
   readonly #options: MemoryBackendOptions;
   readonly #durable: Buckets;
   readonly #rows: Buckets;

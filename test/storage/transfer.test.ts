@@ -90,14 +90,14 @@ test.each([
   agree(await contentOf(receiver), await contentOf(sender));
 });
 
-test("a damaged block is not sent, and its store fails", async () => {
+test("a damaged block is not sent, and its store goes on", async () => {
   const [disk, failures] = [new MemoryDisk(), [] as Error[]];
   const store = await openOn(disk, { onFailure: (error) => failures.push(error) });
   store.put("key", revisionKey(2, 0), Buffer.from("value"));
   await store.flush();
   await (await disk.open("/state/000001.seg"))?.write(Buffer.from("V"), 12);
   await expect(bytesOf(store.snapshot().files)).rejects.toThrow("000001.seg has a wrong checksum at offset 0");
-  expect(failures).toHaveLength(1);
+  expect([failures, store.integrity.lost().length, store.snapshot().files]).toEqual([[], 1, undefined]);
 });
 
 describe("files that no store has written", () => {

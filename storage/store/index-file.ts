@@ -1,0 +1,118 @@
+/**
+ * The index file of a segment has a copy of the header and the directory of each block. It says which revisions a damaged block had,
+ * and where the next one begins. An intact segment does not need it. README.md describes the format.
+ */
+import { crc32c } from "../crc32c.ts";
+import type { Disk, ReadableFile } from "../disk/disk.ts";
+import { closing } from "../disk/files.ts";
+import { readIfReadable } from "../disk/unreadable.ts";
+import { ignoring } from "../is-error.ts";
+import { blockBytesAt, directoryBytesOf, directoryOf, HEADER_BYTES } from "./block.ts";
+
+const CRC_BYTES = 4;
+const HEAD_BYTES = CRC_BYTES + HEADER_BYTES;
+/** Entries of new blocks wait in memory for the next sync, up to this size. */
+const PENDING_BYTES = 1 << 20;
+
+/** A block without its body. */
+export interface Outline {
+  readonly header: Buffer;
+  readonly directory: Buffer;
+}
+
+export function indexNameOf(segmentName: string): string {
+  return segmentName.replace(/\.seg$/, ".idx");
+}
+
+/** The size of the entry for the block with this header. */
+export function entryBytesOf(header: Buffer): number {
+  return HEAD_BYTES + directoryBytesOf(header);
+}
+
+export class IndexFile {
+  readonly #disk: Disk;
+  readonly #path: string;
+  #pending: Buffer[] = [];
+  #pendingAt = 0;
+  /** A flush and the scrub may both have to create the file, so each change waits for the one before it. */
+  #last: Promise<unknown> = Promise.resolve();
+
+  constructor(disk: Disk, segmentPath: string) {
+    this.#disk = disk;
+    this.#path = indexNameOf(segmentPath);
+  }
+
+  /** Adds the entries of consecutive new blocks at this offset. They are durable after `sync`. */
+  async append(blocks: Buffer, at: number): Promise<void> {
+    if (this.#pending.length === 0) this.#pendingAt = at;
+    this.#pending.push(entriesOf(blocks));
+    if (at - this.#pendingAt >= PENDING_BYTES) await this.sync();
+  }
+
+  async sync(): Promise<void> {
+    if (this.#pending.length > 0) await this.#write(Buffer.concat(this.#pending.splice(0)), this.#pendingAt);
+  }
+
+  /** Writes the entries of consecutive intact blocks, unless the disk has them. */
+  async restore(blocks: Buffer, at: number): Promise<void> {
+    const entries = entriesOf(blocks);
+    const found = Buffer.alloc(entries.length);
+    const file = await this.#disk.openUncached(this.#path);
+    const isUnreadable = file && (await closing(file, () => readIfReadable(file, found, at))) === undefined;
+    // A part of an unreadable sector cannot be written. The next pass restores the earlier entries.
+    if (isUnreadable) await this.remove();
+    if (!found.equals(entries)) await this.#write(entries, at);
+  }
+
+  /** Returns undefined if the entry at this offset is missing or damaged. */
+  async read(at: number): Promise<Outline | undefined> {
+    const file = await this.#disk.open(this.#path);
+    return file && (await closing(file, () => readEntry(file, at)));
+  }
+
+  remove(): Promise<void> {
+    return this.#inTurn(() => ignoring(["ENOENT"], this.#disk.remove(this.#path)));
+  }
+
+  #write(entries: Buffer, at: number): Promise<void> {
+    return this.#inTurn(async () => {
+      await closing((await this.#disk.open(this.#path)) ?? (await this.#disk.create(this.#path)), async (file) => {
+        await file.write(entries, at);
+        await file.sync();
+      });
+    });
+  }
+
+  #inTurn(change: () => Promise<void>): Promise<void> {
+    const changed = this.#last.then(change);
+    this.#last = Promise.allSettled([changed]);
+    return changed;
+  }
+}
+
+function entriesOf(bytes: Buffer): Buffer {
+  const blocks: Buffer[] = [];
+  for (let at = 0; at < bytes.length; at += blockBytesAt(bytes, at)) {
+    blocks.push(bytes.subarray(at, at + blockBytesAt(bytes, at)));
+  }
+  const entries = Buffer.allocUnsafeSlow(blocks.reduce((sum, block) => sum + entryBytesOf(block), 0));
+  let at = 0;
+  for (const block of blocks) {
+    block.copy(entries, at + CRC_BYTES, 0, HEADER_BYTES);
+    const end = at + HEAD_BYTES + directoryOf(block).copy(entries, at + HEAD_BYTES);
+    entries.writeUInt32LE(crc32c(entries.subarray(at + CRC_BYTES, end)), at);
+    at = end;
+  }
+  return entries;
+}
+
+async function readEntry(file: ReadableFile, at: number): Promise<Outline | undefined> {
+  const head = Buffer.alloc(HEAD_BYTES);
+  if ((await readIfReadable(file, head, at)) !== HEAD_BYTES) return undefined;
+  const bytes = entryBytesOf(head.subarray(CRC_BYTES));
+  if (bytes <= HEAD_BYTES || at + bytes > (await file.size())) return undefined;
+  const entry = Buffer.alloc(bytes);
+  if ((await readIfReadable(file, entry, at)) !== bytes) return undefined;
+  if (entry.readUInt32LE(0) !== crc32c(entry.subarray(CRC_BYTES))) return undefined;
+  return { header: entry.subarray(CRC_BYTES, HEAD_BYTES), directory: entry.subarray(HEAD_BYTES) };
+}
