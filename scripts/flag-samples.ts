@@ -68,6 +68,7 @@ const COMPANIONS: Readonly<Record<string, Readonly<Record<string, string>>>> = {
 const LEFT_OUT: ReadonlySet<string> = new Set([
   "config-file",
   "heal",
+  "scrub-interval",
   "rpc-transport",
   "etcd-version",
   "wal-segment-bytes",

@@ -95,7 +95,9 @@ export async function createNodeHost(config: Config, log: Logger, ofProcess: Rea
     },
     signer: await openTokenSigner(config),
     // The store is always synced: it would be damaged by a crash otherwise.
-    openBackend: (path, onFailure) => openLevelBackend(path, { disk: nodeDisk, onCopied, onFailure }),
+    openBackend: (path, onFailure, isForRepair) =>
+      openLevelBackend(path, { disk: nodeDisk, onCopied, onFailure, isForRepair }),
+    freeBytes: nodeDiskUsage.freeBytes,
     resolveHost,
     discover: (given) => discoverMembers(given, env, log),
     askPeer: async (url, path, timeoutMs) => {

@@ -1,10 +1,8 @@
 import { parseArgs } from "node:util";
 import { inspectLevelBackend } from "../../storage/store/level-backend.ts";
-import { WalDamagedError } from "../../storage/wal/wal.ts";
 import { hexId } from "../api/ids.ts";
 import { refuseEtcdData } from "../datadir/etcd/etcd-refusal.ts";
 import { type Rebuilt, rebuildState, type StateSource } from "../datadir/rebuild.ts";
-import { memberDirOf } from "../datadir/state-files.ts";
 import { TlsFiles } from "../platform/tls/tls-files.ts";
 import { ACCESS_FLAGS, accessOf, loginAdvice } from "./cluster-access.ts";
 import { configOf, HELP, ownCommand, TEXT } from "./command-line.ts";
@@ -13,10 +11,10 @@ import { createProgress } from "./progress.ts";
 
 const USAGE = `Usage: quorate rebuild --data-dir DIR --endpoints URL[,URL]
 
-  Repairs a stopped member whose state store is damaged or missing. The state
-  comes from another member of its cluster, which must be running. The log of
-  the stopped member must be intact and is kept. The damaged store is renamed,
-  not deleted. A store that has more data than the other member is not replaced.
+  Repairs a stopped member like quorate heal, but takes the whole state of a
+  running member that you choose, through its client URL. It needs a leader only
+  if the log cannot be kept. The damaged store is renamed, not deleted. A store
+  that has more data than the other member is not replaced.
 
   --data-dir          the member's data directory
   --wal-dir           its log, if that is elsewhere
@@ -36,11 +34,10 @@ export const rebuild = ownCommand(USAGE, parse, async ({ endpoints, tls, user, d
     sources.push(...endpoints.map((endpoint) => deps.openSource(endpoint, client, user)));
     const config = configOf(flags);
     await refuseEtcdData(deps.readOnlyDisk, config);
-    const walOptions = { segmentBytes: config.walSegmentBytes };
-    const rebuilt = await rebuildState({ memberDir: memberDirOf(config), walDir: config.walDir, walOptions }, sources, {
+    const rebuilt = await rebuildState(config, sources, {
       disk: deps.disk,
       openBackend: deps.openBackend,
-      openStore: inspectLevelBackend,
+      openStore: (path) => inspectLevelBackend(path, true),
       discardsOwnData,
       say: (text) => deps.err(`${text}\n`),
       signal: deps.interruption(),
@@ -50,8 +47,7 @@ export const rebuild = ownCommand(USAGE, parse, async ({ endpoints, tls, user, d
     return 0;
   } catch (error) {
     const message = messageOf(error);
-    const what = error instanceof WalDamagedError ? "the log is damaged, which rebuild cannot repair.  " : "";
-    deps.err(`Not rebuilt: ${what}${message}${loginAdvice(message)}\n`);
+    deps.err(`Not rebuilt: ${message}${loginAdvice(message)}\n`);
     return 1;
   } finally {
     for (const source of sources) source.close();
@@ -74,7 +70,7 @@ function resultOf({ memberId, from, point, startsAnew, aside }: Rebuilt): string
   return [
     `Member ${hexId(memberId)} has the state of ${from} at entry ${point.index}, term ${point.term}.`,
     startsAnew ? "Its log restarts after that entry." : "Its log continues after that entry.",
-    ...(aside === undefined ? [] : [`The damaged store was renamed to ${aside}.`]),
+    ...(aside.length === 0 ? [] : [`The damaged store was renamed to ${aside.join(" and ")}.`]),
     "Start the member as usual.",
     "",
   ].join("\n");

@@ -150,6 +150,8 @@ function build(settings: Settings, warnings: string[]) {
     autoDisarmNospace: flags.isSet("auto-disarm-nospace") ? flags.bool("auto-disarm-nospace") : undefined,
     autoCompaction: parseAutoCompaction(flags.text("auto-compaction-mode"), flags.text("auto-compaction-retention")),
     /** 0 turns the check off. */
+    scrubIntervalMs: flags.ms("scrub-interval"),
+    /** 0 turns the check off. */
     corruptCheckMs: flags.ms("corrupt-check-time"),
     /** 0 turns the check off. */
     compactHashCheckMs: gates.get("CompactHashCheck") === false ? 0 : flags.ms("compact-hash-check-time"),

@@ -130,7 +130,13 @@ export const flags: readonly Flag[] = [
     "heal",
     "bool",
     "false",
-    "replace damaged or lost data by that of the other members, and keep the damaged data aside (not in etcd)",
+    "repair damaged or lost data from the other members, instead of refusing to start (not in etcd)",
+  ),
+  flag(
+    "scrub-interval",
+    "durationMs",
+    "1h",
+    "pause between two checks of all data on the disk; 0 is never (not in etcd)",
   ),
   flag(
     "etcd-version",

@@ -1,25 +1,34 @@
 /**
  * Recognizes data with which a member cannot start, and replaces it by the state of another member.
  *
- * 1. The state is received and built in `DATA-DIR/incoming`. The member's own data is unchanged.
+ * 1. The state is received and built in `DATA-DIR/incoming`, and a log that starts after it in `WAL-DIR/incoming`. The member's
+ *    own data is unchanged, and the later steps need no more room.
  * 2. The file `member/healing` is created. From now on, no member starts with this directory.
  * 3. Log and state move to `DATA-DIR/damaged-N`. A log in a separate --wal-dir or on another disk moves to `WAL-DIR/damaged-N`.
- * 4. The received state is put in place, and a log is created that starts after it.
+ * 4. The new state and the new log are put in place.
  * 5. The file `member/healing` is removed.
  *
  * After a crash before step 5, the healing starts again, and step 3 uses the next N.
  */
+import type { HardState } from "../../raft/types.ts";
 import type { Disk } from "../../storage/disk/disk.ts";
 import { isStoreDamage } from "../../storage/store/errors.ts";
-import { type LogPoint, WalDamagedError, type WalMetadata } from "../../storage/wal/wal.ts";
+import { type LogPoint, type WalBatch, WalDamagedError, type WalMetadata } from "../../storage/wal/wal.ts";
 import { createWal } from "../../storage/wal/wal-log.ts";
 import type { Config } from "../config/config.ts";
 import { ConfigError } from "../config/flag-values.ts";
 import { ensurePlaceholder, hasPlaceholder } from "./etcd/placeholder.ts";
+import { HISTORY_FILE, readHistoryFile, writeHistoryFile } from "./history-file.ts";
+import { NOSPACE_NOTE } from "./nospace-note.ts";
 import { memberDirOf, nameOf, stateFiles } from "./state-files.ts";
 
-const HEALING_MARK = "healing";
-const DAMAGED_MARK = "damaged";
+/** Empty files in `member/`, for what the next start might not find by itself. */
+export const MARKS = { healing: "healing", lostEntries: "damaged", damagedLog: "damaged-log" } as const;
+type Mark = (typeof MARKS)[keyof typeof MARKS];
+
+export type RepairPlaces = Pick<Config, "dataDir" | "walDir" | "walSegmentBytes">;
+
+const INCOMING = "incoming";
 const PROBE = "probe";
 const ASIDE = /^damaged-(\d+)$/;
 
@@ -34,21 +43,24 @@ export function isDamage(error: unknown): error is Error {
 }
 
 export async function refuseHalfHealed(disk: Disk, config: Config): Promise<void> {
-  if (!(await disk.list(memberDirOf(config))).includes(HEALING_MARK)) return;
+  if (!(await hasMark(disk, config, MARKS.healing))) return;
   throw new LostDataError(`the healing of ${config.dataDir} was interrupted: ${HEAL_ADVICE}; nothing was changed`);
 }
 
-/** Notes damage that the next start might not find by itself. */
-export function markDamaged(disk: Disk, config: Config): Promise<void> {
-  return mark(disk, memberDirOf(config), DAMAGED_MARK);
+export function setMark(disk: Disk, places: RepairPlaces, name: Mark): Promise<void> {
+  return mark(disk, memberDirOf(places), name);
 }
 
-export async function unmarkDamaged(disk: Disk, memberDir: string): Promise<void> {
-  if ((await disk.list(memberDir)).includes(DAMAGED_MARK)) await disk.remove(`${memberDir}/${DAMAGED_MARK}`);
+export async function hasMark(disk: Disk, places: RepairPlaces, name: Mark): Promise<boolean> {
+  return (await disk.list(memberDirOf(places))).includes(name);
 }
 
-export async function isMarkedDamaged(disk: Disk, config: Config): Promise<boolean> {
-  return (await disk.list(memberDirOf(config))).includes(DAMAGED_MARK);
+/** Returns whether the mark was set. */
+export async function removeMark(disk: Disk, places: RepairPlaces, name: Mark): Promise<boolean> {
+  if (!(await hasMark(disk, places, name))) return false;
+  await disk.remove(`${memberDirOf(places)}/${name}`);
+  await disk.syncDirectory(memberDirOf(places));
+  return true;
 }
 
 async function mark(disk: Disk, memberDir: string, name: string): Promise<void> {
@@ -56,21 +68,46 @@ async function mark(disk: Disk, memberDir: string, name: string): Promise<void> 
   await disk.syncDirectory(memberDir);
 }
 
-export function incomingDirOf({ dataDir }: Config): string {
-  return `${dataDir}/incoming`;
+export function incomingDirOf({ dataDir }: RepairPlaces): string {
+  return `${dataDir}/${INCOMING}`;
 }
 
 /** The numbers N of the directories `damaged-N`. */
-export async function asideNumbers(disk: Disk, { dataDir, walDir }: Config): Promise<readonly number[]> {
+export async function asideNumbers(disk: Disk, { dataDir, walDir }: RepairPlaces): Promise<readonly number[]> {
   const names = new Set([...(await disk.list(dataDir)), ...(await disk.list(walDir))]);
   return [...names].flatMap((name) => ASIDE.exec(name)?.[1] ?? []).map(Number);
 }
 
-/** Steps 2 to 5. The caller holds the locks. Returns the directories that have the former data. */
+export async function nextAside(disk: Disk, places: RepairPlaces): Promise<string> {
+  return `damaged-${Math.max(0, ...(await asideNumbers(disk, places))) + 1}`;
+}
+
+/** Creates a directory for damaged files of the log, on its disk. */
+export async function makeLogAside(disk: Disk, places: RepairPlaces): Promise<string> {
+  const directory = logAsideOf(places, await nextAside(disk, places), await hasLogApart(disk, places));
+  await disk.makeDirectory(directory);
+  return directory;
+}
+
+function logAsideOf({ dataDir, walDir }: RepairPlaces, name: string, isLogApart: boolean): string {
+  return isLogApart ? `${walDir}/${name}` : `${dataDir}/${name}/member/wal`;
+}
+
+async function hasLogApart(disk: Disk, places: RepairPlaces): Promise<boolean> {
+  return places.walDir !== `${memberDirOf(places)}/wal` || !(await isOnSameDisk(disk, places.dataDir, places.walDir));
+}
+
+/** The write with which a log restarts after the state of another member. It keeps the term and the vote that are known. */
+export function restartAfter(point: LogPoint, known: HardState | undefined): WalBatch {
+  const { term, vote } = known !== undefined && known.term >= point.term ? known : { term: point.term, vote: 0n };
+  return { snapshot: point, hardState: { term, vote, commit: point.index }, entries: [], mustSync: true };
+}
+
+/** Continues step 1 with the log. The caller holds the locks. Returns the directories that have the former data. */
 export async function replaceData(
   disk: Disk,
-  config: Config,
-  metadata: WalMetadata,
+  config: RepairPlaces,
+  known: { readonly ids: WalMetadata; readonly hardState: HardState | undefined },
   point: LogPoint,
 ): Promise<readonly string[]> {
   const memberDir = memberDirOf(config);
@@ -82,54 +119,61 @@ export async function replaceData(
         "system at --data-dir itself; nothing was changed",
     );
   }
-  const isLogApart = config.walDir !== `${memberDir}/wal` || !(await isOnSameDisk(disk, incoming, config.walDir));
-  await mark(disk, memberDir, HEALING_MARK);
-  const aside = await moveAside(disk, config, isLogApart);
-  await disk.rename(`${incoming}/${nameOf(point)}`, stateFiles(memberDir).state);
-  await disk.syncDirectory(incoming);
-  await disk.syncDirectory(memberDir);
-  // The term of a committed entry has its leader already, so no vote in it matters.
-  const hardState = { term: point.term, vote: 0n, commit: point.index };
-  const first = { snapshot: point, hardState, entries: [], mustSync: true };
-  const wal = await createWal(disk, config.walDir, metadata, first, { segmentBytes: config.walSegmentBytes });
-  await wal.close();
+  const isLogApart = await hasLogApart(disk, config);
+  const newLog = `${config.walDir}/${INCOMING}`;
+  let aside: readonly string[];
+  await disk.removeTree(newLog);
+  try {
+    const first = restartAfter(point, known.hardState);
+    await (await createWal(disk, newLog, known.ids, first, { segmentBytes: config.walSegmentBytes })).close();
+    await setMark(disk, config, MARKS.healing);
+    aside = await moveAside(disk, config, isLogApart);
+    await disk.rename(`${incoming}/${nameOf(point)}`, stateFiles(memberDir).state);
+    await disk.syncDirectory(incoming);
+    await disk.syncDirectory(memberDir);
+    await move(disk, newLog, config.walDir, (file) => file.endsWith(".wal"));
+  } finally {
+    await disk.removeTree(newLog);
+  }
   await ensurePlaceholder(disk, memberDir);
   await disk.removeTree(incoming);
-  await unmarkDamaged(disk, memberDir);
-  await disk.remove(`${memberDir}/${HEALING_MARK}`);
-  await disk.syncDirectory(memberDir);
+  for (const name of [MARKS.lostEntries, MARKS.damagedLog, MARKS.healing]) await removeMark(disk, config, name);
   return aside;
 }
 
 /** Whether files can move between the directories. Operators put parts of a data directory on other disks, by links or mounts. */
-async function isOnSameDisk(disk: Disk, incoming: string, other: string): Promise<boolean> {
-  await mark(disk, incoming, PROBE);
+async function isOnSameDisk(disk: Disk, one: string, other: string): Promise<boolean> {
+  await mark(disk, one, PROBE);
   try {
-    await disk.rename(`${incoming}/${PROBE}`, `${other}/${PROBE}`);
+    await disk.rename(`${one}/${PROBE}`, `${other}/${PROBE}`);
   } catch (error) {
-    if ((error as NodeJS.ErrnoException).code === "EXDEV") return false;
-    throw error;
+    if ((error as NodeJS.ErrnoException).code !== "EXDEV") throw error;
+    await disk.remove(`${one}/${PROBE}`);
+    return false;
   }
   await disk.remove(`${other}/${PROBE}`);
   return true;
 }
 
 /** Moves files instead of the two directories, which hold the locks and may be mount points. */
-async function moveAside(disk: Disk, config: Config, isLogApart: boolean): Promise<readonly string[]> {
+async function moveAside(disk: Disk, config: RepairPlaces, isLogApart: boolean): Promise<readonly string[]> {
   const { dataDir, walDir } = config;
   const memberDir = memberDirOf(config);
-  const name = `damaged-${Math.max(0, ...(await asideNumbers(disk, config))) + 1}`;
+  const name = await nextAside(disk, config);
   const aside = `${dataDir}/${name}`;
-  const logAside = isLogApart ? `${walDir}/${name}` : `${aside}/member/wal`;
+  const logAside = logAsideOf(config, name, isLogApart);
+  const { history } = await readHistoryFile(disk, memberDir);
   const keepsSnap = await hasPlaceholder(disk, memberDir);
   const stays = (file: string): boolean =>
     (keepsSnap && file === "snap") ||
-    [HEALING_MARK, DAMAGED_MARK].includes(file) ||
+    (history !== undefined && file === HISTORY_FILE) ||
+    [...Object.values(MARKS), NOSPACE_NOTE].includes(file) ||
     file.startsWith("lock") ||
     ASIDE.test(file) ||
     `${walDir}/`.startsWith(`${memberDir}/${file}/`);
-  const hasLog = await move(disk, walDir, logAside, (file) => file.endsWith(".wal"));
+  const hasLog = await move(disk, walDir, logAside, (file) => /\.wal(\.new)?$|^repairing$/.test(file));
   const hasState = await move(disk, memberDir, `${aside}/member`, (file) => !stays(file));
+  if (hasState && history !== undefined) await writeHistoryFile(disk, `${aside}/member`, { history });
   return [...(hasState || (hasLog && !isLogApart) ? [aside] : []), ...(hasLog && isLogApart ? [logAside] : [])];
 }
 

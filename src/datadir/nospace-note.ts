@@ -1,6 +1,6 @@
 import type { Disk } from "../../storage/disk/disk.ts";
 
-const NAME = "nospace-raised";
+export const NOSPACE_NOTE = "nospace-raised";
 
 /**
  * Remembers across restarts that this member has raised its alarm NOSPACE itself. The replicated list of alarms has
@@ -14,8 +14,8 @@ export interface NospaceNote {
 
 /** The note is an empty file in the directory of the member. */
 export async function openNospaceNote(disk: Disk, memberDir: string): Promise<NospaceNote> {
-  const path = `${memberDir}/${NAME}`;
-  let exists = (await disk.list(memberDir)).includes(NAME);
+  const path = `${memberDir}/${NOSPACE_NOTE}`;
+  let exists = (await disk.list(memberDir)).includes(NOSPACE_NOTE);
   let last: Promise<unknown> = Promise.resolve();
   const change = async (isSet: boolean): Promise<void> => {
     if (isSet === exists) return;

@@ -1,51 +1,18 @@
-/**
- * `quorate rebuild` copies the state of another member to a member whose state store is damaged or lost. The member's own
- * log must be intact.
- *
- * This is safe because all guarantees of a member are in its log: its term, its vote, and the entries that it acknowledged.
- * The state only results from the committed entries. At an entry C, it is the same on every member. So the member adopts
- * the state of another member at C, and there are three cases:
- *
- * - The log contains C. The member continues from C with its own log.
- * - The log ends before C, or has an entry of another term at that index. Then the member never had the entry that was
- *   committed there, and its own entries from there on were never committed. Its log restarts after C, as with a snapshot
- *   from a leader. Term and vote stay.
- * - The log starts after C, because it was cut when the member's own store was newer than C. The entries in between are
- *   missing, so this state cannot be used.
- *
- * If members have diverged, the state at C is not the same on all of them. A store that can be read is therefore compared
- * with the new one first (fuller-store.ts).
- */
-
+/** `quorate rebuild` repairs a member (repair.ts) with the state of a member that the operator chooses, which it gets as a client. */
 import { createHash } from "node:crypto";
 import type { Backend } from "../../storage/backend.ts";
-import { checkBolt } from "../../storage/bbolt/check.ts";
-import { type BoltReader, openBolt } from "../../storage/bbolt/reader.ts";
-import type { Disk, DiskFile } from "../../storage/disk/disk.ts";
+import { openBolt } from "../../storage/bbolt/reader.ts";
+import { ChunkReader } from "../../storage/chunk-reader.ts";
 import { closing, withLocks } from "../../storage/disk/files.ts";
-import { memberKey } from "../../storage/schema.ts";
-import { isCopyFailure } from "../../storage/store/errors.ts";
-import type { LogPoint, WalOptions } from "../../storage/wal/wal.ts";
-import { openWal } from "../../storage/wal/wal-log.ts";
-import { lookAtWal, readWalStart } from "../../storage/wal/wal-look.ts";
-import type { LogContent } from "../../storage/wal/wal-replay.ts";
+import type { LogPoint, WalMetadata } from "../../storage/wal/wal.ts";
+import { knownOfWal } from "../../storage/wal/wal-salvage.ts";
 import { hexId } from "../api/ids.ts";
-import { storedPoint } from "../state/open-machine.ts";
-import { HEAL_ADVICE, unmarkDamaged } from "./damaged-data.ts";
-import { contentOf, objectionTo, type StoreContent } from "./fuller-store.ts";
-import {
-  markRebuilt,
-  nameState,
-  putAside,
-  removeUnaccepted,
-  replaceState,
-  settleState,
-  stateFiles,
-  undoPutAside,
-} from "./state-files.ts";
-import { adoptStore, FILE_HASH_BYTES, isOfFile, pointOfFile } from "./store-file.ts";
+import { HEAL_ADVICE, incomingDirOf, type RepairPlaces } from "./damaged-data.ts";
+import { type Installed, Repair, type RepairDeps } from "./repair.ts";
+import { memberDirOf, nameState, removeUnaccepted, stateFiles } from "./state-files.ts";
+import { adoptStore, FILE_HASH_BYTES, isOfFile, pointOfFile, saveStore } from "./store-file.ts";
 
-/** The state cannot be rebuilt. The member is unchanged, except that the remains of an interrupted attempt are removed. */
+/** The state cannot be rebuilt. The store is unchanged, except that the remains of an interrupted attempt are removed. */
 class RebuildError extends Error {
   override readonly name = "RebuildError";
 }
@@ -54,117 +21,114 @@ class RebuildError extends Error {
 export interface StateSource {
   readonly endpoint: string;
   identify(): Promise<{ readonly clusterId: bigint; readonly memberId: bigint }>;
-  /** Returns the member's database file, followed by its SHA-256. */
-  fetch(): AsyncIterable<Uint8Array>;
+  /** Commits a new entry. Every state from the returned index on contains it. */
+  commit(): Promise<number>;
+  /** Returns the member's state (store-file.ts), followed by its SHA-256. A member of another history refuses. */
+  fetch(history: string | undefined): AsyncIterable<Uint8Array>;
   close(): void;
 }
 
-export interface RebuildDeps {
-  readonly disk: Disk;
+/** `signal` cancels the rebuild, which then rejects with its reason. It is ignored while the new state is put in place. */
+export interface RebuildDeps extends RepairDeps {
   readonly openBackend: (path: string) => Promise<Backend>;
-  /** Opens a store without changing its files. Returns undefined if there is none. Rejects if it is damaged. */
-  readonly openStore: (path: string) => Promise<Backend | undefined>;
   /** Whether the operator accepts the loss of data that only this member has. */
   readonly discardsOwnData: boolean;
   readonly say: (text: string) => void;
-  /** Cancels the rebuild, which then rejects with the signal's reason. Ignored while the new state is put in place. */
-  readonly signal: AbortSignal;
   /** The damaged store is kept as `state.damaged-` followed by this. */
   readonly time: string;
 }
 
-export interface RebuildPlaces {
-  readonly memberDir: string;
-  readonly walDir: string;
-  readonly walOptions: WalOptions;
-}
-
-export interface Rebuilt {
+export interface Rebuilt extends Installed {
   readonly memberId: bigint;
   readonly from: string;
   readonly point: LogPoint;
-  /** Whether the log restarts after the point. Otherwise it is unchanged. */
-  readonly startsAnew: boolean;
-  /** The new name of the damaged store. Undefined if there was no store. */
-  readonly aside: string | undefined;
 }
 
-/** Asks one source after the other until one has what this member needs. Throws RebuildError and WalDamagedError. */
+/** Asks one source after the other until one has what this member needs. Throws RebuildError. */
 export async function rebuildState(
-  places: RebuildPlaces,
+  places: RepairPlaces,
   sources: readonly StateSource[],
   deps: RebuildDeps,
 ): Promise<Rebuilt> {
-  const { disk } = deps;
-  const { memberDir, walDir, walOptions } = places;
-  const nothingHere = new RebuildError(
-    `there is no log of a member in ${walDir}: rebuild is for a member that has its log but lost its state. If the log is ` +
-      `elsewhere, add --wal-dir. If it is lost, ${HEAL_ADVICE}`,
-  );
-  if ((await lookAtWal(disk, walDir, Number.POSITIVE_INFINITY)) === undefined) throw nothingHere;
+  const { disk, say } = deps;
+  const { walDir } = places;
+  const memberDir = memberDirOf(places);
+  const { metadata: ids } = await knownOfWal(disk, walDir);
+  if (ids === undefined) {
+    throw new RebuildError(
+      `there is no log of a member in ${walDir}, so it is unknown which member this is. If the log is elsewhere, add --wal-dir. ` +
+        `If it is lost, ${HEAL_ADVICE}`,
+    );
+  }
+  const attempt = async (repair: Repair): Promise<Rebuilt | undefined> => {
+    const onAside = (directory: string): void => say(`repairing the log; its former files are in ${directory}`);
+    if (repair.isLogDamaged && (await repair.patchLog(async () => [], false, onAside)) === undefined) return undefined;
+    if (!deps.discardsOwnData) await repair.protectOwnData();
+    const failures: string[] = [];
+    for (const source of sources) {
+      try {
+        const point = await receive(source, repair, ids, deps);
+        const installed = await repair.install(point, `${memberDir}/state.damaged-${deps.time}`);
+        return { memberId: ids.nodeID, from: source.endpoint, point, ...installed };
+      } catch (error) {
+        await disk.removeTree(incomingDirOf(places));
+        if (!(error instanceof RebuildError)) throw error;
+        failures.push(`${source.endpoint}: ${error.message}`);
+      }
+    }
+    throw new RebuildError(`no endpoint has the state that this member needs; ${failures.join("; ")}`);
+  };
   await disk.makeDirectory(memberDir);
   return await withLocks(disk, [`${memberDir}/lock`, `${walDir}/lock`], async () => {
-    await settleState(disk, memberDir, () => readWalStart(disk, walDir, walOptions));
-    const look = await lookAtWal(disk, walDir, Number.POSITIVE_INFINITY);
-    if (look?.damage !== undefined) throw look.damage;
-    if (look?.content === undefined) throw nothingHere;
-    const rebuilt = await rebuildFromAny(places, sources, look.content, deps);
-    await unmarkDamaged(disk, memberDir);
-    return rebuilt;
+    say("reading the state store of this member");
+    for (;;) {
+      const rebuilt = await closing(await Repair.open(places, deps), attempt);
+      if (rebuilt !== undefined) return rebuilt;
+    }
   });
 }
 
-async function rebuildFromAny(
-  places: RebuildPlaces,
-  sources: readonly StateSource[],
-  log: LogContent,
-  deps: RebuildDeps,
-): Promise<Rebuilt> {
-  const failures: string[] = [];
-  const own = deps.discardsOwnData ? undefined : await ownContent(places, deps);
-  for (const source of sources) {
-    try {
-      return await rebuildFrom(source, places, log, own, deps);
-    } catch (error) {
-      if (!(error instanceof RebuildError)) throw error;
-      failures.push(`${source.endpoint}: ${error.message}`);
-    }
-  }
-  throw new RebuildError(`no endpoint has the state that this member needs; ${failures.join("; ")}`);
-}
-
-/** Returns undefined if the store is missing or damaged. */
-async function ownContent(
-  { memberDir }: RebuildPlaces,
-  { openStore, say, signal }: RebuildDeps,
-): Promise<StoreContent | undefined> {
-  let backend: Backend | undefined;
-  try {
-    backend = await openStore(stateFiles(memberDir).state);
-    if (backend === undefined) return undefined;
-    say("reading the state store of this member");
-    const rows = backend.snapshot();
-    return await contentOf(rows, storedPoint(backend).index, signal).finally(() => rows.close());
-  } catch (error) {
-    signal.throwIfAborted();
-    // The store may have data that the others lack.
-    if (isCopyFailure(error)) throw error;
-    say(
-      `the state store of this member cannot be read, so it is not compared: ${error instanceof Error ? error.message : error}`,
+/** Builds and names the state of the source. */
+async function receive(source: StateSource, repair: Repair, ids: WalMetadata, deps: RebuildDeps): Promise<LogPoint> {
+  const { disk, say, signal } = deps;
+  const { clusterId, memberId } = await source.identify().catch(sourceFailed);
+  if (clusterId !== ids.clusterID) {
+    throw new RebuildError(
+      `it belongs to cluster ${hexId(clusterId)}, and this member to ${hexId(ids.clusterID)}; use an endpoint of that cluster`,
     );
-    return undefined;
-  } finally {
-    await backend?.close();
+  }
+  if (memberId === ids.nodeID) throw new RebuildError("this endpoint is the member itself; use another one");
+  const floor = repair.neededIndex === undefined ? await source.commit().catch(noMajority) : 0;
+  say(`fetching the state of member ${hexId(memberId)} at ${source.endpoint}`);
+  const directory = repair.receivingDir;
+  const { part, building } = stateFiles(directory);
+  const goOn = (): void => signal.throwIfAborted();
+  await disk.makeDirectory(directory);
+  await removeUnaccepted(disk, directory);
+  try {
+    const point = await closing(await disk.create(part), async (file) =>
+      closing(await deps.openBackend(building), async (backend) => {
+        await saveStore(new ChunkReader(verified(source.fetch(repair.history.history?.id)), goOn), backend, file);
+        const bolt = await openBolt(file);
+        const { index, term } = await pointOfFile(bolt);
+        const misfit =
+          index < floor ? "its state is outdated; try again" : await repair.misfitOf(bolt, { index, term });
+        if (misfit !== undefined) throw new RebuildError(misfit);
+        say("creating the state store");
+        await adoptStore(bolt, backend, goOn);
+        refuseLoss(await closing(backend.snapshot(), (rows) => repair.lossThrough(rows, { index, term })));
+        return { index, term };
+      }),
+    );
+    await nameState(disk, directory, point);
+    return point;
+  } catch (error) {
+    await removeUnaccepted(disk, directory);
+    throw isOfFile(error) ? new RebuildError(`its database file is invalid: ${error.message}`) : error;
   }
 }
 
-async function refuseLoss(
-  own: StoreContent,
-  bolt: BoltReader,
-  { index }: LogPoint,
-  signal: AbortSignal,
-): Promise<void> {
-  const objection = await objectionTo(own, await contentOf(bolt, index, signal), bolt);
+function refuseLoss(objection: string | undefined): void {
   if (objection === undefined) return;
   throw new RebuildError(
     `${objection}. Nothing was changed. To keep this member's data, start it, disarm the alarm CORRUPT, and rebuild the other ` +
@@ -172,160 +136,35 @@ async function refuseLoss(
   );
 }
 
-async function rebuildFrom(
-  source: StateSource,
-  places: RebuildPlaces,
-  log: LogContent,
-  own: StoreContent | undefined,
-  deps: RebuildDeps,
-): Promise<Rebuilt> {
-  const { disk, say, signal } = deps;
-  const { memberDir } = places;
-  const { metadata } = log;
-  const { clusterId, memberId } = await source.identify().catch(sourceFailed);
-  if (clusterId !== metadata.clusterID) {
-    throw new RebuildError(
-      `it belongs to cluster ${hexId(clusterId)}, and this member to ${hexId(metadata.clusterID)}; use an endpoint of that cluster`,
-    );
-  }
-  if (memberId === metadata.nodeID) throw new RebuildError("this endpoint is the member itself; use another one");
-  say(`fetching the state of member ${hexId(memberId)} at ${source.endpoint}`);
-  await removeUnaccepted(disk, memberDir);
-  try {
-    return await closing(await disk.create(stateFiles(memberDir).part), async (file) => {
-      await saveFile(source.fetch(), file, signal);
-      const { bolt, point } = await lookInto(file, metadata.nodeID, signal);
-      const startsAnew = mustRestartLog(point, log);
-      await build(bolt, stateFiles(memberDir).building, deps);
-      if (own !== undefined) await refuseLoss(own, bolt, point, signal);
-      const aside = await install(point, startsAnew, places, log, deps);
-      return { memberId: metadata.nodeID, from: source.endpoint, point, startsAnew, aside };
-    });
-  } catch (error) {
-    throw isOfFile(error) ? new RebuildError(`its database file is invalid: ${error.message}`) : error;
-  } finally {
-    // Puts the new state in place if the log starts from it, and removes it otherwise.
-    await settleState(disk, memberDir, () => readWalStart(disk, places.walDir, places.walOptions));
-    await undoPutAside(disk, memberDir, asideName(deps));
-  }
+function sourceFailed(error: Error): never {
+  throw new RebuildError(error.message);
 }
 
-function sourceFailed(error: unknown): never {
-  throw new RebuildError(error instanceof Error ? error.message : String(error));
+function noMajority(error: Error): never {
+  throw new RebuildError(
+    `the log of this member is damaged or incomplete, so a majority must work without it (${error.message}). quorate heal ` +
+      "needs no majority if other members have the damaged entries",
+  );
 }
 
-/** Turns errors of the other member into a RebuildError, so that the next member is asked. */
-async function* withSourceErrors(chunks: AsyncIterable<Uint8Array>): AsyncIterable<Uint8Array> {
-  const iterator = chunks[Symbol.asyncIterator]();
-  try {
-    for (;;) {
-      const { done, value } = await iterator.next().catch(sourceFailed);
-      if (done === true) return;
-      yield value;
-    }
-  } finally {
-    await iterator.return?.();
-  }
-}
-
-/** Saves the file without the checksum at its end, and verifies that. */
-async function saveFile(chunks: AsyncIterable<Uint8Array>, file: DiskFile, signal: AbortSignal): Promise<void> {
+/** Yields the chunks without the checksum at their end, and verifies that. */
+async function* verified(chunks: AsyncIterable<Uint8Array>): AsyncIterable<Uint8Array> {
   const hash = createHash("sha256");
-  let bytes = 0;
   let tail: Buffer = Buffer.alloc(0);
-  for await (const chunk of withSourceErrors(chunks)) {
-    signal.throwIfAborted();
-    const all = Buffer.concat([tail, chunk]);
-    const content = all.subarray(0, Math.max(0, all.length - FILE_HASH_BYTES));
-    tail = all.subarray(content.length);
-    hash.update(content);
-    await file.write(content, bytes);
-    bytes += content.length;
+  try {
+    for await (const chunk of chunks) {
+      const all = Buffer.concat([tail, chunk]);
+      const content = all.subarray(0, Math.max(0, all.length - FILE_HASH_BYTES));
+      tail = all.subarray(content.length);
+      hash.update(content);
+      yield content;
+    }
+  } catch (error) {
+    sourceFailed(error as Error);
   }
-  if (tail.length < FILE_HASH_BYTES || !hash.digest().equals(tail)) {
+  if (!hash.digest().equals(tail)) {
     throw new RebuildError(
       "the received state is incomplete or damaged, because its checksum does not match; try again",
     );
   }
-  await file.sync();
-}
-
-async function lookInto(
-  file: DiskFile,
-  memberId: bigint,
-  signal: AbortSignal,
-): Promise<{ readonly bolt: BoltReader; readonly point: LogPoint }> {
-  await checkBolt(file, () => signal.throwIfAborted());
-  const bolt = await openBolt(file);
-  const { index, term } = await pointOfFile(bolt);
-  const has = async (bucket: string): Promise<boolean> => (await bolt.get(bucket, memberKey(memberId))) !== undefined;
-  if (await has("members_removed")) {
-    throw new RebuildError(
-      `member ${hexId(memberId)} was removed from the cluster: its data can no longer be used, so add a new member instead`,
-    );
-  }
-  if (!(await has("members"))) {
-    throw new RebuildError(`it does not know member ${hexId(memberId)} yet: use a member with more recent data`);
-  }
-  return { bolt, point: { index, term } };
-}
-
-/** Returns whether the log must restart after the point. Throws RebuildError if the state cannot be used. */
-function mustRestartLog(point: LogPoint, { index, hardState }: LogContent): boolean {
-  if (point.index + 1 < index.first) {
-    throw new RebuildError(
-      `its state is at entry ${point.index}, and the log of this member was cut before entry ${index.first}: use a ` +
-        "member with more recent data",
-    );
-  }
-  if (point.index > index.last) return true;
-  const term = index.termAt(point.index);
-  // The term of the last entry that was cut may be unknown. Then there is nothing to compare.
-  if (term === undefined || term === point.term) return false;
-  if (point.index > hardState.commit) return true;
-  throw new RebuildError(
-    `entry ${point.index} is committed here with term ${term} and there with term ${point.term}: the two members do not have ` +
-      "the same history. Do not start this member; remove it, and add a new one",
-  );
-}
-
-async function build(bolt: BoltReader, path: string, { openBackend, say, signal }: RebuildDeps): Promise<void> {
-  say("creating the state store");
-  await closing(await openBackend(path), (backend) => adoptStore(bolt, backend, () => signal.throwIfAborted()));
-}
-
-function asideName({ time }: RebuildDeps): string {
-  return `state.damaged-${time}`;
-}
-
-/**
- * Puts the new state in place, in the order that state-files.ts describes. A crash at any time leaves the old state, the
- * new state, or no state and a log that says so.
- */
-async function install(
-  point: LogPoint,
-  startsAnew: boolean,
-  { memberDir, walDir, walOptions }: RebuildPlaces,
-  { index, hardState }: LogContent,
-  deps: RebuildDeps,
-): Promise<string | undefined> {
-  const { disk } = deps;
-  const { state } = stateFiles(memberDir);
-  const name = asideName(deps);
-  const aside = (await disk.list(state)).length > 0 ? `${memberDir}/${name}` : undefined;
-  if (!startsAnew) {
-    await markRebuilt(disk, memberDir);
-    await replaceState(disk, memberDir, name);
-    return aside;
-  }
-  await putAside(disk, memberDir, name);
-  await nameState(disk, memberDir, point);
-  const end = { index: index.last, term: index.termAt(index.last) ?? 0 };
-  const replay = await openWal(disk, walDir, end, walOptions);
-  if (replay === undefined) throw new RebuildError(`the log in ${walDir} has vanished`);
-  const term = Math.max(hardState.term, point.term);
-  const vote = term === hardState.term ? hardState.vote : 0n;
-  const batch = { snapshot: point, hardState: { term, vote, commit: point.index }, entries: [], mustSync: true };
-  await closing(replay.wal, (wal) => wal.append(batch));
-  return aside;
 }

@@ -8,7 +8,7 @@ import { scratchStore } from "../../storage/store/memory-store.ts";
 import type { Config } from "../config/config.ts";
 import { checkHeap } from "../platform/heap-limit.ts";
 import type { Logger } from "../platform/log.ts";
-import type { Alarms, StateMachine } from "../state/machine.ts";
+import type { StateMachine } from "../state/machine.ts";
 import { type BucketRows, openStateMachine } from "../state/open-machine.ts";
 import { reportEvery } from "./report-every.ts";
 
@@ -31,10 +31,10 @@ export async function restoreMachine(
   return openStateMachine(backend, restored.mvcc, restored.leased, rows, config.maxLearners);
 }
 
-/** Checks the rows of all buckets except the keys. Throws the same errors as a start with this data. Returns the alarms. */
-export function checkRowsBesideKeys(rows: BucketRows): Alarms {
+/** Checks the rows of all buckets except the keys. Throws the same errors as a start with this data. */
+export function checkRowsBesideKeys(rows: BucketRows): Pick<StateMachine, "alarms" | "cluster"> {
   const nothing = scratchStore();
-  return openStateMachine(nothing, createMvccRestore(nothing).finish().mvcc, new Map(), rows).alarms;
+  return openStateMachine(nothing, createMvccRestore(nothing).finish().mvcc, new Map(), rows);
 }
 
 /** Reads all buckets except the keys. The state machine keeps them in memory. */

@@ -104,29 +104,16 @@ export async function stateToOpen(disk: Disk, memberDir: string, startOfLog: () 
   return `${memberDir}/${decided ?? STATE}`;
 }
 
-/**
- * Puts the state in `state.new` in place. For a state of another member that replaces a damaged or missing one, if the
- * member's log continues after it. The damaged state is renamed to `aside`. A crash between the two renames leaves the
- * member without a state.
- */
+/** Puts the state in `state.new` in place, and renames the former one to `aside`. A crash between the two leaves no state. */
 export async function replaceState(disk: Disk, memberDir: string, aside: string): Promise<void> {
   await putAside(disk, memberDir, aside);
   await disk.rename(`${memberDir}/${NEW}`, `${memberDir}/${STATE}`);
   await disk.syncDirectory(memberDir);
 }
 
-/** Renames a damaged state before step 2, so that step 4 does not remove it. */
-export async function putAside(disk: Disk, memberDir: string, aside: string): Promise<void> {
+async function putAside(disk: Disk, memberDir: string, aside: string): Promise<void> {
   if (!(await disk.list(memberDir)).includes(STATE)) return;
   await disk.rename(`${memberDir}/${STATE}`, `${memberDir}/${aside}`);
-  await disk.syncDirectory(memberDir);
-}
-
-/** Undoes `putAside` if no other state was put in place. */
-export async function undoPutAside(disk: Disk, memberDir: string, aside: string): Promise<void> {
-  const names = await disk.list(memberDir);
-  if (names.includes(STATE) || !names.includes(aside)) return;
-  await disk.rename(`${memberDir}/${aside}`, `${memberDir}/${STATE}`);
   await disk.syncDirectory(memberDir);
 }
 
@@ -135,7 +122,7 @@ export function nameOf({ term, index }: LogPoint): string {
 }
 
 /** The directory with all data of the member, except for a log in a separate --wal-dir. */
-export function memberDirOf(config: Config): string {
+export function memberDirOf(config: Pick<Config, "dataDir">): string {
   return `${config.dataDir}/member`;
 }
 

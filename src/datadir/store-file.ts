@@ -11,6 +11,7 @@ import { BoltError } from "../../storage/bbolt/format.ts";
 import type { BoltReader } from "../../storage/bbolt/reader.ts";
 import { planBolt, writeBolt } from "../../storage/bbolt/writer.ts";
 import type { ChunkReader } from "../../storage/chunk-reader.ts";
+import type { DiskFile } from "../../storage/disk/disk.ts";
 import { indexedFields } from "../../storage/mvcc/stored-pair.ts";
 import { CONF_STATE, CONSISTENT_INDEX, decodeUint64, isRevisionKey, TERM } from "../../storage/schema.ts";
 import { DamageError } from "../../storage/store/errors.ts";
@@ -20,20 +21,24 @@ import { checkRowsBesideKeys, rowsBesideKeys } from "./restored-machine.ts";
 /** Size of the SHA-256 at the end of a file that Maintenance.Snapshot returns. */
 export const FILE_HASH_BYTES = 32;
 
+/** A socket returns as little as 16 KiB at a time, and each write waits for another thread. */
+const WRITE_BYTES = 256 << 10;
+
 /** The first bytes of the faster form. A bbolt file begins with zeros. */
 export const SEGMENTS_FORMAT = "quorate segments 5\n";
 
 /** A snapshot of the store as of its construction. Its file is generated while it is read, in bounded memory. */
 export class OutgoingStore {
   readonly #rows: BackendSnapshot;
-  /** Undefined also if most of their bytes are deleted rows, for which a receiver may have no room. */
+  /** Undefined also if their deleted rows take more room at a receiver than a bbolt file with the others. */
   readonly #files: StoredFiles | undefined;
   #planning: Promise<unknown> = Promise.resolve();
   #chunks: AsyncGenerator<Buffer, void, undefined> | undefined;
 
   constructor(backend: Backend) {
     this.#rows = backend.snapshot();
-    this.#files = 2 * backend.droppedBytes > backend.inUseBytes ? undefined : this.#rows.files;
+    const { files } = this.#rows;
+    this.#files = files && backend.droppedBytes > files.rowBytes ? undefined : files;
   }
 
   /**
@@ -80,8 +85,17 @@ export class StoreFileError extends Error {
   override readonly name = "StoreFileError";
 }
 
-/** Stages the segments in an empty store, if `input` begins with some. The bbolt file follows. Rejects with StoreFileError. */
-export async function adoptSegments(input: ChunkReader, backend: Backend): Promise<void> {
+/** Stages the segments of `input` in an empty store, and writes its bbolt file to `file`. Rejects with StoreFileError. */
+export async function saveStore(input: ChunkReader, backend: Backend, file: DiskFile): Promise<void> {
+  await adoptSegments(input, backend);
+  const memory = Buffer.allocUnsafeSlow(WRITE_BYTES);
+  for (let bytes = 0, read = WRITE_BYTES; read === WRITE_BYTES; bytes += read) {
+    read = await input.read(memory);
+    if (read > 0) await file.write(memory.subarray(0, read), bytes);
+  }
+}
+
+async function adoptSegments(input: ChunkReader, backend: Backend): Promise<void> {
   if (!(await input.skip(Buffer.from(SEGMENTS_FORMAT)))) return;
   try {
     await backend.loadFiles(input, (value) => orStoreFileError(() => indexedFields(value)));

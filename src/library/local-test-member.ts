@@ -143,7 +143,8 @@ export class LocalTestMember implements TestMember, MemberState {
       ...host,
       ...(isInMemory && {
         disk,
-        openBackend: (directory, onFailure) => openMemoryStore({ disk, directory, onFailure }),
+        openBackend: (directory, onFailure, isForRepair) =>
+          openMemoryStore({ disk, directory, onFailure, isForRepair }),
       }),
       clock,
       resolveHost: async (name) => name,

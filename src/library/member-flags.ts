@@ -124,8 +124,10 @@ export interface MemberFlags {
   readonly forceNewCluster?: boolean | undefined;
   /** Continue as the member of the stopped etcd whose data is in --data-dir (not in etcd). Default: `false` */
   readonly adoptEtcd?: boolean | undefined;
-  /** Replace damaged or lost data by that of the other members, and keep the damaged data aside (not in etcd). Default: `false` */
+  /** Repair damaged or lost data from the other members, instead of refusing to start (not in etcd). Default: `false` */
   readonly heal?: boolean | undefined;
+  /** Pause between two checks of all data on the disk; 0 is never (not in etcd). Default: `1h` */
+  readonly scrubInterval?: string | number | undefined;
   /** Version of etcd to report: 3.5, 3.6 or 3.7, to raise that of the cluster (default: that of the cluster; not in etcd) */
   readonly etcdVersion?: string | undefined;
   /** Milliseconds between a leader's heartbeats. Default: `100` */

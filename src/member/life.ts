@@ -7,15 +7,19 @@ import type { MemberData } from "../datadir/member-data.ts";
 import type { PeerResponse } from "../peer/transport.ts";
 import { durationText } from "../platform/slow-steps.ts";
 import { type HealingPorts, SelfHealing } from "./healing/self-healing.ts";
+import type { WaitingDeps } from "./healing/waiting.ts";
 import { type Member, type MemberDeps, startMember } from "./member.ts";
 import { replayCheck } from "./replay.ts";
 
 const SLOW_SYNC_MS = 1_000;
 
 /** The machine on which a member runs: clock, disk, network and client port. */
-export interface Host extends Omit<MemberDeps, keyof LifeEvents | "onLostEntries" | "onCorrupt">, HealingPorts {
-  /** `onFailure` is called when the open store fails. The member must then stop. */
-  readonly openBackend: (path: string, onFailure?: (error: unknown) => void) => Promise<Backend>;
+export interface Host
+  extends Omit<MemberDeps, keyof LifeEvents | "onLostEntries" | "onCorrupt" | "onDamagedLog">,
+    HealingPorts,
+    Pick<WaitingDeps, "freeBytes"> {
+  /** `onFailure` is called when the open store fails. The member must then stop. `isForRepair` also opens one with lost rows. */
+  readonly openBackend: (path: string, onFailure?: (error: unknown) => void, isForRepair?: boolean) => Promise<Backend>;
   readonly askPeer: (url: string, path: string, timeoutMs: number) => Promise<PeerResponse>;
   readonly resolveHost: (host: string) => Promise<string>;
   /** Finds the other members for the flags --discovery-... */

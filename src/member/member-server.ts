@@ -9,6 +9,7 @@ import { ClientWrites } from "./client-writes.ts";
 import type { ClusterKeeper } from "./cluster/cluster-keeper.ts";
 import { downgrade } from "./cluster/downgrade.ts";
 import { versionsOf } from "./cluster/versions.ts";
+import type { Scrubber } from "./healing/scrubber.ts";
 import type { LeaseKeeper } from "./leases/lease-keeper.ts";
 import { measure } from "./measurements.ts";
 import type { Server } from "./server.ts";
@@ -22,6 +23,7 @@ export interface MemberParts {
   readonly watches: Watches;
   readonly leases: LeaseKeeper;
   readonly upkeep: Upkeep;
+  readonly scrubber: Scrubber;
   readonly cluster: ClusterKeeper;
   readonly roles: RoleListeners;
 }
@@ -76,7 +78,7 @@ export function createServer(parts: MemberParts): Server {
     leaseTimeToLive: (id, withKeys, limits) => leases.requests.timeToLive(id, withKeys, limits),
     hashKv: (revision, limits) => withLimits(env, upkeep.hashes.ask(revision), limits),
     hashStore: (limits) => withLimits(env, upkeep.hashes.askStore(), limits),
-    openDatabase: (signal) => upkeep.databases.open(signal),
+    openDatabase: (signal, takesSegments) => upkeep.databases.open(signal, takesSegments),
     compactionFinished: (limits) => withLimits(env, upkeep.compacted(), limits),
     defragment: (limits) => withLimits(env, upkeep.defragmenter.defragment(), limits),
     downgrade: (action, version, limits) => downgrade(downgradeDeps, action, version, limits),

@@ -25,7 +25,9 @@ import { ClusterKeeper } from "./cluster/cluster-keeper.ts";
 import { strainText } from "./cluster/resignation.ts";
 import { versionsOf } from "./cluster/versions.ts";
 import { CountedChanges } from "./counted-changes.ts";
+import { Copies } from "./healing/copies.ts";
 import { Donor } from "./healing/donor.ts";
+import { Scrubber, type ScrubberDeps } from "./healing/scrubber.ts";
 import { HistoryKeeper } from "./history/history-keeper.ts";
 import { KnownHistory } from "./history/known-history.ts";
 import { LeaseKeeper } from "./leases/lease-keeper.ts";
@@ -56,6 +58,7 @@ export interface MemberDeps extends ReplicaDeps {
   readonly onRemoved: () => void;
   /** The alarm CORRUPT was raised for this member or for all members. */
   readonly onCorrupt?: (() => void) | undefined;
+  readonly onDamagedLog?: ScrubberDeps["onDamagedLog"];
 }
 
 export interface Member {
@@ -128,14 +131,16 @@ function createParts(
   const history = new HistoryKeeper(replica, data, known);
   const cluster = new ClusterKeeper(replica, data, formerLife, history, deps.onRemoved);
   const roles = new RoleListeners();
-  const parts = { replica, access, watches, leases, upkeep, cluster, roles };
+  const copies = createCopies(replica, upkeep, deps);
+  const scrubber = new Scrubber(replica, { ...deps, wal: data.wal, fetchRows: copies.fetchRows });
+  const parts = { replica, access, watches, leases, upkeep, scrubber, cluster, roles };
   inbox.open({
     formerLife,
     log: new QuietLog(env, log),
     isNospace: () => replica.machine.alarms.isActive(AlarmType.NOSPACE),
     enqueue: replica.enqueue,
     receiveSnapshot: (message, file) => replica.snapshotReceiver.receive(message, file),
-    routes: routesOf(parts),
+    routes: routesOf(parts, copies),
     onRefused: () => cluster.departure.leave("refused"),
   });
   return parts;
@@ -143,7 +148,17 @@ function createParts(
 
 function run(parts: MemberParts): Member {
   const { replica, access, watches, leases, upkeep, cluster, roles } = parts;
-  replica.run([access, watches, leases, upkeep, cluster.history, cluster, roles, new CountedChanges(replica.observer)]);
+  replica.run([
+    access,
+    watches,
+    leases,
+    upkeep,
+    cluster.history,
+    cluster,
+    roles,
+    parts.scrubber,
+    new CountedChanges(replica.observer),
+  ]);
   const checkOwnStore = () => upkeep.corruptionCheck.checkOwnStore();
   const ready = replica.config.initialCorruptCheck ? cluster.ready.then(checkOwnStore) : cluster.ready;
   // If the member stops before it is ready, only callers that await `ready` get the error.
@@ -198,12 +213,31 @@ function founders({ machine, restored }: MemberData): NodeId[] {
   return [...applied, ...restored.entries.map(({ data }) => decode(raftpb.ConfChange, data).nodeId)];
 }
 
-function routesOf({ replica, access, leases, upkeep, cluster }: MemberParts): PeerHttpHandler {
+function createCopies(replica: Replica, { corruptionAlarm }: Upkeep, { disk }: MemberDeps): Copies {
+  const { env, config, clusterId, memberId, machine, backend, transport } = replica;
+  const others = () => machine.cluster.members().filter(({ id }) => id !== memberId);
+  return new Copies({
+    env,
+    disk,
+    config,
+    clusterId,
+    peers: () =>
+      others().map(
+        ({ id }) =>
+          (path, timeoutMs) =>
+            transport.request(id, { method: "GET", path, timeoutMs }),
+      ),
+    integrity: () => (corruptionAlarm.isCorrupt || replica.isStopping ? undefined : backend.integrity),
+  });
+}
+
+function routesOf({ replica, access, leases, upkeep, cluster }: MemberParts, copies: Copies): PeerHttpHandler {
   const { config, env } = replica;
   const { cluster: members } = replica.machine;
   const donor = new Donor(replica, cluster.ready, () => upkeep.corruptionAlarm.isCorrupt);
   return createPeerRoutes({
-    donate: (to) => donor.donate(to),
+    donate: (to, neededIndex) => donor.donate(to, neededIndex),
+    copies: (path) => copies.handle(path),
     clusterId: replica.clusterId,
     cluster: members,
     unapplied: () => unapplied(replica.raft),

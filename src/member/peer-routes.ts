@@ -39,7 +39,8 @@ export interface PeerRouteDeps {
   readonly position: () => Position;
   readonly history: (question: Buffer) => Promise<PeerHttpAnswer>;
   readonly strain: () => string;
-  readonly donate: (to: bigint) => Promise<Donation>;
+  readonly donate: (to: bigint, neededIndex?: number) => Promise<Donation>;
+  readonly copies: (path: string) => Promise<PeerHttpAnswer | undefined>;
   readonly versions: () => Versions;
 }
 
@@ -78,7 +79,7 @@ export function createPeerRoutes(deps: PeerRouteDeps): PeerHttpHandler {
         return method === "GET" ? { status: 200, body: SEGMENTS_FORMAT } : wrongMethod("GET");
       default:
         if (path.startsWith(HEAL_PATH)) return method === "GET" ? healAnswer(deps, path) : wrongMethod("GET");
-        if (!path.startsWith(PROMOTE)) return undefined;
+        if (!path.startsWith(PROMOTE)) return deps.copies(path);
         return method === "POST" ? promoteAnswer(deps, path.slice(PROMOTE.length), headers) : wrongMethod("POST");
     }
   };
@@ -123,10 +124,11 @@ async function promoteAnswer(
 }
 
 async function healAnswer({ donate, clusterId }: PeerRouteDeps, path: string): Promise<PeerHttpAnswer> {
-  const [, cluster, member] = /^([0-9a-f]{1,16})\/([0-9a-f]{1,16})$/.exec(path.slice(HEAL_PATH.length)) ?? [];
+  const [, cluster, member, index] =
+    /^([0-9a-f]{1,16})\/([0-9a-f]{1,16})(?:\/(\d{1,15}))?$/.exec(path.slice(HEAL_PATH.length)) ?? [];
   if (member === undefined) return text(400, `the path must be ${HEAL_PATH}CLUSTER-ID/MEMBER-ID`);
   if (cluster !== hexId(clusterId)) return text(412, "cluster ID mismatch");
-  const donation = await donate(BigInt(`0x${member}`));
+  const donation = await donate(BigInt(`0x${member}`), index === undefined ? undefined : Number(index));
   return "index" in donation ? text(200, String(donation.index)) : text(503, donation.refusal);
 }
 

@@ -88,7 +88,7 @@ export interface Server {
    * Returns the store at the time of the call as a database file, which the caller must close. Reads the whole store
    * before it resolves.
    */
-  openDatabase(signal: AbortSignal): Promise<DatabaseFile>;
+  openDatabase(signal: AbortSignal, takesSegments?: boolean): Promise<DatabaseFile>;
   /** Resolves when the compactions that were accepted so far have removed their rows from the disk (C-3). */
   compactionFinished(limits: CallLimits): Promise<void>;
 

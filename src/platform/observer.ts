@@ -79,6 +79,10 @@ export class Observer {
   readonly compactionSlices = doubling(1, 13);
   /** When the last one ended, in milliseconds since 1970. 0 if there was none. */
   compactedAt = 0;
+  /** The part of the current pass of the scrub that is done, the finished passes, and the damage that is not repaired yet. */
+  scrubProgress = 0;
+  scrubPasses = 0;
+  damagedBlocks = 0;
   /** Hashes of the whole store, and of the keys at a revision, in seconds. */
   readonly storeHashes = doubling(0.01, 15);
   readonly revisionHashes = doubling(0.01, 15);

@@ -1,9 +1,14 @@
 import type { SnapshotRequest, SnapshotResponse } from "../../proto/generated/etcdserverpb.ts";
+import { ApiError, Code } from "../api/errors.ts";
 import type { RequestReceiver } from "../api/rpc.ts";
 import type { Server } from "../member/server.ts";
+import { isHistoryId, mayExchange } from "../peer/history-claim.ts";
 import { servePaced } from "./client-pace.ts";
 import type { ServiceOptions } from "./options.ts";
 import type { StreamCall } from "./stream-call.ts";
+
+/** `quorate rebuild` sends the history id of its member in this metadata, or "unknown". It gets the compressed segments. */
+export const REBUILD_METADATA = "quorate-rebuild";
 
 /**
  * Serves one Maintenance.Snapshot call (N-7). Sends the store at the time of the request as a database file, followed
@@ -16,7 +21,9 @@ export function sendDatabase(
 ): RequestReceiver<SnapshotRequest> {
   const { env, observer } = options;
   return servePaced(call, options, async (_request, pace) => {
-    const file = await server.openDatabase(pace.signal);
+    const rebuilt = call.context.metadata(REBUILD_METADATA);
+    if (isHistoryId(rebuilt)) refuseOtherHistory(server, rebuilt);
+    const file = await server.openDatabase(pace.signal, rebuilt !== undefined);
     try {
       const version = server.versions().storage ?? "";
       for (;;) {
@@ -28,9 +35,18 @@ export function sendDatabase(
         call.responses.send({ header: undefined, remainingBytes, blob, version });
         pace.sent(blob.length);
       }
-      if (observer !== undefined) observer.backedUpAt = env.wallClock();
+      if (observer !== undefined && rebuilt === undefined) observer.backedUpAt = env.wallClock();
     } finally {
       await file.close();
     }
   });
+}
+
+function refuseOtherHistory(server: Server, rebuilt: string): void {
+  const own = server.measure().histories[0]?.claim;
+  if (mayExchange(own, rebuilt)) return;
+  throw new ApiError(
+    Code.FailedPrecondition,
+    `quorate: it has the history ${own}, and the member to rebuild ${rebuilt}`,
+  );
 }

@@ -36,7 +36,7 @@ test.each([[[]], [["--wal-dir=/log"]], [["--wal-dir=/a/member/other"]]])(
         if (count === crashAt)
           crashed.push(disk.restart(), ...[1, 2, 3].map((seed) => disk.crash(chooser(seed * step))));
       };
-      await replaceData(disk, config, METADATA, POINT);
+      await replaceData(disk, config, { ids: METADATA, hardState: undefined }, POINT);
       if (crashed.length === 0) {
         outcomes.add("finished");
         await expectHealed(disk.crash(() => 0));
@@ -47,7 +47,7 @@ test.each([[[]], [["--wal-dir=/log"]], [["--wal-dir=/a/member/other"]]])(
           outcomes.add("refused");
           expect(refusal).toBeInstanceOf(LostDataError);
           await receive(after);
-          await replaceData(after, config, METADATA, POINT);
+          await replaceData(after, config, { ids: METADATA, hardState: undefined }, POINT);
         } else if (after.peek(STATE_FILE).toString() !== "received") {
           outcomes.add("unchanged");
           for (const path of old) expect(after.peek(path).toString()).toBe(`old ${path}`);

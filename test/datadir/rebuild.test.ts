@@ -1,6 +1,6 @@
 import { createHash } from "node:crypto";
-import { readdirSync } from "node:fs";
-import { join } from "node:path";
+import { readdirSync, writeFileSync } from "node:fs";
+import { dirname, join } from "node:path";
 import { beforeEach, describe, expect, test } from "vitest";
 import { encode } from "../../proto/codec.ts";
 import { KeyValue } from "../../proto/generated/mvccpb.ts";
@@ -81,6 +81,7 @@ async function sourceAt(
   return {
     endpoint: `at-${index}`,
     identify: async () => ({ clusterId: options.clusterId ?? METADATA.clusterID, memberId: OTHER }),
+    commit: async () => index,
     async *fetch() {
       for (let at = 0; at < sent.length; at += 3_000) yield sent.subarray(at, at + 3_000);
     },
@@ -100,7 +101,11 @@ function deps(disk: Disk = nodeDisk, signal = new AbortController().signal): Reb
   };
 }
 
-const placesOf = (memberDir: string) => ({ memberDir, walDir: join(memberDir, "wal"), walOptions: SMALL });
+const placesOf = (memberDir: string) => ({
+  dataDir: dirname(memberDir),
+  walDir: join(memberDir, "wal"),
+  walSegmentBytes: SMALL.segmentBytes,
+});
 
 /** Opens the state store and the log after it. */
 async function startable(memberDir: string): Promise<{ applied: number; last: number; start: number; hard: string }> {
@@ -184,7 +189,7 @@ describe("quorate rebuild with a store that can be read", () => {
     expect(readdirSync(memberDir).filter((name) => name.startsWith("state"))).toEqual(["state"]);
     expect(await startable(memberDir)).toMatchObject({ applied: 12 });
     const { aside } = await rebuildState(placesOf(memberDir), sources, { ...deps(), discardsOwnData: true });
-    expect(aside).toBe(join(memberDir, "state.damaged-now"));
+    expect(aside).toEqual([join(memberDir, "state.damaged-now")]);
   });
 
   test("changes nothing if there is no room for the temporary copy from which the store is read", async () => {
@@ -214,7 +219,7 @@ describe("quorate rebuild", () => {
     const memberDir = await damagedMember();
     const rebuilt = await rebuildState(placesOf(memberDir), [await sourceAt(15, 3)], deps());
     expect(rebuilt).toMatchObject({ memberId: OWN, point: { index: 15, term: 3 }, startsAnew: false });
-    expect(rebuilt.aside).toBe(`${memberDir}/state.damaged-now`);
+    expect(rebuilt.aside).toEqual([`${memberDir}/state.damaged-now`]);
     expect(await startable(memberDir)).toEqual({ applied: 15, last: 20, start: 0, hard: `3 ${OWN} 12` });
     expect(readdirSync(memberDir).sort()).toEqual(["rebuilt", "state", "state.damaged-now", "wal"]);
   });
@@ -222,7 +227,7 @@ describe("quorate rebuild", () => {
   test("a log that ends before the point, or has another entry there, restarts after it and keeps term and vote", async () => {
     const short = await logOf("short", 20, 12);
     const rebuilt = await rebuildState(placesOf(short), [await sourceAt(30, 3)], deps());
-    expect([rebuilt.startsAnew, rebuilt.aside]).toEqual([true, undefined]);
+    expect([rebuilt.startsAnew, rebuilt.aside]).toEqual([true, []]);
     expect(await startable(short)).toEqual({ applied: 30, last: 30, start: 30, hard: `3 ${OWN} 30` });
 
     const other = await logOf("other", 20, 12);
@@ -246,6 +251,22 @@ describe("quorate rebuild", () => {
     expect(await startable(memberDir)).toMatchObject({ applied: first - 1, last: 80 });
   });
 
+  test("a member that knows of lost entries needs a new entry of a majority, and keeps its term, vote and notes", async () => {
+    const memberDir = await damagedMember();
+    for (const name of ["damaged", "nospace-raised"]) writeFileSync(join(memberDir, name), "");
+    const source = await sourceAt(30, 3);
+    const rebuild = (commit: StateSource["commit"]) =>
+      rebuildState(placesOf(memberDir), [{ ...source, commit }], deps());
+    await expect(rebuild(() => Promise.reject(new Error("no leader")))).rejects.toThrow(
+      "a majority must work without it",
+    );
+    await expect(rebuild(async () => 31)).rejects.toThrow("its state is outdated");
+    expect(readdirSync(memberDir)).toContain("damaged");
+    expect((await rebuild(async () => 30)).aside).toEqual([join(root, "a", "damaged-1")]);
+    expect(await startable(memberDir)).toEqual({ applied: 30, last: 30, start: 30, hard: `3 ${OWN} 30` });
+    expect(readdirSync(memberDir).sort()).toEqual(["nospace-raised", "state", "wal"]);
+  });
+
   test("a refused rebuild does not change the member", async () => {
     const memberDir = await damagedMember();
     const refused = async (source: StateSource, why: RegExp | string): Promise<void> => {
@@ -260,7 +281,7 @@ describe("quorate rebuild", () => {
     const interrupting = {
       ...source,
       async *fetch() {
-        yield* source.fetch();
+        yield* source.fetch(undefined);
         interrupted.abort(new Error("interrupted"));
       },
     };
@@ -287,7 +308,7 @@ describe("quorate rebuild", () => {
     await expect(done).rejects.toThrow("no space left");
     expect(readdirSync(memberDir).sort()).toEqual(["state", "wal"]);
     const rebuilt = await rebuildState(placesOf(memberDir), [await sourceAt(30, 3)], deps());
-    expect([rebuilt.startsAnew, rebuilt.aside]).toEqual([true, `${memberDir}/state.damaged-now`]);
+    expect([rebuilt.startsAnew, rebuilt.aside]).toEqual([true, [`${memberDir}/state.damaged-now`]]);
   });
 });
 

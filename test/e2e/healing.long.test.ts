@@ -49,7 +49,7 @@ test("eleven kinds of damage to one of three members heal under writes", { timeo
     const isCopy = kind.startsWith("an older copy");
     // Only the leader to which a member has acknowledged entries can tell it that it has lost them.
     const chosen = round % 2 === 0 ? (await cluster.followers())[0] : await cluster.leader();
-    // A member that has never healed still has its whole log, from which it creates a lost store.
+    // A member that has never got a store may still have its whole log, from which it creates a lost one.
     if (kind !== "a lost store") victim = chosen as MemberProcess;
     if (isCopy) {
       await victim.kill("SIGTERM");
@@ -67,11 +67,13 @@ test("eleven kinds of damage to one of three members heal under writes", { timeo
     const donated = donations();
     victim.start();
     await victim.logged("healed this member");
-    await until(`the donor knows of its success: ${kind}`, () => donations() > donated);
+    const isPatched = victim.log.includes('"replaced":"damaged parts"');
+    if (kind.includes("a segment of the store")) expect(isPatched, kind).toBe(true);
+    await until(`the donor knows of its success: ${kind}`, () => isPatched || donations() > donated);
     await until(`serves again: ${kind}`, () => /healed this member.*ready to serve/s.test(victim.log));
     await cluster.ready();
     const hasCopy = (await readdir(victim.dataDir)).some((name) => name.startsWith("damaged-"));
-    expect(hasCopy, kind).toBe(kind !== "an empty disk");
+    if (!isPatched) expect(hasCopy, kind).toBe(kind !== "an empty disk");
     expect(await readdir(join(victim.dataDir, "member"))).not.toContain("healing");
   }
 

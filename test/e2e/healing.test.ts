@@ -6,7 +6,7 @@ import { rpcs } from "../../proto/generated/services.ts";
 import { freePort } from "../ports.ts";
 import { expectSameKeys } from "./agreement.ts";
 import { type Cluster, MemberProcess, quorate, startCluster } from "./cluster.ts";
-import { changeLargest, changeValue, filesIn, flipped, walOf } from "./damage.ts";
+import { changeLargest, changeValue, filesIn, walOf } from "./damage.ts";
 import { etcdBinary, run } from "./etcdctl.ts";
 import { enableAuth, memberIdOf } from "./requests.ts";
 import { until } from "./until.ts";
@@ -28,11 +28,11 @@ function healOnce({ name, dataDir, clientPort, peerPort, flags }: MemberProcess)
   return command;
 }
 
-/** Stops the member. Returns the damaged file and its content. */
+/** Stops the member, and destroys the end of its log, which no copy can replace. Returns the damaged file and its content. */
 async function damageLog(member: MemberProcess): Promise<{ readonly path: string; readonly content: Buffer }> {
   await member.kill("SIGTERM");
   const [path] = await filesIn(walOf(member), /\.wal$/);
-  await changeLargest([path], flipped);
+  await changeLargest([path], (file, used) => file.fill(0x55, used >> 1, used));
   return { path, content: await readFile(path) };
 }
 
@@ -138,7 +138,7 @@ test("a member that waits to heal is alive and not ready, and has its metrics ag
   const member = cluster.member(0).variant(["--heal", `--listen-metrics-urls=${url}`]);
   commands.push(member);
   member.start();
-  await member.logged("quorate rebuild needs no majority");
+  await member.logged("a majority of the voters must work without this member");
   expect(await Promise.all(["/livez?verbose", "/readyz", "/health", "/version"].map(ask))).toEqual([
     "200 ok\n",
     "503 the member is healing\n",

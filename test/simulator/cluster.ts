@@ -107,7 +107,7 @@ function commandLine(machine: Machine, plan: Plan, { newest }: Roster): string[]
     "initial-cluster": urls.map((url) => `m${hostOf(url)}=${url}`).join(),
     "initial-cluster-token": TOKEN,
     ...(isFounder ? {} : { "initial-cluster-state": "existing" }),
-    ...(plan.heals ? { heal: "true" } : {}),
+    ...(plan.heals ? { heal: "true", "scrub-interval": `${plan.scrubMs}ms` } : {}),
     "heartbeat-interval": plan.heartbeatMs,
     "election-timeout": plan.electionMs,
     "pre-vote": String(plan.preVote),

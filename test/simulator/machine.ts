@@ -24,12 +24,14 @@ export class Machine {
   life: Life | undefined;
   /** Its member has had a log, because it was one of the first or has joined. */
   hasJoined = false;
-  /** The synced data that a fault removed or changed. Such machines are a minority. */
+  /** The synced data that a fault removed or changed. */
   damage: "none" | "log" | "state" | "lost" = "none";
   /** The damage may look like an incomplete write at the end of the log. */
   damagedTail = false;
   /** The number of copies of damaged data that its member had set aside when it last opened its data. */
   copies = 0;
+  /** A healing has replaced its log since then. */
+  hasNewLog = false;
   /** The data that is certainly on disk, according to the log. */
   durable = { lastIndex: 0, term: 0, vote: 0n };
   /** It stays down until the end of the run. */

@@ -45,6 +45,7 @@ export interface LifeDeps extends Simulation {
   /** Called when the member has read its disk and is about to take part. An exception ends this life. */
   readonly onOpened: (life: Life, booted: MemberData) => void;
   readonly onStore: (life: Life, activity: StoreActivity) => void;
+  readonly onLogged?: (life: Life, message: string) => void;
   readonly onEnded: (life: Life, ending: Ending) => void;
 }
 
@@ -101,7 +102,17 @@ export class Life implements Owner {
     });
     this.#stores = stores;
     machine.life = this;
-    driveDisk(machine.disk, { ...deps, owner: this, state: machine.diskState, random: random.split("disk"), stores });
+    const onNewLog = (): void => {
+      machine.hasNewLog = true;
+    };
+    driveDisk(machine.disk, {
+      ...deps,
+      onNewLog,
+      owner: this,
+      state: machine.diskState,
+      random: random.split("disk"),
+      stores,
+    });
     this.#begin("start", () => this.#run());
   }
 
@@ -178,7 +189,8 @@ export class Life implements Owner {
         disk,
         passwords: fakePasswords,
         observer: new Measurements(),
-        openBackend: (path, onFailure) => this.#stores.open(path, onFailure),
+        openBackend: (path, onFailure, isForRepair) => this.#stores.open(path, onFailure, isForRepair),
+        freeBytes: async () => (machine.diskState.full || machine.diskState.fullForStore ? 0 : 2 ** 30),
         askPeer: (url, path, timeoutMs) => network.ask(machine.number, this, url, path, timeoutMs),
         resolveHost: async (host) => host,
         createTransport: async (identity, callbacks) => network.open(machine.number, this, env, identity, callbacks),
@@ -278,6 +290,7 @@ export class Life implements Owner {
     const say =
       (level: string) =>
       (fields: object, message: string): void => {
+        this.#deps.onLogged?.(this, message);
         if (verbose) world.trace.say(world.now, this.name, level, `${message} ${JSON.stringify(fields)}`);
       };
     return { debug: say("debug"), info: say("info"), warn: say("warn"), error: say("error") };

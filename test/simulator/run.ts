@@ -149,6 +149,7 @@ class Run {
       storeSnapshots: new Set(),
       verbose: onLine !== undefined || recorder !== undefined,
       onOpened: (life, data) => this.#supervisor.opened(life, data),
+      onLogged: (life, message) => this.#faults.repairTraps.logged(life, message),
       onStore: (life, activity) => this.#faults.storeTraps.began(life, activity),
       onEnded: (life, ending) => this.#supervisor.ended(life, ending),
     };

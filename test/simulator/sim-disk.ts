@@ -54,6 +54,8 @@ export interface DiskDeps {
   readonly random: Random;
   readonly counts: Counter;
   readonly stores: SimStores;
+  /** Called when a healing has put a new log in place. */
+  readonly onNewLog: () => void;
 }
 
 /** Operations that hang check at this interval whether the fault has ended. */
@@ -92,12 +94,14 @@ export function driveDisk(disk: MemoryDisk, deps: DiskDeps): void {
         effect();
         return await never();
       }
-      if (effect === "EIO" ? operation.kind !== "close" : needsSpace(operation)) {
+      // A read that fails with EIO is damage, which is another class of faults.
+      if (effect === "EIO" ? operation.kind !== "close" && operation.kind !== "read" : needsSpace(operation)) {
         state.storeTrap = undefined;
         code = effect;
       }
     }
     code ??= errorOf(operation, isOfStore, state);
+    if (operation.kind === "remove" && operation.path.endsWith("/member/healing")) deps.onNewLog();
     if (code === undefined) return isOfStore ? stores.operated(operation) : undefined;
     if (operation.kind === "sync") state.unknown = true;
     counts.add(`${code === "ENOSPC" ? "disk full" : `failing ${operation.kind}`}${isOfStore ? " for the store" : ""}`);
@@ -138,6 +142,8 @@ function isOfTable({ path }: DiskOperation): boolean {
 async function waitForStore(operation: DiskOperation, deps: DiskDeps): Promise<void> {
   const { world, owner, state, random } = deps;
   const { kind, path } = operation;
+  // So that the steps of an index file do not make a flush longer than planned.
+  if (path.endsWith(".idx")) return;
   if (kind !== "sync" && kind !== "syncDirectory") {
     // The other steps of the table only stand in for one write of LevelDB. They take no time, which saves events.
     if (!isOfTable(operation)) await work(deps, latency(kind, state, random), "store");
@@ -145,7 +151,7 @@ async function waitForStore(operation: DiskOperation, deps: DiskDeps): Promise<v
   }
   const share = kind === "sync" ? 0.45 : 0.1;
   await work(deps, share * state.storeFlushMs * (0.5 + random.fraction()), "flush");
-  if (kind !== "sync" || path.endsWith(".seg")) return;
+  if (kind !== "sync" || !isOfTable(operation)) return;
   const since = world.now;
   // Checks repeatedly, because the fault may end meanwhile.
   while (state.storeHangs || world.now < since + state.storeDelayMs) await world.delay(owner, LOOK_MS, "slow flush");

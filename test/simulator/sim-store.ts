@@ -1,6 +1,7 @@
 /** The state stores of one life: the real segment store on the simulated disk, with sizes that a short run exceeds. */
 import type { Backend } from "../../storage/backend.ts";
 import type { DiskOperation } from "../../storage/disk/memory-disk.ts";
+import { isStoreDamage } from "../../storage/store/errors.ts";
 import { openMemoryStore } from "../../storage/store/memory-store.ts";
 import { checkStoreRows } from "./checkers/store-rows.ts";
 import type { Machine } from "./machine.ts";
@@ -33,15 +34,24 @@ export class SimStores {
   readonly #deps: SimStoreDeps;
   readonly #running: StoreActivity[] = [];
   #slowReads = 0;
+  /** The running calls of `get` and `getMany`, which may end the member if they meet damage. */
+  #reads = 0;
 
   constructor(deps: SimStoreDeps) {
     this.#deps = deps;
   }
 
-  async open(directory: string, onFailure: (error: unknown) => void = () => undefined): Promise<Backend> {
-    const { machine, plan } = this.#deps;
-    const options = { ...plan, disk: machine.disk, directory, now: () => this.#now(), onFailure };
+  async open(directory: string, onFailed?: (error: unknown) => void, isForRepair = false): Promise<Backend> {
+    const { machine, plan, report } = this.#deps;
+    const onFailure = (error: Error): void => {
+      if (isStoreDamage(error) && this.#reads === 0)
+        report(`it ends because a copy of its store has met damage: ${error}`);
+      onFailed?.(error);
+    };
+    const options = { ...plan, disk: machine.disk, directory, now: () => this.#now(), onFailure, isForRepair };
     const store = await this.#during("start", () => openMemoryStore(options));
+    // The next start checks the rows that a repair has left.
+    if (isForRepair) return store;
     await checkStoreRows(store, { ...this.#deps, stores: machine.stores });
     this.#observe(store);
     return store;
@@ -68,7 +78,7 @@ export class SimStores {
 
   #observe(store: Backend): void {
     const { count } = this.#deps;
-    const { delete: remove, flush, compact, load, loadFiles, snapshot, getMany } = store;
+    const { delete: remove, flush, compact, load, loadFiles, snapshot, get, getMany } = store;
     let hasDropped = false;
     store.delete = (bucket, key) => {
       if (bucket === "key") {
@@ -105,9 +115,18 @@ export class SimStores {
       rows.range = (...request) => this.#during("snapshot", () => range.apply(rows, request));
       return rows;
     };
+    store.get = (bucket, key) => {
+      this.#reads++;
+      try {
+        return get.call(store, bucket, key);
+      } finally {
+        this.#reads--;
+      }
+    };
     store.getMany = async (bucket, keys) => {
       const before = this.#deps.now();
-      const values = await getMany.call(store, bucket, keys);
+      this.#reads++;
+      const values = await getMany.call(store, bucket, keys).finally(() => this.#reads--);
       if (this.#deps.now() > before) count("reads that waited for the disk");
       return values;
     };

@@ -1,4 +1,3 @@
-import type { Restored } from "../../raft/types.ts";
 import { ConfigError } from "../../src/config/flag-values.ts";
 import { isDamage } from "../../src/datadir/damaged-data.ts";
 import type { MemberData } from "../../src/datadir/member-data.ts";
@@ -53,9 +52,10 @@ export class Supervisor {
     onChange();
   }
 
-  opened(life: Life, { memberId, restored, wal }: MemberData): void {
+  opened(life: Life, data: MemberData): void {
+    const { memberId, restored, wal } = data;
     this.#deps.cluster.roster.learn(memberId, life.machine.number);
-    if (this.#deps.plan.heals) this.#noteHealing(life, restored);
+    if (this.#deps.plan.heals) this.#noteHealing(life, data);
     this.#inspect(life, wal.lastIndex, restored.hardState);
     life.machine.hasJoined = true;
     this.#faults.crashes.booted(life.machine);
@@ -170,19 +170,27 @@ export class Supervisor {
   }
 
   /** A member that has healed is sound again. Its disk may then be damaged anew. */
-  #noteHealing({ machine, number }: Life, { before, hardState }: Restored): void {
+  #noteHealing(life: Life, { restored: { before, hardState }, wal }: MemberData): void {
     const { history, counts, fail } = this.#deps;
-    // A healing moves the damaged data into a directory of its own.
+    const { machine } = life;
+    // A healing moves the files that it replaces into a directory of their own.
     const copies = new Set(machine.disk.paths().flatMap((path) => /^\/data\/damaged-\d+\//.exec(path) ?? [])).size;
-    if (copies === machine.copies && !(machine.damage === "lost" && before.index > 0)) return;
-    const where = { member: machine.number, life: number };
+    if (copies === machine.copies && !machine.hasNewLog) return;
+    const where = { member: machine.number, life: life.number };
     if (machine.damage === "none") fail("member", `member ${machine.number} has healed without damage`);
-    history.probe({ ...where, kind: "healed", ...before });
-    history.probe({ ...where, kind: "damaged", what: "lost" });
-    counts.add(`${machine.damage} disk healed`);
+    if (machine.hasNewLog) {
+      history.probe({ ...where, kind: "healed", ...before });
+      history.probe({ ...where, kind: "damaged", what: "lost" });
+    } else if (machine.damage === "log") this.#inspect(life, wal.lastIndex, hardState);
+    else if (wal.firstIndex > wal.lastIndex) {
+      // The log restarts after the new store, as after a snapshot.
+      for (const kind of ["installing", "installed"] as const) history.probe({ ...where, kind, ...before });
+    }
+    counts.add(`${machine.damage} disk healed${machine.hasNewLog ? "" : " without a leader"}`);
     machine.copies = copies;
+    machine.hasNewLog = false;
     machine.damage = "none";
-    machine.durable = { lastIndex: before.index, term: hardState.term, vote: hardState.vote };
+    machine.durable = { lastIndex: wal.lastIndex, term: hardState.term, vote: hardState.vote };
   }
 
   /** A member that waits to heal may have outdated addresses in its flags. */
@@ -204,9 +212,9 @@ export class Supervisor {
       case "none":
         return;
       case "state":
-        // A start checks all blocks. The bit was behind the last one, or its file has been replaced.
+        // A start checks all blocks. The damage was repaired, or is in none that the store needs.
         machine.damage = "none";
-        counts.add("damage that met nothing");
+        counts.add("damaged store opened");
         return;
       case "lost": {
         // It asked the first member that responded, which may not know it, or no member knows it any more.

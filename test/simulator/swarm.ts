@@ -43,6 +43,8 @@ export const FAULT_CLASSES = [
   "defragment",
   "storeTrap",
   "storeRot",
+  "damageEverywhere",
+  "secondFault",
 ] as const;
 export type FaultClass = (typeof FAULT_CLASSES)[number];
 
@@ -57,6 +59,8 @@ const OWN_SHARE: Readonly<Partial<Record<FaultClass, number>>> = {
   defragment: 0.7,
   storeTrap: 0.35,
   storeRot: 0.15,
+  damageEverywhere: 0.5,
+  secondFault: 0.7,
 };
 
 /** The usual relative weight of each kind of operation. */
@@ -232,6 +236,8 @@ function drawCluster(seed: string) {
     heals: random.split("healing").chance(0.4),
     /** At the end, a majority loses its disks and founds the cluster again (lost-majority.ts). */
     losesMajority: random.split("lost majority").chance(0.4),
+    /** Their pause between two passes of the scrub. */
+    scrubMs: random.split("scrub").pick([0, 2_000, 20_000]),
     workload: drawWorkload(random, clients),
     membership: drawMembership(new Random(seed).split("membership")),
     users: drawUsers(new Random(seed).split("users")),

@@ -24,6 +24,16 @@ export function addDiskMetrics(page: MetricPage, server: Server, observer: Obser
       "Durations of the slices of this work, in which the member does nothing else.",
     ],
   });
+  page.fields("gauge", observer, {
+    scrubProgress: [
+      "quorate_scrub_progress_ratio",
+      "The part of the data that the scrub has checked; 1 between two passes.",
+    ],
+    damagedBlocks: ["quorate_damaged_blocks", "Damaged blocks of the store or the log that are not repaired yet."],
+  });
+  page.fields("counter", observer, {
+    scrubPasses: ["quorate_scrub_passes_total", "Finished checks of all data on the disk."],
+  });
   page.gauge("etcd_disk_defrag_inflight", "1 while the space of deleted rows is given back, otherwise 0.", () => {
     return Math.min(1, observer.runningDefragmentations);
   });

@@ -3,6 +3,7 @@ import { rpcs } from "../../../proto/generated/services.ts";
 import { grpcErrorText, type UnaryRpc } from "../../connect/channel.ts";
 import { callUnary, metadataOf, openGrpcClient } from "../../connect/grpc-client.ts";
 import type { TlsContext } from "../../platform/tls/tls-context.ts";
+import { REBUILD_METADATA } from "../../services/snapshot.ts";
 
 const ANSWER_MS = 10_000;
 /** A broken connection is detected after twice this time. */
@@ -38,14 +39,22 @@ export function grpcStateSource(
       return { clusterId: header.clusterId, memberId: header.memberId };
     },
 
-    async *fetch(): AsyncGenerator<Uint8Array, void, undefined> {
+    /** A request for the list of alarms goes through the log, also in etcd. */
+    async commit(): Promise<number> {
+      await call(rpcs.MaintenanceAlarm, {});
+      return (await call(rpcs.MaintenanceStatus, {})).raftAppliedIndex;
+    },
+
+    async *fetch(history: string | undefined): AsyncGenerator<Uint8Array, void, undefined> {
+      const metadata = metadataOf(token).clone();
+      metadata.set(REBUILD_METADATA, history ?? "unknown");
       const { path, request, response } = rpcs.MaintenanceSnapshot;
       const chunks = client.makeServerStreamRequest(
         path,
         (message: ReturnType<typeof request.create>) => encode(request, message),
         (bytes: Buffer) => decode(response, bytes),
         request.create({}),
-        metadataOf(token),
+        metadata,
       );
       try {
         for await (const { blob } of chunks) yield blob as Uint8Array;

@@ -4,7 +4,7 @@ import { ApiError } from "../../api/errors.ts";
 import { hexId } from "../../api/ids.ts";
 import type { Replica } from "../../replica/replica.ts";
 
-/** The route is followed by `CLUSTER-ID/MEMBER-ID`. Members of etcd and of Quorate 0.1 do not have it. */
+/** The route is followed by `CLUSTER-ID/MEMBER-ID`, and by `/INDEX` if any state from that index on will do. */
 export const HEAL_PATH = "/quorate/heal/";
 
 /** A member that runs ignores a snapshot of this term, instead of following its sender as the leader. */
@@ -35,11 +35,12 @@ export class Donor {
     );
   }
 
-  /** Commits a new entry, and starts to send a state that contains it. Every state from the returned index on contains it. */
-  async donate(to: bigint): Promise<Donation> {
+  /** Starts to send the state. Without `neededIndex`, it first commits a new entry, which every state from the returned index on has. */
+  async donate(to: bigint, neededIndex?: number): Promise<Donation> {
     const replica = this.#replica;
-    const refusal = this.#refusal(to);
+    const refusal = this.#refusal(to) ?? (neededIndex === undefined ? this.#whyNoCommit(to) : undefined);
     if (refusal !== undefined) return { refusal };
+    if (neededIndex !== undefined) return this.#send(to, neededIndex);
     // The announcement changes nothing, every version of etcd knows it, and no alarm refuses it.
     const memberAttributes = { name: replica.config.name, clientUrls: [...replica.config.advertiseClientUrls] };
     this.#committingFor.add(to);
@@ -51,22 +52,31 @@ export class Donor {
     } finally {
       this.#committingFor.delete(to);
     }
-    replica.sendState(to, NO_LEADERS_TERM);
-    return { index: replica.machine.appliedIndex };
+    return this.#send(to, 0);
+  }
+
+  #send(to: bigint, neededIndex: number): Donation {
+    const index = this.#replica.machine.appliedIndex;
+    if (index < neededIndex) return { refusal: `its state is at entry ${index}, and this member needs ${neededIndex}` };
+    this.#replica.sendState(to, NO_LEADERS_TERM);
+    return { index };
   }
 
   #refusal(to: bigint): string | undefined {
-    const replica = this.#replica;
-    const { cluster, confState } = replica.machine;
-    const { voters } = confState;
-    if (to === replica.memberId || cluster.member(to) === undefined) return `it has no peer ${hexId(to)}`;
+    const { memberId, machine, observer, backend } = this.#replica;
+    if (to === memberId || machine.cluster.member(to) === undefined) return `it has no peer ${hexId(to)}`;
+    const isSending = observer.sentSnapshots.of(hexId(to)).running > 0;
+    if (isSending || this.#committingFor.has(to)) return "it is already sending a state to this member";
+    if (this.#isCorrupt()) return "the alarm CORRUPT is active for its own store";
+    return backend.integrity.lost().length > 0 ? "its own store is damaged" : undefined;
+  }
+
+  #whyNoCommit(to: bigint): string | undefined {
+    const { voters } = this.#replica.machine.confState;
     if (voters.filter((id) => id !== to).length < majority(voters.length)) {
       return `the cluster has no majority without member ${hexId(to)}`;
     }
-    const isSending = replica.observer.sentSnapshots.of(hexId(to)).running > 0;
-    if (isSending || this.#committingFor.has(to)) return "it is already sending a state to this member";
-    if (this.#isCorrupt()) return "the alarm CORRUPT is active for its own store";
-    if (replica.role.leader === NONE) return "it has no leader";
+    if (this.#replica.role.leader === NONE) return "it has no leader";
     return this.#isReady ? undefined : "it is starting";
   }
 }

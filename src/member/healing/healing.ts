@@ -1,117 +1,113 @@
 /**
- * Gives a member new data under its old id, although it may have forgotten its term, its vote and acknowledged entries.
- *
- * 1. The member stays out of Raft. For the others, it has crashed.
- * 2. It asks another member, the donor, to commit a new entry B (donor.ts). So a majority without this member has B.
- * 3. It receives a state that contains B, and starts with a log that begins after that state (damaged-data.ts).
- *
- * This keeps all promises of its former life:
- *
- * - Acknowledgements, also those that are still on their way. They are for entries that existed before B. Each of these is in
- *   the state, or conflicts with B and can never be committed.
- * - Votes. A term up to that of B has no further leader that could commit. A candidate of a later term that asked the former life
- *   did so with a log without B. Every majority contains another member that has B, and that member refuses it. So the forgotten
- *   vote elects nobody, and a second vote in that term is harmless.
- *
- * If no majority works without this member, B is not committed, and the member waits. Its data may then be the last copy.
+ * Repairs the data of a member (src/datadir/repair.ts) over the peer ports. The member stays out of Raft meanwhile: for the others,
+ * it has crashed. It gives them copies of its intact data, because they may be damaged too.
  */
-
-import { AlarmType } from "../../../proto/generated/etcdserverpb.ts";
 import type { Backend } from "../../../storage/backend.ts";
+import { closing } from "../../../storage/disk/files.ts";
+import { isDiskFull } from "../../../storage/store/errors.ts";
 import type { LogPoint, WalMetadata } from "../../../storage/wal/wal.ts";
-import { lookAtWal } from "../../../storage/wal/wal-look.ts";
 import { hexId } from "../../api/ids.ts";
 import { type Config, requestTimeoutMs } from "../../config/config.ts";
 import { ConfigError } from "../../config/flag-values.ts";
-import { incomingDirOf, isDamage, replaceData } from "../../datadir/damaged-data.ts";
+import { incomingDirOf } from "../../datadir/damaged-data.ts";
 import { refuseEtcdData } from "../../datadir/etcd/etcd-refusal.ts";
-import { contentOf, objectionTo, type StoreContent } from "../../datadir/fuller-store.ts";
 import type { JoinDeps } from "../../datadir/join.ts";
-import { checkRowsBesideKeys, rowsBesideKeys } from "../../datadir/restored-machine.ts";
+import { Repair } from "../../datadir/repair.ts";
 import { StartResources } from "../../datadir/start-resources.ts";
-import { memberDirOf, stateFiles } from "../../datadir/state-files.ts";
+import { memberDirOf } from "../../datadir/state-files.ts";
 import { PeerCallError } from "../../peer/transport.ts";
 import { ETCD_API_VERSION } from "../../platform/version.ts";
-import { nextTurn, Timers } from "../../replica/timers.ts";
+import { nextTurn } from "../../replica/timers.ts";
 import { storedPoint } from "../../state/open-machine.ts";
 import type { MemberDeps } from "../member.ts";
+import { Copies } from "./copies.ts";
 import { type Donation, HEAL_PATH } from "./donor.ts";
 import { Intake } from "./intake.ts";
 import { PeerSearch, type Witness } from "./peer-search.ts";
+import { Waiting, type WaitingDeps } from "./waiting.ts";
 
-/** The reason for waiting is logged when it changes, and again after this time. */
-const REPEAT_MS = 10_000;
 /** A donor may lay out a file of its whole store before it sends it. After this many election timeouts, the next one is asked. */
 const PATIENCE = { first: 5, most: 60 };
+/** Peers may need the old entries of the log. So they get this many election timeouts to fill a gap, before the log is cut after it. */
+const CUT_PATIENCE = 10;
 
-const ADVICE = {
-  unknown:
-    "a member of --initial-cluster must answer, and know this one. If one lists its members and this one does not match, check --name, " +
-    "--initial-cluster, --initial-advertise-peer-urls and --data-dir. The data of this member is unchanged",
-  noState:
-    "a majority of the voters must work without this member; its data is unchanged until then. If you have repaired that " +
-    "data, start the member without --heal. If only its state store is damaged, quorate rebuild needs no majority",
-};
-
-export type HealingDeps = JoinDeps & Pick<MemberDeps, "env" | "disk" | "observer" | "openBackend" | "createTransport">;
+export interface HealingDeps extends JoinDeps, WaitingDeps, Pick<MemberDeps, "disk" | "observer" | "createTransport"> {
+  /** With `isForRepair`, a store with lost rows is opened too. */
+  readonly openBackend: (path: string, onFailure?: undefined, isForRepair?: boolean) => Promise<Backend>;
+}
 
 /** The store of this member may have data that the others lack. Nothing was changed. */
 export class OwnDataError extends Error {
   override readonly name = "OwnDataError";
 }
 
-/** Resolves when the member can start, however long that takes. Rejects with the reason of `signal` if it is aborted before. */
-export async function heal(config: Config, deps: HealingDeps, cause: string, signal: AbortSignal): Promise<void> {
+/**
+ * Resolves when the damage is repaired, however long that takes, with whether the store was replaced. Data without visible damage is
+ * replaced as a whole. Rejects with the reason of `signal` if it is aborted before.
+ */
+export async function heal(config: Config, deps: HealingDeps, cause: string, signal: AbortSignal): Promise<boolean> {
   await refuseEtcdData(deps.disk, config);
-  await new Healing(config, deps, signal).run(cause);
+  return await new Healing(config, deps, cause, signal).run();
+}
+
+/** One examination of the data, and the means to repair it. */
+interface Session {
+  readonly repair: Repair;
+  readonly ids: WalMetadata;
+  readonly copies: Copies;
+  readonly intake: Intake;
 }
 
 class Healing {
   readonly #config: Config;
   readonly #deps: HealingDeps;
+  readonly #cause: string;
   readonly #signal: AbortSignal;
   readonly #search: PeerSearch;
   readonly #locks: StartResources;
   readonly #locked = new Set<string>();
-  readonly #timers: Timers;
-  #logged = { reason: "", at: 0 };
+  readonly #waiting: Waiting;
+  readonly #cutsAt: number;
+  readonly #aside: string[] = [];
+  #hasPatched = false;
   #donors = 0;
 
-  constructor(config: Config, deps: HealingDeps, signal: AbortSignal) {
+  constructor(config: Config, deps: HealingDeps, cause: string, signal: AbortSignal) {
     this.#config = config;
     this.#deps = deps;
+    this.#cause = cause;
     this.#signal = signal;
-    this.#timers = new Timers(deps.env);
+    this.#waiting = new Waiting(config, deps, signal);
     this.#search = new PeerSearch(config, deps);
     this.#locks = new StartResources(deps.disk);
+    this.#cutsAt = deps.env.now() + CUT_PATIENCE * config.electionMs;
   }
 
-  async run(cause: string): Promise<void> {
+  async run(): Promise<boolean> {
     const config = this.#config;
-    const { disk, log } = this.#deps;
-    if (this.#search.isHopeless) {
-      throw new ConfigError(
-        `this member cannot heal, because --initial-cluster names no other member: add their peer URLs, or restore a backup if ` +
-          `there is none; nothing was changed. The reason to heal: ${cause}`,
-      );
-    }
-    log.warn({ cause, "data-dir": config.dataDir }, "healing this member");
+    const { disk, log, openBackend } = this.#deps;
+    const deps = { disk, signal: this.#signal, openStore: (path: string) => openBackend(path, undefined, true) };
+    log.warn({ cause: this.#cause, "data-dir": config.dataDir }, "healing this member");
     try {
       await this.#lock(false);
-      const known = (await lookAtWal(disk, config.walDir, Number.POSITIVE_INFINITY))?.content?.metadata;
-      const own = await this.#disputedContent();
       for (;;) {
-        const ids = await this.#identify(known);
-        const point = await this.#receive(ids, own);
-        if (point === undefined) continue;
-        const aside = await replaceData(disk, config, ids, point);
-        log.warn({ "member-id": hexId(ids.nodeID), ...point, "former-data": aside }, "healed this member");
-        return;
+        const repair = await Repair.open(config, deps);
+        const healed = await closing(repair, () => this.#repair(repair)).catch(this.#waitIfFull);
+        if (healed === undefined) continue;
+        const memberId = hexId(repair.ids?.nodeID ?? 0n);
+        log.warn({ "member-id": memberId, ...healed, "former-data": this.#aside }, "healed this member");
+        return healed.replaced !== "damaged parts";
       }
     } finally {
       await this.#locks.unlock();
     }
   }
+
+  readonly #waitIfFull = async (error: unknown): Promise<undefined> => {
+    if (!isDiskFull(error)) throw error;
+    await this.#waiting.forRoom(String(error));
+    return undefined;
+  };
 
   /** Without `creates`, an empty disk stays empty. */
   async #lock(creates: boolean): Promise<void> {
@@ -124,131 +120,152 @@ class Healing {
     }
   }
 
-  /** The content of this member's store, if it can be read and the members are known to differ. */
-  async #disputedContent(): Promise<StoreContent | undefined> {
-    const { disk, openBackend } = this.#deps;
-    const { state } = stateFiles(memberDirOf(this.#config));
-    if ((await disk.list(state)).length === 0) return undefined;
-    let backend: Backend | undefined;
+  /** Returns undefined if the data must be examined again. */
+  async #repair(repair: Repair): Promise<(LogPoint & { readonly replaced: string }) | undefined> {
+    if (repair.store !== undefined && repair.isStoreWhole && repair.neededIndex !== undefined) {
+      if (this.#hasPatched) return { ...storedPoint(repair.store), replaced: "damaged parts" };
+      repair.distrustLog();
+    }
+    if (repair.isDisputed) await repair.protectOwnData();
+    this.#search.learn(repair);
+    const isKnown = repair.ids !== undefined;
+    repair.ids ??= await this.#identify();
+    const { point, objection } = await this.#exchange(repair, repair.ids, isKnown);
     try {
-      backend = await openBackend(state);
-      if (!checkRowsBesideKeys(await rowsBesideKeys(backend)).isActive(AlarmType.CORRUPT)) return undefined;
-      const rows = backend.snapshot();
-      return await contentOf(rows, storedPoint(backend).index, this.#signal).finally(() => rows.close());
-    } catch (error) {
-      if (isDamage(error)) return undefined;
-      throw error;
+      if (objection !== undefined) {
+        throw new OwnDataError(
+          `${objection}. Nothing was changed. To keep this member's data, rebuild the other members from it. To give it up, ` +
+            "use quorate rebuild --discard-own-data",
+        );
+      }
+      if (point === undefined) return undefined;
+      this.#aside.push(...(await repair.install(point)).aside);
+      return { ...point, replaced: repair.neededIndex === undefined ? "store and log" : "store" };
     } finally {
-      await backend?.close();
+      if (this.#locked.size > 0) await this.#deps.disk.removeTree(incomingDirOf(this.#config));
     }
   }
 
-  async #identify(known: WalMetadata | undefined): Promise<WalMetadata> {
+  async #identify(): Promise<WalMetadata> {
     for (;;) {
-      const answers = await this.#search.ask(known);
+      this.#refuseIfAlone();
+      const answers = await this.#search.ask();
       const [first] = witnessesAmong(answers);
       if (first !== undefined) return { nodeID: first.own.id, clusterID: first.clusterId };
-      await this.#waitFor(answers.join("; "), ADVICE.unknown);
+      await this.#waiting.forPeers(answers.join("; "), "witness");
     }
   }
 
-  /** Returns undefined if no member knows these ids any more. */
-  async #receive(ids: WalMetadata, own: StoreContent | undefined): Promise<LogPoint | undefined> {
+  #refuseIfAlone(): void {
+    if (!this.#search.isHopeless) return;
+    throw new ConfigError(
+      `this member cannot heal, because --initial-cluster names no other member: add their peer URLs, or restore a backup if ` +
+        `there is none; nothing was changed. The reason to heal: ${this.#cause}`,
+    );
+  }
+
+  /** Keeps the peer port open until a state has arrived, or the data must be examined again. `isKnown`: the ids are from the log. */
+  async #exchange(repair: Repair, ids: WalMetadata, isKnown: boolean): Promise<Intake> {
     const config = this.#config;
-    const { disk, createTransport } = this.#deps;
-    const incoming = incomingDirOf(config);
-    const intake = new Intake({
-      ...this.#deps,
-      memberDir: incoming,
-      prepare: async () => {
-        await this.#lock(true);
-        await disk.makeDirectory(incoming);
-      },
-      objectionTo: async (rows, index) => own && objectionTo(own, await contentOf(rows, index, this.#signal), rows),
-      onEnded: () => this.#timers.cancel(),
-    });
+    const { env, disk, createTransport } = this.#deps;
     const { nodeID: memberId, clusterID: clusterId } = ids;
+    const integrity = () => (repair.isDisputed ? undefined : repair.store?.integrity);
+    const copies = new Copies({ env, disk, config, clusterId, integrity, peers: () => this.#search.peers() });
+    const prepare = async (): Promise<void> => {
+      await this.#lock(true);
+      await disk.makeDirectory(repair.receivingDir);
+    };
+    const intake = new Intake({ ...this.#deps, repair, copies, prepare, onEnded: () => this.#waiting.wake() });
+    const claim = repair.history.history?.id;
     const identity = { memberId, clusterId, serverVersion: ETCD_API_VERSION, peerUrls: config.advertisePeerUrls };
-    const transport = await createTransport(identity, intake);
+    const transport = await createTransport({ ...identity, ...(claim && { history: { claim } }) }, intake);
     try {
       while (intake.point === undefined && intake.objection === undefined) {
-        if (intake.isReceiving) await this.#sleep(config.electionMs);
-        else if (!(await this.#askDonors(ids, intake))) break;
+        if (intake.isReceiving) await this.#waiting.sleep(config.electionMs);
+        else if (intake.failure !== undefined) await this.#waiting.afterTransfer(intake.takeFailure());
+        else if (await this.#attempt({ repair, ids, copies, intake }, isKnown).catch(this.#waitIfFull)) break;
       }
       // The donor gets its response first. Otherwise it would report a failure.
-      await nextTurn(this.#deps.env);
+      await nextTurn(env);
+      return intake;
     } finally {
       await transport.close();
       await intake.stop();
     }
-    if (intake.objection === undefined) return intake.point;
-    await disk.removeTree(incoming);
-    throw new OwnDataError(
-      `${intake.objection}. Nothing was changed. To keep this member's data, rebuild the other members from it. To give it up, ` +
-        "use quorate rebuild --discard-own-data",
-    );
   }
 
-  /** One attempt. Returns false if no member knows these ids. */
-  async #askDonors(ids: WalMetadata, intake: Intake): Promise<boolean> {
+  /** Returns whether the data must be examined again. */
+  async #attempt(session: Session, isKnown: boolean): Promise<boolean> {
+    const { repair, ids, intake } = session;
     const answers = await this.#search.ask(ids);
+    const startedAt = this.#deps.env.now();
+    const reasons = await this.#patch(session);
+    if (reasons === undefined) {
+      this.#hasPatched = true;
+      return true;
+    }
+    const patchMs = this.#deps.env.now() - startedAt;
+    this.#refuseIfAlone();
     const witnesses = witnessesAmong(answers);
-    const reasons = answers.filter((answer) => typeof answer === "string");
+    const refusals = await this.#askDonors(session, witnesses);
+    if (refusals === undefined) return false;
+    reasons.push(...answers.filter((answer) => typeof answer === "string"), ...refusals);
+    const need = repair.neededIndex !== undefined ? "copies" : witnesses.length > 0 ? "majority" : "witness";
+    await this.#waiting.forPeers(reasons.join("; "), need, patchMs);
+    return !isKnown && witnesses.length === 0 && !intake.isReceiving;
+  }
+
+  /** Returns what is still damaged, or undefined if the store or the log has become intact. */
+  async #patch({ repair, copies }: Session): Promise<string[] | undefined> {
+    const damage: string[] = [];
+    if (repair.hasLostRows) {
+      const left = await repair.patchStore(copies.fetchRows);
+      if (left === undefined) return undefined;
+      damage.push(`no member has given the revisions of a block (${left})`);
+    }
+    if (repair.isLogDamaged) {
+      const mayCut = this.#search.isHopeless || this.#deps.env.now() >= this.#cutsAt;
+      const left = await repair.patchLog(copies.fetchEntries, mayCut, (directory) => this.#aside.push(directory));
+      if (left === undefined) return undefined;
+      damage.push(left);
+    }
+    return damage;
+  }
+
+  /** Returns why no state is on its way, or undefined if a transfer has begun. */
+  async #askDonors({ repair, ids, intake }: Session, witnesses: readonly Witness[]): Promise<string[] | undefined> {
+    const refusals: string[] = [];
     // A donor whose state does not arrive must not be the only one that is asked.
     const first = this.#donors % Math.max(1, witnesses.length);
     for (const { url } of [...witnesses.slice(first), ...witnesses.slice(0, first)]) {
-      if (intake.isReceiving || intake.point !== undefined) return true;
-      intake.failure = undefined;
-      const asked = this.#ask(url, ids);
+      if (intake.hasNews) return undefined;
+      const asked = this.#ask(url, ids, repair.neededIndex);
       intake.expect(asked.then(indexOf, () => undefined));
       const donation = await asked;
       if ("refusal" in donation) {
-        reasons.push(`${url}: ${donation.refusal}`);
+        refusals.push(`${url}: ${donation.refusal}`);
         continue;
       }
       const patience = Math.min(PATIENCE.first * 2 ** this.#donors++, PATIENCE.most);
-      if (intake.point === undefined && intake.failure === undefined) {
-        await this.#sleep(patience * this.#config.electionMs);
-      }
-      if (intake.isReceiving || intake.point !== undefined || intake.objection !== undefined) return true;
-      await this.#waitFor(`${url}: ${intake.failure ?? "its state has not arrived at the peer URL of this member"}`);
-      return true;
+      if (!intake.hasNews) await this.#waiting.sleep(patience * this.#config.electionMs);
+      return intake.hasNews ? undefined : [`${url}: its state has not arrived at the peer URL of this member`];
     }
-    await this.#waitFor(reasons.join("; "), witnesses.length > 0 ? ADVICE.noState : ADVICE.unknown);
-    return witnesses.length > 0 || intake.isReceiving;
+    return refusals;
   }
 
-  async #ask(url: string, { clusterID, nodeID }: WalMetadata): Promise<Donation> {
-    const path = `${HEAL_PATH}${hexId(clusterID)}/${hexId(nodeID)}`;
+  async #ask(url: string, ids: WalMetadata, neededIndex?: number): Promise<Donation> {
+    const path = `${HEAL_PATH}${hexId(ids.clusterID)}/${hexId(ids.nodeID)}${neededIndex === undefined ? "" : `/${neededIndex}`}`;
     try {
       const { status, body } = await this.#deps.askPeer(url, path, requestTimeoutMs(this.#config));
       const text = body.toString().trim();
       if (status === 200 && /^[1-9]\d*$/.test(text)) return { index: Number(text) };
+      // Quorate 0.2 only sends a state with a new entry.
+      if (status === 400 && neededIndex !== undefined) return await this.#ask(url, ids);
       return { refusal: status === 404 ? "it is an etcd or Quorate 0.1, which cannot heal others" : text };
     } catch (error) {
       if (error instanceof PeerCallError) return { refusal: error.message };
       throw error;
     }
-  }
-
-  async #waitFor(reason: string, advice = ADVICE.noState): Promise<void> {
-    const { env, log } = this.#deps;
-    if (reason !== this.#logged.reason || env.now() - this.#logged.at >= REPEAT_MS) {
-      this.#logged = { reason, at: env.now() };
-      log.warn({ reason, advice }, "cannot heal yet");
-    }
-    await this.#sleep(this.#config.electionMs / 2);
-  }
-
-  /** Ends early when a transfer ends. Throws if the healing is aborted. */
-  async #sleep(milliseconds: number): Promise<void> {
-    const signal = this.#signal;
-    const wake = (): void => this.#timers.cancel();
-    signal.throwIfAborted();
-    signal.addEventListener("abort", wake);
-    await this.#timers.sleep(milliseconds);
-    signal.removeEventListener("abort", wake);
-    signal.throwIfAborted();
   }
 }
 

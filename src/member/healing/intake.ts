@@ -1,5 +1,6 @@
-import type { RowSource } from "../../../storage/backend.ts";
+import { must } from "../../../raft/assert.ts";
 import type { LogPoint } from "../../../storage/wal/wal.ts";
+import type { Repair } from "../../datadir/repair.ts";
 import { SEGMENTS_FORMAT } from "../../datadir/store-file.ts";
 import { type PeerCallbacks, type SnapshotMessage, SnapshotRefusedError } from "../../peer/transport.ts";
 import {
@@ -7,12 +8,13 @@ import {
   SnapshotReceiver,
   type SnapshotReceiverDeps,
 } from "../../replica/snapshots/snapshot-receiver.ts";
+import type { Copies } from "./copies.ts";
 
-export interface IntakeDeps extends Omit<SnapshotReceiverDeps, "commitIndex" | "onReceived" | "inspect"> {
-  /** Called before anything is written to `memberDir`. */
+export interface IntakeDeps extends Omit<SnapshotReceiverDeps, "commitIndex" | "onReceived" | "inspect" | "memberDir"> {
+  /** Called before anything is written to the disk. */
   readonly prepare: () => Promise<void>;
-  /** Returns why the state must not replace that of this member. */
-  readonly objectionTo: (rows: RowSource, index: number) => Promise<string | undefined>;
+  readonly repair: Pick<Repair, "receivingDir" | "misfitOf" | "lossThrough">;
+  readonly copies: Pick<Copies, "handle">;
   /** Called when a transfer has ended, with or without a result. */
   readonly onEnded: () => void;
 }
@@ -23,7 +25,7 @@ export class Intake implements PeerCallbacks {
   point: LogPoint | undefined;
   objection: string | undefined;
   /** Why the last transfer failed. */
-  failure: string | undefined;
+  failure: Error | undefined;
   isReceiving = false;
   readonly #deps: IntakeDeps;
   readonly #receiver: SnapshotReceiver;
@@ -35,8 +37,11 @@ export class Intake implements PeerCallbacks {
     this.#receiver = new SnapshotReceiver({
       ...deps,
       commitIndex: () => 0,
-      inspect: async (rows, index) => {
-        this.objection = await deps.objectionTo(rows, index);
+      memberDir: deps.repair.receivingDir,
+      inspect: async (rows, point) => {
+        const misfit = await deps.repair.misfitOf(rows, point);
+        if (misfit !== undefined) throw new SnapshotRefusedError(409, misfit);
+        this.objection = await deps.repair.lossThrough(rows, point);
         if (this.objection !== undefined) throw new SnapshotRefusedError(409, this.objection);
       },
       onReceived: async ({ snapshot: { metadata } }) => {
@@ -44,6 +49,17 @@ export class Intake implements PeerCallbacks {
         return true;
       },
     });
+  }
+
+  /** Whether a transfer runs, or has a result. */
+  get hasNews(): boolean {
+    return this.isReceiving || this.point !== undefined || this.failure !== undefined;
+  }
+
+  takeFailure(): Error {
+    const failure = must(this.failure, "a transfer has failed");
+    this.failure = undefined;
+    return failure;
   }
 
   /** Must be called when a donor is asked, because its state may arrive before its answer. `index` must not reject. */
@@ -62,7 +78,7 @@ export class Intake implements PeerCallbacks {
       // The sender need not lead, so its term says nothing about the state.
       await this.#receiver.receive({ ...message, term: Number.MAX_SAFE_INTEGER }, file);
     } catch (error) {
-      this.failure = error instanceof Error ? error.message : String(error);
+      this.failure = error instanceof Error ? error : new Error(String(error));
       throw error;
     } finally {
       this.isReceiving = false;
@@ -77,7 +93,9 @@ export class Intake implements PeerCallbacks {
 
   readonly absence = "the member is healing";
   readonly handle = async (_method: string, path: string) =>
-    path === SNAPSHOT_FORMAT_PATH ? { status: 200, body: SEGMENTS_FORMAT } : { status: 503, body: `${this.absence}\n` };
+    path === SNAPSHOT_FORMAT_PATH
+      ? { status: 200, body: SEGMENTS_FORMAT }
+      : ((await this.#deps.copies.handle(path)) ?? { status: 503, body: `${this.absence}\n` });
   readonly isRemoved = (): boolean => false;
   readonly onMessage = ignore;
   readonly onUnreachable = ignore;

@@ -3,7 +3,10 @@ import type { WalMetadata } from "../../../storage/wal/wal.ts";
 import { hexId } from "../../api/ids.ts";
 import type { Config } from "../../config/config.ts";
 import { type Found, type JoinDeps, parseMembersResponse, resolvedUrl } from "../../datadir/join.ts";
-import { PeerCallError } from "../../peer/transport.ts";
+import type { Repair } from "../../datadir/repair.ts";
+import { HISTORY_HEADER, mayExchange, UNNAMED } from "../../peer/history-claim.ts";
+import { PeerCallError, type PeerResponse } from "../../peer/transport.ts";
+import type { AskPeer } from "./copies.ts";
 
 const ASK_MS = 2_000;
 
@@ -15,16 +18,48 @@ export interface Witness {
   readonly own: MemberRecord;
 }
 
-/** Finds the other members without any data of this one: those of --initial-cluster, and all that they know. */
+/** Finds the other members of the same history: those of --initial-cluster and of the own store, and all that they know. */
 export class PeerSearch {
   readonly #config: Config;
   readonly #deps: JoinDeps;
   readonly #urls: Set<string>;
+  #history: string | undefined;
+  /** Whether the data has no history id, although the member has run. */
+  #isUnnamed = false;
+  /** The URLs of members that know that this one has run. */
+  readonly #acquaintances = new Set<string>();
 
   constructor(config: Config, deps: JoinDeps) {
     this.#config = config;
     this.#deps = deps;
     this.#urls = new Set(config.initialCluster.filter(({ name }) => name !== config.name).flatMap(({ urls }) => urls));
+  }
+
+  learn({ ids, members, history, hardState }: Pick<Repair, "ids" | "members" | "history" | "hardState">): void {
+    const { advertisePeerUrls } = this.#config;
+    const others = members.filter(({ id }) => id !== ids?.nodeID).flatMap(({ peerURLs }) => peerURLs);
+    for (const url of others) if (!advertisePeerUrls.includes(url)) this.#urls.add(url);
+    const own = members.find(({ id }) => id === ids?.nodeID);
+    const hasRun = own === undefined ? (hardState?.term ?? 0) > 1 : own.clientURLs.length > 0;
+    this.#history = history.history?.id;
+    this.#isUnnamed = hasRun && this.#history === undefined && history.candidate === undefined;
+  }
+
+  peers(): AskPeer[] {
+    return [...this.#urls].map((url) => async (path, timeoutMs) => {
+      const response = await this.#deps.askPeer(url, path, timeoutMs);
+      const conflict = this.#conflictWith(url, response);
+      if (conflict !== undefined) throw new PeerCallError(conflict, true);
+      return response;
+    });
+  }
+
+  #conflictWith(url: string, { headers }: PeerResponse): string | undefined {
+    const claim = headers[HISTORY_HEADER]?.toString();
+    if (!mayExchange(this.#history, claim))
+      return `${url}: it has the history ${claim}, and this member ${this.#history}`;
+    const isStranger = this.#isUnnamed && claim !== undefined && claim !== UNNAMED && !this.#acquaintances.has(url);
+    return isStranger ? `${url}: it has the history ${claim}, in which this member has never run` : undefined;
   }
 
   get isHopeless(): boolean {
@@ -38,8 +73,10 @@ export class PeerSearch {
 
   async #askOne(url: string, known: WalMetadata | undefined): Promise<Witness | string> {
     let found: Found;
+    let response: PeerResponse;
     try {
-      found = parseMembersResponse(await this.#deps.askPeer(url, "/members", ASK_MS));
+      response = await this.#deps.askPeer(url, "/members", ASK_MS);
+      found = parseMembersResponse(response);
     } catch (error) {
       if (!(error instanceof PeerCallError) && !(error instanceof StoredJsonError)) throw error;
       return `${url}: no list of members (${error.message})`;
@@ -49,6 +86,10 @@ export class PeerSearch {
       return `${url}: it belongs to cluster ${hexId(clusterId)}, and this member to ${hexId(known.clusterID)}`;
     }
     const own = await this.#ownAmong(members);
+    if (own !== undefined && own.clientURLs.length > 0) this.#acquaintances.add(url);
+    else this.#acquaintances.delete(url);
+    const conflict = this.#conflictWith(url, response);
+    if (conflict !== undefined) return conflict;
     for (const member of members) if (member !== own) for (const other of member.peerURLs) this.#urls.add(other);
     if (own === undefined) return `${url}: it has no member at ${this.#config.advertisePeerUrls.join()}`;
     if (known !== undefined && known.nodeID !== own.id) {

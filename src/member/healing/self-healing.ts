@@ -1,10 +1,10 @@
-/** Decides when a member with --heal replaces its data: at its start, and for damage that it finds while it runs. */
+/** Decides when a member with --heal repairs its data: at its start, and for damage that it finds while it runs. */
 
 import { AlarmRequestAlarmAction, AlarmType } from "../../../proto/generated/etcdserverpb.ts";
 import { isStoreDamage } from "../../../storage/store/errors.ts";
 import type { Config } from "../../config/config.ts";
 import { ConfigError } from "../../config/flag-values.ts";
-import { asideNumbers, isDamage, isMarkedDamaged, LostDataError, markDamaged } from "../../datadir/damaged-data.ts";
+import { asideNumbers, hasMark, isDamage, LostDataError, MARKS, setMark } from "../../datadir/damaged-data.ts";
 import { type MemberData, release } from "../../datadir/member-data.ts";
 import { memberDirOf } from "../../datadir/state-files.ts";
 import { withTimeout } from "../../replica/timers.ts";
@@ -14,6 +14,8 @@ import { PeerSearch } from "./peer-search.ts";
 
 /** Former data is never deleted. A disk that is damaged this often needs a person, before the copies fill it. */
 const MAX_COPIES = 10;
+/** Repairs during one start. */
+const MAX_ROUNDS = 3;
 /** A disk that hangs must not keep a damaged member running. */
 const MARK_MS = 2_000;
 
@@ -46,9 +48,10 @@ export class SelfHealing {
   /** Opens the data with `bootstrap`, after healing it if necessary. */
   async open(bootstrap: () => Promise<MemberData>, signal: AbortSignal): Promise<MemberData> {
     let found = await this.#examine(bootstrap);
-    if (typeof found === "string") {
-      await this.#heal(found, signal);
-      found = await bootstrap();
+    // Damaged parts may have hidden another reason to heal.
+    for (let round = 1; typeof found === "string"; round++) {
+      const isPatched = await this.#heal(found, signal);
+      found = await (isPatched && round < MAX_ROUNDS ? this.#examine(bootstrap) : bootstrap());
     }
     this.#isOpen = true;
     if (found.machine.cluster.members().length > 1 && new PeerSearch(this.#config, this.#deps).isHopeless) {
@@ -67,13 +70,16 @@ export class SelfHealing {
     if (!isDamage(error) || (this.#isOpen && isStoreDamage(error))) fail();
     // While the data is opened, `bootstrap` rejects with the same error.
     else if (this.#isOpen)
-      this.ending ??= this.#mark().then(error instanceof LostDataError ? this.#restart : fail, fail);
+      this.ending ??= this.#mark(error).then(error instanceof LostDataError ? this.#restart : fail, fail);
   };
 
   readonly #restart = (): void => this.#events.onReplaced("to heal");
 
-  watch(data: MemberData): Pick<MemberDeps, "onLostEntries" | "onCorrupt"> {
+  watch(data: MemberData): Pick<MemberDeps, "onLostEntries" | "onCorrupt" | "onDamagedLog"> {
     return {
+      onDamagedLog: (error) => {
+        this.ending ??= this.#mark(error).then(this.#restart, this.#events.onFatal);
+      },
       onLostEntries: () => this.onFatal(new LostDataError("this member has lost log entries that it had acknowledged")),
       onCorrupt: () => {
         // The alarm is in the data, so it needs no mark. The timer lets the apply of its entry end first.
@@ -96,8 +102,10 @@ export class SelfHealing {
 
   /** Returns the data, or why it must be healed. */
   async #examine(bootstrap: () => Promise<MemberData>): Promise<MemberData | string> {
-    if (await isMarkedDamaged(this.#deps.disk, this.#config))
-      return "it found its data damaged or incomplete while it ran";
+    for (const mark of [MARKS.lostEntries, MARKS.damagedLog]) {
+      if (await hasMark(this.#deps.disk, this.#config, mark))
+        return "it found its data damaged or incomplete while it ran";
+    }
     let data: MemberData;
     try {
       data = await bootstrap();
@@ -118,7 +126,8 @@ export class SelfHealing {
     return answers.some((answer) => typeof answer !== "string" && answer.own.clientURLs.length > 0);
   }
 
-  async #heal(cause: string, signal: AbortSignal): Promise<void> {
+  /** Returns whether only damaged parts were replaced. */
+  async #heal(cause: string, signal: AbortSignal): Promise<boolean> {
     const { disk, log } = this.#deps;
     const { length } = await asideNumbers(disk, this.#config);
     if (length >= MAX_COPIES) {
@@ -129,20 +138,22 @@ export class SelfHealing {
     }
     this.#deps.setHealing?.(true);
     try {
-      await heal(this.#config, this.#deps, cause, signal);
-      this.#hasHealed = true;
+      this.#hasHealed = await heal(this.#config, this.#deps, cause, signal);
+      return !this.#hasHealed;
     } catch (error) {
       if (!(error instanceof OwnDataError)) throw error;
       // The member must run, so that the operator can compare its data and copy it.
       log.error({ reason: error.message }, "this member does not heal, because it may have the last copy of some data");
+      return false;
     } finally {
       this.#deps.setHealing?.(false);
     }
   }
 
-  #mark(): Promise<void> {
+  #mark(error: Error): Promise<void> {
     const { env, disk } = this.#deps;
-    return withTimeout(env, markDamaged(disk, this.#config), MARK_MS, new Error("the disk hangs"));
+    const mark = error instanceof LostDataError ? MARKS.lostEntries : MARKS.damagedLog;
+    return withTimeout(env, setMark(disk, this.#config, mark), MARK_MS, new Error("the disk hangs"));
   }
 }
 

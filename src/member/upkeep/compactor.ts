@@ -1,4 +1,5 @@
 import type { Mvcc } from "../../../storage/mvcc/mvcc.ts";
+import { isStoreDamage } from "../../../storage/store/errors.ts";
 import { errors } from "../../api/errors.ts";
 import type { Env } from "../../platform/env.ts";
 import { nextTurn, Timers } from "../../replica/timers.ts";
@@ -116,7 +117,12 @@ export class Compactor {
   async #work(target: number, previous: number | undefined): Promise<void> {
     const { env, storeHash, onFinished } = this.#deps;
     const startedAt = env.now();
-    if (previous !== undefined) await storeHash(target, previous);
+    try {
+      if (previous !== undefined) await storeHash(target, previous);
+    } catch (error) {
+      // The scrubber reports and repairs the damage. The compaction itself reads no rows.
+      if (!isStoreDamage(error)) throw error;
+    }
     if (!(await this.#remove(target))) return;
     this.#finishedTarget = target;
     onFinished(target, env.now() - startedAt);

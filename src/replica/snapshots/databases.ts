@@ -48,7 +48,7 @@ export class Databases {
   }
 
   /** Rejects with an ApiError (too many requests, stopped), with the signal's reason, or with an error of the store. */
-  async open(callerSignal: AbortSignal): Promise<DatabaseFile> {
+  async open(callerSignal: AbortSignal, takesSegments = false): Promise<DatabaseFile> {
     const { env, observer, backend, limits, machine } = this.#deps;
     this.#stopping.signal.throwIfAborted();
     if (this.#open.size >= limits.openDatabases) throw errors.tooManyRequests;
@@ -80,7 +80,7 @@ export class Databases {
     };
     this.#open.add(file);
     try {
-      const { bytes, chunks } = await store.prepare(signal);
+      const { bytes, chunks } = await store.prepare(signal, undefined, takesSegments);
       pieces = piecesOf(bytes, chunks, signal);
       return file;
     } catch (error) {

@@ -4,10 +4,11 @@ import { openBolt } from "../../../storage/bbolt/reader.ts";
 import { ChunkReader } from "../../../storage/chunk-reader.ts";
 import type { Disk, DiskFile } from "../../../storage/disk/disk.ts";
 import { closing } from "../../../storage/disk/files.ts";
+import { isDiskFull } from "../../../storage/store/errors.ts";
 import { hexId } from "../../api/ids.ts";
 import { correctMembers } from "../../datadir/etcd/adopted-cluster.ts";
 import { nameState, removeUnaccepted, stateFiles } from "../../datadir/state-files.ts";
-import { adoptSegments, adoptStore, isOfFile, pointOfFile, StoreFileError } from "../../datadir/store-file.ts";
+import { adoptStore, isOfFile, pointOfFile, StoreFileError, saveStore } from "../../datadir/store-file.ts";
 import { type SnapshotMessage, SnapshotRefusedError } from "../../peer/transport.ts";
 import type { Env } from "../../platform/env.ts";
 import type { Logger } from "../../platform/log.ts";
@@ -16,8 +17,8 @@ import type { Observer } from "../../platform/observer.ts";
 /** A member answers this with SEGMENTS_FORMAT. Members of etcd and of Quorate 0.1 do not have it. */
 export const SNAPSHOT_FORMAT_PATH = "/quorate/snapshot-format";
 
-/** A socket returns as little as 16 KiB at a time, and each write waits for another thread. */
-const WRITE_BYTES = 256 << 10;
+/** The status with which a member refuses a snapshot for which it has no room. */
+export const DISK_FULL = 507;
 
 export interface SnapshotReceiverDeps {
   readonly env: Env;
@@ -31,7 +32,7 @@ export interface SnapshotReceiverDeps {
   /** Passes the saved snapshot to Raft. Resolves with whether the log will start from it. */
   readonly onReceived: (message: SnapshotMessage) => Promise<boolean>;
   /** Inspects a valid state before it can be installed. Throws to refuse it. */
-  readonly inspect?: (rows: RowSource, index: number) => Promise<void>;
+  readonly inspect?: (rows: RowSource, point: SnapshotMetadata) => Promise<void>;
 }
 
 /**
@@ -87,6 +88,8 @@ export class SnapshotReceiver {
       if (error instanceof SnapshotRefusedError) throw error;
       if (isOfFile(error)) throw new SnapshotRefusedError(400, `the file is of no use: ${error.message}`);
       log.warn({ ...about, error: String(error) }, "failed to save a received database snapshot");
+      if (isDiskFull(error))
+        throw new SnapshotRefusedError(DISK_FULL, "the snapshot could not be saved: the disk is full");
       throw new SnapshotRefusedError(500, "the snapshot could not be saved");
     } finally {
       this.#receiving = undefined;
@@ -127,12 +130,7 @@ export class SnapshotReceiver {
   async #store(input: ChunkReader, backend: Backend, file: DiskFile): Promise<void> {
     const { env, observer } = this.#deps;
     const startedAt = env.now();
-    await adoptSegments(input, backend);
-    const memory = Buffer.allocUnsafeSlow(WRITE_BYTES);
-    for (let bytes = 0, read = WRITE_BYTES; read === WRITE_BYTES; bytes += read) {
-      read = await input.read(memory);
-      if (read > 0) await file.write(memory.subarray(0, read), bytes);
-    }
+    await saveStore(input, backend, file);
     const writtenAt = env.now();
     await file.sync();
     await backend.flush();
@@ -159,7 +157,7 @@ export class SnapshotReceiver {
     } finally {
       observer.isBuildingStore = false;
     }
-    if (inspect !== undefined) await closing(backend.snapshot(), (rows) => inspect(rows, metadata.index));
+    if (inspect !== undefined) await closing(backend.snapshot(), (rows) => inspect(rows, metadata));
     return metadata;
   }
 }

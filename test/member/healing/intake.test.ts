@@ -20,10 +20,10 @@ test("a snapshot is read only if it is as recent as a donor has said during this
     disk,
     log: silent,
     observer: new Observer(),
-    memberDir: "/incoming",
     openBackend: async () => createMemoryBackend(),
     prepare,
-    objectionTo: async () => undefined,
+    repair: { receivingDir: "/incoming", misfitOf: async () => undefined, lossThrough: async () => undefined },
+    copies: { handle: async () => undefined },
     onEnded: () => undefined,
   });
   const offer = (index: number) => expect(intake.onSnapshot(snapshotAt(index, 2), garbage())).rejects;

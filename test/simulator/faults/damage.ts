@@ -5,6 +5,7 @@ import { currentProgram } from "../program.ts";
 import type { Crashes } from "./crashes.ts";
 import { type Entries, flipLogBit, flipStoreBit } from "./flip-bits.ts";
 import type { Fault, Scene } from "./scene.ts";
+import { flipSpareBlock } from "./spare-copies.ts";
 
 /**
  * Returns the machines that may be damaged. They are always a minority of the voters in every possible membership,
@@ -14,7 +15,12 @@ function sound({ cluster: { machines, roster } }: Scene): Machine[] {
   return machines.filter(({ damage, life, number }) => damage === "none" && life?.isServing && roster.mayLose(number));
 }
 
-function markDamaged({ history, note }: Scene, machine: Machine, what: "log" | "state" | "lost", place = ""): void {
+export function markDamaged(
+  { history, note }: Scene,
+  machine: Machine,
+  what: "log" | "state" | "lost",
+  place = "",
+): void {
   machine.damage = what;
   history.probe({ member: machine.number, life: machine.lives, kind: "damaged", what });
   note(`member ${machine.number} ${place}`.trim());
@@ -59,6 +65,26 @@ export const damageFaults = {
     const machine = scene.random.pick(machines);
     const { life } = machine;
     return damageStore(scene, machine) ? () => life?.end({ kind: "kill" }) : undefined;
+  },
+  // The power fails everywhere, and each member loses other revisions or another entry.
+  damageEverywhere(scene): undefined {
+    const { plan, cluster, random, counts } = scene;
+    const { machines } = cluster;
+    const isSound = machines.every(({ damage, life }) => damage === "none" && life?.isServing && !life.isStopping);
+    if (!plan.heals || plan.membership !== undefined || machines.length < 3 || !isSound) return;
+    const from = Math.max(...machines.map(({ life }) => life?.booted?.wal.firstIndex ?? 0)) + 1;
+    const through = Math.min(...machines.map(({ life }) => life?.booted?.machine.appliedIndex ?? 0)) - 1;
+    const indexes = random.shuffled(Array.from({ length: Math.max(0, through - from) }, (_, i) => from + i));
+    for (const { life } of machines) life?.end({ kind: "powerLoss" });
+    const logShare = random.pick([0, 0.5, 1]);
+    for (const machine of machines) {
+      const index = random.chance(logShare) ? indexes.pop() : undefined;
+      const others = machines.filter((other) => other !== machine);
+      const place = index === undefined ? flipSpareBlock(machine, others, random) : undefined;
+      if (index !== undefined) damageLog(scene, machine, { from: index, through: index });
+      if (place !== undefined) markDamaged(scene, machine, "state", place);
+    }
+    if (machines.every(({ damage }) => damage !== "none")) counts.add("all members damaged");
   },
 } satisfies Record<string, Fault>;
 

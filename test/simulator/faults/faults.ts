@@ -8,6 +8,7 @@ import { Crashes } from "./crashes.ts";
 import { damageFaults, rotLog } from "./damage.ts";
 import { cut, linkFaults } from "./links.ts";
 import { machineFaults } from "./machines.ts";
+import { RepairTraps } from "./repair-traps.ts";
 import type { Fault, FaultDeps, Scene, Undo } from "./scene.ts";
 import { defragmentSome, StoreTraps } from "./store.ts";
 import { Succession } from "./succession.ts";
@@ -19,6 +20,7 @@ export class Faults {
   changes = 0;
   readonly crashes: Crashes;
   readonly storeTraps = new StoreTraps();
+  readonly repairTraps = new RepairTraps();
   readonly #deps: FaultDeps;
   readonly #undos = new Set<() => void>();
   #succession: Succession | undefined;
@@ -26,7 +28,7 @@ export class Faults {
   #onTimeoutNow: ((host: number) => void) | undefined;
 
   /** The faults that happen again and again. */
-  readonly #repeated: Record<Exclude<FaultClass, "lastVoter" | "lastTransfer">, Fault> = {
+  readonly #repeated: Record<Exclude<FaultClass, "lastVoter" | "lastTransfer" | "secondFault">, Fault> = {
     ...linkFaults,
     ...machineFaults,
     ...damageFaults,
@@ -63,6 +65,7 @@ export class Faults {
       const random = this.#deps.random.split(kind);
       const scene: Scene = { ...this.#deps, random, note: (detail) => this.#deps.noteFault(kind, detail) };
       if (kind === "lastVoter") this.crashes.lastVoter = scene;
+      else if (kind === "secondFault") this.repairTraps.scene = scene;
       else if (kind === "lastTransfer") this.#failLastTransfer(scene);
       else {
         // A succession needs time for several elections. The number of successions per run is about the same.

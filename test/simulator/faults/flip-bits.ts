@@ -1,5 +1,6 @@
 import { decode } from "../../../proto/codec.ts";
 import { Entry } from "../../../proto/generated/raftpb.ts";
+import { SECTOR_BYTES } from "../../../storage/disk/memory-disk.ts";
 import { CRC, ENTRY, parseFrame } from "../../../storage/wal/wal-record.ts";
 import type { Machine } from "../machine.ts";
 import type { Random } from "../random.ts";
@@ -70,9 +71,9 @@ function flipEntry({ disk }: Machine, random: Random, { from, through }: Entries
   return { description: `entry ${index} in ${path}: byte ${offset}`, isTail: false };
 }
 
-/** Flips a bit in a file of the state store that is in use. Returns the place, or undefined if there is no such file. */
+/** Flips a bit, or makes a sector unreadable, in the state store that is in use. Returns the place, or undefined if there is no such file. */
 export function flipStoreBit({ disk, life }: Machine, random: Random): string | undefined {
-  const files = disk.paths().filter((path) => path.startsWith("/data/member/state/"));
+  const files = disk.paths().filter((path) => path.startsWith("/data/member/state/") && !path.endsWith(".idx"));
   // Only a start reads the table.
   const isTable = life === undefined && random.chance(0.2);
   const paths = files.filter((path) => path.endsWith(".seg") !== isTable && disk.peek(path).length > 0);
@@ -80,8 +81,11 @@ export function flipStoreBit({ disk, life }: Machine, random: Random): string | 
   // Clients mostly read the newest rows.
   const path = random.pick(random.chance(0.5) ? paths.slice(-2) : paths);
   const offset = random.below(disk.peek(path).length);
-  disk.flip(path, offset, random.below(8));
-  return `${path}: byte ${offset}`;
+  // Later blocks would be appended to the last sector.
+  const isSpoiled = offset + SECTOR_BYTES < disk.peek(path).length && life === undefined && random.chance(0.3);
+  if (isSpoiled) disk.spoil(path, offset);
+  else disk.flip(path, offset, random.below(8));
+  return `${path}: ${isSpoiled ? "sector of " : ""}byte ${offset}`;
 }
 
 /**
@@ -123,5 +127,5 @@ function place(
 
 /** Not those that a healing has moved aside. */
 function isSegment(path: string): boolean {
-  return path.endsWith(".wal") && !path.includes("/damaged-");
+  return path.endsWith(".wal") && !/\/(damaged-|incoming)/.test(path);
 }

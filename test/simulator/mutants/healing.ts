@@ -20,4 +20,26 @@ export const healingMutants: readonly Mutant[] = [
     seenBy: ["durability"],
     direct: healing,
   },
+  {
+    name: "the-donor-dies",
+    file: "storage/store/segment-store.ts",
+    from: `(error) => this.#copyFailed(error)),`,
+    to: `(error) => this.#failed(error)),`,
+    why: "A member that meets damage while it sends its state stops, although the receiver is down already.",
+    seenBy: ["store"],
+    direct: (plan) => ({ ...withFaults(plan, "lostDisk", "secondFault"), scrubMs: 0 }),
+  },
+  {
+    name: "damaged-members-give-nothing",
+    file: "src/member/healing/healing.ts",
+    from: `repair.isDisputed ? undefined :`,
+    to: `repair.isDisputed || repair.hasLostRows ? undefined :`,
+    why: "Members that are all damaged wait for each other, although each revision has an intact copy.",
+    seenBy: ["liveness"],
+    direct: (plan) => withFaults(plan, "damageEverywhere"),
+  },
 ];
+
+function withFaults(plan: Plan, ...faults: Plan["faults"]): Plan {
+  return { ...plan, heals: true, members: 3, membership: undefined, faults };
+}

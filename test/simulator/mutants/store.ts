@@ -143,8 +143,8 @@ export const storeMutants: readonly Mutant[] = [
   {
     name: "block-read-unchecked",
     file: "storage/store/segment-file.ts",
-    from: `if (readBytes < bytes.length || !isIntact(bytes))`,
-    to: `if (readBytes < bytes.length)`,
+    from: `if (isRead && isIntact(bytes) && `,
+    to: `if (isRead && `,
     why: "A bit that flips after the start reaches clients and other members.",
     seenBy: ["store"],
     direct: (plan) => {

@@ -46,7 +46,7 @@ export const differentHistories: Rule = ({ survey, members }) => {
     meaning: `${sides.map(({ text }) => text).join(" ")} The cluster was founded again on empty disks, restored or forced. Members of different histories exchange no data.`,
     ifIgnored: "Clients do not see the data of a history without a majority, and its members may have the only copy.",
     nextStep: HISTORY_ADVICE,
-    manual: "repair.md#repair-a-cluster",
+    manual: "repair.md#choose-a-history",
     members: sides.flatMap(({ leftOut }) => leftOut),
   };
 };

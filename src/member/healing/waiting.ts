@@ -1,0 +1,96 @@
+import type { Config } from "../../config/config.ts";
+import { SnapshotRefusedError } from "../../peer/transport.ts";
+import type { Env } from "../../platform/env.ts";
+import type { Logger } from "../../platform/log.ts";
+import { DISK_FULL } from "../../replica/snapshots/snapshot-receiver.ts";
+import { Timers } from "../../replica/timers.ts";
+
+/** The reason for waiting is logged when it changes, and again after this time. */
+const REPEAT_MS = 10_000;
+/** Each failure doubles the pause, up to this many election timeouts. */
+const LONGEST_PAUSE = { transfer: 8, room: 600 };
+/** A pause for room ends early if the disk has gained this much. */
+const MORE_ROOM_BYTES = 16 << 20;
+
+const ADVICE = {
+  witness:
+    "a member of --initial-cluster must answer, and know this one. If one lists its members and this one does not match, check --name, " +
+    "--initial-cluster, --initial-advertise-peer-urls and --data-dir. The data of this member is unchanged",
+  majority:
+    "a majority of the voters must work without this member, unless other members have copies of all that is damaged. Start them, " +
+    "with --heal if they are damaged too. If you have repaired the data of this member, start it without --heal",
+  copies: "start the other members, with --heal if they are damaged too. They need no leader",
+  transfer: "see the log of the sending member, and check the disk of this one",
+  room: "the disk of this member is full: free room for a second state store and one file of the log",
+};
+
+export interface WaitingDeps {
+  readonly env: Env;
+  readonly log: Logger;
+  /** The free space of the disk with this directory. */
+  readonly freeBytes?: (directory: string) => Promise<number>;
+}
+
+/** The pauses of a member that cannot heal yet, and their log lines. All of them throw if the healing is aborted. */
+export class Waiting {
+  readonly #config: Config;
+  readonly #deps: WaitingDeps;
+  readonly #signal: AbortSignal;
+  readonly #timers: Timers;
+  #logged = { reason: "", at: 0 };
+  #failures = 0;
+
+  constructor(config: Config, deps: WaitingDeps, signal: AbortSignal) {
+    this.#config = config;
+    this.#deps = deps;
+    this.#signal = signal;
+    this.#timers = new Timers(deps.env);
+  }
+
+  /** `attemptMs` is the time of the attempt that has failed. Attempts that read much are repeated less often. */
+  forPeers(reason: string, need: "witness" | "majority" | "copies", attemptMs = 0): Promise<void> {
+    const { electionMs } = this.#config;
+    this.#log(reason, ADVICE[need]);
+    return this.sleep(Math.min(Math.max(electionMs / 2, attemptMs), 2 * electionMs));
+  }
+
+  /** Each transfer costs a healthy member a read of its whole store. */
+  afterTransfer(error: Error): Promise<void> {
+    if (error instanceof SnapshotRefusedError && error.status === DISK_FULL) return this.forRoom(error.message);
+    this.#log(error.message, ADVICE.transfer);
+    return this.sleep(Math.min(2 ** this.#failures++ / 2, LONGEST_PAUSE.transfer) * this.#config.electionMs);
+  }
+
+  async forRoom(reason: string): Promise<void> {
+    const before = await this.#freeBytes();
+    for (let left = Math.min(2 ** ++this.#failures, LONGEST_PAUSE.room); left > 0; left--) {
+      this.#log(reason, ADVICE.room);
+      await this.sleep(this.#config.electionMs);
+      if ((await this.#freeBytes()) >= before + MORE_ROOM_BYTES) return;
+    }
+  }
+
+  /** If the file system does not say, each pause takes its whole time. */
+  async #freeBytes(): Promise<number> {
+    return (await this.#deps.freeBytes?.(this.#config.dataDir).catch(() => 0)) ?? 0;
+  }
+
+  #log(reason: string, advice: string): void {
+    const { env, log } = this.#deps;
+    if (reason === this.#logged.reason && env.now() - this.#logged.at < REPEAT_MS) return;
+    this.#logged = { reason, at: env.now() };
+    log.warn({ reason, advice }, "cannot heal yet");
+  }
+
+  /** Ends the current pause. */
+  readonly wake = (): void => this.#timers.cancel();
+
+  async sleep(milliseconds: number): Promise<void> {
+    const signal = this.#signal;
+    signal.throwIfAborted();
+    signal.addEventListener("abort", this.wake);
+    await this.#timers.sleep(milliseconds);
+    signal.removeEventListener("abort", this.wake);
+    signal.throwIfAborted();
+  }
+}
