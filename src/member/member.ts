@@ -122,6 +122,7 @@ function createParts(
     machine,
     tokenTtlMs: config.authTokenTtlMs,
     areCertificatesUsers: config.areCertificatesUsers,
+    caughtUp: () => replica.reads.sharedBarrier(),
     requestTimeoutMs: requestTimeoutMs(config),
   });
   const watches = new Watches({ env, mvcc: machine.mvcc, limits: limitsOfWatches, onFatal });

@@ -26,6 +26,8 @@ export interface AccessControlOptions {
   /** Whether the common name of a client certificate is a user name. */
   readonly areCertificatesUsers: boolean;
   readonly requestTimeoutMs: number;
+  /** Resolves when this member has applied all that was committed before the call. */
+  readonly caughtUp: () => Promise<void>;
 }
 
 export interface LoginSteps {
@@ -117,10 +119,11 @@ export class AccessControl implements Part {
 
   /**
    * A client can log in at one member and use the token at another, which has not applied the login yet. Returns a promise
-   * that resolves when it has, or after the request timeout. Returns undefined if the call need not wait.
+   * that resolves when it has, when it has caught up without that login, or after the request timeout. A token from before a
+   * restore can name an index that the log does not reach for a long time. Returns undefined if the call need not wait.
    */
   awaitLogin(call: CallLimits & Credentials): Promise<void> | undefined {
-    const { machine, signer, env, requestTimeoutMs } = this.#options;
+    const { machine, signer, env, requestTimeoutMs, caughtUp } = this.#options;
     if (!machine.auth.isEnabled || signer !== undefined) return undefined;
     const token = tokenOf(call);
     if (token === undefined || this.#tokens.has(token)) return undefined;
@@ -131,6 +134,8 @@ export class AccessControl implements Part {
       waiting.resolve = resolve;
     });
     this.#waiting.add(waiting);
+    // After a failure, the login may still arrive until the deadline.
+    caughtUp().then(waiting.resolve, () => undefined);
     this.#firstAwaited = Math.min(this.#firstAwaited, index);
     const deadline = Math.min(env.now() + requestTimeoutMs, call.deadline ?? Number.POSITIVE_INFINITY);
     return withLimits(env, login, { aborted: call.aborted, signal: call.signal, deadline })

@@ -48,6 +48,7 @@ function open(options: Partial<AccessControlOptions> = {}): AccessControl {
     tokenTtlMs: TTL_MS,
     areCertificatesUsers: false,
     requestTimeoutMs: REQUEST_TIMEOUT_MS,
+    caughtUp: () => Promise.reject(errors.timeout),
     ...options,
   });
 }
@@ -165,6 +166,15 @@ describe("a call with the token of a login that this member has not applied", ()
       await env.settle();
       expect(calls.map(({ state }) => state === "waiting")).toEqual(stillWaiting);
     }
+  });
+
+  test("goes on when the member has caught up without it, as after a restore", async () => {
+    member = open({ caughtUp: () => new Promise((resolve) => env.setTimer(resolve, 50)) });
+    const call = track(member.awaitLogin(callOf("abc.999999")));
+    await env.advance(49);
+    expect(call.state).toBe("waiting");
+    await env.advance(1);
+    expect(call.state).toBeUndefined();
   });
 
   test("goes on after its deadline, after the request timeout, and when the member stops", async () => {

@@ -69,6 +69,7 @@ export class Member {
       tokenTtlMs: 300_000,
       areCertificatesUsers: true,
       requestTimeoutMs: 7_000,
+      caughtUp: async () => undefined,
     });
     const onFatal = (error: unknown): never => {
       throw error;
