@@ -264,7 +264,7 @@ describe("quorate rebuild", () => {
     expect(readdirSync(memberDir)).toContain("damaged");
     expect((await rebuild(async () => 30)).aside).toEqual([join(root, "a", "damaged-1")]);
     expect(await startable(memberDir)).toEqual({ applied: 30, last: 30, start: 30, hard: `3 ${OWN} 30` });
-    expect(readdirSync(memberDir).sort()).toEqual(["nospace-raised", "state", "wal"]);
+    expect(readdirSync(memberDir).sort()).toEqual(["nospace-raised", "snap", "state", "wal"]);
   });
 
   test("a refused rebuild does not change the member", async () => {
