@@ -86,6 +86,35 @@ groups:
           description: With NOSPACE, the cluster accepts no writes that need space. With CORRUPT, the member is damaged.
           runbook_url: docs/{{ if eq $labels.alarm_type "NOSPACE" }}capacity.md#disk-quota{{ else }}repair.md#alarm-corrupt{{ end }}
 
+      - alert: QuorateDataDirectoryLost
+        expr: quorate_data_directory_lost{job="quorate"} == 1
+        labels:
+          severity: critical
+        annotations:
+          summary: The data directory of {{ $labels.instance }} was deleted, moved or replaced.
+          description: Do not restart it unless the other members have a leader. Its process may have the last copy of the data.
+          runbook_url: docs/backup.md#save-the-data-of-a-deleted-directory
+
+      - alert: QuorateDamagedData
+        expr: quorate_damaged_blocks{job="quorate"} > 0
+        for: 5m
+        labels:
+          severity: warning
+        annotations:
+          summary: The member {{ $labels.instance }} has damaged data that it could not repair.
+          description: Read its log. Stop it, run quorate heal with its flags, and check its disk.
+          runbook_url: docs/repair.md#heal-a-member
+
+      - alert: QuorateCannotRestart
+        expr: quorate_restart_obstacle_info{job="quorate"} == 1
+        for: 10m
+        labels:
+          severity: warning
+        annotations:
+          summary: The member {{ $labels.instance }} would not work after a restart.
+          description: "{{ $labels.reason }}"
+          runbook_url: docs/monitor.md#before-a-restart
+
       - alert: QuorateStoreAlmostFull
         expr: |
           etcd_mvcc_db_total_size_in_use_in_bytes{job="quorate"}

@@ -10,6 +10,8 @@ import { withCertificateMetrics } from "./clients/metrics/certificate-metrics.ts
 import type { ReadMetrics } from "./clients/metrics/process-metrics.ts";
 import type { Config } from "./config/config.ts";
 import { ConfigError } from "./config/flag-values.ts";
+import { DataWatch } from "./datadir/data-watch.ts";
+import { NextStart } from "./datadir/next-start.ts";
 import { waitForPredecessor } from "./datadir/predecessor.ts";
 import { createPasswords } from "./member/auth/passwords.ts";
 import type { Host } from "./member/life.ts";
@@ -46,8 +48,16 @@ export interface NodeHost extends Host {
   close(): Promise<void>;
 }
 
-/** Creates the host for a member on this machine. Rejects if a member cannot run with its certificates or limits. */
-export async function createNodeHost(config: Config, log: Logger, ofProcess: ReadMetrics): Promise<NodeHost> {
+/**
+ * Creates the host for a member on this machine. Rejects if a member cannot run with its certificates or limits. `readConfig`
+ * returns the settings that a new start would have.
+ */
+export async function createNodeHost(
+  config: Config,
+  log: Logger,
+  ofProcess: ReadMetrics,
+  readConfig = (): Config => config,
+): Promise<NodeHost> {
   const env = createNodeEnv();
   const { clientTls, peerTls } = config;
   const peers = await openTlsFiles(peerTls, env, log);
@@ -73,11 +83,15 @@ export async function createNodeHost(config: Config, log: Logger, ofProcess: Rea
     hasPeerPorts = true;
     await ports.open();
   };
+  const dataWatch = new DataWatch(config, env);
+  const disk = dataWatch.guard(nodeDisk);
   return {
     env,
     log,
     observer,
-    disk: config.unsafeNoFsync ? withoutSync(nodeDisk) : nodeDisk,
+    disk: config.unsafeNoFsync ? withoutSync(disk) : disk,
+    dataWatch,
+    checkNextStart: new NextStart(config, { log, readConfig, openTokenSigner }).check,
     heapBytes: heapLimitBytes(),
     adoption: { usage: nodeDiskUsage, now: env.now, checkAddresses: openPorts },
     passwords,
@@ -95,8 +109,7 @@ export async function createNodeHost(config: Config, log: Logger, ofProcess: Rea
     },
     signer: await openTokenSigner(config),
     // The store is always synced: it would be damaged by a crash otherwise.
-    openBackend: (path, onFailure, isForRepair) =>
-      openLevelBackend(path, { disk: nodeDisk, onCopied, onFailure, isForRepair }),
+    openBackend: (path, onFailure, isForRepair) => openLevelBackend(path, { disk, onCopied, onFailure, isForRepair }),
     freeBytes: nodeDiskUsage.freeBytes,
     resolveHost,
     discover: (given) => discoverMembers(given, env, log),

@@ -1,7 +1,7 @@
 import { readFileSync } from "node:fs";
 import { codeOf } from "../storage/is-error.ts";
 import { createProcessMetrics } from "./clients/metrics/process-metrics.ts";
-import { configOf } from "./config/command-line.ts";
+import { configAgain, configOf } from "./config/command-line.ts";
 import type { Config } from "./config/config.ts";
 import { heal } from "./member/healing/healing.ts";
 import type { Host } from "./member/life.ts";
@@ -26,7 +26,7 @@ const HEAL_USAGE = `Usage: quorate heal [flags]
 
 /** Runs a member until a signal or an error ends the process. `words` are its flags. */
 export function serve(words: readonly string[]): Promise<void> {
-  return runWithLog(words, runMember, "failed to start the member");
+  return runWithLog(words, (config, log, exit) => runMember(config, log, exit, words), "failed to start the member");
 }
 
 /** Replaces the data of a stopped member by that of another one, and ends the process. `words` are the member's flags. */
@@ -70,7 +70,12 @@ async function runWithLog(words: readonly string[], run: Run, failure: string): 
 type Exit = (ending: Ending) => Promise<void>;
 
 /** Resolves when the member has started. `exit` is called when it has stopped or failed. */
-async function runMember(config: Config, { logger: log, fatal }: PinoLog, exit: Exit): Promise<void> {
+async function runMember(
+  config: Config,
+  { logger: log, fatal }: PinoLog,
+  exit: Exit,
+  words: readonly string[],
+): Promise<void> {
   logStart(config, log);
   const serviceManager = new ServiceManager(process.env, log);
   let hasEnded = false;
@@ -91,7 +96,7 @@ async function runMember(config: Config, { logger: log, fatal }: PinoLog, exit: 
     hasEnded = true;
     await exit(ending);
   };
-  const host = await createNodeHost(config, log, createProcessMetrics());
+  const host = await createNodeHost(config, log, createProcessMetrics(), () => configAgain(words) ?? config);
   const endExtension = serviceManager.extendStart();
   const onOpened: Host["onOpened"] = async (data) => {
     endExtension();

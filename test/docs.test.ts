@@ -62,6 +62,7 @@ const BLOCKS: Readonly<Record<string, string>> = {
   "etcdctl alarm disarm": "test/e2e/maintenance.long.test.ts",
   "NODE_OPTIONS=--max-old-space-size=4096 bin/quorate --config-file /etc/quorate.yaml": "test/e2e/memory.long.test.ts",
   "ETCDCTL_ENDPOINTS=127.0.0.1:2379 etcdctl snapshot save backup.db": "test/e2e/backup.long.test.ts",
+  "bin/quorate backup rescued --endpoints 10.0.0.1:2379,10.0.0.2:2379,10.0.0.3:2379": "test/e2e/lost-directory.test.ts",
   "bin/quorate backup /var/backups/quorate --keep 14": "test/e2e/backup-command.test.ts",
   "bin/quorate restore backup.db --data-dir data/new1 --name new1 \\": "test/e2e/backup.long.test.ts",
   "bin/quorate import /var/lib/etcd --data-dir data/new1 --name new1 \\": "test/e2e/backup.long.test.ts",

@@ -1,7 +1,9 @@
+import { readFileSync, statSync } from "node:fs";
 import { decodeText } from "../platform/text-encoding.ts";
 import { ETCD_API_VERSION, QUORATE_COMMIT, QUORATE_VERSION } from "../platform/version.ts";
-import { type Config, parseConfig } from "./config.ts";
+import { type Config, configFileOf, parseConfig } from "./config.ts";
 import { ConfigError } from "./flag-values.ts";
+import { readCommandLine } from "./sources.ts";
 
 /**
  * Returns the configuration of this process's member. If the flags ask for help or the version, or are wrong, prints the
@@ -18,6 +20,14 @@ export function configOf(words: readonly string[], readFile: (path: string) => B
     process.exitCode = error.exitCode;
   }
   return undefined;
+}
+
+/** Reads --config-file again. Returns undefined if there is none, or if it is a pipe or the like. Throws if it is wrong. */
+export function configAgain(words: readonly string[]): Config | undefined {
+  const path = configFileOf(readCommandLine(words), process.env);
+  if (path === "" || /^\/dev\/(fd\/|stdin)/.test(path) || statSync(path).isFIFO()) return undefined;
+  const parsed = parseConfig(words, process.env, () => decodeText(readFileSync(path)));
+  return parsed.kind === "run" ? parsed.config : undefined;
 }
 
 /** The four lines of etcd, and the version of Quorate. */

@@ -55,7 +55,7 @@ export function parseConfig(
   if (commandLine.has("help")) return { kind: "help", text: usage() };
   if (parseBool({ name: "version" }, commandLine.get("version")?.value ?? "false")) return { kind: "version" };
   const warnings: string[] = [];
-  const configFile = commandLine.get("config-file")?.value || (env["ETCD_CONFIG_FILE"] ?? "");
+  const configFile = configFileOf(commandLine, env);
   const settings = withPresentNames(readSettings(commandLine, env, { configFile, readFile }, warnings));
   try {
     const config = build(withAdvertisedHost(settings, findHost, warnings), warnings);
@@ -65,6 +65,10 @@ export function parseConfig(
     const wrong = error instanceof FlagValueError ? settings.get(error.flag) : undefined;
     throw wrong === undefined ? error : valueError(error as FlagValueError, wrong);
   }
+}
+
+export function configFileOf(commandLine: Settings, env: Environment): string {
+  return commandLine.get("config-file")?.value || (env["ETCD_CONFIG_FILE"] ?? "");
 }
 
 /** As in etcd, a configuration file replaces all other flags and variables. */

@@ -142,6 +142,8 @@ export class LocalTestMember implements TestMember, MemberState {
     return {
       ...host,
       ...(isInMemory && {
+        dataWatch: undefined,
+        checkNextStart: undefined,
         disk,
         openBackend: (directory, onFailure, isForRepair) =>
           openMemoryStore({ disk, directory, onFailure, isForRepair }),

@@ -2,6 +2,7 @@ import type { Backend } from "../../storage/backend.ts";
 import { hexId } from "../api/ids.ts";
 import type { Config } from "../config/config.ts";
 import { bootstrap } from "../datadir/bootstrap.ts";
+import type { DataWatch } from "../datadir/data-watch.ts";
 import type { AdoptionDeps } from "../datadir/etcd/adoption.ts";
 import type { MemberData } from "../datadir/member-data.ts";
 import type { PeerResponse } from "../peer/transport.ts";
@@ -31,6 +32,8 @@ export interface Host
    * `isReplayed` returns true. `stopping` is aborted when the member begins to stop.
    */
   readonly attachPorts: (member: Member, stopping: AbortSignal, isReplayed: () => boolean) => Promise<LifePorts>;
+  /** Only for a real disk. */
+  readonly dataWatch?: DataWatch | undefined;
   /** Only needed for --adopt-etcd. */
   readonly adoption?: AdoptionDeps["adoption"];
   /** Called after the data directory was opened. The member starts with the data that it returns. */
@@ -62,10 +65,11 @@ export interface Life {
 export async function openLife(
   config: Config,
   host: Host,
-  given: LifeEvents,
+  ofCaller: LifeEvents,
   signal: AbortSignal = new AbortController().signal,
 ): Promise<Life> {
-  const { log } = host;
+  const { log, dataWatch } = host;
+  const given = unlessLost(host, ofCaller);
   // A forced cluster has no other members.
   const healing = config.heal && !config.forceNewCluster ? new SelfHealing(config, host, given) : undefined;
   const events = { ...given, onFatal: healing?.onFatal ?? given.onFatal };
@@ -76,6 +80,7 @@ export async function openLife(
     return (): void => {
       const now = env.now();
       const ms = now - startedAt;
+      dataWatch?.logSynced(now);
       observer.logSyncs.observe(ms / 1_000);
       observer.steps.add("sync the log", startedAt, now);
       if (ms <= SLOW_SYNC_MS) return;
@@ -89,7 +94,17 @@ export async function openLife(
   const found = await (healing?.open(open, signal) ?? open());
   const data = (await host.onOpened?.(found)) ?? found;
   const isReplayed = replayCheck(data);
+  await dataWatch?.record(host.disk);
   const member = await startMember(config, data, { ...host, ...events, ...healing?.watch(data) });
+  dataWatch?.start((path) => {
+    const advice =
+      "do not stop this process before `quorate backup` has saved its state, unless the other members have a leader";
+    log.error(
+      { path, advice },
+      "the data directory was deleted, moved or replaced; this member accepts no more writes",
+    );
+    member.withdraw().catch(given.onFatal);
+  });
   healing?.started(member, data);
   log.info(
     {
@@ -124,7 +139,21 @@ export async function openLife(
       // `serve` has reported a port that could not be opened.
       const ports = await attaching?.catch(() => undefined);
       await ports?.close(graceMs, isReplaced);
-      await member.stop();
+      await member.stop().finally(() => dataWatch?.stop());
+    },
+  };
+}
+
+/** Without its files, a process may have the last copy of the data. So it neither ends nor starts again. */
+function unlessLost({ dataWatch, log }: Host, events: LifeEvents): LifeEvents {
+  return {
+    ...events,
+    onFatal(error) {
+      if (dataWatch?.isLost()) log.warn({ error: String(error) }, "an operation failed without the data directory");
+      else events.onFatal(error);
+    },
+    onReplaced(why) {
+      if (!dataWatch?.isLost()) events.onReplaced(why);
     },
   };
 }

@@ -12,6 +12,7 @@ import { versionsOf } from "./cluster/versions.ts";
 import type { Scrubber } from "./healing/scrubber.ts";
 import type { LeaseKeeper } from "./leases/lease-keeper.ts";
 import { measure } from "./measurements.ts";
+import type { RestartCheck } from "./restart-check.ts";
 import type { Server } from "./server.ts";
 import { statusOf } from "./status.ts";
 import type { Upkeep } from "./upkeep/upkeep.ts";
@@ -25,6 +26,7 @@ export interface MemberParts {
   readonly upkeep: Upkeep;
   readonly scrubber: Scrubber;
   readonly cluster: ClusterKeeper;
+  readonly restart: RestartCheck;
   readonly roles: RoleListeners;
 }
 
@@ -84,6 +86,7 @@ export function createServer(parts: MemberParts): Server {
     downgrade: (action, version, limits) => downgrade(downgradeDeps, action, version, limits),
     isCorrupt: () => upkeep.corruptionAlarm.isCorrupt,
     onCorrupt: (callback) => upkeep.corruptionAlarm.onCorrupt(callback),
+    restartObstacles: () => parts.restart.obstacles(),
     withdrawn: replica.withdrawn,
     status: () => statusOf(replica, upkeep, cluster.resignation),
     measure: () => measure(replica, watches, upkeep, cluster.history),

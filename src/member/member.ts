@@ -33,6 +33,7 @@ import { KnownHistory } from "./history/known-history.ts";
 import { LeaseKeeper } from "./leases/lease-keeper.ts";
 import { createServer, type MemberParts, RoleListeners } from "./member-server.ts";
 import { createPeerRoutes } from "./peer-routes.ts";
+import { RestartCheck, type RestartDeps } from "./restart-check.ts";
 import type { Server } from "./server.ts";
 import { positionOf } from "./upkeep/store-comparison.ts";
 import { Upkeep } from "./upkeep/upkeep.ts";
@@ -45,7 +46,7 @@ import { Watches } from "./watches.ts";
  */
 const AFTER_HANDOVER_MS = 100;
 
-export interface MemberDeps extends ReplicaDeps {
+export interface MemberDeps extends ReplicaDeps, RestartDeps {
   /** The clock of leases, simple tokens and automatic compaction, which tests move forward. The default is `env`. */
   readonly clock?: Env;
   readonly createTransport: (identity: PeerIdentity, callbacks: PeerCallbacks) => Promise<PeerTransport>;
@@ -73,6 +74,8 @@ export interface Member {
   extendLease(id: bigint): boolean;
   /** If this member leads, revokes the leases that have expired. Resolves when that is done. */
   expireLeases(): Promise<void>;
+  /** See Replica.withdraw. */
+  withdraw(): Promise<void>;
   /**
    * First half of a stop. Transfers the leadership if possible, and ends the removal of compacted revisions together with
    * the calls that wait for it. All other calls are still served.
@@ -134,7 +137,8 @@ function createParts(
   const roles = new RoleListeners();
   const copies = createCopies(replica, upkeep, deps);
   const scrubber = new Scrubber(replica, { ...deps, wal: data.wal, fetchRows: copies.fetchRows });
-  const parts = { replica, access, watches, leases, upkeep, scrubber, cluster, roles };
+  const restart = new RestartCheck(replica, deps);
+  const parts = { replica, restart, access, watches, leases, upkeep, scrubber, cluster, roles };
   inbox.open({
     formerLife,
     log: new QuietLog(env, log),
@@ -177,6 +181,7 @@ function run(parts: MemberParts): Member {
       await cluster.leadership.handOver("before stopping");
       if (!replica.isLeader) await sleep(replica.env, AFTER_HANDOVER_MS);
     },
+    withdraw: () => replica.withdraw(),
     stop: () => replica.stop(),
   };
 }

@@ -4,6 +4,7 @@ import type { KeyVersion } from "../../storage/mvcc/mvcc.ts";
 import type { CallLimits } from "../api/call-limits.ts";
 import type { Credentials } from "../api/caller.ts";
 import type { Waiter } from "../api/waiter.ts";
+import type { Obstacle } from "../datadir/next-start.ts";
 import type { DatabaseFile } from "../replica/snapshots/databases.ts";
 import type { Command } from "../state/command.ts";
 import type { ApplyResult, StateMachine } from "../state/machine.ts";
@@ -104,6 +105,8 @@ export interface Server {
 
   /** Aborted when this member has lost its data directory. Its state no longer changes, and can still be saved. */
   readonly withdrawn: AbortSignal;
+  /** Returns what the last check has found, and begins the next one. */
+  restartObstacles(): readonly Obstacle[];
 
   status(): MemberStatus;
   /** The current values of the gauges among the metrics. */

@@ -78,8 +78,10 @@ describe("/metrics of three members", () => {
     for (const { of, expr } of [...alertQueries(), ...dashboardQueries()]) {
       const used = usedIn(expr);
       expect([of, used.length > 0]).toEqual([of, true]);
-      // test/tls/expiry.test.ts has members with certificates.
-      for (const { name, labels } of used.filter((metric) => !/^up$|^quorate_certificate_/.test(metric.name))) {
+      // test/tls/expiry.test.ts has members with certificates, and test/cli/doctor/restart.test.ts some with obstacles.
+      for (const { name, labels } of used.filter(
+        (metric) => !/^up$|^quorate_(certificate|restart)_/.test(metric.name),
+      )) {
         const found = Object.keys(metrics.get(name)?.[0]?.labels ?? {});
         const missing = labels.filter((label) => !found.includes(label));
         expect([of, name, metrics.has(name), missing]).toEqual([of, name, true, []]);

@@ -111,6 +111,7 @@ export class FakeServer {
         this.corruptCallbacks.add(callback);
         return () => this.corruptCallbacks.delete(callback);
       },
+      restartObstacles: () => [],
       withdrawn: new AbortController().signal,
       status: () => this.status,
       measure: notAsked,

@@ -57,6 +57,11 @@ export function addServerMetrics(page: MetricPage, server: Server, observer: Obs
   page.gauge("quorate_data_directory_lost", "1 if the files of this member were deleted, moved or replaced.", () =>
     server.withdrawn.aborted ? 1 : 0,
   );
+  page.gauge("quorate_restart_obstacle_info", "Why this member would not work after a restart, as labels.", () =>
+    server
+      .restartObstacles()
+      .map(({ reason, peer }) => ({ labels: { reason, peer: peer === undefined ? "" : hexId(peer) }, value: 1 })),
+  );
   addAlarms(page, server);
   page.gauge("etcd_debugging_auth_revision", "Revision of the users, roles and permissions.", () => {
     return state.auth.revision;

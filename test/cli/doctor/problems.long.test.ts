@@ -270,8 +270,8 @@ describe.for(programs)("with %s", LIMIT, ([, binary]) => {
 
   test("members that only the leader reaches", async (context) => {
     const plain = await createCluster(3, [], binary);
-    const closed = `--advertise-client-urls=http://127.0.0.1:${await freePort()}`;
-    for (const member of plain.members) setFlags(plain, member, closed);
+    const closed = async () => `--advertise-client-urls=http://127.0.0.1:${await freePort()}`;
+    for (const member of plain.members) setFlags(plain, member, await closed());
     const cluster = await start(context, plain);
     for (const member of [await cluster.leader(), ...(await cluster.followers()).slice(1)]) {
       const { problems, members, unchecked } = await doctor([member.endpoint]);
