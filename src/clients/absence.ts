@@ -2,6 +2,7 @@
 import { rpcs } from "../../proto/generated/services.ts";
 import { Code, NotReady } from "../api/errors.ts";
 import { type AnyHandler, type Rpc, stream, unary } from "../api/rpc.ts";
+import type { ClientAddresses } from "./client-listener.ts";
 import { splitTarget } from "./request-target.ts";
 import { type PlainHandler, textAnswer } from "./rpc/plain-http.ts";
 
@@ -27,6 +28,13 @@ export function absentServices(reason: () => string): AnyHandler[] {
   return (Object.values(rpcs) as Rpc<unknown, unknown>[]).map((rpc) =>
     rpc.stream === "unary" ? unary(rpc, refuse) : stream(rpc, refuse),
   );
+}
+
+/** These servers end when the member takes over. A request on a kept connection could fail at that moment. */
+export function withoutKeepAlive(servers: ClientAddresses[]): ClientAddresses[] {
+  for (const { http } of servers)
+    http?.prependListener("request", (_, response) => response.setHeader("connection", "close"));
+  return servers;
 }
 
 /** Whether scripts and probes conclude from a success of this request that the member is ready. */

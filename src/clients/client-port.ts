@@ -9,7 +9,7 @@ import type { Observer } from "../platform/observer.ts";
 import type { TlsFiles } from "../platform/tls/tls-files.ts";
 import { clientServices } from "../services/client-services.ts";
 import { logSlowRequests } from "../services/slow-requests.ts";
-import { absentRoutes, absentServices, meansReady, STARTING } from "./absence.ts";
+import { absentRoutes, absentServices, meansReady, STARTING, withoutKeepAlive } from "./absence.ts";
 import type { ClientAddresses, ClientListener } from "./client-listener.ts";
 import { corsHeaders } from "./http-access.ts";
 import { createHttpServer, httpDefaults } from "./http-server.ts";
@@ -93,7 +93,7 @@ export function absentClientServers(
   reason: () => string,
   options: ClientPortOptions,
 ): ClientAddresses[] {
-  return serversOf(config, absentServices(reason), absentRoutes(reason), options);
+  return withoutKeepAlive(serversOf(config, absentServices(reason), absentRoutes(reason), options));
 }
 
 /** gRPC and plain HTTP have the same addresses, unless plain HTTP has its own. */

@@ -1,6 +1,6 @@
 import { type Config, requestTimeoutMs } from "../config/config.ts";
 import type { Server } from "../member/server.ts";
-import { absentRoutes } from "./absence.ts";
+import { absentRoutes, withoutKeepAlive } from "./absence.ts";
 import type { ClientAddresses } from "./client-listener.ts";
 import type { ClientPortOptions } from "./client-port.ts";
 import { createHttpServer, httpDefaults } from "./http-server.ts";
@@ -45,7 +45,7 @@ export function absentMetricsServers(
   const absent = absentRoutes(reason);
   const plain: PlainHandler = async (request, gone) =>
     SERVED.test(request.target) ? await absent(request, gone) : textAnswer(404, "404 page not found\n");
-  return serversOf(config, plain, options);
+  return withoutKeepAlive(serversOf(config, plain, options));
 }
 
 function serversOf(

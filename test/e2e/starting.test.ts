@@ -36,6 +36,7 @@ test("all ports are open, and /livez answers, before the member has any data", a
   await once(connect(member.peerPort, "127.0.0.1"), "connect");
   for (const port of [member.clientPort, metricsPort]) {
     expect(await ask(port, "/livez")).toBe("200 ok\n");
+    expect((await fetch(`http://127.0.0.1:${port}/livez`)).headers.get("connection")).toBe("close");
     for (const path of ["/readyz", "/health", "/metrics"]) expect(await ask(port, path)).toMatch(/^503 .*is starting/);
   }
   expect(await ask(member.clientPort, "/v3/maintenance/status")).toMatch(/^503 .*"code": ?14/);

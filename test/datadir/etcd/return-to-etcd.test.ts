@@ -136,6 +136,7 @@ describe("refuses without a change", () => {
 });
 
 test("replaces the empty database of an etcd that was started by mistake", async () => {
+  await member.disk.remove(`${MEMBER_DIR}/snap/db`);
   await writeFile(member.disk, `${MEMBER_DIR}/snap/db`, await writtenFile(sourceOf({})));
   await returnOn(member);
   expect((await startEtcd(member.disk, MEMBER_DIR)).revisions).toBe(PUTS - UNKNOWN);
