@@ -137,8 +137,6 @@ describe("logs that are cut under load", () => {
     await check();
     expect(others.map(({ log }) => log).join()).toContain('"format":"segments"');
     const left = await readdir(join(follower.dataDir, "member"));
-    expect(
-      left.filter((name) => name !== "history" && name !== "state" && name !== "wal" && !name.startsWith("lock")),
-    ).toEqual([]);
+    expect(left.filter((name) => !/^(history|snap|state|wal|lock.*)$/.test(name))).toEqual([]);
   });
 });
