@@ -16,9 +16,10 @@ const LOG_FLUSH_MS = 2_000;
 
 const HEAL_USAGE = `Usage: quorate heal [flags]
 
-  Replaces the log and the state store of a stopped member by the state of
-  another one, and moves the former data to DATA-DIR/damaged-N. Waits until a
-  majority works without this member.
+  Repairs the data of a stopped member with copies from the others, and waits
+  until they can give them. Only a lost log needs a majority. Data without
+  visible damage, such as an older copy, is replaced as a whole. A replaced
+  store or log moves to DATA-DIR/damaged-N.
 
   Give it the flags, variables or --config-file with which the member starts.
   quorate --help lists them.
@@ -29,7 +30,7 @@ export function serve(words: readonly string[]): Promise<void> {
   return runWithLog(words, (config, log, exit) => runMember(config, log, exit, words), "failed to start the member");
 }
 
-/** Replaces the data of a stopped member by that of another one, and ends the process. `words` are the member's flags. */
+/** Repairs the data of a stopped member, and ends the process. `words` are the member's flags. */
 export async function healOnce(words: readonly string[]): Promise<void> {
   if (words.some((word) => /^--?h(elp)?$/.test(word))) return void process.stdout.write(HEAL_USAGE);
   const run: Run = async (config, { logger }, exit) => {

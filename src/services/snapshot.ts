@@ -2,7 +2,6 @@ import type { SnapshotRequest, SnapshotResponse } from "../../proto/generated/et
 import { ApiError, Code } from "../api/errors.ts";
 import type { RequestReceiver } from "../api/rpc.ts";
 import type { Server } from "../member/server.ts";
-import { isHistoryId, mayExchange } from "../peer/history-claim.ts";
 import { servePaced } from "./client-pace.ts";
 import type { ServiceOptions } from "./options.ts";
 import type { StreamCall } from "./stream-call.ts";
@@ -22,7 +21,7 @@ export function sendDatabase(
   const { env, observer } = options;
   return servePaced(call, options, async (_request, pace) => {
     const rebuilt = call.context.metadata(REBUILD_METADATA);
-    if (isHistoryId(rebuilt)) refuseOtherHistory(server, rebuilt);
+    if (rebuilt !== undefined && rebuilt !== "unknown") refuseOtherHistory(server, rebuilt);
     const file = await server.openDatabase(pace.signal, rebuilt !== undefined);
     try {
       const version = server.versions().storage ?? "";
@@ -44,7 +43,7 @@ export function sendDatabase(
 
 function refuseOtherHistory(server: Server, rebuilt: string): void {
   const own = server.measure().histories[0]?.claim;
-  if (mayExchange(own, rebuilt)) return;
+  if (own === rebuilt) return;
   throw new ApiError(
     Code.FailedPrecondition,
     `quorate: it has the history ${own}, and the member to rebuild ${rebuilt}`,
