@@ -16,7 +16,7 @@ const ROUND_SECONDS = 10;
 const LOAD: MeasureOptions = {
   seconds: 5,
   warmUpSeconds: 2,
-  client: "lean",
+  client: "raw",
   generator: "own",
   target: "all",
   valueBytes: VALUE_BYTES,
