@@ -2,7 +2,7 @@
 
 export const HISTORY_ADVICE =
   "Choose one history. Stop the members of the other one, and move their data directories away. If the chosen one has a " +
-  "majority, start them with --heal and --initial-cluster-state=existing, or add them as new members. Otherwise start its most " +
+  "majority, start the stopped ones with --heal and --initial-cluster-state=existing, or replace them. Otherwise start its most " +
   "recent member with --force-new-cluster, and add the others as new members.";
 
 export interface HistoryContent {
