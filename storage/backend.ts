@@ -90,8 +90,8 @@ export interface Integrity {
   onDamage: ((description: string) => void) | undefined;
   /** The damaged blocks with rows that the store needs, and has no copy of. */
   lost(): readonly LostBlock[];
-  /** Checks all blocks on the disk. Yields the number of bytes after each step. */
-  scrub(): AsyncGenerator<number, void, undefined>;
+  /** Checks all blocks on the disk. Yields the number of bytes after each step. An error ends only the check of one file. */
+  scrub(onError: (error: unknown) => void): AsyncGenerator<number, void, undefined>;
   /** Returns a row for another store, even a deleted one. Undefined if it is missing or damaged. */
   copyOf(key: string): Promise<Uint8Array | undefined>;
 }

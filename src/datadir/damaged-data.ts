@@ -18,11 +18,11 @@ import { createWal } from "../../storage/wal/wal-log.ts";
 import type { Config } from "../config/config.ts";
 import { ConfigError } from "../config/flag-values.ts";
 import { ensurePlaceholder, hasPlaceholder } from "./etcd/placeholder.ts";
-import { HISTORY_FILE, readHistoryFile, writeHistoryFile } from "./history-file.ts";
+import { HISTORY_FILE, type History, readHistoryFile, writeHistoryFile } from "./history-file.ts";
 import { NOSPACE_NOTE } from "./nospace-note.ts";
 import { memberDirOf, nameOf, stateFiles } from "./state-files.ts";
 
-/** Empty files in `member/`, for what the next start might not find by itself. */
+/** Files in `member/`, for what the next start might not find by itself. */
 export const MARKS = { healing: "healing", lostEntries: "damaged", damagedLog: "damaged-log" } as const;
 type Mark = (typeof MARKS)[keyof typeof MARKS];
 
@@ -55,12 +55,10 @@ export async function hasMark(disk: Disk, places: RepairPlaces, name: Mark): Pro
   return (await disk.list(memberDirOf(places))).includes(name);
 }
 
-/** Returns whether the mark was set. */
-export async function removeMark(disk: Disk, places: RepairPlaces, name: Mark): Promise<boolean> {
-  if (!(await hasMark(disk, places, name))) return false;
+export async function removeMark(disk: Disk, places: RepairPlaces, name: Mark): Promise<void> {
+  if (!(await hasMark(disk, places, name))) return;
   await disk.remove(`${memberDirOf(places)}/${name}`);
   await disk.syncDirectory(memberDirOf(places));
-  return true;
 }
 
 async function mark(disk: Disk, memberDir: string, name: string): Promise<void> {
@@ -107,7 +105,11 @@ export function restartAfter(point: LogPoint, known: HardState | undefined): Wal
 export async function replaceData(
   disk: Disk,
   config: RepairPlaces,
-  known: { readonly ids: WalMetadata; readonly hardState: HardState | undefined },
+  known: {
+    readonly ids: WalMetadata;
+    readonly hardState: HardState | undefined;
+    readonly history?: History | undefined;
+  },
   point: LogPoint,
 ): Promise<readonly string[]> {
   const memberDir = memberDirOf(config);
@@ -135,6 +137,7 @@ export async function replaceData(
   } finally {
     await disk.removeTree(newLog);
   }
+  if (known.history !== undefined) await writeHistoryFile(disk, memberDir, { history: known.history });
   await ensurePlaceholder(disk, memberDir);
   await disk.removeTree(incoming);
   for (const name of [MARKS.lostEntries, MARKS.damagedLog, MARKS.healing]) await removeMark(disk, config, name);

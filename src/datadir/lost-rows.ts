@@ -8,15 +8,21 @@ const MAX_LOST_BYTES = 64 << 20;
 /** A request ends with the block that reaches one of these. */
 const BATCH = { keys: 1_000, bytes: 1 << 20 };
 
-/** Gives a store the rows of its damaged blocks, as far as other members have them. `compact` then writes them to the disk. */
-export async function fetchLostRows(integrity: Integrity, fetch: FetchRows): Promise<void> {
+/**
+ * Gives a store the rows of its damaged blocks, as far as other members have them. `compact` then writes them to the disk. Returns
+ * the reason for any blocks that stay lost.
+ */
+export async function fetchLostRows(integrity: Integrity, fetch: FetchRows): Promise<string> {
   const lost = integrity.lost();
-  if (lost.reduce((sum, { bytes }) => sum + bytes, 0) > MAX_LOST_BYTES) return;
+  if (lost.reduce((sum, { bytes }) => sum + bytes, 0) > MAX_LOST_BYTES) {
+    return `more than ${MAX_LOST_BYTES >> 20} MiB are lost, so this member needs the whole store of another one`;
+  }
   for (const blocks of batchesOf(lost)) {
     const answers = await fetch(blocks.flatMap(({ keys }) => keys));
-    if (answers.length === 0) return;
+    if (answers.length === 0) break;
     for (const block of blocks) supply(block, answers);
   }
+  return "no member has given the damaged revisions";
 }
 
 /** The blocks of members begin at different rows, so one block may need several answers. Each is tried first, because one may be wrong. */

@@ -34,11 +34,11 @@ import {
   makeLogAside,
   nextAside,
   type RepairPlaces,
-  removeMark,
   replaceData,
 } from "./damaged-data.ts";
+import { settleDamagedLog } from "./damaged-log.ts";
 import { contentOf, objectionTo, type StoreContent } from "./fuller-store.ts";
-import { type HistoryRecord, readHistoryFile } from "./history-file.ts";
+import { type History, type HistoryRecord, readHistoryFile } from "./history-file.ts";
 import { misfitOf, replaceStore } from "./kept-log.ts";
 import { type FetchRows, fetchLostRows } from "./lost-rows.ts";
 import { checkRowsBesideKeys, rowsBesideKeys } from "./restored-machine.ts";
@@ -66,6 +66,8 @@ export class Repair {
   /** What the member still knows about itself. */
   ids: WalMetadata | undefined;
   history: HistoryRecord = {};
+  /** For data without a history id: the history of the state that replaces store and log. */
+  donorHistory: History | undefined;
   members: readonly MemberRecord[] = [];
   hardState: HardState | undefined;
   /** Undefined if it is missing or cannot be opened. */
@@ -124,10 +126,16 @@ export class Repair {
     if ((await disk.list(state)).length === 0) return;
     this.store = await openStore(state).catch(unlessDamage);
     if (this.store === undefined) return;
+    const rows = await rowsBesideKeys(this.store);
+    try {
+      const { cluster, alarms } = checkRowsBesideKeys(rows);
+      this.members = cluster.members();
+      this.isDisputed = alarms.isActive(AlarmType.CORRUPT);
+    } catch {
+      // The check only reads memory, so the rows are invalid in spite of their checksum.
+      return await this.close();
+    }
     this.hasLostRows = this.store.integrity.lost().length > 0;
-    const { cluster, alarms } = checkRowsBesideKeys(await rowsBesideKeys(this.store));
-    this.members = cluster.members();
-    this.isDisputed = alarms.isActive(AlarmType.CORRUPT);
   }
 
   get isStoreWhole(): boolean {
@@ -152,10 +160,11 @@ export class Repair {
   /** Returns what is still damaged, or undefined. A member that is repaired in part gives the others more of what they lack. */
   async patchStore(fetch: FetchRows): Promise<string | undefined> {
     const store = must(this.store, "a store to patch");
-    await fetchLostRows(store.integrity, fetch);
+    const reason = await fetchLostRows(store.integrity, fetch);
     // The rewrite may meet further damage, which is then listed.
     await store.compact({ minShare: Number.POSITIVE_INFINITY }).catch(unlessDamage);
-    return store.integrity.damage[0];
+    const [damage] = store.integrity.damage;
+    return damage && `${reason} (${damage})`;
   }
 
   /**
@@ -178,7 +187,7 @@ export class Repair {
     const result = await repairWal(disk, places.walDir, { applied, fetch, aside });
     this.isLogDamaged = result.kind === "lacks";
     if (result.kind === "lacks" || result.kind === "hopeless") return result.text;
-    const isMarked = await removeMark(disk, places, MARKS.damagedLog);
+    const isMarked = await settleDamagedLog(disk, places);
     return result.kind === "repaired" || isMarked ? undefined : "its log is invalid in spite of its checksums";
   }
 
@@ -215,7 +224,11 @@ export class Repair {
     const { disk } = this.#deps;
     await this.close();
     if (this.#keptLog === undefined) {
-      const known = { ids: must(this.ids, "the ids of the member"), hardState: this.hardState };
+      const known = {
+        ids: must(this.ids, "the ids of the member"),
+        hardState: this.hardState,
+        history: this.donorHistory,
+      };
       return { startsAnew: true, aside: await replaceData(disk, places, known, point) };
     }
     const aside = storeAside ?? `${places.dataDir}/${await nextAside(disk, places)}/member/state`;

@@ -1,13 +1,11 @@
 import type { SnapshotRequest, SnapshotResponse } from "../../proto/generated/etcdserverpb.ts";
 import { ApiError, Code } from "../api/errors.ts";
+import { REBUILD_METADATA } from "../api/rebuild-metadata.ts";
 import type { RequestReceiver } from "../api/rpc.ts";
 import type { Server } from "../member/server.ts";
 import { servePaced } from "./client-pace.ts";
 import type { ServiceOptions } from "./options.ts";
 import type { StreamCall } from "./stream-call.ts";
-
-/** `quorate rebuild` sends the history id of its member in this metadata, or "unknown". It gets the compressed segments. */
-export const REBUILD_METADATA = "quorate-rebuild";
 
 /**
  * Serves one Maintenance.Snapshot call (N-7). Sends the store at the time of the request as a database file, followed

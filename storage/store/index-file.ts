@@ -5,7 +5,7 @@
 import { crc32c } from "../crc32c.ts";
 import type { Disk, ReadableFile } from "../disk/disk.ts";
 import { closing } from "../disk/files.ts";
-import { readIfReadable } from "../disk/unreadable.ts";
+import { isUnreadable, readIfReadable } from "../disk/unreadable.ts";
 import { ignoring } from "../is-error.ts";
 import { blockBytesAt, directoryBytesOf, directoryOf, HEADER_BYTES } from "./block.ts";
 
@@ -50,7 +50,14 @@ export class IndexFile {
   }
 
   async sync(): Promise<void> {
-    if (this.#pending.length > 0) await this.#write(Buffer.concat(this.#pending.splice(0)), this.#pendingAt);
+    if (this.#pending.length === 0) return;
+    try {
+      await this.#write(Buffer.concat(this.#pending.splice(0)), this.#pendingAt);
+    } catch (error) {
+      if (!isUnreadable(error)) throw error;
+      // A bad sector would fail each flush. The scrub writes the file anew.
+      await this.remove();
+    }
   }
 
   /** Writes the entries of consecutive intact blocks, unless the disk has them. */
@@ -58,9 +65,9 @@ export class IndexFile {
     const entries = entriesOf(blocks);
     const found = Buffer.alloc(entries.length);
     const file = await this.#disk.openUncached(this.#path);
-    const isUnreadable = file && (await closing(file, () => readIfReadable(file, found, at))) === undefined;
+    const isLost = file && (await closing(file, () => readIfReadable(file, found, at))) === undefined;
     // A part of an unreadable sector cannot be written. The next pass restores the earlier entries.
-    if (isUnreadable) await this.remove();
+    if (isLost) await this.remove();
     if (!found.equals(entries)) await this.#write(entries, at);
   }
 

@@ -22,13 +22,14 @@ export class SegmentIntegrity implements Integrity {
     return this.#files.segments.all.flatMap((segment) => segment.lostBlocks());
   }
 
-  async *scrub(): AsyncGenerator<number, void, undefined> {
+  async *scrub(onError: (error: unknown) => void): AsyncGenerator<number, void, undefined> {
     const { all } = this.#files.segments;
     for (const segment of [...all]) {
       const end = segment.file.bytes;
       // A segment that was rewritten meanwhile must not keep its space until the next step.
       for (let at = 0; at < end && all.includes(segment); ) {
-        const bytes = await this.#using(segment, () => segment.file.scrub(at));
+        const bytes = await this.#using(segment, () => segment.file.scrub(at)).catch(onError);
+        if (bytes === undefined) break;
         at += bytes;
         yield bytes;
       }

@@ -4,6 +4,7 @@ import { dirname, join } from "node:path";
 import { beforeEach, describe, expect, test } from "vitest";
 import { encode } from "../../proto/codec.ts";
 import { KeyValue } from "../../proto/generated/mvccpb.ts";
+import { markDamagedLog } from "../../src/datadir/damaged-log.ts";
 import { type Inspected, type InspectedLog, inspectMember, judge } from "../../src/datadir/inspection.ts";
 import { release } from "../../src/datadir/member-data.ts";
 import { type RebuildDeps, rebuildState, type StateSource } from "../../src/datadir/rebuild.ts";
@@ -265,6 +266,29 @@ describe("quorate rebuild", () => {
     expect((await rebuild(async () => 30)).aside).toEqual([join(root, "a", "damaged-1")]);
     expect(await startable(memberDir)).toEqual({ applied: 30, last: 30, start: 30, hard: `3 ${OWN} 30` });
     expect(readdirSync(memberDir).sort()).toEqual(["nospace-raised", "snap", "state", "wal"]);
+  });
+
+  test.each([
+    [{ term: 3, vote: OWN, lastIndex: 20 }, false],
+    [{ term: 2, vote: OTHER, lastIndex: 2 }, false],
+    [{ term: 3, vote: OWN, lastIndex: 21 }, true],
+    [{ term: 3, vote: OTHER, lastIndex: 20 }, true],
+    [{ term: 4, vote: 0n, lastIndex: 20 }, true],
+  ])(
+    "a log that looks intact is only kept if it goes as far as when the scrub found damage (%#)",
+    async (end, isLost) => {
+      const places = placesOf(await damagedMember());
+      await markDamagedLog(nodeDisk, places, end);
+      expect((await rebuildState(places, [await sourceAt(20, 3)], deps())).startsAnew).toBe(isLost);
+    },
+  );
+
+  test("a store with an invalid row in its table is replaced", async () => {
+    const memberDir = await writeStore(await logOf("a", 20, 12), (store) =>
+      store.put("members", "7", Buffer.from("{")),
+    );
+    await rebuildState(placesOf(memberDir), [await sourceAt(15, 3)], deps());
+    expect(await startable(memberDir)).toMatchObject({ applied: 15, last: 20 });
   });
 
   test("a refused rebuild does not change the member", async () => {

@@ -170,6 +170,20 @@ test.each(["heal", "rebuild"])(
   },
 );
 
+test("a member that has healed an empty disk has the history at once, and can repair the others", async () => {
+  const cluster = await startForTest(3, [...FLAGS, "--heal"]);
+  const [healed, ...others] = cluster.members as [MemberProcess, ...MemberProcess[]];
+  await fill(cluster, "key", 100);
+  const before = await hashesOf(cluster);
+  await healed.kill("SIGTERM");
+  await rm(healed.dataDir, { recursive: true });
+  expect(await run(quorate, ["heal", ...healed.flags])).toMatchObject({ code: 0 });
+  await stopAll(cluster);
+  for (const other of others) await rm(tableOf(other), { recursive: true });
+  await cluster.start();
+  expect(await hashesOf(cluster)).toEqual(before);
+});
+
 test("neither command takes the data of another history", async () => {
   const cluster = await startForTest(3, FLAGS);
   const [old, ...founders] = cluster.members as [MemberProcess, MemberProcess, MemberProcess];

@@ -41,7 +41,7 @@ async function repair(store: Backend, ...donors: Backend[]): Promise<void> {
 
 async function scrub({ integrity }: Backend): Promise<number> {
   let total = 0;
-  for await (const bytes of integrity.scrub()) total += bytes;
+  for await (const bytes of integrity.scrub((error) => expect.unreachable(String(error)))) total += bytes;
   return total;
 }
 
@@ -139,6 +139,20 @@ test.each<[string, (disk: MemoryDisk, path: string) => unknown]>([
   for (const path of disk.paths()) if (path.endsWith(".idx")) await harm(disk, path);
   expect(await scrub(await openOn(disk))).toBe(Buffer.concat(filesOf(".seg")).length);
   expect(filesOf(".idx")).toEqual(before);
+});
+
+test("an index file that cannot be written fails no flush, and an error in one file does not end the scrub", async () => {
+  const { disk, store } = await filled();
+  disk.before = ({ kind, path }) => {
+    const fails = kind === "write" ? path.endsWith(".idx") : kind === "open" && path === FIRST;
+    if (fails) throw Object.assign(new Error("EIO"), { code: "EIO" });
+  };
+  store.put("key", revisionKey(101, 0), Buffer.from("next"));
+  await store.flush();
+  disk.flip("/state/000002.seg", 20, 0);
+  const errors: unknown[] = [];
+  for await (const _ of store.integrity.scrub((error) => void errors.push(error)));
+  expect([String(errors[0]), store.integrity.damage.length]).toEqual(["Error: EIO", 1]);
 });
 
 test("after a crash at any operation of a repair, the repair can be repeated", async () => {

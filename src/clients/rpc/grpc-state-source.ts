@@ -1,9 +1,9 @@
 import { decode, encode } from "../../../proto/codec.ts";
 import { rpcs } from "../../../proto/generated/services.ts";
+import { REBUILD_METADATA } from "../../api/rebuild-metadata.ts";
 import { grpcErrorText, type UnaryRpc } from "../../connect/channel.ts";
 import { callUnary, metadataOf, openGrpcClient } from "../../connect/grpc-client.ts";
 import type { TlsContext } from "../../platform/tls/tls-context.ts";
-import { REBUILD_METADATA } from "../../services/snapshot.ts";
 
 const ANSWER_MS = 10_000;
 /** A broken connection is detected after twice this time. */

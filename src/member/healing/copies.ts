@@ -38,6 +38,8 @@ export interface CopiesDeps {
   readonly config: Config;
   readonly clusterId: bigint;
   readonly peers: () => readonly AskPeer[];
+  /** Those of the peers that may get copies. The default is all. */
+  readonly members?: () => readonly AskPeer[];
   /** Undefined if this member has no store that others may copy. */
   readonly integrity: () => Integrity | undefined;
 }
@@ -105,8 +107,8 @@ export class Copies {
   }
 
   async #answer(wantedPath: string): Promise<PeerHttpAnswer> {
-    const { disk, config, peers } = this.#deps;
-    const asked = peers().map(async (peer) => parseWanted(await peer(wantedPath, requestTimeoutMs(config))));
+    const { disk, config, peers, members = peers } = this.#deps;
+    const asked = members().map(async (peer) => parseWanted(await peer(wantedPath, requestTimeoutMs(config))));
     // All members but the owner of the ticket refuse.
     const wanted = await Promise.any(asked).catch(() => undefined);
     if (wanted === undefined) return NO_TICKET;

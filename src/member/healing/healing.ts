@@ -70,6 +70,7 @@ class Healing {
   readonly #cutsAt: number;
   readonly #aside: string[] = [];
   #hasPatched = false;
+  #needsNewLog = false;
   #donors = 0;
 
   constructor(config: Config, deps: HealingDeps, cause: string, signal: AbortSignal) {
@@ -126,6 +127,7 @@ class Healing {
       if (this.#hasPatched) return { ...storedPoint(repair.store), replaced: "damaged parts" };
       repair.distrustLog();
     }
+    if (this.#needsNewLog) repair.distrustLog();
     if (repair.isDisputed) await repair.protectOwnData();
     this.#search.learn(repair);
     const isKnown = repair.ids !== undefined;
@@ -170,15 +172,31 @@ class Healing {
     const { env, disk, createTransport } = this.#deps;
     const { nodeID: memberId, clusterID: clusterId } = ids;
     const integrity = () => (repair.isDisputed ? undefined : repair.store?.integrity);
-    const copies = new Copies({ env, disk, config, clusterId, integrity, peers: () => this.#search.peers() });
+    const copies = new Copies({
+      env,
+      disk,
+      config,
+      clusterId,
+      integrity,
+      members: this.#search.members,
+      peers: () => this.#search.peers(),
+    });
     const prepare = async (): Promise<void> => {
       await this.#lock(true);
       await disk.makeDirectory(repair.receivingDir);
     };
     const intake = new Intake({ ...this.#deps, repair, copies, prepare, onEnded: () => this.#waiting.wake() });
-    const claim = repair.history.history?.id;
-    const identity = { memberId, clusterId, serverVersion: ETCD_API_VERSION, peerUrls: config.advertisePeerUrls };
-    const transport = await createTransport({ ...identity, ...(claim && { history: { claim } }) }, intake);
+    const identity = {
+      memberId,
+      clusterId,
+      serverVersion: ETCD_API_VERSION,
+      peerUrls: config.advertisePeerUrls,
+      get history() {
+        const history = repair.history.history ?? repair.donorHistory;
+        return history && { claim: history.id };
+      },
+    };
+    const transport = await createTransport(identity, intake);
     try {
       while (intake.point === undefined && intake.objection === undefined) {
         if (intake.isReceiving) await this.#waiting.sleep(config.electionMs);
@@ -207,6 +225,12 @@ class Healing {
     const patchMs = this.#deps.env.now() - startedAt;
     this.#refuseIfAlone();
     const witnesses = witnessesAmong(answers);
+    const lacksId = repair.history.history === undefined && witnesses.some(({ historyId }) => historyId !== undefined);
+    if (lacksId && repair.neededIndex !== undefined) {
+      // Nothing shows that this log and their state have the same history.
+      this.#needsNewLog = true;
+      return true;
+    }
     const refusals = await this.#askDonors(session, witnesses);
     if (refusals === undefined) return false;
     reasons.push(...answers.filter((answer) => typeof answer === "string"), ...refusals);
@@ -221,7 +245,7 @@ class Healing {
     if (repair.hasLostRows) {
       const left = await repair.patchStore(copies.fetchRows);
       if (left === undefined) return undefined;
-      damage.push(`no member has given the revisions of a block (${left})`);
+      damage.push(left);
     }
     if (repair.isLogDamaged) {
       const mayCut = this.#search.isHopeless || this.#deps.env.now() >= this.#cutsAt;
@@ -237,8 +261,13 @@ class Healing {
     const refusals: string[] = [];
     // A donor whose state does not arrive must not be the only one that is asked.
     const first = this.#donors % Math.max(1, witnesses.length);
-    for (const { url } of [...witnesses.slice(first), ...witnesses.slice(0, first)]) {
+    for (const witness of [...witnesses.slice(first), ...witnesses.slice(0, first)]) {
+      const { url } = witness;
       if (intake.hasNews) return undefined;
+      if (!(await this.#followHistory(repair, intake, witness))) {
+        refusals.push(`${url}: it has not told its history, or has another one than the first donor`);
+        continue;
+      }
       const asked = this.#ask(url, ids, repair.neededIndex);
       intake.expect(asked.then(indexOf, () => undefined));
       const donation = await asked;
@@ -251,6 +280,14 @@ class Healing {
       return intake.hasNews ? undefined : [`${url}: its state has not arrived at the peer URL of this member`];
     }
     return refusals;
+  }
+
+  /** Data without a history id takes that of its donor. The peer port then refuses the states of other histories. */
+  async #followHistory(repair: Repair, intake: Intake, witness: Witness): Promise<boolean> {
+    if (repair.history.history !== undefined || witness.historyId === repair.donorHistory?.id) return true;
+    if (repair.donorHistory !== undefined && (await intake.expectsState())) return witness.historyId === undefined;
+    repair.donorHistory = witness.historyId === undefined ? undefined : await this.#search.historyOf(witness);
+    return witness.historyId === repair.donorHistory?.id;
   }
 
   async #ask(url: string, ids: WalMetadata, neededIndex?: number): Promise<Donation> {

@@ -67,6 +67,11 @@ export class Intake implements PeerCallbacks {
     this.#floor = Promise.all([this.#floor, index]).then(([floor, named]) => Math.min(floor, named ?? floor));
   }
 
+  /** Whether a donor has promised a state. */
+  async expectsState(): Promise<boolean> {
+    return Number.isFinite(await this.#floor);
+  }
+
   async onSnapshot(message: SnapshotMessage, file: AsyncIterable<Buffer>): Promise<void> {
     // A snapshot from before this healing may lack entries that this member has acknowledged.
     const isRecent = message.snapshot.metadata.index >= (await this.#floor);

@@ -2,9 +2,10 @@ import { type MemberRecord, StoredJsonError } from "../../../storage/stored-json
 import type { WalMetadata } from "../../../storage/wal/wal.ts";
 import { hexId } from "../../api/ids.ts";
 import type { Config } from "../../config/config.ts";
+import { asHistory, type History } from "../../datadir/history-file.ts";
 import { type Found, type JoinDeps, parseMembersResponse, resolvedUrl } from "../../datadir/join.ts";
 import type { Repair } from "../../datadir/repair.ts";
-import { HISTORY_HEADER, mayExchange, UNNAMED } from "../../peer/history-claim.ts";
+import { HISTORY_HEADER, HISTORY_PATH, isHistoryId, mayExchange, UNNAMED } from "../../peer/history-claim.ts";
 import { PeerCallError, type PeerResponse } from "../../peer/transport.ts";
 import type { AskPeer } from "./copies.ts";
 
@@ -14,6 +15,7 @@ const ASK_MS = 2_000;
 export interface Witness {
   readonly url: string;
   readonly clusterId: bigint;
+  readonly historyId: string | undefined;
   /** This member, as the witness knows it. */
   readonly own: MemberRecord;
 }
@@ -23,6 +25,8 @@ export class PeerSearch {
   readonly #config: Config;
   readonly #deps: JoinDeps;
   readonly #urls: Set<string>;
+  /** The URLs of the other members in the latest list. `#urls` may also have those of former members. */
+  #memberUrls: readonly string[] | undefined;
   #history: string | undefined;
   /** Whether the data has no history id, although the member has run. */
   #isUnnamed = false;
@@ -37,16 +41,30 @@ export class PeerSearch {
 
   learn({ ids, members, history, hardState }: Pick<Repair, "ids" | "members" | "history" | "hardState">): void {
     const { advertisePeerUrls } = this.#config;
-    const others = members.filter(({ id }) => id !== ids?.nodeID).flatMap(({ peerURLs }) => peerURLs);
+    const own = members.find(({ id, name }) => (ids === undefined ? name === this.#config.name : id === ids.nodeID));
+    const others = members.filter((member) => member !== own).flatMap(({ peerURLs }) => peerURLs);
     for (const url of others) if (!advertisePeerUrls.includes(url)) this.#urls.add(url);
-    const own = members.find(({ id }) => id === ids?.nodeID);
+    if (others.length > 0) this.#memberUrls ??= others;
     const hasRun = own === undefined ? (hardState?.term ?? 0) > 1 : own.clientURLs.length > 0;
     this.#history = history.history?.id;
     this.#isUnnamed = hasRun && this.#history === undefined && history.candidate === undefined;
   }
 
-  peers(): AskPeer[] {
-    return [...this.#urls].map((url) => async (path, timeoutMs) => {
+  /** Without any list of members, only --initial-cluster says who they are. */
+  readonly members = (): AskPeer[] => this.peers(this.#memberUrls);
+
+  /** Returns the history of a member that claims an id, or undefined if it does not answer. */
+  async historyOf({ url }: Witness): Promise<History | undefined> {
+    try {
+      return asHistory(JSON.parse((await this.#deps.askPeer(url, HISTORY_PATH, ASK_MS)).body.toString())?.history);
+    } catch (error) {
+      if (error instanceof PeerCallError || error instanceof SyntaxError) return undefined;
+      throw error;
+    }
+  }
+
+  peers(urls: Iterable<string> = this.#urls): AskPeer[] {
+    return [...urls].map((url) => async (path, timeoutMs) => {
       const response = await this.#deps.askPeer(url, path, timeoutMs);
       const conflict = this.#conflictWith(url, response);
       if (conflict !== undefined) throw new PeerCallError(conflict, true);
@@ -98,7 +116,9 @@ export class PeerSearch {
     if (known === undefined && own.name !== "" && own.name !== this.#config.name) {
       return `${url}: its member at this address has the name ${own.name}, and this one ${this.#config.name}`;
     }
-    return { url, clusterId, own };
+    this.#memberUrls = members.filter((member) => member !== own).flatMap(({ peerURLs }) => peerURLs);
+    const claim = response.headers[HISTORY_HEADER];
+    return { url, clusterId, own, historyId: isHistoryId(claim) ? claim : undefined };
   }
 
   async #ownAmong(members: readonly MemberRecord[]): Promise<MemberRecord | undefined> {

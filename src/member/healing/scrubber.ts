@@ -2,6 +2,7 @@ import { majority } from "../../../raft/quorum.ts";
 import type { Disk } from "../../../storage/disk/disk.ts";
 import { type Wal, WalDamagedError } from "../../../storage/wal/wal.ts";
 import { scrubWal } from "../../../storage/wal/wal-scrub.ts";
+import { markDamagedLog } from "../../datadir/damaged-log.ts";
 import { type FetchRows, fetchLostRows } from "../../datadir/lost-rows.ts";
 import type { Part } from "../../replica/part.ts";
 import type { Replica } from "../../replica/replica.ts";
@@ -67,22 +68,20 @@ export class Scrubber implements Part {
   }
 
   async #scrubForever(): Promise<void> {
-    const { config, log } = this.#replica;
+    const { config } = this.#replica;
     for (let ms = Math.min(FIRST_PASS_MS, config.scrubIntervalMs); await this.#pause(ms); ms = config.scrubIntervalMs) {
-      try {
-        await this.#scrub();
-      } catch (error) {
-        log.warn({ error: String(error) }, "could not finish the scrub");
-      }
+      await this.#scrub().catch(this.#warn);
     }
   }
+
+  readonly #warn = (error: unknown): void => this.#replica.log.warn({ error: String(error) }, "could not scrub a file");
 
   async #scrub(): Promise<void> {
     const { config, backend, observer } = this.#replica;
     const total = backend.inUseBytes + this.#deps.wal.segmentCount * config.walSegmentBytes;
     let done = 0;
     for (const [steps, cost] of [
-      [backend.integrity.scrub(), 1],
+      [backend.integrity.scrub(this.#warn), 1],
       [this.#scrubLog(), LOG_COST],
     ] as const) {
       for await (const bytes of steps) {
@@ -102,6 +101,8 @@ export class Scrubber implements Part {
       this.#logDamage = undefined;
     } catch (error) {
       if (!(error instanceof WalDamagedError)) throw error;
+      const { term, vote } = this.#replica.raft;
+      await markDamagedLog(this.#deps.disk, this.#replica.config, { term, vote, lastIndex: this.#deps.wal.lastIndex });
       this.#logDamage = error;
       this.#startRepair();
     }
@@ -137,11 +138,11 @@ export class Scrubber implements Part {
   async #repair(): Promise<string> {
     const replica = this.#replica;
     const { integrity } = replica.backend;
-    await fetchLostRows(integrity, this.#deps.fetchRows);
+    const reason = await fetchLostRows(integrity, this.#deps.fetchRows);
     if (!this.#timers.isStopped && integrity.damage.length > 0) {
       await replica.backend.compact({ minShare: Number.POSITIVE_INFINITY, flushed: () => replica.flushed() });
     }
-    if (this.#logDamage === undefined) return "no other member has given the damaged revisions";
+    if (this.#logDamage === undefined) return reason;
     if (!this.#timers.isStopped && this.#isDispensable()) this.#deps.onDamagedLog?.(this.#logDamage);
     return "the repair of a log needs a restart, which --heal does if a majority runs without this member";
   }

@@ -43,8 +43,9 @@ export async function sampleLog({ machine, raft }: Replica, wal: Wal, around: nu
   return [...(stored?.entries ?? []), ...later].map(({ index, term, data }) => [index, term, crc32c(data)]);
 }
 
-/** `index` is the applied index of the member that asks, or 0 if it needs no entries. */
+/** `index` is the applied index of the member that asks, or 0 if it needs no entries. A member that heals sends no body. */
 export function parseQuestion(body: Buffer): { readonly from: bigint; readonly index: number } | undefined {
+  if (body.length === 0) return { from: 0n, index: 0 };
   const [, from, index] = /^(\d{1,20}) (\d{1,15})$/.exec(body.toString("latin1")) ?? [];
   return from === undefined ? undefined : { from: BigInt(from), index: Number(index) };
 }
