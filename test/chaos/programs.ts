@@ -80,13 +80,13 @@ export async function buildTestProgram(mistake: Mistake | undefined): Promise<Pr
 }
 
 /** Builds the release once. Returns undefined in a clone that does not have its commit. */
-export function releasedProgram(): Program | undefined {
-  const folder = join(BUILDS, UPGRADED_FROM);
+export function releasedProgram(commit = UPGRADED_FROM): Program | undefined {
+  const folder = join(BUILDS, commit);
   if (!existsSync(folder)) {
-    if (!hasReleased(UPGRADED_FROM)) return undefined;
-    console.log(`building ${UPGRADED_FROM} for upgrades`);
+    if (!hasReleased(commit)) return undefined;
+    console.log(`building ${commit} for upgrades`);
     const unfinished = `${folder}.${process.pid}`;
-    extractReleased(unfinished, UPGRADED_FROM);
+    extractReleased(unfinished, commit);
     execFileSync("npm", ["run", "--silent", "build"], { cwd: unfinished, stdio: "inherit" });
     // Another run may have been faster.
     if (existsSync(folder)) rmSync(unfinished, { recursive: true });

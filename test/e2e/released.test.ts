@@ -108,7 +108,12 @@ describe("a stopped member of the released version", () => {
     expect(await files()).toEqual(before);
 
     await succeed(quorate, "defrag", dataDir);
-    expect((await readdir(join(dataDir, "member", "state"))).sort()).toEqual(["000001.seg", "CURRENT", "table"]);
+    expect((await readdir(join(dataDir, "member", "state"))).sort()).toEqual([
+      "000001.idx",
+      "000001.seg",
+      "CURRENT",
+      "table",
+    ]);
     expect([await reported("status", dataDir), await reported("hashkv", dataDir)]).toEqual([status, hash]);
   });
 

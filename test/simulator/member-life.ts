@@ -211,7 +211,11 @@ export class Life implements Owner {
               port.open(this.endpoint);
               this.#deps.onChange();
             },
-            close: (graceMs) => (graceMs === 0 || !isServing ? Promise.resolve() : world.delay(this, graceMs, "grace")),
+            close: async (graceMs) => {
+              if (graceMs > 0 && isServing) await world.delay(this, graceMs, "grace");
+              // Like the real port, which ends all calls before the store is closed.
+              port.close(this.endpoint);
+            },
           };
         },
       },
