@@ -5,6 +5,7 @@ import { join } from "node:path";
 import { expect, test } from "vitest";
 import { WatchCreateRequest, WatchRequest } from "../../proto/generated/etcdserverpb.ts";
 import { DATA_LOST } from "../../src/api/data-lost.ts";
+import { type Copy, lastCopies } from "../../src/cli/etcdctl/last-copy.ts";
 import { finds, setFlags, start } from "../cli/doctor/visit.ts";
 import { type Cluster, createCluster, type MemberProcess, quorate } from "./cluster.ts";
 import { patient, run } from "./etcdctl.ts";
@@ -85,6 +86,43 @@ test.concurrent("a cluster continues without such a leader, and does not count s
   });
   expect(await backup(endpoints)).toMatchObject({ code: 0, stdout: expect.stringContaining(": 1 key\n") });
   expect(await readdir(saved)).toHaveLength(2);
+});
+
+test.concurrent("the last copy is saved although the other members have founded a new cluster", async (context) => {
+  const cluster = await start(context, await createCluster(3));
+  const last = cluster.member(2);
+  const others = cluster.others(last);
+  await cluster.client(last).put("a", "1");
+  await Promise.all(others.map((member) => member.kill()));
+  await Promise.all(cluster.members.map(({ dataDir }) => remove(dataDir)));
+  await last.logged(LOGGED);
+  await cluster.start(others);
+  // The new history gets the higher revision and index.
+  for (let i = 0; i < 10; i++) await cluster.client(cluster.member(0)).put(`new${i}`, "1");
+  expect(await finds("data-directory-lost", cluster.endpoints)).toMatchObject({
+    severity: "critical",
+    command: expect.stringContaining(" backup "),
+  });
+  const saved = join(cluster.directory, "saved");
+  expect(await command(cluster, "backup", saved)).toMatch(/: 1 key\n.*another history/);
+
+  await remove(cluster.member(0).dataDir);
+  await context.expect.poll(() => statusOf(cluster.member(0), "/readyz"), { timeout: 30_000 }).toBe(503);
+  expect(await run(quorate, ["backup", saved, `--endpoints=${cluster.endpoints}`])).toMatchObject({
+    code: 1,
+    stderr: expect.stringContaining("different histories"),
+  });
+});
+
+test("all copies of the history are tried, and an older one names those that are ahead", () => {
+  const members = ["a", "b", "c", "d"].map((name, i) => ({ ID: BigInt(i), name }));
+  const copies = members.map(({ ID, name }, i) => ({
+    address: name,
+    isForeign: name === "d",
+    state: { memberId: ID, applied: [4, 5, 5, 9][i], members },
+  }));
+  const tried = lastCopies(copies as unknown as Copy[]).map(({ address, mayBeAhead }) => `${address}:${mayBeAhead}`);
+  expect(tried).toEqual(["b:", "c:", "a:b,c"]);
 });
 
 test.concurrent("root saves all acknowledged writes after all directories were deleted under load", async (context) => {

@@ -9,7 +9,7 @@ import { hasTlsCause } from "../../connect/tls-causes.ts";
 import type { ClientDeps, Run } from "../subcommand.ts";
 import type { Action, Call } from "./command.ts";
 import { badArguments, CommandFailure, Exit, isRequestError, requestMessage } from "./failure.ts";
-import { lastCopy, whenLost } from "./last-copy.ts";
+import { compareCopies, hasLostData, lastCopies } from "./last-copy.ts";
 import type { Session } from "./session.ts";
 import { saveSnapshot } from "./snapshots.ts";
 
@@ -21,15 +21,15 @@ export const clusterOfBackup = (name: string): string | undefined => NAME.exec(n
 
 const NOT_SAVED = "no backup was saved, and none deleted";
 const ADVICE =
-  "`quorate doctor` says why. `quorate snapshot save FILE` saves what one member has, also without a majority.";
+  "`quorate doctor` says why. `quorate snapshot save FILE` saves what one member has, also without a majority, unless that member is starting.";
 
 interface Source {
   readonly connection: Connection;
   readonly clusterId: string;
   /** The backup contains at least this revision. */
   readonly revision: number;
-  /** Only set by `lastCopy`. */
-  readonly unasked?: readonly string[];
+  /** Only set by `lastCopies`. */
+  readonly mayBeAhead?: readonly string[];
 }
 
 /** `status` is the subcommand that reads all rows of a file. */
@@ -46,11 +46,11 @@ export const backupWith =
     await mkdir(directory, { recursive: true, mode: 0o700 });
     const { source, name, keys } = await saveFromAny(call, directory, await loadStatus());
     deps.out(`Saved and checked ${join(directory, name)}: ${keys} ${keys === 1 ? "key" : "keys"}\n`);
-    if (source.unasked?.length) {
-      const doubt = `no majority has confirmed this backup, and ${source.unasked.join(", ")} may have later writes`;
+    if (source.mayBeAhead?.length) {
+      const doubt = `no majority has confirmed this backup, and ${source.mayBeAhead.join(", ")} may have later writes`;
       throw new CommandFailure(Exit.failed, doubt, "Name all members that still run in --endpoints.");
     }
-    if (keep > 0 && source.unasked === undefined) await prune(directory, name, source, keep, deps);
+    if (keep > 0 && source.mayBeAhead === undefined) await prune(directory, name, source, keep, deps);
   };
 
 /** Tries the endpoints in their order. */
@@ -58,7 +58,7 @@ async function saveFromAny({ flags, session, deps }: Call, directory: string, st
   const failures: string[] = [];
   /** Set with the first download. Before it, an interrupt ends the process. */
   let interrupted: AbortSignal | undefined;
-  for await (const [address, source] of sources(session)) {
+  for await (const [address, source] of sources(session, deps)) {
     if (typeof source === "string") {
       failures.push(`  ${address}: ${source}`);
       continue;
@@ -95,15 +95,40 @@ async function saveFromAny({ flags, session, deps }: Call, directory: string, st
   );
 }
 
-async function* sources(session: Session): AsyncGenerator<readonly [address: string, source: Source | string]> {
-  let isAnyLost = false;
-  for (const address of await session.addresses) {
-    const source = await currentMember(session, address);
-    isAnyLost ||= source === DATA_LOST.message;
-    yield [address, source];
+/** A member that has lost its directory may have the last copy of its history. Then only that history is saved. */
+async function* sources(
+  session: Session,
+  deps: ClientDeps,
+): AsyncGenerator<readonly [address: string, source: Source | string]> {
+  const addresses = await session.addresses;
+  const isLost = await Promise.all(addresses.map((address) => hasLostData(session, address)));
+  const lost = addresses.filter((_, i) => isLost[i]);
+  if (lost.length === 0) {
+    for (const address of addresses) {
+      const source = await currentMember(session, address);
+      if (source === DATA_LOST.message) lost.push(address);
+      else yield [address, source];
+    }
+    if (lost.length === 0) return;
   }
-  const last = isAnyLost ? await lastCopy(session) : undefined;
-  if (last !== undefined) yield [last.address, last];
+  const copies = await compareCopies(session, lost);
+  const reached = Math.max(
+    ...copies.map(({ address, state }) => (lost.includes(address) ? (state?.revision ?? 0) : 0)),
+  );
+  for (const copy of copies) {
+    const { address, failure } = copy;
+    if (lost.includes(address)) {
+      if (failure !== undefined) yield [address, `${failure} (it has lost its data directory: do not stop it)`];
+      continue;
+    }
+    const source = copy.isForeign ? undefined : (failure ?? (await currentMember(session, address)));
+    // Revisions do not go back within a history, so this also finds one whose id is unknown.
+    if (source === undefined || (typeof source !== "string" && source.revision < reached)) {
+      copy.isForeign = true;
+      deps.err(`Skipped ${address}: it has another history than ${lost.join(", ")}, whose data directory is lost.\n`);
+    } else yield [address, source];
+  }
+  for (const last of lastCopies(copies)) yield [last.address, last];
 }
 
 /**
@@ -113,11 +138,7 @@ async function* sources(session: Session): AsyncGenerator<readonly [address: str
 async function currentMember(session: Session, address: string): Promise<Source | string> {
   try {
     const connection = await session.connect([address]);
-    const { header } = await connection.call(
-      rpcs.KVRange,
-      { key: "\0", countOnly: true },
-      { isRepeatable: true, signal: whenLost(connection) },
-    );
+    const { header } = await connection.call(rpcs.KVRange, { key: "\0", countOnly: true }, { isRepeatable: true });
     return { connection, clusterId: hexId(header?.clusterId ?? 0n), revision: header?.revision ?? 0 };
   } catch (error) {
     if (isRequestError(error) && (error.reason === "userEmpty" || error.reason === "permissionDenied")) {

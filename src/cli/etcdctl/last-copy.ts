@@ -1,49 +1,89 @@
-/** Chooses the source of a backup when members have lost their data directories, and the others have no majority. */
+/** Chooses the source of a backup when members have lost their data directories. */
 import { rpcs } from "../../../proto/generated/services.ts";
 import { DATA_LOST } from "../../api/data-lost.ts";
 import { hexId } from "../../api/ids.ts";
-import type { Connection } from "../../connect/connection.ts";
-import { RequestError } from "../../connect/request-error.ts";
-import { CommandFailure, isRequestError } from "./failure.ts";
+import { encodeRequest } from "../../connect/endpoint.ts";
+import { requestErrorOf } from "../../connect/request-error.ts";
+import { wallNow } from "../../connect/timers.ts";
+import { mayExchange } from "../../peer/history-claim.ts";
+import { CommandFailure, Exit, isRequestError, requestMessage } from "./failure.ts";
+import { historyIn, metricsOf } from "./metrics.ts";
 import type { Session } from "./session.ts";
 
-/**
- * A member applies a write before it acknowledges it. So the member that has applied the most has all acknowledged writes.
- * Returns undefined if no member answers, or several clusters do. `unasked` names the members that could not be compared.
- */
-export async function lastCopy(session: Session) {
-  const answers = (await Promise.all((await session.addresses).map((address) => ask(session, address)))).flat();
-  const [newest] = answers.sort((a, b) => b.status.raftAppliedIndex - a.status.raftAppliedIndex);
-  if (newest === undefined) return undefined;
-  const { address, connection, status, members } = newest;
-  const { clusterId = 0n, revision = 0 } = status.header ?? {};
-  if (answers.some((other) => other.status.header?.clusterId !== clusterId)) return undefined;
-  const asked = new Set(answers.map((answer) => answer.status.header?.memberId));
-  const unasked = members.filter(({ ID }) => !asked.has(ID)).map(({ ID, name }) => name || hexId(ID));
-  return { address, connection, clusterId: hexId(clusterId), revision, unasked };
+/** Each backup waits this long for an endpoint that is silent. */
+const PROBE_MS = 2_000;
+
+/** A member that has lost its directory refuses this read at once, also without a login. */
+export async function hasLostData(session: Session, address: string): Promise<boolean> {
+  const { connection, endpoint } = await session.openMember(address);
+  try {
+    const request = encodeRequest(rpcs.KVRange, { key: "\0", countOnly: true });
+    await endpoint.call(rpcs.KVRange, request, { metadata: {}, deadline: wallNow() + PROBE_MS });
+    return false;
+  } catch (error) {
+    return requestErrorOf(error).message === DATA_LOST.message;
+  } finally {
+    connection.close();
+  }
 }
 
-/** Ends a request that would be repeated until its timeout, because the member has lost its directory. */
-export function whenLost(connection: Connection): AbortSignal {
-  const lost = new AbortController();
-  connection.call(rpcs.MaintenanceStatus, {}, { needsNoLeader: true }).then(
-    ({ errors }) =>
-      errors.includes(DATA_LOST.message) && lost.abort(new RequestError("Unavailable", DATA_LOST.message)),
-    // That request reports why the member does not answer.
-    () => undefined,
-  );
-  return lost.signal;
+export type Copy = Awaited<ReturnType<typeof ask>>;
+
+/** Asks all endpoints. `isForeign` marks those that are known to have another history than the members at `lost`. */
+export async function compareCopies(session: Session, lost: readonly string[]): Promise<Copy[]> {
+  const copies = await Promise.all((await session.addresses).map((address) => ask(session, address)));
+  const withdrawn = copies.filter(({ address }) => lost.includes(address));
+  for (const copy of copies) copy.isForeign = withdrawn.some((other) => differ(copy, other));
+  if (withdrawn.some(({ isForeign }) => isForeign)) {
+    throw new CommandFailure(
+      Exit.failed,
+      `${lost.join(", ")} have lost their data directories, and have different histories`,
+      "Do not stop them. Save a backup of each one, with only its address in --endpoints.",
+    );
+  }
+  return copies;
+}
+
+function differ({ history, state }: Copy, lost: Copy): boolean {
+  if (!mayExchange(history, lost.history)) return true;
+  return state !== undefined && lost.state !== undefined && state.clusterId !== lost.state.clusterId;
+}
+
+/**
+ * A member applies a write before it acknowledges it. So the member of a history that has applied the most has all acknowledged
+ * writes, and comes first. `mayBeAhead` names the members that have applied more, or could not be compared.
+ */
+export function lastCopies(copies: readonly Copy[]) {
+  return copies
+    .flatMap(({ address, state, isForeign }) => (state === undefined || isForeign ? [] : [{ address, ...state }]))
+    .sort((a, b) => b.applied - a.applied)
+    .map((source) => {
+      const hasNoMore = (id: bigint): boolean =>
+        copies.some(({ state, isForeign }) => state?.memberId === id && (isForeign || state.applied <= source.applied));
+      const mayBeAhead = source.members.filter(({ ID }) => !hasNoMore(ID)).map(({ ID, name }) => name || hexId(ID));
+      return { ...source, mayBeAhead };
+    });
 }
 
 async function ask(session: Session, address: string) {
+  const [history, answer] = await Promise.all([
+    // A client URL need not serve metrics. The history is then unknown, like that of etcd.
+    metricsOf(session, address, session.timeoutMs).then(historyIn, () => undefined),
+    stateAt(session, address),
+  ]);
+  return { address, history, isForeign: false, ...answer };
+}
+
+async function stateAt(session: Session, address: string) {
   try {
     const connection = await session.connect([address]);
     const kind = { isRepeatable: true, needsNoLeader: true };
-    const status = await connection.call(rpcs.MaintenanceStatus, {}, kind);
+    const { header, raftAppliedIndex: applied } = await connection.call(rpcs.MaintenanceStatus, {}, kind);
     const { members } = await connection.call(rpcs.ClusterMemberList, {}, kind);
-    return [{ address, connection, status, members }];
+    const { clusterId = 0n, memberId = 0n, revision = 0 } = header ?? {};
+    return { state: { connection, clusterId: hexId(clusterId), memberId, revision, applied, members } };
   } catch (error) {
     if (!isRequestError(error) && !(error instanceof CommandFailure)) throw error;
-    return [];
+    return { failure: requestMessage(error) };
   }
 }

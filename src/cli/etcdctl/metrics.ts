@@ -118,3 +118,9 @@ export async function socketTo(address: Address, signal: AbortSignal): Promise<S
   }
   throw failure;
 }
+
+/** Returns the history that the member claims for itself. etcd and earlier releases have none. */
+export function historyIn(metrics: Metrics | undefined): string | undefined {
+  const id = metrics?.series("etcd_server_id")[0]?.labels["server_id"];
+  return metrics?.series("quorate_history_revision").find(({ labels }) => labels["member"] === id)?.labels["history"];
+}

@@ -1,6 +1,16 @@
 /** Problems that running members hide until they stop. */
+import { mayExchange } from "../../../peer/history-claim.ts";
 import { isSamePlace } from "../../../platform/address.ts";
-import { type Answering, commandOf, type Finding, isDisconnected, namesOf, type Rule } from "../evidence.ts";
+import { historyIn } from "../../etcdctl/metrics.ts";
+import {
+  type Answering,
+  commandOf,
+  type Finding,
+  isDisconnected,
+  namesOf,
+  type Patient,
+  type Rule,
+} from "../evidence.ts";
 import { counted, listed } from "../wording.ts";
 import { isLocal } from "./upkeep.ts";
 
@@ -11,7 +21,17 @@ export const lostData: Rule = (evidence) => {
   const lost = answering.filter(({ vitals }) => vitals.hasLostData);
   if (lost.length === 0) return [];
   const names = listed(namesOf(lost));
-  const left = voters.filter(({ isAlive, vitals }) => isAlive && !vitals?.hasLostData).length;
+  const foreign = answering.filter(({ metrics }) =>
+    lost.some((each) => !mayExchange(historyIn(metrics), historyIn(each.metrics))),
+  );
+  // Beside a second history, a member whose history is unknown may belong to either.
+  const sharesHistory = ({ id, metrics }: Patient): boolean =>
+    foreign.length === 0 || (historyIn(metrics) !== undefined && !foreign.some((each) => each.id === id));
+  const left = voters.filter((voter) => voter.isAlive && !voter.vitals?.hasLostData && sharesHistory(voter)).length;
+  const others =
+    foreign.length === 0
+      ? "The cluster accepts no writes"
+      : `${listed(namesOf(foreign))} ${foreign.length === 1 ? "has" : "have"} another history`;
   const common = {
     kind: "data-directory-lost",
     title: `The data directory of ${names} was deleted, moved or replaced`,
@@ -30,7 +50,7 @@ export const lostData: Rule = (evidence) => {
   return {
     ...common,
     severity: "critical",
-    ifIgnored: "The cluster accepts no writes. When such a member stops, the last copy of the data may be gone.",
+    ifIgnored: `${others}. When a member without its directory stops, the last copy of the data may be gone.`,
     nextStep: "Do not stop or restart any member. Save a backup now, and then restore the cluster from it:",
     command: commandOf(evidence, ["backup", "backups"], answering),
   };
