@@ -11,7 +11,19 @@ import { recordingLogger } from "../clients/rpc/harness.ts";
 import { FakeEnv } from "../platform/fake-env.ts";
 import { freePort } from "../ports.ts";
 import { CertificateFiles } from "./certificates.ts";
-import { authority, type Crafted, craft, der, extension, notFor, onlyFor, places, sequence, uses } from "./crafted.ts";
+import {
+  authority,
+  type Crafted,
+  craft,
+  type Draft,
+  der,
+  extension,
+  notFor,
+  onlyFor,
+  places,
+  sequence,
+  uses,
+} from "./crafted.ts";
 import { KINDS, root, shown, TRUSTED } from "./kinds.ts";
 import { createSecured } from "./secured.ts";
 import { isServed } from "./showcase.ts";
@@ -21,14 +33,14 @@ afterAll(() => files.remove());
 
 const everyCa = new TlsContext({}, Buffer.from(TRUSTED));
 
-function faultOf(pems: string, trusted?: string): string | undefined {
+function faultOf(pems: string, trusted?: string, isAcceptedByOpenSsl = false): string | undefined {
   const { authorities } = trusted === undefined ? everyCa : new TlsContext({}, Buffer.from(trusted));
   const presented = pemCertificates(pems).map((pem) => new X509Certificate(pem));
   const chain = verifiedChain(presented, {
     authorities,
     use: "clientAuth",
     now: Date.now(),
-    isAcceptedByOpenSsl: false,
+    isAcceptedByOpenSsl,
   });
   return typeof chain === "string" ? chain : undefined;
 }
@@ -53,6 +65,16 @@ test("a chain is refused if it has something that is not evaluated, or is too lo
   const chain = [root];
   while (chain.length < 102) chain.unshift(craft({ extensions: [authority()] }, chain[0]));
   expect(faultOf(chain.map(({ cert }) => cert).join(""))).toBe("CERT_CHAIN_TOO_LONG");
+});
+
+test("constraints are left to OpenSSL only on the path that it has verified", () => {
+  const limited = middle(onlyFor("a@one.lan"));
+  const { cert } = craft({ extensions: [places("b@one.lan")] }, limited);
+  const after = (changes: Partial<Draft>): string =>
+    cert + craft({ ...limited, extensions: [authority()], ...changes }, root).cert + limited.cert;
+  expect(faultOf(cert + limited.cert, root.cert, true)).toBeUndefined();
+  expect(faultOf(after({ days: [-3, -1] }), root.cert, true)).toBeUndefined();
+  expect(faultOf(after({ signature: "sha224" }), root.cert, true)).toBe("CERT_REJECTED");
 });
 
 test("name constraints also hold for wildcards, final dots and subdomains", () => {

@@ -1,4 +1,4 @@
-import { generateKeyPairSync } from "node:crypto";
+import { generateKeyPairSync, X509Certificate } from "node:crypto";
 import type { Certificate } from "./certificates.ts";
 import {
   authority,
@@ -108,6 +108,10 @@ function chains(suffix: string, use: Buffer): Kind[] {
   const renewed = craft({ extensions: CA }, root);
   trust(again(renewed, root, { days: EXPIRED }));
   const namesake = ownRoot({});
+  const replaced = craft({ extensions: CA });
+  ownRoot(replaced);
+  const serial = der(0x82, Buffer.from(new X509Certificate(replaced.cert).serialNumber, "hex"));
+  const bySerial = end(replaced, { extensions: [LOCAL, use, extension("551d23", sequence(serial))] });
   const rows: [string, Roles, Crafted[]][] = [
     ["signed by the root", "all", [end(root)]],
     ["shown with the root", "all", [end(root), root]],
@@ -189,6 +193,10 @@ function chains(suffix: string, use: Buffer): Kind[] {
       "none",
       withPolicies([needsPolicy(0, true), policies(1)], [policies(1), mapsPolicy(1, 2)], [policies(2)]),
     ],
+    ["the serial number of a root before its renewal", "all", [bySerial]],
+    ["shown with the root before its renewal", "all", [bySerial, replaced]],
+    ["an excluded common name", "all", [end(ownRoot({ extensions: [...CA, notFor("test")] }), { name: "a.test" })]],
+    ["the untrusted variant of an intermediate first", "all", [end(middle), again(middle, stranger), middle]],
     ["cross-signed roots", "all", [end(old)]],
     ["an intermediate of cross-signed roots", "all", via(next, {})],
     ["unknown cross-signed CAs", "none", [end(middle), again(middle, stranger), again(stranger, middle)]],

@@ -34,7 +34,7 @@ export interface ChainRules {
   readonly authorities: readonly ChainLink[];
   readonly use: Use;
   readonly now: number;
-  /** Allows the constraints that only OpenSSL evaluates. No other check relies on OpenSSL. */
+  /** Allows the constraints that only OpenSSL evaluates, on the first path. No other check relies on OpenSSL. */
   readonly isAcceptedByOpenSsl: boolean;
 }
 
@@ -53,6 +53,7 @@ export function verifiedChain([own, ...others]: readonly X509Certificate[], rule
   const links = [...authorities, ...others.flatMap((each) => linkOf(each) ?? [])];
   let fault: Fault | undefined;
   let tried = 0;
+  let { isAcceptedByOpenSsl } = rules;
   const complete = (below: readonly ChainLink[], last: ChainLink): ChainLink[] | undefined => {
     for (const issuer of possibleIssuers(last, links)) {
       // CAs that have signed each other form a cycle.
@@ -61,13 +62,16 @@ export function verifiedChain([own, ...others]: readonly X509Certificate[], rule
       const isTrusted = authorities.includes(issuer);
       const chain = [...below, issuer];
       const found =
-        ownFault(issuer, rules) ??
+        ownFault(issuer, { ...rules, isAcceptedByOpenSsl }) ??
         issuerFault(issuer, isTrusted, last, below.length - 1) ??
         (isTrusted ? constraintFault(chain) : undefined);
       fault ??= found;
-      if (found !== undefined) continue;
-      const whole = isTrusted ? chain : complete(chain, issuer);
-      if (whole !== undefined) return whole;
+      if (found === undefined) {
+        const whole = isTrusted ? chain : complete(chain, issuer);
+        if (whole !== undefined) return whole;
+      }
+      // OpenSSL may have verified the path through this issuer, and no other. It never accepts one with wrong dates.
+      if (found !== "CERT_HAS_EXPIRED" && found !== "CERT_NOT_YET_VALID") isAcceptedByOpenSsl = false;
     }
     return undefined;
   };

@@ -19,6 +19,12 @@ const OVERRULED = new Set([
   "CERT_HAS_EXPIRED",
   // OpenSSL applies constraints for host names to the common name.
   "permitted subtree violation",
+  "excluded subtree violation",
+  // OpenSSL ignores a renewed CA if the certificate names the serial number of the old one. It also follows only the first
+  // variant of a cross-signed CA.
+  "UNABLE_TO_GET_ISSUER_CERT_LOCALLY",
+  "UNABLE_TO_VERIFY_LEAF_SIGNATURE",
+  "SELF_SIGNED_CERT_IN_CHAIN",
 ]);
 
 const accepted = new WeakMap<TLSSocket, ShownCertificate>();
