@@ -14,6 +14,8 @@ export function absentRoutes(reason: () => string): PlainHandler {
   return async ({ target }) => {
     const [path] = splitTarget(target);
     if (/^\/livez(\/|$)/.test(path)) return textAnswer(200, "ok\n");
+    if (path === "/health" && !meansReady(target))
+      return textAnswer(200, JSON.stringify({ health: "true", reason: "" }));
     return textAnswer(
       503,
       `${path === "/health" ? JSON.stringify({ health: "false", reason: reason() }) : reason()}\n`,

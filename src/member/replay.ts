@@ -17,7 +17,9 @@ function lastRestriction(entries: readonly Entry[], after: number): number | und
   return entries.findLast(({ index, type, data }) => {
     const command = index > after && type === ENTRY_NORMAL ? decodeCommand(data) : undefined;
     if (command?.kind !== "command") return false;
-    const { authEnable, authUserDelete, authUserChangePassword } = command.request;
-    return (authEnable ?? authUserDelete ?? authUserChangePassword) !== undefined;
+    const { authEnable, authUserDelete, authUserChangePassword, authUserRevokeRole, authRoleDelete } = command.request;
+    return (
+      (authEnable ?? authUserDelete ?? authUserChangePassword ?? authUserRevokeRole ?? authRoleDelete) !== undefined
+    );
   })?.index;
 }

@@ -2,6 +2,7 @@ import type { MemberListRequest, RangeRequest } from "../../proto/generated/etcd
 import { AlarmType } from "../../proto/generated/etcdserverpb.ts";
 import { rpcs } from "../../proto/generated/services.ts";
 import { type ApiError, errors, NotReady } from "../api/errors.ts";
+import { REBUILD_METADATA } from "../api/rebuild-metadata.ts";
 import type {
   AnyHandler,
   CallContext,
@@ -25,9 +26,11 @@ const servedByLearner = new Map<string, (request: unknown) => boolean>([
 ]);
 
 /** Whether a member that is not ready serves the request. */
-function isServedWhileStarting(server: Server, path: string, request: unknown): boolean {
+function isServedWhileStarting(server: Server, path: string, request: unknown, context: CallContext): boolean {
   if (path === rpcs.ClusterMemberList.path) return !(request as MemberListRequest).linearizable;
   if (path !== rpcs.MaintenanceSnapshot.path) return path === rpcs.MaintenanceStatus.path;
+  // The store may be old or of another history. A rebuild checks that, but a backup would not.
+  if (context.metadata(REBUILD_METADATA) === undefined) return false;
   // Without a leader, this may be the last copy. With one, it is an old copy. A member that has never served has none.
   const hasServed = (server.state.cluster.member(server.memberId)?.clientURLs.length ?? 0) > 0;
   return hasServed && server.status().leader === 0n;
@@ -64,7 +67,7 @@ export function guardHandlers(server: Server, options: ServiceOptions, handlers:
     requests: ClientVersions | undefined,
   ): ApiError | undefined => {
     if (options.isStarting?.() === true) {
-      if (!isServedWhileStarting(server, path, request)) return notReady;
+      if (!isServedWhileStarting(server, path, request, context)) return notReady;
     } else if (server.state.cluster.version === undefined) return errors.notCapable;
     if (isLearner() && servedByLearner.get(path)?.(request) !== true) return errors.notSupportedForLearner;
     const version = context.metadata("client-api-version");

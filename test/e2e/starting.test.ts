@@ -36,6 +36,7 @@ test("all ports are open, and /livez answers, before the member has any data", a
   await once(connect(member.peerPort, "127.0.0.1"), "connect");
   for (const port of [member.clientPort, metricsPort]) {
     expect(await ask(port, "/livez")).toBe("200 ok\n");
+    expect(await ask(port, "/health?serializable=true")).toBe('200 {"health":"true","reason":""}');
     expect((await fetch(`http://127.0.0.1:${port}/livez`)).headers.get("connection")).toBe("close");
     for (const path of ["/readyz", "/health", "/metrics"]) expect(await ask(port, path)).toMatch(/^503 .*is starting/);
   }
@@ -111,6 +112,19 @@ test.skipIf(etcdBinary === undefined)("Go's client loses no write to an endpoint
   });
   expect(failures).toEqual([]);
   expect((await client.get("k"))?.version).toBe(puts);
+});
+
+test("a member that starts again without a majority serves no backup, because its store may be old", async () => {
+  const cluster = await startForTest(2);
+  const member = cluster.member(0);
+  await Promise.all(cluster.members.map((each) => each.kill("SIGTERM")));
+  member.start();
+  await member.logged("joined the cluster's peers");
+  await until("it tells its status", async () =>
+    (await ask(member.clientPort, "/v3/maintenance/status")).startsWith("200"),
+  );
+  expect(await ask(member.clientPort, "/v3/maintenance/snapshot")).toMatch(/^503 /);
+  expect(await ask(member.clientPort, "/health?serializable=true")).toMatch(/^200 /);
 });
 
 test("a member that starts again without a majority knows that users must log in", async () => {

@@ -10,6 +10,8 @@ test.each([
   ["at the commit index", 5, { authStatus: {} }, true, true],
   ["before its own addition", 5, { authStatus: {} }, false, false],
   ["before an auth enable that may be committed", 5, { authEnable: {} }, true, false],
+  ["before a role is revoked", 5, { authUserRevokeRole: { name: "a", role: "root" } }, true, false],
+  ["before a role is deleted", 5, { authRoleDelete: { role: "a" } }, true, false],
   ["after that entry", 6, { authEnable: {} }, true, true],
 ])("whether a member has replayed enough: %s", (_, appliedIndex, command, isMember, expected) => {
   const request = InternalRaftRequest.create({ header: RequestHeader.create({}), ...command });
