@@ -2,7 +2,7 @@ import { assert } from "../../raft/assert.ts";
 import { canPropose, isCommitUntold, type Raft, step, takeReady, windowStart } from "../../raft/raft.ts";
 import type { Entry, Input, LogRead, Message, Persist, ReadPoint, Ready, SoftState } from "../../raft/types.ts";
 import type { Backend } from "../../storage/backend.ts";
-import type { Wal } from "../../storage/wal/wal.ts";
+import { type Wal, WalDamagedError } from "../../storage/wal/wal.ts";
 import { errors } from "../api/errors.ts";
 import type { Config } from "../config/config.ts";
 import type { Limits } from "../config/limits.ts";
@@ -387,6 +387,12 @@ export class Node {
     if (this.#logReads.has(key)) return;
     const isHidden = request.from < FIRST_SENT;
     const reading = (isHidden ? Promise.resolve(undefined) : wal.read(request.from, request.through, request.maxBytes))
+      .catch((error: unknown) => {
+        if (!(error instanceof WalDamagedError)) throw error;
+        // The store has these entries, so the follower can get a snapshot. The majority may need both members.
+        for (const part of this.#parts) part.logDamaged?.(error);
+        return undefined;
+      })
       .then((found) => {
         if (found === undefined) this.#deps.onEntriesGone();
         const result =

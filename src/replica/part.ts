@@ -1,4 +1,5 @@
 import type { Entry, SoftState } from "../../raft/types.ts";
+import type { WalDamagedError } from "../../storage/wal/wal.ts";
 import type { Applied } from "../state/machine.ts";
 import type { Trouble } from "./strain.ts";
 
@@ -17,4 +18,6 @@ export interface Part {
   ticked?(trouble: Trouble | undefined): void;
   /** Resolves when the part no longer reads the state store. */
   stop?(): void | Promise<void>;
+  /** A read of applied entries has met damage. */
+  logDamaged?(error: WalDamagedError): void;
 }

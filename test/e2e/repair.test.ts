@@ -3,6 +3,7 @@ import { open, readdir, readFile, rm, stat } from "node:fs/promises";
 import { expect, test } from "vitest";
 import { rpcs } from "../../proto/generated/services.ts";
 import { hexId } from "../../src/api/ids.ts";
+import { grpcStateSource } from "../../src/clients/rpc/grpc-state-source.ts";
 import { createRandom } from "../storage/random.ts";
 import { noise } from "../storage/store-fixtures.ts";
 import { expectSameKeys, reconnecting } from "./agreement.ts";
@@ -135,6 +136,36 @@ test("a member whose scrub finds damage in the log restarts for the repair only 
   await until("it serves again", () => /healed this member.*ready to serve/s.test(member.log));
   await cluster.ready();
   await expectSameKeys(cluster);
+});
+
+test("a leader that meets damage in the entries that a follower needs goes on, and sends a snapshot", async () => {
+  const cluster = await startForTest(3, [...FLAGS, "--scrub-interval=0", "--snapshot-catchup-entries=1"]);
+  const behind = await cluster.follower();
+  const others = cluster.others(behind);
+  await behind.kill("SIGTERM");
+  for (let i = 0; i < 30; i++) await reconnecting(() => cluster.client(others[0]).put(`missed${i}`, "x".repeat(1_000)));
+  await cluster.restart(others, "SIGTERM");
+  for (const other of others) {
+    const [path] = await filesIn(walOf(other), /\.wal$/);
+    await flip(path, (await readFile(path)).indexOf("missed5"));
+  }
+  await cluster.start([behind]);
+  await expectSameKeys(cluster);
+  expect(others.map(({ log }) => log).join()).toContain("found damaged data");
+  expect(others.map(({ running }) => running)).toEqual([true, true]);
+});
+
+test("rebuild gets the data compressed, so it needs no room for the uncompressed values", async () => {
+  const cluster = await startForTest(1, FLAGS);
+  for (let i = 0; i < 10; i++) await cluster.client().put(`key${i}`, "text ".repeat(200_000));
+  await compactAll(cluster.client());
+  // The endpoint has no TLS.
+  const source = grpcStateSource(cluster.member(0).endpoint, undefined as never);
+  let bytes = 0;
+  for await (const { length } of source.fetch(undefined)) bytes += length;
+  source.close();
+  expect(bytes / (await cluster.client().status()).dbSize).toBeCloseTo(1, 0);
+  expect(bytes).toBeLessThan(1e6);
 });
 
 test("donors that find damage while they send their state go on, and the member heals", async () => {

@@ -49,6 +49,11 @@ export class Scrubber implements Part {
     if (config.scrubIntervalMs > 0) this.#scrubbing = this.#scrubForever();
   }
 
+  logDamaged(error: WalDamagedError): void {
+    this.#logDamage = error;
+    this.#startRepair();
+  }
+
   /** Does not wait for a repair, which may wait for a peer. The store waits for a rewrite when it is closed. */
   async stop(): Promise<void> {
     this.#timers.stop();
@@ -103,8 +108,7 @@ export class Scrubber implements Part {
       if (!(error instanceof WalDamagedError)) throw error;
       const { term, vote } = this.#replica.raft;
       await markDamagedLog(this.#deps.disk, this.#replica.config, { term, vote, lastIndex: this.#deps.wal.lastIndex });
-      this.#logDamage = error;
-      this.#startRepair();
+      this.logDamaged(error);
     }
     this.#countDamage();
   }
