@@ -129,6 +129,10 @@ export const errors = {
   ),
   unhealthy: error(Code.Unavailable, "etcdserver: unhealthy cluster"),
   corrupt: error(Code.DataLoss, "etcdserver: corrupt cluster"),
+  damagedData: error(
+    Code.DataLoss,
+    "quorate: this member has damaged data, which it tries to repair: retry, or use another member",
+  ),
   notSupportedForLearner: error(Code.FailedPrecondition, "etcdserver: rpc not supported for learner"),
   deadlineExceeded: error(Code.DeadlineExceeded, "context deadline exceeded"),
   canceled: error(Code.Canceled, "context canceled"),

@@ -32,7 +32,7 @@ import {
 import type { MemberData } from "./member-data.ts";
 import { membersAfter } from "./members-ahead.ts";
 import { openNospaceNote } from "./nospace-note.ts";
-import { forgetHistory, openHistory } from "./own-history.ts";
+import { forgetHistory, openHistory, refuseForeignLog } from "./own-history.ts";
 import { reportEvery } from "./report-every.ts";
 import { restoreMachine } from "./restored-machine.ts";
 import { StartResources } from "./start-resources.ts";
@@ -112,6 +112,7 @@ async function openData(
   const isLogThere = await hasLog(disk, config);
   if (isLogThere) await resources.lock(`${config.walDir}/lock`);
   else await refuseUnfinished(disk, config);
+  await refuseForeignLog(disk, config);
   const walOptions = walOptionsOf(config, deps);
   const installed = await settleState(disk, memberDir, () => readWalStart(disk, config.walDir, walOptions));
   if (installed !== undefined) log.info({ "snapshot-index": installed.index }, "applied snapshot");
@@ -130,9 +131,9 @@ async function openData(
   refuseNewerCluster(machine.cluster);
   if (!isLogThere) {
     refuseLostLog(config, machine);
-    await forgetHistory(disk, memberDir);
     await disk.makeDirectory(config.walDir);
     await resources.lock(`${config.walDir}/lock`);
+    await forgetHistory(disk, config);
   }
   const opened =
     (await openLog(config, deps, machine)) ??
@@ -150,7 +151,7 @@ async function openData(
     isFounding: isFounding(opened.restored),
     ahead: { index: hardState.commit, cluster: membersAfter(machine.cluster, committed, config.maxLearners) },
     forcedBehind: undefined,
-    history: await openHistory(deps, memberDir, { memberId, machine, restored: opened.restored }),
+    history: await openHistory(deps, config, { memberId, machine, restored: opened.restored }),
     nospaceNote: await openNospaceNote(disk, memberDir),
   };
 }

@@ -20,6 +20,7 @@ import { ConfigError } from "../config/flag-values.ts";
 import { ensurePlaceholder, hasPlaceholder } from "./etcd/placeholder.ts";
 import { HISTORY_FILE, type History, readHistoryFile, writeHistoryFile } from "./history-file.ts";
 import { NOSPACE_NOTE } from "./nospace-note.ts";
+import { forgetHistory, writeOwnHistory } from "./own-history.ts";
 import { memberDirOf, nameOf, stateFiles } from "./state-files.ts";
 
 /** Files in `member/`, for what the next start might not find by itself. */
@@ -130,6 +131,7 @@ export async function replaceData(
     await (await createWal(disk, newLog, known.ids, first, { segmentBytes: config.walSegmentBytes })).close();
     await setMark(disk, config, MARKS.healing);
     aside = await moveAside(disk, config, isLogApart);
+    await (known.history ? writeOwnHistory(disk, config, { history: known.history }) : forgetHistory(disk, config));
     await disk.rename(`${incoming}/${nameOf(point)}`, stateFiles(memberDir).state);
     await disk.syncDirectory(incoming);
     await disk.syncDirectory(memberDir);
@@ -137,7 +139,6 @@ export async function replaceData(
   } finally {
     await disk.removeTree(newLog);
   }
-  if (known.history !== undefined) await writeHistoryFile(disk, memberDir, { history: known.history });
   await ensurePlaceholder(disk, memberDir);
   await disk.removeTree(incoming);
   for (const name of [MARKS.lostEntries, MARKS.damagedLog, MARKS.healing]) await removeMark(disk, config, name);

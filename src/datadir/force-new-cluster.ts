@@ -37,7 +37,7 @@ import { writeHistoryFile } from "./history-file.ts";
 import { askMembers, type JoinDeps } from "./join.ts";
 import type { MemberData } from "./member-data.ts";
 import { membersAfter, membershipsOf, notOutdated } from "./members-ahead.ts";
-import { drawHistory, type HistoryDeps } from "./own-history.ts";
+import { drawHistory, type HistoryDeps, writeOwnHistory } from "./own-history.ts";
 import { memberDirOf } from "./state-files.ts";
 
 /**
@@ -85,7 +85,7 @@ export async function forceNewCluster(config: Config, deps: JoinDeps & HistoryDe
   );
   await writeHistoryFile(deps.disk, memberDirOf(config), { ...opened.history, forced: { history, term } });
   await wal.append({ hardState, entries, mustSync: true });
-  await writeHistoryFile(deps.disk, memberDirOf(config), { history });
+  await writeOwnHistory(deps.disk, config, { history });
   const all = { ...restored, hardState, entries: [...restored.entries, ...entries] };
   return {
     ...opened,

@@ -12,10 +12,10 @@ import type { ClusterMember } from "../state/machine.ts";
 import { storedPoint } from "../state/open-machine.ts";
 import { type EtcdData, findEtcdData } from "./etcd/etcd-data.ts";
 import { importAdvice } from "./etcd/etcd-refusal.ts";
-import { type History, readHistoryFile } from "./history-file.ts";
+import type { History } from "./history-file.ts";
 import { HISTORY_ADVICE, historyText } from "./history-text.ts";
 import { membershipsOf, notOutdated, scratchCluster } from "./members-ahead.ts";
-import { historyAt } from "./own-history.ts";
+import { historyAt, readOwnHistory } from "./own-history.ts";
 import { type DataDirs, stateToOpen } from "./state-files.ts";
 
 export interface InspectionDeps {
@@ -121,10 +121,12 @@ async function inspectData(place: DataDirs, { disk, openStore }: InspectionDeps)
   const cluster = memberships.at(-1)?.cluster;
   const { nodeID: memberId, clusterID: clusterId } = look?.content?.metadata ?? {};
   const log = look && logOf(look);
+  const ownHistory = await readOwnHistory(disk, place);
+  if (ownHistory.conflict !== undefined) damage.push(ownHistory.conflict);
   return {
     memberId,
     clusterId,
-    history: historyAt(await readHistoryFile(disk, `${place.dataDir}/member`), log?.lastTerm ?? 0),
+    history: historyAt(ownHistory, log?.lastTerm ?? 0),
     log,
     state,
     members: cluster?.members() ?? [],

@@ -13,12 +13,13 @@ import { DecodeError } from "../../proto/codec.ts";
 import { AlarmType } from "../../proto/generated/etcdserverpb.ts";
 import { AssertionError, must } from "../../raft/assert.ts";
 import type { Entry, HardState } from "../../raft/types.ts";
-import type { Backend, Bucket, RowSource } from "../../storage/backend.ts";
+import type { Backend, Bucket, Integrity, RowSource } from "../../storage/backend.ts";
 import type { Disk } from "../../storage/disk/disk.ts";
 import { closing } from "../../storage/disk/files.ts";
 import { isError } from "../../storage/is-error.ts";
 import { memberKey, successor } from "../../storage/schema.ts";
 import { isStoreDamage } from "../../storage/store/errors.ts";
+import { LooseSegments } from "../../storage/store/loose-segments.ts";
 import type { MemberRecord } from "../../storage/stored-json.ts";
 import type { LogPoint, WalMetadata } from "../../storage/wal/wal.ts";
 import { lookAtWal, mismatchOf, readWalStart } from "../../storage/wal/wal-look.ts";
@@ -38,9 +39,10 @@ import {
 } from "./damaged-data.ts";
 import { settleDamagedLog } from "./damaged-log.ts";
 import { contentOf, objectionTo, type StoreContent } from "./fuller-store.ts";
-import { type History, type HistoryRecord, readHistoryFile } from "./history-file.ts";
+import type { History, HistoryRecord } from "./history-file.ts";
 import { misfitOf, replaceStore } from "./kept-log.ts";
 import { type FetchRows, fetchLostRows } from "./lost-rows.ts";
+import { readOwnHistory, refuseForeignLog } from "./own-history.ts";
 import { checkRowsBesideKeys, rowsBesideKeys } from "./restored-machine.ts";
 import { memberDirOf, settleState, stateFiles } from "./state-files.ts";
 
@@ -79,6 +81,7 @@ export class Repair {
   isLogDamaged = false;
   readonly #places: RepairPlaces;
   readonly #deps: RepairDeps;
+  readonly #looseSegments: LooseSegments;
   /** Set if the log has all promises of the member. */
   #keptLog: LogContent | undefined;
   #isStoreOutdated = false;
@@ -87,6 +90,7 @@ export class Repair {
   private constructor(places: RepairPlaces, deps: RepairDeps) {
     this.#places = places;
     this.#deps = deps;
+    this.#looseSegments = new LooseSegments(deps.disk, stateFiles(memberDirOf(places)).state);
   }
 
   /** Examines the data. The result must be closed. */
@@ -109,7 +113,8 @@ export class Repair {
     const look = await lookAtWal(disk, walDir, Number.POSITIVE_INFINITY);
     const log = look?.damage === undefined ? look?.content : undefined;
     ({ metadata: this.ids, hardState: this.hardState } = log ?? (await knownOfWal(disk, walDir)));
-    this.history = await readHistoryFile(disk, memberDir);
+    await refuseForeignLog(disk, places);
+    this.history = await readOwnHistory(disk, places);
     if (log !== undefined) await settleState(disk, memberDir, () => readWalStart(disk, walDir, { segmentBytes }));
     await this.#openStore();
     if ((await hasMark(disk, places, MARKS.healing)) || (await hasMark(disk, places, MARKS.lostEntries))) return;
@@ -133,9 +138,14 @@ export class Repair {
       this.isDisputed = alarms.isActive(AlarmType.CORRUPT);
     } catch {
       // The check only reads memory, so the rows are invalid in spite of their checksum.
-      return await this.close();
+      return await this.#closeStore();
     }
     this.hasLostRows = this.store.integrity.lost().length > 0;
+  }
+
+  /** The revisions that other members can copy. */
+  get rows(): Pick<Integrity, "copyOf"> {
+    return this.store?.integrity ?? this.#looseSegments;
   }
 
   get isStoreWhole(): boolean {
@@ -227,7 +237,7 @@ export class Repair {
       const known = {
         ids: must(this.ids, "the ids of the member"),
         hardState: this.hardState,
-        history: this.donorHistory,
+        history: this.history.history ?? this.donorHistory,
       };
       return { startsAnew: true, aside: await replaceData(disk, places, known, point) };
     }
@@ -236,6 +246,10 @@ export class Repair {
   }
 
   async close(): Promise<void> {
+    await this.#closeStore().finally(() => this.#looseSegments.close());
+  }
+
+  async #closeStore(): Promise<void> {
     const { store } = this;
     this.store = undefined;
     await store?.close();

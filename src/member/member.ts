@@ -7,7 +7,6 @@ import { limitsOf, PATIENT } from "../api/call-limits.ts";
 import { type Config, requestTimeoutMs } from "../config/config.ts";
 import { refuseSecondLife } from "../datadir/join.ts";
 import { type MemberData, release } from "../datadir/member-data.ts";
-import { memberDirOf } from "../datadir/state-files.ts";
 import type { PeerCallbacks, PeerHttpHandler, PeerIdentity, PeerTransport } from "../peer/transport.ts";
 import type { Env } from "../platform/env.ts";
 import { QuietLog } from "../platform/quiet-log.ts";
@@ -94,7 +93,7 @@ export async function startMember(config: Config, data: MemberData, deps: Member
   let close = (): Promise<void> => release(data);
   try {
     const inbox = new PeerInbox(new Admission(data.memberId, data.machine, data.ahead));
-    const known = new KnownHistory(deps, memberDirOf(config), data.history);
+    const known = new KnownHistory(deps, config, data.history);
     const transport = await deps.createTransport(identityOf(config, data, known), inbox);
     close = () => transport.close().finally(() => release(data));
     const parts = createParts(config, data, deps, transport, inbox, known);

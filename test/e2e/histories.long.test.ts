@@ -13,7 +13,8 @@ const ID = /^[0-9a-f]{16}$/;
 const PATIENT = { timeout: 60_000 };
 const OTHER = "has another history";
 
-const fileOf = ({ dataDir }: MemberProcess): string => join(dataDir, "member", "history");
+const filesOf = ({ dataDir }: MemberProcess): string[] =>
+  ["member", "member/wal"].map((folder) => join(dataDir, folder, "history"));
 const stop = (members: readonly MemberProcess[]) => Promise.all(members.map((member) => member.kill("SIGTERM")));
 
 /** The different claims of these members. */
@@ -37,7 +38,7 @@ test.each([true, false])(
     await cluster.client(old).put("old", "1");
     const oldText = hasId ? `history ${await claimsOf(cluster.members)} (founded` : "a history without an id";
     await stop(cluster.members);
-    if (!hasId) await rm(fileOf(old));
+    if (!hasId) for (const file of filesOf(old)) await rm(file);
     for (const { dataDir } of emptied) await rm(dataDir, { recursive: true });
     await cluster.start(emptied);
     const fresh = cluster.member(1);
@@ -107,14 +108,14 @@ test("members that have lost the id learn it again, and a cluster without one ge
   const id = await claimsOf(cluster.members);
   const keeper = cluster.member(0);
   await stop(cluster.members);
-  for (const member of cluster.others(keeper)) await writeFile(fileOf(member), "damaged");
+  for (const file of cluster.others(keeper).flatMap(filesOf)) await writeFile(file, "damaged");
   await cluster.start(cluster.others(keeper));
   expect(await claimsOf(cluster.others(keeper))).toBe("unnamed");
   await cluster.start([keeper]);
   await expect.poll(() => claimsOf(cluster.members), PATIENT).toBe(id);
 
   await stop(cluster.members);
-  for (const member of cluster.members) await rm(fileOf(member));
+  for (const file of cluster.members.flatMap(filesOf)) await rm(file);
   await cluster.start();
   await expect.poll(() => claimsOf(cluster.members), PATIENT).toMatch(ID);
   expect(await claimsOf(cluster.members)).not.toBe(id);

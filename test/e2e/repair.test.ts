@@ -1,5 +1,5 @@
 /** Repairs that need no leader, and second faults during a repair. */
-import { open, readdir, readFile, rm, stat } from "node:fs/promises";
+import { open, readdir, readFile, rename, rm, stat } from "node:fs/promises";
 import { expect, test } from "vitest";
 import { rpcs } from "../../proto/generated/services.ts";
 import { hexId } from "../../src/api/ids.ts";
@@ -212,6 +212,73 @@ test("a member that has healed an empty disk has the history at once, and can re
   await stopAll(cluster);
   for (const other of others) await rm(tableOf(other), { recursive: true });
   await cluster.start();
+  expect(await hashesOf(cluster)).toEqual(before);
+});
+
+test("members without their tables give the revisions that the only member with a table lacks", async () => {
+  const cluster = await startForTest(3, [...FLAGS, "--heal"]);
+  await fill(cluster, "key", 100);
+  const before = await hashesOf(cluster);
+  await stopAll(cluster);
+  await flipInStore(cluster.member(0), 100);
+  for (const other of cluster.members.slice(1)) await rm(tableOf(other), { recursive: true });
+  await cluster.start();
+  expect(await hashesOf(cluster)).toEqual(before);
+});
+
+test("an empty member waits for others that heal", async () => {
+  const cluster = await startForTest(3, [...FLAGS, "--heal"]);
+  const [former, damaged, late] = cluster.members as [MemberProcess, MemberProcess, MemberProcess];
+  await fill(cluster, "key", 100);
+  await stopAll(cluster);
+  await rm(former.dataDir, { recursive: true });
+  await flipInStore(damaged, 100);
+  const empty = cluster.replace(former, former.variant(["--initial-cluster-state=existing"]));
+  for (const member of [damaged, empty]) {
+    member.start();
+    await member.logged("cannot heal yet");
+  }
+  await cluster.start([late]);
+  await cluster.ready(cluster.members);
+  await expectSameKeys(cluster);
+});
+
+test("a log carries its history: it heals without a leader, and is refused next to data of another one", async () => {
+  const cluster = await startForTest(2, [...FLAGS, "--heal"]);
+  const member = cluster.member(0);
+  await fill(cluster, "key", 100);
+  await stopAll(cluster);
+  for (const path of [tableOf(member), `${member.dataDir}/member/history`]) await rm(path, { recursive: true });
+  await cluster.start();
+  await stopAll(cluster);
+
+  await rename(walOf(member), `${cluster.directory}/former-log`);
+  for (const { dataDir } of cluster.members) await rm(dataDir, { recursive: true });
+  await cluster.start();
+  await stopAll(cluster);
+  await rm(walOf(member), { recursive: true });
+  await rename(`${cluster.directory}/former-log`, walOf(member));
+  expect(await member.failToStart()).toContain("has another history");
+  expect((await run(quorate, ["inspect", "--json", member.dataDir])).stdout).toContain("has another history");
+});
+
+test("a hash or a backup that meets damage says so, and succeeds after the repair", async () => {
+  const cluster = await startForTest(2, [...FLAGS, "--scrub-interval=0"]);
+  const member = cluster.member(0);
+  await fill(cluster, "key", 100);
+  const before = await hashesOf(cluster);
+  await cluster.member(1).kill();
+  await flipInStore(member, 100);
+  await expect(cluster.client().unary(rpcs.MaintenanceHashKV, {})).rejects.toThrow("has damaged data");
+  const saved = await run(quorate, [
+    "snapshot",
+    "save",
+    `${cluster.directory}/backup`,
+    `--endpoints=${member.endpoint}`,
+  ]);
+  expect(saved.stderr).toContain("has damaged data");
+  await cluster.start([cluster.member(1)]);
+  await member.logged("repaired damaged data");
   expect(await hashesOf(cluster)).toEqual(before);
 });
 

@@ -84,7 +84,8 @@ class SecondFounding {
     const isBeforeIds = random.chance(0.4);
     for (const machine of this.#survivors) {
       machine.disk = (this.#before.cluster.machines[machine.number - 1] as Machine).disk.restart();
-      if (isBeforeIds) await machine.disk.remove(`/data/member/${HISTORY_FILE}`);
+      for (const folder of isBeforeIds ? ["member", "member/wal"] : [])
+        await machine.disk.remove(`/data/${folder}/${HISTORY_FILE}`);
     }
     world.note("fault", "lost disks of a majority", this.#emptied.map(({ number }) => `m${number}`).join());
     world.schedule(undefined, 0, "begin", () => void this.#phases().then(() => world.finish()));

@@ -41,7 +41,7 @@ export interface CopiesDeps {
   /** Those of the peers that may get copies. The default is all. */
   readonly members?: () => readonly AskPeer[];
   /** Undefined if this member has no store that others may copy. */
-  readonly integrity: () => Integrity | undefined;
+  readonly integrity: () => Pick<Integrity, "copyOf"> | undefined;
 }
 
 type Wanted = { readonly keys: readonly string[] } | { readonly from: number; readonly to: number };

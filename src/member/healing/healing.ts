@@ -171,7 +171,7 @@ class Healing {
     const config = this.#config;
     const { env, disk, createTransport } = this.#deps;
     const { nodeID: memberId, clusterID: clusterId } = ids;
-    const integrity = () => (repair.isDisputed ? undefined : repair.store?.integrity);
+    const integrity = () => (repair.isDisputed ? undefined : repair.rows);
     const copies = new Copies({
       env,
       disk,
@@ -234,8 +234,9 @@ class Healing {
     const refusals = await this.#askDonors(session, witnesses);
     if (refusals === undefined) return false;
     reasons.push(...answers.filter((answer) => typeof answer === "string"), ...refusals);
+    const isLeftOut = witnesses.length === 0 && this.#search.hasMetOtherHistory;
     const need = repair.neededIndex !== undefined ? "copies" : witnesses.length > 0 ? "majority" : "witness";
-    await this.#waiting.forPeers(reasons.join("; "), need, patchMs);
+    await this.#waiting.forPeers(reasons.join("; "), isLeftOut ? "history" : need, patchMs);
     return !isKnown && witnesses.length === 0 && !intake.isReceiving;
   }
 

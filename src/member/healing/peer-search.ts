@@ -22,6 +22,9 @@ export interface Witness {
 
 /** Finds the other members of the same history: those of --initial-cluster and of the own store, and all that they know. */
 export class PeerSearch {
+  /** In the last `ask`: whether a member had another history, and whether one was starting or healing. */
+  hasMetOtherHistory = false;
+  hasMetBusyMember = false;
   readonly #config: Config;
   readonly #deps: JoinDeps;
   readonly #urls: Set<string>;
@@ -86,6 +89,8 @@ export class PeerSearch {
 
   /** Asks all known URLs once. A text says why one is no witness. `known` are the ids in this member's log, if it has any. */
   ask(known?: WalMetadata): Promise<readonly (Witness | string)[]> {
+    this.hasMetOtherHistory = false;
+    this.hasMetBusyMember = false;
     return Promise.all([...this.#urls].map((url) => this.#askOne(url, known)));
   }
 
@@ -94,9 +99,13 @@ export class PeerSearch {
     let response: PeerResponse;
     try {
       response = await this.#deps.askPeer(url, "/members", ASK_MS);
+      this.hasMetBusyMember ||= response.status === 503;
+      if (response.status === 503) return `${url}: ${response.body.toString("utf8", 0, 200).trim()}`;
       found = parseMembersResponse(response);
     } catch (error) {
       if (!(error instanceof PeerCallError) && !(error instanceof StoredJsonError)) throw error;
+      // A member accepts connections while it reads its data, and answers later.
+      this.hasMetBusyMember ||= error instanceof PeerCallError && error.connected;
       return `${url}: no list of members (${error.message})`;
     }
     const { clusterId, members } = found;
@@ -107,6 +116,7 @@ export class PeerSearch {
     if (own !== undefined && own.clientURLs.length > 0) this.#acquaintances.add(url);
     else this.#acquaintances.delete(url);
     const conflict = this.#conflictWith(url, response);
+    this.hasMetOtherHistory ||= conflict !== undefined;
     if (conflict !== undefined) return conflict;
     for (const member of members) if (member !== own) for (const other of member.peerURLs) this.#urls.add(other);
     if (own === undefined) return `${url}: it has no member at ${this.#config.advertisePeerUrls.join()}`;

@@ -11,11 +11,14 @@ import { withTimeout } from "../../replica/timers.ts";
 import type { Member, MemberDeps } from "../member.ts";
 import { type HealingDeps, heal, OwnDataError } from "./healing.ts";
 import { PeerSearch } from "./peer-search.ts";
+import { Waiting } from "./waiting.ts";
 
 /** Former data is never deleted. A disk that is damaged this often needs a person, before the copies fill it. */
 const MAX_COPIES = 10;
 /** Repairs during one start. */
 const MAX_ROUNDS = 3;
+/** An empty member waits as long as others start or heal, and for this many further attempts. */
+const SILENT_ATTEMPTS = 4;
 /** A disk that hangs must not keep a damaged member running. */
 const MARK_MS = 2_000;
 
@@ -47,11 +50,11 @@ export class SelfHealing {
 
   /** Opens the data with `bootstrap`, after healing it if necessary. */
   async open(bootstrap: () => Promise<MemberData>, signal: AbortSignal): Promise<MemberData> {
-    let found = await this.#examine(bootstrap);
+    let found = await this.#examine(bootstrap, signal);
     // Damaged parts may have hidden another reason to heal.
     for (let round = 1; typeof found === "string"; round++) {
       const isPatched = await this.#heal(found, signal);
-      found = await (isPatched && round < MAX_ROUNDS ? this.#examine(bootstrap) : bootstrap());
+      found = await (isPatched && round < MAX_ROUNDS ? this.#examine(bootstrap, signal) : bootstrap());
     }
     this.#isOpen = true;
     if (found.machine.cluster.members().length > 1 && new PeerSearch(this.#config, this.#deps).isHopeless) {
@@ -101,7 +104,7 @@ export class SelfHealing {
   }
 
   /** Returns the data, or why it must be healed. */
-  async #examine(bootstrap: () => Promise<MemberData>): Promise<MemberData | string> {
+  async #examine(bootstrap: () => Promise<MemberData>, signal: AbortSignal): Promise<MemberData | string> {
     for (const mark of [MARKS.lostEntries, MARKS.damagedLog]) {
       if (await hasMark(this.#deps.disk, this.#config, mark))
         return "it found its data damaged or incomplete while it ran";
@@ -111,7 +114,8 @@ export class SelfHealing {
       data = await bootstrap();
     } catch (error) {
       if (isDamage(error)) return error.message;
-      if (error instanceof ConfigError && (await this.#hasLostItsDisk())) return "it has run before, and has no data";
+      if (error instanceof ConfigError && (await this.#hasLostItsDisk(signal)))
+        return "it has run before, and has no data";
       throw error;
     }
     if (!isNamedCorrupt(data)) return data;
@@ -119,11 +123,20 @@ export class SelfHealing {
     return "the alarm CORRUPT names it";
   }
 
-  /** The first start of a member fails early if the members have changed since --initial-cluster was written. */
-  async #hasLostItsDisk(): Promise<boolean> {
+  /** The first start of a member fails early if the members have changed since --initial-cluster was written, or heal too. */
+  async #hasLostItsDisk(signal: AbortSignal): Promise<boolean> {
     if ((await this.#deps.disk.list(memberDirOf(this.#config))).length > 0) return false;
-    const answers = await new PeerSearch(this.#config, this.#deps).ask();
-    return answers.some((answer) => typeof answer !== "string" && answer.own.clientURLs.length > 0);
+    const search = new PeerSearch(this.#config, this.#deps);
+    const waiting = new Waiting(this.#config, this.#deps, signal);
+    const isExisting = this.#config.initialClusterState === "existing" && !search.isHopeless;
+    for (let silent = 0; ; silent = search.hasMetBusyMember ? 0 : silent + 1) {
+      const answers = await search.ask();
+      const witnesses = answers.filter((answer) => typeof answer !== "string");
+      if (witnesses.length > 0 || !isExisting || silent === SILENT_ATTEMPTS) {
+        return witnesses.some(({ own }) => own.clientURLs.length > 0);
+      }
+      await waiting.forPeers(answers.join("; "), "witness");
+    }
   }
 
   /** Returns whether only damaged parts were replaced. */

@@ -1,4 +1,5 @@
 import type { Config } from "../../config/config.ts";
+import { HISTORY_ADVICE } from "../../datadir/history-text.ts";
 import { SnapshotRefusedError } from "../../peer/transport.ts";
 import type { Env } from "../../platform/env.ts";
 import type { Logger } from "../../platform/log.ts";
@@ -19,6 +20,7 @@ const ADVICE = {
   majority:
     "a majority of the voters must work without this member, unless other members have copies of all that is damaged. Start them, " +
     "with --heal if they are damaged too. If you have repaired the data of this member, start it without --heal",
+  history: HISTORY_ADVICE,
   copies: "start the other members, with --heal if they are damaged too. They need no leader",
   transfer: "see the log of the sending member, and check the disk of this one",
   room: "the disk of this member is full: free room for a second state store and one file of the log",
@@ -48,7 +50,7 @@ export class Waiting {
   }
 
   /** `attemptMs` is the time of the attempt that has failed. Attempts that read much are repeated less often. */
-  forPeers(reason: string, need: "witness" | "majority" | "copies", attemptMs = 0): Promise<void> {
+  forPeers(reason: string, need: "witness" | "majority" | "copies" | "history", attemptMs = 0): Promise<void> {
     const { electionMs } = this.#config;
     this.#log(reason, ADVICE[need]);
     return this.sleep(Math.min(Math.max(electionMs / 2, attemptMs), 2 * electionMs));
@@ -70,9 +72,10 @@ export class Waiting {
     }
   }
 
-  /** If the file system does not say, each pause takes its whole time. */
+  /** On the disks of store and log. If a file system does not say, each pause takes its whole time. */
   async #freeBytes(): Promise<number> {
-    return (await this.#deps.freeBytes?.(this.#config.dataDir).catch(() => 0)) ?? 0;
+    const free = async (directory: string) => (await this.#deps.freeBytes?.(directory).catch(() => 0)) ?? 0;
+    return (await free(this.#config.dataDir)) + (await free(this.#config.walDir));
   }
 
   #log(reason: string, advice: string): void {

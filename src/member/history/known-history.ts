@@ -1,5 +1,6 @@
-import { type History, type HistoryRecord, writeHistoryFile } from "../../datadir/history-file.ts";
-import type { HistoryDeps } from "../../datadir/own-history.ts";
+import type { History, HistoryRecord } from "../../datadir/history-file.ts";
+import { type HistoryDeps, writeOwnHistory } from "../../datadir/own-history.ts";
+import type { DataDirs } from "../../datadir/state-files.ts";
 import { NEW, UNNAMED } from "../../peer/history-claim.ts";
 import type { PeerHistory } from "../../peer/transport.ts";
 
@@ -7,14 +8,14 @@ import type { PeerHistory } from "../../peer/transport.ts";
 export class KnownHistory implements PeerHistory {
   onClaim: (peer: bigint, claim: string | undefined) => void = () => undefined;
   readonly #deps: HistoryDeps;
-  readonly #memberDir: string;
+  readonly #dirs: DataDirs;
   #record: HistoryRecord;
   #onDisk: HistoryRecord;
   #saving = Promise.resolve(true);
 
-  constructor(deps: HistoryDeps, memberDir: string, record: HistoryRecord) {
+  constructor(deps: HistoryDeps, dirs: DataDirs, record: HistoryRecord) {
     this.#deps = deps;
-    this.#memberDir = memberDir;
+    this.#dirs = dirs;
     this.#record = record;
     this.#onDisk = record;
   }
@@ -46,7 +47,7 @@ export class KnownHistory implements PeerHistory {
     this.#saving = this.#saving.then(async () => {
       const record = this.#record;
       try {
-        if (record !== this.#onDisk) await writeHistoryFile(this.#deps.disk, this.#memberDir, record);
+        if (record !== this.#onDisk) await writeOwnHistory(this.#deps.disk, this.#dirs, record);
         this.#onDisk = record;
       } catch (error) {
         this.#deps.log.warn({ error: String(error) }, "could not write the history file");

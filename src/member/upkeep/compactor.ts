@@ -1,5 +1,4 @@
 import type { Mvcc } from "../../../storage/mvcc/mvcc.ts";
-import { isStoreDamage } from "../../../storage/store/errors.ts";
 import { errors } from "../../api/errors.ts";
 import type { Env } from "../../platform/env.ts";
 import { nextTurn, Timers } from "../../replica/timers.ts";
@@ -121,7 +120,7 @@ export class Compactor {
       if (previous !== undefined) await storeHash(target, previous);
     } catch (error) {
       // The scrubber reports and repairs the damage. The compaction itself reads no rows.
-      if (!isStoreDamage(error)) throw error;
+      if (error !== errors.damagedData) throw error;
     }
     if (!(await this.#remove(target))) return;
     this.#finishedTarget = target;

@@ -1,5 +1,6 @@
 import { HASH_OF_NOTHING } from "../../../storage/mvcc/hash.ts";
 import type { Mvcc } from "../../../storage/mvcc/mvcc.ts";
+import { isStoreDamage } from "../../../storage/store/errors.ts";
 import { errors } from "../../api/errors.ts";
 
 export interface KvHash {
@@ -112,7 +113,7 @@ export class KvHashes {
     const { signal } = this.#stopping;
     const result = this.#last.then(() => {
       signal.throwIfAborted();
-      return work(signal);
+      return work(signal).catch((error: unknown) => Promise.reject(isStoreDamage(error) ? errors.damagedData : error));
     });
     // A failure is reported to its caller only, and does not affect the next request.
     this.#last = result.catch(() => undefined);

@@ -1,4 +1,5 @@
 import { createHash } from "node:crypto";
+import { isStoreDamage } from "../../../storage/store/errors.ts";
 import { errors } from "../../api/errors.ts";
 import type { Limits } from "../../config/limits.ts";
 import { OutgoingStore } from "../../datadir/store-file.ts";
@@ -72,7 +73,9 @@ export class Databases {
       async next() {
         await giveWay();
         signal.throwIfAborted();
-        const piece = await pieces?.next();
+        const piece = await pieces
+          ?.next()
+          .catch((error: unknown) => Promise.reject(isStoreDamage(error) ? errors.damagedData : error));
         signal.throwIfAborted();
         return piece?.value ?? undefined;
       },

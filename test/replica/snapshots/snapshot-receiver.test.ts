@@ -91,7 +91,7 @@ describe("a received snapshot", () => {
     expect(await receive(rowsOf())).toBeUndefined();
     expect(received.map(({ snapshot }) => snapshot.metadata)).toEqual([{ index: 25, term: 3, confState }]);
     const named = `${DIR}/state-0000000000000003-0000000000000019`;
-    expect(left()).toEqual([stateFiles(DIR).part, `${named}/000001.seg`, `${named}/table/rows`]);
+    expect(left()).toEqual([stateFiles(DIR).part, `${named}/000001.idx`, `${named}/000001.seg`, `${named}/table/rows`]);
   });
 
   test("is counted for its sender, and so is one that is refused", async () => {

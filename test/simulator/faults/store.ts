@@ -19,7 +19,7 @@ const OPERATIONS: Readonly<Record<StoreActivity, number>> = {
 };
 
 /** Errors of a defragmentation that a fault explains. If the member ends because of one, supervisor.ts judges that. */
-const EXPECTED = /\(simulated\)|server stopped|too many requests|too full to defragment|is damaged/;
+const EXPECTED = /\(simulated\)|server stopped|too many requests|too full to defragment|is damaged|has damaged data/;
 
 export class StoreTraps {
   /** The next member that begins one of these activities fails during it. */
