@@ -5,7 +5,7 @@ import { currentProgram } from "../program.ts";
 import type { Crashes } from "./crashes.ts";
 import { type Entries, flipLogBit, flipStoreBit } from "./flip-bits.ts";
 import type { Fault, Scene } from "./scene.ts";
-import { flipSpareBlock } from "./spare-copies.ts";
+import { flipSpareBlock, willHeal } from "./spare-copies.ts";
 
 /**
  * Returns the machines that may be damaged. They are always a minority of the voters in every possible membership,
@@ -71,7 +71,8 @@ export const damageFaults = {
     const { plan, cluster, random, counts } = scene;
     const { machines } = cluster;
     const isSound = machines.every(({ damage, life }) => damage === "none" && life?.isServing && !life.isStopping);
-    if (!plan.heals || plan.membership !== undefined || machines.length < 3 || !isSound) return;
+    if (!plan.heals || plan.membership !== undefined || machines.length < 3 || !isSound || !machines.every(willHeal))
+      return;
     const from = Math.max(...machines.map(({ life }) => life?.booted?.wal.firstIndex ?? 0)) + 1;
     const through = Math.min(...machines.map(({ life }) => life?.booted?.machine.appliedIndex ?? 0)) - 1;
     const indexes = random.shuffled(Array.from({ length: Math.max(0, through - from) }, (_, i) => from + i));

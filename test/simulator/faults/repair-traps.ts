@@ -2,7 +2,7 @@ import type { Life } from "../member-life.ts";
 import { markDamaged } from "./damage.ts";
 import { cut } from "./links.ts";
 import type { Scene } from "./scene.ts";
-import { flipSpareBlock } from "./spare-copies.ts";
+import { flipSpareBlock, willHeal } from "./spare-copies.ts";
 
 const CHANGES = ["create", "write", "sync", "rename", "remove", "removeTree", "syncDirectory"] as const;
 
@@ -34,7 +34,8 @@ const SECOND_FAULTS: Record<string, (scene: Scene, life: Life, peers: readonly L
   "damaged donor"(scene, _, peers) {
     const { plan, random, lasts } = scene;
     const [donor, ...others] = random.shuffled(peers.filter(({ machine }) => machine.damage === "none"));
-    if (donor?.isServing !== true || !plan.heals || plan.membership !== undefined) return false;
+    if (donor?.isServing !== true || !willHeal(donor.machine) || !plan.heals || plan.membership !== undefined)
+      return false;
     const place = flipSpareBlock(
       donor.machine,
       others.map(({ machine }) => machine),

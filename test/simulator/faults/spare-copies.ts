@@ -6,6 +6,11 @@ import type { Random } from "../random.ts";
 
 const STATE = "/data/member/state";
 
+/** A member with ten copies of former data refuses to heal, and each interrupted healing may add one. */
+export function willHeal({ copies }: Machine): boolean {
+  return copies < 5;
+}
+
 interface Block {
   readonly path: string;
   readonly at: number;
