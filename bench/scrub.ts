@@ -1,5 +1,5 @@
 /**
- * The cost of a scrub that never pauses, as a share of the processor time that put-1000 takes. That load uses all cores, so it loses
+ * The cost of the scrub during a pass, as a share of the processor time that put-1000 takes. That load uses all cores, so it loses
  * about the same share of its rate. The rates of two clusters differ by more than that, so they cannot show it.
  */
 import { tmpdir } from "node:os";
@@ -11,8 +11,9 @@ import { cpuMicroseconds } from "./process-costs.ts";
 import { type Servers, startServers } from "./servers.ts";
 import { CALL_KEYS, VALUE_BYTES, workloads } from "./workloads.ts";
 
-const ROUNDS = 8;
-const ROUND_SECONDS = 10;
+/** The first pass begins just after the load. It reads the store in the first rounds, and then the log. */
+const ROUNDS = 4;
+const ROUND_SECONDS = 30;
 const LOAD: MeasureOptions = {
   seconds: 5,
   warmUpSeconds: 2,
@@ -33,7 +34,7 @@ try {
     "the workload",
   );
   let loadCpu = 0;
-  for (const interval of ["0", "1ms"]) {
+  for (const interval of ["0", "1h"]) {
     const flags = [`--scrub-interval=${interval}`, "--corrupt-check-time=0"];
     const servers = await startServers("quorate", {
       members: 3,
@@ -47,6 +48,8 @@ try {
     console.log(`--scrub-interval=${interval}: ${Math.round(perSecond)} puts a second`);
     loadCpu = perSecond * cpuOfAll;
   }
+  // The members flush and collect garbage after the load.
+  await sleep(5_000);
   const shares: number[] = [];
   for (let round = 1; round <= ROUNDS; round++) {
     const before = clusters.map(cpuOf);
@@ -55,7 +58,9 @@ try {
     shares.push((100 * (withScrub - without)) / ROUND_SECONDS / loadCpu);
     console.log(`round ${round} of ${ROUNDS}: ${shares.at(-1)?.toFixed(2)} %`);
   }
-  console.log(`the scrub takes ${median(shares)?.toFixed(2)} % of the processor time of put-1000 (median)`);
+  console.log(
+    `the scrub takes ${median(shares)?.toFixed(2)} % of the processor time of put-1000 (median), at most ${Math.max(...shares).toFixed(2)} %`,
+  );
 } finally {
   await Promise.all(clusters.map((servers) => servers.end()));
 }

@@ -72,8 +72,8 @@ const defaults = {
   snapshotHoldMs: 300_000,
   /** Delay before the next attempt to send a snapshot after a failure. */
   snapshotRetryMs: 3_000,
-  /** The scrub reads 8 GiB in 35 minutes, and leaves nearly all of a slow disk to the log. */
-  scrubBytesPerSecond: 4 << 20,
+  /** The scrub reads the default quota in 35 minutes, with about half a percent of a core. */
+  scrubBytesPerSecond: 1 << 20,
   /** HashKV calls that wait. Only one hash is computed at a time. */
   pendingHashes: 64,
   /** Maintenance.Snapshot calls at a time. Each reads the whole store twice and keeps its disk space from being reclaimed. */

@@ -44,6 +44,8 @@ const MAX_RECEIVED_DIRECTORY_BYTES = 128 << 10;
 const SCAN_BYTES = 1 << 20;
 /** The scrub copies up to this many damaged blocks of a file from the page cache into memory. */
 const RESCUED_BLOCKS = 64;
+/** A step of the scrub has the size of this many writes, because opening its files costs more than checking one. */
+const SCRUBBED_WRITES = 4;
 /** After this many incompressible blocks, only one in this many is tried. That saves a third of the time of a write. */
 const UNCOMPRESSED_RUN = 16;
 
@@ -298,22 +300,22 @@ export class SegmentFile {
   /** Yields the blocks in the first `bytes` of the file, about `writeBytes` at a time. Rejects with DamageError. */
   async *blocks(bytes: number): AsyncGenerator<Buffer, void, undefined> {
     for (let block = 0; this.#offsets.at(block) < bytes; ) {
-      const end = this.#stepEnd(block, bytes);
+      const end = this.#stepEnd(block, bytes, this.#settings.writeBytes);
       const { chunk, intact } = await this.#read(this.#file, block, end);
       for (; block < end; block++) if (intact(block) === undefined) throw this.#damageOf(block);
       yield chunk;
     }
   }
 
-  #stepEnd(block: number, bytes: number): number {
+  #stepEnd(block: number, bytes: number, stepBytes: number): number {
     const offsets = this.#offsets;
-    return Math.max(block + 1, offsets.floor(Math.min(bytes, offsets.at(block) + this.#settings.writeBytes)));
+    return Math.max(block + 1, offsets.floor(Math.min(bytes, offsets.at(block) + stepBytes)));
   }
 
-  /** Checks about `writeBytes` on the disk from the block at this offset on, and completes the index file. Returns their size. */
+  /** Checks some blocks on the disk from the one at this offset on, and completes the index file. Returns their size. */
   async scrub(offset: number): Promise<number> {
     const first = this.#offsets.floor(offset);
-    const end = this.#stepEnd(first, this.bytes);
+    const end = this.#stepEnd(first, this.bytes, SCRUBBED_WRITES * this.#settings.writeBytes);
     const file = await this.#settings.disk.openUncached(this.#path);
     const { chunk, intact } = await this.#read(file ?? this.#file, first, end).finally(() => file?.close());
     let isWhole = true;

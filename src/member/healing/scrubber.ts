@@ -10,8 +10,6 @@ import { Timers } from "../../replica/timers.ts";
 
 /** The first pass comes soon, because it also writes the index files that a store of an earlier version lacks. */
 const FIRST_PASS_MS = 10_000;
-/** A byte of the log takes this many times the processor time of a byte of the store, because its records are small. */
-const LOG_COST = 4;
 /** A repair that fails is repeated after twice the time, up to this many election timeouts. */
 const MOST_PATIENCE = 60;
 
@@ -85,14 +83,11 @@ export class Scrubber implements Part {
     const { config, backend, observer } = this.#replica;
     const total = backend.inUseBytes + this.#deps.wal.segmentCount * config.walSegmentBytes;
     let done = 0;
-    for (const [steps, cost] of [
-      [backend.integrity.scrub(this.#warn), 1],
-      [this.#scrubLog(), LOG_COST],
-    ] as const) {
+    for (const steps of [backend.integrity.scrub(this.#warn), this.#scrubLog()]) {
       for await (const bytes of steps) {
         done += bytes;
         observer.scrubProgress = Math.min(done / total, 0.99);
-        if (!(await this.#pause((1_000 * cost * bytes) / config.limits.scrubBytesPerSecond))) return;
+        if (!(await this.#pause((1_000 * bytes) / config.limits.scrubBytesPerSecond))) return;
       }
     }
     observer.scrubProgress = 1;
