@@ -239,7 +239,7 @@ test("an empty member waits for others that heal", async () => {
     await member.logged("cannot heal yet");
   }
   await cluster.start([late]);
-  await cluster.ready(cluster.members);
+  await cluster.ready([...cluster.members]);
   await expectSameKeys(cluster);
 });
 
