@@ -57,6 +57,8 @@ export interface RunResult {
 const FAULTS_FROM_MS = 2_000;
 /** After the faults, every running member must serve requests within this time plus the necessary election timeouts. */
 const RECOVERY_MS = 30_000;
+/** The majority may need a new member, which asks for the members and the history, and gets a snapshot. */
+const JOINING_ROUND_TRIPS = 20;
 /** The turns of the event loop between two entries that a follower with tiny limits receives. */
 const TURNS_AN_ENTRY = 10;
 const POLL_MS = 50;
@@ -230,10 +232,11 @@ class Run {
           () => isOut() || appliedBy(machine) >= goal,
           () => `healed, and member ${number} is at ${appliedBy(machine)} of ${goal} after ${patienceMs} ms`,
         );
-        const wrote = await this.#workload.writeOne(number, RECOVERY_MS);
-        const read = wrote && (await this.#workload.readAll(number, RECOVERY_MS));
+        const servingMs = RECOVERY_MS + JOINING_ROUND_TRIPS * 2 * distanceMsOf(this.simulation.plan);
+        const wrote = await this.#workload.writeOne(number, servingMs);
+        const read = wrote && (await this.#workload.readAll(number, servingMs));
         if (read || isOut()) return;
-        fail("liveness", `healed, and member ${number} serves no ${wrote ? "read" : "write"} for ${RECOVERY_MS} ms`);
+        fail("liveness", `healed, and member ${number} serves no ${wrote ? "read" : "write"} for ${servingMs} ms`);
       }),
     );
   }
