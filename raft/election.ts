@@ -311,6 +311,7 @@ export function handleVoteRequest(raft: Raft, message: VoteRequest): void {
   const granted = free && hasAll && isUpToDate(raft.log, message.index, message.logTerm);
   if (message.type === "MsgPreVote") {
     answerPrevote(raft, message, granted);
+    if (granted) standBack(raft, message);
     if (!isUpToDate(raft.log, message.index, message.logTerm)) campaignEarly(raft);
     return;
   }
@@ -352,6 +353,20 @@ function yieldToRival(raft: Raft, { type, from, term, index, logTerm }: VoteRequ
   if (from >= raft.id || !isUpToDate(raft.log, index, logTerm)) return;
   raft.yields = true;
   raft.electionTimeoutTicks = 2 * raft.config.electionTicks;
+}
+
+/**
+ * Two pre-candidates whose requests cross would both win the pre-vote and split the vote. Random timeouts hardly prevent
+ * that if a round trip takes almost an election timeout. So the one with the higher id gives up this attempt. It does so
+ * once for each term, because the other may be unable to win.
+ */
+function standBack(raft: Raft, { from, term }: VoteRequest): void {
+  if (raft.role !== "precandidate" || from >= raft.id || term !== raft.term + 1 || raft.stoodBackFor === term) return;
+  raft.stoodBackFor = term;
+  const { electionElapsed, electionTimeoutTicks } = raft;
+  becomeFollower(raft, raft.term, NONE);
+  raft.electionElapsed = electionElapsed;
+  raft.electionTimeoutTicks = electionTimeoutTicks;
 }
 
 /**

@@ -43,6 +43,8 @@ export interface Raft {
   electionTimeoutTicks: number;
   /** Whether this candidate leaves the next timeout to a competing candidate. See yieldToRival in election.ts. */
   yields: boolean;
+  /** The last term that this member left to a competing pre-candidate. See standBack in election.ts. */
+  stoodBackFor: number;
   /** Whether this pre-candidate asks again at each tick, because the others may notice the loss of the leader later. */
   repeatsPrevote: boolean;
   /** The value of the last input `fitness`. */
@@ -139,6 +141,7 @@ export function createRaft(config: RaftConfig, restored: Restored): Raft {
     lostInTerm: 0,
     electionTimeoutTicks: 0,
     yields: false,
+    stoodBackFor: 0,
     repeatsPrevote: false,
     isFit: true,
     votes: new Map(),
