@@ -8,6 +8,7 @@ import type { Diagnosis, Problem } from "./diagnosis.ts";
 import { type Evidence, evidenceOf, type Sample } from "./evidence.ts";
 import type { DoctorOptions } from "./options.ts";
 import { isNothingReachable } from "./rules/addresses.ts";
+import { HANG_WINDOW_MS } from "./rules/pace.ts";
 import { Surveyor } from "./survey.ts";
 import { HOUR_MS, MINUTE_MS } from "./wording.ts";
 
@@ -94,10 +95,12 @@ export class Doctor {
     // Without rates, a member that has long been paused can seem alive.
     const alive = evidence.members.filter(({ isAlive, vitals }) => vitals !== undefined || (isAlive && hasRates));
     this.#alive = new Set(alive.map(({ id }) => id));
-    // One sample for each minute is enough, and the last one.
+    // One sample for each minute is enough, and those that tell a slow disk from one that hangs.
     const minuteOf = (sample: Sample | undefined): number => Math.floor((sample?.at ?? 0) / MINUTE_MS);
     this.#history = [
-      ...history.filter((sample, i) => at - sample.at < HOUR_MS && minuteOf(sample) !== minuteOf(history[i - 1])),
+      ...history.filter(
+        (sample, i) => at - sample.at < (minuteOf(sample) === minuteOf(history[i - 1]) ? HANG_WINDOW_MS : HOUR_MS),
+      ),
       { at, vitals: new Map(evidence.answering.map(({ id, vitals }) => [id, vitals])) },
     ];
     return { evidence: { ...evidence, lostAt: this.#lostAt }, hasRates };

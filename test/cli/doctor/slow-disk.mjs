@@ -1,12 +1,12 @@
 /**
- * Loaded into a member with NODE_OPTIONS=--import. Writes and syncs of files take half a second while a file exists that has
- * the name of the data directory and the ending ".slow".
+ * Loaded into a member with NODE_OPTIONS=--import. Writes and syncs of files take longer than the gap between two surveys
+ * while a file exists that has the name of the data directory and the ending ".slow".
  */
 import fs from "node:fs";
 import { syncBuiltinESMExports } from "node:module";
 import { setTimeout as sleep } from "node:timers/promises";
 
-const DELAY_MS = 500;
+const DELAY_MS = 1_200;
 const FLAG = "--data-dir=";
 const marker = `${process.argv.find((word) => word.startsWith(FLAG))?.slice(FLAG.length)}.slow`;
 const { write } = fs;
