@@ -213,9 +213,6 @@ function Missing({ name, state }: { readonly name: string; readonly state: KeySt
       </p>
       <ErrorNote error={old.error} retry={old.reload} />
       {version && shown && <Editor text={shown.text} format={shown.format} label="Last value" />}
-      {!isDeleted && (
-        <Await loaded={pages.loaded}>{(all) => all.at(-1)?.next !== 0 && <PastEnd pages={pages} />}</Await>
-      )}
       <JobStatus job={job} />
       <div class="actions">
         <Button
@@ -227,6 +224,10 @@ function Missing({ name, state }: { readonly name: string; readonly state: KeySt
           <Button label="Restore" class="primary" onClick={() => job.run(() => restore(name, last.readAt, 0))} />
         )}
       </div>
+      {/* Below the buttons, which must not move when the search ends. */}
+      {!isDeleted && (
+        <Await loaded={pages.loaded}>{(all) => all.at(-1)?.next !== 0 && <PastEnd pages={pages} />}</Await>
+      )}
     </>
   );
 }
