@@ -8,8 +8,8 @@ COPY package.json package-lock.json ./
 RUN npm ci --no-audit --no-fund
 COPY . .
 ARG QUORATE_COMMIT
-RUN export QUORATE_COMMIT="${QUORATE_COMMIT:-$(sh scripts/head-commit.sh)}" && \
-    npm run build && node scripts/executable.mjs /image/usr/local/bin
+RUN export QUORATE_COMMIT="${QUORATE_COMMIT:-$(sh scripts/build/head-commit.sh)}" && \
+    npm run build && node scripts/build/executable.mjs /image/usr/local/bin
 # The other names are hard links, because `docker cp` copies a symbolic link instead of the program. With native/ next to it,
 # the program unpacks nothing. Files keep the mode that they had in the clone, which may be for their owner only.
 WORKDIR /image

@@ -9,9 +9,9 @@ import { readFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { resolve } from "node:path";
 import { parseArgs } from "node:util";
-import { type Cluster, quorate, startAll, startCluster } from "../test/e2e/cluster.ts";
-import { hasEtcdctl } from "../test/e2e/etcdctl.ts";
-import { Certificates, createSecureCluster } from "../test/e2e/secure-cluster.ts";
+import { type Cluster, quorate, startAll, startCluster } from "../test/support/cluster.ts";
+import { hasEtcdctl } from "../test/support/etcdctl.ts";
+import { Certificates, createSecureCluster } from "../test/support/secure-cluster.ts";
 import { machine } from "./machine.ts";
 
 const GOAL = 3;
@@ -22,7 +22,8 @@ const { values, positionals } = parseArgs({
 });
 const runs = Number(values.runs);
 if (!Number.isSafeInteger(runs) || runs < 1) throw new Error(`--runs must be a positive number, not ${values.runs}`);
-if (!hasEtcdctl) throw new Error("etcdctl must be on the PATH: on Debian, scripts/install-etcd.sh downloads it");
+if (!hasEtcdctl)
+  throw new Error("etcdctl must be on the PATH: on Debian, scripts/install/install-etcd.sh downloads it");
 const programs = ["etcdctl", ...(positionals.length > 0 ? positionals.map((path) => resolve(path)) : [quorate])];
 
 function run(program: string, cluster: Cluster, line: string): void {

@@ -16,11 +16,11 @@ import { parseArgs } from "node:util";
 import WebSocket from "ws";
 import { PutRequest, type RequestOp } from "../proto/generated/etcdserverpb.ts";
 import { rpcs } from "../proto/generated/services.ts";
-import type { ApiClient } from "../test/e2e/client.ts";
-import { Cluster, memberAt, quorate } from "../test/e2e/cluster.ts";
-import { etcdBinary } from "../test/e2e/etcdctl.ts";
-import { freePorts } from "../test/ports.ts";
-import { launchChromium } from "../test/report/chromium.ts";
+import { launchChromium } from "../test/support/chromium.ts";
+import type { ApiClient } from "../test/support/client.ts";
+import { Cluster, memberAt, quorate } from "../test/support/cluster.ts";
+import { etcdBinary } from "../test/support/etcdctl.ts";
+import { freePorts } from "../test/support/ports.ts";
 import { machine } from "./machine.ts";
 
 const TARGETS = { ms: 1_000, megabytes: 300, ratio: 1.2 };

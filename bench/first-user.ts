@@ -1,5 +1,5 @@
 import { rpcs } from "../proto/generated/services.ts";
-import { ApiClient } from "../test/e2e/client.ts";
+import { ApiClient } from "../test/support/client.ts";
 import type { Servers } from "./servers.ts";
 
 /** bcrypt takes a while on a busy machine, and each member applies the user. */

@@ -13,10 +13,10 @@ import { parseArgs, promisify } from "node:util";
 import { encode } from "../proto/codec.ts";
 import * as pb from "../proto/generated/etcdserverpb.ts";
 import { rpcs } from "../proto/generated/services.ts";
-import { ApiClient } from "../test/e2e/client.ts";
-import { type MemberProcess, memberAt, quorate } from "../test/e2e/cluster.ts";
-import { etcdBinary } from "../test/e2e/etcdctl.ts";
-import { freePorts } from "../test/ports.ts";
+import { ApiClient } from "../test/support/client.ts";
+import { type MemberProcess, memberAt, quorate } from "../test/support/cluster.ts";
+import { etcdBinary } from "../test/support/etcdctl.ts";
+import { freePorts } from "../test/support/ports.ts";
 import { closeAll } from "./begin-load.ts";
 import { call } from "./call.ts";
 import { startLoop, told } from "./closed-loop.ts";
@@ -204,7 +204,7 @@ async function runPart(name: string): Promise<void> {
   try {
     for (const [column, [program, binary]] of programs.entries()) {
       if (binary === undefined)
-        throw new Error("etcd must be on the PATH: on Debian, scripts/install-etcd.sh downloads it");
+        throw new Error("etcd must be on the PATH: on Debian, scripts/install/install-etcd.sh downloads it");
       const directory = await mkdtemp(join(tmpdir(), "quorate-bench-"));
       const member = await newMember(directory, binary, "first");
       const note = (what: string, figure: number): void => {

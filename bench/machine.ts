@@ -2,8 +2,8 @@
 import { spawnSync } from "node:child_process";
 import { statfsSync } from "node:fs";
 import { cpus, loadavg, release, totalmem, type } from "node:os";
-import { root } from "../test/e2e/cluster.ts";
-import { etcdVersion } from "../test/e2e/etcdctl.ts";
+import { root } from "../test/support/cluster.ts";
+import { etcdVersion } from "../test/support/etcdctl.ts";
 
 export interface Machine {
   readonly cpu: string;

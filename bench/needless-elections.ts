@@ -7,7 +7,7 @@ import { spawn } from "node:child_process";
 import { setTimeout as sleep } from "node:timers/promises";
 import { parseArgs } from "node:util";
 import { rpcs } from "../proto/generated/services.ts";
-import { type Cluster, quorate, startCluster } from "../test/e2e/cluster.ts";
+import { type Cluster, quorate, startCluster } from "../test/support/cluster.ts";
 import { closeAll } from "./begin-load.ts";
 import { startLoop, told } from "./closed-loop.ts";
 import { openRaw } from "./lane.ts";

@@ -1,6 +1,6 @@
 import { setTimeout as sleep } from "node:timers/promises";
 import { rpcs } from "../proto/generated/services.ts";
-import type { ApiClient } from "../test/e2e/client.ts";
+import type { ApiClient } from "../test/support/client.ts";
 
 // Hundreds of puts fail at once when the leader changes. Their stack traces would block this process, and count as an outage.
 Error.stackTraceLimit = 0;

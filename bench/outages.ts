@@ -8,11 +8,11 @@ import { tmpdir } from "node:os";
 import { setTimeout as sleep } from "node:timers/promises";
 import { parseArgs } from "node:util";
 import { rpcs } from "../proto/generated/services.ts";
-import { type Cluster, type MemberProcess, quorate, startCluster } from "../test/e2e/cluster.ts";
-import { type Relay, withDistantCluster } from "../test/e2e/distant-cluster.ts";
-import { etcdBinary } from "../test/e2e/etcdctl.ts";
-import { hangDisk, MAY_HANG } from "../test/e2e/hanging-disk.ts";
-import { until } from "../test/e2e/until.ts";
+import { type Cluster, type MemberProcess, quorate, startCluster } from "../test/support/cluster.ts";
+import { type Relay, withDistantCluster } from "../test/support/distant-cluster.ts";
+import { etcdBinary } from "../test/support/etcdctl.ts";
+import { hangDisk, MAY_HANG } from "../test/support/hanging-disk.ts";
+import { until } from "../test/support/until.ts";
 import { machine } from "./machine.ts";
 import { OutageClient } from "./outage-client.ts";
 
@@ -123,7 +123,7 @@ for (const name of positionals.length > 0 ? positionals : Object.keys(FAULTS)) {
     // The disk of a static program cannot be made to hang from the outside.
     if (name === "disk-hangs" && program === "etcd") continue;
     if (binary === undefined)
-      throw new Error("etcd must be on the PATH: on Debian, scripts/install-etcd.sh downloads it");
+      throw new Error("etcd must be on the PATH: on Debian, scripts/install/install-etcd.sh downloads it");
     const done: OutageClient[] = [];
     await FAULTS[name]?.(binary, async (cluster, strike) => {
       while (done.length < rounds) {

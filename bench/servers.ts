@@ -2,11 +2,11 @@
 import { mkdtemp } from "node:fs/promises";
 import { join } from "node:path";
 import { setTimeout as pause } from "node:timers/promises";
-import { engineFlags } from "../scripts/engine-flags.ts";
-import { ApiClient } from "../test/e2e/client.ts";
-import { Cluster, MemberProcess, memberAt, quorate } from "../test/e2e/cluster.ts";
-import { etcdBinary } from "../test/e2e/etcdctl.ts";
-import { freePorts } from "../test/ports.ts";
+import { engineFlags } from "../scripts/cluster/engine-flags.ts";
+import { ApiClient } from "../test/support/client.ts";
+import { Cluster, MemberProcess, memberAt, quorate } from "../test/support/cluster.ts";
+import { etcdBinary } from "../test/support/etcdctl.ts";
+import { freePorts } from "../test/support/ports.ts";
 
 export type Maker = "quorate" | "etcd" | "other";
 

@@ -4,7 +4,7 @@
  */
 import { existsSync } from "node:fs";
 import { join } from "node:path";
-import { quorate } from "../test/e2e/cluster.ts";
+import { quorate } from "../test/support/cluster.ts";
 import { createLogin } from "./first-user.ts";
 import { median } from "./judge.ts";
 import { type MeasureOptions, measure, type Run, startGenerator } from "./measure.ts";

@@ -1,5 +1,5 @@
 #!/bin/sh
-# Prints the flags with which bin/quorate starts Node for a member. src/platform/engine-flags.ts has their reasons.
+# Prints the flags with which bin/quorate starts Node for a member. src/platform/process/engine-flags.ts has their reasons.
 case $0 in */*) program=${0%/*} ;; *) program=. ;; esac
 program=$program/../dist/program/engine-flags.js
 # Without a build, bin/quorate says what to do.

@@ -32,7 +32,7 @@ is_protected() {
   done
 }
 
-# The Node that has built this clone (scripts/stamp.mjs), and the one beside a global installation of npm.
+# The Node that has built this clone (scripts/build/stamp.mjs), and the one beside a global installation of npm.
 builder=
 [ ! -r "$root/dist/node-path" ] || read -r builder <"$root/dist/node-path"
 installer=

@@ -6,7 +6,7 @@ set -euo pipefail
 name=${1:-quorate-base}
 root=$(cd "$(dirname "$0")/.." && pwd)
 fail() { echo "base-image: $*" >&2; exit 1; }
-. "$root/scripts/debian.sh"
+. "$root/scripts/install/debian.sh"
 [ "$(id -u)" = 0 ] || fail "debootstrap needs root; or pull an image with Node and name it with BASE_IMAGE=..."
 command -v debootstrap >/dev/null || fail "debootstrap is missing: apt-get install debootstrap"
 docker info >/dev/null 2>&1 || fail "no Docker engine answers"

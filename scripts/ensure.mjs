@@ -53,14 +53,14 @@ export const canRun = (program, word = "--version") =>
   spawnSync(program, [word], { stdio: "ignore" }).error === undefined;
 
 /**
- * Runs scripts/install-NAME.sh if `file` does not exist in .tools/. The scripts unpack Debian's packages, so this works only on
+ * Runs scripts/install/install-NAME.sh if `file` does not exist in .tools/. The scripts unpack Debian's packages, so this works only on
  * Debian. Returns whether the file exists afterwards.
  */
 export function fetchTool(name, file, purpose) {
   const path = join(root, ".tools", file);
   if (!existsSync(path) && existsSync("/etc/debian_version")) {
-    say(`fetching ${purpose} (scripts/install-${name}.sh)`);
-    spawnSync(join(root, "scripts", `install-${name}.sh`), { stdio: ["ignore", "ignore", "inherit"] });
+    say(`fetching ${purpose} (scripts/install/install-${name}.sh)`);
+    spawnSync(join(root, "scripts", "install", `install-${name}.sh`), { stdio: ["ignore", "ignore", "inherit"] });
   }
   return existsSync(path);
 }
@@ -91,7 +91,7 @@ export function ensurePrometheus() {
   if (!canRun("prometheus")) say("prometheus is not on PATH: the test of the alert rules will be SKIPPED");
 }
 
-/** test/report/chromium.ts looks for the result in .tools/. */
+/** test/support/chromium.ts looks for the result in .tools/. */
 export function ensureChromium() {
   const { CHROMIUM_BIN } = process.env;
   if (CHROMIUM_BIN && !canRun(CHROMIUM_BIN)) fail(`CHROMIUM_BIN: cannot run ${CHROMIUM_BIN}`);

@@ -3,4 +3,4 @@
 set -euo pipefail
 root=$(cd "$(dirname "$(readlink -f "$0")")/.." && pwd)
 node -e 'import(process.argv[1]).then(({ ensure }) => ensure())' "$root/scripts/ensure.mjs" >&2
-exec node "$root/dist/scripts/kill-leader.js" "$@"
+exec node "$root/dist/scripts/cluster/kill-leader.js" "$@"

@@ -10,9 +10,9 @@ import { mkdtempSync, readdirSync, readFileSync, rmSync, writeFileSync } from "n
 import { tmpdir } from "node:os";
 import { dirname, join } from "node:path";
 import { parseArgs } from "node:util";
+import { NATIVE_NOTICES, nativeFileOf } from "./build/executable.mjs";
+import { NATIVE } from "./build/modules.mjs";
 import { root } from "./ensure.mjs";
-import { NATIVE_NOTICES, nativeFileOf } from "./executable.mjs";
-import { NATIVE } from "./modules.mjs";
 
 /** The path of a source file in a panic message. Crates that the standard library uses are in rust/deps. */
 const SOURCE_PATH = /(registry\/src\/[\w.-]+|rust\/deps)\/([\w-]+?)-(\d+\.\d+\.\d+[\w.+-]*)\//g;

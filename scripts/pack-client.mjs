@@ -5,13 +5,13 @@
  */
 import { copyFileSync, mkdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { dirname, join, resolve } from "node:path";
+import { library } from "./build/modules.mjs";
+import { typesOf } from "./build/types.mjs";
 import { ensure, root, run } from "./ensure.mjs";
-import { library } from "./modules.mjs";
-import { typesOf } from "./types.mjs";
 
 ensure();
 // It needs esbuild, which a fresh clone has only now.
-const { joinAsCommonJs } = await import("./join.mjs");
+const { joinAsCommonJs } = await import("./build/join.mjs");
 
 const modules = { client: library.client, "message-pack": library["message-pack"] };
 const folder = join(root, "dist", "quorate-client");

@@ -1,5 +1,5 @@
 /**
- * Makes the pictures of report pages in docs/. It needs chromium (scripts/install-chromium.sh).
+ * Makes the pictures of report pages in docs/. It needs chromium (scripts/install/install-chromium.sh).
  *
  *     npx tsx scripts/report-picture.ts simulation [FIRST_SEED]
  *     npx tsx scripts/report-picture.ts chaos DIRECTORY_OF_A_ROUND
@@ -9,9 +9,9 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { fileURLToPath, pathToFileURL } from "node:url";
 import { writeChaosReport } from "../test/chaos/report.ts";
-import { launchChromium } from "../test/report/chromium.ts";
 import { failingSeed } from "../test/report/planted.ts";
 import { writeSeedPage } from "../test/simulator/seed-page.ts";
+import { launchChromium } from "../test/support/chromium.ts";
 
 const MUTANT = "read-index-without-quorum";
 const WIDTH = 1_200;

@@ -8,7 +8,7 @@ root=$(cd "$(dirname "$0")/.." && pwd)
 tools=$root/.tools/docker
 fail() { echo "with-engine: $*" >&2; exit 1; }
 say() { echo "with-engine: $*" >&2; }
-. "$root/scripts/debian.sh"
+. "$root/scripts/install/debian.sh"
 [ $# -gt 0 ] || fail "usage: scripts/with-engine.sh COMMAND..."
 mkdir -p "$tools"
 

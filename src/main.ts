@@ -3,8 +3,8 @@ import { isSea } from "node:sea";
 import { isatty } from "node:tty";
 import type { ClientDeps, Stores } from "./cli/subcommand.ts";
 import { subcommandOf } from "./cli/subcommands.ts";
-import { type Ending, endProcess } from "./platform/ending.ts";
-import { nameProcess } from "./platform/process-name.ts";
+import { type Ending, endProcess } from "./platform/process/ending.ts";
+import { nameProcess } from "./platform/process/process-name.ts";
 
 /** What a shell reports for a process that SIGPIPE has ended. */
 const SIGPIPE_EXIT = 141;
@@ -49,7 +49,7 @@ async function loadStores(): Promise<Stores> {
     await Promise.all([
       import("../storage/disk/node-disk.ts"),
       import("../storage/store/level-backend.ts"),
-      import("./clients/rpc/grpc-state-source.ts"),
+      import("./client-port/rpc/grpc-state-source.ts"),
     ]);
   return { disk, readOnlyDisk, openSource, openBackend: (path) => openLevelBackend(path) };
 }

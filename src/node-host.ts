@@ -5,9 +5,9 @@ import { nodeDisk } from "../storage/disk/node-disk.ts";
 import { hasOpenFilesIn, lockHolder } from "../storage/disk/node-lock.ts";
 import { withoutSync } from "../storage/disk/unsynced-disk.ts";
 import { openLevelBackend } from "../storage/store/level-backend.ts";
-import { MemberPorts } from "./clients/member-ports.ts";
-import { withCertificateMetrics } from "./clients/metrics/certificate-metrics.ts";
-import type { ReadMetrics } from "./clients/metrics/process-metrics.ts";
+import { MemberPorts } from "./client-port/member-ports.ts";
+import { withCertificateMetrics } from "./client-port/metrics/certificate-metrics.ts";
+import type { ReadMetrics } from "./client-port/metrics/process-metrics.ts";
 import type { Config } from "./config/config.ts";
 import { ConfigError } from "./config/flag-values.ts";
 import { DataWatch } from "./datadir/data-watch.ts";
@@ -20,15 +20,15 @@ import { PeerHttpClient } from "./peer/http-client.ts";
 import { openPeerTransport } from "./peer/http-transport.ts";
 import { DEFAULT_PEER_LIMITS, timeoutsFor } from "./peer/limits.ts";
 import { NameLookup } from "./peer/name-lookup.ts";
-import { forDistance } from "./platform/distance.ts";
 import type { Env } from "./platform/env.ts";
-import { heapLimitBytes } from "./platform/heap-limit.ts";
-import { KeptPorts } from "./platform/kept-ports.ts";
-import { openAhead } from "./platform/listener.ts";
-import type { Logger } from "./platform/log.ts";
+import type { Logger } from "./platform/logging/log.ts";
+import { Observer } from "./platform/metrics/observer.ts";
+import { forDistance } from "./platform/network/distance.ts";
+import { KeptPorts } from "./platform/network/kept-ports.ts";
+import { openAhead } from "./platform/network/listener.ts";
 import { createNodeEnv } from "./platform/node-env.ts";
-import { Observer } from "./platform/observer.ts";
-import { type ConnectionRoom, connectionRoom, openFilesLimit } from "./platform/open-files.ts";
+import { heapLimitBytes } from "./platform/process/heap-limit.ts";
+import { type ConnectionRoom, connectionRoom, openFilesLimit } from "./platform/process/open-files.ts";
 import { warnOfExpiries } from "./platform/tls/expiry.ts";
 import { createMissingCertificate } from "./platform/tls/self-signed.ts";
 import type { TlsConfig } from "./platform/tls/tls-config.ts";
@@ -187,8 +187,8 @@ async function openTokenSigner({ authToken }: Config): Promise<TokenSigner | und
 /** Only a new member needs these modules. */
 async function discoverMembers(config: Config, env: Env, log: Logger): Promise<Config> {
   const { discover } = await import("./datadir/discovery/discover.ts");
-  const { resolveService } = await import("./platform/service-records.ts");
-  const { GrpcRegistry } = await import("./clients/rpc/grpc-registry.ts");
+  const { resolveService } = await import("./platform/network/service-records.ts");
+  const { GrpcRegistry } = await import("./client-port/rpc/grpc-registry.ts");
   return await discover(config, {
     env,
     log,

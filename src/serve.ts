@@ -1,16 +1,16 @@
 import { readFileSync } from "node:fs";
 import { codeOf } from "../storage/is-error.ts";
-import { createProcessMetrics } from "./clients/metrics/process-metrics.ts";
+import { createProcessMetrics } from "./client-port/metrics/process-metrics.ts";
 import { configAgain, configOf } from "./config/command-line.ts";
 import type { Config } from "./config/config.ts";
 import { heal } from "./member/healing/healing.ts";
 import type { Host } from "./member/life.ts";
 import { logStart, MemberRunner } from "./member/runner.ts";
 import { createNodeHost } from "./node-host.ts";
-import { type Ending, endProcess } from "./platform/ending.ts";
-import { openLog } from "./platform/log-outputs.ts";
-import type { PinoLog } from "./platform/log-pino.ts";
-import { ServiceManager } from "./platform/service-manager.ts";
+import { openLog } from "./platform/logging/log-outputs.ts";
+import type { PinoLog } from "./platform/logging/log-pino.ts";
+import { type Ending, endProcess } from "./platform/process/ending.ts";
+import { ServiceManager } from "./platform/process/service-manager.ts";
 
 const LOG_FLUSH_MS = 2_000;
 

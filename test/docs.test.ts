@@ -3,9 +3,9 @@ import { existsSync, readFileSync } from "node:fs";
 import { dirname, join } from "node:path";
 import { describe, expect, test } from "vitest";
 import { parseConfig } from "../src/config/config.ts";
-import { anchorsOf } from "./anchors.ts";
-import { root } from "./e2e/cluster.ts";
-import { blockOf, blocks, PAGES } from "./e2e/readme-session.ts";
+import { anchorsOf } from "./support/anchors.ts";
+import { root } from "./support/cluster.ts";
+import { blockOf, blocks, PAGES } from "./support/readme-session.ts";
 
 /** The first line of each block of commands in the manual, and the test that runs these commands. */
 const BLOCKS: Readonly<Record<string, string>> = {
@@ -14,7 +14,7 @@ const BLOCKS: Readonly<Record<string, string>> = {
   "export ETCDCTL_ENDPOINTS=127.0.0.1:2379,127.0.0.1:22379,127.0.0.1:32379": "test/e2e/readme.long.test.ts",
   "npm ci && npm run build": "test/e2e/readme.long.test.ts",
   "curl http://127.0.0.1:2379/readyz": "test/e2e/readme.long.test.ts",
-  "npm run release": "scripts/test-release.sh",
+  "npm run release": "scripts/test/test-release.sh",
   "sudo apt install ./release/quorate_*.deb": "test/release/package.test.ts",
   "sudo dpkg --force-confold --install release/quorate_*.deb": "test/release/package.test.ts",
   "cd release && sha256sum --check quorate-*.tar.gz.sha256": "test/release/archive.test.ts",
@@ -24,9 +24,9 @@ const BLOCKS: Readonly<Record<string, string>> = {
   "scripts/base-image.sh": "test/docker/chaos.test.ts",
   // These tests use other ports, files and flags.
   'openssl req -x509 -newkey rsa:2048 -nodes -days 3650 -subj "/CN=quorate CA" -keyout ca.key -out ca.crt':
-    "test/tls/certificates.ts",
+    "test/support/certificates.ts",
   "openssl req -x509 -newkey rsa:2048 -nodes -days 365 -subj /CN=client -CA ca.crt -CAkey ca.key \\":
-    "test/tls/certificates.ts",
+    "test/support/certificates.ts",
   "bin/quorate --listen-client-urls https://127.0.0.1:2379 --advertise-client-urls https://127.0.0.1:2379 \\":
     "test/e2e/tls.test.ts",
   "bin/quorate --listen-client-urls https://127.0.0.1:2379 --advertise-client-urls https://127.0.0.1:2379 --auto-tls":
@@ -34,7 +34,7 @@ const BLOCKS: Readonly<Record<string, string>> = {
   "ETCDCTL_ENDPOINTS=https://127.0.0.1:2379 etcdctl --cacert ca.crt --cert client.crt --key client.key put k v":
     "test/e2e/tls.test.ts",
   "openssl req -x509 -newkey rsa:2048 -nodes -days 365 -subj /CN=root -CA ca.crt -CAkey ca.key \\":
-    "test/tls/certificates.ts",
+    "test/support/certificates.ts",
   "ETCDCTL_ENDPOINTS=https://127.0.0.1:2379 etcdctl --cacert ca.crt --cert root.crt --key root.key endpoint status":
     "test/e2e/no-majority.long.test.ts",
   "bin/quorate --adopt-etcd --name infra1 --data-dir /var/lib/etcd \\": "test/e2e/adoption.long.test.ts",

@@ -7,7 +7,7 @@ import {
   sectionOf,
   testFiles,
   testNames,
-} from "../scripts/fact-coverage.ts";
+} from "../scripts/test/fact-coverage.ts";
 
 /** Numbers below the highest of their section that nobody has. */
 function gaps(ids: readonly string[]): string[] {

@@ -3,7 +3,7 @@ import { readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { fileURLToPath } from "node:url";
 import { describe, expect, test } from "vitest";
-import { directoryForTest } from "./e2e/fixtures.ts";
+import { directoryForTest } from "./support/fixtures.ts";
 
 const script = fileURLToPath(new URL("../scripts/native-notices.mjs", import.meta.url));
 const notices = fileURLToPath(new URL("../packaging/native-notices.txt", import.meta.url));

@@ -50,7 +50,7 @@ function violations(zone: RegExp, allowed: RegExp): string[] {
 const LAYERS = [
   "platform",
   "api",
-  "connect",
+  "client",
   "state",
   "watch",
   "peer",
@@ -59,10 +59,10 @@ const LAYERS = [
   "replica",
   "member",
   "services",
-  "clients",
+  "client-port",
   "node-host.ts",
   "serve.ts",
-  "library",
+  "embed",
   "cli",
   "executable",
   "main.ts",
@@ -102,7 +102,8 @@ describe("import rules (docs/architecture.md)", () => {
   });
 
   test("3: src/ has layers, and a file imports nothing from a layer above its own", () => {
-    const layerOf = (file: string): number => LAYERS.indexOf(file.split("/")[1] as string);
+    const layerOf = (file: string): number =>
+      LAYERS.indexOf((file.split("/")[1] as string).replace(/^(doctor|console)$/, "cli"));
     const sources = files.filter((file) => file.startsWith("src/"));
     expect(sources.filter((file) => layerOf(file) < 0)).toEqual([]);
     const upwards = all.filter(
@@ -115,7 +116,9 @@ describe("import rules (docs/architecture.md)", () => {
     expect(
       violations(/^src\/(replica|member)\//, /^(?!src\/peer\/)|^src\/peer\/(transport|history-claim)\.ts$/),
     ).toEqual([]);
-    const users = all.filter(({ file, target }) => /^src\/cli\//.test(target) && !/^src\/cli\//.test(file));
+    const users = all.filter(
+      ({ file, target }) => /^src\/cli\//.test(target) && !/^src\/(cli|doctor|console)\//.test(file),
+    );
     expect([...new Set(users.map(({ file }) => file))]).toEqual(["src/main.ts"]);
   });
 
@@ -129,7 +132,7 @@ describe("import rules (docs/architecture.md)", () => {
     const joined = all.filter(
       ({ file, target }) => target.startsWith("src/services/") && !file.startsWith("src/services/"),
     );
-    expect([...new Set(joined.map(({ file }) => file))]).toEqual(["src/clients/client-port.ts"]);
+    expect([...new Set(joined.map(({ file }) => file))]).toEqual(["src/client-port/client-port.ts"]);
   });
 
   test("6: no cycles, type-only and dynamic imports included; no barrels", () => {

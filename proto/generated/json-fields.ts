@@ -1,4 +1,4 @@
-// Made by scripts/generate-wire.ts from proto/*.proto. Do not edit.
+// Made by scripts/generate/generate-wire.ts from proto/*.proto. Do not edit.
 import type { JsonField } from "../json-field.ts";
 
 export const jsonFields: Readonly<Record<string, readonly JsonField[]>> = {

@@ -1,4 +1,4 @@
-// Made by scripts/generate-wire.ts from proto/*.proto. Do not edit.
+// Made by scripts/generate/generate-wire.ts from proto/*.proto. Do not edit.
 import * as etcdserverpb from "./etcdserverpb.ts";
 import * as health from "./health.ts";
 import * as v3electionpb from "./v3electionpb.ts";

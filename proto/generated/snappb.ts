@@ -1,4 +1,4 @@
-// Made by scripts/generate-wire.ts from proto/*.proto. Do not edit.
+// Made by scripts/generate/generate-wire.ts from proto/*.proto. Do not edit.
 import type { Codec, Reader } from "../codec.ts";
 import { sizeBytes, sizeUint, writeBytes, writeUint, EMPTY } from "../codec.ts";
 

@@ -1,4 +1,4 @@
-// Made by scripts/generate-wire.ts from proto/*.proto. Do not edit.
+// Made by scripts/generate/generate-wire.ts from proto/*.proto. Do not edit.
 import type { Codec, Reader } from "../codec.ts";
 import { sizeDelimited, sizeLatin1, sizeBits, writeLatin1, writeUint, writeBits } from "../codec.ts";
 import * as etcdserverpb from "./etcdserverpb.ts";

@@ -1,4 +1,4 @@
-// Made by scripts/generate-wire.ts from proto/*.proto. Do not edit.
+// Made by scripts/generate/generate-wire.ts from proto/*.proto. Do not edit.
 import type { Codec, Reader } from "../codec.ts";
 import { sizeDelimited, sizeBytes, sizeUint, sizeInt, writeBytes, writeUint, writeInt, EMPTY } from "../codec.ts";
 import * as raftpb from "./raftpb.ts";

@@ -1,5 +1,5 @@
 /** The flags with which `adopt --check` and `rebuild` reach running members. */
-import type { User } from "../connect/login.ts";
+import type { User } from "../client/login.ts";
 import { outgoingTls } from "../platform/tls/outgoing.ts";
 import { TEXT } from "./command-line.ts";
 

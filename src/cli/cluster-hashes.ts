@@ -2,9 +2,9 @@
 
 import type { Client } from "@grpc/grpc-js";
 import { rpcs } from "../../proto/generated/services.ts";
-import { grpcErrorText } from "../connect/channel.ts";
-import { callUnary, openGrpcClient } from "../connect/grpc-client.ts";
-import type { User } from "../connect/login.ts";
+import { grpcErrorText } from "../client/channel.ts";
+import { callUnary, openGrpcClient } from "../client/grpc-client.ts";
+import type { User } from "../client/login.ts";
 import type { TlsContext } from "../platform/tls/tls-context.ts";
 import { loginAdvice } from "./cluster-access.ts";
 

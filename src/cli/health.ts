@@ -7,9 +7,9 @@ import { type IncomingMessage, request as requestHttp } from "node:http";
 import { request as requestHttps } from "node:https";
 import { text } from "node:stream/consumers";
 import { type Config, parseConfig } from "../config/config.ts";
-import { type Address, parseAddress } from "../platform/address.ts";
-import { ONLY_IF_READY } from "../platform/listener.ts";
-import { commandLineOf } from "../platform/process-name.ts";
+import { type Address, parseAddress } from "../platform/network/address.ts";
+import { ONLY_IF_READY } from "../platform/network/listener.ts";
+import { commandLineOf } from "../platform/process/process-name.ts";
 import { withSecurityLevel } from "../platform/tls/tls-context.ts";
 import type { Run, Terminal } from "./subcommand.ts";
 

@@ -1,6 +1,6 @@
 import type { Backend } from "../../storage/backend.ts";
 import type { Disk } from "../../storage/disk/disk.ts";
-import type { User } from "../connect/login.ts";
+import type { User } from "../client/login.ts";
 import type { StateSource } from "../datadir/rebuild.ts";
 import type { TlsContext } from "../platform/tls/tls-context.ts";
 

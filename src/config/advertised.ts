@@ -1,4 +1,4 @@
-import { formatUrl, parseAddress } from "../platform/address.ts";
+import { formatUrl, parseAddress } from "../platform/network/address.ts";
 import { FlagReader } from "./flag-reader.ts";
 import { ConfigError, parseInitialCluster } from "./flag-values.ts";
 import { flagOf } from "./flags.ts";

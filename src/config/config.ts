@@ -1,8 +1,8 @@
 import { win32 } from "node:path";
 import { ETCD_RELEASES } from "../api/versions.ts";
-import { isSamePlace, isSecureUrl } from "../platform/address.ts";
-import { defaultRouteAddress } from "../platform/default-route.ts";
-import { canSharePorts } from "../platform/shared-ports.ts";
+import { isSamePlace, isSecureUrl } from "../platform/network/address.ts";
+import { defaultRouteAddress } from "../platform/network/default-route.ts";
+import { canSharePorts } from "../platform/network/shared-ports.ts";
 import { requireAdvertisedClientUrls, withAdvertisedHost } from "./advertised.ts";
 import { parseAuthToken } from "./auth-token.ts";
 import { readConfigFile } from "./config-file.ts";

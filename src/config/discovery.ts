@@ -1,5 +1,5 @@
 /** Reads the flags that let a new member find the other members of its cluster. */
-import { parseAddress } from "../platform/address.ts";
+import { parseAddress } from "../platform/network/address.ts";
 import { type OutgoingFiles, outgoingTls } from "../platform/tls/outgoing.ts";
 import type { TlsConfig } from "../platform/tls/tls-config.ts";
 import type { FlagReader } from "./flag-reader.ts";

@@ -1,6 +1,6 @@
 /** Parses and checks the values of flags. */
 import { isIP } from "node:net";
-import { parseAddress } from "../platform/address.ts";
+import { parseAddress } from "../platform/network/address.ts";
 import { type Flag, flagOf } from "./flags.ts";
 import { usage } from "./usage.ts";
 

@@ -1,7 +1,7 @@
-import { JOURNAL } from "../platform/log-journal.ts";
-import type { LogSettings } from "../platform/log-outputs.ts";
-import type { LogRotation } from "../platform/log-rotation.ts";
-import type { LogLevel } from "../platform/log-writer.ts";
+import { JOURNAL } from "../platform/logging/log-journal.ts";
+import type { LogSettings } from "../platform/logging/log-outputs.ts";
+import type { LogRotation } from "../platform/logging/log-rotation.ts";
+import type { LogLevel } from "../platform/logging/log-writer.ts";
 import type { FlagReader } from "./flag-reader.ts";
 import { ConfigError } from "./flag-values.ts";
 

@@ -1,4 +1,4 @@
-import { isSecureUrl, parseAddress } from "../platform/address.ts";
+import { isSecureUrl, parseAddress } from "../platform/network/address.ts";
 import type { NamedFile, SelfSigned, TlsConfig, TlsProtocols } from "../platform/tls/tls-config.ts";
 import type { FlagReader } from "./flag-reader.ts";
 import { ConfigError } from "./flag-values.ts";

@@ -5,8 +5,8 @@ import { compareVersions, NEWEST_ETCD_VERSION } from "../api/versions.ts";
 import type { Config } from "../config/config.ts";
 import { ConfigError, type PeerSpec } from "../config/flag-values.ts";
 import { PeerCallError, type PeerResponse } from "../peer/transport.ts";
-import { formatUrl, parseAddress } from "../platform/address.ts";
-import type { Logger } from "../platform/log.ts";
+import type { Logger } from "../platform/logging/log.ts";
+import { formatUrl, parseAddress } from "../platform/network/address.ts";
 import { HEAL_ADVICE, LostDataError } from "./damaged-data.ts";
 
 export interface ResolveDeps {

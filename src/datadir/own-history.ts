@@ -2,7 +2,7 @@
 import type { Disk } from "../../storage/disk/disk.ts";
 import { ConfigError } from "../config/flag-values.ts";
 import type { Env } from "../platform/env.ts";
-import type { Logger } from "../platform/log.ts";
+import type { Logger } from "../platform/logging/log.ts";
 import { HISTORY_FILE, type History, type HistoryRecord, readHistoryFile, writeHistoryFile } from "./history-file.ts";
 import type { MemberData } from "./member-data.ts";
 import { type DataDirs, memberDirOf } from "./state-files.ts";

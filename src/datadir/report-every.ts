@@ -1,4 +1,4 @@
-import { durationText } from "../platform/slow-steps.ts";
+import { durationText } from "../platform/metrics/slow-steps.ts";
 
 /** Returns a function that reports the progress of long work: it calls `report` after every `step` units. */
 export function reportEvery(

@@ -1,7 +1,7 @@
 import type { Backend } from "../../storage/backend.ts";
 import type { Disk } from "../../storage/disk/disk.ts";
 import type { Wal } from "../../storage/wal/wal.ts";
-import type { Logger } from "../platform/log.ts";
+import type { Logger } from "../platform/logging/log.ts";
 
 /** The locks and stores that a start has opened so far. A failed start releases them. */
 export class StartResources {

@@ -2,7 +2,7 @@
 import { readFileSync, statSync } from "node:fs";
 import { dirname } from "node:path";
 import { setFlagsFromString } from "node:v8";
-import { sizeFlags, thisEngine, tuningFlags } from "../platform/engine-flags.ts";
+import { sizeFlags, thisEngine, tuningFlags } from "../platform/process/engine-flags.ts";
 import { loadNativeModules, UnpackError } from "./native-files.ts";
 import { replaceProcess } from "./replace-process.ts";
 

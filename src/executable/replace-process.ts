@@ -1,5 +1,5 @@
-import { inheritedDescriptors } from "../platform/inherited-descriptors.ts";
-import { loadKoffi } from "../platform/koffi.ts";
+import { inheritedDescriptors } from "../platform/process/inherited-descriptors.ts";
+import { loadKoffi } from "../platform/process/koffi.ts";
 
 /** The value of Linux. With the argument 0, a descriptor stays open in the next program. */
 const F_SETFD = 2;

@@ -4,7 +4,7 @@ import { ANONYMOUS, type Caller, type Credentials } from "../api/caller.ts";
 import { errors } from "../api/errors.ts";
 import type { Waiter } from "../api/waiter.ts";
 import type { Env } from "../platform/env.ts";
-import type { Logger } from "../platform/log.ts";
+import type { Logger } from "../platform/logging/log.ts";
 import type { Replica } from "../replica/replica.ts";
 import type { Command } from "../state/command.ts";
 import { quotaBytes } from "../state/commands/lookup.ts";

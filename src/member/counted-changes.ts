@@ -1,5 +1,5 @@
 import type { SoftState } from "../../raft/types.ts";
-import type { Observer } from "../platform/observer.ts";
+import type { Observer } from "../platform/metrics/observer.ts";
 import type { Part } from "../replica/part.ts";
 import type { Applied } from "../state/machine.ts";
 

@@ -6,7 +6,7 @@ import type { DataWatch } from "../datadir/data-watch.ts";
 import type { AdoptionDeps } from "../datadir/etcd/adoption.ts";
 import type { MemberData } from "../datadir/member-data.ts";
 import type { PeerResponse } from "../peer/transport.ts";
-import { durationText } from "../platform/slow-steps.ts";
+import { durationText } from "../platform/metrics/slow-steps.ts";
 import { type HealingPorts, SelfHealing } from "./healing/self-healing.ts";
 import type { WaitingDeps } from "./healing/waiting.ts";
 import { type Member, type MemberDeps, startMember } from "./member.ts";

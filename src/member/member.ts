@@ -9,7 +9,7 @@ import { refuseSecondLife } from "../datadir/join.ts";
 import { type MemberData, release } from "../datadir/member-data.ts";
 import type { PeerCallbacks, PeerHttpHandler, PeerIdentity, PeerTransport } from "../peer/transport.ts";
 import type { Env } from "../platform/env.ts";
-import { QuietLog } from "../platform/quiet-log.ts";
+import { QuietLog } from "../platform/logging/quiet-log.ts";
 import type { TokenSigner } from "../platform/token-signer.ts";
 import { Admission } from "../replica/admission.ts";
 import { FormerLife } from "../replica/former-life.ts";

@@ -1,5 +1,5 @@
 import type { Config } from "../config/config.ts";
-import type { Logger } from "../platform/log.ts";
+import type { Logger } from "../platform/logging/log.ts";
 import { QUORATE_COMMIT, QUORATE_VERSION } from "../platform/version.ts";
 import { withTimeout } from "../replica/timers.ts";
 import { type Host, type Life, type LifeEvents, openLife } from "./life.ts";

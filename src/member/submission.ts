@@ -1,6 +1,6 @@
 import type { ResponseHeader } from "../../proto/generated/etcdserverpb.ts";
 import type { Waiter } from "../api/waiter.ts";
-import type { Logger } from "../platform/log.ts";
+import type { Logger } from "../platform/logging/log.ts";
 import type { Applied } from "../state/machine.ts";
 
 /** A response header whose fields can still be set. */

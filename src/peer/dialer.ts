@@ -2,7 +2,7 @@ import * as http from "node:http";
 import * as net from "node:net";
 import * as tls from "node:tls";
 import { must } from "../../raft/assert.ts";
-import { type Address, parseAddress, placeOf } from "../platform/address.ts";
+import { type Address, parseAddress, placeOf } from "../platform/network/address.ts";
 import { connectSecurely } from "../platform/tls/secure-connection.ts";
 import type { TlsFiles } from "../platform/tls/tls-files.ts";
 import type { NameLookup } from "./name-lookup.ts";

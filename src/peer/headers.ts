@@ -1,6 +1,6 @@
 /** HTTP headers in which members identify themselves, and the checks for them. */
 import type { NodeId } from "../../raft/types.ts";
-import { parseAddress } from "../platform/address.ts";
+import { parseAddress } from "../platform/network/address.ts";
 import { claimHeaders, HISTORY_MISMATCH, isForeign } from "./history-claim.ts";
 import type { HttpHeaders, PeerIdentity, PeerResponse } from "./transport.ts";
 

@@ -1,8 +1,8 @@
 import type { Message, NodeId } from "../../raft/types.ts";
 import type { Env } from "../platform/env.ts";
-import type { KeptPorts } from "../platform/kept-ports.ts";
-import type { Logger } from "../platform/log.ts";
+import type { Logger } from "../platform/logging/log.ts";
 import { microtask } from "../platform/microtask.ts";
+import type { KeptPorts } from "../platform/network/kept-ports.ts";
 import type { TlsFiles } from "../platform/tls/tls-files.ts";
 import { PeerDialer } from "./dialer.ts";
 import { formatId, header, requestHeaders } from "./headers.ts";

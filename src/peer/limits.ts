@@ -1,4 +1,4 @@
-import { forDistance } from "../platform/distance.ts";
+import { forDistance } from "../platform/network/distance.ts";
 
 const MIB = 1024 * 1024;
 

@@ -1,7 +1,7 @@
 import { reverse } from "node:dns/promises";
 import * as http from "node:http";
-import type { KeptPorts } from "../platform/kept-ports.ts";
-import { Listener } from "../platform/listener.ts";
+import type { KeptPorts } from "../platform/network/kept-ports.ts";
+import { Listener } from "../platform/network/listener.ts";
 import type { HostLookup } from "../platform/tls/source-check.ts";
 import type { TlsFiles } from "../platform/tls/tls-files.ts";
 import type { NameLookup } from "./name-lookup.ts";

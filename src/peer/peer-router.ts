@@ -1,8 +1,8 @@
 import type { IncomingMessage, ServerResponse } from "node:http";
 import { DecodeError } from "../../proto/codec.ts";
 import type { Message, NodeId } from "../../raft/types.ts";
-import { sourceOf } from "../platform/address.ts";
-import { QuietLog } from "../platform/quiet-log.ts";
+import { QuietLog } from "../platform/logging/quiet-log.ts";
+import { sourceOf } from "../platform/network/address.ts";
 import type { StreamType } from "./frames.ts";
 import { claimedUrls, formatId, header, isOfCluster, parseId, senderMismatch } from "./headers.ts";
 import { claimHeaders, HISTORY_MISMATCH, refusesRequest } from "./history-claim.ts";

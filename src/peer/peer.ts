@@ -1,9 +1,9 @@
 import type { ServerResponse } from "node:http";
 import type { Message, NodeId } from "../../raft/types.ts";
-import { doubling } from "../platform/distribution.ts";
 import type { Timer } from "../platform/env.ts";
-import type { Logger } from "../platform/log.ts";
-import { QuietLog } from "../platform/quiet-log.ts";
+import type { Logger } from "../platform/logging/log.ts";
+import { QuietLog } from "../platform/logging/quiet-log.ts";
+import { doubling } from "../platform/metrics/distribution.ts";
 import type { StreamType } from "./frames.ts";
 import { formatId, provesRemoval } from "./headers.ts";
 import { describe, type PeerHttpClient } from "./http-client.ts";

@@ -1,5 +1,5 @@
 import type { Env } from "../platform/env.ts";
-import type { Logger } from "../platform/log.ts";
+import type { Logger } from "../platform/logging/log.ts";
 
 /** Whether a member is reachable. Every success and failure on any connection counts. */
 export class Reachability {

@@ -1,7 +1,7 @@
 import { DecodeError } from "../../proto/codec.ts";
 import type { Message, NodeId } from "../../raft/types.ts";
-import type { Address } from "../platform/address.ts";
 import type { Env, Timer } from "../platform/env.ts";
+import type { Address } from "../platform/network/address.ts";
 import type { PeerDialer } from "./dialer.ts";
 import type { FrameDecoder, StreamType } from "./frames.ts";
 import { answerMismatch, formatId, header, isOfCluster, provesRemoval, requestHeaders } from "./headers.ts";

@@ -1,7 +1,7 @@
 import type { Socket } from "node:net";
 import { DecodeError } from "../../proto/codec.ts";
 import { assert, must } from "../../raft/assert.ts";
-import type { Address } from "../platform/address.ts";
+import type { Address } from "../platform/network/address.ts";
 import { ChunkedBody } from "./chunked-body.ts";
 import type { PeerDialer } from "./dialer.ts";
 import { HeadReader, type ResponseHead } from "./response-head.ts";

@@ -5,7 +5,7 @@
  * another stream or in a POST may overtake them. Nothing that a peer sends makes a method throw or block.
  */
 import type { Message, NodeId } from "../../raft/types.ts";
-import type { Distribution } from "../platform/distribution.ts";
+import type { Distribution } from "../platform/metrics/distribution.ts";
 
 export interface PeerIdentity {
   readonly memberId: NodeId;

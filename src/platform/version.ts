@@ -1,7 +1,7 @@
 /** The version in package.json. A test compares them. */
 export const QUORATE_VERSION = "0.2.0";
 
-/** The commit of this build, such as "1a2b3c4" or "1a2b3c4-dirty". scripts/stamp.mjs writes it into the compiled file. */
+/** The commit of this build, such as "1a2b3c4" or "1a2b3c4-dirty". scripts/build/stamp.mjs writes it into the compiled file. */
 export const QUORATE_COMMIT: string = "none";
 
 /** Both in one word. Semantic versioning ignores what follows the plus sign. */

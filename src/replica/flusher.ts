@@ -1,6 +1,6 @@
 import type { Backend } from "../../storage/backend.ts";
 import type { Env, Timer } from "../platform/env.ts";
-import type { Observer } from "../platform/observer.ts";
+import type { Observer } from "../platform/metrics/observer.ts";
 
 export interface FlusherDeps {
   readonly backend: Backend;

@@ -3,9 +3,9 @@ import { type MemberRecord, StoredJsonError } from "../../storage/stored-json.ts
 import { hexId } from "../api/ids.ts";
 import { parseMembersResponse } from "../datadir/join.ts";
 import { PeerCallError, type PeerTransport } from "../peer/transport.ts";
-import { forDistance } from "../platform/distance.ts";
 import type { Env } from "../platform/env.ts";
-import type { Logger } from "../platform/log.ts";
+import type { Logger } from "../platform/logging/log.ts";
+import { forDistance } from "../platform/network/distance.ts";
 import { decodeCommand } from "../state/entry.ts";
 import { Timers } from "./timers.ts";
 

@@ -1,6 +1,6 @@
 import { ENTRY_NORMAL, type Message } from "../../raft/types.ts";
 import { hexId } from "../api/ids.ts";
-import type { QuietLog } from "../platform/quiet-log.ts";
+import type { QuietLog } from "../platform/logging/quiet-log.ts";
 import { decodeCommand, isKnownCommand } from "../state/entry.ts";
 import { hasOnlyNestedPuts } from "../state/nested-puts.ts";
 

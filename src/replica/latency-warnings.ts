@@ -4,9 +4,9 @@ import { hexId } from "../api/ids.ts";
 import { requestText } from "../api/request-text.ts";
 import type { Config } from "../config/config.ts";
 import type { Env } from "../platform/env.ts";
-import type { Logger } from "../platform/log.ts";
-import type { Observer } from "../platform/observer.ts";
-import { durationText } from "../platform/slow-steps.ts";
+import type { Logger } from "../platform/logging/log.ts";
+import type { Observer } from "../platform/metrics/observer.ts";
+import { durationText } from "../platform/metrics/slow-steps.ts";
 import { decodeCommand } from "../state/entry.ts";
 import type { Applied } from "../state/machine.ts";
 

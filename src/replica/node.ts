@@ -7,7 +7,7 @@ import { errors } from "../api/errors.ts";
 import type { Config } from "../config/config.ts";
 import type { Limits } from "../config/limits.ts";
 import type { Env, Timer } from "../platform/env.ts";
-import type { Observer } from "../platform/observer.ts";
+import type { Observer } from "../platform/metrics/observer.ts";
 import type { Applied, StateMachine } from "../state/machine.ts";
 import { CommitNews } from "./commit-news.ts";
 import { Flusher } from "./flusher.ts";

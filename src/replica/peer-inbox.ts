@@ -7,7 +7,7 @@ import {
   type SnapshotMessage,
   SnapshotRefusedError,
 } from "../peer/transport.ts";
-import type { QuietLog } from "../platform/quiet-log.ts";
+import type { QuietLog } from "../platform/logging/quiet-log.ts";
 import type { Admission } from "./admission.ts";
 import type { FormerLife } from "./former-life.ts";
 import { withoutNestedPuts, withoutUnknownCommands } from "./forwarded-proposals.ts";

@@ -8,7 +8,7 @@ import type { Waiter } from "../api/waiter.ts";
 import type { Limits } from "../config/limits.ts";
 import type { Env } from "../platform/env.ts";
 import { IntegerTable } from "../platform/integer-table.ts";
-import type { Observer } from "../platform/observer.ts";
+import type { Observer } from "../platform/metrics/observer.ts";
 import type { Command } from "../state/command.ts";
 import { heapBytes } from "../state/commands/lookup.ts";
 import { encodeCommand } from "../state/entry.ts";

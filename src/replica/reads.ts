@@ -4,8 +4,8 @@ import { type ApiError, errors } from "../api/errors.ts";
 import { promised, type Waiter } from "../api/waiter.ts";
 import type { Limits } from "../config/limits.ts";
 import type { Env, Timer } from "../platform/env.ts";
+import type { Observer } from "../platform/metrics/observer.ts";
 import { microtask } from "../platform/microtask.ts";
-import type { Observer } from "../platform/observer.ts";
 
 export interface ReadOptions {
   readonly requestTimeoutMs: number;

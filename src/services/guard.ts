@@ -13,7 +13,7 @@ import type {
   UnaryHandler,
 } from "../api/rpc.ts";
 import type { Server } from "../member/server.ts";
-import type { ClientVersions } from "../platform/client-versions.ts";
+import type { ClientVersions } from "../platform/metrics/client-versions.ts";
 import { LeaderGuard } from "./leader-guard.ts";
 import type { ServiceOptions } from "./options.ts";
 import { refuseStream, StreamLife } from "./stream-call.ts";

@@ -1,5 +1,5 @@
 import type { Env } from "../platform/env.ts";
-import type { Observer } from "../platform/observer.ts";
+import type { Observer } from "../platform/metrics/observer.ts";
 import type { ReadBudget } from "./read-budget.ts";
 import type { ReadSlice } from "./read-pace.ts";
 

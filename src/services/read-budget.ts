@@ -4,7 +4,7 @@ import { ApiError, Code } from "../api/errors.ts";
 /**
  * The memory limit for all running reads of a member, including a charge for each pair. It allows several reads of a
  * whole store of common size on a machine that etcd's documentation calls small (8 GB). The transport holds an encoded
- * copy of each response, which has its own limits (src/clients/rpc/call-rules.ts).
+ * copy of each response, which has its own limits (src/client-port/rpc/call-rules.ts).
  */
 const READ_BYTES = 512 << 20;
 

@@ -3,9 +3,9 @@ import { rpcs } from "../../proto/generated/services.ts";
 import { requestText } from "../api/request-text.ts";
 import { type AnyHandler, type CallContext, EncodedResponse, type Reply, type Rpc } from "../api/rpc.ts";
 import type { Env } from "../platform/env.ts";
-import type { Logger } from "../platform/log.ts";
-import type { Observer } from "../platform/observer.ts";
-import { durationText } from "../platform/slow-steps.ts";
+import type { Logger } from "../platform/logging/log.ts";
+import type { Observer } from "../platform/metrics/observer.ts";
+import { durationText } from "../platform/metrics/slow-steps.ts";
 import { isReadTxn } from "../state/txn.ts";
 
 /** In an overload every request is slow. Logging them all would make it worse. */

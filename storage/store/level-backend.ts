@@ -29,7 +29,7 @@ const TABLE = "table";
 
 /** Lists of 10,000 objects of 2 KB, or of 100,000 small ones, fit into half of it. */
 const LIST_CACHE_BYTES = 128 << 20;
-/** Of the heap limit, which src/platform/engine-flags.ts derives from the memory of the machine. */
+/** Of the heap limit, which src/platform/process/engine-flags.ts derives from the memory of the machine. */
 const LIST_CACHE_SHARE = 1 / 32;
 
 export interface LevelBackendOptions extends Omit<Partial<StoreOptions>, "directory"> {

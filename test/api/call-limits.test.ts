@@ -1,7 +1,7 @@
 import { expect, test } from "vitest";
 import { limitsOf, PATIENT, withLimits } from "../../src/api/call-limits.ts";
 import { errors } from "../../src/api/errors.ts";
-import { FakeEnv } from "../platform/fake-env.ts";
+import { FakeEnv } from "../support/fake-env.ts";
 
 const never = new Promise<never>(() => undefined);
 

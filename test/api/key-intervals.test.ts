@@ -1,6 +1,6 @@
 import { expect, test } from "vitest";
 import { KeyIntervals } from "../../src/api/key-intervals.ts";
-import { createRandom } from "../storage/random.ts";
+import { createRandom } from "../support/random.ts";
 
 test("a key is in the set exactly when it lies in one of the ranges, however they were added", () => {
   const alphabet = ["\0", "a", "b", "c", "\xff"];

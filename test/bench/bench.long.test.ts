@@ -12,9 +12,9 @@ import type { Progress } from "../../bench/progress.ts";
 import { type BenchOptions, runBench } from "../../bench/run-bench.ts";
 import { runVersus } from "../../bench/versus.ts";
 import { memoryWorkload, type Shape, type Workload, workloads } from "../../bench/workloads.ts";
-import { root } from "../e2e/cluster.ts";
-import { etcdBinary, run } from "../e2e/etcdctl.ts";
-import { until } from "../e2e/until.ts";
+import { root } from "../support/cluster.ts";
+import { etcdBinary, run } from "../support/etcdctl.ts";
+import { until } from "../support/until.ts";
 import { type FakeServer, type Fault, startFakeServer } from "./fake-server.ts";
 
 const TIMEOUT_MS = 600_000;

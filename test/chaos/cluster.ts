@@ -2,7 +2,7 @@
 import { X509Certificate } from "node:crypto";
 import { mkdirSync, renameSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
-import { createAuthority } from "../tls/certificates.ts";
+import { createAuthority } from "../support/certificates.ts";
 import { MemberProcess } from "./member-process.ts";
 import { loopbackPlaces, namespacePlaces, type Place } from "./network.ts";
 import { Operator } from "./operator.ts";

@@ -6,7 +6,7 @@ import { execFile, spawn, spawnSync } from "node:child_process";
 import { once } from "node:events";
 import { writeFileSync } from "node:fs";
 import { promisify } from "node:util";
-import { freePorts } from "../ports.ts";
+import { freePorts } from "../support/ports.ts";
 
 /** When the first process of the namespace ends, the kernel ends all others and removes their networks. */
 export const PRIVATE = ["unshare", "--map-root-user", "--net", "--pid", "--fork", "--kill-child", "--mount-proc"];

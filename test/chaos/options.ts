@@ -3,7 +3,7 @@
 import { existsSync } from "node:fs";
 import { join, resolve } from "node:path";
 import { parseArgs } from "node:util";
-import { UsageError, wholeNumber } from "../harness.ts";
+import { UsageError, wholeNumber } from "../support/harness.ts";
 import { FAULTS } from "./faults/table.ts";
 
 export const USAGE = `npm run chaos -- [FLAGS]    runs real members under faults, and checks what their clients saw

@@ -5,8 +5,8 @@ import { existsSync, mkdirSync, mkdtempSync, readFileSync, renameSync, rmSync } 
 import { join, relative } from "node:path";
 import { pathToFileURL } from "node:url";
 import { build, type Plugin } from "esbuild";
-import { extractReleased, hasReleased } from "../released-version.ts";
 import { plant } from "../simulator/mutants/bundle.ts";
+import { extractReleased, hasReleased } from "../support/released-version.ts";
 import type { Mistake } from "./mistakes.ts";
 
 export const root = join(import.meta.dirname, "../..");

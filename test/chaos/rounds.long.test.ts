@@ -5,7 +5,7 @@ import { mkdtempSync, readdirSync, readFileSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { afterAll, expect, test } from "vitest";
-import { until } from "../e2e/until.ts";
+import { until } from "../support/until.ts";
 import { readLines } from "./events.ts";
 import { root } from "./programs.ts";
 import type { Result } from "./totals.ts";
@@ -14,7 +14,7 @@ const scratch = mkdtempSync(join(tmpdir(), "quorate-chaos-"));
 afterAll(() => rmSync(scratch, { recursive: true }));
 
 function chaos(directory: string, ...flags: string[]) {
-  const words = ["scripts/chaos.mjs", `--directory=${directory}`, "--members=3", ...flags];
+  const words = ["scripts/test/chaos.mjs", `--directory=${directory}`, "--members=3", ...flags];
   return spawn(process.execPath, words, { cwd: root, stdio: ["ignore", "inherit", "inherit"] });
 }
 

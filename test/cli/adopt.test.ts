@@ -5,7 +5,7 @@ import { readSnapFile, snapFilesIn } from "../../src/datadir/etcd/etcd-snap-file
 import { release } from "../../src/datadir/member-data.ts";
 import { nodeDisk } from "../../storage/disk/node-disk.ts";
 import { addition, member, versionChange } from "../datadir/etcd-directory.ts";
-import { temporaryDirectory } from "../library/fixtures.ts";
+import { temporaryDirectory } from "../embed/fixtures.ts";
 import { openMember } from "./saved-state.ts";
 import { typed } from "./terminal.ts";
 

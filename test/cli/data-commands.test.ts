@@ -7,7 +7,7 @@ import { beforeEach, describe, expect, test } from "vitest";
 import { lockPath } from "../../storage/disk/node-lock.ts";
 import { revisionKey } from "../../storage/schema.ts";
 import { openLevelBackend } from "../../storage/store/level-backend.ts";
-import { temporaryDirectory } from "../library/fixtures.ts";
+import { temporaryDirectory } from "../embed/fixtures.ts";
 import { fillWithHistory, flipped, snapshotOf } from "./saved-state.ts";
 import { failed, typed } from "./terminal.ts";
 

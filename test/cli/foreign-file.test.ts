@@ -5,7 +5,7 @@ import { mkdir, readdir, readFile, writeFile } from "node:fs/promises";
 import { join } from "node:path";
 import { gzipSync } from "node:zlib";
 import { beforeEach, expect, test } from "vitest";
-import { temporaryDirectory } from "../library/fixtures.ts";
+import { temporaryDirectory } from "../embed/fixtures.ts";
 import { fillWithHistory, snapshotOf } from "./saved-state.ts";
 import { typed } from "./terminal.ts";
 

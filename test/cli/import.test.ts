@@ -24,9 +24,9 @@ import {
 } from "../../storage/schema.ts";
 import { openLevelBackend } from "../../storage/store/level-backend.ts";
 import { RecordWriter } from "../../storage/wal/wal-record.ts";
-import { temporaryDirectory } from "../library/fixtures.ts";
-import { type Row, sourceOf, writtenFile } from "../storage/bolt-files.ts";
+import { temporaryDirectory } from "../embed/fixtures.ts";
 import { entry, METADATA, state } from "../storage/wal-fixtures.ts";
+import { type Row, sourceOf, writtenFile } from "../support/bolt-files.ts";
 import { failed, type Typed, typed } from "./terminal.ts";
 
 /** The database contains the first two entries of the log. */

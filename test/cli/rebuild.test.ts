@@ -1,5 +1,5 @@
 import { expect, test } from "vitest";
-import { createSecured } from "../tls/secured.ts";
+import { createSecured } from "../support/secured.ts";
 import { typed } from "./terminal.ts";
 
 const run = (flag: string) => typed(["rebuild", "--data-dir=x", "--endpoints=https://127.0.0.1:1", flag]);

@@ -10,7 +10,7 @@ import { nodeDisk } from "../../storage/disk/node-disk.ts";
 import { CONF_STATE, CONSISTENT_INDEX, encodeUint64, memberKey, revisionKey, TERM } from "../../storage/schema.ts";
 import { openLevelBackend } from "../../storage/store/level-backend.ts";
 import { memberJson } from "../../storage/stored-json.ts";
-import { temporaryDirectory } from "../library/fixtures.ts";
+import { temporaryDirectory } from "../embed/fixtures.ts";
 import { flipped, openMember, snapshotOf } from "./saved-state.ts";
 import { failed, typed } from "./terminal.ts";
 

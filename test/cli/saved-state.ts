@@ -8,9 +8,9 @@ import { nodeDisk } from "../../storage/disk/node-disk.ts";
 import { createMvccRestore } from "../../storage/mvcc/restore.ts";
 import { STORAGE_VERSION } from "../../storage/schema.ts";
 import { openLevelBackend } from "../../storage/store/level-backend.ts";
-import { FakeEnv } from "../platform/fake-env.ts";
-import { silent } from "../silent-logger.ts";
-import { createMemoryBackend } from "../storage/memory-backend.ts";
+import { FakeEnv } from "../support/fake-env.ts";
+import { createMemoryBackend } from "../support/memory-backend.ts";
+import { silent } from "../support/silent-logger.ts";
 
 /** Fills an empty backend with 41 revisions of 12 keys. Two are deleted, and revisions before 20 are compacted. */
 export function fillWithHistory(backend: Backend): void {

@@ -2,8 +2,8 @@ import { describe, expect, test } from "vitest";
 import { type Config, checkInitialCluster, parseConfig, requestTimeoutMs } from "../../src/config/config.ts";
 import { flags } from "../../src/config/flags.ts";
 import { minLeaseTtlSeconds } from "../../src/datadir/restored-machine.ts";
-import { configOf } from "../../src/library/member-options.ts";
-import { canSharePorts } from "../../src/platform/shared-ports.ts";
+import { configOf } from "../../src/embed/member-options.ts";
+import { canSharePorts } from "../../src/platform/network/shared-ports.ts";
 import { config, refused } from "./parse.ts";
 
 const kindOf = (...argv: string[]): string => parseConfig(argv, {}, () => "").kind;

@@ -1,15 +1,15 @@
 import { readFileSync } from "node:fs";
 import { expect, test } from "vitest";
-import { type Sample, type Spelling, samples, startOf } from "../../scripts/flag-samples.ts";
+import { type Sample, type Spelling, samples, startOf } from "../../scripts/generate/flag-samples.ts";
 import { parseConfig } from "../../src/config/config.ts";
 import { gates } from "../../src/config/feature-gates.ts";
 import { ConfigError } from "../../src/config/flag-values.ts";
 import { kindOf } from "../../src/config/known-flags.ts";
 import { flagsOfGates, renamedFlags } from "../../src/config/old-flags.ts";
 import { otherFlagsByName } from "../../src/config/other-flags.ts";
-import { canSharePorts } from "../../src/platform/shared-ports.ts";
+import { canSharePorts } from "../../src/platform/network/shared-ports.ts";
 
-/** What releases of etcd do with each flag, as scripts/record-etcd-flags.ts has recorded it. */
+/** What releases of etcd do with each flag, as scripts/generate/record-etcd-flags.ts has recorded it. */
 const recorded = new Map(
   readFileSync(new URL("etcd-flags.tsv", import.meta.url), "utf8")
     .trimEnd()
@@ -33,7 +33,8 @@ interface Row extends Sample {
 
 function rowOf(sample: Sample): Row {
   const releases = recorded.get(keyOf(sample));
-  if (releases === undefined) throw new Error(`${keyOf(sample)} is not recorded: run scripts/record-etcd-flags.ts`);
+  if (releases === undefined)
+    throw new Error(`${keyOf(sample)} is not recorded: run scripts/generate/record-etcd-flags.ts`);
   const etcd = (["accepted", "refused"] as const).find((outcome) => releases.includes(outcome)) ?? "unknown";
   const { argv, env, file } = startOf(sample);
   try {

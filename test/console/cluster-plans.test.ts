@@ -1,10 +1,10 @@
 import { execFileSync } from "node:child_process";
 import { describe, expect, test } from "vitest";
-import { failureOf } from "../../src/cli/console/cluster/failures.ts";
-import { type NewMember, startCommandOf } from "../../src/cli/console/cluster/new-member.ts";
-import { confirm, factsOf, type Operation, planOf, successorOf } from "../../src/cli/console/cluster/plans.ts";
-import type { ClusterState, MemberState } from "../../src/cli/console/cluster/state.ts";
-import { RequestError } from "../../src/connect/request-error.ts";
+import { RequestError } from "../../src/client/request-error.ts";
+import { failureOf } from "../../src/console/cluster/failures.ts";
+import { type NewMember, startCommandOf } from "../../src/console/cluster/new-member.ts";
+import { confirm, factsOf, type Operation, planOf, successorOf } from "../../src/console/cluster/plans.ts";
+import type { ClusterState, MemberState } from "../../src/console/cluster/state.ts";
 
 const DOWN = { isReachable: false, isWorking: false };
 const LEARNER = { isLearner: true };

@@ -1,6 +1,6 @@
 import { expect, test } from "vitest";
-import { Rates } from "../../src/cli/console/cluster/rates.ts";
 import { Metrics } from "../../src/cli/etcdctl/metrics.ts";
+import { Rates } from "../../src/console/cluster/rates.ts";
 
 /** A member that has done `count` of everything. Each sync took between 2 and 4 ms. */
 function member(id: string, count: number | undefined, startedAt = 1) {

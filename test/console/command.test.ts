@@ -8,10 +8,10 @@ import { buffer } from "node:stream/consumers";
 import { fileURLToPath } from "node:url";
 import { afterAll, beforeAll, expect, onTestFinished, test } from "vitest";
 import { WebSocket } from "ws";
-import { quorate, root } from "../e2e/cluster.ts";
-import { run } from "../e2e/etcdctl.ts";
-import { until } from "../e2e/until.ts";
-import { freePort } from "../ports.ts";
+import { quorate, root } from "../support/cluster.ts";
+import { run } from "../support/etcdctl.ts";
+import { freePort } from "../support/ports.ts";
+import { until } from "../support/until.ts";
 import { type RunningConsole, startConsole } from "./running-console.ts";
 
 let nowhere: string;

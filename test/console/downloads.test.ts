@@ -1,8 +1,8 @@
 import { once } from "node:events";
 import { createServer } from "node:http";
 import { expect, onTestFinished, test } from "vitest";
-import { Downloads } from "../../src/cli/console/downloads.ts";
-import { freePort } from "../ports.ts";
+import { Downloads } from "../../src/console/downloads.ts";
+import { freePort } from "../support/ports.ts";
 
 async function offered(body: AsyncIterable<string>) {
   const downloads = new Downloads();

@@ -1,10 +1,10 @@
 import { cp, rename, rm } from "node:fs/promises";
 import type { Page } from "playwright-core";
 import { expect, onTestFinished, test } from "vitest";
-import { startCluster } from "../e2e/cluster.ts";
-import { metricsOf, sumOf } from "../e2e/metrics.ts";
-import { until } from "../e2e/until.ts";
-import { freePort } from "../ports.ts";
+import { startCluster } from "../support/cluster.ts";
+import { metricsOf, sumOf } from "../support/metrics.ts";
+import { freePort } from "../support/ports.ts";
+import { until } from "../support/until.ts";
 import { axe, describeConsole, PHONE, picture } from "./harness.ts";
 import { LossyRelay } from "./lossy-relay.ts";
 import { eventually, press, shows, textsIn } from "./pages.ts";

@@ -1,5 +1,5 @@
 import { expect, test } from "vitest";
-import { batchesOf, readImportFile } from "../../src/cli/console/page/keys/import-file.ts";
+import { batchesOf, readImportFile } from "../../src/console/page/keys/import-file.ts";
 
 const read = (text: string) => readImportFile(Buffer.from(text));
 

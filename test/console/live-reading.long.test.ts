@@ -1,19 +1,19 @@
 /** What the Live and Permissions pages read, without a browser: large amounts, and answers against real requests. */
 import { beforeAll, expect, test } from "vitest";
 import { rpcs } from "../../proto/generated/services.ts";
-import { type Batch, batches, type ChangesRequest } from "../../src/cli/console/live/changes.ts";
-import { follow } from "../../src/cli/console/live/follow.ts";
-import { Holders } from "../../src/cli/console/live/holders.ts";
-import { LeasedKeys } from "../../src/cli/console/live/leased-keys.ts";
-import { Directory } from "../../src/cli/console/permissions/directory.ts";
-import { ACTIONS } from "../../src/cli/console/permissions/verdict.ts";
-import type { Client } from "../../src/connect/client.ts";
-import type { Connection } from "../../src/connect/connection.ts";
-import { afterPrefix, wireRange } from "../../src/connect/key-range.ts";
-import type { RequestError } from "../../src/connect/request-error.ts";
-import { quorate } from "../e2e/cluster.ts";
-import { until } from "../e2e/until.ts";
+import type { Client } from "../../src/client/client.ts";
+import type { Connection } from "../../src/client/connection.ts";
+import { afterPrefix, wireRange } from "../../src/client/key-range.ts";
+import type { RequestError } from "../../src/client/request-error.ts";
+import { type Batch, batches, type ChangesRequest } from "../../src/console/live/changes.ts";
+import { follow } from "../../src/console/live/follow.ts";
+import { Holders } from "../../src/console/live/holders.ts";
+import { LeasedKeys } from "../../src/console/live/leased-keys.ts";
+import { Directory } from "../../src/console/permissions/directory.ts";
+import { ACTIONS } from "../../src/console/permissions/verdict.ts";
 import { Random } from "../simulator/random.ts";
+import { quorate } from "../support/cluster.ts";
+import { until } from "../support/until.ts";
 import { describePrograms, oneMember } from "./servers.ts";
 
 const ALL_KEYS = wireRange({ prefix: "" });

@@ -2,10 +2,10 @@ import { spawn } from "node:child_process";
 import { once } from "node:events";
 import type { Page } from "playwright-core";
 import { expect, onTestFinished, test } from "vitest";
-import { pause } from "../../src/connect/abortable.ts";
-import { type MemberProcess, quorate } from "../e2e/cluster.ts";
-import { hasEtcdctl } from "../e2e/etcdctl.ts";
-import { until } from "../e2e/until.ts";
+import { pause } from "../../src/client/abortable.ts";
+import { type MemberProcess, quorate } from "../support/cluster.ts";
+import { hasEtcdctl } from "../support/etcdctl.ts";
+import { until } from "../support/until.ts";
 import { axe, describeConsole, PHONE, picture } from "./harness.ts";
 import { click, eventually, shows, texts } from "./pages.ts";
 

@@ -1,7 +1,7 @@
 import { once } from "node:events";
 import { connect, createServer, type Socket } from "node:net";
 import { onTestFinished } from "vitest";
-import { freePort } from "../ports.ts";
+import { freePort } from "../support/ports.ts";
 
 /** Stands between a client and the members, and loses one request, or the answer to it. */
 export class LossyRelay {

@@ -1,8 +1,8 @@
 import { type ChildProcess, spawn } from "node:child_process";
 import { once } from "node:events";
 import { createInterface } from "node:readline";
-import { quorate } from "../e2e/cluster.ts";
-import { freePort } from "../ports.ts";
+import { quorate } from "../support/cluster.ts";
+import { freePort } from "../support/ports.ts";
 
 export interface RunningConsole {
   /** With the token. */

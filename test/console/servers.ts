@@ -1,14 +1,14 @@
 /** Members of both programs, and their users. */
 import { afterAll, beforeAll, describe } from "vitest";
 import { CommandChannel } from "../../src/cli/etcdctl/channel/command-channel.ts";
-import { Client } from "../../src/connect/client.ts";
-import { Connection } from "../../src/connect/connection.ts";
-import { Endpoint } from "../../src/connect/endpoint.ts";
-import { Endpoints } from "../../src/connect/endpoints.ts";
-import { KeyPrefix } from "../../src/connect/key-prefix.ts";
-import { Login } from "../../src/connect/login.ts";
-import { type MemberProcess, quorate, startCluster } from "../e2e/cluster.ts";
-import { etcdBinary } from "../e2e/etcdctl.ts";
+import { Client } from "../../src/client/client.ts";
+import { Connection } from "../../src/client/connection.ts";
+import { Endpoint } from "../../src/client/endpoint.ts";
+import { Endpoints } from "../../src/client/endpoints.ts";
+import { KeyPrefix } from "../../src/client/key-prefix.ts";
+import { Login } from "../../src/client/login.ts";
+import { type MemberProcess, quorate, startCluster } from "../support/cluster.ts";
+import { etcdBinary } from "../support/etcdctl.ts";
 
 const PASSWORD = "pw";
 

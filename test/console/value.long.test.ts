@@ -1,10 +1,10 @@
 import { pack } from "msgpackr";
 import type { Locator, Page } from "playwright-core";
 import { beforeAll, expect, onTestFinished, test } from "vitest";
-import { type Client, connect } from "../../src/connect/exports.ts";
-import { put } from "../../src/connect/operations.ts";
-import { bytes } from "../../src/connect/value-codec.ts";
-import { startCluster } from "../e2e/cluster.ts";
+import { type Client, connect } from "../../src/client/exports.ts";
+import { put } from "../../src/client/operations.ts";
+import { bytes } from "../../src/client/value-codec.ts";
+import { startCluster } from "../support/cluster.ts";
 import { axe, describeConsole, picture } from "./harness.ts";
 import { LossyRelay } from "./lossy-relay.ts";
 import { button, click, eventually, press, shows, texts, textsIn } from "./pages.ts";

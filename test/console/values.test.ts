@@ -1,8 +1,8 @@
 import { pack } from "msgpackr";
 import { describe, expect, test } from "vitest";
-import { type EditedFormat, type Form, formOf, hexDump, valueFrom } from "../../src/cli/console/page/values/forms.ts";
-import { hunksOf, merge, mergeEdit } from "../../src/cli/console/page/values/merge.ts";
-import { decoded, formatOf, yamlProblem } from "../../src/cli/console/values/formats.ts";
+import { type EditedFormat, type Form, formOf, hexDump, valueFrom } from "../../src/console/page/values/forms.ts";
+import { hunksOf, merge, mergeEdit } from "../../src/console/page/values/merge.ts";
+import { decoded, formatOf, yamlProblem } from "../../src/console/values/formats.ts";
 import { Random } from "../simulator/random.ts";
 import { CONFIG_MAP, field, kubernetesObject } from "./value-samples.ts";
 

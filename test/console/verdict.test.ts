@@ -1,7 +1,7 @@
 import { expect, test } from "vitest";
-import { keyExcerpt, valueExcerpt } from "../../src/cli/console/live/excerpt.ts";
-import { lineOf } from "../../src/cli/console/live/leased-keys.ts";
-import { type Grant, verdictOf } from "../../src/cli/console/permissions/verdict.ts";
+import { keyExcerpt, valueExcerpt } from "../../src/console/live/excerpt.ts";
+import { lineOf } from "../../src/console/live/leased-keys.ts";
+import { type Grant, verdictOf } from "../../src/console/permissions/verdict.ts";
 
 const grant = (role: string, permType: number, key: string, rangeEnd: string): Grant => ({
   role,

@@ -7,8 +7,8 @@ import type { Backend } from "../../storage/backend.ts";
 import { MemoryDisk } from "../../storage/disk/memory-disk.ts";
 import { CONSISTENT_INDEX, encodeUint64, TERM } from "../../storage/schema.ts";
 import { WalDamagedError } from "../../storage/wal/wal.ts";
-import { createMemoryBackend } from "../storage/memory-backend.ts";
 import { batch, entries, state } from "../storage/wal-fixtures.ts";
+import { createMemoryBackend } from "../support/memory-backend.ts";
 import { configWith, Machine, writeFile } from "./machine.ts";
 
 const PEERS = ["a=http://127.0.0.1:1", "b=http://127.0.0.1:2"].join();

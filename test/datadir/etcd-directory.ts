@@ -17,9 +17,9 @@ import {
 } from "../../storage/schema.ts";
 import { type MemberRecord, memberJson } from "../../storage/stored-json.ts";
 import type { LogPoint } from "../../storage/wal/wal.ts";
-import { type Row, sourceOf, writtenFile } from "../storage/bolt-files.ts";
 import { writeEtcdLog } from "../storage/etcd-log.ts";
 import type { LogRecord } from "../storage/wal-fixtures.ts";
+import { type Row, sourceOf, writtenFile } from "../support/bolt-files.ts";
 import { writeFile } from "./machine.ts";
 
 export { release as close } from "../../src/datadir/member-data.ts";

@@ -10,9 +10,9 @@ import type { ClusterMember } from "../../src/state/machine.ts";
 import { MemoryDisk } from "../../storage/disk/memory-disk.ts";
 import { type MemberRecord, memberJson } from "../../storage/stored-json.ts";
 import type { WalBatch } from "../../storage/wal/wal.ts";
-import { silent } from "../silent-logger.ts";
-import { createMemoryBackend, type MemoryBackend } from "../storage/memory-backend.ts";
 import { batch, entries, indexesOf, range, state } from "../storage/wal-fixtures.ts";
+import { createMemoryBackend, type MemoryBackend } from "../support/memory-backend.ts";
+import { silent } from "../support/silent-logger.ts";
 import { addition, member, removal } from "./etcd-directory.ts";
 import { configWith, Machine } from "./machine.ts";
 

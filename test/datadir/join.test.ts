@@ -3,7 +3,7 @@ import type { Config } from "../../src/config/config.ts";
 import { type JoinDeps, joinCluster } from "../../src/datadir/join.ts";
 import { PeerCallError, type PeerResponse } from "../../src/peer/transport.ts";
 import { memberJson } from "../../storage/stored-json.ts";
-import { silent } from "../silent-logger.ts";
+import { silent } from "../support/silent-logger.ts";
 import { configWith } from "./machine.ts";
 
 /** A running cluster of a and b. Member 3 at c:1 was added to it and starts as c. */

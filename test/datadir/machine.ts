@@ -8,9 +8,9 @@ import type { DiskUsage } from "../../storage/disk/disk-usage.ts";
 import { writeNewFile } from "../../storage/disk/files.ts";
 import { MemoryDisk } from "../../storage/disk/memory-disk.ts";
 import { openMemoryStore } from "../../storage/store/memory-store.ts";
-import { FakeEnv } from "../platform/fake-env.ts";
-import { silent } from "../silent-logger.ts";
 import { chooser } from "../storage/wal-fixtures.ts";
+import { FakeEnv } from "../support/fake-env.ts";
+import { silent } from "../support/silent-logger.ts";
 
 /** Later flags replace earlier ones. */
 export function configWith(...flags: string[]): Config {

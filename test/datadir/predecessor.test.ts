@@ -2,8 +2,8 @@ import { expect, test } from "vitest";
 import type { Config } from "../../src/config/config.ts";
 import { waitForPredecessor } from "../../src/datadir/predecessor.ts";
 import { hasOpenFilesIn } from "../../storage/disk/node-lock.ts";
-import { FakeEnv } from "../platform/fake-env.ts";
-import { silent } from "../silent-logger.ts";
+import { FakeEnv } from "../support/fake-env.ts";
+import { silent } from "../support/silent-logger.ts";
 
 /** Returns whether a start still waits after some time. */
 async function waitsAfter(ms: number, isHere: () => Promise<boolean | undefined>): Promise<boolean> {

@@ -29,10 +29,10 @@ import { inspectLevelBackend, openLevelBackend } from "../../storage/store/level
 import { confStateJson, memberJson } from "../../storage/stored-json.ts";
 import { createWal, openWal } from "../../storage/wal/wal-log.ts";
 import { lookAtWal } from "../../storage/wal/wal-look.ts";
-import { writtenFile } from "../storage/bolt-files.ts";
-import { createMemoryBackend } from "../storage/memory-backend.ts";
 import { temporaryPaths } from "../storage/store-fixtures.ts";
 import { batch, entries, METADATA, SMALL, state } from "../storage/wal-fixtures.ts";
+import { writtenFile } from "../support/bolt-files.ts";
+import { createMemoryBackend } from "../support/memory-backend.ts";
 import { member } from "./etcd-directory.ts";
 import { Machine, writeFile } from "./machine.ts";
 

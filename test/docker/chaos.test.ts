@@ -1,10 +1,10 @@
 import { setTimeout as sleep } from "node:timers/promises";
 import { afterAll, beforeAll, describe, expect, test } from "vitest";
 import { rpcs } from "../../proto/generated/services.ts";
-import { root } from "../e2e/cluster.ts";
-import { hasEtcdctl, run } from "../e2e/etcdctl.ts";
-import { type Acknowledged, Load, readAll } from "../e2e/load.ts";
-import { blockOf, typeSession } from "../e2e/readme-session.ts";
+import { root } from "../support/cluster.ts";
+import { hasEtcdctl, run } from "../support/etcdctl.ts";
+import { type Acknowledged, Load, readAll } from "../support/load.ts";
+import { blockOf, typeSession } from "../support/readme-session.ts";
 import {
   type ComposeCluster,
   type ContainerMember,

@@ -6,11 +6,11 @@ import {
   type StartedDockerComposeEnvironment,
   Wait,
 } from "testcontainers";
-import { ApiClient } from "../e2e/client.ts";
-import { root } from "../e2e/cluster.ts";
-import { run } from "../e2e/etcdctl.ts";
-import { until as poll } from "../e2e/until.ts";
-import { freePorts } from "../ports.ts";
+import { ApiClient } from "../support/client.ts";
+import { root } from "../support/cluster.ts";
+import { run } from "../support/etcdctl.ts";
+import { freePorts } from "../support/ports.ts";
+import { until as poll } from "../support/until.ts";
 
 const works = (...args: string[]): boolean => spawnSync("docker", args, { stdio: "ignore" }).status === 0;
 

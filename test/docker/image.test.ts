@@ -2,9 +2,9 @@ import { mkdtemp, readFile, rm } from "node:fs/promises";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { afterAll, beforeAll, describe, expect, test } from "vitest";
-import { QuorateContainer } from "../../src/library/container.ts";
-import { root } from "../e2e/cluster.ts";
-import { run } from "../e2e/etcdctl.ts";
+import { QuorateContainer } from "../../src/embed/container.ts";
+import { root } from "../support/cluster.ts";
+import { run } from "../support/etcdctl.ts";
 import { BASE, BUILD_MS, type ComposeCluster, createComposeCluster, hasEngine, until } from "./compose-cluster.ts";
 
 const MIB = 1024 ** 2;
@@ -58,7 +58,8 @@ describe.skipIf(!hasEngine)("the image", { concurrent: true }, () => {
 
   test("names its version and its commit", async () => {
     const { version } = JSON.parse(await readFile(join(root, "package.json"), "utf8"));
-    const commit = process.env["QUORATE_COMMIT"] || (await run("sh", ["scripts/head-commit.sh"], { cwd: root })).stdout;
+    const commit =
+      process.env["QUORATE_COMMIT"] || (await run("sh", ["scripts/build/head-commit.sh"], { cwd: root })).stdout;
     const said = await run("docker", ["run", "--rm", "--network=none", image, "--version"]);
     expect([said.code, said.stderr]).toEqual([0, ""]);
     expect(said.stdout).toContain(`Quorate Version: ${version}`);

@@ -3,8 +3,8 @@ import { decode } from "../../proto/codec.ts";
 import { WatchCreateRequest } from "../../proto/generated/etcdserverpb.ts";
 import * as mvccpb from "../../proto/generated/mvccpb.ts";
 import { rpcs } from "../../proto/generated/services.ts";
-import { type ApiClient, latin1, type ServiceError } from "../e2e/client.ts";
-import type { Acknowledged, Load } from "../e2e/load.ts";
+import { type ApiClient, latin1, type ServiceError } from "../support/client.ts";
+import type { Acknowledged, Load } from "../support/load.ts";
 
 /**
  * Clients that keep running while the cluster is disturbed, and record their observations. Each runs until `stop`, and

@@ -1,10 +1,10 @@
 import { request } from "node:http";
 import { describe, expect, test } from "vitest";
-import { freePort, freePorts } from "../ports.ts";
-import { createSecured } from "../tls/secured.ts";
-import { etcdctl, hasEtcdctl } from "./etcdctl.ts";
-import { startForTest } from "./fixtures.ts";
-import { joining, patiently } from "./reconfigure.ts";
+import { etcdctl, hasEtcdctl } from "../support/etcdctl.ts";
+import { startForTest } from "../support/fixtures.ts";
+import { freePort, freePorts } from "../support/ports.ts";
+import { joining, patiently } from "../support/reconfigure.ts";
+import { createSecured } from "../support/secured.ts";
 
 /** Resolves with the status of the response, or with the code of the error. */
 function statusOf(place: { readonly port: number } | { readonly socketPath: string }, path: string): Promise<unknown> {

@@ -2,10 +2,10 @@
 import { readFile, writeFile } from "node:fs/promises";
 import { describe, expect, test } from "vitest";
 import { differingMembers } from "../../src/cli/cluster-hashes.ts";
-import { quorate } from "./cluster.ts";
+import { quorate } from "../support/cluster.ts";
+import { etcdBinary, etcdctl, lacksEtcd, run } from "../support/etcdctl.ts";
+import { startForTest } from "../support/fixtures.ts";
 import { databaseOf, digestOf } from "./data-moves.ts";
-import { etcdBinary, etcdctl, lacksEtcd, run } from "./etcdctl.ts";
-import { startForTest } from "./fixtures.ts";
 
 const VALUE = "a value that is only once in the file";
 

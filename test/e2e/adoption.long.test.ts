@@ -3,11 +3,11 @@ import { readdir } from "node:fs/promises";
 import { createServer } from "node:net";
 import { join } from "node:path";
 import { describe, expect, test, vi } from "vitest";
-import { expectSameKeys } from "./agreement.ts";
-import { type Cluster, type MemberProcess, quorate } from "./cluster.ts";
-import { etcdBinary, etcdctl, lacksEtcd } from "./etcdctl.ts";
-import { createForTest, startForTest } from "./fixtures.ts";
-import { addMember, idOf, NOT_STRICT, patiently, removeMember } from "./reconfigure.ts";
+import { expectSameKeys } from "../support/agreement.ts";
+import { type Cluster, type MemberProcess, quorate } from "../support/cluster.ts";
+import { etcdBinary, etcdctl, lacksEtcd } from "../support/etcdctl.ts";
+import { createForTest, startForTest } from "../support/fixtures.ts";
+import { addMember, idOf, NOT_STRICT, patiently, removeMember } from "../support/reconfigure.ts";
 
 vi.setConfig({ testTimeout: 400_000 });
 

@@ -3,12 +3,12 @@ import { mkdtemp, rm, writeFile } from "node:fs/promises";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { afterAll, beforeAll, describe, expect, onTestFinished, test } from "vitest";
-import { type Cluster, quorate, startCluster } from "./cluster.ts";
-import { patient, run } from "./etcdctl.ts";
-import { hangDisk, MAY_HANG } from "./hanging-disk.ts";
+import { type Cluster, quorate, startCluster } from "../support/cluster.ts";
+import { patient, run } from "../support/etcdctl.ts";
+import { hangDisk, MAY_HANG } from "../support/hanging-disk.ts";
+import { until } from "../support/until.ts";
 import { alertQueries, alertsFile, dashboardQueries } from "./monitoring.ts";
 import { hasPrometheus, Prometheus } from "./prometheus.ts";
-import { until } from "./until.ts";
 
 if (!hasPrometheus) console.warn("SKIPPED: prometheus is not on PATH, so no alert fires");
 

@@ -2,10 +2,10 @@ import { X509Certificate } from "node:crypto";
 import { readFileSync } from "node:fs";
 import { join } from "node:path";
 import { describe, expect, test } from "vitest";
-import { type MemberProcess, type Place, quorate } from "./cluster.ts";
-import { etcdBinary, hasEtcdctl, run } from "./etcdctl.ts";
-import { createForTest } from "./fixtures.ts";
-import { httpsFlags, initialWithHttps } from "./secure-cluster.ts";
+import { type MemberProcess, type Place, quorate } from "../support/cluster.ts";
+import { etcdBinary, hasEtcdctl, run } from "../support/etcdctl.ts";
+import { createForTest } from "../support/fixtures.ts";
+import { httpsFlags, initialWithHttps } from "../support/secure-cluster.ts";
 
 const TIMEOUT_MS = 300_000;
 /** etcdctl ignores the second flag without the first. */

@@ -4,10 +4,10 @@ import { connect, createServer } from "node:net";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { afterAll, beforeAll, describe, expect, onTestFinished, test } from "vitest";
-import { freePort, freePorts } from "../ports.ts";
-import { type Cluster, quorate, startCluster } from "./cluster.ts";
-import { etcdBinary, run } from "./etcdctl.ts";
-import { metricsOf, sumOf } from "./metrics.ts";
+import { type Cluster, quorate, startCluster } from "../support/cluster.ts";
+import { etcdBinary, run } from "../support/etcdctl.ts";
+import { metricsOf, sumOf } from "../support/metrics.ts";
+import { freePort, freePorts } from "../support/ports.ts";
 
 const programs = Object.entries({ quorate, etcd: etcdBinary }).filter(([, binary]) => binary !== undefined);
 

@@ -4,8 +4,14 @@ import { join } from "node:path";
 import { afterAll, beforeAll, describe, expect, test } from "vitest";
 import { AlarmRequestAlarmAction as Action, AlarmType } from "../../proto/generated/etcdserverpb.ts";
 import { rpcs } from "../../proto/generated/services.ts";
-import type { ApiClient } from "./client.ts";
-import { type Cluster, type MemberProcess, quorate, startAll, startCluster } from "./cluster.ts";
+import type { ApiClient } from "../support/client.ts";
+import { type Cluster, type MemberProcess, quorate, startAll, startCluster } from "../support/cluster.ts";
+import { etcdBinary, etcdctl, lacksEtcd, run } from "../support/etcdctl.ts";
+import { createForTest, startForTest } from "../support/fixtures.ts";
+import { Load } from "../support/load.ts";
+import { addMember, NOT_STRICT } from "../support/reconfigure.ts";
+import { ALL_KEYS, PATIENCE } from "../support/requests.ts";
+import { until } from "../support/until.ts";
 import {
   addUsers,
   contentOf,
@@ -18,12 +24,6 @@ import {
   succeed,
   usersOf,
 } from "./data-moves.ts";
-import { etcdBinary, etcdctl, lacksEtcd, run } from "./etcdctl.ts";
-import { createForTest, startForTest } from "./fixtures.ts";
-import { Load } from "./load.ts";
-import { addMember, NOT_STRICT } from "./reconfigure.ts";
-import { ALL_KEYS, PATIENCE } from "./requests.ts";
-import { until } from "./until.ts";
 
 /** Starts the members, and returns a client of the first. */
 const serving = async (cluster: Cluster): Promise<ApiClient> => (await startAll(cluster)).client();

@@ -6,11 +6,11 @@ import { decode } from "../../proto/codec.ts";
 import * as pb from "../../proto/generated/etcdserverpb.ts";
 import * as mvccpb from "../../proto/generated/mvccpb.ts";
 import { rpcs } from "../../proto/generated/services.ts";
-import type { ApiClient } from "./client.ts";
-import { type Cluster, startCluster } from "./cluster.ts";
-import { ALL_KEYS, deleteOp, outcomeOf, putOp, txnOp } from "./requests.ts";
-import { until } from "./until.ts";
-import { startWatch } from "./watching.ts";
+import type { ApiClient } from "../support/client.ts";
+import { type Cluster, startCluster } from "../support/cluster.ts";
+import { ALL_KEYS, deleteOp, outcomeOf, putOp, txnOp } from "../support/requests.ts";
+import { until } from "../support/until.ts";
+import { startWatch } from "../support/watching.ts";
 
 describe("invalid input gets the documented error, changes nothing and stops no member", () => {
   let cluster: Cluster;

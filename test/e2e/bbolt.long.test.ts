@@ -39,14 +39,14 @@ import {
   userKey,
 } from "../../storage/schema.ts";
 import { memberJson } from "../../storage/stored-json.ts";
-import { rowsOf } from "../storage/bolt-files.ts";
-import { createMemoryBackend } from "../storage/memory-backend.ts";
-import { createRandom, type Random } from "../storage/random.ts";
-import type { ApiClient } from "./client.ts";
-import { type Cluster, createCluster, type MemberProcess, startCluster } from "./cluster.ts";
+import { rowsOf } from "../support/bolt-files.ts";
+import type { ApiClient } from "../support/client.ts";
+import { type Cluster, createCluster, type MemberProcess, startCluster } from "../support/cluster.ts";
+import { etcdBinary, etcdctl, lacksEtcd, run } from "../support/etcdctl.ts";
+import { createMemoryBackend } from "../support/memory-backend.ts";
+import { createRandom, type Random } from "../support/random.ts";
+import { ALL_KEYS, compactAll, outcomeOf, PATIENCE } from "../support/requests.ts";
 import { databaseOf, restoreFlags, succeed } from "./data-moves.ts";
-import { etcdBinary, etcdctl, lacksEtcd, run } from "./etcdctl.ts";
-import { ALL_KEYS, compactAll, outcomeOf, PATIENCE } from "./requests.ts";
 
 const LONG_TTL = 100_000;
 

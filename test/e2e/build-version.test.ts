@@ -4,8 +4,8 @@ import { appendFileSync, cpSync, mkdirSync, readFileSync, writeFileSync } from "
 import { join } from "node:path";
 import { beforeEach, describe, expect, test } from "vitest";
 import { QUORATE_VERSION } from "../../src/platform/version.ts";
-import { quorate, root } from "./cluster.ts";
-import { directoryForTest, startForTest } from "./fixtures.ts";
+import { quorate, root } from "../support/cluster.ts";
+import { directoryForTest, startForTest } from "../support/fixtures.ts";
 
 const COMPILED = "dist/src/platform/version.js";
 const commitIn = (folder: string): string | undefined =>
@@ -58,12 +58,12 @@ describe("the commit of a build", () => {
     folder = directoryForTest();
     cpSync(join(root, ".gitattributes"), join(folder, ".gitattributes"));
     // These sources may come from `git archive` themselves.
-    const script = readFileSync(join(root, "scripts/stamp.mjs"), "utf8").replace(
+    const script = readFileSync(join(root, "scripts/build/stamp.mjs"), "utf8").replace(
       /"[0-9a-f]{40,}"/,
       () => '"$Format:%H$"',
     );
-    mkdirSync(join(folder, "scripts"));
-    writeFileSync(join(folder, "scripts/stamp.mjs"), script);
+    mkdirSync(join(folder, "scripts", "build"), { recursive: true });
+    writeFileSync(join(folder, "scripts/build/stamp.mjs"), script);
     git("init", "--quiet");
     git("add", ".");
     git("commit", "--quiet", "--no-gpg-sign", "--message=first");
@@ -73,7 +73,7 @@ describe("the commit of a build", () => {
   function stamp(sources: string, QUORATE_COMMIT = ""): string | undefined {
     cpSync(join(root, COMPILED), join(sources, COMPILED));
     const options = { env: { ...process.env, QUORATE_COMMIT }, encoding: "utf8" } as const;
-    const { status, stderr } = spawnSync(process.execPath, [join(sources, "scripts/stamp.mjs")], options);
+    const { status, stderr } = spawnSync(process.execPath, [join(sources, "scripts/build/stamp.mjs")], options);
     return status === 0 ? commitIn(sources) : stderr;
   }
 

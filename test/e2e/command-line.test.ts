@@ -6,11 +6,11 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
 import { afterAll, beforeAll, describe, expect, test } from "vitest";
-import { freePorts } from "../ports.ts";
-import { type Cluster, quorate, startAll, startCluster } from "./cluster.ts";
-import { type CommandResult, CommandSession, run } from "./etcdctl.ts";
-import { forTest, startForTest } from "./fixtures.ts";
-import { Certificates, createSecureCluster } from "./secure-cluster.ts";
+import { type Cluster, quorate, startAll, startCluster } from "../support/cluster.ts";
+import { type CommandResult, CommandSession, run } from "../support/etcdctl.ts";
+import { forTest, startForTest } from "../support/fixtures.ts";
+import { freePorts } from "../support/ports.ts";
+import { Certificates, createSecureCluster } from "../support/secure-cluster.ts";
 
 let cluster: Cluster;
 let directory: string;

@@ -1,7 +1,7 @@
 import { readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { expect } from "vitest";
-import { root } from "./cluster.ts";
+import { root } from "../support/cluster.ts";
 
 const PATH = join(root, "docs", "compatibility.md");
 const UPDATE = "UPDATE_COMPATIBILITY";

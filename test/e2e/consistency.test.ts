@@ -4,10 +4,10 @@ import { decode } from "../../proto/codec.ts";
 import type * as pb from "../../proto/generated/etcdserverpb.ts";
 import { KeyValue } from "../../proto/generated/mvccpb.ts";
 import { rpcs } from "../../proto/generated/services.ts";
-import type { ApiClient } from "./client.ts";
-import { type Cluster, startCluster } from "./cluster.ts";
-import { outcomeOf, putOp, rangeOp, txnOp } from "./requests.ts";
-import { startWatch } from "./watching.ts";
+import type { ApiClient } from "../support/client.ts";
+import { type Cluster, startCluster } from "../support/cluster.ts";
+import { outcomeOf, putOp, rangeOp, txnOp } from "../support/requests.ts";
+import { startWatch } from "../support/watching.ts";
 
 /** Sends one keep-alive. Returns the response, or the error that ends the stream. */
 function keepAlive(client: ApiClient, ID: bigint): Promise<pb.LeaseKeepAliveResponse> {

@@ -1,10 +1,10 @@
 import { chmod, mkdir, readFile, symlink, writeFile } from "node:fs/promises";
 import { join } from "node:path";
 import { beforeEach, describe, expect, test } from "vitest";
-import { quorate, root } from "./cluster.ts";
-import { run } from "./etcdctl.ts";
-import { directoryForTest, forTest, startForTest } from "./fixtures.ts";
-import { Certificates, createSecureCluster } from "./secure-cluster.ts";
+import { quorate, root } from "../support/cluster.ts";
+import { run } from "../support/etcdctl.ts";
+import { directoryForTest, forTest, startForTest } from "../support/fixtures.ts";
+import { Certificates, createSecureCluster } from "../support/secure-cluster.ts";
 
 /** The programs of the image, without an engine. test/docker tests the image itself. */
 let directory: string;
@@ -67,7 +67,7 @@ test("the build of the image finds the commit of a clone without git", async () 
     return result.stdout;
   };
   const expectCommit = async (stdout: string): Promise<void> => {
-    const script = join(root, "scripts", "head-commit.sh");
+    const script = join(root, "scripts", "build", "head-commit.sh");
     expect(await run("sh", [script], { cwd: directory })).toEqual({ code: 0, stdout, stderr: "" });
   };
   await expectCommit("");

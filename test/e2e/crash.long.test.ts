@@ -1,7 +1,7 @@
 import { afterAll, beforeAll, describe, expect, test } from "vitest";
-import { expectAcknowledged } from "./agreement.ts";
-import { type Cluster, startCluster } from "./cluster.ts";
-import { Load, readAll } from "./load.ts";
+import { expectAcknowledged } from "../support/agreement.ts";
+import { type Cluster, startCluster } from "../support/cluster.ts";
+import { Load, readAll } from "../support/load.ts";
 
 describe("kill -9 under a steady load of puts at all endpoints", () => {
   let cluster: Cluster;

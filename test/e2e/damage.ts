@@ -4,7 +4,7 @@ import { join } from "node:path";
 import { expect } from "vitest";
 import type { RowSource } from "../../storage/backend.ts";
 import { openLevelBackend } from "../../storage/store/level-backend.ts";
-import type { MemberProcess } from "./cluster.ts";
+import type { MemberProcess } from "../support/cluster.ts";
 
 export const stateOf = ({ dataDir }: MemberProcess): string => join(dataDir, "member", "state");
 export const tableOf = (member: MemberProcess): string => join(stateOf(member), "table");

@@ -5,11 +5,11 @@ import { join } from "node:path";
 import { expect } from "vitest";
 import * as authpb from "../../proto/generated/authpb.ts";
 import { rpcs } from "../../proto/generated/services.ts";
-import type { ApiClient } from "./client.ts";
-import type { MemberProcess } from "./cluster.ts";
-import { quorate } from "./cluster.ts";
-import { run } from "./etcdctl.ts";
-import { ALL_KEYS, PATIENCE, putOp } from "./requests.ts";
+import type { ApiClient } from "../support/client.ts";
+import type { MemberProcess } from "../support/cluster.ts";
+import { quorate } from "../support/cluster.ts";
+import { run } from "../support/etcdctl.ts";
+import { ALL_KEYS, PATIENCE, putOp } from "../support/requests.ts";
 
 const LONG_TTL = 100_000;
 

@@ -2,10 +2,10 @@
 import { generateKeyPairSync } from "node:crypto";
 import { join } from "node:path";
 import { afterAll, expect, test } from "vitest";
-import { freePorts } from "../ports.ts";
-import { Cluster, MemberProcess, quorate } from "./cluster.ts";
-import { directoryForTest, forTest } from "./fixtures.ts";
-import { Certificates, credentialsIn } from "./secure-cluster.ts";
+import { Cluster, MemberProcess, quorate } from "../support/cluster.ts";
+import { directoryForTest, forTest } from "../support/fixtures.ts";
+import { freePorts } from "../support/ports.ts";
+import { Certificates, credentialsIn } from "../support/secure-cluster.ts";
 
 const certificates = new Certificates();
 const at = certificates.path;

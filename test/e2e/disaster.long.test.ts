@@ -1,13 +1,13 @@
 import { existsSync, readdirSync, rmSync } from "node:fs";
 import { basename } from "node:path";
 import { afterEach, describe, expect, test } from "vitest";
-import { expectAcknowledged, expectSameKeys } from "./agreement.ts";
-import { type Cluster, type MemberProcess, memberAt, quorate, startCluster } from "./cluster.ts";
+import { expectAcknowledged, expectSameKeys } from "../support/agreement.ts";
+import { type Cluster, type MemberProcess, memberAt, quorate, startCluster } from "../support/cluster.ts";
+import { hasEtcdctl, run } from "../support/etcdctl.ts";
+import { Load, readAll } from "../support/load.ts";
+import { addMember, NOT_STRICT, SHORT_LOG } from "../support/reconfigure.ts";
 import { changeLargest, filesIn, flipped, stateOf } from "./damage.ts";
-import { hasEtcdctl, run } from "./etcdctl.ts";
-import { Load, readAll } from "./load.ts";
 import { cutAnew } from "./log-cuts.ts";
-import { addMember, NOT_STRICT, SHORT_LOG } from "./reconfigure.ts";
 
 let cluster: Cluster;
 afterEach(() => cluster?.destroy());

@@ -1,13 +1,13 @@
 import { describe, expect, onTestFinished, test } from "vitest";
 import { rpcs } from "../../proto/generated/services.ts";
 import { DnsServer } from "../datadir/discovery/dns-server.ts";
-import { CertificateFiles, createAuthority } from "../tls/certificates.ts";
-import { type Cluster, type MemberProcess, type Place, quorate, startAll } from "./cluster.ts";
-import { etcdBinary, etcdVersion, lacksEtcd } from "./etcdctl.ts";
-import { createForTest, forTest, startForTest } from "./fixtures.ts";
-import { patiently } from "./reconfigure.ts";
-import { enableAuth } from "./requests.ts";
-import { Certificates, createSecureCluster } from "./secure-cluster.ts";
+import { CertificateFiles, createAuthority } from "../support/certificates.ts";
+import { type Cluster, type MemberProcess, type Place, quorate, startAll } from "../support/cluster.ts";
+import { etcdBinary, etcdVersion, lacksEtcd } from "../support/etcdctl.ts";
+import { createForTest, forTest, startForTest } from "../support/fixtures.ts";
+import { patiently } from "../support/reconfigure.ts";
+import { enableAuth } from "../support/requests.ts";
+import { Certificates, createSecureCluster } from "../support/secure-cluster.ts";
 
 /** etcd can use a registry since version 3.6. */
 const mayRegister = etcdVersion !== undefined && !/^3\.[0-5]\./.test(etcdVersion);

@@ -2,10 +2,10 @@ import { hash } from "node:crypto";
 import { mkdtempSync, readdirSync, readFileSync, renameSync, rmSync, statSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { beforeEach, describe, expect, test } from "vitest";
-import { type Cluster, type MemberProcess, quorate } from "./cluster.ts";
+import { type Cluster, type MemberProcess, quorate } from "../support/cluster.ts";
+import { run } from "../support/etcdctl.ts";
+import { directoryForTest, startForTest } from "../support/fixtures.ts";
 import { filesIn, stateOf, walOf } from "./damage.ts";
-import { run } from "./etcdctl.ts";
-import { directoryForTest, startForTest } from "./fixtures.ts";
 
 describe("one member and its data directory", () => {
   let cluster: Cluster;

@@ -6,11 +6,11 @@ import { rpcs } from "../../proto/generated/services.ts";
 import { nodeDisk } from "../../storage/disk/node-disk.ts";
 import { openLevelBackend } from "../../storage/store/level-backend.ts";
 import { openWal } from "../../storage/wal/wal-log.ts";
-import type { ApiClient } from "./client.ts";
-import { type Cluster, quorate } from "./cluster.ts";
+import type { ApiClient } from "../support/client.ts";
+import { type Cluster, quorate } from "../support/cluster.ts";
+import { etcdBinary, etcdctl, lacksEtcd, run } from "../support/etcdctl.ts";
+import { startForTest } from "../support/fixtures.ts";
 import { addUsers, contentOf, digestOf, expectChecked, load, restoreFlags, succeed, usersOf } from "./data-moves.ts";
-import { etcdBinary, etcdctl, lacksEtcd, run } from "./etcdctl.ts";
-import { startForTest } from "./fixtures.ts";
 
 vi.setConfig({ testTimeout: 240_000 });
 

@@ -1,7 +1,7 @@
 import { readFileSync } from "node:fs";
 import { join } from "node:path";
 import { afterAll, afterEach, beforeAll, describe, test } from "vitest";
-import { type Cluster, root, startCluster } from "./cluster.ts";
+import { type Cluster, root, startCluster } from "../support/cluster.ts";
 import { checkSection, table } from "./compatibility.ts";
 import { elections } from "./etcd3/election.ts";
 import { leases } from "./etcd3/lease.ts";

@@ -2,7 +2,9 @@ import { mkdtemp, rm, symlink } from "node:fs/promises";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { afterAll, beforeAll, describe, expect, onTestFinished, test } from "vitest";
-import { quorate, startCluster } from "./cluster.ts";
+import { quorate, startCluster } from "../support/cluster.ts";
+import { EtcdctlSession, etcdBinary, etcdctl, etcdVersion, hasEtcdctl, run } from "../support/etcdctl.ts";
+import { until } from "../support/until.ts";
 import { checkSection, table } from "./compatibility.ts";
 import { auth, users } from "./etcdctl/auth-cases.ts";
 import {
@@ -18,8 +20,6 @@ import {
 import { kv, watch } from "./etcdctl/kv-cases.ts";
 import { hashes, lease, maintenance, member, recipes } from "./etcdctl/other-cases.ts";
 import { findSite, Side, type Site } from "./etcdctl/side.ts";
-import { EtcdctlSession, etcdBinary, etcdctl, etcdVersion, hasEtcdctl, run } from "./etcdctl.ts";
-import { until } from "./until.ts";
 
 const groups = [kv, watch, hashes, lease, recipes, users, auth, member, maintenance];
 const subcommands = groups.flatMap((group) => Object.entries(group));

@@ -6,15 +6,15 @@ import { cpSync, mkdirSync, mkdtempSync, readdirSync, readFileSync, rmSync, syml
 import { tmpdir } from "node:os";
 import { basename, join } from "node:path";
 import { afterAll, afterEach, beforeAll, describe, expect, test } from "vitest";
-import { sizeFlags, thisEngine } from "../../src/platform/engine-flags.ts";
+import { sizeFlags, thisEngine } from "../../src/platform/process/engine-flags.ts";
 import { startConsole } from "../console/running-console.ts";
-import { freePort } from "../ports.ts";
-import { type Cluster, createCluster, quorate, root, startCluster } from "./cluster.ts";
-import { run } from "./etcdctl.ts";
+import { type Cluster, createCluster, quorate, root, startCluster } from "../support/cluster.ts";
+import { run } from "../support/etcdctl.ts";
+import { metricsOf, sumOf } from "../support/metrics.ts";
+import { freePort } from "../support/ports.ts";
+import { SHORT_LOG } from "../support/reconfigure.ts";
+import { until } from "../support/until.ts";
 import { segmentsOf } from "./log-cuts.ts";
-import { metricsOf, sumOf } from "./metrics.ts";
-import { SHORT_LOG } from "./reconfigure.ts";
-import { until } from "./until.ts";
 
 const directory = mkdtempSync(join(tmpdir(), "quorate-executable-"));
 const built = join(directory, "built");
@@ -47,7 +47,9 @@ async function command(endpoint: string, ...words: string[]): Promise<string> {
 describe.runIf(process.platform === "linux")("the program", () => {
   beforeAll(async () => {
     mkdirSync(built);
-    expect(await run(process.execPath, [join(root, "scripts", "executable.mjs"), built])).toMatchObject({ code: 0 });
+    expect(await run(process.execPath, [join(root, "scripts", "build", "executable.mjs"), built])).toMatchObject({
+      code: 0,
+    });
   }, 180_000);
 
   test.each(Object.entries(installations))(
@@ -189,7 +191,7 @@ describe.runIf(process.platform === "linux")("the program", () => {
   test.runIf(canMount)("the build needs no network", () => {
     const folder = newFolder();
     cpSync(join(root, "dist", "program"), folder, { recursive: true });
-    const script = `import("./scripts/code-cache.mjs").then((cache) => cache.writeCodeCache(process.argv[1]))`;
+    const script = `import("./scripts/build/code-cache.mjs").then((cache) => cache.writeCodeCache(process.argv[1]))`;
     const words = ["-rn", process.execPath, "-e", script, folder];
     expect(spawnSync("unshare", words, { cwd: root, encoding: "utf8" }).stderr).toContain("no loopback network");
     expect(spawnSync(process.execPath, [join(folder, "quorate.js"), "version"]).status).toBe(0);

@@ -4,10 +4,10 @@ import { createInterface } from "node:readline";
 import { Readable } from "node:stream";
 import type { ReadableStream } from "node:stream/web";
 import { afterAll, beforeAll, describe, expect, test } from "vitest";
-import { gatewayRoutes } from "../../src/clients/json/gateway-routes.ts";
-import { type Cluster, startCluster } from "./cluster.ts";
-import { etcdBinary } from "./etcdctl.ts";
-import { startForTest } from "./fixtures.ts";
+import { gatewayRoutes } from "../../src/client-port/json/gateway-routes.ts";
+import { type Cluster, startCluster } from "../support/cluster.ts";
+import { etcdBinary } from "../support/etcdctl.ts";
+import { startForTest } from "../support/fixtures.ts";
 import { gatewayRequests } from "./gateway-requests.ts";
 import { GatewaySession } from "./gateway-session.ts";
 

@@ -3,13 +3,13 @@ import { cp, mkdir, mkdtemp, readdir, readFile, rm, symlink } from "node:fs/prom
 import { join } from "node:path";
 import { afterEach, expect, test } from "vitest";
 import { rpcs } from "../../proto/generated/services.ts";
-import { freePort } from "../ports.ts";
-import { expectSameKeys } from "./agreement.ts";
-import { type Cluster, MemberProcess, quorate, startCluster } from "./cluster.ts";
+import { expectSameKeys } from "../support/agreement.ts";
+import { type Cluster, MemberProcess, quorate, startCluster } from "../support/cluster.ts";
+import { etcdBinary, run } from "../support/etcdctl.ts";
+import { freePort } from "../support/ports.ts";
+import { enableAuth, memberIdOf } from "../support/requests.ts";
+import { until } from "../support/until.ts";
 import { changeLargest, changeValue, filesIn, walOf } from "./damage.ts";
-import { etcdBinary, run } from "./etcdctl.ts";
-import { enableAuth, memberIdOf } from "./requests.ts";
-import { until } from "./until.ts";
 
 const FLAGS = ["--wal-segment-bytes=1048576", "--heartbeat-interval=50", "--election-timeout=500"];
 

@@ -3,11 +3,11 @@ import { join } from "node:path";
 import { expect, test } from "vitest";
 import { decode } from "../../proto/codec.ts";
 import { KeyValue } from "../../proto/generated/mvccpb.ts";
-import { type Cluster, type MemberProcess, quorate } from "./cluster.ts";
+import { type Cluster, type MemberProcess, quorate } from "../support/cluster.ts";
+import { etcdBinary, run } from "../support/etcdctl.ts";
+import { createForTest, startForTest } from "../support/fixtures.ts";
+import { metricsOf } from "../support/metrics.ts";
 import { restore, succeed } from "./data-moves.ts";
-import { etcdBinary, run } from "./etcdctl.ts";
-import { createForTest, startForTest } from "./fixtures.ts";
-import { metricsOf } from "./metrics.ts";
 
 const ID = /^[0-9a-f]{16}$/;
 const PATIENT = { timeout: 60_000 };

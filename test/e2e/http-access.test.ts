@@ -1,9 +1,9 @@
 import { type IncomingHttpHeaders, request } from "node:http";
 import { text } from "node:stream/consumers";
 import { afterAll, beforeAll, describe, expect, test } from "vitest";
-import { type Cluster, startCluster } from "./cluster.ts";
-import { etcdBinary } from "./etcdctl.ts";
-import { startForTest } from "./fixtures.ts";
+import { type Cluster, startCluster } from "../support/cluster.ts";
+import { etcdBinary } from "../support/etcdctl.ts";
+import { startForTest } from "../support/fixtures.ts";
 import { OWN_HEADERS } from "./gateway-session.ts";
 
 interface Answer {

@@ -4,9 +4,10 @@ import { join } from "node:path";
 import { pathToFileURL } from "node:url";
 import { afterAll, beforeAll, describe, expect, test } from "vitest";
 import { median } from "../../bench/judge.ts";
-import { testCluster } from "../../src/library/test-cluster.ts";
-import { freePlaces, MemberProcess, memberAt, type Place, root } from "./cluster.ts";
-import { etcdctl, hasEtcdctl, run } from "./etcdctl.ts";
+import { testCluster } from "../../src/embed/test-cluster.ts";
+import { freePlaces, MemberProcess, memberAt, type Place, root } from "../support/cluster.ts";
+import { etcdctl, hasEtcdctl, run } from "../support/etcdctl.ts";
+import { until } from "../support/until.ts";
 import { MODULE_SYSTEMS, runProgram, writeProgram } from "./module-systems.ts";
 import {
   cloneInto,
@@ -19,7 +20,6 @@ import {
   succeed,
   type Tools,
 } from "./packed.ts";
-import { until } from "./until.ts";
 
 const TIMEOUT_MS = 900_000;
 

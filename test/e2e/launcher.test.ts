@@ -16,7 +16,7 @@ import {
 import { tmpdir } from "node:os";
 import { dirname, join } from "node:path";
 import { afterEach, beforeEach, describe, expect, test } from "vitest";
-import { quorate } from "./cluster.ts";
+import { quorate } from "../support/cluster.ts";
 
 /** The copy needs this version, so it never uses a Node of the machine. */
 const NEW = "900.19.0";

@@ -3,11 +3,11 @@ import { decode } from "../../proto/codec.ts";
 import { RangeRequestSortTarget } from "../../proto/generated/etcdserverpb.ts";
 import { KeyValue } from "../../proto/generated/mvccpb.ts";
 import { rpcs } from "../../proto/generated/services.ts";
-import type { ApiClient, ServiceError } from "./client.ts";
-import { type Cluster, type MemberProcess, startCluster } from "./cluster.ts";
-import { Load } from "./load.ts";
+import type { ApiClient, ServiceError } from "../support/client.ts";
+import { type Cluster, type MemberProcess, startCluster } from "../support/cluster.ts";
+import { Load } from "../support/load.ts";
+import { until } from "../support/until.ts";
 import { REQUIRES_LEADER, ResumingKeepAlive, ResumingWatch } from "./resuming.ts";
-import { until } from "./until.ts";
 
 const WATCHES = 200;
 const LEASES = 40;

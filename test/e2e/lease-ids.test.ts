@@ -1,8 +1,8 @@
 import { spawnSync } from "node:child_process";
 import { afterAll, beforeAll, expect, onTestFinished, test } from "vitest";
 import { typed } from "../cli/terminal.ts";
-import { type Cluster, quorate, startCluster } from "./cluster.ts";
-import { CommandSession, patient, run } from "./etcdctl.ts";
+import { type Cluster, quorate, startCluster } from "../support/cluster.ts";
+import { CommandSession, patient, run } from "../support/etcdctl.ts";
 
 const hasJq = spawnSync("jq", ["--version"]).status === 0;
 if (!hasJq) console.warn("SKIPPED: jq is not on PATH, so no id of a lease passes through it");

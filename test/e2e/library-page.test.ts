@@ -1,10 +1,10 @@
 import { mkdtemp, readFile, rm, writeFile } from "node:fs/promises";
 import { join } from "node:path";
 import { afterEach, beforeEach, expect, test } from "vitest";
-import { type TestCluster, testCluster } from "../../src/library/test-cluster.ts";
-import { freePorts } from "../ports.ts";
-import { root } from "./cluster.ts";
-import { run } from "./etcdctl.ts";
+import { type TestCluster, testCluster } from "../../src/embed/test-cluster.ts";
+import { root } from "../support/cluster.ts";
+import { run } from "../support/etcdctl.ts";
+import { freePorts } from "../support/ports.ts";
 
 /** The programs in docs/library.md. test/docker runs the one with a container. */
 const programs = [...(await readFile(join(root, "docs/library.md"), "utf8")).matchAll(/^```ts\n([\s\S]*?)^```$/gm)]

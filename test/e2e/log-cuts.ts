@@ -1,7 +1,7 @@
 import { readdir } from "node:fs/promises";
 import { join } from "node:path";
-import type { MemberProcess } from "./cluster.ts";
-import { until } from "./until.ts";
+import type { MemberProcess } from "../support/cluster.ts";
+import { until } from "../support/until.ts";
 
 export async function segmentsOf(member: MemberProcess): Promise<string[]> {
   return (await readdir(join(member.dataDir, "member", "wal"))).filter((name) => name.endsWith(".wal")).sort();

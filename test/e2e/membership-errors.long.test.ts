@@ -5,11 +5,11 @@ import { afterAll, beforeAll, describe, expect, test } from "vitest";
 import { rpcs } from "../../proto/generated/services.ts";
 import { addedMemberIdOf } from "../../src/api/ids.ts";
 import { call } from "../peer/harness.ts";
-import { freePorts } from "../ports.ts";
-import type { ApiClient, Rpc, ServiceError } from "./client.ts";
-import { type Cluster, type MemberProcess, memberAt, type Place, quorate, startCluster } from "./cluster.ts";
-import { etcdBinary } from "./etcdctl.ts";
-import { joining } from "./reconfigure.ts";
+import type { ApiClient, Rpc, ServiceError } from "../support/client.ts";
+import { type Cluster, type MemberProcess, memberAt, type Place, quorate, startCluster } from "../support/cluster.ts";
+import { etcdBinary } from "../support/etcdctl.ts";
+import { freePorts } from "../support/ports.ts";
+import { joining } from "../support/reconfigure.ts";
 
 interface Answer {
   readonly asked: string;

@@ -1,12 +1,20 @@
 import { setTimeout as sleep } from "node:timers/promises";
 import { afterAll, beforeAll, describe, expect, test } from "vitest";
 import { rpcs } from "../../proto/generated/services.ts";
-import { expectAcknowledged, expectSameKeys, reconnecting } from "./agreement.ts";
-import { type Cluster, type MemberProcess, startCluster } from "./cluster.ts";
-import { etcdctl, hasEtcdctl } from "./etcdctl.ts";
-import { startForTest } from "./fixtures.ts";
-import { Load, RetriedLoad } from "./load.ts";
-import { addMember, endpointsOf, idOf, NOT_STRICT, patiently, removeMember, SHORT_LOG } from "./reconfigure.ts";
+import { expectAcknowledged, expectSameKeys, reconnecting } from "../support/agreement.ts";
+import { type Cluster, type MemberProcess, startCluster } from "../support/cluster.ts";
+import { etcdctl, hasEtcdctl } from "../support/etcdctl.ts";
+import { startForTest } from "../support/fixtures.ts";
+import { Load, RetriedLoad } from "../support/load.ts";
+import {
+  addMember,
+  endpointsOf,
+  idOf,
+  NOT_STRICT,
+  patiently,
+  removeMember,
+  SHORT_LOG,
+} from "../support/reconfigure.ts";
 
 if (!hasEtcdctl) console.warn("SKIPPED: no etcdctl on PATH");
 

@@ -1,13 +1,13 @@
 import { describe, expect, onTestFinished, test, vi } from "vitest";
 import { AlarmRequestAlarmAction, type RequestOp } from "../../proto/generated/etcdserverpb.ts";
 import { rpcs } from "../../proto/generated/services.ts";
-import type { ApiClient, ServiceError } from "./client.ts";
-import { quorate } from "./cluster.ts";
-import { hasEtcdctl } from "./etcdctl.ts";
-import { startForTest } from "./fixtures.ts";
-import { addMember } from "./reconfigure.ts";
-import { compactAll, outcomeOf, putOp } from "./requests.ts";
-import { until } from "./until.ts";
+import type { ApiClient, ServiceError } from "../support/client.ts";
+import { quorate } from "../support/cluster.ts";
+import { hasEtcdctl } from "../support/etcdctl.ts";
+import { startForTest } from "../support/fixtures.ts";
+import { addMember } from "../support/reconfigure.ts";
+import { compactAll, outcomeOf, putOp } from "../support/requests.ts";
+import { until } from "../support/until.ts";
 
 const WRITERS = 8;
 const NO_SPACE = "etcdserver: mvcc: database space exceeded";

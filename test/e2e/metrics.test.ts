@@ -3,15 +3,15 @@ import { request } from "node:https";
 import { afterAll, beforeAll, describe, expect, test } from "vitest";
 import * as pb from "../../proto/generated/etcdserverpb.ts";
 import { rpcs } from "../../proto/generated/services.ts";
-import { freePorts } from "../ports.ts";
-import { type Cluster, quorate, startCluster } from "./cluster.ts";
-import { etcdBinary } from "./etcdctl.ts";
-import { createForTest, forTest, startForTest } from "./fixtures.ts";
-import { metricForms, metricsOf, sumOf } from "./metrics.ts";
+import { type Cluster, quorate, startCluster } from "../support/cluster.ts";
+import { etcdBinary } from "../support/etcdctl.ts";
+import { createForTest, forTest, startForTest } from "../support/fixtures.ts";
+import { metricForms, metricsOf, sumOf } from "../support/metrics.ts";
+import { freePorts } from "../support/ports.ts";
+import { compactAll, putOp, rangeOp } from "../support/requests.ts";
+import { Certificates, createSecureCluster } from "../support/secure-cluster.ts";
+import { until } from "../support/until.ts";
 import { alertQueries, dashboardQueries, usedIn } from "./monitoring.ts";
-import { compactAll, putOp, rangeOp } from "./requests.ts";
-import { Certificates, createSecureCluster } from "./secure-cluster.ts";
-import { until } from "./until.ts";
 
 /** The metrics in the queries of etcd's published dashboard and alert rules, with the labels that they use. */
 const PUBLISHED: Readonly<Record<string, readonly string[]>> = {
@@ -78,7 +78,7 @@ describe("/metrics of three members", () => {
     for (const { of, expr } of [...alertQueries(), ...dashboardQueries()]) {
       const used = usedIn(expr);
       expect([of, used.length > 0]).toEqual([of, true]);
-      // test/tls/expiry.test.ts has members with certificates, and test/cli/doctor/restart.test.ts some with obstacles.
+      // test/tls/expiry.test.ts has members with certificates, and test/doctor/restart.test.ts some with obstacles.
       for (const { name, labels } of used.filter(
         (metric) => !/^up$|^quorate_(certificate|restart)_/.test(metric.name),
       )) {

@@ -1,13 +1,13 @@
 /** Authentication in a cluster with members of etcd and of Quorate. */
 import { afterAll, beforeAll, describe, expect, test, vi } from "vitest";
 import { rpcs } from "../../proto/generated/services.ts";
-import type { ServiceError } from "./client.ts";
-import { type Cluster, type MemberProcess, startCluster } from "./cluster.ts";
+import type { ServiceError } from "../support/client.ts";
+import { type Cluster, type MemberProcess, startCluster } from "../support/cluster.ts";
+import { etcdBinary, etcdVersion, hasEtcdctl } from "../support/etcdctl.ts";
+import { addMember, idOf, NOT_STRICT } from "../support/reconfigure.ts";
+import { outcomeOf } from "../support/requests.ts";
+import { until } from "../support/until.ts";
 import { addUsers, expectChecked, usersOf } from "./data-moves.ts";
-import { etcdBinary, etcdVersion, hasEtcdctl } from "./etcdctl.ts";
-import { addMember, idOf, NOT_STRICT } from "./reconfigure.ts";
-import { outcomeOf } from "./requests.ts";
-import { until } from "./until.ts";
 
 const isPossible = hasEtcdctl && etcdBinary !== undefined && etcdVersion?.startsWith("3.5.") === true;
 if (!isPossible) console.warn("SKIPPED: a mixed cluster with users needs etcdctl and etcd 3.5 on the PATH");

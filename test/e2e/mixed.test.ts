@@ -1,8 +1,8 @@
 import { afterAll, beforeAll, describe, expect, test } from "vitest";
-import { freePorts } from "../ports.ts";
-import { type Cluster, type MemberProcess, startCluster } from "./cluster.ts";
-import { etcdBinary, etcdctl, lacksEtcd, tryEtcdctl } from "./etcdctl.ts";
-import { addMember, patiently, removeMember } from "./reconfigure.ts";
+import { type Cluster, type MemberProcess, startCluster } from "../support/cluster.ts";
+import { etcdBinary, etcdctl, lacksEtcd, tryEtcdctl } from "../support/etcdctl.ts";
+import { freePorts } from "../support/ports.ts";
+import { addMember, patiently, removeMember } from "../support/reconfigure.ts";
 
 describe.skipIf(lacksEtcd())("a member of Quorate in a cluster of a real etcd", () => {
   let cluster: Cluster;

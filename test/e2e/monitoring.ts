@@ -1,7 +1,7 @@
 import { readFileSync } from "node:fs";
 import { join } from "node:path";
 import { parse } from "yaml";
-import { root } from "./cluster.ts";
+import { root } from "../support/cluster.ts";
 
 /** The files for Prometheus and Grafana that belong to the project. */
 export const alertsFile = join(root, "monitoring", "alerts.yml");

@@ -5,8 +5,8 @@ import { mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import type { ServiceRecord } from "../datadir/discovery/dns-server.ts";
-import { MemberProcess, root } from "./cluster.ts";
-import { type CommandResult, run } from "./etcdctl.ts";
+import { MemberProcess, root } from "../support/cluster.ts";
+import { type CommandResult, run } from "../support/etcdctl.ts";
 
 const UNSHARE = ["--map-root-user", "--net", "--mount"];
 /** A link with both ends inside the namespace. */

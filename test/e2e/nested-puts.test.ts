@@ -2,9 +2,9 @@ import { expect, test, vi } from "vitest";
 import { AlarmRequestAlarmAction, AlarmType, TxnRequest } from "../../proto/generated/etcdserverpb.ts";
 import { rpcs } from "../../proto/generated/services.ts";
 import { op } from "../state/harness.ts";
-import { quorate } from "./cluster.ts";
-import { etcdBinary, lacksEtcd } from "./etcdctl.ts";
-import { startForTest } from "./fixtures.ts";
+import { quorate } from "../support/cluster.ts";
+import { etcdBinary, lacksEtcd } from "../support/etcdctl.ts";
+import { startForTest } from "../support/fixtures.ts";
 
 vi.setConfig({ testTimeout: 120_000 });
 

@@ -2,8 +2,8 @@
 import { writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { afterEach, describe, expect, test } from "vitest";
-import { quorate } from "./cluster.ts";
-import { etcdBinary, lacksEtcd, patient } from "./etcdctl.ts";
+import { quorate } from "../support/cluster.ts";
+import { etcdBinary, lacksEtcd, patient } from "../support/etcdctl.ts";
 import { hasNamespaces, Namespace, type NetworkPlan } from "./namespace.ts";
 
 let network: Namespace;

@@ -1,10 +1,10 @@
 /** What an operator sees, and can still do, when most members are lost. */
 import { join } from "node:path";
 import { afterAll, beforeAll, expect, test } from "vitest";
-import { CertificateFiles, createAuthority } from "../tls/certificates.ts";
-import { type Cluster, createCluster, quorate } from "./cluster.ts";
-import { type CommandResult, run } from "./etcdctl.ts";
-import { until } from "./until.ts";
+import { CertificateFiles, createAuthority } from "../support/certificates.ts";
+import { type Cluster, createCluster, quorate } from "../support/cluster.ts";
+import { type CommandResult, run } from "../support/etcdctl.ts";
+import { until } from "../support/until.ts";
 
 const files = new CertificateFiles();
 const authority = createAuthority();

@@ -1,6 +1,6 @@
 import { cp, rename, rm } from "node:fs/promises";
 import { expect, test } from "vitest";
-import { startForTest } from "./fixtures.ts";
+import { startForTest } from "../support/fixtures.ts";
 
 test("a member on an older copy of its data says what it has lost, and joins again under another leader", async () => {
   const cluster = await startForTest(3);

@@ -2,11 +2,11 @@ import { writeFile } from "node:fs/promises";
 import { connect, type Socket } from "node:net";
 import { join } from "node:path";
 import { describe, expect, onTestFinished, test } from "vitest";
-import { ApiClient } from "./client.ts";
-import { type Cluster, quorate } from "./cluster.ts";
-import { run } from "./etcdctl.ts";
-import { directoryForTest, startForTest } from "./fixtures.ts";
-import { until } from "./until.ts";
+import { ApiClient } from "../support/client.ts";
+import { type Cluster, quorate } from "../support/cluster.ts";
+import { run } from "../support/etcdctl.ts";
+import { directoryForTest, startForTest } from "../support/fixtures.ts";
+import { until } from "../support/until.ts";
 
 const LIMIT = 256;
 /** On each port, more connections than the process may have open files. */

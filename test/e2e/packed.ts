@@ -2,8 +2,8 @@ import { execFileSync } from "node:child_process";
 import { mkdir, writeFile } from "node:fs/promises";
 import { join } from "node:path";
 import { expect } from "vitest";
-import { root } from "./cluster.ts";
-import { run } from "./etcdctl.ts";
+import { root } from "../support/cluster.ts";
+import { run } from "../support/etcdctl.ts";
 
 /** An installation from git also installs the devDependencies, which takes minutes on a busy machine. */
 const INSTALL_MS = 540_000;

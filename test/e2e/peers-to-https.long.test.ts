@@ -1,11 +1,11 @@
 import { expect, onTestFinished, test, vi } from "vitest";
-import { expectAcknowledged } from "./agreement.ts";
-import type { MemberProcess } from "./cluster.ts";
-import { etcdctl, hasEtcdctl } from "./etcdctl.ts";
-import { startForTest } from "./fixtures.ts";
-import { RetriedLoad } from "./load.ts";
-import { idOf } from "./reconfigure.ts";
-import { Certificates } from "./secure-cluster.ts";
+import { expectAcknowledged } from "../support/agreement.ts";
+import type { MemberProcess } from "../support/cluster.ts";
+import { etcdctl, hasEtcdctl } from "../support/etcdctl.ts";
+import { startForTest } from "../support/fixtures.ts";
+import { RetriedLoad } from "../support/load.ts";
+import { idOf } from "../support/reconfigure.ts";
+import { Certificates } from "../support/secure-cluster.ts";
 
 vi.setConfig({ testTimeout: 300_000 });
 

@@ -2,9 +2,9 @@ import { copyFile, mkdir, readFile, rm, writeFile } from "node:fs/promises";
 import { dirname, join } from "node:path";
 import { afterAll, beforeAll, expect, test } from "vitest";
 import { openBolt } from "../../storage/bbolt/reader.ts";
-import { type Cluster, type MemberProcess, quorate, startCluster } from "./cluster.ts";
+import { type Cluster, type MemberProcess, quorate, startCluster } from "../support/cluster.ts";
+import { etcdBinary, hasEtcdutl, patient, run } from "../support/etcdctl.ts";
 import { databaseOf } from "./data-moves.ts";
-import { etcdBinary, hasEtcdutl, patient, run } from "./etcdctl.ts";
 
 let cluster: Cluster;
 let member: MemberProcess;

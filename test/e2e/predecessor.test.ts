@@ -1,9 +1,9 @@
 import { cp } from "node:fs/promises";
 import { join } from "node:path";
 import { beforeEach, expect, test } from "vitest";
-import { freePorts } from "../ports.ts";
-import { type Cluster, MemberProcess } from "./cluster.ts";
-import { startForTest } from "./fixtures.ts";
+import { type Cluster, MemberProcess } from "../support/cluster.ts";
+import { startForTest } from "../support/fixtures.ts";
+import { freePorts } from "../support/ports.ts";
 
 let cluster: Cluster;
 let first: MemberProcess;

@@ -5,8 +5,8 @@ import { mkdtemp, rm, symlink } from "node:fs/promises";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { afterAll, beforeAll, describe, expect, test } from "vitest";
-import { commandLineOf } from "../../src/platform/process-name.ts";
-import { type Cluster, quorate, startCluster } from "./cluster.ts";
+import { commandLineOf } from "../../src/platform/process/process-name.ts";
+import { type Cluster, quorate, startCluster } from "../support/cluster.ts";
 
 const FLAGS = ["--initial-cluster-token", 'a "b" \\ ü', "--discovery-srv-name", "", "--host-whitelist", "x/other"];
 const has = (tool: string): boolean => spawnSync(tool, ["-V"]).error === undefined;

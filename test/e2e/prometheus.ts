@@ -1,10 +1,10 @@
 import { type ChildProcess, spawn, spawnSync } from "node:child_process";
 import { readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
-import { freePorts } from "../ports.ts";
-import type { Cluster } from "./cluster.ts";
+import type { Cluster } from "../support/cluster.ts";
+import { freePorts } from "../support/ports.ts";
+import { until } from "../support/until.ts";
 import { alertsFile } from "./monitoring.ts";
-import { until } from "./until.ts";
 
 /** `npm run test:long` installs it if it can. */
 export const hasPrometheus = spawnSync("prometheus", ["--version"], { stdio: "ignore" }).status === 0;

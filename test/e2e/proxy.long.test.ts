@@ -1,8 +1,8 @@
 /** The variables for proxies have the same effect as with etcd's client. */
 import { afterAll, beforeAll, describe, expect, test } from "vitest";
-import { CertificateFiles, createAuthority } from "../tls/certificates.ts";
-import { quorate } from "./cluster.ts";
-import { etcdBinary, lacksEtcd, patient } from "./etcdctl.ts";
+import { CertificateFiles, createAuthority } from "../support/certificates.ts";
+import { quorate } from "../support/cluster.ts";
+import { etcdBinary, lacksEtcd, patient } from "../support/etcdctl.ts";
 import { hasNamespaces, Namespace, PROXY } from "./namespace.ts";
 
 const both = { http_proxy: `http://${PROXY}`, https_proxy: `http://${PROXY}` };

@@ -5,11 +5,11 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
 import { afterAll, afterEach, beforeAll, describe, expect, test } from "vitest";
-import { isFree } from "../../src/library/free-ports.ts";
-import { quorate, root } from "./cluster.ts";
-import { etcdBinary, run } from "./etcdctl.ts";
-import { blocks, typeSession } from "./readme-session.ts";
-import { until } from "./until.ts";
+import { isFree } from "../../src/embed/free-ports.ts";
+import { quorate, root } from "../support/cluster.ts";
+import { etcdBinary, run } from "../support/etcdctl.ts";
+import { blocks, typeSession } from "../support/readme-session.ts";
+import { until } from "../support/until.ts";
 
 /** The last line that `npm start` prints about its start. */
 const READY = "Ctrl-C stops the cluster and keeps its data.\n";
@@ -22,7 +22,7 @@ let base: number;
 
 /**
  * Returns a first client port for which all ports of the test are free: the client ports, those 20000 and 30000 above
- * them, and the peer ports. Neither test/ports.ts nor the kernel (from 32768 on) gives these ports to others.
+ * them, and the peer ports. Neither test/support/ports.ts nor the kernel (from 32768 on) gives these ports to others.
  */
 async function freeBasePort(): Promise<number> {
   for (let attempt = 0; attempt < 100; attempt++) {

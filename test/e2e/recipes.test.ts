@@ -1,10 +1,10 @@
 import { afterAll, beforeAll, describe, expect, test } from "vitest";
 import { rpcs } from "../../proto/generated/services.ts";
-import type { ApiClient } from "./client.ts";
-import { type Cluster, startCluster } from "./cluster.ts";
-import { etcdBinary } from "./etcdctl.ts";
-import { outcomeOf, PATIENCE } from "./requests.ts";
-import { until } from "./until.ts";
+import type { ApiClient } from "../support/client.ts";
+import { type Cluster, startCluster } from "../support/cluster.ts";
+import { etcdBinary } from "../support/etcdctl.ts";
+import { outcomeOf, PATIENCE } from "../support/requests.ts";
+import { until } from "../support/until.ts";
 
 const servers: [string, string | undefined, number][] = [
   ["Quorate", undefined, 3],

@@ -6,12 +6,12 @@ import { afterAll, beforeAll, describe, expect, onTestFinished, test } from "vit
 import { decode } from "../../proto/codec.ts";
 import { KeyValue } from "../../proto/generated/mvccpb.ts";
 import { rpcs } from "../../proto/generated/services.ts";
-import { freePorts } from "../ports.ts";
-import type { ApiClient } from "./client.ts";
-import { type Cluster, createCluster, type MemberProcess, quorate, root } from "./cluster.ts";
+import type { ApiClient } from "../support/client.ts";
+import { type Cluster, createCluster, type MemberProcess, quorate, root } from "../support/cluster.ts";
+import { run } from "../support/etcdctl.ts";
+import { directoryForTest } from "../support/fixtures.ts";
+import { freePorts } from "../support/ports.ts";
 import { digestOf, succeed } from "./data-moves.ts";
-import { run } from "./etcdctl.ts";
-import { directoryForTest } from "./fixtures.ts";
 
 /** Data directories that the released version e6f0186 has written: see test/fixtures/released. */
 const ARCHIVE = join(root, "test", "fixtures", "released", "e6f0186.tgz");

@@ -3,16 +3,16 @@ import { open, readdir, readFile, rename, rm, stat } from "node:fs/promises";
 import { expect, test } from "vitest";
 import { rpcs } from "../../proto/generated/services.ts";
 import { hexId } from "../../src/api/ids.ts";
-import { grpcStateSource } from "../../src/clients/rpc/grpc-state-source.ts";
-import { createRandom } from "../storage/random.ts";
+import { grpcStateSource } from "../../src/client-port/rpc/grpc-state-source.ts";
 import { noise } from "../storage/store-fixtures.ts";
-import { expectSameKeys, reconnecting } from "./agreement.ts";
-import { type Cluster, type MemberProcess, quorate } from "./cluster.ts";
+import { expectSameKeys, reconnecting } from "../support/agreement.ts";
+import { type Cluster, type MemberProcess, quorate } from "../support/cluster.ts";
+import { run } from "../support/etcdctl.ts";
+import { startForTest } from "../support/fixtures.ts";
+import { createRandom } from "../support/random.ts";
+import { compactAll, PATIENCE, putOp } from "../support/requests.ts";
+import { until } from "../support/until.ts";
 import { filesIn, stateOf, tableOf, walOf } from "./damage.ts";
-import { run } from "./etcdctl.ts";
-import { startForTest } from "./fixtures.ts";
-import { compactAll, PATIENCE, putOp } from "./requests.ts";
-import { until } from "./until.ts";
 
 const FLAGS = [
   "--wal-segment-bytes=1048576",

@@ -5,13 +5,13 @@ import { join } from "node:path";
 import { describe, expect, test } from "vitest";
 import { Compare } from "../../proto/generated/etcdserverpb.ts";
 import { rpcs } from "../../proto/generated/services.ts";
-import { type Cluster, type MemberProcess, quorate, startAll } from "./cluster.ts";
+import { type Cluster, type MemberProcess, quorate, startAll } from "../support/cluster.ts";
+import { etcdBinary, etcdctl, lacksEtcd, run, tryEtcdctl } from "../support/etcdctl.ts";
+import { createForTest, startForTest } from "../support/fixtures.ts";
+import { addMember, NOT_STRICT, patiently } from "../support/reconfigure.ts";
+import { putOp } from "../support/requests.ts";
+import { until } from "../support/until.ts";
 import { restoreFlags, succeed } from "./data-moves.ts";
-import { etcdBinary, etcdctl, lacksEtcd, run, tryEtcdctl } from "./etcdctl.ts";
-import { createForTest, startForTest } from "./fixtures.ts";
-import { addMember, NOT_STRICT, patiently } from "./reconfigure.ts";
-import { putOp } from "./requests.ts";
-import { until } from "./until.ts";
 
 const KEYS = ["key1", "key2", "key3"];
 

@@ -6,8 +6,8 @@ import {
 } from "../../proto/generated/etcdserverpb.ts";
 import { Event, KeyValue } from "../../proto/generated/mvccpb.ts";
 import { rpcs } from "../../proto/generated/services.ts";
-import type { ApiClient, ServiceError } from "./client.ts";
-import type { MemberProcess } from "./cluster.ts";
+import type { ApiClient, ServiceError } from "../support/client.ts";
+import type { MemberProcess } from "../support/cluster.ts";
 
 /** The metadata that etcd's clients send with watches and keep-alives. */
 export const REQUIRES_LEADER = { hasleader: "true" };

@@ -1,11 +1,11 @@
 /** Members change between a real etcd and Quorate, back and forth on the same directories. */
 import { describe, expect, test, vi } from "vitest";
 import { rpcs } from "../../proto/generated/services.ts";
-import type { ApiClient } from "./client.ts";
-import { type Cluster, MemberProcess, quorate } from "./cluster.ts";
+import type { ApiClient } from "../support/client.ts";
+import { type Cluster, MemberProcess, quorate } from "../support/cluster.ts";
+import { etcdBinary, lacksEtcd } from "../support/etcdctl.ts";
+import { startForTest } from "../support/fixtures.ts";
 import { addUsers, contentOf, load, succeed, usersOf } from "./data-moves.ts";
-import { etcdBinary, lacksEtcd } from "./etcdctl.ts";
-import { startForTest } from "./fixtures.ts";
 
 vi.setConfig({ testTimeout: 600_000 });
 

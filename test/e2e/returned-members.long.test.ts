@@ -1,10 +1,10 @@
 /** A stopped member of Quorate is turned into one of a real etcd, which continues in the same cluster. */
 import { describe, expect, test, vi } from "vitest";
-import { type Cluster, type MemberProcess, quorate } from "./cluster.ts";
+import { type Cluster, type MemberProcess, quorate } from "../support/cluster.ts";
+import { etcdBinary, etcdctl, lacksEtcd, run } from "../support/etcdctl.ts";
+import { startForTest } from "../support/fixtures.ts";
+import { addMember, endpointsOf, idOf, NOT_STRICT, patiently, removeMember } from "../support/reconfigure.ts";
 import { contentOf, load } from "./data-moves.ts";
-import { etcdBinary, etcdctl, lacksEtcd, run } from "./etcdctl.ts";
-import { startForTest } from "./fixtures.ts";
-import { addMember, endpointsOf, idOf, NOT_STRICT, patiently, removeMember } from "./reconfigure.ts";
 
 vi.setConfig({ testTimeout: 240_000 });
 

@@ -1,15 +1,15 @@
 import { rmSync } from "node:fs";
 import { join } from "node:path";
 import { afterAll, beforeAll, describe, expect, test, vi } from "vitest";
-import { createAuthority } from "../tls/certificates.ts";
-import { expectAcknowledged } from "./agreement.ts";
-import { type Cluster, type MemberProcess, quorate, startAll } from "./cluster.ts";
-import { etcdBinary, etcdctl, hasEtcdctl, run, tryEtcdctl } from "./etcdctl.ts";
-import { RetriedLoad } from "./load.ts";
+import { expectAcknowledged } from "../support/agreement.ts";
+import { createAuthority } from "../support/certificates.ts";
+import { type Cluster, type MemberProcess, quorate, startAll } from "../support/cluster.ts";
+import { etcdBinary, etcdctl, hasEtcdctl, run, tryEtcdctl } from "../support/etcdctl.ts";
+import { RetriedLoad } from "../support/load.ts";
+import { addMember, idOf, patiently, SHORT_LOG } from "../support/reconfigure.ts";
+import { Certificates, createSecureCluster } from "../support/secure-cluster.ts";
+import { until } from "../support/until.ts";
 import { cutAnew } from "./log-cuts.ts";
-import { addMember, idOf, patiently, SHORT_LOG } from "./reconfigure.ts";
-import { Certificates, createSecureCluster } from "./secure-cluster.ts";
-import { until } from "./until.ts";
 
 vi.setConfig({ testTimeout: 300_000, hookTimeout: 300_000 });
 if (!hasEtcdctl) console.warn("SKIPPED: etcdctl is not on PATH, so nobody changes a cluster behind TLS");

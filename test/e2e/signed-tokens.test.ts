@@ -3,11 +3,11 @@ import { writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { describe, expect, test } from "vitest";
 import { rpcs } from "../../proto/generated/services.ts";
-import type { ApiClient } from "./client.ts";
-import { quorate } from "./cluster.ts";
-import { etcdBinary, etcdVersion } from "./etcdctl.ts";
-import { directoryForTest, startForTest } from "./fixtures.ts";
-import { enableAuth } from "./requests.ts";
+import type { ApiClient } from "../support/client.ts";
+import { quorate } from "../support/cluster.ts";
+import { etcdBinary, etcdVersion } from "../support/etcdctl.ts";
+import { directoryForTest, startForTest } from "../support/fixtures.ts";
+import { enableAuth } from "../support/requests.ts";
 
 if (etcdBinary === undefined) console.warn("SKIPPED: no etcd whose signed tokens could be compared");
 

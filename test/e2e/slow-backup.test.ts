@@ -4,11 +4,11 @@ import { join } from "node:path";
 import { expect, test } from "vitest";
 import type { SnapshotResponse } from "../../proto/generated/etcdserverpb.ts";
 import { rpcs } from "../../proto/generated/services.ts";
-import { startAll } from "./cluster.ts";
+import { startAll } from "../support/cluster.ts";
+import { createForTest, startForTest } from "../support/fixtures.ts";
+import { compactAll, PATIENCE } from "../support/requests.ts";
+import { until } from "../support/until.ts";
 import { restore } from "./data-moves.ts";
-import { createForTest, startForTest } from "./fixtures.ts";
-import { compactAll, PATIENCE } from "./requests.ts";
-import { until } from "./until.ts";
 
 const KEYS = 8;
 const VALUE_BYTES = 500_000;

@@ -1,11 +1,11 @@
 import { setTimeout as sleep } from "node:timers/promises";
 import { afterEach, expect, test } from "vitest";
 import { rpcs } from "../../proto/generated/services.ts";
-import { type Cluster, type MemberProcess, quorate, startCluster } from "./cluster.ts";
-import { hangDisk, MAY_HANG } from "./hanging-disk.ts";
-import { metricsOf, sumOf } from "./metrics.ts";
+import { type Cluster, type MemberProcess, quorate, startCluster } from "../support/cluster.ts";
+import { hangDisk, MAY_HANG } from "../support/hanging-disk.ts";
+import { metricsOf, sumOf } from "../support/metrics.ts";
+import { until } from "../support/until.ts";
 import { ResumingKeepAlive } from "./resuming.ts";
-import { until } from "./until.ts";
 
 const TTL_SECONDS = 3;
 /** The time-to-live, the election timeout that a new leader adds, and the scan for expired leases. */

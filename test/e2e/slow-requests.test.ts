@@ -1,7 +1,7 @@
 import { expect, test } from "vitest";
 import { rpcs } from "../../proto/generated/services.ts";
-import { startForTest } from "./fixtures.ts";
-import { until } from "./until.ts";
+import { startForTest } from "../support/fixtures.ts";
+import { until } from "../support/until.ts";
 
 type Line = Readonly<Record<string, unknown>>;
 

@@ -3,14 +3,14 @@ import { connect } from "node:net";
 import { join } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
 import { afterAll, beforeAll, describe, expect, test, vi } from "vitest";
-import { expectAcknowledged, expectSameKeys } from "./agreement.ts";
-import { type Cluster, type MemberProcess, startCluster } from "./cluster.ts";
-import { EtcdctlSession, hasEtcdctl } from "./etcdctl.ts";
-import { RetriedLoad } from "./load.ts";
+import { expectAcknowledged, expectSameKeys } from "../support/agreement.ts";
+import { type Cluster, type MemberProcess, startCluster } from "../support/cluster.ts";
+import { EtcdctlSession, hasEtcdctl } from "../support/etcdctl.ts";
+import { RetriedLoad } from "../support/load.ts";
+import { metricsOf, sumOf } from "../support/metrics.ts";
+import { SHORT_LOG } from "../support/reconfigure.ts";
+import { until } from "../support/until.ts";
 import { cutAnew, segmentsOf } from "./log-cuts.ts";
-import { metricsOf, sumOf } from "./metrics.ts";
-import { SHORT_LOG } from "./reconfigure.ts";
-import { until } from "./until.ts";
 
 // The tests restart a member many times that has much to read, under load.
 vi.setConfig({ testTimeout: 300_000 });

@@ -6,9 +6,9 @@ import { mkdtemp, rm, writeFile } from "node:fs/promises";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { afterAll, beforeAll, expect, test } from "vitest";
-import { type Cluster, quorate } from "./cluster.ts";
-import { run } from "./etcdctl.ts";
-import { until } from "./until.ts";
+import { type Cluster, quorate } from "../support/cluster.ts";
+import { run } from "../support/etcdctl.ts";
+import { until } from "../support/until.ts";
 
 /** Runs its arguments without writable and executable memory, as systemd does with MemoryDenyWriteExecute=yes. */
 const PROTECTED = `
@@ -16,7 +16,7 @@ import ctypes, os, sys
 if ctypes.CDLL(None).prctl(65, 1, 0, 0, 0): sys.exit("no PR_SET_MDWE")
 os.execvp(sys.argv[1], sys.argv[1:])`;
 
-import { startCluster } from "./cluster.ts";
+import { startCluster } from "../support/cluster.ts";
 
 const canProtect = spawnSync("python3", ["-c", PROTECTED, "true"]).status === 0;
 

@@ -2,14 +2,14 @@ import { once } from "node:events";
 import { connect as connectHttp2 } from "node:http2";
 import { connect, createServer } from "node:net";
 import { expect, onTestFinished, test } from "vitest";
-import { freePort } from "../ports.ts";
-import { MemberProcess, quorate } from "./cluster.ts";
-import { etcdBinary, etcdctl, hasEtcdctl, patient, run } from "./etcdctl.ts";
-import { createForTest, forTest, startForTest } from "./fixtures.ts";
-import { metricsOf, sumOf } from "./metrics.ts";
-import { enableAuth } from "./requests.ts";
-import { Certificates, createSecureCluster } from "./secure-cluster.ts";
-import { until } from "./until.ts";
+import { MemberProcess, quorate } from "../support/cluster.ts";
+import { etcdBinary, etcdctl, hasEtcdctl, patient, run } from "../support/etcdctl.ts";
+import { createForTest, forTest, startForTest } from "../support/fixtures.ts";
+import { metricsOf, sumOf } from "../support/metrics.ts";
+import { freePort } from "../support/ports.ts";
+import { enableAuth } from "../support/requests.ts";
+import { Certificates, createSecureCluster } from "../support/secure-cluster.ts";
+import { until } from "../support/until.ts";
 
 async function ask(port: number, path: string): Promise<string> {
   const response = await fetch(`http://127.0.0.1:${port}${path}`, { method: path.startsWith("/v3") ? "POST" : "GET" });

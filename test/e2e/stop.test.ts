@@ -3,10 +3,10 @@ import { readdir } from "node:fs/promises";
 import { connect, createServer } from "node:net";
 import { expect, onTestFinished, test } from "vitest";
 import { rpcs } from "../../proto/generated/services.ts";
-import { freePorts } from "../ports.ts";
-import type { MemberProcess } from "./cluster.ts";
-import { createForTest, startForTest } from "./fixtures.ts";
-import { ALL_KEYS } from "./requests.ts";
+import type { MemberProcess } from "../support/cluster.ts";
+import { createForTest, startForTest } from "../support/fixtures.ts";
+import { freePorts } from "../support/ports.ts";
+import { ALL_KEYS } from "../support/requests.ts";
 
 const PAUSES = [
   "--compaction-batch-limit=1",

@@ -3,8 +3,8 @@ import { writeFile } from "node:fs/promises";
 import { join } from "node:path";
 import { afterAll, beforeAll, expect, test } from "vitest";
 import { rpcs } from "../../proto/generated/services.ts";
-import { type Cluster, type MemberProcess, quorate, startCluster } from "./cluster.ts";
-import { run } from "./etcdctl.ts";
+import { type Cluster, type MemberProcess, quorate, startCluster } from "../support/cluster.ts";
+import { run } from "../support/etcdctl.ts";
 
 let cluster: Cluster;
 let member: MemberProcess;

@@ -1,11 +1,11 @@
 import { expect, onTestFinished, test, vi } from "vitest";
 import { rpcs } from "../../proto/generated/services.ts";
-import { DatagramReceiver } from "../platform/datagram-receiver.ts";
-import { freePorts } from "../ports.ts";
-import { createForTest, startForTest } from "./fixtures.ts";
+import { DatagramReceiver } from "../support/datagram-receiver.ts";
+import { createForTest, startForTest } from "../support/fixtures.ts";
+import { freePorts } from "../support/ports.ts";
+import { joining, SHORT_LOG } from "../support/reconfigure.ts";
+import { until } from "../support/until.ts";
 import { cutAnew } from "./log-cuts.ts";
-import { joining, SHORT_LOG } from "./reconfigure.ts";
-import { until } from "./until.ts";
 
 test("a member tells systemd when it serves clients, that its event loop runs, and when it stops", async () => {
   const path = `@quorate-e2e-${process.pid}`;

@@ -2,8 +2,8 @@ import { execFileSync } from "node:child_process";
 import { join } from "node:path";
 import { pathToFileURL } from "node:url";
 import { expect, test } from "vitest";
-import { quorate, root } from "./cluster.ts";
-import { directoryForTest, startForTest } from "./fixtures.ts";
+import { quorate, root } from "../support/cluster.ts";
+import { directoryForTest, startForTest } from "../support/fixtures.ts";
 
 test("writes of the log do not wait for slow name lookups or long work of the store", async () => {
   const fifo = join(directoryForTest(), "fifo");

@@ -1,12 +1,12 @@
 import { readFileSync } from "node:fs";
 import { join } from "node:path";
 import { afterAll, beforeAll, describe, expect, test } from "vitest";
-import { connect, type TlsOptions } from "../../src/connect/exports.ts";
+import { connect, type TlsOptions } from "../../src/client/exports.ts";
 import { typed } from "../cli/terminal.ts";
-import { createAuthority } from "../tls/certificates.ts";
-import { type Cluster, quorate, root, startAll } from "./cluster.ts";
-import { etcdBinary, patient, run } from "./etcdctl.ts";
-import { Certificates, createSecureCluster } from "./secure-cluster.ts";
+import { createAuthority } from "../support/certificates.ts";
+import { type Cluster, quorate, root, startAll } from "../support/cluster.ts";
+import { etcdBinary, patient, run } from "../support/etcdctl.ts";
+import { Certificates, createSecureCluster } from "../support/secure-cluster.ts";
 
 const certificates = new Certificates();
 const { authority, client, files, path } = certificates;

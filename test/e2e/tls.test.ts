@@ -6,13 +6,13 @@ import { connect } from "node:net";
 import { join } from "node:path";
 import { text } from "node:stream/consumers";
 import { afterAll, beforeAll, describe, expect, test } from "vitest";
-import { createAuthority } from "../tls/certificates.ts";
-import { createSecured, type Secured } from "../tls/secured.ts";
-import { type Cluster, createCluster, type MemberProcess } from "./cluster.ts";
-import { EtcdctlSession, hasEtcdctl, run } from "./etcdctl.ts";
-import { createForTest } from "./fixtures.ts";
-import { httpsFlags } from "./secure-cluster.ts";
-import { until } from "./until.ts";
+import { createAuthority } from "../support/certificates.ts";
+import { type Cluster, createCluster, type MemberProcess } from "../support/cluster.ts";
+import { EtcdctlSession, hasEtcdctl, run } from "../support/etcdctl.ts";
+import { createForTest } from "../support/fixtures.ts";
+import { httpsFlags } from "../support/secure-cluster.ts";
+import { createSecured, type Secured } from "../support/secured.ts";
+import { until } from "../support/until.ts";
 
 const REJECTED = "rejected connection on client endpoint";
 

@@ -1,6 +1,6 @@
 import { afterAll, beforeAll, describe, expect, test } from "vitest";
-import { type Cluster, startCluster } from "./cluster.ts";
-import { EtcdctlSession, etcdctl, hasEtcdctl, run } from "./etcdctl.ts";
+import { type Cluster, startCluster } from "../support/cluster.ts";
+import { EtcdctlSession, etcdctl, hasEtcdctl, run } from "../support/etcdctl.ts";
 
 /** The format of lease ids in etcdctl. */
 const hex = (id: number): string => id.toString(16).padStart(16, "0");

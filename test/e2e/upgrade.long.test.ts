@@ -1,14 +1,14 @@
 import { readdir, rm } from "node:fs/promises";
 import { expect, test } from "vitest";
 import { releasedProgram } from "../chaos/programs.ts";
-import { hasReleased } from "../released-version.ts";
-import { expectAcknowledged, expectSameKeys } from "./agreement.ts";
-import { type MemberProcess, quorate } from "./cluster.ts";
+import { expectAcknowledged, expectSameKeys } from "../support/agreement.ts";
+import { type MemberProcess, quorate } from "../support/cluster.ts";
+import { startForTest } from "../support/fixtures.ts";
+import { Load } from "../support/load.ts";
+import { metricsOf } from "../support/metrics.ts";
+import { hasReleased } from "../support/released-version.ts";
+import { until } from "../support/until.ts";
 import { changeLargest, filesIn, flipped, stateOf } from "./damage.ts";
-import { startForTest } from "./fixtures.ts";
-import { Load } from "./load.ts";
-import { metricsOf } from "./metrics.ts";
-import { until } from "./until.ts";
 
 const LAST_RELEASE = "8fa6ea9";
 

@@ -3,12 +3,12 @@ import { join } from "node:path";
 import { expect, test } from "vitest";
 import { PermissionType } from "../../proto/generated/authpb.ts";
 import { rpcs } from "../../proto/generated/services.ts";
-import type { ServiceError } from "./client.ts";
-import { type MemberProcess, quorate } from "./cluster.ts";
-import { hasEtcdctl, patient, run } from "./etcdctl.ts";
-import { startForTest } from "./fixtures.ts";
-import { blocks } from "./readme-session.ts";
-import { enableAuth } from "./requests.ts";
+import type { ServiceError } from "../support/client.ts";
+import { type MemberProcess, quorate } from "../support/cluster.ts";
+import { hasEtcdctl, patient, run } from "../support/etcdctl.ts";
+import { startForTest } from "../support/fixtures.ts";
+import { blocks } from "../support/readme-session.ts";
+import { enableAuth } from "../support/requests.ts";
 
 /** The commands of the manual, with passwords, which etcdctl would ask for. */
 function commands(): string {

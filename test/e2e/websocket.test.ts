@@ -1,8 +1,8 @@
 import { afterAll, beforeAll, describe, expect, test } from "vitest";
 import { WebSocket } from "ws";
-import { type Cluster, startCluster } from "./cluster.ts";
-import { etcdBinary } from "./etcdctl.ts";
-import { startForTest } from "./fixtures.ts";
+import { type Cluster, startCluster } from "../support/cluster.ts";
+import { etcdBinary } from "../support/etcdctl.ts";
+import { startForTest } from "../support/fixtures.ts";
 import { GatewaySession } from "./gateway-session.ts";
 
 interface Connect {

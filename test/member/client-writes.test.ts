@@ -6,9 +6,9 @@ import type { AccessControl } from "../../src/member/auth/access-control.ts";
 import { ClientWrites } from "../../src/member/client-writes.ts";
 import type { Upkeep } from "../../src/member/upkeep/upkeep.ts";
 import type { Replica } from "../../src/replica/replica.ts";
-import { FakeEnv } from "../platform/fake-env.ts";
 import { noUsers } from "../services/no-users.ts";
-import { silent } from "../silent-logger.ts";
+import { FakeEnv } from "../support/fake-env.ts";
+import { silent } from "../support/silent-logger.ts";
 import { gate } from "./fakes.ts";
 
 function put(writes: ClientWrites): void {

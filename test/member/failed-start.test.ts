@@ -11,8 +11,8 @@ import { openPeerTransport } from "../../src/peer/http-transport.ts";
 import { createNodeEnv } from "../../src/platform/node-env.ts";
 import { nodeDisk } from "../../storage/disk/node-disk.ts";
 import { openLevelBackend } from "../../storage/store/level-backend.ts";
-import { freePorts } from "../ports.ts";
-import { silent } from "../silent-logger.ts";
+import { freePorts } from "../support/ports.ts";
+import { silent } from "../support/silent-logger.ts";
 import { configOf, startAlone } from "./lone-member.ts";
 
 let directory: string;

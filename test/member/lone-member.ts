@@ -3,9 +3,9 @@ import { bootstrap } from "../../src/datadir/bootstrap.ts";
 import type { MemberData } from "../../src/datadir/member-data.ts";
 import { type Member, type MemberDeps, startMember } from "../../src/member/member.ts";
 import type { PeerTransport } from "../../src/peer/transport.ts";
-import { Observer } from "../../src/platform/observer.ts";
+import { Observer } from "../../src/platform/metrics/observer.ts";
 import type { StateMachine } from "../../src/state/machine.ts";
-import { silent } from "../silent-logger.ts";
+import { silent } from "../support/silent-logger.ts";
 import { fakePasswords } from "./auth/fake-passwords.ts";
 
 const noPeer = (): Promise<never> => Promise.reject(new Error("the cluster has no other member"));

@@ -8,9 +8,9 @@ import type { Member } from "../../src/member/member.ts";
 import { sleep } from "../../src/replica/timers.ts";
 import type { Command } from "../../src/state/command.ts";
 import { MemoryDisk } from "../../storage/disk/memory-disk.ts";
-import { FakeEnv } from "../platform/fake-env.ts";
 import { bucketRows } from "../state/harness.ts";
-import { createMemoryBackend, type MemoryBackend } from "../storage/memory-backend.ts";
+import { FakeEnv } from "../support/fake-env.ts";
+import { createMemoryBackend, type MemoryBackend } from "../support/memory-backend.ts";
 import { gate, track } from "./fakes.ts";
 import { configOf, overriding, startAlone } from "./lone-member.ts";
 

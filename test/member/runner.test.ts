@@ -3,8 +3,8 @@ import type { Config } from "../../src/config/config.ts";
 import type { Host, Life, LifeEvents } from "../../src/member/life.ts";
 import { MemberRunner } from "../../src/member/runner.ts";
 import { createNodeEnv } from "../../src/platform/node-env.ts";
-import { collectGarbage } from "../garbage.ts";
-import { silent } from "../silent-logger.ts";
+import { collectGarbage } from "../support/garbage.ts";
+import { silent } from "../support/silent-logger.ts";
 
 const opening = vi.hoisted(() => ({ open: undefined as unknown as (events: LifeEvents) => Promise<Life> }));
 vi.mock("../../src/member/life.ts", () => ({

@@ -4,11 +4,11 @@ import { restoreMachine } from "../../src/datadir/restored-machine.ts";
 import { warnOfOtherLimit } from "../../src/member/cluster/learner-limit.ts";
 import { UnknownCommandError } from "../../src/state/unknown-command.ts";
 import { hashStore } from "../../storage/mvcc-walk.ts";
-import { silent } from "../silent-logger.ts";
 import { drawEntry } from "../state/commands.ts";
 import { dump } from "../state/harness.ts";
-import { createMemoryBackend } from "../storage/memory-backend.ts";
-import { createRandom } from "../storage/random.ts";
+import { createMemoryBackend } from "../support/memory-backend.ts";
+import { createRandom } from "../support/random.ts";
+import { silent } from "../support/silent-logger.ts";
 import { configOf } from "./lone-member.ts";
 
 /** Flags that differ from their defaults. */

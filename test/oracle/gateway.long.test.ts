@@ -1,5 +1,5 @@
 import { expect, test } from "vitest";
-import { etcdBinary } from "../e2e/etcdctl.ts";
+import { etcdBinary } from "../support/etcdctl.ts";
 import { explain, findDifference } from "./difference.ts";
 import { withPair } from "./pair.ts";
 

@@ -4,10 +4,10 @@ import { WebSocket } from "ws";
 import { jsonMethods } from "../../proto/generated/json-fields.ts";
 import { must } from "../../raft/assert.ts";
 import type { Rpc } from "../../src/api/rpc.ts";
-import { gatewayRoutes } from "../../src/clients/json/gateway-routes.ts";
-import { messageOf } from "../../src/clients/json/json-to-message.ts";
-import { jsonOf } from "../../src/clients/json/message-to-json.ts";
-import { ApiClient } from "../e2e/client.ts";
+import { gatewayRoutes } from "../../src/client-port/json/gateway-routes.ts";
+import { messageOf } from "../../src/client-port/json/json-to-message.ts";
+import { jsonOf } from "../../src/client-port/json/message-to-json.ts";
+import { ApiClient } from "../support/client.ts";
 
 type Method = Pick<Rpc<object, object>, "path" | "request">;
 type Metadata = Readonly<Record<string, string>>;

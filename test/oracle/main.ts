@@ -5,8 +5,8 @@
 
 import { randomInt } from "node:crypto";
 import { parseArgs } from "node:util";
-import { etcdBinary, etcdVersion } from "../e2e/etcdctl.ts";
-import { inParallel, runProgram, wholeNumber } from "../harness.ts";
+import { etcdBinary, etcdVersion } from "../support/etcdctl.ts";
+import { inParallel, runProgram, wholeNumber } from "../support/harness.ts";
 import {
   type Difference,
   explain,

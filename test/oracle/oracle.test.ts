@@ -1,7 +1,7 @@
 import { describe, expect, test } from "vitest";
 import { rpcs } from "../../proto/generated/services.ts";
-import { etcdBinary } from "../e2e/etcdctl.ts";
 import { sum } from "../simulator/collections.ts";
+import { etcdBinary } from "../support/etcdctl.ts";
 import { explain, type Finding, findDifference, list } from "./difference.ts";
 import { KINDS } from "./draw.ts";
 import { withPair } from "./pair.ts";

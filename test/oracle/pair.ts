@@ -1,5 +1,5 @@
-import { quorate } from "../e2e/cluster.ts";
-import { etcdBinary } from "../e2e/etcdctl.ts";
+import { quorate } from "../support/cluster.ts";
+import { etcdBinary } from "../support/etcdctl.ts";
 import type { Pair } from "./difference.ts";
 import { type Patience, Target } from "./target.ts";
 import { type Tokens, userFlags } from "./tokens.ts";

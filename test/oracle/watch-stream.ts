@@ -2,7 +2,7 @@ import { decode } from "../../proto/codec.ts";
 import type { WatchCreateRequest, WatchResponse } from "../../proto/generated/etcdserverpb.ts";
 import * as mvccpb from "../../proto/generated/mvccpb.ts";
 import { rpcs } from "../../proto/generated/services.ts";
-import type { ApiClient } from "../e2e/client.ts";
+import type { ApiClient } from "../support/client.ts";
 import { show } from "./operation.ts";
 
 /**

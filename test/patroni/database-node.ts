@@ -34,7 +34,7 @@ export interface NodeSettings {
   readonly restPort: number;
   /** Of the Quorate members: HOST:PORT. */
   readonly endpoints: readonly string[];
-  /** The folder of scripts/install-patroni.sh. */
+  /** The folder of scripts/install/install-patroni.sh. */
   readonly tools: string;
   readonly account: Account;
 }

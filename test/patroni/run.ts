@@ -4,10 +4,10 @@ import { mkdtemp, rm } from "node:fs/promises";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { setTimeout as delay } from "node:timers/promises";
-import { type Cluster, root, startCluster } from "../e2e/cluster.ts";
-import { until } from "../e2e/until.ts";
-import { freePorts } from "../ports.ts";
 import { count, ms, type Report, type Say } from "../stress/report.ts";
+import { type Cluster, root, startCluster } from "../support/cluster.ts";
+import { freePorts } from "../support/ports.ts";
+import { until } from "../support/until.ts";
 import { accountFor, DatabaseNode, type NodeSettings } from "./database-node.ts";
 import { Observer, overlaps } from "./observer.ts";
 import { Writer } from "./writer.ts";
@@ -41,8 +41,8 @@ interface Faults {
 
 /** Keeps the logs if a promise was broken, or if the run broke off. */
 export async function runPatroni(plan: Plan, say: Say): Promise<Report> {
-  say("preparing PostgreSQL and Patroni (scripts/install-patroni.sh)");
-  const tools = execFileSync(join(root, "scripts", "install-patroni.sh"), {
+  say("preparing PostgreSQL and Patroni (scripts/install/install-patroni.sh)");
+  const tools = execFileSync(join(root, "scripts", "install", "install-patroni.sh"), {
     encoding: "utf8",
     stdio: ["ignore", "pipe", "inherit"],
   }).trim();

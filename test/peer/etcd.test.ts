@@ -12,7 +12,7 @@ import { afterAll, beforeAll, describe, expect, it } from "vitest";
 import type { Entry, Message } from "../../raft/types.ts";
 import type { SnapshotMessage } from "../../src/peer/transport.ts";
 import { SnapshotRefusedError } from "../../src/peer/transport.ts";
-import { freePort } from "../ports.ts";
+import { freePort } from "../support/ports.ts";
 import { call, closeMembers, type Member, type MemberOptions, openMember, sleep, until } from "./harness.ts";
 import { unknownSenderRefusals } from "./refusals.ts";
 

@@ -4,7 +4,7 @@ import type { Message } from "../../raft/types.ts";
 import type { FrameDecoder } from "../../src/peer/frames.ts";
 import { messageDecoder, messageEncoder } from "../../src/peer/message-frames.ts";
 import { msgAppDecoder, msgAppEncoder } from "../../src/peer/msgapp-frames.ts";
-import { createRandom } from "../storage/random.ts";
+import { createRandom } from "../support/random.ts";
 import { append, heartbeat } from "./harness.ts";
 
 const MAX = 512 * 1024 * 1024;

@@ -6,10 +6,10 @@ import type { PeerLimits } from "../../src/peer/limits.ts";
 import type { PeerCallbacks, PeerHttpHandler, PeerIdentity, PeerTransport } from "../../src/peer/transport.ts";
 import { SnapshotRefusedError } from "../../src/peer/transport.ts";
 import type { Env } from "../../src/platform/env.ts";
-import type { Logger } from "../../src/platform/log.ts";
+import type { Logger } from "../../src/platform/logging/log.ts";
 import { createNodeEnv } from "../../src/platform/node-env.ts";
 import type { TlsFiles } from "../../src/platform/tls/tls-files.ts";
-import { freePort } from "../ports.ts";
+import { freePort } from "../support/ports.ts";
 
 export const CLUSTER = 0xcdf818194e3a8c32n;
 export const VERSION = "3.6.14";

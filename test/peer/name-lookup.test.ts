@@ -1,7 +1,7 @@
 import type { LookupAddress } from "node:dns";
 import { beforeEach, describe, expect, test } from "vitest";
 import { NameLookup } from "../../src/peer/name-lookup.ts";
-import { FakeEnv } from "../platform/fake-env.ts";
+import { FakeEnv } from "../support/fake-env.ts";
 
 const A: LookupAddress = { address: "192.0.2.1", family: 4 };
 const B: LookupAddress = { address: "192.0.2.2", family: 4 };

@@ -3,7 +3,7 @@ import { pipeline } from "node:stream";
 import { type ConnectionOptions, connect } from "node:tls";
 import { afterAll, afterEach, describe, expect, it, vi } from "vitest";
 import type { TlsConfig } from "../../src/platform/tls/tls-config.ts";
-import { type Certificate, CertificateFiles, createAuthority } from "../tls/certificates.ts";
+import { type Certificate, CertificateFiles, createAuthority } from "../support/certificates.ts";
 import { memberTls, memberTlsConfig } from "../tls/member-tls.ts";
 import type { Member } from "./harness.ts";
 import { append, closeMembers, connected, dialling, heartbeat, introduce, openMember, pair, until } from "./harness.ts";

@@ -1,6 +1,6 @@
 import { expect, test } from "vitest";
 import { IntegerTable } from "../../src/platform/integer-table.ts";
-import { createRandom } from "../storage/random.ts";
+import { createRandom } from "../support/random.ts";
 
 /** With the multiplier 1, neighbouring keys share their first slot, so that most searches pass other entries. */
 test.each([undefined, 1])("has the entries of a Map after random changes, with the multiplier %s", (multiplier) => {

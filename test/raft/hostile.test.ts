@@ -12,7 +12,7 @@ import { canPropose, type Raft, step, takeReady } from "../../raft/raft.ts";
 import type { ConfChange, Entry, HardState, Input, Message, NodeId, Persist } from "../../raft/types.ts";
 import { decodeMessage, fromWire, toWire } from "../../src/peer/message-codec.ts";
 import { entryFault, hardStateFault, placeFault } from "../../storage/wal/wal-rules.ts";
-import { createRandom } from "../storage/random.ts";
+import { createRandom } from "../support/random.ts";
 import { newRaft } from "./setup.ts";
 
 type Random = (n: number) => number;

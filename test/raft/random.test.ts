@@ -10,7 +10,7 @@ import { inspect } from "node:util";
 import { expect, test } from "vitest";
 import { canPropose, status } from "../../raft/raft.ts";
 import type { Input, Message, NodeId, RaftConfig } from "../../raft/types.ts";
-import { createRandom } from "../storage/random.ts";
+import { createRandom } from "../support/random.ts";
 import { Checker, checkEvent, checkMember, checkStable } from "./checker.ts";
 import type { Cluster, Member } from "./cluster.ts";
 import {

@@ -1,7 +1,7 @@
 import { execFileSync } from "node:child_process";
 import { join } from "node:path";
 import { afterAll, expect, test } from "vitest";
-import type { Cluster } from "../e2e/cluster.ts";
+import type { Cluster } from "../support/cluster.ts";
 import { Machine, placeOfSample, release, version } from "./machine.ts";
 import { Systemd } from "./systemd.ts";
 

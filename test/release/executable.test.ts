@@ -1,9 +1,9 @@
 import { copyFileSync, readFileSync } from "node:fs";
 import { join } from "node:path";
 import { afterAll, expect, test } from "vitest";
-import { expectAcknowledged } from "../e2e/agreement.ts";
-import type { Cluster } from "../e2e/cluster.ts";
-import { Load } from "../e2e/load.ts";
+import { expectAcknowledged } from "../support/agreement.ts";
+import type { Cluster } from "../support/cluster.ts";
+import { Load } from "../support/load.ts";
 import { Machine, type Place, placesOf, release, version } from "./machine.ts";
 
 /** Not in /etc/passwd. */

@@ -1,18 +1,18 @@
-/** A minimal Debian without Node, in a folder. scripts/test-release.sh makes it, and the release. */
+/** A minimal Debian without Node, in a folder. scripts/test/test-release.sh makes it, and the release. */
 import { execFileSync } from "node:child_process";
 import { chmodSync, mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { dirname, join } from "node:path";
 import { expect } from "vitest";
-import { Cluster, freePlaces, MemberProcess, root } from "../e2e/cluster.ts";
-import { type CommandResult, run } from "../e2e/etcdctl.ts";
-import { blockOf } from "../e2e/readme-session.ts";
-import { freePorts } from "../ports.ts";
+import { Cluster, freePlaces, MemberProcess, root } from "../support/cluster.ts";
+import { type CommandResult, run } from "../support/etcdctl.ts";
+import { freePorts } from "../support/ports.ts";
+import { blockOf } from "../support/readme-session.ts";
 
 export const release = join(root, "release");
 export const { version } = JSON.parse(readFileSync(join(root, "package.json"), "utf8")) as { version: string };
 
-/** Returns a variable that scripts/test-release.sh sets. */
+/** Returns a variable that scripts/test/test-release.sh sets. */
 export function prepared(name: string): string {
   const value = process.env[name];
   if (value === undefined) throw new Error(`${name} is not set: run these tests with \`npm run test:release\``);

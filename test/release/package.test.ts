@@ -2,11 +2,11 @@ import { execFileSync } from "node:child_process";
 import { copyFileSync, existsSync, lstatSync, mkdirSync, readlinkSync, realpathSync, rmSync } from "node:fs";
 import { join } from "node:path";
 import { afterEach, expect, test } from "vitest";
-import { expectAcknowledged } from "../e2e/agreement.ts";
-import { type Cluster, type MemberProcess, root } from "../e2e/cluster.ts";
-import { run } from "../e2e/etcdctl.ts";
-import { Load } from "../e2e/load.ts";
-import { extractReleased, hasReleased } from "../released-version.ts";
+import { expectAcknowledged } from "../support/agreement.ts";
+import { type Cluster, type MemberProcess, root } from "../support/cluster.ts";
+import { run } from "../support/etcdctl.ts";
+import { Load } from "../support/load.ts";
+import { extractReleased, hasReleased } from "../support/released-version.ts";
 import { Machine, type Place, placeOfSample, placesOf, prepared, release, version } from "./machine.ts";
 import { OWN_UNIT, PACKAGED_UNIT, Systemd } from "./systemd.ts";
 

@@ -1,6 +1,6 @@
 /** A stand-in for systemd, which cannot run in a chroot. */
 import { existsSync } from "node:fs";
-import type { MemberProcess } from "../e2e/cluster.ts";
+import type { MemberProcess } from "../support/cluster.ts";
 import type { Machine, Place } from "./machine.ts";
 
 export const OWN_UNIT = "/etc/systemd/system/quorate.service";

@@ -3,8 +3,8 @@ import { decode } from "../../proto/codec.ts";
 import type { LeaseKeepAliveResponse } from "../../proto/generated/etcdserverpb.ts";
 import { Event, EventEventType, KeyValue } from "../../proto/generated/mvccpb.ts";
 import { rpcs } from "../../proto/generated/services.ts";
-import type { Cluster } from "../e2e/cluster.ts";
-import { until } from "../e2e/until.ts";
+import type { Cluster } from "../support/cluster.ts";
+import { until } from "../support/until.ts";
 import type { Record } from "./record.ts";
 
 export const LEASED = "lease/";

@@ -2,8 +2,8 @@
 import { decode } from "../../proto/codec.ts";
 import { WatchCreateRequest, type WatchResponse } from "../../proto/generated/etcdserverpb.ts";
 import { Event, KeyValue } from "../../proto/generated/mvccpb.ts";
-import type { Cluster, MemberProcess } from "../e2e/cluster.ts";
-import { until } from "../e2e/until.ts";
+import type { Cluster, MemberProcess } from "../support/cluster.ts";
+import { until } from "../support/until.ts";
 import type { Record } from "./record.ts";
 
 export const PUTS = "put/";

@@ -3,8 +3,8 @@ import { spawnSync } from "node:child_process";
 import { constants } from "node:os";
 import { resolve } from "node:path";
 import { parseArgs } from "node:util";
-import { quorate } from "../e2e/cluster.ts";
-import { etcdBinary } from "../e2e/etcdctl.ts";
+import { quorate } from "../support/cluster.ts";
+import { etcdBinary } from "../support/etcdctl.ts";
 import { type Change, type Outcome, playRounds } from "./rounds.ts";
 
 const USAGE = `usage: npm run replace -- [options]

@@ -1,8 +1,9 @@
 /** Members whose program changes between etcd and Quorate while their data directory stays. */
-import { type Cluster, createCluster, MemberProcess, startAll } from "../e2e/cluster.ts";
-import { run } from "../e2e/etcdctl.ts";
-import { Certificates, createSecureCluster } from "../e2e/secure-cluster.ts";
+
 import { userFlags } from "../oracle/tokens.ts";
+import { type Cluster, createCluster, MemberProcess, startAll } from "../support/cluster.ts";
+import { run } from "../support/etcdctl.ts";
+import { Certificates, createSecureCluster } from "../support/secure-cluster.ts";
 import { Users } from "./users.ts";
 
 export type Program = "etcd" | "Quorate";

@@ -1,6 +1,6 @@
 import { expect, test } from "vitest";
-import { quorate } from "../e2e/cluster.ts";
-import { etcdBinary } from "../e2e/etcdctl.ts";
+import { quorate } from "../support/cluster.ts";
+import { etcdBinary } from "../support/etcdctl.ts";
 import { playRounds } from "./rounds.ts";
 
 if (etcdBinary === undefined) console.warn("SKIPPED: no etcd to replace");

@@ -5,7 +5,7 @@
 import { decode } from "../../proto/codec.ts";
 import { Event, KeyValue } from "../../proto/generated/mvccpb.ts";
 import { rpcs } from "../../proto/generated/services.ts";
-import type { Cluster, MemberProcess } from "../e2e/cluster.ts";
+import type { Cluster, MemberProcess } from "../support/cluster.ts";
 import { LEASED, Leases } from "./leases.ts";
 import { Following, Load, PUTS } from "./load.ts";
 import { type Binaries, type Ending, type Program, Programs, type Security } from "./programs.ts";

@@ -1,8 +1,8 @@
 /** Users of a cluster with authentication. Clients work as an ordinary user, and only the administration as root. */
 import { PermissionType } from "../../proto/generated/authpb.ts";
 import { rpcs } from "../../proto/generated/services.ts";
-import type { ApiClient } from "../e2e/client.ts";
-import type { Cluster } from "../e2e/cluster.ts";
+import type { ApiClient } from "../support/client.ts";
+import type { Cluster } from "../support/cluster.ts";
 import { LEASED } from "./leases.ts";
 import { PUTS, rangeOf } from "./load.ts";
 import type { Record } from "./record.ts";

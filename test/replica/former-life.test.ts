@@ -7,8 +7,8 @@ import { FormerLife, withAnnounced } from "../../src/replica/former-life.ts";
 import { sleep } from "../../src/replica/timers.ts";
 import { memberJson } from "../../storage/stored-json.ts";
 import { memberOf } from "../member/fakes.ts";
-import { FakeEnv } from "../platform/fake-env.ts";
-import { silent } from "../silent-logger.ts";
+import { FakeEnv } from "../support/fake-env.ts";
+import { silent } from "../support/silent-logger.ts";
 
 const OTHERS = [2n, 3n];
 const CLUSTER = { "x-etcd-cluster-id": "cdf818194e3a8c32" };

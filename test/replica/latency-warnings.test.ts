@@ -1,11 +1,11 @@
 import { beforeEach, expect, test } from "vitest";
 import { errors } from "../../src/api/errors.ts";
-import { Observer } from "../../src/platform/observer.ts";
+import { Observer } from "../../src/platform/metrics/observer.ts";
 import { LatencyWarnings } from "../../src/replica/latency-warnings.ts";
 import type { ApplyResult } from "../../src/state/machine.ts";
 import { appliedWith } from "../member/fakes.ts";
-import { FakeEnv } from "../platform/fake-env.ts";
-import { silent } from "../silent-logger.ts";
+import { FakeEnv } from "../support/fake-env.ts";
+import { silent } from "../support/silent-logger.ts";
 
 let observer: Observer;
 let lines: string[];

@@ -2,15 +2,15 @@ import { beforeEach, expect, test } from "vitest";
 import type { Entry, Message, Restored } from "../../raft/types.ts";
 import { errors } from "../../src/api/errors.ts";
 import { DEFAULT_LIMITS } from "../../src/config/limits.ts";
-import { Observer } from "../../src/platform/observer.ts";
+import { Observer } from "../../src/platform/metrics/observer.ts";
 import { Node } from "../../src/replica/node.ts";
 import type { Applied, StateMachine } from "../../src/state/machine.ts";
 import type { Backend } from "../../storage/backend.ts";
 import type { Wal, WalBatch, WalEntries } from "../../storage/wal/wal.ts";
 import { appliedWith, gate, snapshotAt, track } from "../member/fakes.ts";
-import { FakeEnv } from "../platform/fake-env.ts";
 import { newRaft } from "../raft/setup.ts";
-import { createMemoryBackend } from "../storage/memory-backend.ts";
+import { FakeEnv } from "../support/fake-env.ts";
+import { createMemoryBackend } from "../support/memory-backend.ts";
 
 /**
  * A cluster of one member: the real driver and the real Raft, with a log and a state machine that the test controls.

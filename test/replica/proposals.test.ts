@@ -8,12 +8,12 @@ import { errors } from "../../src/api/errors.ts";
 import { promised } from "../../src/api/waiter.ts";
 import { DEFAULT_LIMITS } from "../../src/config/limits.ts";
 import { leaseGuard } from "../../src/member/leases/lease-guard.ts";
-import { Observer } from "../../src/platform/observer.ts";
+import { Observer } from "../../src/platform/metrics/observer.ts";
 import { type Guard, Proposals } from "../../src/replica/proposals.ts";
 import type { Replica } from "../../src/replica/replica.ts";
 import type { Command } from "../../src/state/command.ts";
 import type { Applied } from "../../src/state/machine.ts";
-import { FakeEnv } from "../platform/fake-env.ts";
+import { FakeEnv } from "../support/fake-env.ts";
 
 let env: FakeEnv;
 let proposals: Proposals;

@@ -2,10 +2,10 @@ import { beforeEach, expect, test } from "vitest";
 import { limitsOf, PATIENT } from "../../src/api/call-limits.ts";
 import { errors } from "../../src/api/errors.ts";
 import { DEFAULT_LIMITS } from "../../src/config/limits.ts";
-import { Observer } from "../../src/platform/observer.ts";
+import { Observer } from "../../src/platform/metrics/observer.ts";
 import { Reads } from "../../src/replica/reads.ts";
 import { track } from "../member/fakes.ts";
-import { FakeEnv } from "../platform/fake-env.ts";
+import { FakeEnv } from "../support/fake-env.ts";
 
 /** The state of a tracked read that may go on. */
 const DONE = undefined;

@@ -10,7 +10,7 @@ import type { Round } from "../chaos/events.ts";
 import { writeChaosReport } from "../chaos/report.ts";
 import { KEY, put, Story } from "../chaos/story.ts";
 import { press } from "../console/pages.ts";
-import { CHROMIUM, launchChromium } from "./chromium.ts";
+import { CHROMIUM, launchChromium } from "../support/chromium.ts";
 import type { Operation, Report } from "./model.ts";
 import { writePage } from "./page.ts";
 import { failingSeed } from "./planted.ts";

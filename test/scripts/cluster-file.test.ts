@@ -1,7 +1,7 @@
 import { join } from "node:path";
 import { expect, test } from "vitest";
-import { firstOptions } from "../../scripts/cluster-file.ts";
-import { directoryForTest } from "../e2e/fixtures.ts";
+import { firstOptions } from "../../scripts/cluster/cluster-file.ts";
+import { directoryForTest } from "../support/fixtures.ts";
 
 test("data belongs to the options with which it was created", () => {
   const directory = directoryForTest();

@@ -1,6 +1,6 @@
 import { expect, test } from "vitest";
-import { failedMessage, portsTakenMessage } from "../../scripts/cluster-messages.ts";
-import { type ClusterPlan, type MemberPlan, planCluster } from "../../scripts/cluster-plan.ts";
+import { failedMessage, portsTakenMessage } from "../../scripts/cluster/cluster-messages.ts";
+import { type ClusterPlan, type MemberPlan, planCluster } from "../../scripts/cluster/cluster-plan.ts";
 
 const STYLE = { bold: (text: string) => text, alert: (text: string) => `!${text}!` };
 const cluster = planCluster(["--data-dir", "dir"]) as ClusterPlan;

@@ -1,8 +1,8 @@
 import { readdirSync, readFileSync } from "node:fs";
 import { join } from "node:path";
 import { expect, test } from "vitest";
-import { appendToLog } from "../../scripts/log-file.ts";
-import { directoryForTest } from "../e2e/fixtures.ts";
+import { appendToLog } from "../../scripts/cluster/log-file.ts";
+import { directoryForTest } from "../support/fixtures.ts";
 
 test("a log has at most two files of the maximum size, with the latest lines", () => {
   const directory = directoryForTest();

@@ -4,7 +4,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { afterAll, expect, test } from "vitest";
 
-const script = new URL("../../scripts/release-version.mjs", import.meta.url).href;
+const script = new URL("../../scripts/release/release-version.mjs", import.meta.url).href;
 const { debianVersion } = (await import(script)) as {
   debianVersion(version: string, sources: string, now: Date): string;
 };

@@ -11,8 +11,8 @@ import type { Command } from "../../src/state/command.ts";
 import type { ClusterMember, StateMachine } from "../../src/state/machine.ts";
 import type { WatchHub } from "../../src/watch/watch-hub.ts";
 import { mvccValues } from "../../storage/mvcc-values.ts";
-import { answerOf } from "../answer-of.ts";
 import { Session } from "../state/harness.ts";
+import { answerOf } from "../support/answer-of.ts";
 import { noUsers } from "./no-users.ts";
 import { context } from "./stream-harness.ts";
 

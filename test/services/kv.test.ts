@@ -16,8 +16,8 @@ import { createNodeEnv } from "../../src/platform/node-env.ts";
 import { kvService } from "../../src/services/kv.ts";
 import type { ServiceOptions } from "../../src/services/options.ts";
 import { ReadBudget } from "../../src/services/read-budget.ts";
-import { answerOf } from "../answer-of.ts";
 import { compare, keys, op, pairs } from "../state/harness.ts";
+import { answerOf } from "../support/answer-of.ts";
 import { FakeServer, fullHeader, invoke } from "./fake-server.ts";
 import { context, serviceOptions } from "./stream-harness.ts";
 

@@ -11,7 +11,7 @@ import type { Timer } from "../../src/platform/env.ts";
 import { LeaderGuard } from "../../src/services/leader-guard.ts";
 import { leaseService } from "../../src/services/lease.ts";
 import { watchService } from "../../src/services/watch.ts";
-import { FakeEnv } from "../platform/fake-env.ts";
+import { FakeEnv } from "../support/fake-env.ts";
 import { FakeServer } from "./fake-server.ts";
 import { context, createFakeMember, createWatch, FakeCall, type FakeMember } from "./stream-harness.ts";
 

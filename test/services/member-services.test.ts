@@ -10,7 +10,7 @@ import { clusterService } from "../../src/services/cluster.ts";
 import { guardHandlers } from "../../src/services/guard.ts";
 import { healthService } from "../../src/services/health.ts";
 import { maintenanceService } from "../../src/services/maintenance.ts";
-import { FakeEnv } from "../platform/fake-env.ts";
+import { FakeEnv } from "../support/fake-env.ts";
 import { FakeServer, fullHeader, invoke, MEMBER_ID } from "./fake-server.ts";
 import { context, FakeCall, openWatch, serviceOptions } from "./stream-harness.ts";
 

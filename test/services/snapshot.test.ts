@@ -3,7 +3,7 @@ import type { SnapshotRequest, SnapshotResponse } from "../../proto/generated/et
 import { rpcs } from "../../proto/generated/services.ts";
 import { errors } from "../../src/api/errors.ts";
 import { maintenanceService } from "../../src/services/maintenance.ts";
-import { FakeEnv } from "../platform/fake-env.ts";
+import { FakeEnv } from "../support/fake-env.ts";
 import { FakeCall, serviceOptions } from "./stream-harness.ts";
 
 const PACE = { bytes: 5, waitMs: 1_000 };

@@ -19,7 +19,7 @@ import type { Waiter } from "../../src/api/waiter.ts";
 import type { Server } from "../../src/member/server.ts";
 import type { ServiceOptions } from "../../src/services/options.ts";
 import type { Command } from "../../src/state/command.ts";
-import { FakeEnv } from "../platform/fake-env.ts";
+import { FakeEnv } from "../support/fake-env.ts";
 import { type Bench, createBench } from "../watch/harness.ts";
 import { noUsers } from "./no-users.ts";
 

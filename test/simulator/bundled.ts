@@ -1,6 +1,6 @@
 import { createRequire } from "node:module";
 import { join } from "node:path";
-import { withFolder } from "../harness.ts";
+import { withFolder } from "../support/harness.ts";
 import { bundle } from "./mutants/bundle.ts";
 
 /** `runPlan` for tests. It is faster in a bundle, because Vitest turns each use of an imported name into a call. */

@@ -1,4 +1,4 @@
-import { inParallel } from "../harness.ts";
+import { inParallel } from "../support/harness.ts";
 import { type Answer, addTo, createSummary, type Summary } from "./summary.ts";
 import { WorkerFailure, WorkerProcess } from "./worker-process.ts";
 

@@ -7,7 +7,7 @@ import { existsSync, renameSync, statSync, writeFileSync } from "node:fs";
 import { availableParallelism } from "node:os";
 import { dirname, join } from "node:path";
 import { parseArgs } from "node:util";
-import { exitCodeOf, runProgram, UsageError, wholeNumber, withFolder } from "../harness.ts";
+import { exitCodeOf, runProgram, UsageError, wholeNumber, withFolder } from "../support/harness.ts";
 import { Campaign, type Seeds } from "./campaign.ts";
 import { EXPECTED_LOOKS, EXPECTED_WITH_RELEASED } from "./expected-looks.ts";
 import { bundle } from "./mutants/bundle.ts";

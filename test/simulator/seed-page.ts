@@ -1,8 +1,8 @@
 /** Writes the page of one seed. */
 import { join } from "node:path";
-import { withFolder } from "../harness.ts";
 import type { Report } from "../report/model.ts";
 import { writePage } from "../report/page.ts";
+import { withFolder } from "../support/harness.ts";
 import { bundle } from "./mutants/bundle.ts";
 import { ENTRY } from "./mutants/run.ts";
 import { mutantNamed } from "./mutants/table.ts";

@@ -1,7 +1,7 @@
 import { decode, encode } from "../../proto/codec.ts";
 import { type ApiError, Code, unknownMethod } from "../../src/api/errors.ts";
 import type { AnyHandler, CallContext, EncodedResponse, RequestReceiver, Rpc } from "../../src/api/rpc.ts";
-import { answerOf } from "../answer-of.ts";
+import { answerOf } from "../support/answer-of.ts";
 import type { Random } from "./random.ts";
 import type { Network } from "./sim-network.ts";
 import { hashBytes } from "./trace.ts";

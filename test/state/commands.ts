@@ -14,7 +14,7 @@ import {
 import { ConfChange } from "../../proto/generated/raftpb.ts";
 import { ENTRY_CONF_CHANGE, ENTRY_NORMAL, type Entry } from "../../raft/types.ts";
 import type { Command } from "../../src/state/command.ts";
-import type { Random } from "../storage/random.ts";
+import type { Random } from "../support/random.ts";
 
 /** Few keys, so that everything meets. One of them empty: validation forbids it, the log may hold it. */
 const KEYS = ["a", "b", "c", "aa", "ab", "\0", "\xff", ""];

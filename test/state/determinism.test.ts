@@ -3,8 +3,8 @@ import { ENTRY_NORMAL, type Entry } from "../../raft/types.ts";
 import { decodeCommand } from "../../src/state/entry.ts";
 import type { Applied, StateMachine } from "../../src/state/machine.ts";
 import { UnknownCommandError } from "../../src/state/unknown-command.ts";
-import { createMemoryBackend, type MemoryBackend } from "../storage/memory-backend.ts";
-import { createRandom } from "../storage/random.ts";
+import { createMemoryBackend, type MemoryBackend } from "../support/memory-backend.ts";
+import { createRandom } from "../support/random.ts";
 import { drawEntry, mutate } from "./commands.ts";
 import { dump, openMachine, Session } from "./harness.ts";
 

@@ -29,7 +29,7 @@ import { UnknownCommandError } from "../../src/state/unknown-command.ts";
 import type { Backend, Bucket } from "../../storage/backend.ts";
 import { restoreMvcc } from "../../storage/mvcc-walk.ts";
 import { BUCKETS } from "../../storage/schema.ts";
-import { createMemoryBackend, type MemoryBackend } from "../storage/memory-backend.ts";
+import { createMemoryBackend, type MemoryBackend } from "../support/memory-backend.ts";
 
 export async function bucketRows(backend: Backend, bucket: Bucket): Promise<(readonly [string, Uint8Array])[]> {
   const snapshot = backend.snapshot();

@@ -2,7 +2,7 @@ import { expect, test } from "vitest";
 import { decode } from "../../proto/codec.ts";
 import { CompactionRequest } from "../../proto/generated/etcdserverpb.ts";
 import { KeyValue } from "../../proto/generated/mvccpb.ts";
-import { createRandom } from "../storage/random.ts";
+import { createRandom } from "../support/random.ts";
 import { drawKvCommand } from "./commands.ts";
 import { Session } from "./harness.ts";
 import { KvModel } from "./model.ts";

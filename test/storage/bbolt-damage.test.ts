@@ -14,8 +14,8 @@ import {
   rowsOf,
   sourceOf,
   writtenFile,
-} from "./bolt-files.ts";
-import { createRandom } from "./random.ts";
+} from "../support/bolt-files.ts";
+import { createRandom } from "../support/random.ts";
 
 /** A tree of two leaves in the bucket `key`. Tests replace its pages. */
 function treeWith(

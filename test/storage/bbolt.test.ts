@@ -28,9 +28,9 @@ import {
   sourceOf,
   summary,
   writtenFile,
-} from "./bolt-files.ts";
-import { createMemoryBackend } from "./memory-backend.ts";
-import { createRandom, type Random } from "./random.ts";
+} from "../support/bolt-files.ts";
+import { createMemoryBackend } from "../support/memory-backend.ts";
+import { createRandom, type Random } from "../support/random.ts";
 
 type Content = Record<string, readonly Row[]>;
 

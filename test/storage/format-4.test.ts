@@ -11,10 +11,10 @@ import { nodeDisk } from "../../storage/disk/node-disk.ts";
 import { BUCKETS, encodeUint64, revisionKey, tombstoneKey } from "../../storage/schema.ts";
 import { isCopyFailure } from "../../storage/store/errors.ts";
 import { inspectLevelBackend, openLevelBackend } from "../../storage/store/level-backend.ts";
-import { agree } from "../agree.ts";
-import { extractReleased, hasReleased } from "../released-version.ts";
-import { createMemoryBackend } from "./memory-backend.ts";
-import { createRandom, type Random } from "./random.ts";
+import { agree } from "../support/agree.ts";
+import { createMemoryBackend } from "../support/memory-backend.ts";
+import { createRandom, type Random } from "../support/random.ts";
+import { extractReleased, hasReleased } from "../support/released-version.ts";
 import { contentOf, filesIn, noise, readAndClose, temporaryPaths } from "./store-fixtures.ts";
 
 vi.mock("node:fs/promises", { spy: true });

@@ -4,7 +4,7 @@ import { crc32c } from "../../storage/crc32c.ts";
 import { closing } from "../../storage/disk/files.ts";
 import { hashCompaction, hashKv, hashStore } from "../../storage/mvcc-walk.ts";
 import { BUCKETS } from "../../storage/schema.ts";
-import { createMemoryBackend } from "./memory-backend.ts";
+import { createMemoryBackend } from "../support/memory-backend.ts";
 import { backend, del, mvcc, put, restart } from "./mvcc-fixtures.ts";
 
 function finishCompaction(): void {

@@ -2,7 +2,7 @@ import { describe, expect, test } from "vitest";
 import type { KeyIndex } from "../../storage/mvcc/key-index.ts";
 import { KeyTree } from "../../storage/mvcc/key-tree.ts";
 import { lowerBound } from "../../storage/mvcc/lower-bound.ts";
-import { createRandom, type Random } from "./random.ts";
+import { createRandom, type Random } from "../support/random.ts";
 
 /** Bytes that a signed, truncated or padded comparison would sort incorrectly. */
 const BYTES = ["\0", "\x01", "a", "b", "\x7f", "\x80", "\xfe", "\xff"];

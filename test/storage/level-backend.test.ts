@@ -9,9 +9,9 @@ import { revisionKey } from "../../storage/schema.ts";
 import { isStoreDamage } from "../../storage/store/errors.ts";
 import { inspectLevelBackend, openLevelBackend } from "../../storage/store/level-backend.ts";
 import { readLevelTable } from "../../storage/store/level-table.ts";
-import { agree } from "../agree.ts";
-import { createMemoryBackend } from "./memory-backend.ts";
-import { createRandom } from "./random.ts";
+import { agree } from "../support/agree.ts";
+import { createMemoryBackend } from "../support/memory-backend.ts";
+import { createRandom } from "../support/random.ts";
 import { contentOf, filesIn, noise, readAndClose, TINY, temporaryPaths } from "./store-fixtures.ts";
 
 const newPath = temporaryPaths();

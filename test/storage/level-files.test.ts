@@ -7,7 +7,7 @@ import { describe, expect, test } from "vitest";
 import { readLog } from "../../storage/leveldb/log.ts";
 import { checkedFiles } from "../../storage/leveldb/manifest.ts";
 import { damageOfTable } from "../../storage/leveldb/tables.ts";
-import { createRandom } from "./random.ts";
+import { createRandom } from "../support/random.ts";
 import { temporaryPaths } from "./store-fixtures.ts";
 
 const damageOfLog = (bytes: Buffer, isNewest: boolean): number | undefined => readLog(bytes, isNewest).damage;

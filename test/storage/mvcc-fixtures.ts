@@ -2,7 +2,7 @@ import { beforeEach } from "vitest";
 import type { KeyEvent, Mvcc } from "../../storage/mvcc/mvcc.ts";
 import { createMvccRestore } from "../../storage/mvcc/restore.ts";
 import { restoreMvcc } from "../../storage/mvcc-walk.ts";
-import { createMemoryBackend, type MemoryBackend } from "./memory-backend.ts";
+import { createMemoryBackend, type MemoryBackend } from "../support/memory-backend.ts";
 
 /** The store of the current test. */
 export let backend: MemoryBackend;

@@ -2,9 +2,10 @@ import { describe, expect, test } from "vitest";
 import type { KeyEvent, KeyVersion, Mvcc } from "../../storage/mvcc/mvcc.ts";
 import { createMvccRestore } from "../../storage/mvcc/restore.ts";
 import { hashKv, restoreMvcc } from "../../storage/mvcc-walk.ts";
-import { agree } from "../agree.ts";
-import { rowsOf } from "./bolt-files.ts";
-import { createMemoryBackend, type MemoryBackend } from "./memory-backend.ts";
+import { agree } from "../support/agree.ts";
+import { rowsOf } from "../support/bolt-files.ts";
+import { createMemoryBackend, type MemoryBackend } from "../support/memory-backend.ts";
+import { createRandom, type Random } from "../support/random.ts";
 import {
   change,
   EMPTY_MODEL,
@@ -17,7 +18,6 @@ import {
   storedKeyOf,
   storedValue,
 } from "./mvcc-model.ts";
-import { createRandom, type Random } from "./random.ts";
 
 /**
  * Runs random changes, compactions in slices, flushes and crashes, and compares the store with a list of rows. All

@@ -8,8 +8,8 @@ import { afterEach, beforeEach, describe, expect, test } from "vitest";
 import { nodeDisk } from "../../storage/disk/node-disk.ts";
 import { WalDamagedError } from "../../storage/wal/wal.ts";
 import { createWal, openWal } from "../../storage/wal/wal-log.ts";
-import { etcdBinary as etcd } from "../e2e/etcdctl.ts";
-import { freePorts } from "../ports.ts";
+import { etcdBinary as etcd } from "../support/etcdctl.ts";
+import { freePorts } from "../support/ports.ts";
 import { batch, entries, framesIn, METADATA, NOTHING_APPLIED, SMALL, state, summary } from "./wal-fixtures.ts";
 
 let root: string;

@@ -6,8 +6,8 @@ import { MemoryDisk } from "../../storage/disk/memory-disk.ts";
 import { revisionKey } from "../../storage/schema.ts";
 import { BackendError, isDiskFull, isStoreDamage } from "../../storage/store/errors.ts";
 import { openMemoryStore } from "../../storage/store/memory-store.ts";
-import { agree } from "../agree.ts";
-import { createRandom, type Random } from "./random.ts";
+import { agree } from "../support/agree.ts";
+import { createRandom, type Random } from "../support/random.ts";
 import { contentOf, noise, readAndClose, TINY } from "./store-fixtures.ts";
 import { segmentsOn, slowDisk, Workload } from "./store-workload.ts";
 

@@ -5,8 +5,8 @@ import { MemoryDisk } from "../../storage/disk/memory-disk.ts";
 import { revisionKey } from "../../storage/schema.ts";
 import { openMemoryStore } from "../../storage/store/memory-store.ts";
 import type { StoreOptions } from "../../storage/store/segment-store.ts";
-import { agree } from "../agree.ts";
-import { createRandom } from "./random.ts";
+import { agree } from "../support/agree.ts";
+import { createRandom } from "../support/random.ts";
 import { contentOf, noise, readAndClose } from "./store-fixtures.ts";
 
 const FIRST = "/state/000001.seg";

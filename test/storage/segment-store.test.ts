@@ -7,8 +7,8 @@ import { compress, uncompressByLoops } from "../../storage/snappy.ts";
 import { openLevelBackend } from "../../storage/store/level-backend.ts";
 import { openMemoryStore } from "../../storage/store/memory-store.ts";
 import type { StoreOptions } from "../../storage/store/segment-store.ts";
-import { agree } from "../agree.ts";
-import { createRandom, type Random } from "./random.ts";
+import { agree } from "../support/agree.ts";
+import { createRandom, type Random } from "../support/random.ts";
 import { contentOf, linesOf, noise, readAndClose, TINY, temporaryPaths, textOf } from "./store-fixtures.ts";
 import { segmentsOn, slowDisk, TABLE_BUCKETS, TABLE_KEYS, Workload } from "./store-workload.ts";
 

@@ -6,7 +6,7 @@ import { afterAll } from "vitest";
 import type { Backend, RowSource } from "../../storage/backend.ts";
 import { slices } from "../../storage/row-slices.ts";
 import { BUCKETS } from "../../storage/schema.ts";
-import type { Random } from "./random.ts";
+import type { Random } from "../support/random.ts";
 
 /** With these settings, a few rows fill blocks, writes, segments and the cache. */
 export const TINY = { blockBytes: 64, writeBytes: 200, segmentBytes: 600, cacheBytes: 0, loadBytes: 500 } as const;

@@ -2,7 +2,7 @@ import { expect, test } from "vitest";
 import { MemoryDisk } from "../../storage/disk/memory-disk.ts";
 import { revisionKey } from "../../storage/schema.ts";
 import { openMemoryStore } from "../../storage/store/memory-store.ts";
-import { createRandom, type Random } from "./random.ts";
+import { createRandom, type Random } from "../support/random.ts";
 import { noise } from "./store-fixtures.ts";
 
 const open = (settings = {}) => openMemoryStore({ disk: new MemoryDisk(), directory: "/state", ...settings });

@@ -2,8 +2,8 @@ import { setImmediate } from "node:timers/promises";
 import type { Backend, Bucket } from "../../storage/backend.ts";
 import { MemoryDisk } from "../../storage/disk/memory-disk.ts";
 import { CONSISTENT_INDEX, revisionKey, tombstoneKey } from "../../storage/schema.ts";
-import { createMemoryBackend } from "./memory-backend.ts";
-import type { Random } from "./random.ts";
+import { createMemoryBackend } from "../support/memory-backend.ts";
+import type { Random } from "../support/random.ts";
 import { contentOf, noise } from "./store-fixtures.ts";
 
 export const TABLE_BUCKETS: readonly Bucket[] = ["lease", "meta", "members", "members_removed"];

@@ -4,7 +4,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { afterEach, beforeEach, describe, expect, test, vi } from "vitest";
 import type { Disk, DiskFile } from "../../storage/disk/disk.ts";
-import { createRandom } from "./random.ts";
+import { createRandom } from "../support/random.ts";
 
 const BLOCK = 4096;
 /** Memory from V8, but placed so that the file system notices if it requires an alignment. */

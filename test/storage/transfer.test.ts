@@ -8,8 +8,8 @@ import { revisionKey } from "../../storage/schema.ts";
 import { DamageError } from "../../storage/store/errors.ts";
 import { openMemoryStore } from "../../storage/store/memory-store.ts";
 import type { StoreOptions } from "../../storage/store/segment-store.ts";
-import { agree } from "../agree.ts";
-import { createRandom, type Random } from "./random.ts";
+import { agree } from "../support/agree.ts";
+import { createRandom, type Random } from "../support/random.ts";
 import { contentOf, linesOf, noise, readAndClose, TINY } from "./store-fixtures.ts";
 import { slowDisk, Workload } from "./store-workload.ts";
 

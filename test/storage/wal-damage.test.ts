@@ -2,7 +2,7 @@ import { describe, expect, test } from "vitest";
 import { MemoryDisk, SECTOR_BYTES } from "../../storage/disk/memory-disk.ts";
 import { type WalBatch, WalDamagedError, type WalReplay } from "../../storage/wal/wal.ts";
 import { createWal } from "../../storage/wal/wal-log.ts";
-import { agree } from "../agree.ts";
+import { agree } from "../support/agree.ts";
 import {
   batch,
   entries,

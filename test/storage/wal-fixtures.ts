@@ -4,7 +4,7 @@ import { MemoryDisk } from "../../storage/disk/memory-disk.ts";
 import type { LogPoint, Wal, WalBatch, WalOptions, WalReplay } from "../../storage/wal/wal.ts";
 import { createWal, openWal } from "../../storage/wal/wal-log.ts";
 import { parseFrame, type RecordFrame } from "../../storage/wal/wal-record.ts";
-import { createRandom } from "./random.ts";
+import { createRandom } from "../support/random.ts";
 
 export const METADATA = { nodeID: 0x1122334455667788n, clusterID: 0xcdf818194e3a8c32n };
 export const WAL = "/data/member/wal";

@@ -5,7 +5,7 @@ import { type LogPoint, WalDamagedError } from "../../storage/wal/wal.ts";
 import { lookAtWal, readWal } from "../../storage/wal/wal-look.ts";
 import { repairWal, type WalRepair } from "../../storage/wal/wal-repair.ts";
 import { intactEntries, knownOfWal } from "../../storage/wal/wal-salvage.ts";
-import { agree } from "../agree.ts";
+import { agree } from "../support/agree.ts";
 import {
   BY_ETCD,
   batch,

@@ -1,6 +1,6 @@
 /** The limits for the measurements. */
 
-import { rpcDefaults } from "../../src/clients/rpc/call-rules.ts";
+import { rpcDefaults } from "../../src/client-port/rpc/call-rules.ts";
 import { DEFAULT_LIMITS } from "../../src/config/limits.ts";
 import type { Spread } from "./figures.ts";
 import { mib, spread } from "./report.ts";

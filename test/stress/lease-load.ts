@@ -3,8 +3,8 @@
 import { once } from "node:events";
 import type { LeaseKeepAliveResponse } from "../../proto/generated/etcdserverpb.ts";
 import { rpcs } from "../../proto/generated/services.ts";
-import type { ApiClient } from "../e2e/client.ts";
-import { inParallel } from "../harness.ts";
+import type { ApiClient } from "../support/client.ts";
+import { inParallel } from "../support/harness.ts";
 import { now } from "./clock.ts";
 import { serve } from "./helper.ts";
 import type { LeaseTimes } from "./lease-times.ts";

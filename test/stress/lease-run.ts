@@ -3,7 +3,7 @@
  * and the leader lost while all are there.
  */
 import { rpcs } from "../../proto/generated/services.ts";
-import type { MemberProcess } from "../e2e/cluster.ts";
+import type { MemberProcess } from "../support/cluster.ts";
 import { expiryBoundMs, isFarFrom, judgeMemory, shortOf, succeededExpiryBoundMs, unmeasured } from "./bounds.ts";
 import { becomes, now } from "./clock.ts";
 import { type Expected, type Judged, judge } from "./departure-check.ts";

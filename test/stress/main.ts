@@ -1,7 +1,7 @@
 /** npm run stress -- [watch|leases|data] [options]: see USAGE. */
 
 import { parseArgs } from "node:util";
-import { runProgram, UsageError, wholeNumber } from "../harness.ts";
+import { runProgram, UsageError, wholeNumber } from "../support/harness.ts";
 import { now } from "./clock.ts";
 import { runData } from "./data-run.ts";
 import { runLeases } from "./lease-run.ts";

@@ -4,10 +4,10 @@ import { existsSync, readFileSync } from "node:fs";
 import { rm, writeFile } from "node:fs/promises";
 import { join } from "node:path";
 import { pathToFileURL } from "node:url";
-import { type Cluster, type MemberProcess, root } from "../e2e/cluster.ts";
-import type { Certificates } from "../e2e/secure-cluster.ts";
-import { until } from "../e2e/until.ts";
-import { withFolder } from "../harness.ts";
+import { type Cluster, type MemberProcess, root } from "../support/cluster.ts";
+import { withFolder } from "../support/harness.ts";
+import type { Certificates } from "../support/secure-cluster.ts";
+import { until } from "../support/until.ts";
 import { startMembers, withSecurity } from "./security.ts";
 
 const MONITOR = pathToFileURL(join(root, "test", "stress", "loop-monitor.mjs")).href;

@@ -1,5 +1,5 @@
 /** A helper that puts at a given rate. Each key has one put at a time, so that its n-th put is its n-th version. */
-import type { ApiClient } from "../e2e/client.ts";
+import type { ApiClient } from "../support/client.ts";
 import { now } from "./clock.ts";
 import { type Spread, spreadOf } from "./figures.ts";
 import { serve } from "./helper.ts";

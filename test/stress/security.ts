@@ -1,7 +1,7 @@
 /** Members and clients of a run, with TLS or without. */
-import { ApiClient } from "../e2e/client.ts";
-import { type Cluster, quorate, startAll, startCluster } from "../e2e/cluster.ts";
-import { Certificates, createSecureCluster, credentialsIn } from "../e2e/secure-cluster.ts";
+import { ApiClient } from "../support/client.ts";
+import { type Cluster, quorate, startAll, startCluster } from "../support/cluster.ts";
+import { Certificates, createSecureCluster, credentialsIn } from "../support/secure-cluster.ts";
 
 /** The directory of the certificates. The programs that create the load inherit this variable. */
 const VARIABLE = "QUORATE_STRESS_CERTIFICATES";

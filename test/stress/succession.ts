@@ -1,7 +1,7 @@
 /** Measures the time without service after the loss of a leader. */
 import { setTimeout as sleep } from "node:timers/promises";
 import { rpcs } from "../../proto/generated/services.ts";
-import type { MemberProcess } from "../e2e/cluster.ts";
+import type { MemberProcess } from "../support/cluster.ts";
 import { now } from "./clock.ts";
 import { connect } from "./security.ts";
 

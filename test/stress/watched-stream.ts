@@ -2,7 +2,7 @@
 import { decode } from "../../proto/codec.ts";
 import { WatchCreateRequest, type WatchResponse } from "../../proto/generated/etcdserverpb.ts";
 import { Event, EventEventType, KeyValue } from "../../proto/generated/mvccpb.ts";
-import type { ApiClient } from "../e2e/client.ts";
+import type { ApiClient } from "../support/client.ts";
 import { now } from "./clock.ts";
 import { connect } from "./security.ts";
 import { endOf, readStamp } from "./stamped-value.ts";

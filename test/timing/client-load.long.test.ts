@@ -2,13 +2,13 @@ import { execFile } from "node:child_process";
 import { join } from "node:path";
 import { promisify } from "node:util";
 import { expect, onTestFinished, test } from "vitest";
-import { connect, type RequestError } from "../../src/connect/exports.ts";
-import { root } from "../e2e/cluster.ts";
-import { startForTest } from "../e2e/fixtures.ts";
+import { connect, type RequestError } from "../../src/client/exports.ts";
+import { root } from "../support/cluster.ts";
+import { startForTest } from "../support/fixtures.ts";
 
 test("100,000 puts without await succeed in little memory, and keep the event loop and a lease alive", async () => {
   const cluster = await startForTest(1);
-  const program = [join(root, "test/connect/burst.mjs"), "quorate/client", ...cluster.endpoints];
+  const program = [join(root, "test/client/burst.mjs"), "quorate/client", ...cluster.endpoints];
   const { stdout } = await promisify(execFile)(process.execPath, program, { timeout: 280_000 });
   console.log(stdout);
   const cost = JSON.parse(stdout);

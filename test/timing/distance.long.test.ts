@@ -3,12 +3,12 @@ import { setTimeout } from "node:timers/promises";
 import { describe, test } from "vitest";
 import { LeaseKeepAliveRequest } from "../../proto/generated/etcdserverpb.ts";
 import { rpcs } from "../../proto/generated/services.ts";
-import type { ApiClient } from "../e2e/client.ts";
-import { type Cluster, quorate } from "../e2e/cluster.ts";
-import { withDistantCluster } from "../e2e/distant-cluster.ts";
-import { etcdBinary } from "../e2e/etcdctl.ts";
-import { startWatch } from "../e2e/watching.ts";
-import { freePort } from "../ports.ts";
+import type { ApiClient } from "../support/client.ts";
+import { type Cluster, quorate } from "../support/cluster.ts";
+import { withDistantCluster } from "../support/distant-cluster.ts";
+import { etcdBinary } from "../support/etcdctl.ts";
+import { freePort } from "../support/ports.ts";
+import { startWatch } from "../support/watching.ts";
 
 const MAX_RATIO = 1.2;
 /**

@@ -1,7 +1,7 @@
 import { afterAll, beforeAll, describe, expect, test } from "vitest";
 import { median } from "../../bench/judge.ts";
-import { type Cluster, startCluster } from "../e2e/cluster.ts";
-import { Load } from "../e2e/load.ts";
+import { type Cluster, startCluster } from "../support/cluster.ts";
+import { Load } from "../support/load.ts";
 
 describe("a lost leader, with etcd's default timings", () => {
   let cluster: Cluster;

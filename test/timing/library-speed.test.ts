@@ -2,8 +2,8 @@ import { createRequire } from "node:module";
 import { Etcd3 } from "etcd3";
 import { afterAll, beforeAll, describe, expect, test } from "vitest";
 import { median } from "../../bench/judge.ts";
-import { type Client, connect } from "../../src/connect/exports.ts";
-import { type Cluster, startCluster } from "../e2e/cluster.ts";
+import { type Client, connect } from "../../src/client/exports.ts";
+import { type Cluster, startCluster } from "../support/cluster.ts";
 
 const { testCluster } = createRequire(import.meta.url)("quorate/testing");
 const ROUNDS = 11;

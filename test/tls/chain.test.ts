@@ -2,15 +2,13 @@ import { generateKeyPairSync, X509Certificate } from "node:crypto";
 import { once } from "node:events";
 import { createServer } from "node:net";
 import { afterAll, expect, test } from "vitest";
-import { commonNameOf } from "../../src/clients/certificate-name.ts";
+import { commonNameOf } from "../../src/client-port/certificate-name.ts";
 import { verifiedChain } from "../../src/platform/tls/chain.ts";
 import { pemCertificates, systemAuthorities } from "../../src/platform/tls/system-authorities.ts";
 import { TlsContext } from "../../src/platform/tls/tls-context.ts";
 import { TlsGate } from "../../src/platform/tls/tls-gate.ts";
-import { recordingLogger } from "../clients/rpc/harness.ts";
-import { FakeEnv } from "../platform/fake-env.ts";
-import { freePort } from "../ports.ts";
-import { CertificateFiles } from "./certificates.ts";
+import { recordingLogger } from "../client-port/rpc/harness.ts";
+import { CertificateFiles } from "../support/certificates.ts";
 import {
   authority,
   type Crafted,
@@ -23,9 +21,11 @@ import {
   places,
   sequence,
   uses,
-} from "./crafted.ts";
+} from "../support/crafted.ts";
+import { FakeEnv } from "../support/fake-env.ts";
+import { freePort } from "../support/ports.ts";
+import { createSecured } from "../support/secured.ts";
 import { KINDS, root, shown, TRUSTED } from "./kinds.ts";
-import { createSecured } from "./secured.ts";
 import { isServed } from "./showcase.ts";
 
 const files = new CertificateFiles();

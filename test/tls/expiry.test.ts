@@ -1,10 +1,10 @@
 import { join } from "node:path";
 import { expect, test } from "vitest";
-import { quorate, startAll } from "../e2e/cluster.ts";
-import { metricsOf } from "../e2e/metrics.ts";
-import { Certificates, createSecureCluster } from "../e2e/secure-cluster.ts";
-import { freePorts } from "../ports.ts";
-import { createAuthority } from "./certificates.ts";
+import { createAuthority } from "../support/certificates.ts";
+import { quorate, startAll } from "../support/cluster.ts";
+import { metricsOf } from "../support/metrics.ts";
+import { freePorts } from "../support/ports.ts";
+import { Certificates, createSecureCluster } from "../support/secure-cluster.ts";
 
 test("a member warns of a certificate that ends soon, and its metric follows a renewal", async () => {
   const certificates = new Certificates();

@@ -1,6 +1,6 @@
 import { spawnSync } from "node:child_process";
 import { mkdirSync } from "node:fs";
-import type { CertificateFiles } from "./certificates.ts";
+import type { CertificateFiles } from "../support/certificates.ts";
 
 const PLACES = ["/etc/hosts", "/etc/resolv.conf", "/etc/ssl/certs"];
 const NAMESPACE = ["--map-root-user", "--mount", "sh", "-c"];

@@ -1,5 +1,5 @@
 import { generateKeyPairSync, X509Certificate } from "node:crypto";
-import type { Certificate } from "./certificates.ts";
+import type { Certificate } from "../support/certificates.ts";
 import {
   authority,
   type Crafted,
@@ -16,7 +16,7 @@ import {
   sequence,
   usage,
   uses,
-} from "./crafted.ts";
+} from "../support/crafted.ts";
 
 /** The roles in which a certificate is accepted. "client" has no check of names, and "peer" checks the source address. */
 export type Roles = "all" | "none" | "server" | "client" | "client peer";

@@ -1,8 +1,8 @@
-import type { Logger } from "../../src/platform/log.ts";
+import type { Logger } from "../../src/platform/logging/log.ts";
 import type { TlsConfig } from "../../src/platform/tls/tls-config.ts";
 import { TlsFiles } from "../../src/platform/tls/tls-files.ts";
-import type { CertificateFiles } from "./certificates.ts";
-import { tlsConfigOf } from "./secured.ts";
+import type { CertificateFiles } from "../support/certificates.ts";
+import { tlsConfigOf } from "../support/secured.ts";
 
 /** Opens the files of a member for its peers. See `memberTlsConfig`. */
 export function memberTls(

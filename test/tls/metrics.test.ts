@@ -4,8 +4,8 @@ import { expect, test } from "vitest";
 import { metricsOf } from "../../src/cli/etcdctl/metrics.ts";
 import type { Session } from "../../src/cli/etcdctl/session.ts";
 import { TlsContext } from "../../src/platform/tls/tls-context.ts";
-import { freePort } from "../ports.ts";
-import { authority, craft, places, uses } from "./crafted.ts";
+import { authority, craft, places, uses } from "../support/crafted.ts";
+import { freePort } from "../support/ports.ts";
 import { shown } from "./kinds.ts";
 
 test("the command line checks a member in the same way when it reads metrics", async () => {

@@ -1,7 +1,7 @@
 import { once } from "node:events";
 import { connect, createServer, type Server } from "node:tls";
-import { freePort } from "../ports.ts";
-import type { Certificate } from "./certificates.ts";
+import type { Certificate } from "../support/certificates.ts";
+import { freePort } from "../support/ports.ts";
 
 /** A server that shows a certificate, and notes whether its clients send a request. It never answers. */
 export class Showcase {

@@ -6,7 +6,7 @@ import { watchLimits } from "../../src/member/watch-limits.ts";
 import { WatchHub, type WatchLimits, type WatchStream } from "../../src/watch/watch-hub.ts";
 import type { Mvcc } from "../../storage/mvcc/mvcc.ts";
 import { createMvccRestore } from "../../storage/mvcc/restore.ts";
-import { createMemoryBackend } from "../storage/memory-backend.ts";
+import { createMemoryBackend } from "../support/memory-backend.ts";
 
 /** A store with a hub on top, as the driver holds them: every change is published at once. */
 export interface Bench {

@@ -1,7 +1,7 @@
 import { expect, test } from "vitest";
 import type { WatchCreateRequest } from "../../proto/generated/etcdserverpb.ts";
 import type { WatchLimits } from "../../src/watch/watch-hub.ts";
-import { agree } from "../agree.ts";
+import { agree } from "../support/agree.ts";
 import { type Client, createBench, type Seen, type SeenEvent } from "./harness.ts";
 import { random } from "./random.ts";
 

@@ -1,5 +1,5 @@
 import { rpcs } from "../../../proto/generated/services.ts";
-import { RequestError } from "../../connect/request-error.ts";
+import { RequestError } from "../../client/request-error.ts";
 import type { Action } from "./command.ts";
 import { badArguments } from "./failure.ts";
 

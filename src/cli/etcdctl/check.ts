@@ -1,8 +1,8 @@
 import { randomBytes } from "node:crypto";
 import { setTimeout } from "node:timers/promises";
 import { rpcs } from "../../../proto/generated/services.ts";
-import type { Connection } from "../../connect/connection.ts";
-import { wireRange } from "../../connect/key-range.ts";
+import type { Connection } from "../../client/connection.ts";
+import { wireRange } from "../../client/key-range.ts";
 import type { Action, Call } from "./command.ts";
 import { CommandFailure, Exit, requestMessage } from "./failure.ts";
 import { metricsOf } from "./metrics.ts";

@@ -1,5 +1,5 @@
 import { type ChildProcess, spawn } from "node:child_process";
-import { inheritedDescriptors } from "../../platform/inherited-descriptors.ts";
+import { inheritedDescriptors } from "../../platform/process/inherited-descriptors.ts";
 
 /** A command is loaded before it connects. */
 const inherited = inheritedDescriptors();

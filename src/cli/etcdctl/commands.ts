@@ -1,5 +1,5 @@
-import { consoleDescription } from "../console/description.ts";
-import { doctorDescription } from "../doctor/description.ts";
+import { consoleDescription } from "../../console/description.ts";
+import { doctorDescription } from "../../doctor/description.ts";
 import { withStores } from "../subcommand.ts";
 import type { Action, BundledCommand, Command, LocalCommand } from "./command.ts";
 import type { Flag } from "./flags.ts";
@@ -48,7 +48,7 @@ const inGroup = <Name extends string>(
 const keys = (name: "put" | "get" | "del") => async (): Promise<Action> => (await import("./keys.ts"))[name];
 
 const loadProgram: BundledCommand["loadProgram"] = async (program) =>
-  (await import("../console/program.ts")).consoleProgram(program);
+  (await import("../../console/program.ts")).consoleProgram(program);
 
 const version: Command = {
   name: "version",

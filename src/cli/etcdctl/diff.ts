@@ -1,8 +1,8 @@
 import { styleText } from "node:util";
 import { rpcs } from "../../../proto/generated/services.ts";
-import type { Connection } from "../../connect/connection.ts";
-import { keyBytes, type WireRange, wireRange } from "../../connect/key-range.ts";
-import { RequestError } from "../../connect/request-error.ts";
+import type { Connection } from "../../client/connection.ts";
+import { keyBytes, type WireRange, wireRange } from "../../client/key-range.ts";
+import { RequestError } from "../../client/request-error.ts";
 import type { Action } from "./command.ts";
 import { badArguments, CommandFailure, Exit } from "./failure.ts";
 import { clamped, quoted } from "./go-text.ts";

@@ -1,4 +1,4 @@
-import type { Logger } from "../../platform/log.ts";
+import type { Logger } from "../../platform/logging/log.ts";
 import { CommandFailure, Exit, messageOf } from "./failure.ts";
 import type { Flags } from "./flags.ts";
 
@@ -6,7 +6,7 @@ import type { Flags } from "./flags.ts";
 export async function discoveredEndpoints(flags: Flags, log: Logger): Promise<readonly string[]> {
   const domain = flags.text("discovery-srv");
   if (domain === "") return flags.list("endpoints");
-  const { resolveService } = await import("../../platform/service-records.ts");
+  const { resolveService } = await import("../../platform/network/service-records.ts");
   const name = flags.text("discovery-srv-name");
   const suffix = name === "" ? "" : `-${name}`;
   const found: string[] = [];

@@ -1,7 +1,7 @@
 import { AlarmType, type ResponseHeader, type StatusResponse } from "../../../proto/generated/etcdserverpb.ts";
 import { rpcs } from "../../../proto/generated/services.ts";
-import type { UnaryRpc } from "../../connect/channel.ts";
-import { RequestError } from "../../connect/request-error.ts";
+import type { UnaryRpc } from "../../client/channel.ts";
+import { RequestError } from "../../client/request-error.ts";
 import { sizeText } from "../size-text.ts";
 import type { Action, Call } from "./command.ts";
 import { CommandFailure, Exit, exitCodeAfter, requestMessage } from "./failure.ts";

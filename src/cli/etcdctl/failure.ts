@@ -1,4 +1,4 @@
-import type { Reason, RequestError } from "../../connect/request-error.ts";
+import type { Reason, RequestError } from "../../client/request-error.ts";
 
 /** etcdctl's exit codes. */
 export const Exit = {

@@ -2,7 +2,7 @@
 import { decode } from "../../../proto/codec.ts";
 import type { JsonField } from "../../../proto/json-field.ts";
 import { must } from "../../../raft/assert.ts";
-import { encodedMessages, fieldsOf, type Message } from "../../clients/json/json-fields.ts";
+import { encodedMessages, fieldsOf, type Message } from "../../client-port/json/json-fields.ts";
 
 export type JsonValue =
   | null

@@ -1,7 +1,7 @@
 import type { PutRequest, RangeRequest } from "../../../proto/generated/etcdserverpb.ts";
 import { RangeRequestSortOrder, RangeRequestSortTarget } from "../../../proto/generated/etcdserverpb.ts";
 import { rpcs } from "../../../proto/generated/services.ts";
-import { type WireRange, wireKey, wireRange } from "../../connect/key-range.ts";
+import { type WireRange, wireKey, wireRange } from "../../client/key-range.ts";
 import type { Action } from "./command.ts";
 import { badArguments, CommandFailure, Exit } from "./failure.ts";
 import type { ParsedWords } from "./flags.ts";

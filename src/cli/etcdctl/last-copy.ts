@@ -2,9 +2,9 @@
 import { rpcs } from "../../../proto/generated/services.ts";
 import { DATA_LOST } from "../../api/data-lost.ts";
 import { hexId } from "../../api/ids.ts";
-import { encodeRequest } from "../../connect/endpoint.ts";
-import { requestErrorOf } from "../../connect/request-error.ts";
-import { wallNow } from "../../connect/timers.ts";
+import { encodeRequest } from "../../client/endpoint.ts";
+import { requestErrorOf } from "../../client/request-error.ts";
+import { wallNow } from "../../client/timers.ts";
 import { mayExchange } from "../../peer/history-claim.ts";
 import { CommandFailure, Exit, isRequestError, requestMessage } from "./failure.ts";
 import { historyIn, metricsOf } from "./metrics.ts";

@@ -6,8 +6,8 @@ import {
   ResponseHeader,
 } from "../../../proto/generated/etcdserverpb.ts";
 import { rpcs } from "../../../proto/generated/services.ts";
-import type { Connection } from "../../connect/connection.ts";
-import { RequestError, requestErrorOf } from "../../connect/request-error.ts";
+import type { Connection } from "../../client/connection.ts";
+import { RequestError, requestErrorOf } from "../../client/request-error.ts";
 import type { Action } from "./command.ts";
 import { badArguments, CommandFailure, Exit, onlyArgument, parsedArgument, requestMessage } from "./failure.ts";
 import { clamped, parseInt64, quoted } from "./go-text.ts";

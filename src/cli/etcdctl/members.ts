@@ -1,7 +1,7 @@
 import type { Member, ResponseHeader } from "../../../proto/generated/etcdserverpb.ts";
 import { rpcs } from "../../../proto/generated/services.ts";
 import { hexId } from "../../api/ids.ts";
-import type { UnaryRpc } from "../../connect/channel.ts";
+import type { UnaryRpc } from "../../client/channel.ts";
 import type { Action, Call } from "./command.ts";
 import { badArguments, CommandFailure, Exit, onlyArgument, parsedArgument } from "./failure.ts";
 import { parseUint64, quotedText } from "./go-text.ts";

@@ -1,9 +1,9 @@
 import { once } from "node:events";
 import { type IncomingMessage, request as requestHttp } from "node:http";
 import { connect, type Socket } from "node:net";
-import { abortable, onAbort } from "../../connect/abortable.ts";
-import { proxyFor } from "../../connect/proxy.ts";
-import { type Address, parseAddress, placeOf } from "../../platform/address.ts";
+import { abortable, onAbort } from "../../client/abortable.ts";
+import { proxyFor } from "../../client/proxy.ts";
+import { type Address, parseAddress, placeOf } from "../../platform/network/address.ts";
 import { connectSecurely } from "../../platform/tls/secure-connection.ts";
 import { Route } from "./channel/route.ts";
 import type { Session } from "./session.ts";

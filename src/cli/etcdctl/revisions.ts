@@ -8,9 +8,9 @@ import {
 } from "../../../proto/generated/etcdserverpb.ts";
 import { KeyValue } from "../../../proto/generated/mvccpb.ts";
 import { rpcs } from "../../../proto/generated/services.ts";
-import type { Connection } from "../../connect/connection.ts";
-import type { WireRange } from "../../connect/key-range.ts";
-import { type PageOptions, Pages } from "../../connect/pages.ts";
+import type { Connection } from "../../client/connection.ts";
+import type { WireRange } from "../../client/key-range.ts";
+import { type PageOptions, Pages } from "../../client/pages.ts";
 
 /** One key at two revisions. It exists in at least one of them. */
 export interface KeyTwice {

@@ -1,8 +1,8 @@
 import { type Permission, PermissionType } from "../../../proto/generated/authpb.ts";
 import type { AuthRoleGetResponse, ResponseHeader } from "../../../proto/generated/etcdserverpb.ts";
 import { rpcs } from "../../../proto/generated/services.ts";
-import type { UnaryRpc } from "../../connect/channel.ts";
-import { keyBytes, OPEN, type WireRange, wireKey, wireRange } from "../../connect/key-range.ts";
+import type { UnaryRpc } from "../../client/channel.ts";
+import { keyBytes, OPEN, type WireRange, wireKey, wireRange } from "../../client/key-range.ts";
 import type { Action, Call } from "./command.ts";
 import { badArguments, onlyArgument } from "./failure.ts";
 import type { Flags } from "./flags.ts";

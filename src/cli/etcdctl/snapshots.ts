@@ -1,7 +1,7 @@
 import { open, rename, rm } from "node:fs/promises";
 import { dirname } from "node:path";
 import { syncDirectory } from "../../../storage/disk/directory-sync.ts";
-import type { Connection } from "../../connect/connection.ts";
+import type { Connection } from "../../client/connection.ts";
 import type { Action } from "./command.ts";
 import { CommandFailure, Exit, onlyArgument, requestMessage } from "./failure.ts";
 import { progressLine } from "./progress-line.ts";

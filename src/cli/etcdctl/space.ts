@@ -1,6 +1,6 @@
-import { exactKey, keyBytes, wireKey } from "../../connect/key-range.ts";
-import type { PrefixSize } from "../console/keys/prefix-sizes.ts";
-import { measureSpace, type SpaceReport } from "../console/keys/space.ts";
+import { exactKey, keyBytes, wireKey } from "../../client/key-range.ts";
+import type { PrefixSize } from "../../console/keys/prefix-sizes.ts";
+import { measureSpace, type SpaceReport } from "../../console/keys/space.ts";
 import { sizeText } from "../size-text.ts";
 import type { Action } from "./command.ts";
 import { badArguments } from "./failure.ts";

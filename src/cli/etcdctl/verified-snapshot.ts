@@ -1,8 +1,8 @@
 import { createHash } from "node:crypto";
 import type { SnapshotResponse } from "../../../proto/generated/etcdserverpb.ts";
 import { rpcs } from "../../../proto/generated/services.ts";
-import { onAbort } from "../../connect/abortable.ts";
-import type { Connection } from "../../connect/connection.ts";
+import { onAbort } from "../../client/abortable.ts";
+import type { Connection } from "../../client/connection.ts";
 
 const CHECKSUM_BYTES = 32;
 const PAGE_BYTES = 512;

@@ -1,9 +1,9 @@
 import { WatchCreateRequest, type WatchRequest, type WatchResponse } from "../../../proto/generated/etcdserverpb.ts";
 import { rpcs } from "../../../proto/generated/services.ts";
-import { onAbort } from "../../connect/abortable.ts";
-import { reachedRevision } from "../../connect/change.ts";
-import type { Connection, OpenStream } from "../../connect/connection.ts";
-import { RequestError } from "../../connect/request-error.ts";
+import { onAbort } from "../../client/abortable.ts";
+import { reachedRevision } from "../../client/change.ts";
+import type { Connection, OpenStream } from "../../client/connection.ts";
+import { RequestError } from "../../client/request-error.ts";
 
 /** A watch that continues at another member if its member fails. */
 export class WatchStream {

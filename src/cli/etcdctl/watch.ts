@@ -3,7 +3,7 @@ import { decode } from "../../../proto/codec.ts";
 import type { WatchCreateRequest, WatchResponse } from "../../../proto/generated/etcdserverpb.ts";
 import { Event, EventEventType, KeyValue } from "../../../proto/generated/mvccpb.ts";
 import { rpcs } from "../../../proto/generated/services.ts";
-import { wireKey, wireRange } from "../../connect/key-range.ts";
+import { wireKey, wireRange } from "../../client/key-range.ts";
 import { startProgram } from "./child-program.ts";
 import type { Action, Call } from "./command.ts";
 import { badArguments, CommandFailure, Exit, messageOf } from "./failure.ts";

@@ -3,7 +3,7 @@ import { hexId, memberIdOf } from "../../api/ids.ts";
 import type { Config } from "../../config/config.ts";
 import { ConfigError, type PeerSpec, parseInitialCluster } from "../../config/flag-values.ts";
 import type { Env } from "../../platform/env.ts";
-import type { Logger } from "../../platform/log.ts";
+import type { Logger } from "../../platform/logging/log.ts";
 
 export interface RegistryPair {
   readonly key: string;

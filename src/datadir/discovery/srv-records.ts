@@ -1,6 +1,6 @@
 import type { Config } from "../../config/config.ts";
 import { ConfigError } from "../../config/flag-values.ts";
-import { isSamePlace, isSecureUrl } from "../../platform/address.ts";
+import { isSamePlace, isSecureUrl } from "../../platform/network/address.ts";
 import { type ResolveDeps, resolvedUrl } from "../join.ts";
 
 /** The target of an SRV record. */

@@ -8,7 +8,7 @@ import { LEAF_PAGE, MIN_PAGE_BYTES, metaPage, writeHeader } from "../../../stora
 import type { Disk } from "../../../storage/disk/disk.ts";
 import { closing, writeNewFile } from "../../../storage/disk/files.ts";
 import { ignoring } from "../../../storage/is-error.ts";
-import type { Logger } from "../../platform/log.ts";
+import type { Logger } from "../../platform/logging/log.ts";
 
 /** No database or snapshot has this size. It identifies the file, so a flipped bit in it does not prevent a start. */
 export const PLACEHOLDER_BYTES = 4_401;

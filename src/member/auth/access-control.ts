@@ -4,7 +4,7 @@ import { ANONYMOUS, type Caller, type Credentials } from "../../api/caller.ts";
 import { DATA_LOST } from "../../api/data-lost.ts";
 import { type ApiError, errors } from "../../api/errors.ts";
 import type { Env } from "../../platform/env.ts";
-import type { Logger } from "../../platform/log.ts";
+import type { Logger } from "../../platform/logging/log.ts";
 import type { TokenSigner } from "../../platform/token-signer.ts";
 import type { Part } from "../../replica/part.ts";
 import { type Access, AS_ROOT } from "../../state/auth/access.ts";

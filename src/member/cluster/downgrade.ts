@@ -2,7 +2,7 @@ import { DowngradeRequestDowngradeAction as Action } from "../../../proto/genera
 import type { CallLimits } from "../../api/call-limits.ts";
 import { errors } from "../../api/errors.ts";
 import { compareVersions, OLDEST_ETCD_VERSION } from "../../api/versions.ts";
-import type { Logger } from "../../platform/log.ts";
+import type { Logger } from "../../platform/logging/log.ts";
 import type { Command } from "../../state/command.ts";
 import type { Cluster } from "../../state/machine.ts";
 import type { Versions } from "./versions.ts";

@@ -1,5 +1,5 @@
 import { compareVersions } from "../../api/versions.ts";
-import type { Logger } from "../../platform/log.ts";
+import type { Logger } from "../../platform/logging/log.ts";
 import type { Cluster } from "../../state/machine.ts";
 
 const FIRST_VERSION_WITH_FLAG = "3.6";

@@ -8,7 +8,7 @@ import type { Credentials } from "../../api/caller.ts";
 import { ApiError, Code, errors } from "../../api/errors.ts";
 import { addedMemberIdOf } from "../../api/ids.ts";
 import { PeerCallError, type PeerTransport } from "../../peer/transport.ts";
-import type { Observer } from "../../platform/observer.ts";
+import type { Observer } from "../../platform/metrics/observer.ts";
 import { waitUntilApplied } from "../../replica/applied-wait.ts";
 import type { Leadership } from "../../replica/leadership.ts";
 import type { Replica } from "../../replica/replica.ts";

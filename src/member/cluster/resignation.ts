@@ -1,7 +1,7 @@
 import { majority } from "../../../raft/quorum.ts";
 import { hexId } from "../../api/ids.ts";
 import { PeerCallError } from "../../peer/transport.ts";
-import { durationText } from "../../platform/slow-steps.ts";
+import { durationText } from "../../platform/metrics/slow-steps.ts";
 import type { Leadership } from "../../replica/leadership.ts";
 import type { Replica } from "../../replica/replica.ts";
 import type { Trouble } from "../../replica/strain.ts";

@@ -2,7 +2,7 @@ import type { Config } from "../../config/config.ts";
 import { HISTORY_ADVICE } from "../../datadir/history-text.ts";
 import { SnapshotRefusedError } from "../../peer/transport.ts";
 import type { Env } from "../../platform/env.ts";
-import type { Logger } from "../../platform/log.ts";
+import type { Logger } from "../../platform/logging/log.ts";
 import { DISK_FULL } from "../../replica/snapshots/snapshot-receiver.ts";
 import { Timers } from "../../replica/timers.ts";
 

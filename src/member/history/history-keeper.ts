@@ -7,7 +7,7 @@ import type { MemberData } from "../../datadir/member-data.ts";
 import { drawHistory } from "../../datadir/own-history.ts";
 import { mayExchange, NEW, UNNAMED } from "../../peer/history-claim.ts";
 import type { PeerHttpAnswer } from "../../peer/transport.ts";
-import { QuietLog } from "../../platform/quiet-log.ts";
+import { QuietLog } from "../../platform/logging/quiet-log.ts";
 import type { Part } from "../../replica/part.ts";
 import type { Replica } from "../../replica/replica.ts";
 import { Timers } from "../../replica/timers.ts";

@@ -2,7 +2,7 @@ import { CompactionRequest } from "../../../proto/generated/etcdserverpb.ts";
 import { errors } from "../../api/errors.ts";
 import type { AutoCompactionConfig } from "../../config/flag-values.ts";
 import type { Env } from "../../platform/env.ts";
-import type { Logger } from "../../platform/log.ts";
+import type { Logger } from "../../platform/logging/log.ts";
 import { Timers } from "../../replica/timers.ts";
 import type { Command } from "../../state/command.ts";
 

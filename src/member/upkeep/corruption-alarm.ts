@@ -1,7 +1,7 @@
 import { AlarmType } from "../../../proto/generated/etcdserverpb.ts";
 import { NONE } from "../../../raft/types.ts";
 import { hexId } from "../../api/ids.ts";
-import type { Logger } from "../../platform/log.ts";
+import type { Logger } from "../../platform/logging/log.ts";
 import type { Alarms } from "../../state/machine.ts";
 
 /**

@@ -2,7 +2,7 @@ import type { BackendSize } from "../../../storage/backend.ts";
 import { isDiskFull } from "../../../storage/store/errors.ts";
 import { ApiError, Code, errors } from "../../api/errors.ts";
 import type { Env } from "../../platform/env.ts";
-import type { Logger } from "../../platform/log.ts";
+import type { Logger } from "../../platform/logging/log.ts";
 import { Timers } from "../../replica/timers.ts";
 
 export interface DefragmenterDeps {

@@ -1,4 +1,4 @@
-import { checkHeap, mib, stateQuotaBytes } from "../../platform/heap-limit.ts";
+import { checkHeap, mib, stateQuotaBytes } from "../../platform/process/heap-limit.ts";
 
 /** The memory that the replicated state takes. */
 export interface MemoryUse {

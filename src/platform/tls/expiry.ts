@@ -1,6 +1,6 @@
 /** When the certificates of a member end. */
 import type { X509Certificate } from "node:crypto";
-import type { Logger } from "../log.ts";
+import type { Logger } from "../logging/log.ts";
 import type { NamedFile } from "./tls-config.ts";
 
 export interface Expiry extends NamedFile {

@@ -1,6 +1,6 @@
 import { isIP } from "node:net";
 import { type ConnectionOptions, checkServerIdentity, connect, type TLSSocket } from "node:tls";
-import type { Address } from "../address.ts";
+import type { Address } from "../network/address.ts";
 import { preventGuessing } from "./peer-chains.ts";
 import type { ShownCertificate } from "./shown-certificate.ts";
 import type { TlsContext } from "./tls-context.ts";

@@ -2,7 +2,7 @@ import { createPrivateKey, X509Certificate } from "node:crypto";
 import { existsSync, readFileSync } from "node:fs";
 import { mkdir, rename, writeFile } from "node:fs/promises";
 import { dirname, resolve } from "node:path";
-import type { Logger } from "../log.ts";
+import type { Logger } from "../logging/log.ts";
 import { wallClock } from "../node-env.ts";
 import { selfSignedCertificate } from "./self-signed-certificate.ts";
 import type { TlsConfig } from "./tls-config.ts";

@@ -1,7 +1,7 @@
 import { constants, createPrivateKey, type KeyObject, X509Certificate } from "node:crypto";
 import { readFileSync } from "node:fs";
 import type { SecureContextOptions } from "node:tls";
-import type { Logger } from "../log.ts";
+import type { Logger } from "../logging/log.ts";
 import { type Expiry, endOfAuthorities, endOfChain } from "./expiry.ts";
 import { revokedSerials } from "./revocation-list.ts";
 import type { NamedFile, TlsConfig, TlsFileNames, TlsProtocols } from "./tls-config.ts";

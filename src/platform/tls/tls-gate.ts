@@ -1,9 +1,9 @@
 import { Socket } from "node:net";
 import { createServer, type Server, type TLSSocket } from "node:tls";
-import { remoteOf, sourceOf } from "../address.ts";
 import type { Env } from "../env.ts";
-import type { Logger } from "../log.ts";
-import { QuietLog } from "../quiet-log.ts";
+import type { Logger } from "../logging/log.ts";
+import { QuietLog } from "../logging/quiet-log.ts";
+import { remoteOf, sourceOf } from "../network/address.ts";
 import type { ShownCertificate } from "./shown-certificate.ts";
 import { type HostLookup, sourceRefusal } from "./source-check.ts";
 import type { TlsFiles, TlsMaterial } from "./tls-files.ts";

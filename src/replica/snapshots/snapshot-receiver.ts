@@ -11,8 +11,8 @@ import { nameState, removeUnaccepted, stateFiles } from "../../datadir/state-fil
 import { adoptStore, isOfFile, pointOfFile, StoreFileError, saveStore } from "../../datadir/store-file.ts";
 import { type SnapshotMessage, SnapshotRefusedError } from "../../peer/transport.ts";
 import type { Env } from "../../platform/env.ts";
-import type { Logger } from "../../platform/log.ts";
-import type { Observer } from "../../platform/observer.ts";
+import type { Logger } from "../../platform/logging/log.ts";
+import type { Observer } from "../../platform/metrics/observer.ts";
 
 /** A member answers this with SEGMENTS_FORMAT. Members of etcd and of Quorate 0.1 do not have it. */
 export const SNAPSHOT_FORMAT_PATH = "/quorate/snapshot-format";

@@ -1,7 +1,7 @@
 import { setTimeout as sleep } from "node:timers/promises";
 import { PutRequest } from "../../../proto/generated/etcdserverpb.ts";
 import { rpcs } from "../../../proto/generated/services.ts";
-import type { UnaryRpc } from "../../../src/connect/channel.ts";
+import type { UnaryRpc } from "../../../src/client/channel.ts";
 import type { Call } from "../../simulator/calls.ts";
 import type { Outcome, Response } from "../../simulator/history.ts";
 import type { Random } from "../../simulator/random.ts";

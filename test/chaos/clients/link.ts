@@ -1,6 +1,6 @@
 import { Client, connectivityState, credentials, Metadata, type ServiceError, status } from "@grpc/grpc-js";
 import { decode, encode } from "../../../proto/codec.ts";
-import type { UnaryRpc } from "../../../src/connect/channel.ts";
+import type { UnaryRpc } from "../../../src/client/channel.ts";
 import { now } from "../events.ts";
 
 export interface Failure {

@@ -4,7 +4,7 @@ import { setTimeout as sleep } from "node:timers/promises";
 import { PermissionType } from "../../../proto/generated/authpb.ts";
 import { AuthUserAddRequest } from "../../../proto/generated/etcdserverpb.ts";
 import { rpcs } from "../../../proto/generated/services.ts";
-import type { UnaryRpc } from "../../../src/connect/channel.ts";
+import type { UnaryRpc } from "../../../src/client/channel.ts";
 import { calls } from "../../simulator/calls.ts";
 import { now } from "../events.ts";
 import { KEYS } from "../history.ts";

@@ -8,12 +8,12 @@ import { encode } from "../../../proto/codec.ts";
 import { KeyValue } from "../../../proto/generated/mvccpb.ts";
 import { REFUSAL_TRAILER } from "../../../src/api/errors.ts";
 import { CommandChannel } from "../../../src/cli/etcdctl/channel/command-channel.ts";
-import type { ChannelSettings } from "../../../src/connect/channel.ts";
-import { Endpoint } from "../../../src/connect/endpoint.ts";
-import { Endpoints } from "../../../src/connect/endpoints.ts";
-import { GrpcJsChannel } from "../../../src/connect/grpc-js-channel.ts";
-import { mayBeCarriedOut } from "../../../src/connect/request-error.ts";
-import { freePort } from "../../ports.ts";
+import type { ChannelSettings } from "../../../src/client/channel.ts";
+import { Endpoint } from "../../../src/client/endpoint.ts";
+import { Endpoints } from "../../../src/client/endpoints.ts";
+import { GrpcJsChannel } from "../../../src/client/grpc-js-channel.ts";
+import { mayBeCarriedOut } from "../../../src/client/request-error.ts";
+import { freePort } from "../../support/ports.ts";
 
 const ECHO = { path: "/test.Test/Echo", request: KeyValue, response: KeyValue };
 const HEAD = { ":status": 200, "content-type": "application/grpc" };

@@ -3,7 +3,7 @@ import { afterEach, describe, expect, test, vi } from "vitest";
 import { commands, offlineCommands } from "../../../src/cli/etcdctl/commands.ts";
 import { programOf } from "../../../src/cli/etcdctl/program.ts";
 import { subcommandOf } from "../../../src/cli/subcommands.ts";
-import { freePort } from "../../ports.ts";
+import { freePort } from "../../support/ports.ts";
 import { failed, typed } from "../terminal.ts";
 
 afterEach(() => vi.unstubAllEnvs());

@@ -1,9 +1,9 @@
 /** Checks the reasons for which commands are quick, without measuring time. bench/commands.ts measures it. */
 import { fileURLToPath } from "node:url";
 import { expect, test } from "vitest";
-import { scriptedMember } from "../../connect/scripted-member.ts";
-import { quorate } from "../../e2e/cluster.ts";
-import { patient, run } from "../../e2e/etcdctl.ts";
+import { scriptedMember } from "../../client/scripted-member.ts";
+import { quorate } from "../../support/cluster.ts";
+import { patient, run } from "../../support/etcdctl.ts";
 
 const probe = fileURLToPath(new URL("start-probe.cjs", import.meta.url));
 

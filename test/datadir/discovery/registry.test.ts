@@ -4,7 +4,7 @@ import { discover } from "../../../src/datadir/discovery/discover.ts";
 import { type Registry, type RegistryPair, RegistryRefusal } from "../../../src/datadir/discovery/registry.ts";
 import type { Env } from "../../../src/platform/env.ts";
 import { createNodeEnv } from "../../../src/platform/node-env.ts";
-import { silent } from "../../silent-logger.ts";
+import { silent } from "../../support/silent-logger.ts";
 import { configWith } from "../machine.ts";
 
 const SIZE = "/_etcd/registry/t/_config/size";

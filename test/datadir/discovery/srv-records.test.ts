@@ -4,7 +4,7 @@ import type { Config } from "../../../src/config/config.ts";
 import { discover } from "../../../src/datadir/discovery/discover.ts";
 import { foundingOf } from "../../../src/datadir/founding.ts";
 import { createNodeEnv } from "../../../src/platform/node-env.ts";
-import { silent } from "../../silent-logger.ts";
+import { silent } from "../../support/silent-logger.ts";
 import { configWith } from "../machine.ts";
 import { DnsServer, type ServiceRecord } from "./dns-server.ts";
 

@@ -7,8 +7,8 @@ import { release } from "../../../src/datadir/member-data.ts";
 import { rowsBesideKeys } from "../../../src/datadir/restored-machine.ts";
 import { memberKey, revisionKey } from "../../../storage/schema.ts";
 import { memberJson, parseMemberJson } from "../../../storage/stored-json.ts";
-import { createMemoryBackend } from "../../storage/memory-backend.ts";
 import { entries, type LogRecord, METADATA, state } from "../../storage/wal-fixtures.ts";
+import { createMemoryBackend } from "../../support/memory-backend.ts";
 import {
   addition,
   type DatabaseContent,

@@ -5,8 +5,8 @@ import { refuseEtcdData } from "../../../src/datadir/etcd/etcd-refusal.ts";
 import { MemoryDisk } from "../../../storage/disk/memory-disk.ts";
 import { AUTH_ENABLED, CONSISTENT_INDEX, encodeUint64, revisionKey } from "../../../storage/schema.ts";
 import { createWal } from "../../../storage/wal/wal-log.ts";
-import { type Row, sourceOf, writtenFile } from "../../storage/bolt-files.ts";
 import { BY_ETCD, batch, entries, METADATA, SMALL, state } from "../../storage/wal-fixtures.ts";
+import { type Row, sourceOf, writtenFile } from "../../support/bolt-files.ts";
 import { configWith, writeFile } from "../machine.ts";
 
 const WAL = "/var/etcd/member/wal";

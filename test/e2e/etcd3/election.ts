@@ -2,7 +2,7 @@ import { type ChildProcess, spawn } from "node:child_process";
 import { fileURLToPath } from "node:url";
 import type { Campaign } from "etcd3";
 import { expect } from "vitest";
-import { until } from "../until.ts";
+import { until } from "../../support/until.ts";
 import type { Feature } from "./stage.ts";
 
 const CANDIDATE = fileURLToPath(new URL("candidate.mjs", import.meta.url));

@@ -1,7 +1,7 @@
 import type { ILeaseKeepAliveResponse, Lease } from "etcd3";
 import { EtcdLeaseInvalidError } from "etcd3";
 import { expect } from "vitest";
-import { until } from "../until.ts";
+import { until } from "../../support/until.ts";
 import type { Feature } from "./stage.ts";
 
 const TTL = 4;

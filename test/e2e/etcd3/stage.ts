@@ -1,6 +1,6 @@
 import { Etcd3, type IOptions } from "etcd3";
-import type { Cluster, MemberProcess } from "../cluster.ts";
-import { memberIdOf } from "../requests.ts";
+import type { Cluster, MemberProcess } from "../../support/cluster.ts";
+import { memberIdOf } from "../../support/requests.ts";
 
 /** One row of the table in docs/compatibility.md: a feature of the package, and a test that it works. */
 export interface Feature {

@@ -1,6 +1,6 @@
 import { STMConflictError } from "etcd3";
 import { expect } from "vitest";
-import { until } from "../until.ts";
+import { until } from "../../support/until.ts";
 import type { Feature } from "./stage.ts";
 
 const SERIALIZABLE = 1;

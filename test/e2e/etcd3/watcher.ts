@@ -1,7 +1,7 @@
 import type { IKeyValue, IWatchResponse, Watcher } from "etcd3";
 import { expect } from "vitest";
-import { Load, readAll } from "../load.ts";
-import { until } from "../until.ts";
+import { Load, readAll } from "../../support/load.ts";
+import { until } from "../../support/until.ts";
 import type { Feature } from "./stage.ts";
 
 export const watchers: readonly Feature[] = [

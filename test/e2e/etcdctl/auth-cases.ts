@@ -1,5 +1,5 @@
 import { rpcs } from "../../../proto/generated/services.ts";
-import type { ServiceError } from "../client.ts";
+import type { ServiceError } from "../../support/client.ts";
 import type { Case, Subcommands } from "./command.ts";
 import type { Side } from "./side.ts";
 

@@ -2,11 +2,11 @@ import { mkdtemp, rm } from "node:fs/promises";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { rpcs } from "../../../proto/generated/services.ts";
-import { freePorts } from "../../ports.ts";
-import type { ApiClient, ServiceError } from "../client.ts";
-import { Cluster, memberAt, type Place, quorate, startAll } from "../cluster.ts";
-import { joining } from "../reconfigure.ts";
-import { until } from "../until.ts";
+import type { ApiClient, ServiceError } from "../../support/client.ts";
+import { Cluster, memberAt, type Place, quorate, startAll } from "../../support/cluster.ts";
+import { freePorts } from "../../support/ports.ts";
+import { joining } from "../../support/reconfigure.ts";
+import { until } from "../../support/until.ts";
 
 /** Long enough that a busy machine causes no election. */
 const STEADY = ["--election-timeout=3000"];

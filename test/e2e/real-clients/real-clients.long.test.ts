@@ -3,9 +3,9 @@ import { join } from "node:path";
 import { afterAll, beforeAll, describe, expect, test } from "vitest";
 import { PermissionType } from "../../../proto/generated/authpb.ts";
 import { rpcs } from "../../../proto/generated/services.ts";
-import { type Cluster, type MemberProcess, root, startCluster } from "../cluster.ts";
-import { run } from "../etcdctl.ts";
-import { startForTest } from "../fixtures.ts";
+import { type Cluster, type MemberProcess, root, startCluster } from "../../support/cluster.ts";
+import { run } from "../../support/etcdctl.ts";
+import { startForTest } from "../../support/fixtures.ts";
 
 /** With the releases of their libraries that they work with. */
 const PACKAGES = [

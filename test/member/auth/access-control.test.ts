@@ -8,9 +8,9 @@ import { createTokenSigner } from "../../../src/platform/token-signer.ts";
 import { AS_ROOT } from "../../../src/state/auth/access.ts";
 import type { Command } from "../../../src/state/command.ts";
 import { encodeCommand } from "../../../src/state/entry.ts";
-import { FakeEnv } from "../../platform/fake-env.ts";
-import { silent } from "../../silent-logger.ts";
 import { Session } from "../../state/harness.ts";
+import { FakeEnv } from "../../support/fake-env.ts";
+import { silent } from "../../support/silent-logger.ts";
 import { track } from "../fakes.ts";
 import { fakePasswords } from "./fake-passwords.ts";
 

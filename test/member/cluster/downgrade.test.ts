@@ -5,8 +5,8 @@ import { ClusterVersion } from "../../../src/member/cluster/cluster-version.ts";
 import { downgrade } from "../../../src/member/cluster/downgrade.ts";
 import { versionsOf } from "../../../src/member/cluster/versions.ts";
 import type { Command } from "../../../src/state/command.ts";
-import { FakeEnv } from "../../platform/fake-env.ts";
-import { silent } from "../../silent-logger.ts";
+import { FakeEnv } from "../../support/fake-env.ts";
+import { silent } from "../../support/silent-logger.ts";
 import { clusterOf, memberOf } from "../fakes.ts";
 
 const [VALIDATE, ENABLE, CANCEL] = [0, 1, 2];

@@ -7,12 +7,12 @@ import { type CallLimits, limitsOf } from "../../../src/api/call-limits.ts";
 import { type ApiError, errors } from "../../../src/api/errors.ts";
 import { Membership, type MembershipDeps } from "../../../src/member/cluster/membership.ts";
 import { PeerCallError, type PeerRequest, type PeerResponse } from "../../../src/peer/transport.ts";
-import { Observer } from "../../../src/platform/observer.ts";
+import { Observer } from "../../../src/platform/metrics/observer.ts";
 import { Leadership } from "../../../src/replica/leadership.ts";
 import type { Applied, ClusterMember } from "../../../src/state/machine.ts";
-import { FakeEnv } from "../../platform/fake-env.ts";
 import { newRaft } from "../../raft/setup.ts";
-import { silent } from "../../silent-logger.ts";
+import { FakeEnv } from "../../support/fake-env.ts";
+import { silent } from "../../support/silent-logger.ts";
 import { appliedWith, clusterOf, memberOf, track } from "../fakes.ts";
 
 /**

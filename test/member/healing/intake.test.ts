@@ -1,10 +1,10 @@
 import { expect, test, vi } from "vitest";
 import { Intake } from "../../../src/member/healing/intake.ts";
-import { Observer } from "../../../src/platform/observer.ts";
+import { Observer } from "../../../src/platform/metrics/observer.ts";
 import { MemoryDisk } from "../../../storage/disk/memory-disk.ts";
-import { FakeEnv } from "../../platform/fake-env.ts";
-import { silent } from "../../silent-logger.ts";
-import { createMemoryBackend } from "../../storage/memory-backend.ts";
+import { FakeEnv } from "../../support/fake-env.ts";
+import { createMemoryBackend } from "../../support/memory-backend.ts";
+import { silent } from "../../support/silent-logger.ts";
 import { snapshotAt } from "../fakes.ts";
 
 async function* garbage(): AsyncIterable<Buffer> {

@@ -4,7 +4,7 @@ import { PeerSearch } from "../../../src/member/healing/peer-search.ts";
 import { HISTORY_HEADER } from "../../../src/peer/history-claim.ts";
 import { memberJson } from "../../../storage/stored-json.ts";
 import { member } from "../../datadir/etcd-directory.ts";
-import { silent } from "../../silent-logger.ts";
+import { silent } from "../../support/silent-logger.ts";
 
 test("an address that only --initial-cluster still has does not count as that of a member", async () => {
   const [own, other] = [member(1n), member(2n)];

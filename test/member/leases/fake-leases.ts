@@ -1,6 +1,6 @@
 import { DEFAULT_LIMITS } from "../../../src/config/limits.ts";
 import { LeaseClock, type LeaseClockDeps } from "../../../src/member/leases/lease-clock.ts";
-import { Observer } from "../../../src/platform/observer.ts";
+import { Observer } from "../../../src/platform/metrics/observer.ts";
 import type { Lease, Leases } from "../../../src/state/machine.ts";
 
 /** The lease records of a member, which the test sets. */

@@ -3,7 +3,7 @@ import { errors } from "../../../src/api/errors.ts";
 import { promised } from "../../../src/api/waiter.ts";
 import { DEFAULT_LIMITS } from "../../../src/config/limits.ts";
 import type { LeaseClock } from "../../../src/member/leases/lease-clock.ts";
-import { FakeEnv } from "../../platform/fake-env.ts";
+import { FakeEnv } from "../../support/fake-env.ts";
 import { gate, track } from "../fakes.ts";
 import { FakeLeases, leaseClock } from "./fake-leases.ts";
 

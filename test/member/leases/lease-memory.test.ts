@@ -2,8 +2,8 @@ import { expect, test } from "vitest";
 import { LEASE_HEAP_BYTES, Lessor } from "../../../src/state/lessor.ts";
 import { MemoryDisk } from "../../../storage/disk/memory-disk.ts";
 import { openMemoryStore } from "../../../storage/store/memory-store.ts";
-import { collectGarbage } from "../../garbage.ts";
-import { FakeEnv } from "../../platform/fake-env.ts";
+import { FakeEnv } from "../../support/fake-env.ts";
+import { collectGarbage } from "../../support/garbage.ts";
 import { leaseClock } from "./fake-leases.ts";
 
 /** A Map doubles its room at each power of two. This is in the middle between two. */

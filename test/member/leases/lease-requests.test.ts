@@ -7,7 +7,7 @@ import type { LeaseClock } from "../../../src/member/leases/lease-clock.ts";
 import { LeaseRequests } from "../../../src/member/leases/lease-requests.ts";
 import { createPeerRoutes, type PeerRouteDeps } from "../../../src/member/peer-routes.ts";
 import { PeerCallError, type PeerRequest, type PeerResponse } from "../../../src/peer/transport.ts";
-import { FakeEnv } from "../../platform/fake-env.ts";
+import { FakeEnv } from "../../support/fake-env.ts";
 import { track } from "../fakes.ts";
 import { FakeLeases, leaseClock } from "./fake-leases.ts";
 

@@ -2,8 +2,8 @@ import { beforeEach, expect, test } from "vitest";
 import { errors } from "../../../src/api/errors.ts";
 import type { AutoCompactionConfig } from "../../../src/config/flag-values.ts";
 import { AutoCompaction } from "../../../src/member/upkeep/auto-compaction.ts";
-import { FakeEnv } from "../../platform/fake-env.ts";
-import { silent } from "../../silent-logger.ts";
+import { FakeEnv } from "../../support/fake-env.ts";
+import { silent } from "../../support/silent-logger.ts";
 
 const MINUTE = 60_000;
 const HOUR = 60 * MINUTE;

@@ -1,8 +1,8 @@
 import { beforeEach, expect, test } from "vitest";
 import { errors } from "../../../src/api/errors.ts";
 import { Defragmenter } from "../../../src/member/upkeep/defragmenter.ts";
-import { FakeEnv } from "../../platform/fake-env.ts";
-import { silent } from "../../silent-logger.ts";
+import { FakeEnv } from "../../support/fake-env.ts";
+import { silent } from "../../support/silent-logger.ts";
 import { track } from "../fakes.ts";
 
 const MIB = 1 << 20;

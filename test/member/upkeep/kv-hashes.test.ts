@@ -5,8 +5,8 @@ import { Compactor } from "../../../src/member/upkeep/compactor.ts";
 import { KvHashes } from "../../../src/member/upkeep/kv-hashes.ts";
 import type { Mvcc } from "../../../storage/mvcc/mvcc.ts";
 import { createMvccRestore } from "../../../storage/mvcc/restore.ts";
-import { FakeEnv } from "../../platform/fake-env.ts";
-import { createMemoryBackend } from "../../storage/memory-backend.ts";
+import { FakeEnv } from "../../support/fake-env.ts";
+import { createMemoryBackend } from "../../support/memory-backend.ts";
 import { track } from "../fakes.ts";
 
 let env: FakeEnv;

@@ -6,11 +6,11 @@ import { type NospaceNote, openNospaceNote } from "../../../src/datadir/nospace-
 import { MemoryQuota } from "../../../src/member/upkeep/memory-quota.ts";
 import { NospaceAlarm } from "../../../src/member/upkeep/nospace-alarm.ts";
 import { Quota } from "../../../src/member/upkeep/quota.ts";
-import { checkHeap } from "../../../src/platform/heap-limit.ts";
+import { checkHeap } from "../../../src/platform/process/heap-limit.ts";
 import type { Command } from "../../../src/state/command.ts";
 import { MemoryDisk } from "../../../storage/disk/memory-disk.ts";
-import { FakeEnv } from "../../platform/fake-env.ts";
-import { silent } from "../../silent-logger.ts";
+import { FakeEnv } from "../../support/fake-env.ts";
+import { silent } from "../../support/silent-logger.ts";
 import { memberOf, track } from "../fakes.ts";
 
 const ID = 5n;

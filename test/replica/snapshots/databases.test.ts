@@ -2,14 +2,14 @@ import { createHash } from "node:crypto";
 import { beforeEach, describe, expect, test } from "vitest";
 import { errors } from "../../../src/api/errors.ts";
 import { DEFAULT_LIMITS } from "../../../src/config/limits.ts";
-import { Observer } from "../../../src/platform/observer.ts";
+import { Observer } from "../../../src/platform/metrics/observer.ts";
 import { type DatabaseFile, Databases } from "../../../src/replica/snapshots/databases.ts";
 import { checkBolt } from "../../../storage/bbolt/check.ts";
 import { openBolt } from "../../../storage/bbolt/reader.ts";
 import { revisionKey } from "../../../storage/schema.ts";
 import { gate } from "../../member/fakes.ts";
-import { FakeEnv } from "../../platform/fake-env.ts";
-import { boltFile, rowsOf } from "../../storage/bolt-files.ts";
+import { boltFile, rowsOf } from "../../support/bolt-files.ts";
+import { FakeEnv } from "../../support/fake-env.ts";
 import { WatchedStore } from "./watched-store.ts";
 
 const ROWS = 300;

@@ -4,7 +4,7 @@ import { KeyValue } from "../../../proto/generated/mvccpb.ts";
 import { stateFiles } from "../../../src/datadir/state-files.ts";
 import { OutgoingStore } from "../../../src/datadir/store-file.ts";
 import type { SnapshotMessage } from "../../../src/peer/transport.ts";
-import { Observer } from "../../../src/platform/observer.ts";
+import { Observer } from "../../../src/platform/metrics/observer.ts";
 import { SnapshotReceiver } from "../../../src/replica/snapshots/snapshot-receiver.ts";
 import type { Bucket } from "../../../storage/backend.ts";
 import { openBolt } from "../../../storage/bbolt/reader.ts";
@@ -21,10 +21,10 @@ import {
 import { openMemoryStore } from "../../../storage/store/memory-store.ts";
 import { confStateJson, memberJson } from "../../../storage/stored-json.ts";
 import { memberOf, snapshotAt } from "../../member/fakes.ts";
-import { FakeEnv } from "../../platform/fake-env.ts";
-import { silent } from "../../silent-logger.ts";
-import { type Row, sourceOf, writtenFile } from "../../storage/bolt-files.ts";
 import { contentOf, readAndClose } from "../../storage/store-fixtures.ts";
+import { type Row, sourceOf, writtenFile } from "../../support/bolt-files.ts";
+import { FakeEnv } from "../../support/fake-env.ts";
+import { silent } from "../../support/silent-logger.ts";
 
 const DIR = "/a/member";
 const confState = { voters: [1n, 2n], learners: [] };

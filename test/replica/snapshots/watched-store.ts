@@ -1,5 +1,5 @@
 import type { Backend } from "../../../storage/backend.ts";
-import { createMemoryBackend } from "../../storage/memory-backend.ts";
+import { createMemoryBackend } from "../../support/memory-backend.ts";
 
 /** A store in memory that counts its snapshots, and calls `onRead` before each read of one. */
 export class WatchedStore {

@@ -3,7 +3,7 @@ import { cp, readFile, symlink, writeFile } from "node:fs/promises";
 import { join } from "node:path";
 import { promisify } from "node:util";
 import { expect, test } from "vitest";
-import { withFolder } from "../../harness.ts";
+import { withFolder } from "../../support/harness.ts";
 import { bundle, plant, ROOT } from "./bundle.ts";
 import { hunt } from "./hunt.ts";
 import type { Mutant } from "./mutant.ts";
@@ -55,7 +55,7 @@ test("the source files with the mutants pass the type check", async () => {
       const include = ["proto", "raft", "storage", "src"];
       await writeFile(
         join(tree, "tsconfig.json"),
-        JSON.stringify({ compilerOptions, include, exclude: ["src/cli/console/page"] }),
+        JSON.stringify({ compilerOptions, include, exclude: ["src/console/page"] }),
       );
       const answer = await run(join(ROOT, "node_modules", ".bin", "tsc"), ["-p", tree]).catch(
         (error: unknown) => error,

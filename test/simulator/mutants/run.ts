@@ -1,6 +1,6 @@
 import { rm } from "node:fs/promises";
 import { join } from "node:path";
-import { inParallel } from "../../harness.ts";
+import { inParallel } from "../../support/harness.ts";
 import { getOrCreate } from "../collections.ts";
 import { bundle } from "./bundle.ts";
 import { type Finding, type Hunt, hunt } from "./hunt.ts";

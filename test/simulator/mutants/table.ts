@@ -1,4 +1,4 @@
-import { UsageError } from "../../harness.ts";
+import { UsageError } from "../../support/harness.ts";
 import { healingMutants } from "./healing.ts";
 import { historyMutants } from "./histories.ts";
 import { membershipMutants } from "./membership.ts";

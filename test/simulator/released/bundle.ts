@@ -1,6 +1,6 @@
 import { join } from "node:path";
 import { build, type Plugin } from "esbuild";
-import { extractReleased } from "../../released-version.ts";
+import { extractReleased } from "../../support/released-version.ts";
 import { BUILD_OPTIONS } from "../mutants/bundle.ts";
 
 /** Bundles program.mjs with the sources of the released version, which it extracts to `directory`. Returns the path. */

@@ -3,7 +3,7 @@ import { createRequire } from "node:module";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { afterAll, beforeAll, describe, expect, test } from "vitest";
-import { hasReleased } from "../../released-version.ts";
+import { hasReleased } from "../../support/released-version.ts";
 import { runPlan } from "../bundled.ts";
 import { planWithReleased, type ReleasedProgram } from "../program.ts";
 import { drawPlan } from "../swarm.ts";

@@ -19,12 +19,12 @@ import { clientServices } from "../../../src/services/client-services.ts";
 import type { Command } from "../../../src/state/command.ts";
 import { encodeCommand } from "../../../src/state/entry.ts";
 import type { Applied, StateMachine } from "../../../src/state/machine.ts";
-import { answerOf } from "../../answer-of.ts";
 import { fakePasswords } from "../../member/auth/fake-passwords.ts";
-import { FakeEnv } from "../../platform/fake-env.ts";
 import { FakeServer } from "../../services/fake-server.ts";
 import { FakeCall } from "../../services/stream-harness.ts";
-import { silent as log } from "../../silent-logger.ts";
+import { answerOf } from "../../support/answer-of.ts";
+import { FakeEnv } from "../../support/fake-env.ts";
+import { silent as log } from "../../support/silent-logger.ts";
 import { callOf, PASSWORD } from "./messages.ts";
 import type { Change, Credentials, Keys, LeaseKeys, Request } from "./rules.ts";
 

@@ -10,9 +10,9 @@ import type {
   ChannelState,
   StreamCall,
   UnaryRpc,
-} from "../../../connect/channel.ts";
-import { explainFailure } from "../../../connect/tls-causes.ts";
-import { parseAddress, type SocketPlace } from "../../../platform/address.ts";
+} from "../../../client/channel.ts";
+import { explainFailure } from "../../../client/tls-causes.ts";
+import { parseAddress, type SocketPlace } from "../../../platform/network/address.ts";
 import { messageOf } from "../failure.ts";
 import { Exchange } from "./exchange.ts";
 import { Route } from "./route.ts";

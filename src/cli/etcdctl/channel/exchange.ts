@@ -1,7 +1,7 @@
 import { Code } from "../../../api/errors.ts";
-import { MessageReader, type MessageSink, PREFIX_BYTES } from "../../../clients/rpc/http2/message-reader.ts";
-import { LONGEST_TIMER_MS } from "../../../connect/abortable.ts";
-import type { CallHead, Metadata } from "../../../connect/channel.ts";
+import { LONGEST_TIMER_MS } from "../../../client/abortable.ts";
+import type { CallHead, Metadata } from "../../../client/channel.ts";
+import { MessageReader, type MessageSink, PREFIX_BYTES } from "../../../client-port/rpc/http2/message-reader.ts";
 import { errorAtEnd, type Headers, StatusError } from "./status.ts";
 
 /** What an exchange tells its connection. */

@@ -1,5 +1,5 @@
 /** The frames of HTTP/2 (RFC 9113 §6) that a client sends, and the padding of those that it receives. */
-import { Flag, FRAME_HEAD_BYTES, FrameType, INITIAL, protocolError } from "../../../clients/rpc/http2/protocol.ts";
+import { Flag, FRAME_HEAD_BYTES, FrameType, INITIAL, protocolError } from "../../../client-port/rpc/http2/protocol.ts";
 
 const EMPTY = Buffer.alloc(0);
 

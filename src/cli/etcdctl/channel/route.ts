@@ -1,10 +1,16 @@
 /** Finds the way to a member and opens sockets. What only some addresses need is loaded when they are used. */
 import { once } from "node:events";
 import { connect, isIP, type Socket } from "node:net";
-import { type ChannelSettings, NO_TUNNEL } from "../../../connect/channel.ts";
-import { type HttpProxy, proxyFor } from "../../../connect/proxy.ts";
-import { explainFailure } from "../../../connect/tls-causes.ts";
-import { type Address, formatAddress, parseAddress, placeOf, type SocketPlace } from "../../../platform/address.ts";
+import { type ChannelSettings, NO_TUNNEL } from "../../../client/channel.ts";
+import { type HttpProxy, proxyFor } from "../../../client/proxy.ts";
+import { explainFailure } from "../../../client/tls-causes.ts";
+import {
+  type Address,
+  formatAddress,
+  parseAddress,
+  placeOf,
+  type SocketPlace,
+} from "../../../platform/network/address.ts";
 
 type TlsSettings = Pick<ChannelSettings, "secureContext" | "verifiesServer" | "tlsNames">;
 

@@ -1,8 +1,8 @@
 /** How calls end. The codes and texts are those of grpc-js. */
 import { Code } from "../../../api/errors.ts";
-import type { HeaderList } from "../../../clients/rpc/http2/hpack-decoder.ts";
-import { ErrorCode } from "../../../clients/rpc/http2/protocol.ts";
-import type { CallError } from "../../../connect/channel.ts";
+import type { CallError } from "../../../client/channel.ts";
+import type { HeaderList } from "../../../client-port/rpc/http2/hpack-decoder.ts";
+import { ErrorCode } from "../../../client-port/rpc/http2/protocol.ts";
 
 export type Headers = ReadonlyMap<string, readonly string[]>;
 

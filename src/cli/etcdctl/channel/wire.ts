@@ -1,8 +1,10 @@
 import type { Socket } from "node:net";
 import { Code } from "../../../api/errors.ts";
-import { FrameReader } from "../../../clients/rpc/http2/frame-reader.ts";
-import { HpackDecoder } from "../../../clients/rpc/http2/hpack-decoder.ts";
-import { HpackEncoder } from "../../../clients/rpc/http2/hpack-encoder.ts";
+import { LONGEST_TIMER_MS } from "../../../client/abortable.ts";
+import type { ChannelSettings } from "../../../client/channel.ts";
+import { FrameReader } from "../../../client-port/rpc/http2/frame-reader.ts";
+import { HpackDecoder } from "../../../client-port/rpc/http2/hpack-decoder.ts";
+import { HpackEncoder } from "../../../client-port/rpc/http2/hpack-encoder.ts";
 import {
   ConnectionError,
   ErrorCode,
@@ -15,9 +17,7 @@ import {
   PREFACE,
   protocolError,
   Setting,
-} from "../../../clients/rpc/http2/protocol.ts";
-import { LONGEST_TIMER_MS } from "../../../connect/abortable.ts";
-import type { ChannelSettings } from "../../../connect/channel.ts";
+} from "../../../client-port/rpc/http2/protocol.ts";
 import type { Carrier, Exchange } from "./exchange.ts";
 import { contentOf, frame, headerFrames, numberFrame, settingsFrame } from "./frames.ts";
 import type { Route } from "./route.ts";

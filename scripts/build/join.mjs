@@ -1,0 +1,94 @@
+/** Joins compiled modules to a few files, with esbuild. */
+import { mkdirSync, readdirSync, readFileSync, writeFileSync } from "node:fs";
+import { basename, join } from "node:path";
+import { fileURLToPath } from "node:url";
+import { build, transform } from "esbuild";
+import { INLINED, LEFT_OUT } from "./modules.mjs";
+
+const root = fileURLToPath(new URL("../..", import.meta.url));
+export const shared = { platform: "node", target: "node20", logLevel: "warning" };
+
+/**
+ * Writes CommonJS modules to `folder`, with source maps. Both `import` and `require` load these files, so a program has one
+ * copy of each class. esbuild shares code only between ES modules, so each file is converted afterwards.
+ */
+export async function joinAsCommonJs(folder, modules, inlined = INLINED, threads = { inputs: [], define: {} }) {
+  const inject = [join(root, "scripts", "build", "real-timers.mjs")];
+  const options = { inject, define: threads.define, sourcemap: "inline", write: false };
+  const { outputFiles, metafile } = await split(folder, modules, inlined, options);
+  mkdirSync(folder, { recursive: true });
+  writeFileSync(join(folder, "LICENSES.txt"), licensesOf([...threads.inputs, ...Object.keys(metafile.inputs)]));
+  for (const { path, text } of outputFiles) {
+    const name = basename(path);
+    const { code, map } = await transform(text, {
+      ...shared,
+      format: "cjs",
+      // With this extension, a default import of a package has the meaning that it has in Node.
+      sourcefile: name.replace(/js$/, "mjs"),
+      sourcemap: "external",
+      define: { "import.meta.url": "moduleUrl" },
+      banner: '"use strict"; const moduleUrl = require("node:url").pathToFileURL(__filename).href;',
+      // Jest has no `import()`.
+      supported: { "dynamic-import": false },
+    });
+    writeFileSync(path, `${code}//# sourceMappingURL=${name}.map\n`);
+    writeFileSync(`${path}.map`, map);
+  }
+  markAsCommonJs(folder);
+}
+
+export function markAsCommonJs(folder) {
+  writeFileSync(join(folder, "package.json"), '{ "type": "commonjs" }\n');
+}
+
+async function split(folder, modules, inlined, options) {
+  const entries = Object.entries(modules).map(([name, module]) => [name, join("dist", `${module}.js`)]);
+  return await build({
+    ...shared,
+    ...options,
+    absWorkingDir: root,
+    entryPoints: Object.fromEntries(entries),
+    outdir: folder,
+    bundle: true,
+    splitting: true,
+    format: "esm",
+    metafile: true,
+    plugins: [packages(inlined)],
+  });
+}
+
+/** Includes the `inlined` packages with their dependencies, or all packages. Others stay imports. */
+export function packages(inlined) {
+  return {
+    name: "packages",
+    setup(bundler) {
+      bundler.onResolve({ filter: /^[@a-z]/ }, ({ path, importer, kind }) => {
+        if (LEFT_OUT.includes(path)) return { path, namespace: "left-out" };
+        const isIncluded =
+          kind === "entry-point" || (inlined?.includes(path) ?? true) || packageOf(importer) !== undefined;
+        return isIncluded || path.startsWith("node:") ? undefined : { path, external: true };
+      });
+      bundler.onLoad({ filter: /./, namespace: "left-out" }, ({ path }) => ({
+        contents: `module.exports = undefined; throw new Error("Quorate does not contain ${path}");`,
+      }));
+    },
+  };
+}
+
+/** Returns the folder of the package that contains the file, unless it is a file of Quorate. */
+function packageOf(file) {
+  const path = file.startsWith(join(root, "dist")) ? "" : file.replaceAll("\\", "/");
+  return /^.*node_modules\/(?:@[^/]+\/)?[^/]+/.exec(path)?.[0];
+}
+
+export function licensesOf(files) {
+  const folders = new Set(files.flatMap((file) => packageOf(join(root, file)) ?? []));
+  const texts = [...folders].sort().map((folder) => {
+    const { name, version } = JSON.parse(readFileSync(join(folder, "package.json"), "utf8"));
+    const notices = readdirSync(folder).filter((file) => /^(licen[cs]e|notice)/i.test(file));
+    if (notices.length === 0) throw new Error(`${name} has no license file, so it must not be in a bundle`);
+    const text = notices.map((file) => readFileSync(join(folder, file), "utf8")).join("\n");
+    return `This program contains ${name} ${version}, under this license:\n\n${text}`;
+  });
+  return texts.join("\n\n");
+}

@@ -1,0 +1,31 @@
+/** The modules that programs import, by the names of their files in entries/ and dist/library/. */
+export const library = {
+  member: "src/embed/member",
+  testing: "src/embed/test-cluster",
+  client: "src/client/exports",
+  "message-pack": "src/client/message-pack",
+  testcontainers: "src/embed/container",
+};
+
+/** The programs that a member runs in threads. */
+export const threads = {
+  "password-thread": "src/member/auth/password-thread",
+};
+
+/**
+ * The library contains these packages, so that users do not install them. The first two depend on a package that has an
+ * install script and that Quorate does not need. The many files of the third would take a tenth of the time of a start.
+ */
+export const INLINED = ["@grpc/grpc-js", "msgpackr", "yaml"];
+
+/** No bundle has these. grpc-js loads the first only for services that Quorate does not use. The others are optional. */
+export const LEFT_OUT = ["@grpc/proto-loader", "msgpackr-extract", "bufferutil", "utf-8-validate"];
+
+/** The packages with a native module, which storage/native-module.ts loads. */
+export const NATIVE = [
+  "classic-level/binding.js",
+  "@node-rs/bcrypt",
+  "@node-rs/crc32",
+  "snappy",
+  `@koromix/koffi-linux-${process.arch}`,
+];

@@ -1,0 +1,158 @@
+/**
+ * Makes the files of dist/program/. They contain all JavaScript of the program and of its packages, so that a running member
+ * reads none of them again. Only native modules are outside.
+ */
+import { mkdirSync, statSync, writeFileSync } from "node:fs";
+import { basename, join, relative, sep } from "node:path";
+import { fileURLToPath } from "node:url";
+import { gzipSync } from "node:zlib";
+import { build } from "esbuild";
+import { licensesOf, markAsCommonJs, packages, shared } from "./join.mjs";
+import { threads } from "./modules.mjs";
+
+const root = fileURLToPath(new URL("../..", import.meta.url));
+
+/** src/start.ts calls these functions. Without a line of their own, they keep the line numbers. */
+const asFunction = {
+  banner: {
+    js: '(function (module, require, __filename) { "use strict"; const moduleUrl = require("node:url").pathToFileURL(__filename).href;',
+  },
+  footer: { js: "})" },
+};
+
+/** Returns the inputs, and the `define` that puts the programs of the threads into a bundle. Tests use those in `folder`. */
+export async function joinThreads(folder) {
+  mkdirSync(folder, { recursive: true });
+  const sources = {};
+  const inputs = [];
+  for (const [name, module] of Object.entries(threads)) {
+    const thread = await joined(module, { minifyWhitespace: true });
+    writeFileSync(join(folder, `${name}.js`), thread.text);
+    sources[name] = thread.text;
+    inputs.push(...thread.inputs);
+  }
+  return { inputs, define: { BUNDLED_THREADS: JSON.stringify(sources) } };
+}
+
+export async function joinProgram(folder, { inputs, define }) {
+  const serve = await joined("src/serve", asFunction, { ...define, BUNDLED_MODULES: "MODULES_OF_THIS_BUNDLE" });
+  const local = new Set();
+  const main = await joined("src/main", {
+    ...asFunction,
+    external: ["./serve.js", "./local.js"],
+    plugins: [leaveOut(local)],
+  });
+  const loaders = [...local].sort().map((module) => `"${module}": () => require("./${module}")`);
+  const stdin = { contents: `module.exports = { ${loaders} };`, resolveDir: root };
+  const node = [process.version, process.platform, process.arch, statSync(process.execPath).size].join();
+  const files = {
+    "quorate.js": await joined("src/start", {}, { BUILT_WITH: JSON.stringify(node) }),
+    "main.js": main,
+    "local.js": await joined(undefined, { ...asFunction, stdin }, define),
+    "serve.js": { ...serve, text: withModules(serve.text) },
+    "console.js": await joinConsole(),
+    "engine-flags.js": await joined("src/platform/process/print-engine-flags"),
+  };
+  mkdirSync(folder, { recursive: true });
+  for (const [name, { text }] of Object.entries(files)) writeFileSync(join(folder, name), text);
+  writeFileSync(
+    join(folder, "LICENSES.txt"),
+    licensesOf([...inputs, ...Object.values(files).flatMap((file) => file.inputs)]),
+  );
+  markAsCommonJs(folder);
+}
+
+/** `quorate console` with its page, and `quorate doctor`. It is made from the source, so that it can be made alone. */
+export async function joinConsole() {
+  const { outputFiles, metafile } = await build({
+    absWorkingDir: root,
+    entryPoints: { page: "src/console/page/main.tsx" },
+    outdir: "page",
+    bundle: true,
+    minify: true,
+    target: ["chrome111", "firefox115", "safari16.4"],
+    legalComments: "none",
+    logLevel: "warning",
+    metafile: true,
+    write: false,
+  });
+  const page = outputFiles.map(({ path, contents }) => [
+    `/${basename(path)}`,
+    gzipSync(contents, { level: 9 }).toString("base64"),
+  ]);
+  const options = { ...asFunction, entryPoints: ["src/console/program.ts"] };
+  const { text, inputs } = await joined(undefined, options, { CONSOLE_PAGE: JSON.stringify(Object.fromEntries(page)) });
+  return { text, inputs: [...inputs, ...Object.keys(metafile.inputs)] };
+}
+
+async function joined(module, options = {}, define = {}) {
+  const { outputFiles, metafile } = await build({
+    ...shared,
+    entryPoints: module === undefined ? [] : [join("dist", `${module}.js`)],
+    ...options,
+    absWorkingDir: root,
+    bundle: true,
+    format: "cjs",
+    define: { "import.meta.url": "moduleUrl", ...define },
+    supported: { "dynamic-import": false },
+    // LICENSES.txt has them.
+    legalComments: "none",
+    metafile: true,
+    write: false,
+    plugins: [...(options.plugins ?? []), levelBinding, packages()],
+  });
+  return { text: asAscii(outputFiles[0].text), inputs: Object.keys(metafile.inputs) };
+}
+
+/**
+ * Keeps main.js small, because each command reads all of it. What main.ts and the tables of commands load on demand goes to
+ * local.js, except for the commands for clusters and console.js. That is all that works with the data and settings of a member.
+ * A module that is in both bundles exists twice, so they must share no state and no classes.
+ */
+function leaveOut(modules) {
+  const nameOf = (path) => relative(root, path).replaceAll(sep, "/");
+  const tables = ["dist/src/main.js", "dist/src/cli/subcommands.js", "dist/src/cli/etcdctl/commands.js"];
+  return {
+    name: "leave-out",
+    setup(bundler) {
+      bundler.onResolve({ filter: /^\./ }, ({ path, importer, kind, resolveDir }) => {
+        if (kind !== "dynamic-import" || !tables.includes(nameOf(importer)) || path === "./serve.js") return undefined;
+        const module = nameOf(join(resolveDir, path));
+        if (module.startsWith("dist/src/cli/etcdctl/")) return undefined;
+        if (module === "dist/src/console/program.js") return { path: "./console.js", external: true };
+        modules.add(module);
+        return { path: module, namespace: "local" };
+      });
+      bundler.onLoad({ filter: /./, namespace: "local" }, ({ path }) => ({
+        contents: `module.exports = require("./local.js")["${path}"]();`,
+      }));
+    },
+  };
+}
+
+/** A single other character, even in a comment, doubles the memory that V8 needs for the source. */
+function asAscii(source) {
+  return source.replace(/[\u0080-\uffff]/g, (unit) => `\\u${unit.charCodeAt(0).toString(16).padStart(4, "0")}`);
+}
+
+/** classic-level looks for its native module next to its own files, which are not there for a bundle. */
+const levelBinding = {
+  name: "level-binding",
+  setup(bundler) {
+    bundler.onLoad({ filter: /classic-level[\\/]binding\.js$/ }, () => ({
+      contents: 'module.exports = require("./dist/storage/native-module.js").nativeModule("classic-level/binding.js");',
+      resolveDir: root,
+    }));
+  },
+};
+
+/** Fills in the table for src/platform/logging/bundled-modules.ts, from the comment that esbuild puts above each module. */
+function withModules(bundle) {
+  const modules = bundle.split("\n").flatMap((text, index) => {
+    const file = /^\/\/ dist\/(.+\.js)$/.exec(text)?.[1];
+    return file === undefined ? [] : [{ file, line: index + 1 }];
+  });
+  return bundle
+    .replace("typeof MODULES_OF_THIS_BUNDLE", '"object"')
+    .replace("MODULES_OF_THIS_BUNDLE", JSON.stringify(modules));
+}

@@ -1,0 +1,15 @@
+/**
+ * esbuild puts these in place of the globals in the library. grpc-js then goes on while a test replaces the timers of
+ * JavaScript.
+ */
+export {
+  clearImmediate,
+  clearInterval,
+  clearTimeout,
+  nextTick as "process.nextTick",
+  setImmediate,
+  setInterval,
+  setTimeout,
+  steadyNow as "performance.now",
+  wallNow as "Date.now",
+} from "../../dist/src/client/timers.js";

@@ -1,0 +1,52 @@
+/** Writes the tables of flags in docs/flags.md from src/config/. With --check it only reports whether that is needed. */
+import { readFileSync } from "node:fs";
+import { gates } from "../../src/config/feature-gates.ts";
+import { flags } from "../../src/config/flags.ts";
+import { otherFlags } from "../../src/config/other-flags.ts";
+import { writeGenerated } from "./generated-file.ts";
+
+const PAGE = "docs/flags.md";
+const START = "<!-- flags: written by scripts/generate/flag-table.ts -->\n";
+const END = "<!-- end of flags -->";
+
+const isSupported = flags.map(
+  ({ name, fallback, help }) => `| \`--${name}\` | ${fallback === "" ? "" : `\`${fallback}\``} | ${help} |`,
+);
+const reasons = (treatment: string): string[] =>
+  otherFlags.filter((flag) => flag.treatment === treatment).map(({ name, reason }) => `| \`--${name}\` | ${reason} |`);
+const gateRows = [...gates].map(([name, { treatment, reason }]) => `| \`${name}\` | ${treatment} | ${reason} |`);
+const table = [
+  "| Flag | Default | Meaning |",
+  "|---|---|---|",
+  ...isSupported,
+  "",
+  "## Feature gates",
+  "",
+  "`--feature-gates=InitialCorruptCheck=true,CompactHashCheck=false` sets features of etcd.",
+  "",
+  "| Gate | In Quorate | Meaning |",
+  "|---|---|---|",
+  ...gateRows,
+  "",
+  "## Flags of etcd without effect",
+  "",
+  "They are accepted with a warning.",
+  "",
+  "| Flag | Reason |",
+  "|---|---|",
+  ...reasons("ignored"),
+  "",
+  "## Flags of etcd that are refused",
+  "",
+  "They are accepted if their value is empty, off or the default of etcd.",
+  "",
+  "| Flag | Reason |",
+  "|---|---|",
+  ...reasons("refused"),
+  "",
+].join("\n");
+const before = readFileSync(new URL(`../../${PAGE}`, import.meta.url), "utf8");
+const from = before.indexOf(START);
+const to = before.indexOf(END);
+if (from < 0 || to < from) throw new Error(`${PAGE} has no marks for the table of flags`);
+writeGenerated(PAGE, before.slice(0, from + START.length) + table + before.slice(to));

@@ -1,6 +1,0 @@
-/** `npm run oracle`: installs what test/oracle/main.ts needs (the build and, on Debian, etcd), and starts it. */
-import { ensure, ensureEtcd, runToItsEnd } from "./ensure.mjs";
-
-ensure();
-if (!process.argv.includes("--help")) ensureEtcd();
-runToItsEnd(process.execPath, ["--import", "tsx", "test/oracle/main.ts", ...process.argv.slice(2)]);

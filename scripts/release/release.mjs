@@ -1,0 +1,58 @@
+/** `npm run release`: writes the executable, the archive and the Debian package for this machine's platform to release/. */
+import { mkdirSync, readFileSync, renameSync, rmSync, statSync } from "node:fs";
+import { basename, join, relative } from "node:path";
+import { ensure, root, say } from "../ensure.mjs";
+import { writeArchive } from "./release-archive.mjs";
+import { canMakeDebianPackage, writeDebianPackage } from "./release-debian.mjs";
+
+const folder = join(root, "release");
+const work = join(folder, ".work");
+
+async function release() {
+  if (process.argv.length > 2) throw new Error("npm run release takes no options. It writes to release/.");
+  if (process.platform !== "linux" || !["x64", "arm64"].includes(process.arch)) {
+    throw new Error(
+      `a release can only be made on Linux for x64 or arm64; this is ${process.platform} for ${process.arch}. ` +
+        "Here, use `npm start` or bin/quorate.",
+    );
+  }
+  ensure();
+  // Imported only now, because it needs the packages that ensure() installs.
+  const { buildExecutable } = await import("../build/executable.mjs");
+  const { version } = JSON.parse(readFileSync(join(root, "package.json"), "utf8"));
+  // The files are installed for all users, whatever the mask of the user who makes them.
+  process.umask(0o022);
+  rmSync(folder, { recursive: true, force: true });
+  const program = join(work, "program");
+  mkdirSync(program, { recursive: true });
+  try {
+    say("making the executable");
+    await buildExecutable(program);
+
+    const isDebian = canMakeDebianPackage();
+    say(isDebian ? "packing the archive and the Debian package" : "packing the archive");
+    const packers = isDebian ? [writeArchive, writeDebianPackage] : [writeArchive];
+    // Both must have ended before their folder is removed.
+    const results = await Promise.allSettled(packers.map((pack) => pack({ program, version, work })));
+    const packed = results.flatMap((result) => {
+      if (result.status === "rejected") throw result.reason;
+      return result.value;
+    });
+
+    // The files get their names only when all are complete.
+    for (const file of [join(program, "quorate"), join(program, "LICENSES.txt"), ...packed]) {
+      const target = join(folder, basename(file));
+      renameSync(file, target);
+      const megabytes = Math.round(statSync(target).size / 1e6);
+      process.stdout.write(`${relative(root, target)}${megabytes > 0 ? `  (${megabytes} MB)` : ""}\n`);
+    }
+    if (!isDebian) say("NO DEBIAN PACKAGE was made: that needs Debian or Ubuntu, with dpkg-deb on the PATH");
+  } finally {
+    rmSync(work, { recursive: true, force: true });
+  }
+}
+
+await release().catch((error) => {
+  say(error.message);
+  process.exitCode = 1;
+});

@@ -1,6 +1,0 @@
-/** `npm start`: runs a cluster of Quorate members in the foreground. See scripts/cluster.ts. */
-import { ensure } from "./ensure.mjs";
-
-ensure();
-const { runCluster } = await import("../dist/scripts/cluster.js");
-process.exitCode = await runCluster(process.argv.slice(2));

@@ -1,0 +1,62 @@
+#!/usr/bin/env bash
+# `npm run test:release`: makes a release, and tests its files in a minimal Debian without Node. Needs root on Debian, and installs
+# debootstrap. Elsewhere it prints that the tests were skipped, or fails if QUORATE_RELEASE=required.
+# Options go to vitest. QUORATE_DEBIAN_ROOT names a result of debootstrap to use instead of a new one. It is not changed.
+set -euo pipefail
+cd "$(dirname "$0")/../.."
+say() { echo "test-release: $*" >&2; }
+fail() { say "$@"; exit 1; }
+. scripts/install/debian.sh
+
+skip() {
+  say "***********************************************************************"
+  say "SKIPPED: the tests of the release did NOT run: $*"
+  say "***********************************************************************"
+  [ "${QUORATE_RELEASE-}" != required ] || exit 1
+  exit 0
+}
+grep -qsx ID=debian /etc/os-release || skip "they need Debian"
+[ "$(id -u)" = 0 ] || skip "they need root, for debootstrap and chroot"
+unshare --mount mount -t proc proc /proc 2>/dev/null || skip "this machine allows no mounts in a namespace"
+
+work=$(mktemp -d)
+jobs=()
+end() {
+  for job in "${jobs[@]}"; do kill -- "-$job" 2>/dev/null || true; done
+  wait
+  rm -rf --one-file-system "$work"
+}
+trap end EXIT
+trap 'exit 130' INT
+trap 'exit 143' TERM
+
+apt=(apt-get -qq -y -o Acquire::Retries=3 -o APT::Sandbox::User=root)
+if ! command -v debootstrap >/dev/null; then
+  say "installing debootstrap"
+  { "${apt[@]}" update && DEBIAN_FRONTEND=noninteractive "${apt[@]}" install --no-install-recommends debootstrap; } \
+    >"$work/log" 2>&1 || { tail -n 20 "$work/log" >&2; fail "cannot install debootstrap"; }
+fi
+
+if [ -z "${QUORATE_DEBIAN_ROOT-}" ]; then
+  say "making a minimal Debian (debootstrap), and meanwhile the release"
+  export QUORATE_DEBIAN_ROOT=$work/debian
+  mirror=$(debian_mirror)
+  # Its mounts end with its namespace, also if it is interrupted.
+  setsid unshare --mount debootstrap --variant=minbase "$(. /etc/os-release && echo "${VERSION_CODENAME:-sid}")" \
+    "$QUORATE_DEBIAN_ROOT" "$mirror" >"$work/debootstrap.log" 2>&1 &
+  jobs=($!)
+fi
+
+npm run --silent release
+
+export QUORATE_ETCD_PACKAGES=$work/etcd
+mkdir "$QUORATE_ETCD_PACKAGES"
+download() (cd "$QUORATE_ETCD_PACKAGES" && "${apt[@]}" download etcd-server etcd-client)
+{ download || { "${apt[@]}" update && download; }; } >"$work/log" 2>&1 ||
+  { tail -n 20 "$work/log" >&2; fail "cannot download the packages of etcd"; }
+
+for job in "${jobs[@]}"; do
+  wait "$job" || { tail -n 20 "$work/debootstrap.log" >&2; fail "debootstrap failed"; }
+done
+jobs=()
+node_modules/.bin/vitest run test/release/ "$@"

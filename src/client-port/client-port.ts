@@ -1,0 +1,167 @@
+import type { AnyHandler, RpcServer } from "../api/rpc.ts";
+import { type Config, requestTimeoutMs } from "../config/config.ts";
+import { minLeaseTtlSeconds } from "../datadir/restored-machine.ts";
+import type { Server } from "../member/server.ts";
+import type { Env } from "../platform/env.ts";
+import type { Logger } from "../platform/logging/log.ts";
+import type { Observer } from "../platform/metrics/observer.ts";
+import { type Address, formatAddress } from "../platform/network/address.ts";
+import type { TlsFiles } from "../platform/tls/tls-files.ts";
+import { clientServices } from "../services/client-services.ts";
+import { logSlowRequests } from "../services/slow-requests.ts";
+import { absentRoutes, absentServices, meansReady, STARTING, withoutKeepAlive } from "./absence.ts";
+import type { ClientAddresses, ClientListener } from "./client-listener.ts";
+import { corsHeaders } from "./http-access.ts";
+import { createHttpServer, httpDefaults } from "./http-server.ts";
+import { countedHandler } from "./json/counted-handler.ts";
+import type { Exchange } from "./json/exchange.ts";
+import { Gateway } from "./json/gateway.ts";
+import { createMetrics } from "./metrics/metrics.ts";
+import type { ReadMetrics } from "./metrics/process-metrics.ts";
+import { createRoutes } from "./routes.ts";
+import { type Http2Options, Http2Server, http2Defaults } from "./rpc/http2/http2-server.ts";
+import type { PlainHandler } from "./rpc/plain-http.ts";
+import { acceptWebSockets } from "./websocket-upgrades.ts";
+
+export interface ClientPortOptions {
+  readonly env: Env;
+  readonly logger: Logger;
+  readonly tls: TlsFiles | undefined;
+  readonly observer: Observer;
+  readonly processMetrics: ReadMetrics;
+  readonly onSentAway: Http2Options["onSentAway"];
+}
+
+interface LifeStage {
+  readonly isStarting: () => boolean;
+  /** Aborted when the member begins to stop. */
+  readonly stopping: AbortSignal;
+}
+
+/** A request may be this much longer in JSON than in gRPC. Base64 takes a third more, and short fields take more. */
+const JSON_LENGTH_FACTOR = 4;
+
+/** Creates the servers of the client port for one life of the member. */
+export function clientServers(
+  config: Config,
+  server: Server,
+  { stopping, isStarting }: LifeStage,
+  options: ClientPortOptions,
+): ClientAddresses[] {
+  const { env, logger, observer, processMetrics } = options;
+  const { limits, allowedOrigins: cors } = config;
+  const services = clientServices(server, {
+    isStarting,
+    env,
+    observer,
+    stopping,
+    electionMs: config.electionMs,
+    maxTxnOps: config.maxTxnOps,
+    progressNotifyMs: config.progressNotifyMs,
+    minTtlSeconds: minLeaseTtlSeconds(config),
+    slowestClient: { bytes: limits.databasePaceBytes, waitMs: limits.databasePaceMs },
+  });
+  const metrics = createMetrics(server, observer, processMetrics);
+  const { slowApplyMs, slowRequestMs } = config;
+  const handlers = logSlowRequests(services, {
+    env,
+    logger,
+    observer,
+    slowApplyMs,
+    slowRequestMs,
+    logsAll: config.log.level === "debug",
+  });
+  const requestMs = requestTimeoutMs(config);
+  const routes = createRoutes(server, {
+    env,
+    logger,
+    observer,
+    metrics,
+    profilesUntil: config.hasProfiles ? stopping : undefined,
+    requestTimeoutMs: requestMs,
+    cors,
+  });
+  const starting = absentRoutes(() => STARTING);
+  const plain: PlainHandler = (request, gone) =>
+    (isStarting() && meansReady(request.target) ? starting : routes)(request, gone);
+  return serversOf(config, handlers, plain, options, server);
+}
+
+/** Creates the servers of the client port for the time in which the member has no state to answer from. */
+export function absentClientServers(
+  config: Config,
+  reason: () => string,
+  options: ClientPortOptions,
+): ClientAddresses[] {
+  return withoutKeepAlive(serversOf(config, absentServices(reason), absentRoutes(reason), options));
+}
+
+/** gRPC and plain HTTP have the same addresses, unless plain HTTP has its own. */
+function serversOf(
+  config: Config,
+  handlers: readonly AnyHandler[],
+  plain: PlainHandler,
+  { env, logger, observer, onSentAway }: ClientPortOptions,
+  server?: Server,
+): ClientAddresses[] {
+  const { limits, allowedOrigins: cors } = config;
+  const maxReceiveBytes = config.maxRequestBytes + limits.grpcOverheadBytes;
+  const maxTextBytes = Math.min(JSON_LENGTH_FACTOR * maxReceiveBytes, limits.gatewayHeldBytes);
+  const gateway = new Gateway({
+    env,
+    logger,
+    handlers: handlers.map((handler) => countedHandler(handler, observer)),
+    server,
+    areCertificatesUsers: config.areCertificatesUsers,
+    maxReceiveBytes,
+    maxTextBytes,
+    maxOutsideStrings: maxReceiveBytes,
+    maxHeldBytes: limits.gatewayHeldBytes,
+  });
+  const serveJson = config.isGatewayEnabled
+    ? (exchange: Exchange) => gateway.serve(exchange, corsHeaders(cors, exchange.header("origin")))
+    : undefined;
+  const plainHttp = { plain, ...(serveJson && { serveJson }) };
+  const http = createHttpServer(plain, httpDefaults, { env, logger }, config, serveJson);
+  if (serveJson !== undefined) {
+    acceptWebSockets(http, { access: config, logger, maxMessageBytes: maxTextBytes, serveJson });
+  }
+  const grpcServer = (methods: readonly AnyHandler[], more: Partial<typeof plainHttp>): RpcServer =>
+    new Http2Server(methods, {
+      ...http2Defaults,
+      maxReceiveBytes,
+      maxConcurrentStreams: config.maxConcurrentStreams,
+      keepaliveMinTimeMs: config.keepaliveMinTimeMs,
+      keepaliveIntervalMs: config.keepaliveIntervalMs,
+      keepaliveTimeoutMs: config.keepaliveTimeoutMs,
+      ...more,
+      onSentAway,
+      env,
+      logger,
+      observer,
+    });
+  const { listenClientUrls: urls, listenClientHttpUrls: httpUrls } = config;
+  if (httpUrls.length === 0) return [{ urls, rpc: grpcServer(handlers, plainHttp), http }];
+  return [
+    { urls, rpc: grpcServer(handlers, {}) },
+    { urls: httpUrls, rpc: grpcServer([], plainHttp), http },
+  ];
+}
+
+export function logReady(logger: Logger, listener: ClientListener): void {
+  logger.info({}, "ready to serve client requests");
+  const [clientAddresses = [], httpAddresses = []] = listener.addresses;
+  logServing(logger, httpAddresses.length > 0 ? "grpc" : "grpc+http", clientAddresses);
+  logServing(logger, "http", httpAddresses);
+}
+
+function logServing(logger: Logger, traffic: string, addresses: readonly Address[]): void {
+  for (const address of addresses) {
+    logger.info(
+      { traffic, address: formatAddress(address) },
+      address.isSecure
+        ? "serving client traffic securely"
+        : "serving client traffic insecurely; this is strongly discouraged!",
+    );
+  }
+}

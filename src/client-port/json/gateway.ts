@@ -1,0 +1,135 @@
+import { type Codec, decode } from "../../../proto/codec.ts";
+import { jsonMethods } from "../../../proto/generated/json-fields.ts";
+import { must } from "../../../raft/assert.ts";
+import { ApiError, Code, messageTooLarge } from "../../api/errors.ts";
+import { type AnyHandler, EncodedResponse, type StreamHandler, type UnaryHandler } from "../../api/rpc.ts";
+import type { Server } from "../../member/server.ts";
+import type { Env } from "../../platform/env.ts";
+import type { Logger } from "../../platform/logging/log.ts";
+import { failureFields } from "../failure-fields.ts";
+import { TEXT_HEADERS } from "../rpc/plain-http.ts";
+import type { Exchange } from "./exchange.ts";
+import { GatewayContext } from "./gateway-context.ts";
+import { rpcOf } from "./gateway-routes.ts";
+import type { Message } from "./json-fields.ts";
+import { JsonTextError } from "./json-text.ts";
+import { messageOf } from "./json-to-message.ts";
+import { jsonOf } from "./message-to-json.ts";
+import { type RequestLimits, RequestReader } from "./request-reader.ts";
+import { errorHeaders, errorText, type Headers, OK_HEADERS, respond, statusOf } from "./response-text.ts";
+import { JsonStreamCall } from "./stream-call.ts";
+
+export interface GatewayOptions extends RequestLimits {
+  readonly env: Env;
+  readonly logger: Logger;
+  /** The handlers of the gRPC methods. */
+  readonly handlers: readonly AnyHandler[];
+  readonly server: Pick<Server, "state"> | undefined;
+  readonly areCertificatesUsers: boolean;
+  /** The size of a request in gRPC, which etcd's gateway sends to its own gRPC server. */
+  readonly maxReceiveBytes: number;
+}
+
+const notFound = new ApiError(Code.NotFound, "Not Found");
+const methodNotAllowed = new ApiError(Code.Unimplemented, "Method Not Allowed");
+const namedCertificate = new ApiError(
+  Code.InvalidArgument,
+  "CommonName of client sending a request against gateway will be ignored and not used as expected",
+);
+
+/** The gRPC API over HTTP and JSON, for clients and scripts without gRPC. */
+export class Gateway {
+  readonly #options: GatewayOptions;
+  readonly #handlers: ReadonlyMap<string, AnyHandler>;
+  readonly #requests: RequestReader;
+
+  constructor(options: GatewayOptions) {
+    this.#options = options;
+    this.#handlers = new Map(options.handlers.map((handler) => [handler.rpc.path, handler]));
+    this.#requests = new RequestReader(options);
+  }
+
+  /** Answers every request. Rejects only if the connection fails. */
+  async serve(exchange: Exchange, cors: Headers): Promise<void> {
+    let context: GatewayContext | undefined;
+    try {
+      const handler = this.#handlerOf(exchange);
+      context = new GatewayContext(this.#options.env, exchange);
+      if (handler.kind === "unary") await this.#unary(handler, exchange, context, cors);
+      else await this.#stream(handler, exchange, context, cors);
+    } catch (thrown) {
+      const error = this.#errorOf(thrown, exchange);
+      // As in etcd, this error is plain text.
+      const [headers, text] =
+        error === namedCertificate ? [TEXT_HEADERS, `${error.message}\n`] : [errorHeaders(error), errorText(error)];
+      await respond(exchange, statusOf(error), { ...cors, ...headers }, [text]);
+    } finally {
+      context?.close();
+    }
+  }
+
+  #handlerOf({ method, path, certificateName }: Exchange): AnyHandler {
+    const rpc = rpcOf(path);
+    if (rpc === undefined) throw notFound;
+    if (method !== "POST") throw methodNotAllowed;
+    const { areCertificatesUsers, server } = this.#options;
+    if (areCertificatesUsers && certificateName && server?.state.auth.isEnabled) throw namedCertificate;
+    return must(this.#handlers.get(rpc), rpc);
+  }
+
+  async #unary(handler: UnaryHandler, exchange: Exchange, context: GatewayContext, cors: Headers): Promise<void> {
+    const { rpc } = handler;
+    const [requestName, responseName] = must(jsonMethods[rpc.path], rpc.path);
+    const request = messageOf(requestName, (await this.#requests.first(exchange)) ?? "{}");
+    this.#checkSize(handler, request);
+    const answer = await answerOf(handler, request, context);
+    const response = answer instanceof EncodedResponse ? decode(rpc.response, Buffer.concat(answer.pieces)) : answer;
+    const text = jsonOf(responseName, response as Record<string, unknown>);
+    await respond(exchange, 200, { ...cors, ...OK_HEADERS }, text);
+  }
+
+  async #stream(handler: StreamHandler, exchange: Exchange, context: GatewayContext, headers: Headers): Promise<void> {
+    const errorOf = (thrown: unknown): ApiError => this.#errorOf(thrown, exchange);
+    const call = new JsonStreamCall(handler, { exchange, context, headers, errorOf });
+    const [requestName] = must(jsonMethods[handler.rpc.path], handler.rpc.path);
+    const messages =
+      handler.rpc.stream === "bidi"
+        ? messagesOf(requestName, this.#requests.all(exchange))
+        : [messageOf(requestName, (await this.#requests.first(exchange)) ?? "{}")];
+    await call.run(this.#bounded(handler, messages));
+  }
+
+  async *#bounded(handler: AnyHandler, messages: AsyncIterable<Message> | Iterable<Message>): AsyncGenerator<Message> {
+    for await (const message of messages) {
+      this.#checkSize(handler, message);
+      yield message;
+    }
+  }
+
+  #checkSize({ rpc }: AnyHandler, message: Message): void {
+    const { maxReceiveBytes } = this.#options;
+    const size = (rpc.request as Codec<unknown>).size(message);
+    if (size > maxReceiveBytes) throw messageTooLarge(size, maxReceiveBytes);
+  }
+
+  #errorOf(thrown: unknown, { path, peer }: Exchange): ApiError {
+    if (thrown instanceof ApiError) return thrown;
+    if (thrown instanceof JsonTextError) return new ApiError(Code.InvalidArgument, thrown.message);
+    this.#options.logger.error({ path, peer, ...failureFields(thrown) }, "failed to serve a JSON request");
+    return new ApiError(Code.Internal, "internal error");
+  }
+}
+
+async function* messagesOf(name: string, texts: AsyncIterable<string>): AsyncGenerator<Message> {
+  for await (const text of texts) yield messageOf(name, text);
+}
+
+/** Rejects when the time is up or the client has gone, even if the handler goes on. */
+function answerOf(handler: UnaryHandler, request: unknown, context: GatewayContext): Promise<unknown> {
+  return new Promise((succeed, fail) => {
+    const { signal } = context;
+    if (signal.aborted) throw signal.reason;
+    signal.addEventListener("abort", () => fail(signal.reason), { once: true });
+    handler.handle(request, context, { succeed, fail });
+  });
+}

@@ -1,0 +1,119 @@
+import type { Config } from "../config/config.ts";
+import type { LifePorts } from "../member/life.ts";
+import type { Server } from "../member/server.ts";
+import { formatAddress } from "../platform/network/address.ts";
+import { HEALING, STARTING } from "./absence.ts";
+import { type ClientListener, HANDSHAKE_TIMEOUT_MS, listenClient } from "./client-listener.ts";
+import { absentClientServers, type ClientPortOptions, clientServers, logReady } from "./client-port.ts";
+import { absentMetricsServers, metricsServers } from "./metrics-port.ts";
+import { WaitingRoom } from "./waiting-room.ts";
+
+/** A member whose cluster has a leader is usually ready this long after it has read its data. */
+const USUAL_START_MS = 1_000;
+/** A member reads millions of keys in this time. If its next life takes longer, clients had better try another member. */
+const RESTART_MS = 20_000;
+const REPLAY_CHECK_MS = 50;
+/** For the answers that are being sent when the member takes over. */
+const ABSENT_GRACE_MS = 500;
+
+export interface MemberPortsOptions extends Omit<ClientPortOptions, "onSentAway"> {
+  readonly maxConnections: { readonly clients: number; readonly metrics: number };
+}
+
+interface Listeners {
+  readonly clients: ClientListener;
+  readonly metrics: ClientListener;
+}
+
+/** The ports for clients and metrics. They are open before, between and during the lives of a member. */
+export class MemberPorts {
+  isHealing = false;
+  readonly #config: Config;
+  readonly #options: MemberPortsOptions & ClientPortOptions;
+  readonly #room: WaitingRoom;
+  readonly #reason = (): string => (this.isHealing ? HEALING : STARTING);
+  #listeners: Listeners | undefined;
+
+  constructor(config: Config, options: MemberPortsOptions) {
+    this.#config = config;
+    this.#room = new WaitingRoom(options.env);
+    this.#options = { ...options, onSentAway: this.#room.sentAway };
+  }
+
+  /** Does nothing if they are open. No port is open if it rejects. */
+  async open(): Promise<Listeners> {
+    if (this.#listeners !== undefined) return this.#listeners;
+    const [config, options] = [this.#config, this.#options];
+    const { env, logger, tls, maxConnections } = options;
+    const common = {
+      handshakeTimeoutMs: HANDSHAKE_TIMEOUT_MS,
+      sharesPorts: config.sharesPorts,
+      isReady: this.#room.isReady,
+      tls,
+      env,
+      logger,
+    };
+    const clients = await listenClient(absentClientServers(config, this.#reason, options), {
+      ...common,
+      maxConnections: maxConnections.clients,
+      waitingRoom: this.#room,
+    });
+    try {
+      const servers = absentMetricsServers(config, this.#reason, options);
+      const metrics = await listenClient(servers, { ...common, maxConnections: maxConnections.metrics });
+      this.#listeners = { clients, metrics };
+      return this.#listeners;
+    } catch (error) {
+      await clients.close(0);
+      throw error;
+    }
+  }
+
+  /** See Host.attachPorts. */
+  async attach(server: Server, stopping: AbortSignal, isReplayed: () => boolean): Promise<LifePorts> {
+    const { clients, metrics } = await this.open();
+    const [config, options, room] = [this.#config, this.#options, this.#room];
+    const { env, logger } = options;
+    const metricsReplaced = metrics.replace(metricsServers(config, server, options), ABSENT_GRACE_MS);
+    for (const address of metrics.addresses.flat()) logger.info({ address: formatAddress(address) }, "serving metrics");
+    let isStarting = true;
+    let clientsReplaced: Promise<void> | undefined;
+    const takeOver = (): void => {
+      const life = { stopping, isStarting: () => isStarting };
+      clientsReplaced ??= clients.replace(clientServers(config, server, life, options), ABSENT_GRACE_MS);
+      room.offer(isStarting ? "status" : "everything");
+    };
+    const checkReplay = (): void => {
+      if (isReplayed()) takeOver();
+      else timer = env.setTimer(checkReplay, REPLAY_CHECK_MS);
+    };
+    let timer = env.setTimer(checkReplay, REPLAY_CHECK_MS);
+    room.expect(USUAL_START_MS);
+    return {
+      ready: () => {
+        timer.cancel();
+        isStarting = false;
+        takeOver();
+        logReady(logger, clients);
+      },
+      close: async (graceMs, isReplaced) => {
+        timer.cancel();
+        await Promise.all([isReplaced ? this.#detach(graceMs) : this.close(graceMs), clientsReplaced, metricsReplaced]);
+      },
+    };
+  }
+
+  async #detach(graceMs: number): Promise<void> {
+    const [config, options] = [this.#config, this.#options];
+    this.#room.offer("nothing");
+    this.#room.expect(RESTART_MS);
+    await Promise.all([
+      this.#listeners?.clients.replace(absentClientServers(config, this.#reason, options), graceMs),
+      this.#listeners?.metrics.replace(absentMetricsServers(config, this.#reason, options), graceMs),
+    ]);
+  }
+
+  async close(graceMs: number): Promise<void> {
+    await Promise.all([this.#listeners?.clients.close(graceMs), this.#listeners?.metrics.close(graceMs)]);
+  }
+}

@@ -1,0 +1,28 @@
+import type { Server } from "../../member/server.ts";
+import type { Observer } from "../../platform/metrics/observer.ts";
+import { addGrpcMetrics } from "./grpc-metrics.ts";
+import { addHistoryMetrics } from "./history-metrics.ts";
+import { MetricPage } from "./metric-page.ts";
+import { addPeerMetrics } from "./network-metrics.ts";
+import type { ReadMetrics } from "./process-metrics.ts";
+import { addRequestMetrics } from "./request-metrics.ts";
+import { addServerMetrics } from "./server-metrics.ts";
+import { addSnapshotMetrics } from "./snapshot-metrics.ts";
+import { addDiskMetrics, addKeyMetrics, addWatchAndLeaseMetrics } from "./store-metrics.ts";
+
+export const METRICS_TYPE = "text/plain; version=0.0.4; charset=utf-8";
+
+/** Creates the metrics of one life of a member. `ofProcess` is the same for all lives. */
+export function createMetrics(server: Server, observer: Observer, ofProcess: ReadMetrics): ReadMetrics {
+  const page = new MetricPage();
+  addServerMetrics(page, server, observer);
+  addRequestMetrics(page, observer);
+  addDiskMetrics(page, server, observer);
+  addKeyMetrics(page, server);
+  addWatchAndLeaseMetrics(page, server, observer);
+  addPeerMetrics(page, server);
+  addHistoryMetrics(page, server);
+  addSnapshotMetrics(page, observer);
+  addGrpcMetrics(page, observer);
+  return async () => `${await page.registry.metrics()}${await ofProcess()}`;
+}

@@ -1,0 +1,101 @@
+import type { Socket } from "node:net";
+import { TLSSocket } from "node:tls";
+import { Budget } from "../../../platform/budget.ts";
+import { remoteOf } from "../../../platform/network/address.ts";
+import { commonNameOf } from "../../certificate-name.ts";
+import { failureFields } from "../../failure-fields.ts";
+import { ConnectionError, ErrorCode } from "./protocol.ts";
+import type { ServerContext, Totals } from "./server-context.ts";
+
+/** The client of one connection: its address, the memory that the server holds for it, and its budgets. */
+export class ClientAccount {
+  readonly peer: string;
+  readonly isEncrypted: boolean;
+  readonly held: Totals = { unsentBytes: 0, receivingBytes: 0, streams: 0 };
+  readonly resets: Budget;
+  readonly settings: Budget;
+  readonly idleFrames: Budget;
+  readonly #inflatedBytes: Budget;
+  readonly #server: ServerContext;
+  readonly #socket: Socket;
+  #used: (() => void) | undefined;
+  #certificateName: string | undefined;
+
+  /** `used` is called when the client opens its first stream. */
+  constructor(socket: Socket, server: ServerContext, used: () => void) {
+    const { limits } = server;
+    this.#used = used;
+    this.#socket = socket;
+    this.#server = server;
+    this.peer = remoteOf(socket);
+    this.isEncrypted = socket instanceof TLSSocket;
+    this.resets = new Budget(limits.resets);
+    this.settings = new Budget(limits.settings);
+    this.idleFrames = new Budget(limits.idleFrames);
+    this.#inflatedBytes = new Budget(limits.inflatedBytes);
+  }
+
+  /** The common name in the client's certificate, which the server has verified. */
+  get certificateName(): string | undefined {
+    if (this.#socket instanceof TLSSocket) this.#certificateName ??= commonNameOf(this.#socket);
+    return this.#certificateName;
+  }
+
+  countStreams(count: number): void {
+    if (count > 0) {
+      this.#used?.();
+      this.#used = undefined;
+    }
+    this.held.streams += count;
+    this.#server.everywhere.streams += count;
+  }
+
+  countUnsent(bytes: number): void {
+    this.held.unsentBytes += bytes;
+    this.#server.everywhere.unsentBytes += bytes;
+  }
+
+  /**
+   * Counts memory for received requests. Returns false, and counts nothing, if this connection or all connections
+   * together would exceed their limit.
+   */
+  hold(bytes: number): boolean {
+    const { limits, everywhere } = this.#server;
+    if (this.held.receivingBytes + bytes > limits.connectionReceivingBytes) return false;
+    if (everywhere.receivingBytes + bytes > limits.memberReceivingBytes) return false;
+    this.release(-bytes);
+    return true;
+  }
+
+  release(bytes: number): void {
+    this.held.receivingBytes -= bytes;
+    this.#server.everywhere.receivingBytes -= bytes;
+  }
+
+  get mayInflate(): boolean {
+    return this.#inflatedBytes.hasAny(this.#server.env.now());
+  }
+
+  inflated(bytes: number): void {
+    this.#inflatedBytes.charge(bytes);
+  }
+
+  /** Takes one unit from a budget. Throws a ConnectionError if the budget is used up. */
+  spend(budget: Budget, what: string): void {
+    if (budget.spend(this.#server.env.now())) return;
+    this.#server.quietLog.warn({ peer: this.peer, what }, "closed a client connection that exceeded a limit");
+    throw new ConnectionError(ErrorCode.enhanceYourCalm, `too many ${what}`);
+  }
+
+  /** Throws the error that closes the connection because the client was too slow. */
+  late(code: ErrorCode, text: string): never {
+    this.#server.quietLog.warn({ peer: this.peer, error: text }, "closed a client connection that was too slow");
+    throw new ConnectionError(code, text);
+  }
+
+  /** Closes the connection after a bug of the server: it is unknown what the connection has sent. */
+  broken(thrown: unknown): void {
+    this.#server.logger.error({ peer: this.peer, ...failureFields(thrown) }, "failed to serve a client connection");
+    this.#socket.destroy();
+  }
+}

@@ -1,0 +1,178 @@
+import type { Socket } from "node:net";
+import { unreachable } from "../../../../raft/assert.ts";
+import { type ApiError, errors, Refusal, stoppedBeforeStart } from "../../../api/errors.ts";
+import type { AnyHandler, RpcServer } from "../../../api/rpc.ts";
+import type { Env } from "../../../platform/env.ts";
+import type { Logger } from "../../../platform/logging/log.ts";
+import { QuietLog } from "../../../platform/logging/quiet-log.ts";
+import type { Observer } from "../../../platform/metrics/observer.ts";
+import type { Exchange } from "../../json/exchange.ts";
+import { FAREWELL_MS, type RpcLimits, rpcDefaults } from "../call-rules.ts";
+import { type CountedHandler, tableOf } from "../methods.ts";
+import { type PlainHandler, STOPPED } from "../plain-http.ts";
+import type { ClientAccount } from "./client-account.ts";
+import { Connection, type ConnectionHost } from "./connection.ts";
+import { BufferPool } from "./frame-writer.ts";
+import { type CallHost, GrpcCall } from "./grpc-call.ts";
+import type { HeaderList } from "./hpack-decoder.ts";
+import { JsonStream } from "./json-stream.ts";
+import { DEFAULT_HTTP2_LIMITS, type Http2Limits } from "./limits.ts";
+import { sendPlain, servePlain } from "./plain-stream.ts";
+import { type RequestHead, readHead, type ValidHead } from "./request-head.ts";
+import type { ServerContext, Totals } from "./server-context.ts";
+import { type Http2Stream, IGNORE_STREAM, type StreamReceiver } from "./stream.ts";
+
+export interface Http2Options extends RpcLimits, Pick<ServerContext, "limits" | "env" | "logger"> {
+  /**
+   * Serves requests that are not gRPC calls, on encrypted connections only. On others they are answered with 415, as in
+   * etcd.
+   */
+  readonly plain?: PlainHandler;
+  /** Serves requests to the JSON gateway, also on encrypted connections only. */
+  readonly serveJson?: (exchange: Exchange) => Promise<void>;
+  /** Called once for a connection that ends because the member is not ready. */
+  readonly onSentAway?: ((source: string | undefined, userAgent: string) => void) | undefined;
+  /** Counts the calls and their messages. */
+  readonly observer: Observer;
+}
+
+export const http2Defaults = { ...rpcDefaults, limits: DEFAULT_HTTP2_LIMITS } as const;
+
+/** A gRPC server for sockets with or without TLS. */
+export class Http2Server implements RpcServer, ConnectionHost, CallHost {
+  readonly env: Env;
+  readonly logger: Logger;
+  readonly quietLog: QuietLog;
+  readonly limits: Http2Limits;
+  readonly options: Http2Options;
+  readonly observer: Observer;
+  readonly pool = new BufferPool();
+  readonly everywhere: Totals = { unsentBytes: 0, receivingBytes: 0, streams: 0 };
+  readonly #handlers: ReadonlyMap<string, CountedHandler>;
+  readonly #connections = new Set<Connection>();
+  #unaryCalls = 0;
+  #isClosing = false;
+  /** Called when no unary call is running any more, and when a connection is closed. */
+  #onProgress: (() => void) | undefined;
+  #toFlush: Connection[] = [];
+
+  constructor(handlers: readonly AnyHandler[], options: Http2Options) {
+    this.#handlers = tableOf(handlers, options.observer);
+    this.observer = options.observer;
+    this.options = options;
+    this.env = options.env;
+    this.logger = options.logger;
+    this.quietLog = new QuietLog(options.env, options.logger);
+    this.limits = options.limits;
+  }
+
+  // RpcServer
+
+  accept(socket: Socket, used: () => void): void {
+    if (this.#isClosing || socket.destroyed) {
+      socket.destroy();
+      return;
+    }
+    const connection = new Connection(socket, this, used);
+    const { peer } = connection.client;
+    socket.on("error", (error) => this.logger.debug({ peer, error: String(error) }, "client connection failed"));
+    this.#connections.add(connection);
+    connection.start();
+  }
+
+  async close(graceMs: number): Promise<void> {
+    if (this.#isClosing) return;
+    this.#isClosing = true;
+    const graceEndsAt = this.env.now() + graceMs;
+    for (const connection of [...this.#connections]) connection.drain();
+    await this.#waitFor(() => this.#unaryCalls === 0, graceMs);
+    for (const connection of this.#connections) {
+      connection.forEachReceiver((receiver) => {
+        if (receiver instanceof GrpcCall) receiver.fail(errors.stopped);
+      });
+    }
+    // Responses that are ready can be sent until the end of the grace period.
+    const sendingMs = Math.max(graceEndsAt - this.env.now(), Math.min(graceMs, FAREWELL_MS));
+    await this.#waitFor(() => this.#connections.size === 0, sendingMs);
+    for (const connection of [...this.#connections]) connection.destroy();
+  }
+
+  /** Resolves when `isDone` returns true, or after `withinMs`. */
+  #waitFor(isDone: () => boolean, withinMs: number): Promise<void> {
+    return new Promise((resolve) => {
+      if (isDone()) return resolve();
+      const timer = this.env.setTimer(resolve, withinMs);
+      this.#onProgress = () => {
+        if (!isDone()) return;
+        timer.cancel();
+        resolve();
+      };
+    });
+  }
+
+  // ConnectionHost
+
+  resolve(fields: HeaderList): RequestHead {
+    return readHead(fields, this.#handlers);
+  }
+
+  open(stream: Http2Stream, head: ValidHead, client: ClientAccount): StreamReceiver {
+    if (this.#isClosing && head.kind !== "notGrpc") return refusal(stream, stoppedBeforeStart);
+    switch (head.kind) {
+      case "call": {
+        const call = new GrpcCall(stream, head, client, this);
+        if (call.isUnary) this.#unaryCalls++;
+        return call;
+      }
+      case "refused":
+        return refusal(stream, head.error);
+      case "notGrpc": {
+        const { plain } = this.options;
+        if (plain === undefined || !client.isEncrypted) return answer(() => stream.refuseContent());
+        if (this.#isClosing) return answer(() => sendPlain(stream, STOPPED, head.request.method));
+        const { serveJson } = this.options;
+        const isJson = serveJson !== undefined && head.headers !== undefined && head.request.method !== "OPTIONS";
+        return isJson
+          ? new JsonStream(stream, head, client, serveJson)
+          : servePlain(stream, head, client, plain, this.logger);
+      }
+      default:
+        return unreachable(head);
+    }
+  }
+
+  flushSoon(connection: Connection): void {
+    if (this.#toFlush.push(connection) === 1) this.env.nextTurn(this.#flushAll);
+  }
+
+  readonly #flushAll = (): void => {
+    const due = this.#toFlush;
+    this.#toFlush = [];
+    for (const connection of due) connection.flush();
+  };
+
+  closed(connection: Connection): void {
+    this.#connections.delete(connection);
+    this.#onProgress?.();
+  }
+
+  // CallHost
+
+  sendAway(client: ClientAccount, stream: Http2Stream, userAgent: string): void {
+    const connection = [...this.#connections].find((each) => each.client === client);
+    connection?.sendAway(stream, (source) => this.options.onSentAway?.(source, userAgent));
+  }
+
+  over(call: GrpcCall): void {
+    if (call.isUnary && --this.#unaryCalls === 0) this.#onProgress?.();
+  }
+}
+
+function refusal(stream: Http2Stream, error: ApiError): StreamReceiver {
+  return answer(() => stream.fail(error.code, error.message, error instanceof Refusal));
+}
+
+/** Returns a receiver that answers at once and ignores the request. */
+function answer(opened: () => void): StreamReceiver {
+  return { ...IGNORE_STREAM, opened };
+}

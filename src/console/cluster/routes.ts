@@ -1,0 +1,73 @@
+import * as v from "valibot";
+import { verifiedSnapshot } from "../../cli/etcdctl/verified-snapshot.ts";
+import { download, hexId, Refusal, route, stream } from "../route.ts";
+import { failureOf } from "./failures.ts";
+import { Members } from "./members.ts";
+import { Execution, type Progress } from "./operations.ts";
+import { anyOperation, change, confirm, factsOf, memberOf, type Plan, planOf } from "./plans.ts";
+
+/** Those of the preview that the user has seen. */
+const facts = v.pipe(v.array(v.string()), v.maxLength(1_000));
+
+export type Preview = { readonly refusal: string } | (Plan & { readonly facts: readonly string[] });
+
+/** Two changes at once could each keep the majority, and lose it together. */
+class ChangeLock {
+  holder: AbortSignal | undefined;
+}
+
+export const clusterRoutes = {
+  state: route({}, (cluster, _request, signal) => cluster.kept(Members).state(signal)),
+
+  history: route({}, async (cluster) => cluster.kept(Members).rates.history()),
+
+  preview: route({ operation: anyOperation }, async (cluster, { operation }, signal): Promise<Preview> => {
+    const members = cluster.kept(Members);
+    const state = await members.state(signal);
+    try {
+      await members.checkRoot(state, signal);
+      return { ...planOf(operation, state), facts: factsOf(state) };
+    } catch (error) {
+      if (error instanceof Refusal) return { refusal: error.message };
+      throw error;
+    }
+  }),
+
+  run: stream(
+    { operation: change, facts },
+    async function* (cluster, { operation, facts }, signal): AsyncGenerator<Progress> {
+      const lock = cluster.kept(ChangeLock);
+      try {
+        if (lock.holder?.aborted === false) {
+          throw new Refusal("Another operation is running, perhaps in another tab. Wait for it, or cancel it.");
+        }
+        lock.holder = signal;
+        const members = cluster.kept(Members);
+        const state = await members.state(signal);
+        confirm(operation, facts, state);
+        yield* new Execution(members, state, signal).run(operation);
+      } catch (error) {
+        signal.throwIfAborted();
+        yield { kind: "failed", ...failureOf(error) };
+      } finally {
+        if (lock.holder === signal) lock.holder = undefined;
+      }
+    },
+  ),
+
+  backup: download({ member: hexId, facts }, async (cluster, { member, facts }, signal) => {
+    const members = cluster.kept(Members);
+    const state = await members.state(signal);
+    confirm({ kind: "backup", member }, facts, state);
+    const { connection } = await members.connect(memberOf(state, member), signal);
+    const parts = verifiedSnapshot(connection, signal);
+    // A refusal comes before the browser begins a file.
+    const first = await parts.next();
+    async function* body(): AsyncIterable<Uint8Array> {
+      yield first.value.blob;
+      for await (const { blob } of parts) yield blob;
+    }
+    const time = new Date().toISOString().replace(/[-:]|\.\d+/g, "");
+    return { name: `${cluster.name}-${time}.db`, body: body() };
+  }),
+};

@@ -1,0 +1,176 @@
+import "./cluster.css";
+import { useState } from "preact/hooks";
+import { majority } from "../../../../raft/quorum.ts";
+import { sizeText } from "../../../cli/size-text.ts";
+import {
+  alarmText,
+  type ClusterState,
+  countedSize,
+  entriesText,
+  hasCaughtUp,
+  type MemberState,
+  nameOf,
+} from "../../cluster/state.ts";
+import { Button } from "../controls.tsx";
+import { Await } from "../feedback.tsx";
+import { useCall } from "../hooks.ts";
+import { LargestPrefixes } from "../keys/largest-prefixes.tsx";
+import { type Column, Table } from "../table.tsx";
+import { UserText } from "../user-text.tsx";
+import { LastHour } from "./last-hour.tsx";
+import { type Choice, labelOf, OperationForm } from "./operation-forms.tsx";
+
+const EVERY_MS = 2_000;
+
+export function ClusterPage() {
+  const loaded = useCall("cluster.state", {}, { everyMs: EVERY_MS });
+  const [choice, choose] = useState<Choice>();
+  const { value: state, reload } = loaded;
+  const close = (): void => {
+    choose(undefined);
+    reload();
+  };
+  return (
+    <>
+      <Await loaded={loaded}>{(shown) => <Overview state={shown} choose={choose} />}</Await>
+      <LastHour />
+      <LargestPrefixes />
+      {state && choice && <OperationForm key={choice.kind} {...choice} state={state} onClose={close} choose={choose} />}
+    </>
+  );
+}
+
+function Overview({ state, choose }: { readonly state: ClusterState; readonly choose: (choice: Choice) => void }) {
+  const { members, alarms, revision, compacted } = state;
+  const voters = members.filter(({ isLearner }) => !isLearner);
+  const button = (kind: Choice["kind"], label: string) => <Button label={label} onClick={() => choose({ kind })} />;
+  return (
+    <>
+      {!members.some(({ isLeader }) => isLeader) && (
+        <p class="note">
+          No leader answers, so members cannot be changed. You can still back up a member that answers.
+        </p>
+      )}
+      {alarms.length > 0 && (
+        <div class="note row">
+          <p class="grow">
+            <UserText prose text={`Active: ${alarms.map((alarm) => alarmText(state, alarm)).join(" and ")}.`} />
+          </p>
+          {button("disarm", "Disarm…")}
+        </div>
+      )}
+      <section class="card stack members" aria-labelledby="members">
+        <div class="row">
+          <div class="heading">
+            <h2 id="members">Members</h2>
+            <p class="muted">
+              {voters.filter(({ isWorking }) => isWorking).length} of {voters.length} voters work, and{" "}
+              {majority(voters.length)} are needed.
+              {revision !== undefined && ` Revision ${revision}`}
+              {revision !== undefined && (compacted ? `, with history from ${compacted}.` : ".")}
+            </p>
+          </div>
+          {button("add", "Add a member…")}
+          {button("compact", "Compact…")}
+          {button("defragment", "Defragment…")}
+          {button("backup", "Back up…")}
+        </div>
+        <Table
+          label="Members"
+          columns={columnsOf(choose)}
+          rows={members}
+          keyOf={({ id }) => id}
+          empty="No member answers."
+        />
+      </section>
+    </>
+  );
+}
+
+const UNKNOWN = <span class="muted">unknown</span>;
+
+const columnsOf = (choose: (choice: Choice) => void): Column<MemberState>[] => [
+  {
+    title: "Name",
+    cell: (member) => (
+      <>
+        <strong>
+          <UserText prose text={nameOf(member)} most={100} />
+        </strong>
+        <div class="muted detail">
+          <UserText prose text={(member.name === "" ? member.peerUrls : member.clientUrls).join(" ")} />
+          {member.name !== "" && ` · ${member.id}`}
+        </div>
+      </>
+    ),
+  },
+  { title: "Role", cell: (member) => <Role {...member} /> },
+  { title: "Version", cell: (member) => <Version {...member} /> },
+  { title: "Lag", numeric: true, cell: ({ lag }) => (lag === undefined ? UNKNOWN : entriesText(lag)) },
+  { title: "Size", cell: (member) => <Size {...member} /> },
+  {
+    title: "Actions",
+    cell: (member) => {
+      const { isLearner, isLeader, isWorking, name } = member;
+      const action = (kind: Choice["kind"], label: string) => (
+        <Button
+          label={`${label}…`}
+          class="small"
+          aria-label={`${label}: ${labelOf(member)}`}
+          onClick={() => choose({ kind, member })}
+        />
+      );
+      return (
+        <div class="actions">
+          {name === "" && action("add", "Start")}
+          {isLearner && name !== "" && action("promote", "Promote")}
+          {!isLearner && !isLeader && isWorking && action("lead", "Make leader")}
+          {!isLearner && action("replace", "Replace")}
+          {action("remove", "Remove")}
+        </div>
+      );
+    },
+  },
+];
+
+function Version({ program, version }: MemberState) {
+  if (version === undefined) return UNKNOWN;
+  return <UserText prose text={`${program === "quorate" ? "Quorate" : (program ?? "")} ${version}`.trim()} />;
+}
+
+function Role(member: MemberState) {
+  const { isLeader, isLearner, isReachable, isWorking, name } = member;
+  const problem = name === "" ? "not started" : !isReachable ? "no answer" : !isWorking && "no leader";
+  return (
+    <span class="row">
+      <span class={`badge ${isLeader ? "notice" : ""}`}>
+        {isLeader ? "leader" : isLearner ? "learner" : isWorking ? "follower" : "voter"}
+      </span>
+      {problem && <span class={`badge ${isLearner ? "warning" : "critical"}`}>{problem}</span>}
+      {isLearner && hasCaughtUp(member) && <span class="badge ok">caught up</span>}
+    </span>
+  );
+}
+
+function Size(member: MemberState) {
+  const { size, sizeInUse, quota } = member;
+  const counted = countedSize(member);
+  if (counted === undefined || size === undefined) return UNKNOWN;
+  const part = quota ? counted / quota : 0;
+  return (
+    <div class={`size ${part < 0.8 ? "notice" : part < 0.95 ? "warning" : "critical"}`}>
+      {sizeText(counted)}
+      {quota !== undefined && (
+        <>
+          <span class="muted">{` of ${sizeText(quota)} (${Math.round(part * 100)}%)`}</span>
+          <div class="bar" aria-hidden="true">
+            <div style={{ width: `${Math.min(100, part * 100)}%` }} />
+          </div>
+        </>
+      )}
+      {sizeInUse !== undefined && sizeInUse < 0.8 * size && (
+        <div class="muted detail">{sizeText(size - sizeInUse)} can be freed</div>
+      )}
+    </div>
+  );
+}

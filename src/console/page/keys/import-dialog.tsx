@@ -1,0 +1,177 @@
+/** An import first checks the whole file against the cluster. It then writes only what it has announced. */
+import { useState } from "preact/hooks";
+import { sizeText } from "../../../cli/size-text.ts";
+import { call } from "../api.ts";
+import { Button } from "../controls.tsx";
+import { Dialog } from "../dialog.tsx";
+import { JobStatus } from "../feedback.tsx";
+import { useJob, type Work } from "../hooks.ts";
+import { List } from "../lists.tsx";
+import { UserText } from "../user-text.tsx";
+import { keysText, numberText } from "./counts.ts";
+import { batchesOf, type ImportedPair, LARGEST_FILE_BYTES, readImportFile } from "./import-file.ts";
+
+interface Plan {
+  readonly puts: readonly (ImportedPair & { readonly modRevision: number })[];
+  readonly unchanged: number;
+  readonly warnings: readonly string[];
+}
+
+interface Outcome {
+  readonly written: number;
+  readonly total: number;
+  readonly skipped: readonly string[];
+}
+
+export function ImportKeys({ onClose }: { readonly onClose: () => void }) {
+  const job = useJob();
+  const [plan, setPlan] = useState<Plan>();
+  const [outcome, setOutcome] = useState<Outcome>();
+
+  const choose = (input: HTMLInputElement): void => {
+    // A file can be dropped at any time. Its name must not stand above the plan of another file.
+    if (job.isRunning) input.value = "";
+    const file = input.files?.[0];
+    if (file === undefined) return;
+    setPlan(undefined);
+    setOutcome(undefined);
+    void job.run(async (signal, report) => {
+      try {
+        setPlan(await planOf(file, signal, report));
+      } catch (error) {
+        throw signal.aborted ? new Error("Canceled. Nothing was changed.") : error;
+      }
+    });
+  };
+
+  const write: Work = async (signal, report) => {
+    const { puts } = plan as Plan;
+    const skipped: string[] = [];
+    let done = 0;
+    setPlan(undefined);
+    try {
+      for (const batch of batchesOf(puts)) {
+        report({ label: "Importing", done, total: puts.length });
+        // A batch is never interrupted, so that the outcome is known.
+        signal.throwIfAborted();
+        skipped.push(...(await call("keys.import", { puts: [...batch] })));
+        done += batch.length;
+      }
+    } finally {
+      setOutcome({ written: done - skipped.length, total: puts.length, skipped });
+    }
+  };
+
+  return (
+    <Dialog title="Import keys" onClose={job.isRunning ? job.cancel : onClose}>
+      <div class="stack">
+        <label class="field">
+          <span>
+            A JSON export, or the output of <code>etcdctl get -w json</code>
+          </span>
+          <input
+            type="file"
+            aria-disabled={job.isRunning}
+            onClick={(event) => {
+              if (job.isRunning) event.preventDefault();
+              // Otherwise the same file could not be chosen again.
+              else event.currentTarget.value = "";
+            }}
+            onChange={({ currentTarget }) => choose(currentTarget)}
+          />
+        </label>
+        <div class="stack" role="status">
+          {plan && <PlanView plan={plan} />}
+          {outcome && <OutcomeView outcome={outcome} />}
+        </div>
+        <JobStatus job={job} />
+        <div class="actions" hidden={job.isRunning}>
+          <Button label={plan?.puts.length ? "Cancel" : "Close"} onClick={onClose} />
+          {plan !== undefined && plan.puts.length > 0 && (
+            <Button
+              label={`Write ${keysText(plan.puts.length)}`}
+              class={plan.puts.some(({ modRevision }) => modRevision > 0) ? "danger" : "primary"}
+              onClick={() => job.run(write)}
+            />
+          )}
+        </div>
+      </div>
+    </Dialog>
+  );
+}
+
+async function planOf(file: File, ...[signal, report]: Parameters<Work>): Promise<Plan> {
+  if (file.size > LARGEST_FILE_BYTES) {
+    throw new Error(`The file is larger than ${sizeText(LARGEST_FILE_BYTES)}. Export and import one prefix at a time.`);
+  }
+  report({ label: "Reading the file" });
+  const { pairs, warnings } = readImportFile(new Uint8Array(await file.arrayBuffer()));
+  const puts: Plan["puts"][number][] = [];
+  let [done, leases] = [0, 0];
+  for (const batch of batchesOf(pairs)) {
+    report({ label: "Checking", done, total: pairs.length });
+    const present = await call("keys.checkImport", { puts: [...batch] }, signal);
+    for (const [at, { isSame, modRevision, hasLease }] of present.entries()) {
+      if (isSame) continue;
+      puts.push({ ...(batch[at] as ImportedPair), modRevision });
+      if (hasLease) leases++;
+    }
+    done += batch.length;
+  }
+  const leaseWarning = `Overwritten keys with a lease (${leases}) will no longer expire.`;
+  return { puts, unchanged: pairs.length - puts.length, warnings: leases > 0 ? [...warnings, leaseWarning] : warnings };
+}
+
+function PlanView({ plan }: { readonly plan: Plan }) {
+  const keysWhere = (exists: boolean) => plan.puts.filter((put) => put.modRevision > 0 === exists);
+  return (
+    <>
+      <p>{plan.puts.length > 0 ? "Nothing is changed yet. The import would:" : "There is nothing to import."}</p>
+      <KeyList title="add" keys={keysWhere(false)} />
+      <KeyList title="overwrite" keys={keysWhere(true)} />
+      {plan.unchanged > 0 && <p class="muted">Already the same as in the file: {keysText(plan.unchanged)}.</p>}
+      {plan.warnings.map((warning) => (
+        <p key={warning} class="note warning">
+          {warning}
+        </p>
+      ))}
+    </>
+  );
+}
+
+function OutcomeView({ outcome: { written, total, skipped } }: { readonly outcome: Outcome }) {
+  return (
+    <>
+      <p class={written === total ? "note ok" : "note warning"}>
+        Imported {numberText(written)} of {keysText(total)}.{" "}
+        {written + skipped.length < total && "Choose the file again to continue."}
+      </p>
+      <KeyList title="Not written, because others changed them meanwhile:" keys={skipped.map((key) => ({ key }))} />
+    </>
+  );
+}
+
+type Listed = Pick<ImportedPair, "key"> & Partial<ImportedPair>;
+
+function KeyList({ title, keys }: { readonly title: string; readonly keys: readonly Listed[] }) {
+  if (keys.length === 0) return null;
+  return (
+    <details open={keys.length <= 5}>
+      <summary>
+        <strong>{`${title} ${keysText(keys.length)}`}</strong>
+      </summary>
+      <List class="key-list" items={keys} show={lineOf} />
+    </details>
+  );
+}
+
+/** Shows the value as it would be stored. */
+function lineOf({ key, value }: Listed) {
+  return (
+    <>
+      <UserText bytes={key} />
+      {value !== undefined && <span class="muted">{value === "" ? " with an empty value" : " = "}</span>}
+      {value && <UserText bytes={atob(value)} most={80} />}
+    </>
+  );
+}

@@ -1,0 +1,97 @@
+/** Creating a key, deleting a prefix, and the export. */
+import { useState } from "preact/hooks";
+import { sizeText } from "../../../cli/size-text.ts";
+import { bytesOf, piecesOf, textOf } from "../../text.ts";
+import { announce } from "../announce.tsx";
+import { call, save } from "../api.ts";
+import { TextField, VERBATIM } from "../controls.tsx";
+import { Confirm } from "../dialog.tsx";
+import { Await } from "../feedback.tsx";
+import { useCall, type Work } from "../hooks.ts";
+import { navigate } from "../router.ts";
+import { UserText } from "../user-text.tsx";
+import { keysText } from "./counts.ts";
+
+interface Props {
+  readonly prefix: string;
+  readonly onClose: () => void;
+}
+
+export function CreateKey({ prefix, onClose }: Props) {
+  // A field would change or hide some characters.
+  const fixed = piecesOf(prefix).some(({ isEscape }) => isEscape) ? prefix : "";
+  const [name, setName] = useState(textOf(prefix.slice(fixed.length)) ?? "");
+  const [value, setValue] = useState("");
+  const key = fixed + bytesOf(name);
+  const after = (
+    <span>
+      Key, after <UserText bytes={fixed} plain />
+    </span>
+  );
+  const run: Work = async (signal) => {
+    await call("keys.create", { key, value: btoa(bytesOf(value)) }, signal);
+    announce("The key is created.");
+    navigate("keys", { key });
+  };
+  return (
+    <Confirm title="New key" action="Create" disabled={key === ""} run={run} onClose={onClose}>
+      <TextField caption={fixed === "" ? "Key" : after} class="mono" value={name} onText={setName} />
+      <label class="field">
+        Value
+        <textarea class="mono" rows={6} {...VERBATIM} onInput={({ currentTarget }) => setValue(currentTarget.value)} />
+      </label>
+    </Confirm>
+  );
+}
+
+export function DeletePrefix({ prefix, onClose }: Props) {
+  const counted = useCall("keys.count", { prefix });
+  const announced = counted.value ?? 0;
+  const run: Work = async (signal) => {
+    try {
+      announce(`Deleted ${keysText(await call("keys.deletePrefix", { prefix, announced }, signal))}.`);
+    } catch (error) {
+      counted.reload();
+      throw error;
+    }
+  };
+  const action = announced === 0 ? "Delete" : `Delete ${keysText(announced)}`;
+  return (
+    <Confirm title="Delete a prefix" action={action} danger disabled={announced === 0} run={run} onClose={onClose}>
+      <Await loaded={counted}>
+        {(count) => (
+          <p role="status">
+            <UserText bytes={prefix} /> has <strong>{keysText(count)}</strong>.{" "}
+            {count > 0 && "Deleted keys can be restored here until the history is compacted."}
+          </p>
+        )}
+      </Await>
+    </Confirm>
+  );
+}
+
+const FORMATS = [
+  { format: "json", about: "JSON, which keeps every byte and can be imported" },
+  { format: "csv", about: "CSV, for reading in a spreadsheet" },
+] as const;
+
+export function ExportKeys({ prefix, onClose }: Props) {
+  const [chosen, setChosen] = useState<"json" | "csv">("json");
+  const run: Work = async (signal, report) => {
+    const onBytes = (bytes: number): void => report({ label: `Saved ${sizeText(bytes)}` });
+    announce(`Exported ${sizeText(await save("keys.export", { prefix, format: chosen }, signal, onBytes))}.`);
+  };
+  return (
+    <Confirm title="Export keys" action="Export" run={run} onClose={onClose}>
+      <p>
+        The file has all keys that you may read{prefix !== "" && " and that begin with "}
+        {prefix !== "" && <UserText bytes={prefix} />}, with their values at one revision.
+      </p>
+      {FORMATS.map(({ format, about }) => (
+        <label key={format}>
+          <input type="radio" name="format" checked={format === chosen} onChange={() => setChosen(format)} /> {about}
+        </label>
+      ))}
+    </Confirm>
+  );
+}

@@ -1,0 +1,30 @@
+import type { ResponseHeader } from "../../proto/generated/etcdserverpb.ts";
+import { rpcs } from "../../proto/generated/services.ts";
+import { isRequestError } from "../cli/etcdctl/failure.ts";
+import { pause } from "../client/abortable.ts";
+import { readableRanges } from "./keys/readable.ts";
+import type { OpenCluster } from "./open-cluster.ts";
+
+const CHECK_MS = 1_000;
+const AFTER_FAILURE_MS = 2_000;
+
+/**
+ * Resolves when the cluster has another history than before, as after a restore from a backup. A watch does not tell that: it
+ * waits for its revision. The revisions of linearizable reads never decrease within one history. Rejects when the cluster is closed.
+ */
+export async function untilRestored(cluster: OpenCluster): Promise<void> {
+  const { connection, closed: signal } = cluster;
+  let key: string | undefined;
+  for (let last: ResponseHeader | undefined; ; await pause(key === undefined ? AFTER_FAILURE_MS : CHECK_MS, signal)) {
+    try {
+      key ??= (await readableRanges(cluster, "", signal))[0]?.key ?? "";
+      const { header } = await connection.call(rpcs.KVRange, { key, countOnly: true }, { signal, isRepeatable: true });
+      if (last && header && (header.clusterId !== last.clusterId || header.revision < last.revision)) return;
+      last = header;
+    } catch (error) {
+      // The page Health reports a cluster that does not answer. The permissions may have changed.
+      if (!isRequestError(error)) throw error;
+      key = undefined;
+    }
+  }
+}

@@ -1,0 +1,68 @@
+import { styleText } from "node:util";
+import type { Action } from "../cli/etcdctl/command.ts";
+import { badArguments, CommandFailure, Exit } from "../cli/etcdctl/failure.ts";
+import type { Diagnosis, MemberHealth, Problem, Severity } from "./diagnosis.ts";
+import { Doctor } from "./doctor.ts";
+import { EXIT_CODES } from "./flags.ts";
+import { doctorOptions } from "./options.ts";
+
+const COLORS = { ok: "green", notice: "cyan", warning: "yellow", critical: "red" } as const;
+const LABEL_WIDTH = 14;
+
+export const doctor: Action = async ({ args, flags, program, session, printer }) => {
+  if (args.length > 0) throw badArguments("doctor command accepts no arguments. Name the members with --endpoints");
+  const { format } = printer;
+  if (format !== "simple" && format !== "json") {
+    throw new CommandFailure(Exit.badFeature, `${format} not supported as output format`, "Use simple or json");
+  }
+  if ((await session.addresses).length === 0) throw badArguments("--endpoints names no address");
+  const examiner = new Doctor(session, doctorOptions(flags, program));
+  const diagnosis = await examiner.examine().finally(() => examiner.close());
+  printer.lines(format === "json" ? [JSON.stringify(diagnosis)] : linesOf(diagnosis));
+  const code = EXIT_CODES[diagnosis.severity];
+  if (code !== 0) throw new CommandFailure(code, "");
+};
+
+// With a list of formats, Node 20 would also write colors to a pipe.
+const styled = (format: "bold" | (typeof COLORS)[Severity], text: string): string =>
+  styleText(format, text, { stream: process.stdout });
+
+function linesOf({ summary, severity, problems, members, unchecked }: Diagnosis): string[] {
+  const blocks = [
+    [styled(COLORS[severity], styled("bold", summary))],
+    ...problems.map(problemLines),
+    memberLines(members),
+    unchecked.flatMap((text, at) => labeled(at === 0 ? "Not checked" : "", text)),
+  ];
+  return blocks.filter(({ length }) => length > 0).flatMap((block, at) => (at === 0 ? block : ["", ...block]));
+}
+
+function problemLines({ severity, title, meaning, ifIgnored, nextStep, command, manual }: Problem): string[] {
+  return [
+    `${styled(COLORS[severity], severity.toUpperCase().padEnd(LABEL_WIDTH))}${styled("bold", title)}`,
+    ...labeled("", meaning),
+    ...labeled("  If ignored", ifIgnored),
+    ...labeled("  Next step", nextStep),
+    // One line, so that it can be copied.
+    ...(command === undefined ? [] : [`${" ".repeat(LABEL_WIDTH)}${styled("cyan", command)}`]),
+    ...labeled("  Manual", `docs/${manual}`),
+  ];
+}
+
+function labeled(label: string, text: string): string[] {
+  const width = Math.max(40, Math.min(process.stdout.columns || 120, 120) - LABEL_WIDTH);
+  const lines = text.match(new RegExp(`\\S.{0,${width - 1}}(?= |$)|\\S+`, "g")) ?? [];
+  return lines.map((line, at) => `${(at === 0 ? label : "").padEnd(LABEL_WIDTH)}${line}`);
+}
+
+function memberLines(members: readonly MemberHealth[]): string[] {
+  const rows = members.map(({ name, id, address, role, state }) => [name, id, address, role, state]);
+  const table = rows.length === 0 ? [] : [["MEMBER", "ID", "ADDRESS", "ROLE", "STATE"], ...rows];
+  const widthOf = (column: number): number => Math.max(...table.map((row) => row[column]?.length ?? 0));
+  return table.map((row) =>
+    row
+      .map((cell, column) => cell.padEnd(widthOf(column)))
+      .join("  ")
+      .trimEnd(),
+  );
+}

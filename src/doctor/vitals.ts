@@ -1,0 +1,128 @@
+import type { StatusResponse } from "../../proto/generated/etcdserverpb.ts";
+import { DATA_LOST } from "../api/data-lost.ts";
+import { hexId } from "../api/ids.ts";
+import type { Metrics } from "../cli/etcdctl/metrics.ts";
+
+export interface Alarm {
+  readonly type: string;
+  /** Undefined if the alarm names no member, or if the member is unknown. */
+  readonly memberId: string | undefined;
+}
+
+/** What the rules use of a member's status and metrics. Either of them can be missing. Times are in ms since 1970. */
+export interface Vitals {
+  readonly hasLeader: boolean;
+  readonly isLeader: boolean;
+  readonly leaderId: string | undefined;
+  readonly term: number;
+  readonly committed: number;
+  readonly applied: number;
+  readonly revision: number;
+  readonly size: number;
+  readonly sizeInUse: number;
+  readonly quota: number | undefined;
+  /** That of etcd, which Quorate also reports. */
+  readonly version: string;
+  readonly alarms: readonly Alarm[];
+  /** Those of the status, apart from alarms, lost data and a missing leader. */
+  readonly errors: readonly string[];
+  /** The data directory is gone, and the member has withdrawn from the cluster. */
+  readonly hasLostData?: boolean;
+  readonly measured: Measured | undefined;
+}
+
+/** The values that only the metrics have. */
+export type Measured = ReturnType<typeof measuredOf>;
+
+export interface Peer {
+  readonly isActive: boolean;
+  readonly receivedBytes: number;
+  readonly lostAt: number | undefined;
+}
+
+const ALARM = /^(?:memberID:(\d+)\s+)?alarm:(\w+)/;
+
+export function vitalsOf(status: StatusResponse | undefined, metrics: Metrics | undefined, health = ""): Vitals {
+  const value = (name: string): number => metrics?.get(name) ?? 0;
+  const quota = status?.dbSizeQuota || value("etcd_server_quota_backend_bytes");
+  const hasLostData = status?.errors.includes(DATA_LOST.message) || value("quorate_data_directory_lost") === 1;
+  const common = { hasLostData, quota: quota > 0 ? quota : undefined, measured: metrics && measuredOf(metrics) };
+  if (status !== undefined) {
+    const alarms = status.errors.map((error) => ALARM.exec(error)).filter((match) => match !== null);
+    return {
+      ...common,
+      hasLeader: status.leader !== 0n,
+      isLeader: status.leader === status.header?.memberId,
+      leaderId: status.leader === 0n ? undefined : hexId(status.leader),
+      term: status.raftTerm,
+      committed: status.raftIndex,
+      applied: status.raftAppliedIndex,
+      revision: status.header?.revision ?? 0,
+      size: status.dbSize,
+      sizeInUse: status.dbSizeInUse,
+      version: status.version,
+      alarms: alarms.map(([, id, type = ""]) => ({ type, memberId: id && hexId(BigInt(id)) })),
+      errors: status.errors.filter(
+        (error) => !ALARM.test(error) && error !== "etcdserver: no leader" && error !== DATA_LOST.message,
+      ),
+    };
+  }
+  const raised = (metrics?.series("etcd_debugging_server_alarms") ?? [])
+    .filter(({ value }) => value > 0)
+    .map(({ labels }) => ({ type: labels["alarm_type"] ?? "", memberId: labels["server_id"] }));
+  const [, type] = /"ALARM (\w+)"/.exec(health) ?? [];
+  return {
+    ...common,
+    hasLeader: value("etcd_server_has_leader") === 1,
+    isLeader: value("etcd_server_is_leader") === 1,
+    leaderId: undefined,
+    term: 0,
+    committed: value("etcd_server_proposals_committed_total"),
+    applied: value("etcd_server_proposals_applied_total"),
+    revision: value("etcd_debugging_mvcc_current_revision"),
+    size: value("etcd_mvcc_db_total_size_in_bytes"),
+    sizeInUse: value("etcd_mvcc_db_total_size_in_use_in_bytes"),
+    version: metrics?.series("etcd_server_version")[0]?.labels["server_version"] ?? "",
+    alarms: type === undefined ? raised : [...raised, { type, memberId: undefined }],
+    errors: [],
+  };
+}
+
+function measuredOf(metrics: Metrics) {
+  const value = (name: string): number => metrics.get(name) ?? 0;
+  const time = (seconds: number | undefined): number | undefined => seconds && seconds * 1_000;
+  const ofPeer = (name: string, label: string, id: string): number | undefined =>
+    metrics.series(name).find(({ labels }) => labels[label] === id)?.value;
+  const peers = metrics.series("etcd_network_active_peers").map(({ labels: { Remote: id = "" }, value }) => {
+    const receivedBytes = ofPeer("etcd_network_peer_received_bytes_total", "From", id) ?? 0;
+    const lostAt = time(ofPeer("quorate_peer_lost_timestamp_seconds", "Remote", id)) || undefined;
+    return [id, { isActive: value > 0, receivedBytes, lostAt }] as const;
+  });
+  const build = metrics.series("quorate_build_info").at(0);
+  return {
+    startedAt: time(metrics.get("process_start_time_seconds")),
+    leaderChanges: value("etcd_server_leader_changes_seen_total"),
+    pending: value("etcd_server_proposals_pending"),
+    syncs: value("etcd_disk_wal_fsync_duration_seconds_count"),
+    syncSeconds: value("etcd_disk_wal_fsync_duration_seconds_sum"),
+    keys: value("etcd_debugging_mvcc_keys_total"),
+    compactRevision: Math.max(0, value("etcd_debugging_mvcc_compact_revision")),
+    openFiles: value("process_open_fds"),
+    maxOpenFiles: value("process_max_fds"),
+    /** By id. etcd 3.5 leaves out a member to which it was never connected, and keeps a removed one. */
+    peers: new Map<string, Peer>(peers),
+    /** Undefined for etcd. */
+    quorate: build && {
+      version: build.labels["version"] ?? "",
+      isFit: metrics.get("quorate_fit_to_lead") !== 0,
+      heap: value("quorate_state_heap_bytes"),
+      heapQuota: value("quorate_state_heap_quota_bytes"),
+      /** 0 if there was no backup since the start. */
+      backupAt: time(metrics.get("quorate_snapshot_saved_timestamp_seconds")),
+      certificates: metrics.series("quorate_certificate_expiry_timestamp_seconds").map(({ labels, value }) => ({
+        what: `the file ${labels["file"]} (--${labels["flag"]?.replace(/^-+/, "")})`,
+        endsAt: value * 1_000,
+      })),
+    },
+  };
+}

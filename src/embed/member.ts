@@ -1,0 +1,59 @@
+import { type Client, type ConnectOptions, connect } from "../client/client.ts";
+import { logStart } from "../member/runner.ts";
+import { createNodeHost } from "../node-host.ts";
+import type { Logger } from "../platform/logging/log.ts";
+import type { MemberEnd } from "./member-end.ts";
+import type { MemberFlags } from "./member-flags.ts";
+import { configOf } from "./member-options.ts";
+import { programLog } from "./program-log.ts";
+import { RunningMember } from "./running-member.ts";
+import { readProcessMetrics } from "./shared-metrics.ts";
+
+export type { Logger, MemberEnd, MemberFlags };
+
+export interface MemberOptions extends MemberFlags {
+  /** Receives what the member logs, from `logLevel` on. Those of pino and winston fit. Without one, the member logs nothing. */
+  readonly logger?: Logger | undefined;
+}
+
+/**
+ * Starts a member in this process. Resolves when it serves clients, for which it needs a majority of its cluster. So start
+ * the members of one cluster at the same time. Rejects if the options are wrong, or if the member cannot start.
+ */
+export async function startMember({ logger, ...flags }: MemberOptions = {}): Promise<EmbeddedMember> {
+  const config = configOf(flags);
+  const log = programLog(logger, config.log.level);
+  logStart(config, log);
+  const host = await createNodeHost(config, log, readProcessMetrics);
+  const running = new RunningMember(config, host);
+  await running.start();
+  const { name, advertiseClientUrls: clientUrls } = config;
+  const stop = (): Promise<void> => running.stop();
+  return {
+    name,
+    clientUrls,
+    ended: running.ended,
+    connect: (options = {}) => connect({ ...options, endpoints: clientUrls }),
+    stop,
+    [Symbol.asyncDispose]: stop,
+  };
+}
+
+/** A member in this process. */
+export interface EmbeddedMember extends AsyncDisposable {
+  readonly name: string;
+  /** The addresses for clients, as the member advertises them. */
+  readonly clientUrls: readonly string[];
+  /** Returns a client of this member. The program closes it. */
+  connect(options?: Omit<ConnectOptions, "endpoints">): Client;
+  /**
+   * Resolves when the member no longer runs, also if it was removed from its cluster or has failed. Never rejects, and the
+   * program continues.
+   */
+  readonly ended: Promise<MemberEnd>;
+  /**
+   * Stops the member. Running calls of clients may take up to five seconds. Resolves when all data is on disk, and the
+   * member has no open file, connection or timer.
+   */
+  stop(): Promise<void>;
+}

@@ -1,9 +1,0 @@
-import { createProcessMetrics, type ReadMetrics } from "../clients/metrics/process-metrics.ts";
-
-let shared: ReadMetrics | undefined;
-
-/** Returns the metrics of the process, for all members in it. They are measured from the first call on. */
-export function readProcessMetrics(): Promise<string> {
-  shared ??= createProcessMetrics();
-  return shared();
-}

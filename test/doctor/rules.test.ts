@@ -1,0 +1,254 @@
+/** The cases that real clusters cannot show quickly, or not on loopback. */
+import { execFileSync } from "node:child_process";
+import { readdirSync, readFileSync } from "node:fs";
+import { join } from "node:path";
+import { expect, test } from "vitest";
+import { Metrics } from "../../src/cli/etcdctl/metrics.ts";
+import { diagnosisOf, problemsOf } from "../../src/doctor/diagnose.ts";
+import type { Diagnosis } from "../../src/doctor/diagnosis.ts";
+import { evidenceOf, type Findings, type Sample } from "../../src/doctor/evidence.ts";
+import type { Look } from "../../src/doctor/look.ts";
+import type { SurveyedMember } from "../../src/doctor/survey.ts";
+import type { Measured, Peer, Vitals } from "../../src/doctor/vitals.ts";
+import { HOUR_MS, MINUTE_MS } from "../../src/doctor/wording.ts";
+import { root } from "../support/cluster.ts";
+import { expectManual, kindsOf } from "./visit.ts";
+
+const NOW = new Date(2030, 0, 15, 4, 0).getTime();
+const IDS = ["a", "b", "c"];
+const QUORATE = { version: "1.0.0", isFit: true, heap: 0, heapQuota: 1e9, backupAt: NOW, certificates: [] };
+
+type Changes = Partial<Omit<Vitals, "measured">> & { readonly measured?: Partial<Measured> | undefined };
+
+/** Of a healthy member, of which "a" leads. Bytes arrive from the others all the time. */
+function vitalsOf(id: string, at: number, changes: Changes = {}): Vitals {
+  const peers = new Map<string, Peer>(
+    IDS.filter((other) => other !== id).map((other) => [
+      other,
+      { isActive: true, receivedBytes: at, lostAt: undefined },
+    ]),
+  );
+  const measured: Measured = {
+    ...{ startedAt: NOW - 100 * HOUR_MS, leaderChanges: 1, pending: 0, syncs: 10, syncSeconds: 0.01, keys: 10 },
+    ...{ compactRevision: 5, openFiles: 30, maxOpenFiles: 1_000, peers, quorate: QUORATE, ...changes.measured },
+  };
+  return {
+    ...{ hasLeader: true, isLeader: id === "a", leaderId: "a", term: 2, committed: 20, applied: 20 },
+    ...{ revision: 10, size: 1e6, sizeInUse: 1e6, quota: 1e9, version: "3.6.0", alarms: [], errors: [], ...changes },
+    measured: "measured" in changes && changes.measured === undefined ? undefined : measured,
+  };
+}
+
+const sample = (agoMs: number, changes: Changes = {}): Sample => ({
+  at: NOW - agoMs,
+  vitals: new Map(IDS.map((id) => [id, vitalsOf(id, NOW - agoMs, changes)])),
+});
+
+interface Case extends Partial<Findings> {
+  readonly all?: Changes;
+  readonly host?: string;
+  readonly look?: Partial<Look>;
+  readonly changed?: Readonly<Record<string, Partial<SurveyedMember>>>;
+  readonly accessFlags?: readonly string[];
+  readonly isListed?: boolean;
+}
+
+const SILENT = { vitals: undefined, address: undefined, failure: { kind: "refused", text: "" } } as const;
+
+function diagnose(given: Case): Diagnosis {
+  const { all, host = "http://127.0.0.1", look, changed, accessFlags = [], isListed = true, ...findings } = given;
+  const members = IDS.map((id, at): SurveyedMember => {
+    const address = `${host}:${at + 1}`;
+    const vitals = vitalsOf(id, NOW, all);
+    return {
+      ...{ id, name: `m${at + 1}`, peerUrls: [], clientUrls: [address], isLearner: false, isStarted: true, address },
+      ...{ failure: undefined, metrics: vitals.measured && new Metrics(""), vitals, ...changed?.[id] },
+    };
+  });
+  const looks = [{ url: `${host}:1`, isGiven: true, hasUsers: false, ...look }];
+  const limits = { backupAgeMs: 26 * HOUR_MS, certificateWarningMs: 336 * HOUR_MS };
+  const evidence = evidenceOf({
+    survey: { at: NOW, clusterId: 1n, members, isListed, looks },
+    history: [sample(1_000, all)],
+    lostAt: new Map(),
+    backups: undefined,
+    ownCertificateEndsAt: undefined,
+    options: { ...limits, backups: undefined, cert: undefined, program: "quorate", accessFlags },
+    ...findings,
+  });
+  return diagnosisOf(evidence, problemsOf(evidence));
+}
+
+test("a healthy cluster has nothing to report", () => {
+  expect(diagnose({})).toMatchObject({
+    summary: "The cluster is healthy: 3 members, led by m1.",
+    problems: [],
+    unchecked: [],
+  });
+});
+
+test("each link of the rules leads to a heading of the manual", () => {
+  const directory = join(root, "src/doctor/rules");
+  const sources = readdirSync(directory).map((file) => readFileSync(join(directory, file), "utf8"));
+  const links = sources.join().match(/[\w-]+\.md#[^"`]*/g) ?? [];
+  expect(links.length).toBeGreaterThan(15);
+  for (const link of links) expectManual(link);
+});
+
+test("the time since which members are missing is named only if it is known for all of them", () => {
+  const at = (minute: number): number => new Date(2030, 0, 15, 3, minute).getTime();
+  const title = (lostAt: Record<string, number>): string | undefined =>
+    diagnose({
+      all: { hasLeader: false, measured: { peers: new Map() } },
+      changed: { b: SILENT, c: SILENT },
+      lostAt: new Map(Object.entries(lostAt)),
+    }).problems[0]?.title;
+  const end = "so the cluster has no majority";
+  expect(title({ b: at(1), c: at(2) })).toBe(`2 of 3 members unreachable since 03:02, ${end}`);
+  expect(title({ b: at(1) })).toBe(`2 of 3 members unreachable, ${end}`);
+  expect(title({ b: at(-300), c: at(-240) })).toContain("since 2030-01-14 23:00,");
+});
+
+test("the forecast for the quota follows the growth of the last hour", () => {
+  const history = [sample(2 * HOUR_MS), sample(HOUR_MS / 2, { sizeInUse: 84e7 }), sample(1_000, { sizeInUse: 85e7 })];
+  const [problem] = diagnose({ all: { sizeInUse: 85e7 }, history }).problems;
+  expect(problem?.title).toBe("The store of m1 takes 85 % of its quota");
+  expect(problem?.ifIgnored).toMatch(/At the rate of the last 30 minutes, that is in about [78] hours\.$/);
+});
+
+test("unused space counts for the quota of etcd, and not for that of Quorate", () => {
+  const sizes = { size: 9e8, sizeInUse: 1e8 };
+  expect(kindsOf(diagnose({ all: sizes }))).toEqual([]);
+  const [problem] = diagnose({ all: { ...sizes, measured: { quorate: undefined } } }).problems;
+  expect(problem).toMatchObject({
+    kind: "quota-nearly-full",
+    command: expect.stringMatching(/^quorate defrag [^&]*$/),
+  });
+});
+
+test("NOSPACE for a lack of memory points to the memory, and is one problem", () => {
+  const measured = { quorate: { ...QUORATE, heap: 1e9 } };
+  const errors = ["etcdserver: out of memory, not of disk space"];
+  const { problems } = diagnose({ all: { alarms: [{ type: "NOSPACE", memberId: "b" }], errors, measured } });
+  expect(problems).toMatchObject([{ kind: "alarm-nospace", manual: "capacity.md#memory", members: ["m2"] }]);
+  expect(kindsOf(diagnose({ all: { measured } }))).toEqual(["memory-nearly-full"]);
+});
+
+test("no command compacts or clears alarms while the alarm CORRUPT is active", () => {
+  const alarms = ["NOSPACE", "CORRUPT"].map((type) => ({ type, memberId: "b" }));
+  for (const sizeInUse of [1e6, 1e9]) {
+    expect(diagnose({ all: { alarms, sizeInUse } }).problems.map(({ kind, command }) => [kind, command])).toEqual([
+      ["alarm-corrupt", undefined],
+      ["alarm-nospace", undefined],
+    ]);
+  }
+});
+
+test("a store is called wrong only if a majority of Quorate's members has other data", () => {
+  const step = (ids: string[], measured: Partial<Measured> = {}): string | undefined => {
+    const alarms = ids.map((memberId) => ({ type: "CORRUPT", memberId }));
+    return diagnose({ all: { alarms, measured } }).problems[0]?.nextStep;
+  };
+  expect(step(["b"])).toContain("rebuild its store");
+  expect(step(["b", "c"])).toMatch(/^Do not delete or replace/);
+  expect(step(["b"], { quorate: undefined })).toMatch(/^Do not delete or replace/);
+});
+
+test("without the list of members, learners that are down do not take the majority from a leader", () => {
+  const all = { measured: { peers: new Map<string, Peer>() } };
+  expect(kindsOf(diagnose({ all, changed: { b: SILENT, c: SILENT }, isListed: false }))).toEqual(["member-down"]);
+});
+
+test("a member with few files left is named", () => {
+  const vitals = vitalsOf("b", NOW, { measured: { openFiles: 900 } });
+  expect(diagnose({ changed: { b: { vitals } } }).problems).toMatchObject([
+    { kind: "few-open-files", members: ["m2"] },
+  ]);
+});
+
+test("slow writes and elections count only if they are recent", () => {
+  const all = { measured: { syncs: 1_000, syncSeconds: 900, leaderChanges: 50 } };
+  expect(kindsOf(diagnose({ all }))).toEqual([]);
+  const history = [sample(10 * MINUTE_MS, { measured: { leaderChanges: 45 } }), sample(1_000, all)];
+  expect(diagnose({ all, history }).summary).toBe("The leader has changed 5 times in the last 10 minutes.");
+});
+
+test("users are missed only where other machines connect without a certificate", () => {
+  const handshake = (asksForCertificate: boolean) => ({ handshake: { asksForCertificate, certificates: [] } });
+  expect(kindsOf(diagnose({ host: "http://192.0.2.1" }))).toEqual(["users-off"]);
+  expect(kindsOf(diagnose({ host: "https://db.example", look: handshake(false) }))).toEqual(["users-off"]);
+  expect(kindsOf(diagnose({ host: "https://db.example", look: handshake(true) }))).toEqual([]);
+  expect(kindsOf(diagnose({ host: "http://192.0.2.1", look: { hasUsers: true } }))).toEqual([]);
+  for (const host of ["http://localhost", "http://[::1]"]) expect(kindsOf(diagnose({ host }))).toEqual([]);
+});
+
+test("behind a load balancer without metrics, the members of a cluster with a leader are not called down", () => {
+  const { problems, unchecked } = diagnose({ all: { measured: undefined }, changed: { b: SILENT, c: SILENT } });
+  expect(problems).toEqual([]);
+  expect(unchecked.map((text) => text.split(":")[0])).toEqual([
+    "m2",
+    "m3",
+    "Disk, quota, elections and peers of m1",
+    "Backups",
+  ]);
+});
+
+test("members tell that backups are missing only if none of them has restarted meanwhile", () => {
+  const quorate = { ...QUORATE, backupAt: 0 };
+  expect(diagnose({ all: { measured: { quorate } } }).problems).toMatchObject([
+    { kind: "no-backup", severity: "notice" },
+  ]);
+  const vitals = vitalsOf("c", NOW, { measured: { quorate, startedAt: NOW - HOUR_MS } });
+  expect(kindsOf(diagnose({ all: { measured: { quorate } }, changed: { c: { vitals } } }))).toEqual([]);
+});
+
+test("the same certificate on all members is one problem", () => {
+  const certificates = [{ what: "the certificate in /ca.crt (--peer-trusted-ca-file)", endsAt: NOW + 120 * HOUR_MS }];
+  expect(diagnose({ all: { measured: { quorate: { ...QUORATE, certificates } } } }).problems).toMatchObject([
+    { title: "A certificate of m1, m2 and m3 ends in 5 days", manual: "secure.md#use-tls-between-members" },
+  ]);
+});
+
+test("names cannot control a terminal, and commands keep their words", () => {
+  const user = "--user=it's $(me) `too`";
+  const diagnosis = diagnose({
+    changed: { c: { name: "\x1b[2J\u009b\n\u202ex", isLearner: true } },
+    accessFlags: [user],
+  });
+  const [{ title, command } = { title: "" }] = diagnosis.problems;
+  expect(title).toBe("The learner \\u{1b}[2J\\u{9b}\\u{a}\\u{202e}x has caught up, and can be promoted");
+  expect(JSON.stringify(diagnosis)).toMatch(/^[ -~]*$/);
+  expect(execFileSync("sh", ["-c", `printf '%s\\n' ${command}`], { encoding: "utf8" }).split("\n")).toEqual([
+    ...["quorate", "member", "promote", "c", "--endpoints=http://127.0.0.1:1,http://127.0.0.1:2", user, ""],
+  ]);
+});
+
+test("labels of metrics can contain quotes, braces and line breaks", () => {
+  const metrics = new Metrics('# HELP a x\na{file="x\\"} 1\\n",b=""} 2\na 1e+3\n');
+  expect(metrics.get("a")).toBe(1_002);
+  expect(metrics.series("a")[0]).toEqual({ labels: { file: 'x"} 1\n', b: "" }, value: 2 });
+});
+
+test("a disk that has ended no write for one second is slow, and hangs only after several", () => {
+  const waiting = { pending: 1, syncs: 12, syncSeconds: 2.01, quorate: { ...QUORATE, isFit: false } };
+  const title = (earlier: Changes): string | undefined =>
+    diagnose({ all: { measured: waiting }, history: [sample(3_000, earlier), sample(1_000, { measured: waiting })] })
+      .problems[0]?.title;
+  expect(title({})).toBe("The disk of m1 is slow: a write takes 1000 ms");
+  expect(title({ measured: waiting })).toBe("The disk of m1 hangs");
+});
+
+test("a shared client URL counts only if a member has none of its own", () => {
+  const withUrls = (a: string[], b: string[]) =>
+    diagnose({ look: { hasUsers: true }, changed: { a: { clientUrls: a }, b: { clientUrls: b } } }).problems;
+  const [one, other, balancer] = ["http://a.invalid:1", "http://b.invalid:1", "http://all.invalid:1"] as const;
+  expect(withUrls([one], [one])).toMatchObject([{ kind: "same-client-url", members: ["m1", "m2"] }]);
+  expect(withUrls([one, balancer], [other, balancer])).toEqual([]);
+});
+
+test("damaged blocks and a damaged backup are one problem each", () => {
+  expect(kindsOf(diagnose({ changed: { b: { metrics: new Metrics("quorate_damaged_blocks 2") } } }))).toEqual([
+    "damaged-data",
+  ]);
+  expect(kindsOf(diagnose({ backups: { isDirectory: true, damaged: "b/1.db" } }))).toEqual(["damaged-backup"]);
+});

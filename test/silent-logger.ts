@@ -1,5 +1,0 @@
-import type { Logger } from "../src/platform/log.ts";
-
-const ignore = (): void => undefined;
-
-export const silent: Logger = { debug: ignore, info: ignore, warn: ignore, error: ignore };
