@@ -1,20 +1,11 @@
-import { execFileSync } from "node:child_process";
-import { existsSync, readFileSync } from "node:fs";
+import { readFileSync } from "node:fs";
 import { basename, dirname, join, normalize } from "node:path";
 import { fileURLToPath } from "node:url";
 import { describe, expect, test } from "vitest";
+import { projectFiles } from "./support/project-files.ts";
 
 const root = join(dirname(fileURLToPath(import.meta.url)), "..");
-const files = tracked("*.ts", "*.tsx").filter((file) => /^(proto|raft|storage|src)\//.test(file));
-
-/** The files of the project, including new ones, without those that git ignores or that were deleted. */
-function tracked(...patterns: string[]): string[] {
-  const listed = execFileSync("git", ["ls-files", "--cached", "--others", "--exclude-standard", ...patterns], {
-    cwd: root,
-    encoding: "utf8",
-  });
-  return listed.split("\n").filter((file) => file !== "" && existsSync(join(root, file)));
-}
+const files = projectFiles(/^(proto|raft|storage|src)\/.*\.tsx?$/);
 
 interface Import {
   readonly file: string;
@@ -183,7 +174,7 @@ describe("comments, names and files", () => {
   test("comments and test names use only the codes that docs/facts.md defines", () => {
     const defined = new Set(readFileSync(join(root, "docs/facts.md"), "utf8").match(/(?<=^\| )[A-Z]+-\d+(?= )/gm));
     expect(defined.size).toBeGreaterThan(100);
-    const texts = tracked("*.ts", "*.mjs", "*.sh", "*.md", "bin").filter(
+    const texts = projectFiles(/\.(ts|mjs|sh|md)$|^bin\//).filter(
       (file) => !/^test\/(facts|tidy)\.test\.ts$/.test(file),
     );
     const unknown = texts.flatMap((file) =>
