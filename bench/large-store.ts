@@ -203,8 +203,6 @@ async function runPart(name: string): Promise<void> {
   const subjects: Subject[] = [];
   try {
     for (const [column, [program, binary]] of programs.entries()) {
-      if (binary === undefined)
-        throw new Error("etcd must be on the PATH: on Debian, scripts/install/install-etcd.sh downloads it");
       const directory = await mkdtemp(join(tmpdir(), "quorate-bench-"));
       const member = await newMember(directory, binary, "first");
       const note = (what: string, figure: number): void => {

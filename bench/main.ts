@@ -4,7 +4,7 @@ import { tmpdir } from "node:os";
 import { join, resolve } from "node:path";
 import { parseArgs } from "node:util";
 import { root } from "../test/support/cluster.ts";
-import { etcdBinary } from "../test/support/etcdctl.ts";
+import { etcdVersion } from "../test/support/etcdctl.ts";
 import { firstSecondsText, missedSeconds, runFirstSeconds } from "./first-seconds.ts";
 import { hasH2load, isForH2load } from "./h2load.ts";
 import { faultsOf, mediansOf, missedOf, type Result, runsOf, verdictsOf } from "./judge.ts";
@@ -149,12 +149,11 @@ async function main(words: readonly string[], signal: AbortSignal): Promise<numb
     return compared.some(({ faults }) => faults.length > 0) ? UNKNOWN : 0;
   }
   const comparesAll = options.against.length === 0 && options.makers.length === 2 && options.makers.includes("etcd");
-  if (options.against.length === 0 && options.makers.includes("etcd") && etcdBinary === undefined) {
+  if (options.against.length === 0 && options.makers.includes("etcd") && etcdVersion === undefined) {
     throw new Error("there is no etcd to compare with: have one on PATH, or name it in ETCD_BIN; or --servers quorate");
   }
   if (generator === "h2load" && !hasH2load) {
-    process.stderr.write("SKIPPED: h2load (of nghttp2) is not installed here\n");
-    return 0;
+    throw new Error("h2load is not on PATH: install nghttp2, which is nghttp2-client on Debian");
   }
   if (options.workloads.length === 0) throw new Error("h2load can make the load of none of these");
   if (values.judge && !comparesAll) throw new Error("without Quorate and etcd there is nothing to judge");

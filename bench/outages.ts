@@ -122,8 +122,6 @@ for (const name of positionals.length > 0 ? positionals : Object.keys(FAULTS)) {
   for (const [program, binary] of programs) {
     // The disk of a static program cannot be made to hang from the outside.
     if (name === "disk-hangs" && program === "etcd") continue;
-    if (binary === undefined)
-      throw new Error("etcd must be on the PATH: on Debian, scripts/install/install-etcd.sh downloads it");
     const done: OutageClient[] = [];
     await FAULTS[name]?.(binary, async (cluster, strike) => {
       while (done.length < rounds) {

@@ -46,8 +46,6 @@ export async function startServers(
   options: StartOptions,
   binary = maker === "quorate" ? quorate : etcdBinary,
 ): Promise<Servers> {
-  if (binary === undefined)
-    throw new Error("there is no etcd to compare with: have one on PATH, or name it in ETCD_BIN");
   const cluster = await clusterOf(binary, options, maker === "quorate" ? options.cpuProfile : undefined);
   try {
     for (const member of cluster.members) member.start();

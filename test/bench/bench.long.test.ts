@@ -4,7 +4,6 @@ import { tmpdir } from "node:os";
 import { extname, join } from "node:path";
 import { afterAll, beforeAll, describe, expect, test } from "vitest";
 import { beginLoad } from "../../bench/begin-load.ts";
-import { hasH2load } from "../../bench/h2load.ts";
 import { type Result, runsOf } from "../../bench/judge.ts";
 import type { ClientKind } from "../../bench/lane.ts";
 import type { Faults } from "../../bench/meter.ts";
@@ -13,7 +12,7 @@ import { type BenchOptions, runBench } from "../../bench/run-bench.ts";
 import { runVersus } from "../../bench/versus.ts";
 import { memoryWorkload, type Shape, type Workload, workloads } from "../../bench/workloads.ts";
 import { root } from "../support/cluster.ts";
-import { etcdBinary, run } from "../support/etcdctl.ts";
+import { run } from "../support/etcdctl.ts";
 import { until } from "../support/until.ts";
 import { type FakeServer, type Fault, startFakeServer } from "./fake-server.ts";
 
@@ -134,8 +133,7 @@ test("a member that is profiled leaves its profile", { timeout: TIMEOUT_MS }, as
   }
 });
 
-if (!hasH2load) console.warn("SKIPPED: no h2load on PATH to measure with");
-test.skipIf(!hasH2load)("by h2load, which leaves nothing behind", { timeout: TIMEOUT_MS }, async () => {
+test("by h2load, which leaves nothing behind", { timeout: TIMEOUT_MS }, async () => {
   const leftovers = async (): Promise<string[]> =>
     (await readdir(tmpdir())).filter((name) => name.startsWith("quorate-h2load-"));
   const before = await leftovers();
@@ -153,8 +151,7 @@ test.skipIf(!hasH2load)("by h2load, which leaves nothing behind", { timeout: TIM
   expect((await leftovers()).filter((name) => !before.includes(name))).toEqual([]);
 });
 
-if (etcdBinary === undefined) console.warn("SKIPPED: no etcd on PATH or in ETCD_BIN to measure beside Quorate");
-test.skipIf(etcdBinary === undefined)("beside etcd, three members each, in turn", { timeout: TIMEOUT_MS }, async () => {
+test("beside etcd, three members each, in turn", { timeout: TIMEOUT_MS }, async () => {
   const wanted = ["put-100", "range-ser", "watch", "keep-alive"].map(workloadOf);
   const start = { ...base.start, members: 3 };
   const results = await bench({ workloads: wanted, makers: ["quorate", "etcd"], start, target: "all" });

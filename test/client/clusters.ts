@@ -7,9 +7,8 @@ import { etcdBinary } from "../support/etcdctl.ts";
 export function describeClusters(name: string, tests: (site: Site) => void): void {
   const binaries = { Quorate: quorate, etcd: etcdBinary };
   for (const [server, binary] of Object.entries(binaries)) {
-    if (binary === undefined) console.warn("SKIPPED: without etcd on PATH the client is only tested with Quorate");
-    describe.skipIf(binary === undefined)(`${name}, with ${server}`, () => {
-      const site = new Site(binary ?? quorate);
+    describe(`${name}, with ${server}`, () => {
+      const site = new Site(binary);
       afterAll(() => site.close());
       tests(site);
     });

@@ -5,7 +5,7 @@ import axeCore from "axe-core";
 import type { Browser, BrowserContextOptions, Page } from "playwright-core";
 import { afterAll, afterEach, describe, expect, onTestFinished, test } from "vitest";
 import { Site } from "../client/clusters.ts";
-import { CHROMIUM, launchChromium } from "../support/chromium.ts";
+import { launchChromium } from "../support/chromium.ts";
 import { quorate, root } from "../support/cluster.ts";
 import { PATIENT } from "./pages.ts";
 import type { RunningConsole } from "./running-console.ts";
@@ -71,15 +71,12 @@ class Stage extends Site {
 
 /** Runs the tests with Quorate, and again with a real etcd. Call it once in a file. */
 export function describeConsole(name: string, tests: (stage: Stage) => void): void {
-  if (CHROMIUM === undefined) console.warn("SKIPPED: without chromium on PATH the console's page is not tested");
-  describe.skipIf(CHROMIUM === undefined)("console", () => {
-    afterAll(async () => (await browser)?.close());
-    describePrograms(name, (binary) => {
-      const stage = new Stage(binary);
-      afterEach(() => stage.endTest());
-      afterAll(() => stage.close());
-      tests(stage);
-    });
+  afterAll(async () => (await browser)?.close());
+  describePrograms(name, (binary) => {
+    const stage = new Stage(binary);
+    afterEach(() => stage.endTest());
+    afterAll(() => stage.close());
+    tests(stage);
   });
 }
 

@@ -3,8 +3,7 @@ import { once } from "node:events";
 import type { Page } from "playwright-core";
 import { expect, onTestFinished, test } from "vitest";
 import { pause } from "../../src/client/abortable.ts";
-import { type MemberProcess, quorate } from "../support/cluster.ts";
-import { hasEtcdctl } from "../support/etcdctl.ts";
+import type { MemberProcess } from "../support/cluster.ts";
 import { until } from "../support/until.ts";
 import { axe, describeConsole, PHONE, picture } from "./harness.ts";
 import { click, eventually, shows, texts } from "./pages.ts";
@@ -144,7 +143,7 @@ describeConsole("live and permissions", (stage) => {
     const page = await stage.open("live?view=locks", high(420));
     await rows(page).toMatchObject([["scheduler election", containing("node-1"), containing("node-2")]]);
 
-    const locker = spawn(hasEtcdctl ? "etcdctl" : quorate, ["lock", `--endpoints=${cluster.endpoints}`, "jobs/backup"]);
+    const locker = spawn("etcdctl", ["lock", `--endpoints=${cluster.endpoints}`, "jobs/backup"]);
     onTestFinished(() => void locker.kill("SIGKILL"));
     const lease = /[0-9a-f]+$/m.exec(String(await once(locker.stdout, "data")))?.[0] ?? "none";
     // All keys of jobs/backup are also under the name jobs, so clients of that lock wait for them.

@@ -14,9 +14,8 @@ const PASSWORD = "pw";
 
 /** Runs the tests with Quorate, and again with a real etcd. */
 export function describePrograms(name: string, tests: (binary: string) => void): void {
-  if (etcdBinary === undefined) console.warn(`SKIPPED: without etcd on PATH, "${name}" runs only with Quorate`);
   describe(`${name}, with Quorate`, () => tests(quorate));
-  describe.skipIf(etcdBinary === undefined)(`${name}, with etcd`, () => tests(etcdBinary ?? ""));
+  describe(`${name}, with etcd`, () => tests(etcdBinary));
 }
 
 /** Gives each user the password "pw" and a role of the same name. */

@@ -2,16 +2,10 @@ import { setTimeout as sleep } from "node:timers/promises";
 import { afterAll, beforeAll, describe, expect, test } from "vitest";
 import { rpcs } from "../../proto/generated/services.ts";
 import { root } from "../support/cluster.ts";
-import { hasEtcdctl, run } from "../support/etcdctl.ts";
+import { run } from "../support/etcdctl.ts";
 import { type Acknowledged, Load, readAll } from "../support/load.ts";
 import { blockOf, typeSession } from "../support/readme-session.ts";
-import {
-  type ComposeCluster,
-  type ContainerMember,
-  createComposeCluster,
-  hasEngine,
-  until,
-} from "./compose-cluster.ts";
+import { type ComposeCluster, type ContainerMember, createComposeCluster, until } from "./compose-cluster.ts";
 import { LeaseKeeper, Reader, RefusedWriter, Watcher } from "./witnesses.ts";
 
 /** Renewed all the time. Longer than the time for which all members are down. */
@@ -26,9 +20,7 @@ const SHORT_LEASE_END_LIMIT_S = SHORT_TTL_S + 15;
 const FAILOVER_LIMIT_S = 3;
 const WRITE_TIMEOUT_MS = 5_000;
 
-if (!hasEngine) console.warn("SKIPPED: no Docker engine with compose answers; npm run test:docker says more");
-
-describe.skipIf(!hasEngine)("the cluster of docker-compose.yml", () => {
+describe("the cluster of docker-compose.yml", () => {
   let cluster: ComposeCluster;
   let load: Load;
   let reader: Reader;
@@ -82,7 +74,6 @@ describe.skipIf(!hasEngine)("the cluster of docker-compose.yml", () => {
   });
 
   test("the session of the README at the three endpoints", async () => {
-    expect(hasEtcdctl, "etcdctl is not on PATH").toBe(true);
     const [first, second, third] = cluster.members.map(({ clientPort }) => clientPort) as [number, number, number];
     await typeSession([first, second, third]);
   }, 300_000);

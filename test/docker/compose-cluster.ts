@@ -1,4 +1,3 @@
-import { spawnSync } from "node:child_process";
 import {
   type ContainerRuntimeClient,
   DockerComposeEnvironment,
@@ -11,12 +10,6 @@ import { root } from "../support/cluster.ts";
 import { run } from "../support/etcdctl.ts";
 import { freePorts } from "../support/ports.ts";
 import { until as poll } from "../support/until.ts";
-
-const works = (...args: string[]): boolean => spawnSync("docker", args, { stdio: "ignore" }).status === 0;
-
-/** Whether containers can run here. `npm run test:docker` reports what is missing. */
-export const hasEngine = works("info") && works("compose", "version");
-if (!hasEngine && process.env.QUORATE_DOCKER === "required") throw new Error("the Docker engine is gone");
 
 const NAMES = ["quorate1", "quorate2", "quorate3"] as const;
 const PROJECT_LABEL = "com.docker.compose.project";

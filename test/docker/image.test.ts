@@ -5,7 +5,7 @@ import { afterAll, beforeAll, describe, expect, test } from "vitest";
 import { QuorateContainer } from "../../src/embed/container.ts";
 import { root } from "../support/cluster.ts";
 import { run } from "../support/etcdctl.ts";
-import { BASE, BUILD_MS, type ComposeCluster, createComposeCluster, hasEngine, until } from "./compose-cluster.ts";
+import { BASE, BUILD_MS, type ComposeCluster, createComposeCluster, until } from "./compose-cluster.ts";
 
 const MIB = 1024 ** 2;
 
@@ -16,7 +16,7 @@ async function docker(...words: string[]): Promise<string> {
   return result.stdout.trim();
 }
 
-describe.skipIf(!hasEngine)("the image", { concurrent: true }, () => {
+describe("the image", { concurrent: true }, () => {
   let cluster: ComposeCluster;
   let image: string;
   let directory: string;

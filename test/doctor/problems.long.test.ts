@@ -57,7 +57,7 @@ async function whileWriting<T>(
   return await work().finally(() => (isOver = true));
 }
 
-const programs = Object.entries({ Quorate: quorate, ...(etcdBinary && { etcd: etcdBinary }) });
+const programs = Object.entries({ Quorate: quorate, etcd: etcdBinary });
 
 describe.for(programs)("with %s", LIMIT, ([, binary]) => {
   const isEtcd = binary !== quorate;
@@ -343,8 +343,8 @@ describe("only with Quorate", LIMIT, () => {
     await finds("different-versions", (await start(context, cluster)).endpoints);
   });
 
-  test.skipIf(etcdBinary === undefined)("members of both programs", async (context) => {
-    const cluster = await start(context, await createCluster(3, [], [etcdBinary ?? "", quorate]));
+  test("members of both programs", async (context) => {
+    const cluster = await start(context, await createCluster(3, [], [etcdBinary, quorate]));
     expect((await finds("mixed-programs", cluster.endpoints)).meaning).toMatch(
       /^etcd 3\S+: m1 and m3\. Quorate \S+: m2\.$/,
     );

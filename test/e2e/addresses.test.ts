@@ -1,6 +1,6 @@
 import { request } from "node:http";
 import { describe, expect, test } from "vitest";
-import { etcdctl, hasEtcdctl } from "../support/etcdctl.ts";
+import { etcdctl } from "../support/etcdctl.ts";
 import { startForTest } from "../support/fixtures.ts";
 import { freePort, freePorts } from "../support/ports.ts";
 import { joining, patiently } from "../support/reconfigure.ts";
@@ -18,7 +18,7 @@ function statusOf(place: { readonly port: number } | { readonly socketPath: stri
   });
 }
 
-describe.skipIf(!hasEtcdctl)("the addresses of a member", () => {
+describe("the addresses of a member", () => {
   test("HTTP with addresses of its own leaves only gRPC at the others", async () => {
     const http = await freePort();
     const member = (await startForTest(1, [`--listen-client-http-urls=http://127.0.0.1:${http}`])).member(0);

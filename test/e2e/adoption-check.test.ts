@@ -3,13 +3,13 @@ import { readFile, writeFile } from "node:fs/promises";
 import { describe, expect, test } from "vitest";
 import { differingMembers } from "../../src/cli/cluster-hashes.ts";
 import { quorate } from "../support/cluster.ts";
-import { etcdBinary, etcdctl, lacksEtcd, run } from "../support/etcdctl.ts";
+import { etcdBinary, etcdctl, run } from "../support/etcdctl.ts";
 import { startForTest } from "../support/fixtures.ts";
 import { databaseOf, digestOf } from "./data-moves.ts";
 
 const VALUE = "a value that is only once in the file";
 
-describe.skipIf(lacksEtcd())("quorate adopt --check", () => {
+describe("quorate adopt --check", () => {
   test("names what would be adopted, and the member whose data differs", async () => {
     const three = await startForTest(3, [], etcdBinary);
     await etcdctl(three.endpoints, "put", "key", VALUE);

@@ -5,7 +5,7 @@ import { join } from "node:path";
 import { describe, expect, test, vi } from "vitest";
 import { expectSameKeys } from "../support/agreement.ts";
 import { type Cluster, type MemberProcess, quorate } from "../support/cluster.ts";
-import { etcdBinary, etcdctl, lacksEtcd } from "../support/etcdctl.ts";
+import { etcdBinary, etcdctl } from "../support/etcdctl.ts";
 import { createForTest, startForTest } from "../support/fixtures.ts";
 import { addMember, idOf, NOT_STRICT, patiently, removeMember } from "../support/reconfigure.ts";
 
@@ -17,7 +17,7 @@ const adopting = (cluster: Cluster, etcd: MemberProcess): MemberProcess =>
 const membersAt = async ({ endpoint }: MemberProcess): Promise<string[]> =>
   (await etcdctl([endpoint], "member", "list")).trim().split("\n").sort();
 
-describe.skipIf(lacksEtcd())("--adopt-etcd", () => {
+describe("--adopt-etcd", () => {
   test("knows the members after a promotion and a removal, if etcd was killed and had a --wal-dir", async () => {
     const cluster = await createForTest(
       1,
@@ -30,7 +30,7 @@ describe.skipIf(lacksEtcd())("--adopt-etcd", () => {
     );
     first.start();
     await cluster.ready();
-    const binary = etcdBinary as string;
+    const binary = etcdBinary;
     const learner = await addMember(cluster, "learner", { learner: true, binary });
     await cluster.ready([learner]);
     await patiently([first.endpoint], "member", "promote", await idOf(cluster, learner));

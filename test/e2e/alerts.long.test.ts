@@ -8,9 +8,7 @@ import { patient, run } from "../support/etcdctl.ts";
 import { hangDisk, MAY_HANG } from "../support/hanging-disk.ts";
 import { until } from "../support/until.ts";
 import { alertQueries, alertsFile, dashboardQueries } from "./monitoring.ts";
-import { hasPrometheus, Prometheus } from "./prometheus.ts";
-
-if (!hasPrometheus) console.warn("SKIPPED: prometheus is not on PATH, so no alert fires");
+import { Prometheus } from "./prometheus.ts";
 
 /** These have no series while all is well. */
 const EMPTY = ["Failed calls by status"];
@@ -19,7 +17,7 @@ const EMPTY = ["Failed calls by status"];
 const CAUSED = /MemberDown|MemberUnreachable|NoMajority|NoLeader|Alarm|StoreAlmostFull/;
 
 /** In this order: each test leaves the cluster as the next one needs it. */
-describe.skipIf(!hasPrometheus)("Prometheus with the project's own rules", () => {
+describe("Prometheus with the project's own rules", () => {
   let cluster: Cluster;
   let prometheus: Prometheus;
   const fires = (...names: string[]): Promise<void> =>
@@ -94,7 +92,7 @@ describe.skipIf(!hasPrometheus)("Prometheus with the project's own rules", () =>
   });
 });
 
-test.skipIf(!hasPrometheus)("a learner does not count for the majority, whether it is up or down", async () => {
+test("a learner does not count for the majority, whether it is up or down", async () => {
   const directory = await mkdtemp(join(tmpdir(), "quorate-alerts-"));
   onTestFinished(() => rm(directory, { recursive: true }));
   const series = (name: string, instance: string, values: string) => ({

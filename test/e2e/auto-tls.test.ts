@@ -3,7 +3,7 @@ import { readFileSync } from "node:fs";
 import { join } from "node:path";
 import { describe, expect, test } from "vitest";
 import { type MemberProcess, type Place, quorate } from "../support/cluster.ts";
-import { etcdBinary, hasEtcdctl, run } from "../support/etcdctl.ts";
+import { etcdBinary, run } from "../support/etcdctl.ts";
 import { createForTest } from "../support/fixtures.ts";
 import { httpsFlags, initialWithHttps } from "../support/secure-cluster.ts";
 
@@ -30,7 +30,7 @@ const certificateOf = (member: MemberProcess): string => join(member.dataDir, "f
 const etcdctl = ({ clientPort }: MemberProcess, ...words: string[]) =>
   run("etcdctl", [`--endpoints=https://127.0.0.1:${clientPort}`, ...words], { env: { ETCDCTL_API: "3" } });
 
-describe.skipIf(!hasEtcdctl)("members that create their certificates", () => {
+describe("members that create their certificates", () => {
   test("serve clients that trust the certificate, which a restart keeps", { timeout: TIMEOUT_MS }, async () => {
     const [member] = (await start([quorate])) as [MemberProcess];
     const trusted = `--cacert=${certificateOf(member)}`;
@@ -46,8 +46,8 @@ describe.skipIf(!hasEtcdctl)("members that create their certificates", () => {
     expect(member.log).not.toContain("automatically generate certificates");
   });
 
-  test.skipIf(etcdBinary === undefined)("form a cluster with etcd", { timeout: TIMEOUT_MS }, async () => {
-    const members = await start([quorate, etcdBinary as string, quorate]);
+  test("form a cluster with etcd", { timeout: TIMEOUT_MS }, async () => {
+    const members = await start([quorate, etcdBinary, quorate]);
     for (const member of members) {
       const shown = [`--cacert=${certificateOf(member)}`, "--command-timeout=60s"];
       expect((await etcdctl(member, ...shown, "put", member.name, "v")).stdout).toBe("OK\n");

@@ -9,7 +9,7 @@ import { etcdBinary, run } from "../support/etcdctl.ts";
 import { metricsOf, sumOf } from "../support/metrics.ts";
 import { freePort, freePorts } from "../support/ports.ts";
 
-const programs = Object.entries({ quorate, etcd: etcdBinary }).filter(([, binary]) => binary !== undefined);
+const programs = Object.entries({ quorate, etcd: etcdBinary });
 
 describe.each(programs)("quorate backup of %s", (program, binary) => {
   let cluster: Cluster;

@@ -6,7 +6,7 @@ import { AlarmRequestAlarmAction as Action, AlarmType } from "../../proto/genera
 import { rpcs } from "../../proto/generated/services.ts";
 import type { ApiClient } from "../support/client.ts";
 import { type Cluster, type MemberProcess, quorate, startAll, startCluster } from "../support/cluster.ts";
-import { etcdBinary, etcdctl, lacksEtcd, run } from "../support/etcdctl.ts";
+import { etcdBinary, etcdctl, run } from "../support/etcdctl.ts";
 import { createForTest, startForTest } from "../support/fixtures.ts";
 import { Load } from "../support/load.ts";
 import { addMember, NOT_STRICT } from "../support/reconfigure.ts";
@@ -28,7 +28,7 @@ import {
 /** Starts the members, and returns a client of the first. */
 const serving = async (cluster: Cluster): Promise<ApiClient> => (await startAll(cluster)).client();
 
-describe.skipIf(lacksEtcd())("from Quorate to etcd", () => {
+describe("from Quorate to etcd", () => {
   test("N-6, N-7, N-9: snapshot save, snapshot status, snapshot restore: etcd has every key, every lease and the same hash", async () => {
     const cluster = await startForTest(3);
     const client = cluster.client();
@@ -82,7 +82,7 @@ describe.skipIf(lacksEtcd())("from Quorate to etcd", () => {
   });
 });
 
-describe.skipIf(lacksEtcd())("from etcd to Quorate: snapshot save, quorate restore", () => {
+describe("from etcd to Quorate: snapshot save, quorate restore", () => {
   let from: Cluster;
   let client: ApiClient;
   let known: Awaited<ReturnType<typeof contentOf>>;
@@ -182,7 +182,7 @@ describe.skipIf(lacksEtcd())("from etcd to Quorate: snapshot save, quorate resto
   });
 });
 
-describe.skipIf(lacksEtcd())("from etcd to Quorate: quorate import", () => {
+describe("from etcd to Quorate: quorate import", () => {
   test("an etcd that was killed under load, three times: every acknowledged put, and the same hash", async () => {
     const from = await startForTest(1, ["--snapshot-count=300"], etcdBinary);
     const member = from.member(0);

@@ -42,7 +42,7 @@ import { memberJson } from "../../storage/stored-json.ts";
 import { rowsOf } from "../support/bolt-files.ts";
 import type { ApiClient } from "../support/client.ts";
 import { type Cluster, createCluster, type MemberProcess, startCluster } from "../support/cluster.ts";
-import { etcdBinary, etcdctl, lacksEtcd, run } from "../support/etcdctl.ts";
+import { etcdBinary, etcdctl, run } from "../support/etcdctl.ts";
 import { createMemoryBackend } from "../support/memory-backend.ts";
 import { createRandom, type Random } from "../support/random.ts";
 import { ALL_KEYS, compactAll, outcomeOf, PATIENCE } from "../support/requests.ts";
@@ -130,7 +130,7 @@ async function inParallel<T>(items: readonly T[], work: (item: T) => Promise<unk
 /** Names that are so long that a page holds only a few, which makes the trees deep. */
 const longName = (prefix: string, i: number): string => `${prefix}${String(i).padStart(5, "0")}`.padEnd(900, "-");
 
-describe.skipIf(lacksEtcd())("Quorate's file", () => {
+describe("Quorate's file", () => {
   const random = createRandom(31);
   const backend = createMemoryBackend();
   const leases = Array.from({ length: 2_000 }, (_, i) => BigInt(i * 7_919 + 1) << 20n);
@@ -298,7 +298,7 @@ describe.skipIf(lacksEtcd())("Quorate's file", () => {
   });
 });
 
-describe.skipIf(lacksEtcd())("etcd's file", () => {
+describe("etcd's file", () => {
   const random = createRandom(32);
   let cluster: Cluster;
   let member: MemberProcess;

@@ -3,7 +3,7 @@ import { basename } from "node:path";
 import { afterEach, describe, expect, test } from "vitest";
 import { expectAcknowledged, expectSameKeys } from "../support/agreement.ts";
 import { type Cluster, type MemberProcess, memberAt, quorate, startCluster } from "../support/cluster.ts";
-import { hasEtcdctl, run } from "../support/etcdctl.ts";
+import { run } from "../support/etcdctl.ts";
 import { Load, readAll } from "../support/load.ts";
 import { addMember, NOT_STRICT, SHORT_LOG } from "../support/reconfigure.ts";
 import { changeLargest, filesIn, flipped, stateOf } from "./damage.ts";
@@ -17,7 +17,7 @@ async function inspect(members: readonly MemberProcess[], ...flags: string[]) {
 }
 
 describe("a lost quorum", () => {
-  test.skipIf(!hasEtcdctl).each([
+  test.each([
     ["a whole log", [NOT_STRICT]],
     ["a log that was cut", [NOT_STRICT, ...SHORT_LOG]],
   ])(

@@ -3,16 +3,15 @@ import { rpcs } from "../../proto/generated/services.ts";
 import { DnsServer } from "../datadir/discovery/dns-server.ts";
 import { CertificateFiles, createAuthority } from "../support/certificates.ts";
 import { type Cluster, type MemberProcess, type Place, quorate, startAll } from "../support/cluster.ts";
-import { etcdBinary, etcdVersion, lacksEtcd } from "../support/etcdctl.ts";
+import { etcdBinary, etcdVersion } from "../support/etcdctl.ts";
 import { createForTest, forTest, startForTest } from "../support/fixtures.ts";
 import { patiently } from "../support/reconfigure.ts";
 import { enableAuth } from "../support/requests.ts";
 import { Certificates, createSecureCluster } from "../support/secure-cluster.ts";
 
-/** etcd can use a registry since version 3.6. */
+/** etcd can use a registry since version 3.6. `npm run test:all` repeats this file with such a version. */
 const mayRegister = etcdVersion !== undefined && !/^3\.[0-5]\./.test(etcdVersion);
-const thirdBinary = (mayRegister && etcdBinary) || quorate;
-if (!mayRegister) console.warn("SKIPPED: no etcd 3.6 or newer that could register beside members of Quorate");
+const thirdBinary = mayRegister ? etcdBinary : quorate;
 
 /** Members without --initial-cluster, not started. */
 const scattered = (
@@ -41,7 +40,7 @@ describe.each([
   ["Quorate", quorate],
   ["etcd", etcdBinary],
 ])("with a registry on %s", (_, binary) => {
-  test.skipIf(binary === undefined)("three members form a cluster, and later start without it", async () => {
+  test("three members form a cluster, and later start without it", async () => {
     const registry = await startForTest(1, [], binary);
     await setSize(registry, 3);
     const cluster = await scattered([quorate, quorate, thirdBinary], () => registryFlags(registry));
@@ -99,7 +98,7 @@ async function openDnsServer(): Promise<DnsServer> {
 const recordsOf = (members: readonly MemberProcess[]) =>
   members.map(({ peerPort }) => ({ target: "localhost", port: peerPort }));
 
-test.skipIf(lacksEtcd())("SRV records also lead to members of etcd, and to a running cluster", async () => {
+test("SRV records also lead to members of etcd, and to a running cluster", async () => {
   const server = await openDnsServer();
   const publish = (...members: MemberProcess[]) => server.set("_etcd-server._tcp.example.test", recordsOf(members));
   const flagsOf = ({ name, peer }: Place, all: readonly Place[]): string[] => {
@@ -110,7 +109,7 @@ test.skipIf(lacksEtcd())("SRV records also lead to members of etcd, and to a run
       ...(name === "m3" ? ["--initial-cluster-state=existing"] : []),
     ];
   };
-  const binaries = [etcdBinary as string, quorate, quorate];
+  const binaries = [etcdBinary, quorate, quorate];
   const cluster = await createForTest(3, flagsOf, binaries, { NODE_OPTIONS: optionsFor(server) });
   const [etcd, founder, joiner] = cluster.members as [MemberProcess, MemberProcess, MemberProcess];
   publish(etcd, founder);

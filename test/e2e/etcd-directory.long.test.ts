@@ -8,7 +8,7 @@ import { openLevelBackend } from "../../storage/store/level-backend.ts";
 import { openWal } from "../../storage/wal/wal-log.ts";
 import type { ApiClient } from "../support/client.ts";
 import { type Cluster, quorate } from "../support/cluster.ts";
-import { etcdBinary, etcdctl, lacksEtcd, run } from "../support/etcdctl.ts";
+import { etcdBinary, etcdctl, run } from "../support/etcdctl.ts";
 import { startForTest } from "../support/fixtures.ts";
 import { addUsers, contentOf, digestOf, expectChecked, load, restoreFlags, succeed, usersOf } from "./data-moves.ts";
 
@@ -50,7 +50,7 @@ async function letQuorateContinue(dataDir: string): Promise<void> {
   await replay.wal.close();
 }
 
-describe.skipIf(lacksEtcd())("the data directory of an etcd", () => {
+describe("the data directory of an etcd", () => {
   test.each([
     ["that was stopped", "SIGTERM", false],
     ["that was killed", "SIGKILL", false],

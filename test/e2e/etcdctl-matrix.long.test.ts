@@ -3,7 +3,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { afterAll, beforeAll, describe, expect, onTestFinished, test } from "vitest";
 import { quorate, startCluster } from "../support/cluster.ts";
-import { EtcdctlSession, etcdBinary, etcdctl, etcdVersion, hasEtcdctl, run } from "../support/etcdctl.ts";
+import { EtcdctlSession, etcdBinary, etcdctl, etcdVersion, run } from "../support/etcdctl.ts";
 import { until } from "../support/until.ts";
 import { checkSection, table } from "./compatibility.ts";
 import { auth, users } from "./etcdctl/auth-cases.ts";
@@ -26,9 +26,6 @@ const subcommands = groups.flatMap((group) => Object.entries(group));
 
 /** The other subcommands have no table, so only their first case runs in that format. */
 const WITH_TABLE = ["member list", "endpoint hashkv", "endpoint health", "endpoint status"];
-
-const canCompare = hasEtcdctl && etcdBinary !== undefined;
-if (!canCompare) console.warn("SKIPPED: without etcdctl and etcd on PATH the matrix of etcdctl is not made");
 
 /** Node takes longer to start than etcdctl, and some subcommands are called sixty times. */
 const PROCESSES_MS = 600_000;
@@ -73,7 +70,7 @@ function comparable(answers: readonly Answer[], theirs: readonly Answer[]): read
   });
 }
 
-describe.skipIf(!canCompare)("every subcommand of etcdctl", () => {
+describe("every subcommand of etcdctl", () => {
   let site: Site;
   const theirs = new Map<string, Answers>();
   const rows = new Map<string, string[]>(subcommands.map(([name, cases]) => [name, [name, String(cases.length)]]));

@@ -160,27 +160,26 @@ describe.runIf(process.platform === "linux")("the program", () => {
     const program = installations.executable(newFolder());
     return spawnSync("unshare", ["-rm", "sh", "-ec", `${mounts}; ${own}; ${script}`, program], { encoding: "utf8" });
   }
-  const canMount = spawnSync("unshare", ["-rm", "mount", "-t", "tmpfs", "none", "/srv"]).status === 0;
 
-  test.runIf(canMount)("without a place for its native modules, the executable says where it has tried", () => {
+  test("without a place for its native modules, the executable says where it has tried", () => {
     const { status, stdout, stderr } = withoutExec("/mnt/quorate --version; /mnt/quorate --data-dir /tmp/data");
     expect(stdout).toContain("Quorate Version");
     expect(stderr).toMatch(/\/tmp: mounted with noexec\n.*\/dev\/shm: mounted with noexec\nSet TMPDIR/);
     expect(status).toBe(1);
   });
 
-  test.runIf(canMount)("it says the same if the data directory is named in a pipe, which it must not use up", () => {
+  test("it says the same if the data directory is named in a pipe, which it must not use up", () => {
     const { stderr } = withoutExec("echo 'data-dir: /srv/a' | /mnt/quorate --config-file /dev/stdin");
     expect(stderr).toContain("Set TMPDIR");
   });
 
-  test.runIf(canMount)("it unpacks them in the data directory if no other allows it, and leaves nothing there", () => {
+  test("it unpacks them in the data directory if no other allows it, and leaves nothing there", () => {
     const { stdout, stderr } = withoutExec("/mnt/quorate restore none.db --data-dir /srv/a/b || ls -A /srv");
     expect(stderr).toContain("none.db");
     expect(stdout).toBe("");
   });
 
-  test.runIf(canMount)("without /proc, a member has metrics", async () => {
+  test("without /proc, a member has metrics", async () => {
     const program = join(newFolder(), "quorate");
     const script = `mount -t tmpfs none /proc && exec ${join(built, "quorate")} "$@"`;
     writeFileSync(program, `#!/bin/sh\nexec unshare -rm sh -c '${script}' sh "$@"\n`, { mode: 0o755 });
@@ -188,7 +187,7 @@ describe.runIf(process.platform === "linux")("the program", () => {
     expect(await (await fetch(`http://${cluster.member(0).endpoint}/metrics`)).text()).toContain("quorate_build_info");
   });
 
-  test.runIf(canMount)("the build needs no network", () => {
+  test("the build needs no network", () => {
     const folder = newFolder();
     cpSync(join(root, "dist", "program"), folder, { recursive: true });
     const script = `import("./scripts/build/code-cache.mjs").then((cache) => cache.writeCodeCache(process.argv[1]))`;

@@ -31,7 +31,7 @@ describe("the JSON gateway", () => {
   });
   afterAll(() => cluster?.destroy());
 
-  test.skipIf(etcdBinary === undefined)("answers every route like that of a real etcd", async () => {
+  test("answers every route like that of a real etcd", async () => {
     const [own, etcd] = [await startForTest(1), await startForTest(1, [], etcdBinary)];
     const [ours, theirs] = [own, etcd].map((each) => new GatewaySession(each.member(0).endpoint));
     for (const request of gatewayRequests) {

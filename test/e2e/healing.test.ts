@@ -92,8 +92,8 @@ test("a store that differs and may have the only copy of a change is not replace
   expect(await readdir(member.dataDir)).toEqual(["member"]);
 });
 
-test.skipIf(etcdBinary === undefined)("a member heals under a leader that is an etcd, but not from one", async () => {
-  cluster = await startCluster(3, [], [etcdBinary as string, quorate, quorate]);
+test("a member heals under a leader that is an etcd, but not from one", async () => {
+  cluster = await startCluster(3, [], [etcdBinary, quorate, quorate]);
   const [etcd, donor, member] = cluster.members as [MemberProcess, MemberProcess, MemberProcess];
   await cluster.client(etcd).put("key", "value");
   await Promise.all([donor.kill(), member.kill()]);

@@ -121,18 +121,15 @@ test("members that have lost the id learn it again, and a cluster without one ge
   expect(await claimsOf(cluster.members)).not.toBe(id);
 });
 
-test.skipIf(etcdBinary === undefined)(
-  "an etcd applies the entry with the id, and learns the id when it is adopted",
-  async () => {
-    const cluster = await createForTest(3, [], [etcdBinary as string, quorate, quorate]);
-    const etcd = cluster.member(0);
-    await cluster.start(cluster.others(etcd));
-    const id = await claimsOf(cluster.others(etcd));
-    expect(id).toMatch(ID);
-    await cluster.start([etcd]);
-    await cluster.client(etcd).put("key", "1");
-    await stop([etcd]);
-    await cluster.start([cluster.replace(etcd, etcd.variant(["--adopt-etcd"], quorate))]);
-    expect(await claimsOf(cluster.members)).toBe(id);
-  },
-);
+test("an etcd applies the entry with the id, and learns the id when it is adopted", async () => {
+  const cluster = await createForTest(3, [], [etcdBinary, quorate, quorate]);
+  const etcd = cluster.member(0);
+  await cluster.start(cluster.others(etcd));
+  const id = await claimsOf(cluster.others(etcd));
+  expect(id).toMatch(ID);
+  await cluster.start([etcd]);
+  await cluster.client(etcd).put("key", "1");
+  await stop([etcd]);
+  await cluster.start([cluster.replace(etcd, etcd.variant(["--adopt-etcd"], quorate))]);
+  expect(await claimsOf(cluster.members)).toBe(id);
+});

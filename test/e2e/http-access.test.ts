@@ -71,7 +71,7 @@ describe("--host-whitelist and --cors", () => {
     expect(lines, "not each of them is logged").toBeLessThan(REQUESTS.filter((request) => request[3] === 421).length);
   });
 
-  test.skipIf(etcdBinary === undefined)("a real etcd answers the same", async () => {
+  test("a real etcd answers the same", async () => {
     const etcd = await startForTest(1, FLAGS, etcdBinary);
     for (const [method, path, headers] of REQUESTS) {
       const [ours, theirs] = [await send(cluster, method, path, headers), await send(etcd, method, path, headers)];

@@ -1,11 +1,7 @@
-import { spawnSync } from "node:child_process";
 import { afterAll, beforeAll, expect, onTestFinished, test } from "vitest";
 import { typed } from "../cli/terminal.ts";
 import { type Cluster, quorate, startCluster } from "../support/cluster.ts";
 import { CommandSession, patient, run } from "../support/etcdctl.ts";
-
-const hasJq = spawnSync("jq", ["--version"]).status === 0;
-if (!hasJq) console.warn("SKIPPED: jq is not on PATH, so no id of a lease passes through it");
 
 let cluster: Cluster;
 beforeAll(async () => {
@@ -23,7 +19,7 @@ async function grant(id: bigint): Promise<void> {
   expect((await fetch(url, { method: "POST", body: `{"ID":"${id}","TTL":600}` })).status).toBe(200);
 }
 
-test.skipIf(!hasJq)("the id that jq takes from the JSON works in put, txn and keep-alive", async () => {
+test("the id that jq takes from the JSON works in put, txn and keep-alive", async () => {
   const { stdout, stderr } = await shell(`
     ID=$(etcdctl lease grant 600 --output=json | jq -r .ID)
     echo $ID

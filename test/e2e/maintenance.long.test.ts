@@ -6,7 +6,7 @@ import { AlarmRequestAlarmAction, AlarmType } from "../../proto/generated/etcdse
 import { rpcs } from "../../proto/generated/services.ts";
 import type { ApiClient } from "../support/client.ts";
 import { type Cluster, type MemberProcess, quorate, startCluster } from "../support/cluster.ts";
-import { etcdctl, hasEtcdctl, run, tryEtcdctl } from "../support/etcdctl.ts";
+import { etcdctl, run, tryEtcdctl } from "../support/etcdctl.ts";
 import { addMember } from "../support/reconfigure.ts";
 import { compactAll, deleteOp, memberIdOf, outcomeOf } from "../support/requests.ts";
 import { until } from "../support/until.ts";
@@ -113,37 +113,34 @@ describe("N-11, N-12: a reached quota", () => {
     expect((await client.status()).errors).toEqual([]);
   });
 
-  test.skipIf(!hasEtcdctl)(
-    "a learner that replays five times its quota while clients write raises no alarm",
-    async () => {
-      cluster = await startCluster(1, SMALL);
-      const client = cluster.client();
-      const overwrite = async (): Promise<void> => {
-        // Two versions of these keys fit into the quota.
-        for (let key = 0; key < 6; key++) await client.put(`key/${key}`, "", { value: randomBytes(750_000) });
-      };
-      // A new member would get a snapshot instead of the log.
-      const learner = await addMember(cluster, "learner", { learner: true, extraFlags: SMALL });
-      await cluster.ready();
-      await learner.kill("SIGTERM");
-      for (let round = 0; round < 19; round++) {
-        await overwrite();
-        await compactAll(client, false);
-      }
-      learner.start();
-      await cluster.ready();
+  test("a learner that replays five times its quota while clients write raises no alarm", async () => {
+    cluster = await startCluster(1, SMALL);
+    const client = cluster.client();
+    const overwrite = async (): Promise<void> => {
+      // Two versions of these keys fit into the quota.
+      for (let key = 0; key < 6; key++) await client.put(`key/${key}`, "", { value: randomBytes(750_000) });
+    };
+    // A new member would get a snapshot instead of the log.
+    const learner = await addMember(cluster, "learner", { learner: true, extraFlags: SMALL });
+    await cluster.ready();
+    await learner.kill("SIGTERM");
+    for (let round = 0; round < 19; round++) {
       await overwrite();
       await compactAll(client, false);
-      await until("the learner is small again", async () => {
-        await client.put("small", "x");
-        return (await cluster.client(learner).status()).dbSizeInUse < QUOTA / 2;
-      });
-      expect(learner.log).not.toContain("applied snapshot");
-      for (const { log } of cluster.members) expect(log).not.toContain("raising the alarm");
-    },
-  );
+    }
+    learner.start();
+    await cluster.ready();
+    await overwrite();
+    await compactAll(client, false);
+    await until("the learner is small again", async () => {
+      await client.put("small", "x");
+      return (await cluster.client(learner).status()).dbSizeInUse < QUOTA / 2;
+    });
+    expect(learner.log).not.toContain("applied snapshot");
+    for (const { log } of cluster.members) expect(log).not.toContain("raising the alarm");
+  });
 
-  test.skipIf(!hasEtcdctl)("the alarm of a full member ends with its removal", async () => {
+  test("the alarm of a full member ends with its removal", async () => {
     cluster = await startCluster(1);
     const client = cluster.client();
     const learner = await addMember(cluster, "learner", { learner: true, extraFlags: SMALL });
@@ -155,27 +152,24 @@ describe("N-11, N-12: a reached quota", () => {
     await until("a put is served again", async () => (await outcomeOf(client.put("small", "x"))) === "OK");
   });
 
-  test.skipIf(!hasEtcdctl)(
-    "compaction, defrag and alarm disarm with etcdctl, as in etcd's maintenance guide",
-    async () => {
-      cluster = await startCluster(3, SMALL);
-      const all = cluster.endpoints;
-      expect((await fill(cluster.client(), 128 << 10)).error).toEqual(NO_SPACE);
-      expect(await etcdctl(all, "alarm", "list")).toMatch(/^(memberID:\d+ alarm:NOSPACE \n){1,3}$/);
-      expect((await tryEtcdctl(all, "put", "a", "1")).stderr).toContain("database space exceeded");
-      await etcdctl(all, "del", "--prefix", "fill/");
-      const status = JSON.parse(await etcdctl(all, "endpoint", "status", "--write-out=json")) as {
-        Status: { header: { revision: number } };
-      }[];
-      await etcdctl(all, "compaction", String(status[0]?.Status.header.revision));
-      expect(await etcdctl(all, "defrag")).toMatch(/^(Finished defragmenting etcd member\[[\d.:]+\].*\n){3}$/);
-      expect(await isSmall()).toBe(true);
-      // Members may have cleared their alarms already.
-      expect(await etcdctl(all, "alarm", "disarm")).toMatch(/^(memberID:\d+ alarm:NOSPACE \n){0,3}$/);
-      expect(await etcdctl(all, "put", "a", "1")).toBe("OK\n");
-      expect(await etcdctl(all, "alarm", "list")).toBe("");
-    },
-  );
+  test("compaction, defrag and alarm disarm with etcdctl, as in etcd's maintenance guide", async () => {
+    cluster = await startCluster(3, SMALL);
+    const all = cluster.endpoints;
+    expect((await fill(cluster.client(), 128 << 10)).error).toEqual(NO_SPACE);
+    expect(await etcdctl(all, "alarm", "list")).toMatch(/^(memberID:\d+ alarm:NOSPACE \n){1,3}$/);
+    expect((await tryEtcdctl(all, "put", "a", "1")).stderr).toContain("database space exceeded");
+    await etcdctl(all, "del", "--prefix", "fill/");
+    const status = JSON.parse(await etcdctl(all, "endpoint", "status", "--write-out=json")) as {
+      Status: { header: { revision: number } };
+    }[];
+    await etcdctl(all, "compaction", String(status[0]?.Status.header.revision));
+    expect(await etcdctl(all, "defrag")).toMatch(/^(Finished defragmenting etcd member\[[\d.:]+\].*\n){3}$/);
+    expect(await isSmall()).toBe(true);
+    // Members may have cleared their alarms already.
+    expect(await etcdctl(all, "alarm", "disarm")).toMatch(/^(memberID:\d+ alarm:NOSPACE \n){0,3}$/);
+    expect(await etcdctl(all, "put", "a", "1")).toBe("OK\n");
+    expect(await etcdctl(all, "alarm", "list")).toBe("");
+  });
 });
 
 test("N-3: Defragment shrinks this member's store while reads and writes continue", async () => {

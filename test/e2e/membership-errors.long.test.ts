@@ -109,7 +109,7 @@ class Side {
   }
 }
 
-describe.skipIf(etcdBinary === undefined)("the responses are those of etcd", () => {
+describe("the responses are those of etcd", () => {
   let sides: readonly [Side, Side];
   let ports: number[];
 
@@ -117,7 +117,7 @@ describe.skipIf(etcdBinary === undefined)("the responses are those of etcd", () 
     ports = await freePorts(4);
     // One after the other, so that the second cluster does not get the same free ports.
     const ours = await Side.start(quorate);
-    sides = [ours, await Side.start(etcdBinary as string)];
+    sides = [ours, await Side.start(etcdBinary)];
   });
   afterAll(() => Promise.all(sides?.map(({ cluster }) => cluster.destroy()) ?? []));
 

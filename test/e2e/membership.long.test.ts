@@ -3,7 +3,7 @@ import { afterAll, beforeAll, describe, expect, test } from "vitest";
 import { rpcs } from "../../proto/generated/services.ts";
 import { expectAcknowledged, expectSameKeys, reconnecting } from "../support/agreement.ts";
 import { type Cluster, type MemberProcess, startCluster } from "../support/cluster.ts";
-import { etcdctl, hasEtcdctl } from "../support/etcdctl.ts";
+import { etcdctl } from "../support/etcdctl.ts";
 import { startForTest } from "../support/fixtures.ts";
 import { Load, RetriedLoad } from "../support/load.ts";
 import {
@@ -15,8 +15,6 @@ import {
   removeMember,
   SHORT_LOG,
 } from "../support/reconfigure.ts";
-
-if (!hasEtcdctl) console.warn("SKIPPED: no etcdctl on PATH");
 
 async function grow(cluster: Cluster, name: string, extraFlags: readonly string[] = []): Promise<MemberProcess> {
   const member = await addMember(cluster, name, { extraFlags });
@@ -44,7 +42,7 @@ async function checkAgreement(cluster: Cluster): Promise<void> {
   await expectSameKeys(cluster);
 }
 
-describe.skipIf(!hasEtcdctl)("growing and shrinking", () => {
+describe("growing and shrinking", () => {
   let cluster: Cluster;
   let load: RetriedLoad;
 
@@ -96,7 +94,7 @@ describe.skipIf(!hasEtcdctl)("growing and shrinking", () => {
   });
 });
 
-describe.skipIf(!hasEtcdctl)("replacing members", () => {
+describe("replacing members", () => {
   test("every member is replaced under load; the data and the id of a removed one cannot return, its address can", async () => {
     const cluster = await startForTest(3, [NOT_STRICT, ...SHORT_LOG]);
     const load = new RetriedLoad(cluster, 4, "replace");

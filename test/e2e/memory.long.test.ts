@@ -3,7 +3,6 @@ import { AlarmRequestAlarmAction, type RequestOp } from "../../proto/generated/e
 import { rpcs } from "../../proto/generated/services.ts";
 import type { ApiClient, ServiceError } from "../support/client.ts";
 import { quorate } from "../support/cluster.ts";
-import { hasEtcdctl } from "../support/etcdctl.ts";
 import { startForTest } from "../support/fixtures.ts";
 import { addMember } from "../support/reconfigure.ts";
 import { compactAll, outcomeOf, putOp } from "../support/requests.ts";
@@ -74,30 +73,26 @@ describe("keys that would exhaust a member's memory", () => {
   }, 120_000);
 });
 
-test.skipIf(!hasEtcdctl)(
-  "a learner replays more keys than fit into its memory, if they were compacted",
-  async () => {
-    const cluster = await startForTest(1);
-    const client = cluster.client();
-    vi.stubEnv("NODE_OPTIONS", "--max-old-space-size=96");
-    onTestFinished(() => void vi.unstubAllEnvs());
-    // With these pauses, the removal is slower than the replay on any machine.
-    const extraFlags = ["--compaction-batch-limit=100", "--compaction-sleep-interval=50ms"];
-    const learner = await addMember(cluster, "learner", { learner: true, extraFlags });
-    await learner.ready(120_000);
-    // A new member would get a snapshot instead of the log.
-    await learner.kill("SIGTERM");
-    for (let round = 0; round < 10; round++) {
-      for (let i = 0; i < 8; i++) {
-        await client.unary(rpcs.KVTxn, { success: longKeys("a", (round * 8 + i) * 128, 10_000) });
-      }
-      const { header } = await client.unary(rpcs.KVDeleteRange, { key: "a", rangeEnd: "b" });
-      await client.unary(rpcs.KVCompact, { revision: header?.revision ?? 0 });
+test("a learner replays more keys than fit into its memory, if they were compacted", async () => {
+  const cluster = await startForTest(1);
+  const client = cluster.client();
+  vi.stubEnv("NODE_OPTIONS", "--max-old-space-size=96");
+  onTestFinished(() => void vi.unstubAllEnvs());
+  // With these pauses, the removal is slower than the replay on any machine.
+  const extraFlags = ["--compaction-batch-limit=100", "--compaction-sleep-interval=50ms"];
+  const learner = await addMember(cluster, "learner", { learner: true, extraFlags });
+  await learner.ready(120_000);
+  // A new member would get a snapshot instead of the log.
+  await learner.kill("SIGTERM");
+  for (let round = 0; round < 10; round++) {
+    for (let i = 0; i < 8; i++) {
+      await client.unary(rpcs.KVTxn, { success: longKeys("a", (round * 8 + i) * 128, 10_000) });
     }
-    learner.start();
-    await learner.ready(120_000);
-    await client.put("a", "1");
-    expect(learner.log).not.toContain("raising the alarm");
-  },
-  240_000,
-);
+    const { header } = await client.unary(rpcs.KVDeleteRange, { key: "a", rangeEnd: "b" });
+    await client.unary(rpcs.KVCompact, { revision: header?.revision ?? 0 });
+  }
+  learner.start();
+  await learner.ready(120_000);
+  await client.put("a", "1");
+  expect(learner.log).not.toContain("raising the alarm");
+}, 240_000);

@@ -89,7 +89,7 @@ describe("/metrics of three members", () => {
     }
   });
 
-  test.skipIf(etcdBinary === undefined)("has etcd's metrics, except those that the documentation lists", async () => {
+  test("has etcd's metrics, except those that the documentation lists", async () => {
     const real = await startForTest(3, ["--metrics=extensive"], etcdBinary);
     const [ours, theirs] = await Promise.all(
       [cluster, real].map(async (each) => {
@@ -164,7 +164,7 @@ describe("/debug", () => {
     expect(await (await last).json()).toMatchObject({ nodes: expect.any(Array) });
   });
 
-  test.skipIf(etcdBinary === undefined)("/debug/vars has the form of etcd's", async () => {
+  test("/debug/vars has the form of etcd's", async () => {
     const clusters = [await startForTest(1), await startForTest(1, [], etcdBinary)];
     const [ours, theirs] = await Promise.all(
       clusters.map(async (cluster) => {
@@ -280,7 +280,7 @@ describe("--listen-metrics-urls", () => {
 });
 
 describe("compared with a real etcd", () => {
-  test.skipIf(etcdBinary === undefined)("the same requests count the same", async () => {
+  test("the same requests count the same", async () => {
     const [ours, theirs] = [await startForTest(1), await startForTest(1, [], etcdBinary)];
     const counts = await Promise.all([ours, theirs].map((cluster) => countedBy(cluster, () => use(cluster))));
     const [own, etcds] = counts.map((count) => ({

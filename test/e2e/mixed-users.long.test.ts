@@ -3,14 +3,11 @@ import { afterAll, beforeAll, describe, expect, test, vi } from "vitest";
 import { rpcs } from "../../proto/generated/services.ts";
 import type { ServiceError } from "../support/client.ts";
 import { type Cluster, type MemberProcess, startCluster } from "../support/cluster.ts";
-import { etcdBinary, etcdVersion, hasEtcdctl } from "../support/etcdctl.ts";
+import { etcdBinary } from "../support/etcdctl.ts";
 import { addMember, idOf, NOT_STRICT } from "../support/reconfigure.ts";
 import { outcomeOf } from "../support/requests.ts";
 import { until } from "../support/until.ts";
 import { addUsers, expectChecked, usersOf } from "./data-moves.ts";
-
-const isPossible = hasEtcdctl && etcdBinary !== undefined && etcdVersion?.startsWith("3.5.") === true;
-if (!isPossible) console.warn("SKIPPED: a mixed cluster with users needs etcdctl and etcd 3.5 on the PATH");
 
 /** A member that joins gets a snapshot, because the log no longer has its first entries. */
 const SHORT_LOG = ["--snapshot-count=50", "--experimental-snapshot-catchup-entries=5"];
@@ -26,7 +23,7 @@ async function isAccepted(call: Promise<unknown>): Promise<boolean> {
   }
 }
 
-describe.skipIf(!isPossible)("authentication in a cluster of etcd 3.5 and Quorate", () => {
+describe("authentication in a cluster of etcd 3.5 and Quorate", () => {
   let cluster: Cluster;
   let ours: MemberProcess;
 
@@ -71,7 +68,7 @@ describe.skipIf(!isPossible)("authentication in a cluster of etcd 3.5 and Quorat
     vi.stubEnv("ETCDCTL_USER", "root:secret");
     ours = await addMember(cluster, "ours");
     await cluster.ready([ours]);
-    await cluster.ready([await addMember(cluster, "second", { binary: etcdBinary as string })]);
+    await cluster.ready([await addMember(cluster, "second", { binary: etcdBinary })]);
     await loginEverywhere();
   });
   afterAll(() => cluster?.destroy());

@@ -1,10 +1,10 @@
 import { afterAll, beforeAll, describe, expect, test } from "vitest";
 import { type Cluster, type MemberProcess, startCluster } from "../support/cluster.ts";
-import { etcdBinary, etcdctl, lacksEtcd, tryEtcdctl } from "../support/etcdctl.ts";
+import { etcdBinary, etcdctl, tryEtcdctl } from "../support/etcdctl.ts";
 import { freePorts } from "../support/ports.ts";
 import { addMember, patiently, removeMember } from "../support/reconfigure.ts";
 
-describe.skipIf(lacksEtcd())("a member of Quorate in a cluster of a real etcd", () => {
+describe("a member of Quorate in a cluster of a real etcd", () => {
   let cluster: Cluster;
   let etcd: MemberProcess;
 

@@ -1,5 +1,5 @@
 /** A network of its own for one test, so that routes, addresses and the resolver of the machine play no part. */
-import { type ChildProcess, spawn, spawnSync } from "node:child_process";
+import { type ChildProcess, spawn } from "node:child_process";
 import { once } from "node:events";
 import { mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
@@ -14,10 +14,6 @@ const LINK =
   "ip link set lo up; ip link add name near type veth peer name far; ip link set near up; ip link set far up";
 /** Users other than root often have no sbin, where `ip` is. */
 const PATH = `${process.env["PATH"]}:/usr/sbin:/sbin`;
-
-const probe = `${LINK}; ip address add fd00::1/64 dev near; mount --bind /dev/null /etc/resolv.conf; nsenter --version`;
-export const hasNamespaces = spawnSync("unshare", [...UNSHARE, "sh", "-ec", probe], { env: { PATH } }).status === 0;
-if (!hasNamespaces) console.warn("SKIPPED: no network namespace with IPv6; it needs Linux, unshare, nsenter and ip");
 
 /** The servers of namespace-servers.ts listen on 127.0.0.1. */
 export const PROXY = "127.0.0.1:3128";

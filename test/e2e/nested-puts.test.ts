@@ -3,7 +3,7 @@ import { AlarmRequestAlarmAction, AlarmType, TxnRequest } from "../../proto/gene
 import { rpcs } from "../../proto/generated/services.ts";
 import { op } from "../state/harness.ts";
 import { quorate } from "../support/cluster.ts";
-import { etcdBinary, lacksEtcd } from "../support/etcdctl.ts";
+import { etcdBinary } from "../support/etcdctl.ts";
 import { startForTest } from "../support/fixtures.ts";
 
 vi.setConfig({ testTimeout: 120_000 });
@@ -17,12 +17,9 @@ test("a nested put counts for the quota", async () => {
   expect(await client.get("k")).toBeUndefined();
 });
 
-test.skipIf(lacksEtcd())("neither Quorate nor etcd applies a nested put during the alarm NOSPACE", async () => {
+test("neither Quorate nor etcd applies a nested put during the alarm NOSPACE", async () => {
   const neverLeads = ["--election-timeout=50000", "--initial-election-tick-advance=false"];
-  const cluster = await startForTest(2, ({ name }) => (name === "m2" ? neverLeads : []), [
-    quorate,
-    etcdBinary as string,
-  ]);
+  const cluster = await startForTest(2, ({ name }) => (name === "m2" ? neverLeads : []), [quorate, etcdBinary]);
   const [own, etcd] = [cluster.member(0), cluster.member(1)];
   const [atOwn, atEtcd] = [cluster.client(own), cluster.client(etcd)];
   for (const [i, client] of [atOwn, atEtcd].entries()) {

@@ -3,8 +3,8 @@ import { writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { afterEach, describe, expect, test } from "vitest";
 import { quorate } from "../support/cluster.ts";
-import { etcdBinary, lacksEtcd, patient } from "../support/etcdctl.ts";
-import { hasNamespaces, Namespace, type NetworkPlan } from "./namespace.ts";
+import { etcdBinary, patient } from "../support/etcdctl.ts";
+import { Namespace, type NetworkPlan } from "./namespace.ts";
 
 let network: Namespace;
 afterEach(() => network.close());
@@ -31,11 +31,9 @@ async function advertised(): Promise<string[]> {
   return stdout.split(", ").slice(3, 5);
 }
 
-const canRun = hasNamespaces && !lacksEtcd();
-
-describe.skipIf(!canRun).each([
+describe.each([
   ["Quorate", quorate, quorate],
-  ["etcd", etcdBinary as string, "etcdctl"],
+  ["etcd", etcdBinary, "etcdctl"],
 ])("%s", (_, binary, commands) => {
   test("listens on IPv4 and IPv6 at 0.0.0.0", async () => {
     const setup = [IPV4, IPV6, "echo 1 > /proc/sys/net/ipv6/bindv6only"];
@@ -101,7 +99,7 @@ describe.skipIf(!canRun).each([
   });
 });
 
-describe.skipIf(!canRun)("unlike etcd, Quorate", () => {
+describe("unlike etcd, Quorate", () => {
   test("advertises a valid URL on a machine that has a default route only for IPv6", async () => {
     await startIn({ setup: [IPV4, IPV6, "ip route add default via fd00::2"] }, quorate, EVERYWHERE);
     expect(await advertised()).toEqual(["http://[fd00::1]:2390", "http://[fd00::1]:2379"]);

@@ -1,7 +1,7 @@
 import { expect, onTestFinished, test, vi } from "vitest";
 import { expectAcknowledged } from "../support/agreement.ts";
 import type { MemberProcess } from "../support/cluster.ts";
-import { etcdctl, hasEtcdctl } from "../support/etcdctl.ts";
+import { etcdctl } from "../support/etcdctl.ts";
 import { startForTest } from "../support/fixtures.ts";
 import { RetriedLoad } from "../support/load.ts";
 import { idOf } from "../support/reconfigure.ts";
@@ -9,7 +9,7 @@ import { Certificates } from "../support/secure-cluster.ts";
 
 vi.setConfig({ testTimeout: 300_000 });
 
-test.skipIf(!hasEtcdctl)("members change from http to https, as the manual says, and serve all the time", async () => {
+test("members change from http to https, as the manual says, and serve all the time", async () => {
   const { files, path } = new Certificates();
   onTestFinished(() => files.remove());
   const cluster = await startForTest(3);

@@ -3,7 +3,7 @@ import { dirname, join } from "node:path";
 import { afterAll, beforeAll, expect, test } from "vitest";
 import { openBolt } from "../../storage/bbolt/reader.ts";
 import { type Cluster, type MemberProcess, quorate, startCluster } from "../support/cluster.ts";
-import { etcdBinary, hasEtcdutl, patient, run } from "../support/etcdctl.ts";
+import { etcdBinary, patient, run } from "../support/etcdctl.ts";
 import { databaseOf } from "./data-moves.ts";
 
 let cluster: Cluster;
@@ -40,7 +40,7 @@ test("a member does not start empty on such a copy", async () => {
   expect(await member.variant([`--data-dir=${at("copy")}`]).failToStart()).toContain("contains no data");
 });
 
-test.runIf(hasEtcdutl)("etcdutl fails on it", async () => {
+test("etcdutl fails on it", async () => {
   for (const words of [
     ["snapshot", "status", copy],
     ["snapshot", "restore", copy, "--skip-hash-check", `--data-dir=${at("of-etcd")}`],
@@ -51,7 +51,7 @@ test.runIf(hasEtcdutl)("etcdutl fails on it", async () => {
   }
 });
 
-test.runIf(etcdBinary)("etcd exits at it, with and without a log", async () => {
+test("etcd exits at it, with and without a log", async () => {
   for (const dataDir of [member.dataDir, at("copy")]) {
     const etcd = member.variant([`--data-dir=${dataDir}`], etcdBinary);
     etcd.start();

@@ -9,7 +9,6 @@ import { commandLineOf } from "../../src/platform/process/process-name.ts";
 import { type Cluster, quorate, startCluster } from "../support/cluster.ts";
 
 const FLAGS = ["--initial-cluster-token", 'a "b" \\ ü', "--discovery-srv-name", "", "--host-whitelist", "x/other"];
-const has = (tool: string): boolean => spawnSync(tool, ["-V"]).error === undefined;
 const wordsOf = (tool: string, ...words: string[]): string[] =>
   spawnSync(tool, words, { encoding: "utf8" }).stdout.split(/\s+/);
 
@@ -34,12 +33,12 @@ describe.runIf(process.platform === "linux")("a member that was started as etcd"
     expect([words[0], ...words.slice(-FLAGS.length)]).toEqual([join(directory, "etcd"), ...FLAGS]);
   });
 
-  test.runIf(has("pgrep"))("is found by pgrep, by name and by flag", () => {
+  test("is found by pgrep, by name and by flag", () => {
     expect(wordsOf("pgrep", "-x", "etcd")).toContain(pid);
     expect(wordsOf("pgrep", "-f", "/etcd.* --host-whitelist x/other")).toContain(pid);
   });
 
-  test.runIf(has("pidof"))("is found by pidof, and not under the end of its last flag", () => {
+  test("is found by pidof, and not under the end of its last flag", () => {
     expect(wordsOf("pidof", "etcd")).toContain(pid);
     expect(wordsOf("pidof", "other")).not.toContain(pid);
   });

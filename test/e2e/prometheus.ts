@@ -1,13 +1,10 @@
-import { type ChildProcess, spawn, spawnSync } from "node:child_process";
+import { type ChildProcess, spawn } from "node:child_process";
 import { readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import type { Cluster } from "../support/cluster.ts";
 import { freePorts } from "../support/ports.ts";
 import { until } from "../support/until.ts";
 import { alertsFile } from "./monitoring.ts";
-
-/** `npm run test:long` installs it if it can. */
-export const hasPrometheus = spawnSync("prometheus", ["--version"], { stdio: "ignore" }).status === 0;
 
 interface Alert {
   readonly state: "pending" | "firing";

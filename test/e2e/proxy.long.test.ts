@@ -2,12 +2,12 @@
 import { afterAll, beforeAll, describe, expect, test } from "vitest";
 import { CertificateFiles, createAuthority } from "../support/certificates.ts";
 import { quorate } from "../support/cluster.ts";
-import { etcdBinary, lacksEtcd, patient } from "../support/etcdctl.ts";
-import { hasNamespaces, Namespace, PROXY } from "./namespace.ts";
+import { etcdBinary, patient } from "../support/etcdctl.ts";
+import { Namespace, PROXY } from "./namespace.ts";
 
 const both = { http_proxy: `http://${PROXY}`, https_proxy: `http://${PROXY}` };
 
-describe.skipIf(!hasNamespaces || lacksEtcd())("with variables for a proxy", () => {
+describe("with variables for a proxy", () => {
   const files = new CertificateFiles();
   const authority = createAuthority();
   const trusted = files.text("ca.crt", authority.cert);
@@ -26,7 +26,7 @@ describe.skipIf(!hasNamespaces || lacksEtcd())("with variables for a proxy", () 
       `--cert-file=${cert}`,
       `--key-file=${key}`,
     ];
-    await network.start(etcdBinary as string, "etcd", flags).ready();
+    await network.start(etcdBinary, "etcd", flags).ready();
   });
   afterAll(async () => {
     await network.close();

@@ -6,7 +6,7 @@ import { describe, expect, test } from "vitest";
 import { Compare } from "../../proto/generated/etcdserverpb.ts";
 import { rpcs } from "../../proto/generated/services.ts";
 import { type Cluster, type MemberProcess, quorate, startAll } from "../support/cluster.ts";
-import { etcdBinary, etcdctl, lacksEtcd, run, tryEtcdctl } from "../support/etcdctl.ts";
+import { etcdBinary, etcdctl, run, tryEtcdctl } from "../support/etcdctl.ts";
 import { createForTest, startForTest } from "../support/fixtures.ts";
 import { addMember, NOT_STRICT, patiently } from "../support/reconfigure.ts";
 import { putOp } from "../support/requests.ts";
@@ -39,12 +39,12 @@ async function startWithoutStore(member: MemberProcess): Promise<string> {
   return await member.failToStart();
 }
 
-describe.skipIf(lacksEtcd())("data that etcdutl has restored", () => {
+describe("data that etcdutl has restored", () => {
   test("reaches new members of Quorate and of etcd, and is not replaced by an empty store", async () => {
     const cluster = await startAll(await restored(1, NOT_STRICT));
     for (const [name, binary] of [
       ["second", quorate],
-      ["third", etcdBinary as string],
+      ["third", etcdBinary],
     ] as const) {
       const member = await addMember(cluster, name, { binary });
       expect(await keysAt(member)).toEqual(KEYS);

@@ -3,7 +3,7 @@ import { describe, expect, test, vi } from "vitest";
 import { rpcs } from "../../proto/generated/services.ts";
 import type { ApiClient } from "../support/client.ts";
 import { type Cluster, MemberProcess, quorate } from "../support/cluster.ts";
-import { etcdBinary, lacksEtcd } from "../support/etcdctl.ts";
+import { etcdBinary } from "../support/etcdctl.ts";
 import { startForTest } from "../support/fixtures.ts";
 import { addUsers, contentOf, load, succeed, usersOf } from "./data-moves.ts";
 
@@ -29,7 +29,7 @@ async function asRoot(client: ApiClient): Promise<ApiClient> {
   return client;
 }
 
-describe.skipIf(lacksEtcd())("members that change between etcd and Quorate", () => {
+describe("members that change between etcd and Quorate", () => {
   test("all three, one after the other, there and back, with authentication and writes meanwhile", async () => {
     const three = await startForTest(3, [], etcdBinary);
     const first = three.client();

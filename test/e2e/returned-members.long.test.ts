@@ -1,7 +1,7 @@
 /** A stopped member of Quorate is turned into one of a real etcd, which continues in the same cluster. */
 import { describe, expect, test, vi } from "vitest";
 import { type Cluster, type MemberProcess, quorate } from "../support/cluster.ts";
-import { etcdBinary, etcdctl, lacksEtcd, run } from "../support/etcdctl.ts";
+import { etcdBinary, etcdctl, run } from "../support/etcdctl.ts";
 import { startForTest } from "../support/fixtures.ts";
 import { addMember, endpointsOf, idOf, NOT_STRICT, patiently, removeMember } from "../support/reconfigure.ts";
 import { contentOf, load } from "./data-moves.ts";
@@ -17,7 +17,7 @@ async function returnMember(from: Cluster, member: MemberProcess): Promise<Membe
   return etcd;
 }
 
-describe.skipIf(lacksEtcd())("quorate adopt --back", () => {
+describe("quorate adopt --back", () => {
   test("etcd continues as the same members, after a stop and after a crash", async () => {
     const mixed = await startForTest(1, [NOT_STRICT], etcdBinary);
     const first = mixed.member(0);

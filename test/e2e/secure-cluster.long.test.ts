@@ -4,7 +4,7 @@ import { afterAll, beforeAll, describe, expect, test, vi } from "vitest";
 import { expectAcknowledged } from "../support/agreement.ts";
 import { createAuthority } from "../support/certificates.ts";
 import { type Cluster, type MemberProcess, quorate, startAll } from "../support/cluster.ts";
-import { etcdBinary, etcdctl, hasEtcdctl, run, tryEtcdctl } from "../support/etcdctl.ts";
+import { etcdBinary, etcdctl, run, tryEtcdctl } from "../support/etcdctl.ts";
 import { RetriedLoad } from "../support/load.ts";
 import { addMember, idOf, patiently, SHORT_LOG } from "../support/reconfigure.ts";
 import { Certificates, createSecureCluster } from "../support/secure-cluster.ts";
@@ -12,13 +12,12 @@ import { until } from "../support/until.ts";
 import { cutAnew } from "./log-cuts.ts";
 
 vi.setConfig({ testTimeout: 300_000, hookTimeout: 300_000 });
-if (!hasEtcdctl) console.warn("SKIPPED: etcdctl is not on PATH, so nobody changes a cluster behind TLS");
 
 const certificates = new Certificates();
 certificates.useForEtcdctl();
 afterAll(() => certificates.files.remove());
 
-describe.skipIf(!hasEtcdctl)("members that require certificates on every port", () => {
+describe("members that require certificates on every port", () => {
   let cluster: Cluster;
   let load: RetriedLoad;
 
@@ -103,7 +102,7 @@ describe.skipIf(!hasEtcdctl)("members that require certificates on every port", 
   });
 });
 
-describe.skipIf(!hasEtcdctl || etcdBinary === undefined)("members of ours and of a real etcd behind TLS", () => {
+describe("members of ours and of a real etcd behind TLS", () => {
   let cluster: Cluster;
   const { authority } = certificates;
 
@@ -111,9 +110,7 @@ describe.skipIf(!hasEtcdctl || etcdBinary === undefined)("members of ours and of
     certificates.files.text("ca.crt", authority.cert);
     certificates.files.write("client", certificates.client);
     certificates.issue(authority);
-    cluster = await startAll(
-      await createSecureCluster(certificates, [etcdBinary as string, quorate, etcdBinary as string]),
-    );
+    cluster = await startAll(await createSecureCluster(certificates, [etcdBinary, quorate, etcdBinary]));
   });
   afterAll(() => cluster?.destroy());
 

@@ -9,8 +9,6 @@ import { etcdBinary, etcdVersion } from "../support/etcdctl.ts";
 import { directoryForTest, startForTest } from "../support/fixtures.ts";
 import { enableAuth } from "../support/requests.ts";
 
-if (etcdBinary === undefined) console.warn("SKIPPED: no etcd whose signed tokens could be compared");
-
 const PASSWORD = "secret";
 /** It does not support EdDSA. */
 const isBefore36 = etcdVersion?.startsWith("3.5.") === true;
@@ -21,7 +19,7 @@ const pairs = {
   EdDSA: () => generateKeyPairSync("ed25519"),
 } as const;
 
-describe.skipIf(etcdBinary === undefined)("signed tokens", () => {
+describe("signed tokens", () => {
   const write = (name: string, content: string | Buffer): string => {
     const path = join(directoryForTest(), name);
     writeFileSync(path, content);
@@ -46,7 +44,7 @@ describe.skipIf(etcdBinary === undefined)("signed tokens", () => {
     "%s: etcd and Quorate accept each other's",
     async (method) => {
       const authToken = `jwt,sign-method=${method},${keysFor(method)},ttl=10m`;
-      const servers = await Promise.all([quorate, etcdBinary as string].map((binary) => start(binary, authToken)));
+      const servers = await Promise.all([quorate, etcdBinary].map((binary) => start(binary, authToken)));
       const [ours, theirs] = servers as [ApiClient, ApiClient];
       for (const [issuer, verifier] of [
         [ours, theirs],

@@ -5,7 +5,7 @@ import { setTimeout as sleep } from "node:timers/promises";
 import { afterAll, beforeAll, describe, expect, test, vi } from "vitest";
 import { expectAcknowledged, expectSameKeys } from "../support/agreement.ts";
 import { type Cluster, type MemberProcess, startCluster } from "../support/cluster.ts";
-import { EtcdctlSession, hasEtcdctl } from "../support/etcdctl.ts";
+import { EtcdctlSession } from "../support/etcdctl.ts";
 import { RetriedLoad } from "../support/load.ts";
 import { metricsOf, sumOf } from "../support/metrics.ts";
 import { SHORT_LOG } from "../support/reconfigure.ts";
@@ -71,36 +71,33 @@ describe("logs that are cut under load", () => {
     expect(sumOf(received ?? new Map(), "etcd_snap_db_save_total_duration_seconds_count")).toBeGreaterThan(0);
   });
 
-  test.skipIf(!hasEtcdctl)(
-    "W-18: a watch continues when its member installs a snapshot, and misses nothing",
-    async () => {
-      const follower = await cluster.follower();
-      const session = new EtcdctlSession([follower.endpoint], "watch", "--prefix", "seen/");
-      const client = cluster.client(await cluster.leader());
-      // Puts before the watch has started have no effect.
-      for (let i = 0; !session.output.includes("before"); i++) {
-        await client.put("seen/before", `${i}`);
-        await sleep(50);
-      }
-      follower.signal("SIGSTOP");
-      const others = cluster.others(follower);
-      for (let i = 0; i < 20; i++) await client.put(`seen/${i}`, "away");
-      await load.atFullSpeed(cutAnew(others));
-      const stopConnecting = connecting(follower);
-      follower.signal("SIGCONT");
-      await follower.logged(APPLIED);
-      await client.put("seen/after", "the snapshot");
-      const output = await session.until("seen/after", 60_000);
-      const { tried, errors } = await stopConnecting();
-      expect(errors).toEqual([]);
-      // How many depends on the load of the machine.
-      expect(tried).toBeGreaterThan(1);
-      await session.stop();
-      const seen = [...output.matchAll(/^seen\/(\d+)$/gm)].map(([, i]) => Number(i));
-      expect(seen).toEqual(Array.from({ length: 20 }, (_, i) => i));
-      await cluster.ready([follower]);
-    },
-  );
+  test("W-18: a watch continues when its member installs a snapshot, and misses nothing", async () => {
+    const follower = await cluster.follower();
+    const session = new EtcdctlSession([follower.endpoint], "watch", "--prefix", "seen/");
+    const client = cluster.client(await cluster.leader());
+    // Puts before the watch has started have no effect.
+    for (let i = 0; !session.output.includes("before"); i++) {
+      await client.put("seen/before", `${i}`);
+      await sleep(50);
+    }
+    follower.signal("SIGSTOP");
+    const others = cluster.others(follower);
+    for (let i = 0; i < 20; i++) await client.put(`seen/${i}`, "away");
+    await load.atFullSpeed(cutAnew(others));
+    const stopConnecting = connecting(follower);
+    follower.signal("SIGCONT");
+    await follower.logged(APPLIED);
+    await client.put("seen/after", "the snapshot");
+    const output = await session.until("seen/after", 60_000);
+    const { tried, errors } = await stopConnecting();
+    expect(errors).toEqual([]);
+    // How many depends on the load of the machine.
+    expect(tried).toBeGreaterThan(1);
+    await session.stop();
+    const seen = [...output.matchAll(/^seen\/(\d+)$/gm)].map(([, i]) => Number(i));
+    expect(seen).toEqual(Array.from({ length: 20 }, (_, i) => i));
+    await cluster.ready([follower]);
+  });
 
   test("the log stays within its limits over restarts of all members", async () => {
     await cluster.restart();

@@ -18,8 +18,6 @@ os.execvp(sys.argv[1], sys.argv[1:])`;
 
 import { startCluster } from "../support/cluster.ts";
 
-const canProtect = spawnSync("python3", ["-c", PROTECTED, "true"]).status === 0;
-
 let directory: string;
 /** Starts Quorate as nohup does in the background of a script: without SIGHUP and SIGINT. */
 let program: string;
@@ -92,7 +90,7 @@ test("like etcd, a member goes on after an ignored SIGHUP, and stops at SIGINT",
   expect(member.log).toContain("closed etcd server");
 });
 
-test.runIf(canProtect).each([[], ["endpoint", "health"]])(
+test.each([[], ["endpoint", "health"]])(
   "without writable and executable memory, the only line names the setting of systemd: quorate %s",
   (...words) => {
     // Commands for clusters check it only in a unit of systemd.

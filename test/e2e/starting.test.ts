@@ -3,7 +3,7 @@ import { connect as connectHttp2 } from "node:http2";
 import { connect, createServer } from "node:net";
 import { expect, onTestFinished, test } from "vitest";
 import { MemberProcess, quorate } from "../support/cluster.ts";
-import { etcdBinary, etcdctl, hasEtcdctl, patient, run } from "../support/etcdctl.ts";
+import { etcdBinary, etcdctl, patient, run } from "../support/etcdctl.ts";
 import { createForTest, forTest, startForTest } from "../support/fixtures.ts";
 import { metricsOf, sumOf } from "../support/metrics.ts";
 import { freePort } from "../support/ports.ts";
@@ -59,33 +59,30 @@ test("/livez answers over HTTP/2 with TLS without a leader", async () => {
   expect(headers[":status"]).toBe(200);
 });
 
-test.skipIf(!hasEtcdctl)(
-  "the first member tells its status while it is alone, and a put waits for the second",
-  async () => {
-    const cluster = await createForTest(2);
-    const first = cluster.member(0);
-    first.start();
-    await first.logged("joined the cluster's peers");
-    expect(await etcdctl([first.endpoint], "endpoint", "status")).toContain("etcdserver: no leader");
-    expect(await ask(first.clientPort, "/v3/cluster/member/list")).toContain(cluster.member(1).peerUrl);
-    for (const path of ["/readyz", "/health", "/version", "/v3/kv/range", "/v3/maintenance/snapshot"]) {
-      expect(await ask(first.clientPort, path), path).toMatch(/^503 /);
-    }
-    const puts = ["etcdctl", quorate].map((program, i) =>
-      run(program, [i === 0 ? "put" : "del", "k", "v", `--endpoints=${first.endpoint}`, ...patient]),
+test("the first member tells its status while it is alone, and a put waits for the second", async () => {
+  const cluster = await createForTest(2);
+  const first = cluster.member(0);
+  first.start();
+  await first.logged("joined the cluster's peers");
+  expect(await etcdctl([first.endpoint], "endpoint", "status")).toContain("etcdserver: no leader");
+  expect(await ask(first.clientPort, "/v3/cluster/member/list")).toContain(cluster.member(1).peerUrl);
+  for (const path of ["/readyz", "/health", "/version", "/v3/kv/range", "/v3/maintenance/snapshot"]) {
+    expect(await ask(first.clientPort, path), path).toMatch(/^503 /);
+  }
+  const puts = ["etcdctl", quorate].map((program, i) =>
+    run(program, [i === 0 ? "put" : "del", "k", "v", `--endpoints=${first.endpoint}`, ...patient]),
+  );
+  for (const method of ["Put", "DeleteRange"]) {
+    await until(
+      `${method} was refused`,
+      async () => sumOf(await metricsOf(first), "grpc_server_handled_total", { grpc_method: method }) > 0,
     );
-    for (const method of ["Put", "DeleteRange"]) {
-      await until(
-        `${method} was refused`,
-        async () => sumOf(await metricsOf(first), "grpc_server_handled_total", { grpc_method: method }) > 0,
-      );
-    }
-    cluster.member(1).start();
-    expect(await Promise.all(puts)).toMatchObject([{ code: 0 }, { code: 0 }]);
-  },
-);
+  }
+  cluster.member(1).start();
+  expect(await Promise.all(puts)).toMatchObject([{ code: 0 }, { code: 0 }]);
+});
 
-test.skipIf(etcdBinary === undefined)("Go's client loses no write to an endpoint that is not ready", async () => {
+test("Go's client loses no write to an endpoint that is not ready", async () => {
   const cluster = await startForTest(1);
   const starting = (await createForTest(2)).member(0);
   starting.start();

@@ -27,7 +27,7 @@ const MISTAKES: readonly [cause: string, flags: string[], tls: TlsOptions | unde
 ];
 
 const servers = Object.entries({ quorate, etcd: etcdBinary }).flatMap(([name, binary]) =>
-  binary === undefined ? [] : ["TLS1.2", "TLS1.3"].map((version) => [name, version, binary] as const),
+  ["TLS1.2", "TLS1.3"].map((version) => [name, version, binary] as const),
 );
 
 describe.each(servers)("%s with %s", (name, version, binary) => {

@@ -8,7 +8,7 @@ import { text } from "node:stream/consumers";
 import { afterAll, beforeAll, describe, expect, test } from "vitest";
 import { createAuthority } from "../support/certificates.ts";
 import { type Cluster, createCluster, type MemberProcess } from "../support/cluster.ts";
-import { EtcdctlSession, hasEtcdctl, run } from "../support/etcdctl.ts";
+import { EtcdctlSession, run } from "../support/etcdctl.ts";
 import { createForTest } from "../support/fixtures.ts";
 import { httpsFlags } from "../support/secure-cluster.ts";
 import { createSecured, type Secured } from "../support/secured.ts";
@@ -16,10 +16,8 @@ import { until } from "../support/until.ts";
 
 const REJECTED = "rejected connection on client endpoint";
 
-if (!hasEtcdctl) console.warn("SKIPPED: etcdctl is not on PATH, so nobody asks a member over TLS");
-
 /** One member whose clients use TLS, started with the flags of the manual. */
-describe.skipIf(!hasEtcdctl)("a member behind TLS", () => {
+describe("a member behind TLS", () => {
   let secured: Secured;
   let cluster: Cluster;
   let member: MemberProcess;

@@ -5,7 +5,7 @@ import { PermissionType } from "../../proto/generated/authpb.ts";
 import { rpcs } from "../../proto/generated/services.ts";
 import type { ServiceError } from "../support/client.ts";
 import { type MemberProcess, quorate } from "../support/cluster.ts";
-import { hasEtcdctl, patient, run } from "../support/etcdctl.ts";
+import { patient, run } from "../support/etcdctl.ts";
 import { startForTest } from "../support/fixtures.ts";
 import { blocks } from "../support/readme-session.ts";
 import { enableAuth } from "../support/requests.ts";
@@ -17,7 +17,7 @@ function commands(): string {
   return section.map(({ text }) => text.replaceAll(/(user add|--user) (\w+)/g, "$1 $2:secret")).join("");
 }
 
-test.skipIf(!hasEtcdctl)("the commands of the manual allow a user only the keys of its role", async () => {
+test("the commands of the manual allow a user only the keys of its role", async () => {
   const cluster = await startForTest(1);
   const type = (script: string) =>
     run("bash", ["-euc", script.replaceAll("etcdctl", `etcdctl ${patient.join(" ")}`)], {

@@ -2,14 +2,11 @@ import { afterAll, beforeAll, describe, expect, test } from "vitest";
 import { DowngradeRequestDowngradeAction as Action } from "../../proto/generated/etcdserverpb.ts";
 import { rpcs } from "../../proto/generated/services.ts";
 import { type Cluster, MemberProcess, startCluster } from "../support/cluster.ts";
-import { etcdBinary, etcdctl, etcdVersion, hasEtcdctl } from "../support/etcdctl.ts";
+import { etcdBinary, etcdctl } from "../support/etcdctl.ts";
 import { addMember, endpointsOf, idOf, NOT_STRICT, patiently, removeMember } from "../support/reconfigure.ts";
 import { until } from "../support/until.ts";
 
-const isPossible = hasEtcdctl && etcdVersion?.startsWith("3.5.") === true;
-if (!isPossible) console.warn("SKIPPED: no etcd 3.5 and etcdctl to make a mixed cluster of");
-
-describe.skipIf(!isPossible)("the version of a cluster of Quorate and etcd 3.5", () => {
+describe("the version of a cluster of Quorate and etcd 3.5", () => {
   let cluster: Cluster;
   let etcd: MemberProcess;
 

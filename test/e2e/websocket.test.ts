@@ -64,7 +64,7 @@ describe("WebSockets to the JSON gateway", () => {
   });
   afterAll(() => cluster?.destroy());
 
-  test.skipIf(etcdBinary === undefined)("a real etcd answers the same", async () => {
+  test("a real etcd answers the same", async () => {
     const etcd = await startForTest(1, [], etcdBinary);
     for (const [path, messages, count] of CONVERSATIONS) {
       const ours = await talk(cluster, path, messages, count);

@@ -59,7 +59,7 @@ async function main(signal: AbortSignal): Promise<number> {
       json: { type: "boolean", default: false },
     },
   });
-  if (etcdBinary === undefined) {
+  if (etcdVersion === undefined) {
     process.stderr.write("there is no etcd to compare with: have one on PATH, or name it in ETCD_BIN\n");
     return UNKNOWN;
   }

@@ -1,7 +1,6 @@
 import { describe, expect, test } from "vitest";
 import { rpcs } from "../../proto/generated/services.ts";
 import { sum } from "../simulator/collections.ts";
-import { etcdBinary } from "../support/etcdctl.ts";
 import { explain, type Finding, findDifference, list } from "./difference.ts";
 import { KINDS } from "./draw.ts";
 import { withPair } from "./pair.ts";
@@ -19,14 +18,12 @@ const RUNS = [
 
 const TIMEOUT_MS = 180_000;
 
-if (etcdBinary === undefined) console.warn("SKIPPED: no etcd on PATH or in ETCD_BIN to compare with");
-
 function problemOf(finding: Finding): string | undefined {
   if (finding.kind === "alike") return undefined;
   return finding.kind === "differs" ? explain(finding.difference) : `${list(finding.operations)}\n${finding.why}`;
 }
 
-describe.skipIf(etcdBinary === undefined)("the same, asked of a real etcd (skipped where there is none)", () => {
+describe("the same, asked of a real etcd (skipped where there is none)", () => {
   const [all, ofUsers] = [new Set<string>(), new Set<string>()];
 
   test.each(RUNS)("seed $seed, $members member(s), users: $hasUsers", { timeout: TIMEOUT_MS }, async (run) => {

@@ -25,7 +25,6 @@ export interface Setup {
 /** Runs a new etcd and a new cluster of Quorate until the work has ended. Rejects when the signal is aborted. */
 export async function withPair<T>(setup: Setup, work: (pair: Pair) => Promise<T>): Promise<T> {
   const { members, tokens, signal = new AbortController().signal, patience = PATIENT } = setup;
-  if (etcdBinary === undefined) throw new Error("there is no etcd to compare with");
   const targets: Target[] = [];
   const start = async (count: number, options: Parameters<typeof Target.start>[3]): Promise<Target> => {
     signal.throwIfAborted();

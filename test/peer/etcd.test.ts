@@ -3,35 +3,19 @@
  * and replicate its log to a learner.
  */
 import { type ChildProcess, execFileSync, spawn } from "node:child_process";
-import { accessSync, constants, mkdtempSync, rmSync } from "node:fs";
+import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
-import { delimiter, join } from "node:path";
+import { join } from "node:path";
 import { Readable } from "node:stream";
 import { buffer } from "node:stream/consumers";
 import { afterAll, beforeAll, describe, expect, it } from "vitest";
 import type { Entry, Message } from "../../raft/types.ts";
 import type { SnapshotMessage } from "../../src/peer/transport.ts";
 import { SnapshotRefusedError } from "../../src/peer/transport.ts";
+import { etcdBinary } from "../support/etcdctl.ts";
 import { freePort } from "../support/ports.ts";
 import { call, closeMembers, type Member, type MemberOptions, openMember, sleep, until } from "./harness.ts";
 import { unknownSenderRefusals } from "./refusals.ts";
-
-function findEtcd(): string | undefined {
-  const onPath = (process.env["PATH"] ?? "").split(delimiter).map((folder) => join(folder, "etcd"));
-  return [process.env["ETCD_BIN"], ...onPath].find((path) => path !== undefined && isExecutable(path));
-}
-
-function isExecutable(path: string): boolean {
-  try {
-    accessSync(path, constants.X_OK);
-    return true;
-  } catch {
-    return false;
-  }
-}
-
-const binary = findEtcd();
-if (binary === undefined) console.warn("SKIPPED: no etcd found; set ETCD_BIN to test the peer protocol against it");
 
 function catchUpFlag(path: string): string {
   const version = execFileSync(path, ["--version"], { encoding: "utf8" });
@@ -55,7 +39,7 @@ function follow({ transport }: Member, log: Entry[], message: Message): void {
   transport.send([{ ...reply, type: "MsgAppResp", index: log.length, reject: false, rejectHint: 0, logTerm: 0 }]);
 }
 
-describe.skipIf(binary === undefined)("a real etcd", () => {
+describe("a real etcd", () => {
   let etcd: ChildProcess;
   let folder: string;
   let clientPort: number;
@@ -81,10 +65,10 @@ describe.skipIf(binary === undefined)("a real etcd", () => {
       "log-level": "error",
       // Low enough for a test to cause a snapshot, and too high for the tests before it to cause one.
       "snapshot-count": "200",
-      [catchUpFlag(binary as string)]: "10",
+      [catchUpFlag(etcdBinary)]: "10",
     };
     const words = Object.entries(flags).map(([name, value]) => `--${name}=${value}`);
-    etcd = spawn(binary as string, words, { stdio: "ignore" });
+    etcd = spawn(etcdBinary, words, { stdio: "ignore" });
     const deadline = performance.now() + 20_000;
     while (!(await healthy())) {
       if (performance.now() > deadline) throw new Error("etcd does not start");

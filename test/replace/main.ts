@@ -4,7 +4,7 @@ import { constants } from "node:os";
 import { resolve } from "node:path";
 import { parseArgs } from "node:util";
 import { quorate } from "../support/cluster.ts";
-import { etcdBinary } from "../support/etcdctl.ts";
+import { etcdBinary, etcdVersion } from "../support/etcdctl.ts";
 import { type Change, type Outcome, playRounds } from "./rounds.ts";
 
 const USAGE = `usage: npm run replace -- [options]
@@ -49,7 +49,7 @@ async function main(): Promise<number> {
     process.stdout.write(USAGE);
     return 0;
   }
-  if (etcdBinary === undefined) throw new Error("there is no etcd on the PATH, and ETCD_BIN is not set");
+  if (etcdVersion === undefined) throw new Error("there is no etcd on the PATH, and ETCD_BIN is not set");
   if (spawnSync(resolve(values.quorate), ["--version"]).status !== 0) {
     throw new Error(`--quorate names no program that runs: ${values.quorate}`);
   }

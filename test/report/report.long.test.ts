@@ -10,7 +10,7 @@ import type { Round } from "../chaos/events.ts";
 import { writeChaosReport } from "../chaos/report.ts";
 import { KEY, put, Story } from "../chaos/story.ts";
 import { press } from "../console/pages.ts";
-import { CHROMIUM, launchChromium } from "../support/chromium.ts";
+import { launchChromium } from "../support/chromium.ts";
 import type { Operation, Report } from "./model.ts";
 import { writePage } from "./page.ts";
 import { failingSeed } from "./planted.ts";
@@ -52,9 +52,7 @@ test.each([
   expect(existsSync(refused)).toBe(false);
 });
 
-if (CHROMIUM === undefined) process.stderr.write("there is no chromium: the test of report pages is SKIPPED\n");
-
-describe.skipIf(CHROMIUM === undefined)("a report page", () => {
+describe("a report page", () => {
   let browser: Browser;
   beforeAll(async () => {
     browser = await launchChromium();

@@ -8,11 +8,10 @@ const script = new URL("../../scripts/release/release-version.mjs", import.meta.
 const { debianVersion } = (await import(script)) as {
   debianVersion(version: string, sources: string, now: Date): string;
 };
-const hasDpkg = spawnSync("dpkg", ["--version"]).status === 0;
 const sources = mkdtempSync(join(tmpdir(), "quorate-version-"));
 afterAll(() => rmSync(sources, { recursive: true }));
 
-test.runIf(hasDpkg)("each later build has a higher version for dpkg", () => {
+test("each later build has a higher version for dpkg", () => {
   const dayOf = (day: number): Date => new Date(Date.UTC(2030, 0, day));
   const git = (day: number, ...words: string[]): void => {
     const settings = ["-c", "user.name=test", "-c", "user.email=test@example.com", "-c", "commit.gpgsign=false"];

@@ -199,9 +199,7 @@ describe("a log on this file system", () => {
   });
 });
 
-if (etcd === undefined) console.warn("SKIPPED: no etcd in ETCD_BIN or PATH, so no log of a real one is replayed");
-
-describe.skipIf(etcd === undefined)("a log that etcd wrote", () => {
+describe("a log that etcd wrote", () => {
   test("is replayed and continued, and etcd can read it again", async () => {
     const dataDir = join(root, "data");
     const directory = join(dataDir, "member/wal");

@@ -12,7 +12,7 @@ import * as pb from "../../proto/generated/etcdserverpb.ts";
 import { rpcs } from "../../proto/generated/services.ts";
 import type { ApiClient } from "../support/client.ts";
 import { type Cluster, type MemberProcess, memberAt, quorate } from "../support/cluster.ts";
-import { etcdBinary, hasEtcdctl, hasEtcdutl } from "../support/etcdctl.ts";
+import { etcdBinary, etcdVersion, hasEtcdctl, hasEtcdutl } from "../support/etcdctl.ts";
 import { inParallel, withFolder } from "../support/harness.ts";
 import { freePorts } from "../support/ports.ts";
 import type { Certificates } from "../support/secure-cluster.ts";
@@ -59,7 +59,7 @@ const FLAGS: Readonly<Record<Maker, readonly string[]>> = {
 };
 
 export async function runData(scale: DataScale, say: Say): Promise<Report> {
-  if (etcdBinary === undefined || !hasEtcdctl || !hasEtcdutl) {
+  if (etcdVersion === undefined || !hasEtcdctl || !hasEtcdutl) {
     throw new Error("etcd, etcdctl and etcdutl are needed for this: put them on PATH");
   }
   const problems: string[] = [];
@@ -81,7 +81,7 @@ interface RunPlace {
 }
 
 async function measure(maker: Maker, scale: DataScale, place: RunPlace, problems: string[], say: Say): Promise<Side> {
-  const binary = maker === "quorate" ? quorate : (etcdBinary as string);
+  const binary = maker === "quorate" ? quorate : etcdBinary;
   const cluster = await startMembers(place.certificates, 3, FLAGS[maker], binary);
   try {
     const leader = await cluster.leader();
@@ -176,7 +176,7 @@ async function restored(
     maker === "quorate"
       ? await command("etcdutl", ["snapshot", "restore", file, ...words])
       : await command(quorate, ["restore", file, ...words]);
-  const binary = maker === "quorate" ? (etcdBinary as string) : quorate;
+  const binary = maker === "quorate" ? etcdBinary : quorate;
   const place = { name, client, peer };
   const member = memberAt(directory, place, initial, certificates?.flagsOf(place), binary);
   member.start();

@@ -6,7 +6,7 @@ import { type Browser, chromium } from "playwright-core";
 const FOLDERS = [...(process.env.PATH ?? "").split(delimiter), join(import.meta.dirname, "../../.tools/chromium/bin")];
 
 /** Undefined if there is none in CHROMIUM_BIN, on the PATH, or where scripts/install/install-chromium.sh puts it. */
-export const CHROMIUM =
+const CHROMIUM =
   process.env.CHROMIUM_BIN ||
   ["chromium-headless-shell", "chromium"]
     .flatMap((name) => FOLDERS.map((folder) => join(folder, name)))

@@ -99,6 +99,7 @@ export class MemberProcess {
     const child = spawn(this.binary, this.flags, { stdio: ["ignore", "pipe", "pipe"], env });
     this.#child = child;
     running.add(child);
+    child.once("error", ({ message }) => (this.#log += `cannot run ${this.binary}: ${message}\n`));
     child.once("exit", () => running.delete(child));
     for (const stream of [child.stdout, child.stderr]) {
       stream.setEncoding("utf8").on("data", (text: string) => (this.#log += text));

@@ -3,7 +3,7 @@ import { existsSync } from "node:fs";
 import { delimiter, join } from "node:path";
 import { until } from "./until.ts";
 
-/** Whether the original etcdctl is on PATH. `npm test` installs it if it can. */
+/** Whether the original etcdctl is on PATH. */
 export const hasEtcdctl = spawnSync("etcdctl", ["version"], { stdio: "ignore" }).status === 0;
 
 /** Whether the original etcdutl is on PATH. It comes with etcdctl. */
@@ -16,16 +16,8 @@ export const etcdVersion = /etcd Version: (\S+)/.exec(
   spawnSync(named, ["--version"], { encoding: "utf8" }).stdout ?? "",
 )?.[1];
 
-/** Its path. Undefined if there is none. */
-export const etcdBinary = etcdVersion === undefined ? undefined : pathOf(named);
-if (etcdBinary === undefined && named !== "etcd") console.warn(`ETCD_BIN names no etcd that runs: ${named}`);
-
-/** For `skipIf`: whether etcd, etcdctl or etcdutl is missing. Prints a warning if so. */
-export function lacksEtcd(): boolean {
-  const isComplete = hasEtcdctl && hasEtcdutl && etcdBinary !== undefined;
-  if (!isComplete) console.warn("SKIPPED: these tests need etcd, etcdctl and etcdutl on PATH");
-  return !isComplete;
-}
+/** Its path. A test that starts it fails if there is none. */
+export const etcdBinary = pathOf(named);
 
 function pathOf(program: string): string {
   if (program.includes("/")) return program;

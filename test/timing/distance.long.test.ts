@@ -127,8 +127,6 @@ async function compare(own: Measurement, etcd: Measurement, delayMs: number): Pr
   return tooSlow().map(describeRow);
 }
 
-if (etcdBinary === undefined) console.warn("SKIPPED: no etcd to compare distant members with");
-
 describe("distant members", () => {
   // A new connection and its first response take 3.2 s. A transfer takes longer than the election timeout.
   test.concurrent("start, answer and transfer the leadership with links of 800 ms", async ({ expect }) => {
@@ -147,7 +145,7 @@ describe("distant members", () => {
     });
   });
 
-  test.skipIf(etcdBinary === undefined).concurrent.for([20, 100, 150, 300])(
+  test.concurrent.for([20, 100, 150, 300])(
     "answer about as fast as those of etcd with links of %i ms",
     { timeout: 240_000 },
     async (delayMs, { expect }) => {
@@ -161,7 +159,7 @@ describe("distant members", () => {
         "--unsafe-no-fsync",
       ];
       const tooSlow = await withDistantCluster(delayMs, flags, quorate, (own) =>
-        withDistantCluster(delayMs, flags, etcdBinary as string, async (etcd) =>
+        withDistantCluster(delayMs, flags, etcdBinary, async (etcd) =>
           compare(await Measurement.of(own), await Measurement.of(etcd), delayMs),
         ),
       );

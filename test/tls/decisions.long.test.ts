@@ -5,9 +5,9 @@ import { afterAll, afterEach, describe, expect, test } from "vitest";
 import { type Certificate, CertificateFiles } from "../support/certificates.ts";
 import { MemberProcess, root as project, quorate } from "../support/cluster.ts";
 import { authority, craft, onlyFor, places, revocationList, uses } from "../support/crafted.ts";
-import { etcdBinary, hasEtcdctl } from "../support/etcdctl.ts";
+import { etcdBinary } from "../support/etcdctl.ts";
 import { freePorts } from "../support/ports.ts";
-import { canIsolate, isolation } from "./isolated.ts";
+import { isolation } from "./isolated.ts";
 import { HOSTS, KINDS, type Kind, root, shortRsa, shown, TRUSTED } from "./kinds.ts";
 import { isServed, Showcase } from "./showcase.ts";
 
@@ -160,105 +160,97 @@ const SYSTEMS: [string, Variables, string[]][] = [
 ];
 const only = (names: string[]): Decisions => Object.fromEntries(PLACES.map(({ name }) => [name, names.includes(name)]));
 
-describe
-  .skipIf(!canIsolate)
-  .each([["Quorate", quorate], ...(etcdBinary === undefined ? [] : [["etcd", etcdBinary]])] as [string, string][])(
-  "a member of %s",
-  (_, binary) => {
-    test("decides about the certificates of clients, and of peers that connect to it", async () => {
-      const member = await start(binary, WITH_CA, {});
-      await member.ready();
-      expect.soft(await servedAt(member.clientPort, KINDS)).toEqual(expected("client"));
-      expect.soft(await servedAt(member.clientPort, KINDS, "TLSv1.2")).toEqual(expected("client"));
-      expect.soft(await servedAt(member.peerPort, KINDS)).toEqual(expected("peer"));
-    });
+describe.each([
+  ["Quorate", quorate],
+  ["etcd", etcdBinary],
+])("a member of %s", (_, binary) => {
+  test("decides about the certificates of clients, and of peers that connect to it", async () => {
+    const member = await start(binary, WITH_CA, {});
+    await member.ready();
+    expect.soft(await servedAt(member.clientPort, KINDS)).toEqual(expected("client"));
+    expect.soft(await servedAt(member.clientPort, KINDS, "TLSv1.2")).toEqual(expected("client"));
+    expect.soft(await servedAt(member.peerPort, KINDS)).toEqual(expected("peer"));
+  });
 
-    test("decides about the certificates of peers that it dials, and sends their host names", async () => {
-      await expectDialled(KINDS, asPeers(binary, WITH_CA, {}), expected("server"));
-    });
+  test("decides about the certificates of peers that it dials, and sends their host names", async () => {
+    await expectDialled(KINDS, asPeers(binary, WITH_CA, {}), expected("server"));
+  });
 
-    test("refuses a revoked CA, whatever else is presented", async () => {
-      const extensions = [authority()];
-      const [team, other] = [craft({ extensions }, root), craft({ extensions }, root)];
-      const expired = craft({ ...team, extensions, days: [-3, -1] }, craft({ extensions }));
-      const replacement = craft({ ...team, extensions }, root);
-      const leaf = { extensions: [places("127.0.0.1")] };
-      const certificates = Object.entries({
-        revoked: [craft(leaf, team), team],
-        hidden: [craft(leaf, team), expired, team],
-        unused: [craft(leaf, other), other, team],
-        replaced: [craft(leaf, team), expired, replacement],
-      }).map(([name, chain]) => ({ ...shown(name, chain), host: "127.0.0.1" }));
-      const wanted = { revoked: false, hidden: false, unused: false, replaced: true };
-      // Newer versions of etcd read only DER.
-      const crl = join(files.directory, "revoked.crl");
-      writeFileSync(crl, revocationList(root, [team.cert]).replaceAll(/-----.*/g, ""), "base64");
-      const flags = [...WITH_CA, `--client-crl-file=${crl}`, `--peer-crl-file=${crl}`];
-      const member = await start(binary, flags, {});
-      await member.ready();
-      for (const port of [member.clientPort, member.peerPort])
-        expect.soft(await servedAt(port, certificates)).toEqual(wanted);
-      // etcd does not apply the list to the members that it dials.
-      const dialled = binary === quorate ? wanted : { revoked: true, hidden: true, unused: true, replaced: true };
-      await expectDialled(certificates, asPeers(binary, flags, {}), dialled);
-    });
+  test("refuses a revoked CA, whatever else is presented", async () => {
+    const extensions = [authority()];
+    const [team, other] = [craft({ extensions }, root), craft({ extensions }, root)];
+    const expired = craft({ ...team, extensions, days: [-3, -1] }, craft({ extensions }));
+    const replacement = craft({ ...team, extensions }, root);
+    const leaf = { extensions: [places("127.0.0.1")] };
+    const certificates = Object.entries({
+      revoked: [craft(leaf, team), team],
+      hidden: [craft(leaf, team), expired, team],
+      unused: [craft(leaf, other), other, team],
+      replaced: [craft(leaf, team), expired, replacement],
+    }).map(([name, chain]) => ({ ...shown(name, chain), host: "127.0.0.1" }));
+    const wanted = { revoked: false, hidden: false, unused: false, replaced: true };
+    // Newer versions of etcd read only DER.
+    const crl = join(files.directory, "revoked.crl");
+    writeFileSync(crl, revocationList(root, [team.cert]).replaceAll(/-----.*/g, ""), "base64");
+    const flags = [...WITH_CA, `--client-crl-file=${crl}`, `--peer-crl-file=${crl}`];
+    const member = await start(binary, flags, {});
+    await member.ready();
+    for (const port of [member.clientPort, member.peerPort])
+      expect.soft(await servedAt(port, certificates)).toEqual(wanted);
+    // etcd does not apply the list to the members that it dials.
+    const dialled = binary === quorate ? wanted : { revoked: true, hidden: true, unused: true, replaced: true };
+    await expectDialled(certificates, asPeers(binary, flags, {}), dialled);
+  });
 
-    test("serves with an RSA key of 1024 bits, and accepts a permitted mail address", async () => {
-      const short = shown("short", [craft({ key: shortRsa, extensions: [places("127.0.0.1")] }, root)]);
-      const { cert, key } = files.write("short", short);
-      const flags = [`--cert-file=${cert}`, `--key-file=${key}`];
-      const member = await start(binary, [...WITH_CA, ...flags], {});
-      await member.ready();
-      const middle = craft({ extensions: [authority(), onlyFor("a@one.lan")] }, root);
-      const mail = shown("mail", [craft({ extensions: [places("a@one.lan")] }, middle), middle]);
-      expect(await servedAt(member.clientPort, [short, mail])).toEqual({ short: true, mail: true });
-    });
+  test("serves with an RSA key of 1024 bits, and accepts a permitted mail address", async () => {
+    const short = shown("short", [craft({ key: shortRsa, extensions: [places("127.0.0.1")] }, root)]);
+    const { cert, key } = files.write("short", short);
+    const flags = [`--cert-file=${cert}`, `--key-file=${key}`];
+    const member = await start(binary, [...WITH_CA, ...flags], {});
+    await member.ready();
+    const middle = craft({ extensions: [authority(), onlyFor("a@one.lan")] }, root);
+    const mail = shown("mail", [craft({ extensions: [places("a@one.lan")] }, middle), middle]);
+    expect(await servedAt(member.clientPort, [short, mail])).toEqual({ short: true, mail: true });
+  });
 
-    test("matches allowed host names with wildcards", async () => {
-      const allowed = ["client", "peer"].map((side) => `--${side}-cert-allowed-hostname=one.lan`);
-      const member = await start(binary, [...WITH_CA, ...allowed], {});
-      await member.ready();
-      const wanted = {
-        "one.lan": true,
-        "*.lan": true,
-        "*.LAN": true,
-        "o*.lan": false,
-        "*.one.lan": false,
-        "*.*": false,
-      };
-      const certificates = Object.keys(wanted).map((name) =>
-        shown(name, [craft({ extensions: [places("127.0.0.1", name)] }, root)]),
-      );
-      for (const port of [member.clientPort, member.peerPort])
-        expect(await servedAt(port, certificates)).toEqual(wanted);
-    });
+  test("matches allowed host names with wildcards", async () => {
+    const allowed = ["client", "peer"].map((side) => `--${side}-cert-allowed-hostname=one.lan`);
+    const member = await start(binary, [...WITH_CA, ...allowed], {});
+    await member.ready();
+    const wanted = {
+      "one.lan": true,
+      "*.lan": true,
+      "*.LAN": true,
+      "o*.lan": false,
+      "*.one.lan": false,
+      "*.*": false,
+    };
+    const certificates = Object.keys(wanted).map((name) =>
+      shown(name, [craft({ extensions: [places("127.0.0.1", name)] }, root)]),
+    );
+    for (const port of [member.clientPort, member.peerPort]) expect(await servedAt(port, certificates)).toEqual(wanted);
+  });
 
-    test.each(SYSTEMS)("trusts the system without a CA file: %s", async (_, env, names) => {
-      const member = await start(binary, ["--client-cert-auth", "--peer-client-cert-auth"], env);
-      await member.ready();
-      for (const port of [member.clientPort, member.peerPort])
-        expect(await servedAt(port, PLACES)).toEqual(only(names));
-      await expectDialled(PLACES, asPeers(binary, [], env), only(names));
-    });
+  test.each(SYSTEMS)("trusts the system without a CA file: %s", async (_, env, names) => {
+    const member = await start(binary, ["--client-cert-auth", "--peer-client-cert-auth"], env);
+    await member.ready();
+    for (const port of [member.clientPort, member.peerPort]) expect(await servedAt(port, PLACES)).toEqual(only(names));
+    await expectDialled(PLACES, asPeers(binary, [], env), only(names));
+  });
 
-    test("does not trust the system with a CA file", async () => {
-      const member = await start(binary, WITH_CA, { SSL_CERT_FILE });
-      await member.ready();
-      for (const port of [member.clientPort, member.peerPort]) expect(await servedAt(port, PLACES)).toEqual(only([]));
-      await expectDialled(PLACES, asPeers(binary, WITH_CA, { SSL_CERT_FILE }), only([]));
-    });
-  },
-);
+  test("does not trust the system with a CA file", async () => {
+    const member = await start(binary, WITH_CA, { SSL_CERT_FILE });
+    await member.ready();
+    for (const port of [member.clientPort, member.peerPort]) expect(await servedAt(port, PLACES)).toEqual(only([]));
+    await expectDialled(PLACES, asPeers(binary, WITH_CA, { SSL_CERT_FILE }), only([]));
+  });
+});
 
-describe
-  .skipIf(!canIsolate)
-  .each([
-    ["the library", library(ca), library("")],
-    ["the command line", commandLine(quorate, [`--cacert=${ca}`]), commandLine(quorate, [])],
-    ...(hasEtcdctl
-      ? [["etcdctl", commandLine("etcdctl", [`--cacert=${ca}`]), commandLine("etcdctl", [])] as const]
-      : []),
-  ] as const)("%s", (_, withCa, withoutCa) => {
+describe.each([
+  ["the library", library(ca), library("")],
+  ["the command line", commandLine(quorate, [`--cacert=${ca}`]), commandLine(quorate, [])],
+  ["etcdctl", commandLine("etcdctl", [`--cacert=${ca}`]), commandLine("etcdctl", [])],
+] as const)("%s", (_, withCa, withoutCa) => {
   test("decides about the certificates of servers, and sends their host names", async () => {
     await expectDialled(KINDS, asClient(withCa, {}), expected("server"));
   });

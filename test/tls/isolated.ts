@@ -1,13 +1,8 @@
-import { spawnSync } from "node:child_process";
 import { mkdirSync } from "node:fs";
 import type { CertificateFiles } from "../support/certificates.ts";
 
 const PLACES = ["/etc/hosts", "/etc/resolv.conf", "/etc/ssl/certs"];
 const NAMESPACE = ["--map-root-user", "--mount", "sh", "-c"];
-
-/** Whether a process may replace files of the system for itself, in a mount namespace. */
-export const canIsolate =
-  spawnSync("unshare", [...NAMESPACE, PLACES.map((path) => `mount --bind ${path} ${path}`).join(" && ")]).status === 0;
 
 /**
  * Returns the arguments of `unshare` that precede a command. The command then finds 127.0.0.1 for these host names, and

@@ -1,4 +1,3 @@
-import { spawnSync } from "node:child_process";
 import { join } from "node:path";
 import { afterAll, beforeAll, describe, expect, test } from "vitest";
 import { PermissionType } from "../../../proto/generated/authpb.ts";
@@ -50,19 +49,13 @@ const FEATURES = {
   ],
 } as const;
 
-const has = (program: string, ...args: string[]): boolean => spawnSync(program, args, { stdio: "ignore" }).status === 0;
-const hasPython = has("python3", "-m", "pip", "--version");
-const hasCurl = has("curl", "--version");
-if (!hasPython) console.warn("SKIPPED: python3 with pip is not on PATH, so the Python clients are not tested");
-if (!hasCurl) console.warn("SKIPPED: curl is not on PATH");
-
 let cluster: Cluster;
 beforeAll(async () => {
   cluster = await startCluster(1);
 });
 afterAll(() => cluster?.destroy());
 
-describe.skipIf(!hasPython)("Python clients from PyPI", () => {
+describe("Python clients from PyPI", () => {
   beforeAll(async () => {
     const words = ["-m", "pip", "install", "--quiet", "--disable-pip-version-check", "--upgrade", "--target", FOLDER];
     const { code, stderr } = await run("python3", [...words, ...PACKAGES], { timeoutMs: INSTALL_MS });
@@ -97,7 +90,7 @@ describe.skipIf(!hasPython)("Python clients from PyPI", () => {
   });
 });
 
-test.skipIf(!hasCurl)("curl, as in etcd's documentation", { timeout: CLIENT_MS }, async () => {
+test("curl, as in etcd's documentation", { timeout: CLIENT_MS }, async () => {
   const url = `http://${cluster.member(0).endpoint}`;
   const result = await run("bash", [join(import.meta.dirname, "curl.sh"), url], { timeoutMs: CLIENT_MS });
   expect(result.stdout.trim().split("\n"), result.stderr).toEqual([
