@@ -11,6 +11,7 @@ import { MemoryDisk } from "../../storage/disk/memory-disk.ts";
 import { type MemberRecord, memberJson } from "../../storage/stored-json.ts";
 import type { WalBatch } from "../../storage/wal/wal.ts";
 import { batch, entries, indexesOf, range, state } from "../storage/wal-fixtures.ts";
+import { effort } from "../support/effort.ts";
 import { createMemoryBackend, type MemoryBackend } from "../support/memory-backend.ts";
 import { silent } from "../support/silent-logger.ts";
 import { addition, member, removal } from "./etcd-directory.ts";
@@ -239,7 +240,7 @@ describe("--force-new-cluster", () => {
       disk = machine.disk;
       return force();
     };
-    for await (const { survivor, isDone } of new Machine(disk).powerFailures(3, forceOn)) {
+    for await (const { survivor, isDone } of new Machine(disk).powerFailures(effort(1, 3), forceOn)) {
       disk = survivor.crash().disk;
       const plain = await start().catch((error: Error) => error);
       if (plain instanceof Error) {

@@ -14,6 +14,7 @@ import type { Backend } from "../../storage/backend.ts";
 import type { Disk } from "../../storage/disk/disk.ts";
 import { closing } from "../../storage/disk/files.ts";
 import { nodeDisk, readOnlyNodeDisk } from "../../storage/disk/node-disk.ts";
+import { withoutSync } from "../../storage/disk/unsynced-disk.ts";
 import {
   CONF_STATE,
   CONSISTENT_INDEX,
@@ -32,12 +33,15 @@ import { lookAtWal } from "../../storage/wal/wal-look.ts";
 import { temporaryPaths } from "../storage/store-fixtures.ts";
 import { batch, entries, METADATA, SMALL, state } from "../storage/wal-fixtures.ts";
 import { writtenFile } from "../support/bolt-files.ts";
+import { effort } from "../support/effort.ts";
 import { createMemoryBackend } from "../support/memory-backend.ts";
 import { member } from "./etcd-directory.ts";
 import { Machine, writeFile } from "./machine.ts";
 
 const OWN = METADATA.nodeID;
 const OTHER = 7n;
+/** Power failures are tested on a disk in memory. */
+const unsynced = withoutSync(nodeDisk);
 
 const newPath = temporaryPaths();
 let root: string;
@@ -48,8 +52,8 @@ beforeEach(() => {
 /** A log with terms 1 (up to entry 2) and 3, and with `commit` in its hard state. It is cut at about `cutAt`. */
 async function logOf(name: string, last: number, commit: number, cutAt = 0): Promise<string> {
   const memberDir = join(root, name, "member");
-  await nodeDisk.makeDirectory(memberDir);
-  const wal = await createWal(nodeDisk, join(memberDir, "wal"), METADATA, batch(entries(1, 2, 1), state(1, 2)), SMALL);
+  await unsynced.makeDirectory(memberDir);
+  const wal = await createWal(unsynced, join(memberDir, "wal"), METADATA, batch(entries(1, 2, 1), state(1, 2)), SMALL);
   for (let index = 3; index <= last; index++) {
     await wal.append(batch(entries(index, 1, 3, 200), state(3, Math.min(commit, index), OWN)));
   }
@@ -90,11 +94,11 @@ async function sourceAt(
   };
 }
 
-function deps(disk: Disk = nodeDisk, signal = new AbortController().signal): RebuildDeps {
+function deps(disk: Disk = unsynced, signal = new AbortController().signal): RebuildDeps {
   return {
     disk,
     signal,
-    openBackend: (path) => openLevelBackend(path),
+    openBackend: (path) => openLevelBackend(path, { disk: unsynced }),
     openStore: inspectLevelBackend,
     discardsOwnData: false,
     say: () => undefined,
@@ -110,10 +114,11 @@ const placesOf = (memberDir: string) => ({
 
 /** Opens the state store and the log after it. */
 async function startable(memberDir: string): Promise<{ applied: number; last: number; start: number; hard: string }> {
-  const { index, term } = await closing(await openLevelBackend(stateFiles(memberDir).state), async (store) =>
-    storedPoint(store),
+  const { index, term } = await closing(
+    await openLevelBackend(stateFiles(memberDir).state, { disk: unsynced }),
+    async (store) => storedPoint(store),
   );
-  const replay = await openWal(nodeDisk, join(memberDir, "wal"), { index, term }, SMALL);
+  const replay = await openWal(unsynced, join(memberDir, "wal"), { index, term }, SMALL);
   if (replay === undefined) throw new Error("no log");
   await replay.wal.close();
   const { hardState } = replay;
@@ -126,7 +131,7 @@ async function startable(memberDir: string): Promise<{ applied: number; last: nu
 }
 
 async function writeStore(memberDir: string, fill: (backend: Backend) => void): Promise<string> {
-  const backend = await openLevelBackend(stateFiles(memberDir).state);
+  const backend = await openLevelBackend(stateFiles(memberDir).state, { disk: unsynced });
   fill(backend);
   await backend.flush();
   await backend.close();
@@ -241,7 +246,7 @@ describe("quorate rebuild", () => {
 
   test("another member is asked if the log was cut after the point", async () => {
     const memberDir = await logOf("cut", 80, 80, 60);
-    const first = (await lookAtWal(nodeDisk, join(memberDir, "wal"), 0))?.content?.index.first as number;
+    const first = (await lookAtWal(unsynced, join(memberDir, "wal"), 0))?.content?.index.first as number;
     expect(first).toBeGreaterThan(20);
     const behind = await sourceAt(first - 2, 3);
     await expect(rebuildState(placesOf(memberDir), [behind], deps())).rejects.toThrow(
@@ -278,7 +283,7 @@ describe("quorate rebuild", () => {
     "a log that looks intact is only kept if it goes as far as when the scrub found damage (%#)",
     async (end, isLost) => {
       const places = placesOf(await damagedMember());
-      await markDamagedLog(nodeDisk, places, end);
+      await markDamagedLog(unsynced, places, end);
       expect((await rebuildState(places, [await sourceAt(20, 3)], deps())).startsAnew).toBe(isLost);
     },
   );
@@ -309,7 +314,7 @@ describe("quorate rebuild", () => {
         interrupted.abort(new Error("interrupted"));
       },
     };
-    await expect(rebuildState(placesOf(memberDir), [interrupting], deps(nodeDisk, interrupted.signal))).rejects.toThrow(
+    await expect(rebuildState(placesOf(memberDir), [interrupting], deps(unsynced, interrupted.signal))).rejects.toThrow(
       "interrupted",
     );
     expect(readdirSync(memberDir).sort()).toEqual(["state", "wal"]);
@@ -323,7 +328,7 @@ describe("quorate rebuild", () => {
     const full: Disk = {
       ...nodeDisk,
       open: async (path) => {
-        const file = await nodeDisk.open(path);
+        const file = await unsynced.open(path);
         const write = (): Promise<void> => Promise.reject(new Error("ENOSPC: no space left on device"));
         return file && path.endsWith(".wal") ? Object.assign(file, { write }) : file;
       },
@@ -357,7 +362,7 @@ test.each([
     };
     const rebuilt = { applied: point, term: 3, vote: OWN, last };
     let refusals = 0;
-    for await (const { survivor, isDone } of origin.powerFailures(3, rebuild)) {
+    for await (const { survivor, isDone } of origin.powerFailures(effort(1, 3), rebuild)) {
       const plain = await started(survivor.crash()).catch((error: Error) => error);
       if (isDone) {
         expect(plain).toEqual(rebuilt);
@@ -412,7 +417,7 @@ describe("quorate inspect", () => {
     await withStore(memberDir, 10);
     const wal = join(memberDir, "wal");
     const segment = join(wal, readdirSync(wal).sort()[2] as string);
-    const file = await nodeDisk.open(segment);
+    const file = await unsynced.open(segment);
     await file?.write(Buffer.from([0xff]), 1_000);
     await file?.close();
     const b = await look("b");

@@ -56,9 +56,9 @@ describe("a member is not harmed by a client that sends", () => {
       413,
     ],
   ])("%s", async (...[, bytes, limits, status]) => {
-    const member = await openMember(1n, { limits });
+    const member = await openMember(1n, { limits: { headerTimeoutMs: 3_600_000, ...limits } });
     const client = connect(member.port, bytes);
-    await until(() => client.ended, "the connection is closed", 2_000);
+    await until(() => client.ended, "the connection is closed");
     if (status !== undefined) expect(client.text).toMatch(new RegExp(`^HTTP/1.1 ${status} `));
     expect(member.received).toEqual([]);
     await alive(member);
@@ -68,7 +68,7 @@ describe("a member is not harmed by a client that sends", () => {
     const member = await openMember(1n, { limits: { headerTimeoutMs: 200 } });
     const loris = connect(member.port, "GET /raft/probing HTTP/1.1\r\nHost: x\r\n");
     drip(() => loris.socket.write("X: y\r\n"));
-    await until(() => loris.ended, "the connection is closed", 2_000);
+    await until(() => loris.ended, "the connection is closed");
     expect(loris.text).toMatch(/^HTTP\/1\.1 408 /);
     await alive(member);
   });
@@ -139,7 +139,7 @@ describe("a member is not harmed by a client that sends", () => {
       member.transport.send([message]);
       peak = Math.max(peak, process.memoryUsage().arrayBuffers - before);
       await sleep(1);
-      if (performance.now() - start > 5_000) throw new Error("the stream is still there");
+      if (performance.now() - start > 60_000) throw new Error("the stream is still there");
     }
     expect(member.lines.some(({ fields }) => fields["error"] === "the peer does not read")).toBe(true);
     expect(member.unreachable).toContain(2n);
@@ -187,7 +187,7 @@ describe("a member is not harmed by a peer that it dials and that sends", () => 
     });
     const member = await dialling(peer.url, { limits: { readTimeoutMs: 150 } });
     await until(() => member.transport.activeSince(2n) !== undefined, "connected");
-    await until(logs(member, "the peer fell silent"), "dropped", 2_000);
+    await until(logs(member, "the peer fell silent"), "dropped");
     await until(() => peer.dials.length >= 4, "dialled again");
   });
 

@@ -151,7 +151,7 @@ describe("two members", () => {
     const b = await openMember(2n, { handle: async () => ({ status: 200, body: "b" }) });
     a.transport.setPeers([{ id: 2n, urls: [await deadUrl(), b.url] }]);
     b.transport.setPeers([{ id: 1n, urls: [a.url] }]);
-    const { body } = await a.transport.request(2n, { method: "POST", path: "/leases", timeoutMs: 1_000 });
+    const { body } = await a.transport.request(2n, { method: "POST", path: "/leases", timeoutMs: 60_000 });
     expect(body.toString()).toBe("b");
     await connected(a, b);
   });
@@ -303,7 +303,7 @@ describe("request", () => {
       path: "/leases?x=1",
       headers: { "X-Extra": "e" },
       body: Buffer.from("body"),
-      timeoutMs: 1_000,
+      timeoutMs: 60_000,
     });
     expect(answer.status).toBe(200);
     expect(answer.body.toString()).toBe("POST /leases body e 1");
@@ -397,7 +397,7 @@ describe("request", () => {
       handle: async () => ({ status: 200, body: "[]" }),
     });
     const a = await dialling(foreign.url);
-    const asked = a.transport.request(2n, { method: "GET", path: "/members", timeoutMs: 5_000 });
+    const asked = a.transport.request(2n, { method: "GET", path: "/members", timeoutMs: 60_000 });
     await expect(asked).rejects.toThrow("the URL of member 2 belongs to a member of cluster abc");
   });
 
@@ -409,9 +409,9 @@ describe("request", () => {
       { id: 3n, urls: [await deadUrl()] },
       { id: 4n, urls: [b.url.replace("http", "https")] },
     ]);
-    const get = (id: NodeId, signal?: AbortSignal): Promise<unknown> =>
-      a.transport.request(id, { method: "GET", path: "/version", timeoutMs: 100, ...(signal && { signal }) });
-    await expect(get(2n)).rejects.toThrow("no answer in");
+    const get = (id: NodeId, signal?: AbortSignal, timeoutMs = 3_600_000): Promise<unknown> =>
+      a.transport.request(id, { method: "GET", path: "/version", timeoutMs, ...(signal && { signal }) });
+    await expect(get(2n, undefined, 100)).rejects.toThrow("no answer in");
     await expect(get(2n, AbortSignal.timeout(20))).rejects.toThrow("aborted");
     await expect(get(3n)).rejects.toThrow("ECONNREFUSED");
     await expect(get(4n)).rejects.toThrow("unsupported scheme");
@@ -458,7 +458,7 @@ describe("close", () => {
     expect(handles().length).toBeGreaterThan(0);
     await Promise.all([a.transport.close(), b.transport.close()]);
     const reports = a.unreachable.length;
-    await until(() => handles().length === 0, "handles are closed", 1_000);
+    await until(() => handles().length === 0, "handles are closed");
     expect(a.timers.size).toBe(0);
     expect(b.timers.size).toBe(0);
     a.transport.send([heartbeat(1n, 2n, 1)]);

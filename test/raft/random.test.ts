@@ -10,6 +10,7 @@ import { inspect } from "node:util";
 import { expect, test } from "vitest";
 import { canPropose, status } from "../../raft/raft.ts";
 import type { Input, Message, NodeId, RaftConfig } from "../../raft/types.ts";
+import { effort } from "../support/effort.ts";
 import { createRandom } from "../support/random.ts";
 import { Checker, checkEvent, checkMember, checkStable } from "./checker.ts";
 import type { Cluster, Member } from "./cluster.ts";
@@ -302,7 +303,7 @@ function run(seed: number, size: number): Checker {
   return world.checker;
 }
 
-const SEEDS = Number(process.env["RAFT_SEEDS"] ?? 120);
+const SEEDS = Number(process.env["RAFT_SEEDS"] ?? effort(20, 120));
 
 for (const size of [3, 5]) {
   test(`${size} members keep Raft's promises under random schedules`, () => {

@@ -13,6 +13,7 @@ import {
 import { openBolt } from "../../storage/bbolt/reader.ts";
 import { planBolt, writeBolt } from "../../storage/bbolt/writer.ts";
 import { BUCKETS, revisionKey } from "../../storage/schema.ts";
+import { agree } from "../support/agree.ts";
 import {
   boltFile,
   branchPage,
@@ -29,6 +30,7 @@ import {
   summary,
   writtenFile,
 } from "../support/bolt-files.ts";
+import { effort } from "../support/effort.ts";
 import { createMemoryBackend } from "../support/memory-backend.ts";
 import { createRandom, type Random } from "../support/random.ts";
 
@@ -37,7 +39,7 @@ type Content = Record<string, readonly Row[]>;
 /** Writes the content, reads it again, and checks the file. */
 async function roundTrip(content: Content, most?: number): Promise<{ file: Buffer; pages: number }> {
   const file = await writtenFile(sourceOf(content, most));
-  expect(await contentOf(file)).toEqual(expected(content));
+  agree(await contentOf(file), expected(content));
   const { pages, freePages, rows } = await checkBolt(boltFile(file));
   expect(pages * 4096).toBe(file.length);
   expect(freePages).toBe(0);
@@ -96,8 +98,8 @@ describe("the file contains the same rows", () => {
     },
   );
 
-  test("with a value of 70 MiB, in chunks of at most 1 MiB and without copying it", async () => {
-    const large = Buffer.alloc(70 * MIB, value(1_000_003));
+  test("with a value of many MiB, in chunks of at most 1 MiB and without copying it", async () => {
+    const large = Buffer.alloc(effort(5, 70) * MIB, value(1_000_003));
     const content = { key: counted(5, (i) => (i === 2 ? large : value(10, i))) };
     await roundTrip(content);
     const source = sourceOf(content);
@@ -126,12 +128,15 @@ describe("the file contains the same rows", () => {
   test("for every number of rows from one leaf to many, so that levels end in every possible way", async () => {
     // Long keys lead to few children per branch.
     const key = (i: number): string => String(i).padStart(4, "0").repeat(250);
-    const all: Row[] = Array.from({ length: 80 }, (_, i) => [key(i), value(2_500, i)] as const);
+    const all: Row[] = Array.from({ length: effort(30, 80) }, (_, i) => [key(i), value(2_500, i)] as const);
     for (let rows = 1; rows <= all.length; rows++) await roundTrip({ lease: all.slice(0, rows) });
   });
 
   test("with four and more levels of branches, all with at least two children", async () => {
-    const rows: Row[] = Array.from({ length: 3_000 }, (_, i) => [String(i).padStart(5, "0").repeat(240), value(9, i)]);
+    const rows: Row[] = Array.from({ length: effort(1_000, 3_000) }, (_, i) => [
+      String(i).padStart(5, "0").repeat(240),
+      value(9, i),
+    ]);
     const { file, pages } = await roundTrip({ key: rows });
     let deepest = 0;
     const depth = (id: number): number => {
@@ -157,7 +162,7 @@ describe("the file contains the same rows", () => {
 
   test("and values of 1 KiB and 3 KiB take at most a sixth more space than their size", async () => {
     for (const length of [1024, 1500, 2100, 3000]) {
-      const rows = counted(2_000, (i) => value(length, i));
+      const rows = counted(effort(500, 2_000), (i) => value(length, i));
       const { file } = await roundTrip({ key: rows });
       expect(file.length).toBeLessThan(((length + 33) * rows.length * 7) / 6);
     }
@@ -165,7 +170,7 @@ describe("the file contains the same rows", () => {
 
   test("with random rows in all buckets, from sources that return few or many rows at a time", async () => {
     const random = createRandom(20_260_801);
-    for (let round = 0; round < 60; round++) {
+    for (let round = 0; round < effort(4, 60); round++) {
       const content = Object.fromEntries(BUCKETS.map((bucket) => [bucket, randomRows(random)]));
       await roundTrip(content, random.pick([1, 7, 500, 1_000_000]));
     }
@@ -259,7 +264,7 @@ describe("reading", () => {
     const keys = [...new Set(Array.from({ length: 900 }, () => String(random.below(100_000))))].sort();
     const rows = keys.map((key, i): Row => [key, value(i % 300, i)]);
     const reader = await openBolt(boltFile(await writtenFile(sourceOf({ key: rows }))));
-    for (let round = 0; round < 500; round++) {
+    for (let round = 0; round < effort(100, 500); round++) {
       const bound = (): string => (random.chance(0.5) ? random.pick(keys) : String(random.below(100_000)));
       const from = random.chance(0.1) ? "" : bound();
       const to = random.chance(0.3) ? undefined : bound();
@@ -291,15 +296,18 @@ describe("reading", () => {
   });
 
   test("several ranges may be read at the same time", async () => {
-    const content = { key: counted(9_000, (i) => value(300, i)), lease: counted(9_000, (i) => value(200, i)) };
+    const content = {
+      key: counted(effort(4_000, 9_000), (i) => value(300, i)),
+      lease: counted(effort(4_000, 9_000), (i) => value(200, i)),
+    };
     const reader = await openBolt(boltFile(await writtenFile(sourceOf(content))));
     const [a, b, c] = await Promise.all([
       rowsOf(reader, "key"),
       rowsOf(reader, "lease", 77),
       rowsOf(reader, "key", 13),
     ]);
-    expect(expected({ key: a, lease: b })).toEqual(expected(content));
-    expect(expected({ key: c })).toEqual(expected({ key: content.key }));
+    agree(expected({ key: a, lease: b }), expected(content));
+    agree(expected({ key: c }), expected({ key: content.key }));
   });
 
   test.each([1024, 4096, 16_384, 65_536])(
@@ -380,7 +388,7 @@ describe("reading", () => {
   test("data after the last page is ignored, such as the checksum of a saved snapshot", async () => {
     const content = { key: counted(10, (i) => value(10, i)) };
     const file = Buffer.concat([await writtenFile(sourceOf(content)), value(32)]);
-    expect(await contentOf(file)).toEqual(expected(content));
+    agree(await contentOf(file), expected(content));
     await checkBolt(boltFile(file));
   });
 

@@ -2,6 +2,7 @@ import { describe, expect, test } from "vitest";
 import type { KeyIndex } from "../../storage/mvcc/key-index.ts";
 import { KeyTree } from "../../storage/mvcc/key-tree.ts";
 import { lowerBound } from "../../storage/mvcc/lower-bound.ts";
+import { effort } from "../support/effort.ts";
 import { createRandom, type Random } from "../support/random.ts";
 
 /** Bytes that a signed, truncated or padded comparison would sort incorrectly. */
@@ -105,7 +106,7 @@ function keyNear(stem: string, shared: number, random: Random): string {
 }
 
 function someKeys(stem: string, random: Random): string[] {
-  const near = Array.from({ length: 12 }, () => keyNear(stem, random.below(stem.length + 1), random));
+  const near = Array.from({ length: effort(4, 12) }, () => keyNear(stem, random.below(stem.length + 1), random));
   return ["", "\0", "\xff".repeat(80), stem, `${stem}\0`, `${stem}\xff\xff\xff\xff\xff`, stem.slice(0, -1), ...near];
 }
 
@@ -114,7 +115,7 @@ describe("key tree", () => {
 
   test("long keys, and short ones between them", () => {
     const compared = new Compared();
-    const keys = Array.from({ length: 300 }, (_, i) => `${"k".repeat((i * 7_919) % 100_000)}${i % 7}`);
+    const keys = Array.from({ length: effort(100, 300) }, (_, i) => `${"k".repeat((i * 7_919) % 100_000)}${i % 7}`);
     for (const key of keys) compared.put(key);
     compared.check([]);
     for (const key of keys.slice(5)) compared.delete(key);
@@ -125,7 +126,7 @@ describe("key tree", () => {
     const random = createRandom(1);
     const compared = new Compared();
     const stem = bytes(random, 20);
-    const keys = new Set(Array.from({ length: 20_000 }, () => keyNear(stem, random.below(21), random)));
+    const keys = new Set(Array.from({ length: effort(5_000, 20_000) }, () => keyNear(stem, random.below(21), random)));
     for (const key of [...keys].sort()) {
       compared.append(key);
       const other = keyNear(stem, random.below(21), random);
@@ -167,7 +168,7 @@ describe("key tree", () => {
     compared.check([]);
   });
 
-  test.each([1, 2, 3, 4])("random changes of short keys with any bytes (seed %i)", (seed) => {
+  test.each(effort([1], [1, 2, 3, 4]))("random changes of short keys with any bytes (seed %i)", (seed) => {
     const random = createRandom(seed);
     const compared = new Compared();
     const randomKey = () => String.fromCharCode(...Array.from({ length: random.below(3) }, () => random.below(256)));
@@ -176,7 +177,7 @@ describe("key tree", () => {
         if (random.chance(phase % 2 === 0 ? 0.9 : 0.1)) compared.put(randomKey());
         else compared.delete(random.pick(compared.keys) ?? "");
       }
-      compared.check(Array.from({ length: 50 }, randomKey));
+      compared.check(Array.from({ length: effort(5, 50) }, randomKey));
     }
   });
 });
@@ -187,44 +188,50 @@ describe("key tree", () => {
  * and new keys that share less than all others.
  */
 describe("key tree: keys with common prefixes", () => {
-  test.each([0, 1, 2, 3, 4, 5, 8, 31, 64])("a common prefix of %i bytes that becomes shorter and shorter", (length) => {
-    const random = createRandom(length + 1);
-    const stem = bytes(random, length);
-    const compared = new Compared();
-    for (let round = 0; round < 2; round++) {
-      for (let i = 0; i < 2_500; i++) compared.put(keyNear(stem, length, random));
-      compared.check(someKeys(stem, random));
-      for (let shared = length; shared >= 0; shared--) {
-        compared.put(stem.slice(0, shared) + bytes(random, 3));
-        compared.put(stem.slice(0, shared));
-        if (shared % 8 === 0) compared.check(someKeys(stem, random));
+  test.each(effort([0, 3, 31], [0, 1, 2, 3, 4, 5, 8, 31, 64]))(
+    "a common prefix of %i bytes that becomes shorter and shorter",
+    (length) => {
+      const random = createRandom(length + 1);
+      const stem = bytes(random, length);
+      const compared = new Compared();
+      for (let round = 0; round < 2; round++) {
+        for (let i = 0; i < effort(600, 2_500); i++) compared.put(keyNear(stem, length, random));
+        compared.check(someKeys(stem, random));
+        for (let shared = length; shared >= 0; shared--) {
+          compared.put(stem.slice(0, shared) + bytes(random, 3));
+          compared.put(stem.slice(0, shared));
+          if (shared % 8 === 0) compared.check(someKeys(stem, random));
+        }
+        for (let i = 0; i < effort(600, 2_500); i++) compared.put(keyNear(stem, random.below(length + 1), random));
+        compared.check(someKeys(stem, random));
+        while (compared.keys.length > (round === 0 ? 3 : 0)) {
+          for (let i = 0; i < 600 && compared.keys.length > 0; i++) compared.delete(random.pick(compared.keys));
+          compared.check(someKeys(stem, random));
+        }
       }
-      for (let i = 0; i < 2_500; i++) compared.put(keyNear(stem, random.below(length + 1), random));
-      compared.check(someKeys(stem, random));
-      while (compared.keys.length > (round === 0 ? 3 : 0)) {
-        for (let i = 0; i < 600 && compared.keys.length > 0; i++) compared.delete(random.pick(compared.keys));
+      for (let i = 0; i < 300; i++) compared.put(keyNear("elsewhere", 9, random));
+      compared.check(someKeys("elsewhere", random));
+    },
+  );
+
+  test.each(effort([1], [1, 2, 3]))(
+    "several prefixes whose numbers of keys grow and shrink in turns (seed %i)",
+    (seed) => {
+      const random = createRandom(seed);
+      const stems = Array.from({ length: 4 }, () => bytes(random, random.below(40)));
+      const compared = new Compared();
+      for (let phase = 0; phase < effort(4, 10); phase++) {
+        const stem = random.pick(stems);
+        const grows = phase % 3 !== 2;
+        for (let i = 0; i < 1_200; i++) {
+          if (random.chance(grows ? 0.85 : 0.1)) compared.put(keyNear(stem, stem.length, random));
+          else if (compared.keys.length > 0 && random.chance(0.9)) compared.delete(random.pick(compared.keys));
+          else compared.delete(keyNear(stem, random.below(stem.length + 1), random));
+        }
         compared.check(someKeys(stem, random));
       }
-    }
-    for (let i = 0; i < 300; i++) compared.put(keyNear("elsewhere", 9, random));
-    compared.check(someKeys("elsewhere", random));
-  });
-
-  test.each([1, 2, 3])("several prefixes whose numbers of keys grow and shrink in turns (seed %i)", (seed) => {
-    const random = createRandom(seed);
-    const stems = Array.from({ length: 4 }, () => bytes(random, random.below(40)));
-    const compared = new Compared();
-    for (let phase = 0; phase < 10; phase++) {
-      const stem = random.pick(stems);
-      const grows = phase % 3 !== 2;
-      for (let i = 0; i < 1_200; i++) {
-        if (random.chance(grows ? 0.85 : 0.1)) compared.put(keyNear(stem, stem.length, random));
-        else if (compared.keys.length > 0 && random.chance(0.9)) compared.delete(random.pick(compared.keys));
-        else compared.delete(keyNear(stem, random.below(stem.length + 1), random));
-      }
-      compared.check(someKeys(stem, random));
-    }
-  });
+    },
+  );
 
   test.each(["ascending", "descending"])("numbers with different numbers of digits, inserted in %s order", (order) => {
     const random = createRandom(11);

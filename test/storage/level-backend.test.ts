@@ -10,13 +10,14 @@ import { isStoreDamage } from "../../storage/store/errors.ts";
 import { inspectLevelBackend, openLevelBackend } from "../../storage/store/level-backend.ts";
 import { readLevelTable } from "../../storage/store/level-table.ts";
 import { agree } from "../support/agree.ts";
+import { effort } from "../support/effort.ts";
 import { createMemoryBackend } from "../support/memory-backend.ts";
 import { createRandom } from "../support/random.ts";
 import { contentOf, filesIn, noise, readAndClose, TINY, temporaryPaths } from "./store-fixtures.ts";
 
 const newPath = temporaryPaths();
 /** With 1, the test of damage flips every byte. */
-const STRIDE = Number(process.env.STORE_STRIDE ?? 11);
+const STRIDE = Number(process.env.STORE_STRIDE ?? effort(101, 11));
 
 /** Returns a closed store with several segments, a table and a log of LevelDB, and its content after each flush. */
 async function smallStore(seed: number): Promise<{ path: string; contents: string[][] }> {

@@ -4,6 +4,7 @@ import { createMvccRestore } from "../../storage/mvcc/restore.ts";
 import { hashKv, restoreMvcc } from "../../storage/mvcc-walk.ts";
 import { agree } from "../support/agree.ts";
 import { rowsOf } from "../support/bolt-files.ts";
+import { effort } from "../support/effort.ts";
 import { createMemoryBackend, type MemoryBackend } from "../support/memory-backend.ts";
 import { createRandom, type Random } from "../support/random.ts";
 import {
@@ -38,12 +39,12 @@ const MANY = Array.from({ length: 900 }, (_, i) => `k${String(i).padStart(4, "0"
 const RANGE_ENDS = ["", "\0", "\x01", "a", "b", "k1", "k04", "l", "\xff"];
 
 describe("G-2, G-3, G-4, P-4, D-1, D-2, TX-12, R-1, R-2, R-3, R-4, W-7, W-8, W-9, C-2, L-11, N-4: the store matches a model with", () => {
-  test.each([1, 2, 3, 4, 5, 6, 7, 8])("few keys, much history (seed %i)", async (seed) => {
+  test.each(effort([1, 2], [1, 2, 3, 4, 5, 6, 7, 8]))("few keys, much history (seed %i)", async (seed) => {
     await run(createRandom(seed), FEW, 300, 12);
   });
 
-  test.each([11, 12, 13])("many keys (seed %i)", async (seed) => {
-    await run(createRandom(seed), MANY, 1_200, 200);
+  test.each(effort([11], [11, 12, 13]))("many keys (seed %i)", async (seed) => {
+    await run(createRandom(seed), MANY, effort(600, 1_200), 200);
   });
 });
 

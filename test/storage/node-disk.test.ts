@@ -8,6 +8,7 @@ import { afterEach, beforeEach, describe, expect, test } from "vitest";
 import { nodeDisk } from "../../storage/disk/node-disk.ts";
 import { WalDamagedError } from "../../storage/wal/wal.ts";
 import { createWal, openWal } from "../../storage/wal/wal-log.ts";
+import { effort } from "../support/effort.ts";
 import { etcdBinary as etcd } from "../support/etcdctl.ts";
 import { freePorts } from "../support/ports.ts";
 import { batch, entries, framesIn, METADATA, NOTHING_APPLIED, SMALL, state, summary } from "./wal-fixtures.ts";
@@ -182,14 +183,14 @@ describe("a log on this file system", () => {
       entries: [...entries(1, 3, 1), ...Array.from({ length: 17 }, (_, i) => entries(4 + i, 1, 1, 400)).flat()],
       hardState: state(1, 18),
     });
-    for (let at = start; at < end; at++) {
+    for (let at = start; at < end; at += effort(5, 1)) {
       await fs.writeFile(path, content.subarray(0, at));
       const replay = await openWal(nodeDisk, directory, NOTHING_APPLIED, SMALL);
       expect(replay && summary(replay)).toEqual(expected);
       expect((await fs.stat(path)).size).toBe(content.length);
       await replay?.wal.close();
     }
-    for (let at = 0; at < end; at += 13) {
+    for (let at = 0; at < end; at += effort(131, 13)) {
       const changed = Buffer.from(content);
       changed[at] = (changed[at] as number) ^ 4;
       await fs.writeFile(path, changed);

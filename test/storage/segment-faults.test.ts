@@ -7,6 +7,7 @@ import { revisionKey } from "../../storage/schema.ts";
 import { BackendError, isDiskFull, isStoreDamage } from "../../storage/store/errors.ts";
 import { openMemoryStore } from "../../storage/store/memory-store.ts";
 import { agree } from "../support/agree.ts";
+import { effort } from "../support/effort.ts";
 import { createRandom, type Random } from "../support/random.ts";
 import { contentOf, noise, readAndClose, TINY } from "./store-fixtures.ts";
 import { segmentsOn, slowDisk, Workload } from "./store-workload.ts";
@@ -59,7 +60,7 @@ test.each(SEEDS)(
       }
     });
     work = new Workload(await openOn(disk), random);
-    expect(await scenario(work, 5)).toEqual([]);
+    expect(await scenario(work, effort(3, 5))).toEqual([]);
     expect(crashes.some(([, , when]) => when.includes("remove"))).toBe(true);
     for (const crash of crashes) await expectOneOf(...crash);
   },
@@ -71,7 +72,7 @@ async function atEachOperation(
   onFault: (store: Backend) => void,
   check: (run: { work: Workload; errors: unknown[]; failures: Error[]; commitsAfterFailure: number }) => Promise<void>,
 ): Promise<void> {
-  for (let at = 1, isReached = true; isReached; at++) {
+  for (let at = 1, isReached = true; isReached; at += effort(7, 1)) {
     const random = createRandom(seed);
     const failures: Error[] = [];
     let [work, left, commitsAfterFailure] = [undefined as Workload | undefined, at, 0];
@@ -214,7 +215,7 @@ test("without index files, a flipped bit, and a file that is cut, missing or fro
   };
   for (const path of disk.paths()) {
     const name = path.slice("/state/".length);
-    for (let at = 0; at < disk.peek(path).length; at++) {
+    for (let at = 0; at < disk.peek(path).length; at += effort(7, 1)) {
       await expectRefused(name, (copy) => copy.flip(path, at, at % 8));
       await expectRefused(name, (copy) => copy.poke(path, (bytes) => bytes.subarray(0, at)));
     }

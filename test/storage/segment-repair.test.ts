@@ -6,6 +6,7 @@ import { revisionKey } from "../../storage/schema.ts";
 import { openMemoryStore } from "../../storage/store/memory-store.ts";
 import type { StoreOptions } from "../../storage/store/segment-store.ts";
 import { agree } from "../support/agree.ts";
+import { effort } from "../support/effort.ts";
 import { createRandom } from "../support/random.ts";
 import { contentOf, noise, readAndClose } from "./store-fixtures.ts";
 
@@ -53,7 +54,7 @@ const HARMS: [string, (disk: MemoryDisk, at: number) => unknown][] = [
 
 test.each(HARMS)("%s in deleted rows costs nothing, and a rewrite removes it", async (_, harm) => {
   const { disk, content } = await filled();
-  for (let at = 0; at < 1_000; at += 7) {
+  for (let at = 0; at < 1_000; at += effort(71, 7)) {
     const copy = disk.crash(() => 0);
     harm(copy, at);
     const store = await openOn(copy);
@@ -72,7 +73,7 @@ test.each<(typeof HARMS)[number]>([
 ])("%s in live rows is refused, and repaired from a store with other blocks", async (_, harm) => {
   const [{ disk, content }, donor] = [await filled(), await filled({ blockBytes: 330 })];
   await donor.store.compact();
-  for (let at = 2_100; at < 4_000; at += 13) {
+  for (let at = 2_100; at < 4_000; at += effort(131, 13)) {
     const copy = disk.crash(() => 0);
     await harm(copy, at);
     await expect(openOn(copy)).rejects.toThrow(/is damaged \(000001.seg/);

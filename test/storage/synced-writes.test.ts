@@ -4,6 +4,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { afterEach, beforeEach, describe, expect, test, vi } from "vitest";
 import type { Disk, DiskFile } from "../../storage/disk/disk.ts";
+import { effort } from "../support/effort.ts";
 import { createRandom } from "../support/random.ts";
 
 const BLOCK = 4096;
@@ -108,39 +109,42 @@ describe.each([
   { name: "memory that is not aligned", memory: { Memory: Unaligned }, kind: "unaligned" as const },
   { name: "no such memory", memory: undefined, kind: undefined },
 ])("synced writes with $name", ({ memory, kind }) => {
-  test.each([1, 2, 3])("the file has the written content, however the writes are divided (seed %i)", async (seed) => {
-    const random = createRandom(seed);
-    const disk = await diskWith(memory);
-    const size = (16 << 20) + random.below(2) * 777;
-    let file = await allocated(disk, size);
-    const written: Buffer[] = [];
-    let end = 0;
-    for (let step = 0; step < 60; step++) {
-      const longest = step % 20 === 19 ? 5 << 20 : random.below(4) === 0 ? 5 * BLOCK : 300;
-      const rest = BLOCK - (end % BLOCK);
-      const length = random.below(6) === 0 ? rest : 1 + random.below(longest);
-      const bytes = Buffer.alloc(length, 1 + random.below(255));
-      if (random.below(5) === 0) {
-        await file.write(bytes, end);
-        await file.sync();
-      } else await file.writeSynced(bytes, end);
-      written.push(bytes);
-      end += length;
-      if (random.below(12) === 0) {
-        await file.close();
-        file = (await disk.open(path)) as DiskFile;
+  test.each(effort([1], [1, 2, 3]))(
+    "the file has the written content, however the writes are divided (seed %i)",
+    async (seed) => {
+      const random = createRandom(seed);
+      const disk = await diskWith(memory);
+      const size = (effort(6, 16) << 20) + random.below(2) * 777;
+      let file = await allocated(disk, size);
+      const written: Buffer[] = [];
+      let end = 0;
+      for (let step = 0; step < effort(25, 60); step++) {
+        const longest = step % 20 === 19 ? 5 << 20 : random.below(4) === 0 ? 5 * BLOCK : 300;
+        const rest = BLOCK - (end % BLOCK);
+        const length = random.below(6) === 0 ? rest : 1 + random.below(longest);
+        const bytes = Buffer.alloc(length, 1 + random.below(255));
+        if (random.below(5) === 0) {
+          await file.write(bytes, end);
+          await file.sync();
+        } else await file.writeSynced(bytes, end);
+        written.push(bytes);
+        end += length;
+        if (random.below(12) === 0) {
+          await file.close();
+          file = (await disk.open(path)) as DiskFile;
+        }
+        if (step % 5 === 4) {
+          const content = await fs.readFile(path);
+          expect(content.subarray(0, end).equals(Buffer.concat(written))).toBe(true);
+          expect(content.subarray(end).equals(Buffer.alloc(content.length - end))).toBe(true);
+          expect(end).toBeLessThanOrEqual(size);
+          expect(content.length).toBeGreaterThanOrEqual(size);
+          expect(content.length).toBeLessThan(size + BLOCK);
+        }
       }
-      if (step % 5 === 4) {
-        const content = await fs.readFile(path);
-        expect(content.subarray(0, end).equals(Buffer.concat(written))).toBe(true);
-        expect(content.subarray(end).equals(Buffer.alloc(content.length - end))).toBe(true);
-        expect(end).toBeLessThanOrEqual(size);
-        expect(content.length).toBeGreaterThanOrEqual(size);
-        expect(content.length).toBeLessThan(size + BLOCK);
-      }
-    }
-    await file.close();
-  });
+      await file.close();
+    },
+  );
 
   test("O_DIRECT is used if possible, and O_DSYNC otherwise, even after the file was renamed", async ({ skip }) => {
     skip(process.platform !== "linux", "there is no O_DIRECT");

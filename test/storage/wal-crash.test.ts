@@ -4,6 +4,7 @@ import { type DiskOperation, MemoryDisk } from "../../storage/disk/memory-disk.t
 import type { LogPoint, Wal, WalBatch } from "../../storage/wal/wal.ts";
 import { createWal, openWal } from "../../storage/wal/wal-log.ts";
 import { readWalStart } from "../../storage/wal/wal-look.ts";
+import { effort } from "../support/effort.ts";
 import {
   batch,
   chooser,
@@ -146,8 +147,8 @@ function failFrom(count: number): (operation: DiskOperation) => void {
 }
 
 test.each([
-  ["appends", 4, false],
-  ["snapshots and cuts", 8, true],
+  ["appends", effort(1, 4), false],
+  ["snapshots and cuts", effort(1, 8), true],
 ])("nothing that was acknowledged is lost if the power fails at any operation of %s", async (_, seeds, hasCuts) => {
   let [removals, snapshots] = [0, 0];
   for (let seed = 1; seed <= seeds; seed++) {
@@ -167,11 +168,11 @@ test.each([
       for (const choose of [() => 0, (n: number) => n, ...torn]) await check(disk.crash(choose), result);
     }
   }
-  if (hasCuts) expect(Math.min(removals, snapshots)).toBeGreaterThan(10);
+  if (hasCuts) expect(Math.min(removals, snapshots)).toBeGreaterThan(effort(0, 10));
 });
 
 test("nothing is lost over several power failures, including those during repair", async () => {
-  for (let seed = 1; seed <= 150; seed++) {
+  for (let seed = 1; seed <= effort(20, 150); seed++) {
     const choose = chooser(seed);
     let disk = new MemoryDisk();
     disk.before = failFrom(40 + choose(60));

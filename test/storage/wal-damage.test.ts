@@ -3,6 +3,7 @@ import { MemoryDisk, SECTOR_BYTES } from "../../storage/disk/memory-disk.ts";
 import { type WalBatch, WalDamagedError, type WalReplay } from "../../storage/wal/wal.ts";
 import { createWal } from "../../storage/wal/wal-log.ts";
 import { agree } from "../support/agree.ts";
+import { effort } from "../support/effort.ts";
 import {
   batch,
   entries,
@@ -15,6 +16,7 @@ import {
   newLog,
   open,
   openAfterCrash,
+  range,
   recordsOf,
   SMALL,
   segmentPaths,
@@ -87,6 +89,11 @@ async function checkUsable(disk: MemoryDisk, { wal, entries: found, hardState }:
   );
 }
 
+/** The offsets before `end`. A quick run takes those near both ends, and a sample of the others. */
+function offsets(start: number, end: number): number[] {
+  return range(start, end - 1).filter((at) => at < start + 12 || at >= end - 12 || at % effort(29, 1) === 0);
+}
+
 const LASTS: readonly [string, WalBatch][] = [
   ["a hard state", batch(entries(7, 2, 3), state(3, 7, 1n))],
   ["a small entry", batch([entry(7, 3, "value")])],
@@ -100,7 +107,7 @@ describe.each(LASTS)("a log that ends with %s", (name, last) => {
   test("loses only its last record if it is cut at any byte of it", async () => {
     const built = await build(last);
     const { start, end, content } = built;
-    for (let at = start; at < end; at++) {
+    for (const at of offsets(start, end)) {
       const replay = await opened(built, content.subarray(0, at));
       agree(summary(replay), built.withoutLast.summary());
       expect(replay.tornBytes, `cut at ${at - start}`).toBe(contentBytes(content.subarray(start, at)));
@@ -109,7 +116,7 @@ describe.each(LASTS)("a log that ends with %s", (name, last) => {
 
   test("loses only its last record if it is zero from any byte of it on", async () => {
     const built = await build(last);
-    for (let at = built.start; at <= built.end; at++) {
+    for (const at of offsets(built.start, built.end + 1)) {
       const lost = built.content.subarray(at, built.end).filter((byte) => byte !== 0).length;
       const result = await attempt(built, Buffer.from(built.content).fill(0, at));
       // A single byte that became zero counts as a changed byte.
@@ -124,7 +131,7 @@ describe.each(LASTS)("a log that ends with %s", (name, last) => {
     // All of these logs are the same before the last batch.
     const isFirst = name === LASTS[0]?.[0];
     const start = isFirst ? 0 : (built.frames.findLast(({ type }) => type === 4)?.start as number);
-    for (let at = start; at < built.end; at++) {
+    for (const at of offsets(start, built.end)) {
       for (const xor of new Set([...(isFirst ? [1, 8, 0xff] : [0x80]), built.content[at] as number])) {
         if (xor === 0) continue;
         const result = await attempt(built, flipped(built.content, at, xor));
@@ -144,7 +151,7 @@ describe.each(LASTS)("a log that ends with %s", (name, last) => {
   test("is refused or repaired without a loss if a byte after its end has changed", async () => {
     const built = await build(last);
     const { end, content } = built;
-    for (let at = end; at < content.length; at += at < end + SECTOR_BYTES ? 1 : 61) {
+    for (let at = end; at < content.length; at += at < end + SECTOR_BYTES ? effort(29, 1) : effort(499, 61)) {
       const result = await attempt(built, flipped(content, at, 0x10));
       if (result instanceof Error) expect(Math.floor(at / SECTOR_BYTES)).toBe(Math.floor(end / SECTOR_BYTES));
       else expect(summary(result)).toEqual(built.model.summary());
@@ -157,6 +164,7 @@ test("a lost sector of the tail never causes a loss of synced data or a refusal,
   for (let filler = 0; filler < 1024; filler += 8) {
     const built = await build(batch(entries(7, 4, 3, 150), state(3, 7)), filler);
     const start = startOfTail(built);
+    if (filler % effort(128, 8) !== 0 && start % SECTOR_BYTES !== 504) continue;
     const sectors = sectorsBetween(start, built.content.length);
     for (let lost = 1; lost < 1 << Math.min(sectors.length, 4); lost++) {
       const changed = Buffer.from(built.content);
@@ -207,7 +215,7 @@ test("a changed byte in the mark at the end of a log is refused", async () => {
     const content = disk.peek(FIRST_SEGMENT);
     const { start = 0, end = 0, type } = framesIn(content).at(-1) ?? {};
     expect(type).toBe(4);
-    for (let at = start; at < end; at++) {
+    for (const at of offsets(start, end)) {
       for (const xor of [0x40, content[at] as number]) {
         if (xor === 0) continue;
         disk.poke(FIRST_SEGMENT, () => flipped(content, at, xor));
@@ -241,7 +249,7 @@ describe("a log with several segments is refused if", () => {
     const content = disk.peek(path);
     const end = framesIn(content).at(-1)?.end ?? 0;
     const changes: Buffer[] = [];
-    for (let at = 0; at < content.length; at += 3) {
+    for (let at = 0; at < content.length; at += effort(37, 3)) {
       changes.push(flipped(content, at, 0x20));
       if (at < end - 8) changes.push(content.subarray(0, at), Buffer.from(content).fill(0, at));
     }

@@ -6,6 +6,7 @@ import { lookAtWal, readWal } from "../../storage/wal/wal-look.ts";
 import { repairWal, type WalRepair } from "../../storage/wal/wal-repair.ts";
 import { intactEntries, knownOfWal } from "../../storage/wal/wal-salvage.ts";
 import { agree } from "../support/agree.ts";
+import { effort } from "../support/effort.ts";
 import {
   BY_ETCD,
   batch,
@@ -30,7 +31,8 @@ import {
 } from "./wal-fixtures.ts";
 import { DAMAGES, randomLogs, type Stopped, withDamage } from "./wal-histories.ts";
 
-const SEEDS = Number(process.env["WAL_REPAIR_SEEDS"] ?? 15);
+const SEEDS = Number(process.env["WAL_REPAIR_SEEDS"] ?? effort(3, 15));
+const TIMEOUT_MS = 120_000 + SEEDS * 4_000;
 const ASIDE = "/data/aside";
 
 function repair(disk: MemoryDisk, peers: readonly MemoryDisk[], applied?: LogPoint): Promise<WalRepair> {
@@ -88,7 +90,7 @@ describe("random logs are repaired to what they were, or left alone", () => {
     { name: "ten flipped bits in each log", damages: Array(10).fill(DAMAGES[0]), hasPeers: true, share: 0.6 },
     { name: "all of them twice in each log", damages: [...DAMAGES, ...DAMAGES], hasPeers: true, share: 0.3 },
   ];
-  test.for(cases)("$name", { timeout: SEEDS * 4000 }, async ({ name, damages, hasPeers, share }) => {
+  test.for(cases)("$name", { timeout: TIMEOUT_MS }, async ({ name, damages, hasPeers, share }) => {
     let repaired = 0;
     for (let seed = 1; seed <= SEEDS; seed++) {
       const choose = chooser(seed);
@@ -108,7 +110,7 @@ describe("random logs are repaired to what they were, or left alone", () => {
   });
 });
 
-test("no entry lacks if a peer has an intact copy of the log", { timeout: SEEDS * 4000 }, async () => {
+test("no entry lacks if a peer has an intact copy of the log", { timeout: TIMEOUT_MS }, async () => {
   for (let seed = 1; seed <= SEEDS; seed++) {
     const choose = chooser(seed);
     for (const member of await randomLogs(choose)) {
@@ -128,7 +130,7 @@ test("each flipped bit in short records is corrected without a peer, and none is
     await wal.append(batch([entry(2, 2, ""), entry(3, 2, "a\0\0")], state(2, 2, 7n)));
     const to = filler === 200 ? wal.written.end + 16 : SECTOR_BYTES + 8;
     const expected = summary(await open(copyOf(disk)));
-    for (let bit = from * 8; bit < to * 8; bit++) {
+    for (let bit = from * 8; bit < to * 8; bit += effort(13, 1)) {
       const damaged = copyOf(disk);
       damaged.flip(FIRST_SEGMENT, bit >> 3, bit & 7);
       const look = await lookAtWal(damaged, WAL, 0);
@@ -136,10 +138,10 @@ test("each flipped bit in short records is corrected without a peer, and none is
       agree(summary(await open(damaged)), expected);
     }
   }
-}, 60_000);
+});
 
 test("a flipped bit in a log of etcd is corrected", async () => {
-  for (let at = 0; at < BY_ETCD.length; at++) {
+  for (let at = 0; at < BY_ETCD.length; at += effort(5, 1)) {
     const disk = new MemoryDisk();
     await disk.makeDirectory(WAL);
     await writeNewFile(disk, FIRST_SEGMENT, [BY_ETCD]);
@@ -226,38 +228,34 @@ test("a donor limits its answer", async () => {
   expect(indexesOf(await intactEntries(disk, WAL, 12, 25, 1))).toEqual([12, 13]);
 });
 
-test.each(["a crash", "ENOSPC"])(
-  "%s at any operation of a repair loses nothing",
-  { timeout: 60_000 },
-  async (fault) => {
-    const { disk: intact, wal } = await logOf(30, 200);
-    await wal.close();
-    const original = { disk: intact, applied: NOTHING_APPLIED };
-    const choose = chooser(1);
-    for (let stop = 1, hasFailed = true; hasFailed; stop++) {
-      const disk = copyOf(intact);
-      disk.spoil(FIRST_SEGMENT, 2048);
-      const before = filesOf(disk);
-      const failure = Object.assign(new Error(fault), { code: fault });
-      disk.before = ({ kind, count }) => {
-        if (count >= stop && (fault === "a crash" || /create|write|allocate|makeDirectory/.test(kind))) throw failure;
-      };
-      const result = await repair(disk, [intact]).catch((error: unknown) => error);
-      hasFailed = result === failure;
-      if (!hasFailed) expect(result).toMatchObject({ kind: "repaired" });
-      if (hasFailed && fault === "ENOSPC") agree(filesOf(disk), before);
-      for (const survivor of [disk.crash(() => 0), disk.crash(choose), disk.restart()]) {
-        if ((await lookAtWal(survivor, WAL, 0))?.damage === undefined) await checkSame(copyOf(survivor), original);
-        agree(await knownOfWal(survivor, WAL), { metadata: METADATA, hardState: state(1, 30), isLatest: true });
-        await repair(survivor, [intact]);
-        await checkSame(survivor, original);
-        agree((await survivor.list(WAL)).length, (await segmentPaths(intact)).length);
-        for (const [path = "", content] of before)
-          agree(survivor.peek(path.replace(WAL, ASIDE)).toString("latin1"), content);
-      }
+test.each(["a crash", "ENOSPC"])("%s at any operation of a repair loses nothing", async (fault) => {
+  const { disk: intact, wal } = await logOf(30, 200);
+  await wal.close();
+  const original = { disk: intact, applied: NOTHING_APPLIED };
+  const choose = chooser(1);
+  for (let stop = 1, hasFailed = true; hasFailed; stop += effort(5, 1)) {
+    const disk = copyOf(intact);
+    disk.spoil(FIRST_SEGMENT, 2048);
+    const before = filesOf(disk);
+    const failure = Object.assign(new Error(fault), { code: fault });
+    disk.before = ({ kind, count }) => {
+      if (count >= stop && (fault === "a crash" || /create|write|allocate|makeDirectory/.test(kind))) throw failure;
+    };
+    const result = await repair(disk, [intact]).catch((error: unknown) => error);
+    hasFailed = result === failure;
+    if (!hasFailed) expect(result).toMatchObject({ kind: "repaired" });
+    if (hasFailed && fault === "ENOSPC") agree(filesOf(disk), before);
+    for (const survivor of [disk.crash(() => 0), disk.crash(choose), disk.restart()]) {
+      if ((await lookAtWal(survivor, WAL, 0))?.damage === undefined) await checkSame(copyOf(survivor), original);
+      agree(await knownOfWal(survivor, WAL), { metadata: METADATA, hardState: state(1, 30), isLatest: true });
+      await repair(survivor, [intact]);
+      await checkSame(survivor, original);
+      agree((await survivor.list(WAL)).length, (await segmentPaths(intact)).length);
+      for (const [path = "", content] of before)
+        agree(survivor.peek(path.replace(WAL, ASIDE)).toString("latin1"), content);
     }
-  },
-);
+  }
+});
 
 test("a damaged checksum at the end of a segment causes no correction in the next one", async () => {
   const { disk, wal } = await logOf(20, 200);

@@ -2,6 +2,7 @@ import { expect, test } from "vitest";
 import type { WatchCreateRequest } from "../../proto/generated/etcdserverpb.ts";
 import type { WatchLimits } from "../../src/watch/watch-hub.ts";
 import { agree } from "../support/agree.ts";
+import { effort } from "../support/effort.ts";
 import { type Client, createBench, type Seen, type SeenEvent } from "./harness.ts";
 import { random } from "./random.ts";
 
@@ -238,8 +239,9 @@ function run(seed: number, steps: number): { events: number; compactedWatches: n
 }
 
 test("W-2, W-3, W-6, W-7, W-8, W-9, W-10, W-11, W-12, W-13: every watch gets exactly its events, in order, once, whole revisions, and progress never lies", () => {
+  const seeds = effort(45, 300);
   const sum = { events: 0, compactedWatches: 0, progress: 0 };
-  for (let seed = 1; seed <= 300; seed++) {
+  for (let seed = 1; seed <= seeds; seed++) {
     try {
       const tally = run(seed, 400);
       sum.events += tally.events;
@@ -250,7 +252,7 @@ test("W-2, W-3, W-6, W-7, W-8, W-9, W-10, W-11, W-12, W-13: every watch gets exa
     }
   }
   // The schedules reach what they are about.
-  expect(sum.events).toBeGreaterThan(10_000);
-  expect(sum.compactedWatches).toBeGreaterThan(100);
-  expect(sum.progress).toBeGreaterThan(500);
+  expect(sum.events).toBeGreaterThan((100 * seeds) / 3);
+  expect(sum.compactedWatches).toBeGreaterThan(seeds / 3);
+  expect(sum.progress).toBeGreaterThan((5 * seeds) / 3);
 });

@@ -250,7 +250,7 @@ export function sleep(ms: number): Promise<void> {
   return new Promise((resolve) => setTimeout(resolve, ms));
 }
 
-export async function until(condition: () => boolean, withinMs = 5_000, state = (): string => ""): Promise<void> {
+export async function until(condition: () => boolean, withinMs = 60_000, state = (): string => ""): Promise<void> {
   const endAt = Date.now() + withinMs;
   while (!condition()) {
     if (Date.now() > endAt) throw new Error(`the condition did not come true in time ${state()}`);

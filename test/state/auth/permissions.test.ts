@@ -4,6 +4,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { afterAll, beforeAll, expect, test } from "vitest";
 import { bundle } from "../../simulator/mutants/bundle.ts";
+import { effort } from "../../support/effort.ts";
 import { Comparison, type Counts } from "./compare.ts";
 import { holes } from "./holes.ts";
 import { REFUSALS } from "./rules.ts";
@@ -44,8 +45,13 @@ async function runWith(hole: (typeof holes)[number]): Promise<{ readonly code: n
   });
 }
 
-test.each(holes.map((hole) => [hole.name, hole] as const))("the comparison finds the hole %s", async (_name, hole) => {
-  const { code, output } = await runWith(hole);
-  expect(output).toMatch(/expected .*\n {2}found {4}(allowed|the watch goes on)/);
-  expect(code).toBe(1);
-});
+const planted = effort(holes.slice(0, 1), holes);
+
+test.each(planted.map((hole) => [hole.name, hole] as const))(
+  "the comparison finds the hole %s",
+  async (_name, hole) => {
+    const { code, output } = await runWith(hole);
+    expect(output).toMatch(/expected .*\n {2}found {4}(allowed|the watch goes on)/);
+    expect(code).toBe(1);
+  },
+);

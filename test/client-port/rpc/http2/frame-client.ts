@@ -131,7 +131,7 @@ export class FrameClient {
     return this;
   }
 
-  until(condition: () => boolean, withinMs = 5_000): Promise<void> {
+  until(condition: () => boolean, withinMs?: number): Promise<void> {
     return until(condition, withinMs, () => JSON.stringify(this.frames.map(brief)));
   }
 

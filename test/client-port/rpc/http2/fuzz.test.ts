@@ -9,6 +9,7 @@ import { ApiError, Code } from "../../../../src/api/errors.ts";
 import { type AnyHandler, IGNORE_REQUESTS, stream, unary } from "../../../../src/api/rpc.ts";
 import { type HeaderList, HpackDecoder } from "../../../../src/client-port/rpc/http2/hpack-decoder.ts";
 import { ConnectionError, Flag, FrameType, PREFACE, Setting } from "../../../../src/client-port/rpc/http2/protocol.ts";
+import { effort } from "../../../support/effort.ts";
 import { createRandom } from "../../../support/random.ts";
 import { openGrpcJsReference } from "../grpc-js-reference.ts";
 import { MAX_RECEIVE_BYTES, openPort, post, sleep, stillServes, until } from "../harness.ts";
@@ -29,7 +30,7 @@ import {
 
 /** FUZZ_SEED=n sets another seed, and FUZZ_ROUNDS=n the number of rounds. */
 const SEED = Number(process.env["FUZZ_SEED"] ?? 1);
-const ROUNDS = Number(process.env["FUZZ_ROUNDS"] ?? 150);
+const ROUNDS = Number(process.env["FUZZ_ROUNDS"] ?? effort(40, 150));
 const { KVRange, WatchWatch } = rpcs;
 
 type Random = (n: number) => number;

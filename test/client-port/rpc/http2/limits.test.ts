@@ -399,7 +399,7 @@ describe("clients that do not read", () => {
     }
     expect(failed.calls).toBeLessThan(ids.length);
     client.socket.resume();
-    await client.until(() => client.frames.at(-1)?.streamId === ids.at(-1), 20_000);
+    await client.until(() => client.frames.at(-1)?.streamId === ids.at(-1));
     expect(client.of(FrameType.headers).length).toBe(ids.length);
     expect(port.listener.connectionCount).toBe(1);
   });
@@ -412,7 +412,7 @@ describe("clients that do not read", () => {
     await sleep(200);
     client.send(call(3, 1));
     client.socket.resume();
-    await client.until(() => client.isEnded(1) && client.isEnded(3), 20_000);
+    await client.until(() => client.isEnded(1) && client.isEnded(3));
     expect(client.bodyOf(1).length).toBeGreaterThan(32 << 20);
     expect(client.fieldsOf(3)["grpc-status"]).toBe("0");
     // The small response did not wait for the whole large one.
@@ -541,7 +541,9 @@ describe("compression", () => {
 
   it("decompresses a limited amount per connection, and more over time", async () => {
     const inflatedBytes = { burst: 1_000_000, perSecond: 2_000_000 };
-    const { client, port } = await connected({ limits: { inflatedBytes } });
+    let stoppedAt: number | undefined = env.now();
+    const now = (): number => stoppedAt ?? env.now();
+    const { client, port } = await connected({ limits: { inflatedBytes }, grpc: { env: { ...env, now } } });
     const ask = async (one: FrameClient, id: number, body: Buffer): Promise<string | undefined> => {
       one.send(request(id, KVRange.path, body, gzip));
       return one.statusOf(id);
@@ -557,8 +559,9 @@ describe("compression", () => {
     await expectServed(client, 7);
     const other = await new FrameClient(port.port).shakeHands();
     expect(await ask(other, 1, small)).toBe("0");
-    await sleep(1_000);
+    stoppedAt += 1_000;
     expect(await ask(client, 9, small)).toBe("0");
+    stoppedAt = undefined;
   });
 
   it("counts data that it decompressed in vain", async () => {
