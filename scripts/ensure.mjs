@@ -5,8 +5,8 @@
  */
 import { spawn, spawnSync } from "node:child_process";
 import { existsSync, readdirSync, statSync, writeFileSync } from "node:fs";
-import { delimiter, dirname, join } from "node:path";
-import { fileURLToPath } from "node:url";
+import { dirname, join } from "node:path";
+import { fileURLToPath, pathToFileURL } from "node:url";
 
 export const root = join(dirname(fileURLToPath(import.meta.url)), "..");
 const NEEDED = [20, 19];
@@ -49,57 +49,20 @@ export function build() {
   }
 }
 
-export const canRun = (program, word = "--version") =>
-  spawnSync(program, [word], { stdio: "ignore" }).error === undefined;
+/** Imports a module in TypeScript, by its path from the root. Call `ensure` first. */
+export async function load(path) {
+  (await import("tsx/esm/api")).register();
+  return await import(pathToFileURL(join(root, path)).href);
+}
 
-/**
- * Runs scripts/install/install-NAME.sh if `file` does not exist in .tools/. The scripts unpack Debian's packages, so this works only on
- * Debian. Returns whether the file exists afterwards.
- */
-export function fetchTool(name, file, purpose) {
-  const path = join(root, ".tools", file);
-  if (!existsSync(path) && existsSync("/etc/debian_version")) {
-    say(`fetching ${purpose} (scripts/install/install-${name}.sh)`);
-    spawnSync(join(root, "scripts", "install", `install-${name}.sh`), { stdio: ["ignore", "ignore", "inherit"] });
+/** Provides tools of scripts/install/tools.ts. `otherwise` gets the reason if one cannot be had. */
+export async function ensureTools(tools, otherwise = fail) {
+  const { provide } = await load("scripts/install/tools.ts");
+  try {
+    provide(tools);
+  } catch (error) {
+    otherwise(error.message);
   }
-  return existsSync(path);
-}
-
-function addToPath(folder) {
-  process.env.PATH = `${join(root, ".tools", folder)}${delimiter}${process.env.PATH}`;
-}
-
-export function ensureEtcd() {
-  const isMissing = !canRun("etcdctl", "version") || !canRun("etcd");
-  if (isMissing && fetchTool("etcd", "etcd/usr/bin/etcdctl", "etcdctl and etcd for the tests"))
-    addToPath("etcd/usr/bin");
-  if (!canRun("etcdctl", "version"))
-    say("etcdctl is not on PATH: the suites that drive the cluster with it will be SKIPPED");
-  if (!canRun(process.env.ETCD_BIN || "etcd")) {
-    say("there is no etcd on PATH or in ETCD_BIN: what is compared with it will be SKIPPED");
-  }
-}
-
-export function ensurePrometheus() {
-  if (canRun("prometheus")) return;
-  const isFetched = fetchTool(
-    "prometheus",
-    "prometheus/usr/bin/prometheus",
-    "prometheus for the test of the alert rules",
-  );
-  if (isFetched) addToPath("prometheus/usr/bin");
-  if (!canRun("prometheus")) say("prometheus is not on PATH: the test of the alert rules will be SKIPPED");
-}
-
-/** test/support/chromium.ts looks for the result in .tools/. */
-export function ensureChromium() {
-  const { CHROMIUM_BIN } = process.env;
-  if (CHROMIUM_BIN && !canRun(CHROMIUM_BIN)) fail(`CHROMIUM_BIN: cannot run ${CHROMIUM_BIN}`);
-  // It opens a page in a third of the time that the whole browser needs.
-  const shell = "chromium-headless-shell";
-  if (CHROMIUM_BIN || canRun(shell)) return;
-  if (fetchTool("chromium", `chromium/bin/${shell}`, "chromium for the tests of pages") || canRun("chromium")) return;
-  say("chromium is not on PATH or in CHROMIUM_BIN: the tests of pages will be SKIPPED");
 }
 
 export function run(command, args, options = {}) {

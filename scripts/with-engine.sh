@@ -1,7 +1,7 @@
 #!/usr/bin/env bash
 # Runs a command with a Docker engine and docker compose. If the machine has none, and this is root on Debian, it
 # installs the distribution's packages, starts an engine for the command and stops it afterwards. Also installs
-# debootstrap, which scripts/base-image.sh needs. If the command still misses something, it fails instead of skipping.
+# debootstrap, which scripts/base-image.sh needs.
 # usage: scripts/with-engine.sh COMMAND...
 set -euo pipefail
 root=$(cd "$(dirname "$0")/.." && pwd)
@@ -79,7 +79,6 @@ fi
 
 if is_debian_root && ! command -v debootstrap >/dev/null; then install debootstrap; fi
 
-export QUORATE_DOCKER=required
 "$@" <&0 &
 command=$!
 status=0

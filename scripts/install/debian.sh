@@ -33,3 +33,20 @@ debian_unpack() (
   mkdir -p "$dir"
   for package in "$work"/out/*.deb; do dpkg -x "$package" "$dir"; done
 )
+
+# debian_complete DIR PACKAGE...: unpacks packages of this machine's suite into DIR, with those of their dependencies that the
+# machine lacks.
+debian_complete() (
+  set -euo pipefail
+  dir=$1
+  shift
+  command -v apt-get >/dev/null || fail "this is no Debian (apt-get is missing)"
+  work=$(mktemp -d)
+  trap 'rm -rf "$work"' EXIT
+  mkdir -p "$work/lists/partial" "$work/cache/archives/partial" "$dir"
+  apt=(apt-get -qq -o "Dir::State::Lists=$work/lists" -o "Dir::Cache=$work/cache" -o APT::Sandbox::User="$(id -un)"
+    -o "Dir::State::extended_states=$work/states" -o Debug::NoLocking=1 -o Acquire::Retries=3)
+  { "${apt[@]}" update && "${apt[@]}" install --download-only --reinstall --no-install-recommends "$@"; } \
+    >"$work/log" 2>&1 || { cat "$work/log" >&2; fail "cannot download $*"; }
+  for package in "$work"/cache/archives/*.deb; do dpkg -x "$package" "$dir"; done
+)

@@ -5,17 +5,12 @@
 set -euo pipefail
 root=$(cd "$(dirname "$0")/../.." && pwd)
 dir=$(realpath -m "${1:-"$root/.tools/chromium"}")
-fail() { echo "install-chromium: $*. Put chromium on PATH yourself, or name it in CHROMIUM_BIN." >&2; exit 1; }
+fail() { echo "install-chromium: $*. Install Chromium yourself, and name it in CHROMIUM_BIN." >&2; exit 1; }
+. "$root/scripts/install/debian.sh"
 if [ ! -x "$dir/bin/chromium-headless-shell" ]; then
-  command -v apt-get >/dev/null || fail "this is no Debian (apt-get is missing)"
-  work=$(mktemp -d)
-  trap 'rm -rf "$work"' EXIT
-  mkdir -p "$work/lists/partial" "$work/cache/archives/partial" "$dir/bin"
-  apt=(apt-get -qq -o "Dir::State::Lists=$work/lists" -o "Dir::Cache=$work/cache" -o APT::Sandbox::User="$(id -un)"
-    -o "Dir::State::extended_states=$work/states" -o Debug::NoLocking=1 -o Acquire::Retries=3)
-  { "${apt[@]}" update && "${apt[@]}" install --download-only --reinstall --no-install-recommends chromium-headless-shell chromium-common fonts-dejavu-core; } \
-    >"$work/log" 2>&1 || { cat "$work/log" >&2; fail "cannot download chromium"; }
-  for package in "$work"/cache/archives/*.deb; do dpkg -x "$package" "$dir"; done
+  echo "install-chromium: fetching Chromium" >&2
+  debian_complete "$dir" chromium-headless-shell chromium-common fonts-dejavu-core
+  mkdir -p "$dir/bin"
   cat >"$dir/fonts.conf" <<'FONTS'
 <fontconfig>
   <dir prefix="relative">usr/share/fonts</dir>

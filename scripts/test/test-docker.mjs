@@ -2,13 +2,12 @@
  * `npm run test:docker`: tests the image, and the cluster of docker-compose.yml, whose members are killed, paused,
  * disconnected, restarted and recreated.
  *
- * Needs a Docker engine with compose, which scripts/with-engine.sh can start on Debian. Pulls no images. If something
- * is missing, it prints that the test was skipped, or fails if QUORATE_DOCKER=required. Words after `--` go to
- * vitest: npm run test:docker -- test/docker/image.test.ts
+ * Needs a Docker engine with compose, which scripts/with-engine.sh can start on Debian. Pulls no images.
+ * Words after `--` go to vitest: npm run test:docker -- test/docker/image.test.ts
  */
 import { spawnSync } from "node:child_process";
 import { join } from "node:path";
-import { ensure, ensureEtcd, root, run, say } from "../ensure.mjs";
+import { ensure, ensureTools, root, run, say } from "../ensure.mjs";
 
 const DEFAULT_BASE = "node:24-slim";
 const LOCAL_BASE = "quorate-base";
@@ -24,7 +23,7 @@ const words = process.argv.slice(2);
 const missing = whatIsMissing();
 if (missing === undefined) {
   ensure();
-  ensureEtcd();
+  await ensureTools(["etcd"]);
   process.env.BASE_IMAGE = base();
   run(join(root, "node_modules", ".bin", "vitest"), [
     "run",
@@ -34,11 +33,8 @@ if (missing === undefined) {
     "--disable-console-intercept=true",
   ]);
 } else {
-  say("***********************************************************************");
-  say("SKIPPED: the tests with containers did NOT run:");
-  say(missing);
-  say("***********************************************************************");
-  if (process.env.QUORATE_DOCKER === "required") process.exitCode = 1;
+  say(`the tests with containers cannot run: ${missing}`);
+  process.exitCode = 1;
 }
 
 function whatIsMissing() {

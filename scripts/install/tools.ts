@@ -1,0 +1,75 @@
+/** The programs besides Node that tests and benchmarks run. Those that the machine lacks are unpacked into .tools/. */
+import { spawnSync } from "node:child_process";
+import { readFileSync } from "node:fs";
+import { delimiter, join } from "node:path";
+
+/** The version of etcd that the tests compare with, unless ETCD_BIN names another. */
+const ETCD_VERSION = readFileSync(join(import.meta.dirname, "etcd-version"), "utf8").trim();
+
+const canRun = (program: string): boolean => spawnSync(program, ["--version"], { stdio: "ignore" }).error === undefined;
+
+const versionOf = (program: string, word: string): string | undefined =>
+  /version: (\S+)/i.exec(spawnSync(program, [word], { encoding: "utf8" }).stdout ?? "")?.[1];
+
+/** Runs an installer of this folder, and puts the directory that it prints on PATH. */
+function install(name: string, ...words: readonly string[]): void {
+  const script = `install-${name}.sh`;
+  const { status, stdout } = spawnSync("bash", [join(import.meta.dirname, script), ...words], {
+    encoding: "utf8",
+    stdio: ["ignore", "pipe", "inherit"],
+  });
+  if (status !== 0) throw new Error(`scripts/install/${[script, ...words].join(" ")} has failed`);
+  process.env.PATH = `${stdout.trim()}${delimiter}${process.env.PATH}`;
+}
+
+function etcd(): void {
+  const { ETCD_BIN } = process.env;
+  if (ETCD_BIN && !versionOf(ETCD_BIN, "--version")) throw new Error(`ETCD_BIN names no etcd that runs: ${ETCD_BIN}`);
+  const versions = [versionOf("etcd", "--version"), versionOf("etcdctl", "version"), versionOf("etcdutl", "version")];
+  if (versions.some((version) => version !== ETCD_VERSION)) install("etcd");
+}
+
+function chromium(): void {
+  const { CHROMIUM_BIN } = process.env;
+  if (CHROMIUM_BIN && !canRun(CHROMIUM_BIN)) throw new Error(`CHROMIUM_BIN: cannot run ${CHROMIUM_BIN}`);
+  // It opens a page in a third of the time that the whole browser needs.
+  if (!CHROMIUM_BIN && !canRun("chromium-headless-shell")) install("chromium");
+}
+
+const fromPackage =
+  (name: string, ...programs: readonly string[]) =>
+  (): void => {
+    if (!programs.every(canRun)) install("programs", name, ...programs);
+  };
+
+const TOOLS = {
+  etcd,
+  /** For commands that compare with the version that the user has. */
+  "any etcd": (): void => {
+    if (!canRun(process.env.ETCD_BIN || "etcd") || !canRun("etcdctl")) etcd();
+  },
+  chromium,
+  curl: fromPackage("curl", "curl"),
+  h2load: fromPackage("nghttp2-client", "h2load"),
+  ip: fromPackage("iproute2", "ip", "tc"),
+  jq: fromPackage("jq", "jq"),
+  namespaces: (): void => {
+    if (spawnSync("unshare", ["--map-root-user", "--net", "--mount", "nsenter", "--version"]).status === 0) return;
+    throw new Error("no network namespace can be made: that needs Linux, util-linux, and root or user namespaces");
+  },
+  nft: fromPackage("nftables", "nft"),
+  openssl: fromPackage("openssl", "openssl"),
+  pgrep: fromPackage("procps", "pgrep", "ps"),
+  prometheus: fromPackage("prometheus", "prometheus", "promtool"),
+  shellcheck: fromPackage("shellcheck", "shellcheck"),
+};
+
+export type Tool = keyof typeof TOOLS;
+
+/** Puts the tools on the PATH of this process. Throws if one cannot be had. */
+export function provide(tools: Iterable<Tool>): void {
+  // Users other than root often have no sbin.
+  const folders = new Set([...(process.env.PATH ?? "").split(delimiter), "/usr/sbin", "/sbin"]);
+  process.env.PATH = [...folders].join(delimiter);
+  for (const tool of new Set(tools)) TOOLS[tool]();
+}

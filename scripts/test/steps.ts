@@ -1,0 +1,59 @@
+/** Runs the steps of a tier, all of them even if one fails, and reports the result and the time of each. */
+import { spawn } from "node:child_process";
+import { once } from "node:events";
+import { join } from "node:path";
+import { provide, type Tool } from "../install/tools.ts";
+
+export interface Step {
+  readonly name: string;
+  readonly tools?: readonly Tool[];
+  readonly command: readonly [string, ...string[]];
+  readonly env?: Readonly<Record<string, string>>;
+}
+
+const ROOT = join(import.meta.dirname, "..", "..");
+
+function clock(ms: number): string {
+  const seconds = Math.round(ms / 1_000);
+  return `${Math.floor(seconds / 60)}:${String(seconds % 60).padStart(2, "0")}`.padStart(6);
+}
+
+/** Returns why the step has failed. An interrupted step gets the time to stop its own processes. */
+async function failureOf({ tools = [], command, env }: Step, interrupted: AbortSignal): Promise<string | undefined> {
+  if (interrupted.aborted) return "not run";
+  // On Windows, npm is a batch file, which only a shell can run.
+  const shell = command[0] === "npm" && process.platform === "win32";
+  try {
+    provide(tools);
+    const options = { cwd: ROOT, stdio: "inherit", env: { ...process.env, ...env }, shell } as const;
+    const child = spawn(command[0], command.slice(1), options);
+    interrupted.onabort = () => child.kill(interrupted.reason);
+    const [code, signal] = await once(child, "exit");
+    return code === 0 ? undefined : (signal ?? `exit code ${code}`);
+  } catch (error) {
+    return (error as Error).message;
+  }
+}
+
+/** Returns the names of the steps that have failed. */
+export async function runSteps(
+  steps: readonly Step[],
+  print: (line: string) => void,
+  interrupted: AbortSignal,
+): Promise<string[]> {
+  const [lines, failed]: [string[], string[]] = [[], []];
+  const begun = performance.now();
+  for (const [i, step] of steps.entries()) {
+    print(`\n== ${step.name} (${i + 1} of ${steps.length})`);
+    const started = performance.now();
+    const failure = await failureOf(step, interrupted);
+    const result = failure === undefined ? "passed" : `FAILED: ${failure}`;
+    lines.push(`${clock(performance.now() - started)}  ${step.name.padEnd(12)} ${result}`);
+    if (failure === undefined) continue;
+    failed.push(step.name);
+    print(`== ${step.name} ${result}`);
+  }
+  print(["", ...lines, `${clock(performance.now() - begun)}  in all`].join("\n"));
+  print(`steps: ${steps.length - failed.length} passed, ${failed.length} failed`);
+  return failed;
+}

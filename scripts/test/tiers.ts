@@ -1,0 +1,97 @@
+/** What `npm test`, `bash .ci/run` and `npm run test:all` run. CONTRIBUTING.md says which tier a new test belongs to. */
+import { readFileSync } from "node:fs";
+import { projectFiles } from "../../test/support/project-files.ts";
+import type { Tool } from "../install/tools.ts";
+import type { Step } from "./steps.ts";
+
+/** Each test file belongs to the first suite that matches, and each suite is a step of one tier. */
+export const SUITES = {
+  containers: /^test\/docker\//,
+  release: /^test\/release\//,
+  floods: /^test\/timing\//,
+  long: /\.long\.test\.ts$/,
+  browser: /^test\/(console|report)\/.*\.ci\.test\.ts$/,
+  clusters: /\.ci\.test\.ts$/,
+  unit: /./,
+};
+type Suite = keyof typeof SUITES;
+
+/** For what etcd-version of scripts/install/ lacks. */
+const NEWER_ETCD = "3.7.4";
+
+const TEST_FILES = projectFiles(/^test\/.*\.test\.ts$/);
+const suiteOf = (file: string) => (Object.keys(SUITES) as Suite[]).find((suite) => SUITES[suite].test(file));
+const filesOf = (suite: Suite): string[] => TEST_FILES.filter((file) => suiteOf(file) === suite);
+const textOf = (file: string): string => readFileSync(new URL(`../../${file}`, import.meta.url), "utf8");
+
+function toolsOf(file: string): Tool[] {
+  if (suiteOf(file) === "unit") return [];
+  const tools: Tool[] = ["etcd", "curl", "ip", "jq", "openssl", "pgrep"];
+  if (/^test\/(console|report)\//.test(file)) tools.push("chromium");
+  if (file.startsWith("test/bench/")) tools.push("h2load");
+  if (file.startsWith("test/chaos/")) tools.push("nft");
+  if (file.includes("/alerts.")) tools.push("prometheus");
+  return tools;
+}
+
+function vitest(name: string, files: readonly string[], words = files): Step {
+  const command = [process.execPath, "node_modules/vitest/vitest.mjs", "run", ...words] as const;
+  return { name, tools: files.flatMap(toolsOf), command };
+}
+
+const suite = (name: Suite, ...flags: string[]): Step => vitest(name, filesOf(name), [...flags, ...filesOf(name)]);
+
+function script(name: string, line: string, ...tools: Tool[]): Step {
+  const [scriptName = "", ...words] = line.split(" ");
+  return { name, tools, command: ["npm", "run", "--silent", scriptName, "--", ...words] };
+}
+
+/** bin/quorate is also JavaScript, and bin/container.sh reads a variable through `eval`. */
+const shellScripts = (): string[] =>
+  projectFiles(/\.sh$|(^|\/)[^./]+$/).filter(
+    (file) => !/^bin\/(quorate|container\.sh)$/.test(file) && /^#!.*sh\n/.test(textOf(file)),
+  );
+
+export const TIERS = {
+  quick: (): Step[] => [script("static", "check"), suite("unit")],
+  ci: (): Step[] => [
+    { name: "quick", command: ["npm", "test"] },
+    { name: "shell", tools: ["shellcheck"], command: ["shellcheck", "-x", "--severity=warning", ...shellScripts()] },
+    // These tests mostly wait for their members.
+    suite("clusters", "--maxWorkers=5"),
+    suite("browser"),
+    script("chaos", "chaos --seed 1 --members 3 --seconds 45", "ip", "nft", "namespaces"),
+    { name: "containers", command: ["scripts/with-engine.sh", "npm", "run", "--silent", "test:docker"] },
+  ],
+  all: (): Step[] => [
+    suite("long"),
+    {
+      ...vitest(
+        "thorough",
+        TEST_FILES.filter((file) => /^import .*\/effort\.ts"/m.test(textOf(file))),
+      ),
+      env: { THOROUGH: "1" },
+    },
+    {
+      name: "newer-etcd",
+      command: [
+        "bash",
+        "-ec",
+        `folder=$(scripts/install/install-etcd.sh ${NEWER_ETCD}); ETCD_BIN=$folder/etcd npm test -- test/e2e/discovery`,
+      ],
+    },
+    script("release", "test:release"),
+    suite("floods", "--no-file-parallelism"),
+    script("patroni", "test:patroni --minutes 2"),
+    script("mutants", "simulate --mutants"),
+    script("seeds", "simulate --minutes 3"),
+  ],
+};
+
+/** The step of `npm test -- WORD...`. Without the name of a file, the words are flags for the unit tests. */
+export function chosenTests(words: readonly string[]): Step {
+  const names = words.filter((word, i) => !word.startsWith("-") && words[i - 1] !== "-t");
+  if (names.length === 0) return suite("unit", ...words);
+  const files = TEST_FILES.filter((file) => names.some((name) => file.includes(name) || name.includes(file)));
+  return vitest("tests", files, words);
+}

@@ -1,0 +1,58 @@
+import { readFileSync } from "node:fs";
+import { expect, onTestFinished, test, vi } from "vitest";
+import { runSteps, type Step } from "../../scripts/test/steps.ts";
+import { chosenTests, SUITES, TIERS } from "../../scripts/test/tiers.ts";
+import { projectFiles } from "../support/project-files.ts";
+
+const exits = (name: string, code: number): Step => ({
+  name,
+  command: [process.execPath, "-e", `process.exit(${code})`],
+});
+
+async function report(steps: Step[], interrupted = new AbortController().signal) {
+  const lines: string[] = [];
+  const failed = await runSteps(steps, (line) => lines.push(line), interrupted);
+  return { failed, text: lines.join("\n") };
+}
+
+test("steps after a failed one run, and each has its time and result", async () => {
+  const { failed, text } = await report([exits("a", 3), exits("b", 0), { name: "c", command: ["./no-such-program"] }]);
+  expect(failed).toEqual(["a", "c"]);
+  expect(text).toMatch(/\d:\d\d {2}a +FAILED: exit code 3\n +\d:\d\d {2}b +passed\n +\d:\d\d {2}c +FAILED: .*ENOENT/);
+});
+
+test("steps after an interruption do not count as passed", async () => {
+  expect((await report([exits("a", 0)], AbortSignal.abort())).failed).toEqual(["a"]);
+});
+
+test.each(["etcd", "chromium"] as const)("a step fails if %s cannot be had", async (tool) => {
+  onTestFinished(() => void vi.unstubAllEnvs());
+  for (const name of ["PATH", "ETCD_BIN", "CHROMIUM_BIN"]) vi.stubEnv(name, "");
+  const { failed, text } = await report([{ ...exits("a", 0), tools: [tool] }]);
+  expect(failed).toEqual(["a"]);
+  expect(text).toContain(`install-${tool}.sh has failed`);
+});
+
+test("every test file belongs to one tier", () => {
+  const steps = Object.values(TIERS).flatMap((tier) => tier().filter(({ name }) => name in SUITES));
+  expect(steps.map(({ name }) => name).sort()).toEqual(Object.keys(SUITES).sort());
+  const named = steps.flatMap(({ command }) => command.filter((word) => word.startsWith("test/")));
+  // Their scripts run the whole folder.
+  const others = projectFiles(/^test\/(docker|release)\/.*\.test\.ts$/);
+  expect([...named, ...others].sort()).toEqual(projectFiles(/^(?!examples\/).*\.test\.\w+$/));
+});
+
+test("chosen files get the tools of their tier", () => {
+  expect(chosenTests(["test/raft", "-t", "console"]).tools).toEqual([]);
+  expect(chosenTests(["test/console"]).tools).toEqual(expect.arrayContaining(["etcd", "chromium"]));
+});
+
+test("a test skips itself only on another system or for another variant, never for a missing tool", () => {
+  const allowed = /process\.(platform|getuid|versions)|canSharePorts|tls !== undefined|=== "quorate"/;
+  const skips = projectFiles(/^test\/(?!facts\.test).*\.ts$/).flatMap((file) =>
+    (readFileSync(file, "utf8").match(/(\b(skipIf|runIf)|(?<!reader\.)\bskip|\.todo)\(.*/g) ?? []).map(
+      (line) => `${file}: ${line}`,
+    ),
+  );
+  expect(skips.filter((line) => !allowed.test(line))).toEqual([]);
+});
