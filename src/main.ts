@@ -32,6 +32,7 @@ async function command(run: (deps: ClientDeps) => Promise<number>): Promise<void
   });
   const code = await run({
     loadStores,
+    loadBundled: async (program) => (await import("./console/program.ts")).consoleProgram(program),
     // `performance` takes two milliseconds to load.
     now: () => process.uptime() * 1_000,
     wallTime: () => new Date().toISOString(),

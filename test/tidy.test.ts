@@ -55,6 +55,8 @@ const LAYERS = [
   "serve.ts",
   "embed",
   "cli",
+  "doctor",
+  "console",
   "executable",
   "main.ts",
   "start.ts",
@@ -93,8 +95,7 @@ describe("import rules (docs/architecture.md)", () => {
   });
 
   test("3: src/ has layers, and a file imports nothing from a layer above its own", () => {
-    const layerOf = (file: string): number =>
-      LAYERS.indexOf((file.split("/")[1] as string).replace(/^(doctor|console)$/, "cli"));
+    const layerOf = (file: string): number => LAYERS.indexOf(file.split("/")[1] as string);
     const sources = files.filter((file) => file.startsWith("src/"));
     expect(sources.filter((file) => layerOf(file) < 0)).toEqual([]);
     const upwards = all.filter(
@@ -107,9 +108,8 @@ describe("import rules (docs/architecture.md)", () => {
     expect(
       violations(/^src\/(replica|member)\//, /^(?!src\/peer\/)|^src\/peer\/(transport|history-claim)\.ts$/),
     ).toEqual([]);
-    const users = all.filter(
-      ({ file, target }) => /^src\/cli\//.test(target) && !/^src\/(cli|doctor|console)\//.test(file),
-    );
+    const commands = /^src\/(cli|doctor|console)\//;
+    const users = all.filter(({ file, target }) => commands.test(target) && !commands.test(file));
     expect([...new Set(users.map(({ file }) => file))]).toEqual(["src/main.ts"]);
   });
 

@@ -34,6 +34,8 @@ export interface SubcommandDeps extends Terminal, Stores {}
 /** Commands for running clusters seldom need the stores, which take time to load. */
 export interface ClientDeps extends Terminal {
   readonly loadStores: () => Promise<Stores>;
+  /** Loads the program that has `console` and `doctor`. `program` is its name in messages. */
+  readonly loadBundled: (program: string) => Promise<Run<ClientDeps>>;
 }
 
 export const withStores =

@@ -1,3 +1,4 @@
+import { doctorFlags } from "../cli/etcdctl/bundled-commands.ts";
 import type { Action, Call } from "../cli/etcdctl/command.ts";
 import { badArguments } from "../cli/etcdctl/failure.ts";
 import { parseFlags } from "../cli/etcdctl/flags.ts";
@@ -5,7 +6,6 @@ import { globalFlags } from "../cli/etcdctl/global-flags.ts";
 import { quotedText } from "../cli/etcdctl/go-text.ts";
 import { Session } from "../cli/etcdctl/session.ts";
 import { abortable } from "../client/abortable.ts";
-import { doctorFlags } from "../doctor/flags.ts";
 import { doctorOptions } from "../doctor/options.ts";
 import { openBrowser } from "./browser.ts";
 import { Members } from "./cluster/members.ts";

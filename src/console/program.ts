@@ -1,9 +1,8 @@
 /** The start of dist/program/console.js. That bundle shares no classes with main.js, so it reads the command line itself. */
 
+import { consoleDescription, doctorDescription } from "../cli/etcdctl/bundled-commands.ts";
 import { programOf } from "../cli/etcdctl/program.ts";
 import type { ClientDeps, Run } from "../cli/subcommand.ts";
-import { doctorDescription } from "../doctor/description.ts";
-import { consoleDescription } from "./description.ts";
 
 export const consoleProgram = (program: string): Run<ClientDeps> =>
   programOf(program, [

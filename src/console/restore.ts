@@ -1,8 +1,8 @@
 import type { ResponseHeader } from "../../proto/generated/etcdserverpb.ts";
 import { rpcs } from "../../proto/generated/services.ts";
 import { isRequestError } from "../cli/etcdctl/failure.ts";
+import { readableRanges } from "../cli/key-space/readable.ts";
 import { pause } from "../client/abortable.ts";
-import { readableRanges } from "./keys/readable.ts";
 import type { OpenCluster } from "./open-cluster.ts";
 
 const CHECK_MS = 1_000;

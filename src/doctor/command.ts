@@ -1,9 +1,9 @@
 import { styleText } from "node:util";
+import { DOCTOR_EXIT_CODES } from "../cli/etcdctl/bundled-commands.ts";
 import type { Action } from "../cli/etcdctl/command.ts";
 import { badArguments, CommandFailure, Exit } from "../cli/etcdctl/failure.ts";
 import type { Diagnosis, MemberHealth, Problem, Severity } from "./diagnosis.ts";
 import { Doctor } from "./doctor.ts";
-import { EXIT_CODES } from "./flags.ts";
 import { doctorOptions } from "./options.ts";
 
 const COLORS = { ok: "green", notice: "cyan", warning: "yellow", critical: "red" } as const;
@@ -19,7 +19,7 @@ export const doctor: Action = async ({ args, flags, program, session, printer })
   const examiner = new Doctor(session, doctorOptions(flags, program));
   const diagnosis = await examiner.examine().finally(() => examiner.close());
   printer.lines(format === "json" ? [JSON.stringify(diagnosis)] : linesOf(diagnosis));
-  const code = EXIT_CODES[diagnosis.severity];
+  const code = DOCTOR_EXIT_CODES[diagnosis.severity];
   if (code !== 0) throw new CommandFailure(code, "");
 };
 

@@ -25,6 +25,7 @@ export async function typed(words: readonly string[], changed: Changed = {}, pro
   let out = "";
   let err = "";
   const code = await run({
+    loadBundled: async (program) => (await import("../../src/console/program.ts")).consoleProgram(program),
     loadStores: async () => ({ disk, readOnlyDisk: readOnlyNodeDisk, openBackend, openSource }),
     // No time passes, so there are no progress messages.
     now: () => 0,

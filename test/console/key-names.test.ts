@@ -2,13 +2,13 @@ import { describe, expect, test } from "vitest";
 import { encode } from "../../proto/codec.ts";
 import { type RangeRequest, RangeResponse } from "../../proto/generated/etcdserverpb.ts";
 import { KeyValue } from "../../proto/generated/mvccpb.ts";
+import { PrefixSizes } from "../../src/cli/key-space/prefix-sizes.ts";
+import { isBefore, RangeReader } from "../../src/cli/key-space/range-reader.ts";
+import { prefixRange } from "../../src/cli/key-space/readable.ts";
 import type { Connection } from "../../src/client/connection.ts";
 import { wireKey } from "../../src/client/key-range.ts";
 import { KeyNames } from "../../src/console/keys/key-names.ts";
 import { children, matches } from "../../src/console/keys/listing.ts";
-import { PrefixSizes } from "../../src/console/keys/prefix-sizes.ts";
-import { isBefore, RangeReader } from "../../src/console/keys/range-reader.ts";
-import { prefixRange } from "../../src/console/keys/readable.ts";
 import { Random } from "../simulator/random.ts";
 
 function namesOf(keys: readonly string[]): KeyNames {

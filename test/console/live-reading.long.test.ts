@@ -1,12 +1,12 @@
 /** What the Live and Permissions pages read, without a browser: large amounts, and answers against real requests. */
 import { beforeAll, expect, test } from "vitest";
 import { rpcs } from "../../proto/generated/services.ts";
+import { follow } from "../../src/cli/key-space/follow.ts";
 import type { Client } from "../../src/client/client.ts";
 import type { Connection } from "../../src/client/connection.ts";
 import { afterPrefix, wireRange } from "../../src/client/key-range.ts";
 import type { RequestError } from "../../src/client/request-error.ts";
 import { type Batch, batches, type ChangesRequest } from "../../src/console/live/changes.ts";
-import { follow } from "../../src/console/live/follow.ts";
 import { Holders } from "../../src/console/live/holders.ts";
 import { LeasedKeys } from "../../src/console/live/leased-keys.ts";
 import { Directory } from "../../src/console/permissions/directory.ts";

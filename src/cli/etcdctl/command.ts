@@ -37,8 +37,8 @@ export interface LocalCommand extends Description {
 }
 
 /** A command for clusters whose code is in another bundle. That bundle has a program of its own, with this command. */
-export interface BundledCommand extends Description {
-  readonly loadProgram: (program: string) => Promise<Run<ClientDeps>>;
+interface BundledCommand extends Description {
+  readonly isBundled: true;
 }
 
 export type Command = ClientCommand | LocalCommand | BundledCommand;

@@ -1,7 +1,6 @@
-import { consoleDescription } from "../../console/description.ts";
-import { doctorDescription } from "../../doctor/description.ts";
 import { withStores } from "../subcommand.ts";
-import type { Action, BundledCommand, Command, LocalCommand } from "./command.ts";
+import { consoleDescription, doctorDescription } from "./bundled-commands.ts";
+import type { Action, Command, LocalCommand } from "./command.ts";
 import type { Flag } from "./flags.ts";
 import { clusterFlag } from "./global-flags.ts";
 
@@ -46,9 +45,6 @@ const inGroup = <Name extends string>(
   }));
 
 const keys = (name: "put" | "get" | "del") => async (): Promise<Action> => (await import("./keys.ts"))[name];
-
-const loadProgram: BundledCommand["loadProgram"] = async (program) =>
-  (await import("../../console/program.ts")).consoleProgram(program);
 
 const version: Command = {
   name: "version",
@@ -354,8 +350,8 @@ export const commands: readonly Command[] = [
     flags: [flag("cluster", "all members of the cluster; false: only those of --endpoints", "bool", "true")],
     load: async () => (await import("./top.ts")).top,
   },
-  { ...consoleDescription, loadProgram },
-  { ...doctorDescription, loadProgram },
+  { ...consoleDescription, isBundled: true },
+  { ...doctorDescription, isBundled: true },
   ...inGroup("check", () => import("./check.ts"), [
     ["perf", "", "write for a minute, and check how long the writes take", "perf", checkFlags("perf")],
     ["datascale", "", "write many keys, and print how much memory they take", "datascale", checkFlags("datascale")],

@@ -60,7 +60,7 @@ interface Found {
 async function run(context: Pick<Call, "program" | "commands" | "deps">, command: Command, rest: readonly string[]) {
   const { program, deps } = context;
   if ("loadLocal" in command) return await (await command.loadLocal())(withoutGlobalFlags(rest), deps);
-  if ("loadProgram" in command) return await (await command.loadProgram(program))([command.name, ...rest], deps);
+  if ("isBundled" in command) return await (await deps.loadBundled(program))([command.name, ...rest], deps);
   const inherited = [...groupFlagsOf(command.name), ...globalFlags];
   const parsed = parseFlags([...(command.flags ?? []), ...inherited], rest);
   if (parsed === undefined) {

@@ -1,6 +1,6 @@
 import { exactKey, keyBytes, wireKey } from "../../client/key-range.ts";
-import type { PrefixSize } from "../../console/keys/prefix-sizes.ts";
-import { measureSpace, type SpaceReport } from "../../console/keys/space.ts";
+import type { PrefixSize } from "../key-space/prefix-sizes.ts";
+import { measureSpace, type SpaceReport } from "../key-space/space.ts";
 import { sizeText } from "../size-text.ts";
 import type { Action } from "./command.ts";
 import { badArguments } from "./failure.ts";

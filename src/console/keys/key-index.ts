@@ -2,14 +2,22 @@ import { decode } from "../../../proto/codec.ts";
 import { Event, KeyValue } from "../../../proto/generated/mvccpb.ts";
 import { messageOf } from "../../cli/etcdctl/failure.ts";
 import { WatchStream } from "../../cli/etcdctl/watch-stream.ts";
+import { folderOf } from "../../cli/key-space/prefix-sizes.ts";
+import { RangeReader } from "../../cli/key-space/range-reader.ts";
+import {
+  isSameRange,
+  latestRevision,
+  prefixRange,
+  type Reader,
+  readableRanges,
+  within,
+} from "../../cli/key-space/readable.ts";
 import { abortable, pause, settledWithin } from "../../client/abortable.ts";
 import { checkedResponse } from "../../client/change.ts";
 import type { WireRange } from "../../client/key-range.ts";
 import { CompactedError } from "../../client/request-error.ts";
 import { KeyNames } from "./key-names.ts";
-import { children, folderOf, type Listing, matches, PAGE_ENTRIES } from "./listing.ts";
-import { RangeReader } from "./range-reader.ts";
-import { isSameRange, latestRevision, prefixRange, type Reader, readableRanges, within } from "./readable.ts";
+import { children, type Listing, matches, PAGE_ENTRIES } from "./listing.ts";
 
 /** A page of a folder, or of the results of a search. */
 export interface View {

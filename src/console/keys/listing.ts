@@ -1,4 +1,5 @@
 /** Pages of the tree and of search results. */
+import { folderOf } from "../../cli/key-space/prefix-sizes.ts";
 import { keyText, wireKey } from "../../client/key-range.ts";
 import type { KeyNames } from "./key-names.ts";
 
@@ -19,12 +20,6 @@ export interface Listing {
   readonly count: number;
   /** Where the next page begins. */
   readonly next: string | undefined;
-}
-
-/** Returns the folder directly below `prefix` that contains the key, if there is one. */
-export function folderOf(key: string, prefix: string, separator: string): string | undefined {
-  const at = separator === "" ? -1 : key.indexOf(separator, prefix.length);
-  return at < 0 ? undefined : key.slice(0, at + separator.length);
 }
 
 /** The keys and folders directly below a prefix, from the key `from` on. */

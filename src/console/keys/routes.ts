@@ -1,15 +1,15 @@
 import * as v from "valibot";
 import { rpcs } from "../../../proto/generated/services.ts";
 import { isRequestError } from "../../cli/etcdctl/failure.ts";
+import { pagesOf } from "../../cli/key-space/range-reader.ts";
+import { countKeys, latestRevision, prefixRange, readableRanges } from "../../cli/key-space/readable.ts";
+import { measureSpace } from "../../cli/key-space/space.ts";
 import { pause } from "../../client/abortable.ts";
 import { keyText } from "../../client/key-range.ts";
 import { bytes, download, integer, Refusal, route, stream } from "../route.ts";
 import { csvExport, jsonExport } from "./export-file.ts";
 import { checkPuts, writePuts } from "./import-batch.ts";
 import { KeyIndex, type Overview } from "./key-index.ts";
-import { pagesOf } from "./range-reader.ts";
-import { countKeys, latestRevision, prefixRange, readableRanges } from "./readable.ts";
-import { measureSpace } from "./space.ts";
 
 const SMALL_BYTES = 4_000_000;
 const MOST_VIEWS = 64;

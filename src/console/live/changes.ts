@@ -1,14 +1,14 @@
 import * as v from "valibot";
 import { rpcs } from "../../../proto/generated/services.ts";
+import { follow, type Step } from "../../cli/key-space/follow.ts";
+import { latestRevision } from "../../cli/key-space/readable.ts";
 import { pause } from "../../client/abortable.ts";
 import type { Connection } from "../../client/connection.ts";
 import { keyBytes, type WireRange } from "../../client/key-range.ts";
 import { RequestError } from "../../client/request-error.ts";
 import type { WatchPosition } from "../../client/watch.ts";
-import { latestRevision } from "../keys/readable.ts";
 import { bytes, integer } from "../route.ts";
 import { bufferOf, type Excerpt, keyExcerpt, valueExcerpt } from "./excerpt.ts";
-import { follow, type Step } from "./follow.ts";
 
 const CHANGE_KINDS = ["create", "put", "delete"] as const;
 export type ChangeKind = (typeof CHANGE_KINDS)[number];

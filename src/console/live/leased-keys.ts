@@ -1,14 +1,14 @@
 import { decode } from "../../../proto/codec.ts";
 import { KeyValue } from "../../../proto/generated/mvccpb.ts";
 import { rpcs } from "../../../proto/generated/services.ts";
+import { follow } from "../../cli/key-space/follow.ts";
+import { isSameRange, latestRevision, prefixRange } from "../../cli/key-space/readable.ts";
 import { pause } from "../../client/abortable.ts";
 import type { Connection } from "../../client/connection.ts";
 import type { WireRange } from "../../client/key-range.ts";
 import { Pages } from "../../client/pages.ts";
 import { CompactedError } from "../../client/request-error.ts";
-import { isSameRange, latestRevision, prefixRange } from "../keys/readable.ts";
 import type { Excerpt } from "./excerpt.ts";
-import { follow } from "./follow.ts";
 
 /** A change of the key replaces the whole object. */
 export interface LeasedKey {

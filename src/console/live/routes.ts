@@ -1,6 +1,6 @@
+import { isSameRange, prefixRange, readableRanges } from "../../cli/key-space/readable.ts";
 import { settledWithin } from "../../client/abortable.ts";
 import type { WireRange } from "../../client/key-range.ts";
-import { isSameRange, prefixRange, readableRanges } from "../keys/readable.ts";
 import type { OpenCluster } from "../open-cluster.ts";
 import { bytes, integer, route, stream } from "../route.ts";
 import { batches, changesRequest } from "./changes.ts";

@@ -1,5 +1,5 @@
 import * as v from "valibot";
-import { prefixRange } from "../keys/readable.ts";
+import { prefixRange } from "../../cli/key-space/readable.ts";
 import type { OpenCluster } from "../open-cluster.ts";
 import { bytes, Refusal, route } from "../route.ts";
 import { Directory } from "./directory.ts";

@@ -3,12 +3,12 @@ import { DeleteRangeRequest, PutRequest, type RequestOp } from "../../../proto/g
 import type { KeyValue } from "../../../proto/generated/mvccpb.ts";
 import { rpcs } from "../../../proto/generated/services.ts";
 import { isStillAt, readPair } from "../../cli/etcdctl/revisions.ts";
+import { latestRevision } from "../../cli/key-space/readable.ts";
+import { firstOf, isCompacted, replay } from "../../cli/key-space/replay.ts";
 import { pause } from "../../client/abortable.ts";
 import type { Connection } from "../../client/connection.ts";
 import { RequestError } from "../../client/request-error.ts";
 import { counted } from "../../doctor/wording.ts";
-import { latestRevision } from "../keys/readable.ts";
-import { firstOf, isCompacted, replay } from "./replay.ts";
 
 export interface Write {
   readonly key: string;

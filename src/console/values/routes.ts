@@ -2,9 +2,9 @@
 import * as v from "valibot";
 import type { KeyValue } from "../../../proto/generated/mvccpb.ts";
 import { readPair } from "../../cli/etcdctl/revisions.ts";
+import { latestRevision, readableRanges } from "../../cli/key-space/readable.ts";
 import { pause } from "../../client/abortable.ts";
 import { keyBytes, type WireRange } from "../../client/key-range.ts";
-import { latestRevision, readableRanges } from "../keys/readable.ts";
 import type { OpenCluster } from "../open-cluster.ts";
 import { bytes, hexId, integer, Refusal, route, stream } from "../route.ts";
 import { commit } from "./commit.ts";

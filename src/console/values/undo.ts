@@ -1,12 +1,12 @@
 /** Gives keys the values that they had at an earlier revision. The history stays: an undo is a new change. */
 
 import { hasSameValue, type KeyTwice, sideBySide, withValues } from "../../cli/etcdctl/revisions.ts";
+import { type PastChange, replay } from "../../cli/key-space/replay.ts";
+import { throttle } from "../../cli/key-space/throttle.ts";
 import type { Connection } from "../../client/connection.ts";
 import type { WireRange } from "../../client/key-range.ts";
-import { throttle } from "../throttle.ts";
 import { commitUnchanged, type Write } from "./commit.ts";
 import { hasLeaseEnded } from "./history.ts";
-import { type PastChange, replay } from "./replay.ts";
 
 /** What an undo does to a key. `leaseGone` is a deleted key whose lease has ended, such as a released lock. */
 export type StepKind = "restore" | "revert" | "remove" | "leaseGone";

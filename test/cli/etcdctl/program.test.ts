@@ -10,8 +10,9 @@ afterEach(() => vi.unstubAllEnvs());
 
 describe("help", () => {
   test.each(commands)("$name loads, and describes itself", async (command) => {
-    const load = "load" in command ? command.load : "loadLocal" in command ? command.loadLocal : command.loadProgram;
-    expect(await load("quorate")).toBeTypeOf("function");
+    // The help of a bundled command comes from its bundle.
+    if ("load" in command) expect(await command.load()).toBeTypeOf("function");
+    if ("loadLocal" in command) expect(await command.loadLocal()).toBeTypeOf("function");
     expect((await typed([...command.name.split(" "), "--help"])).out).toMatch(/^Usage: quorate [a-z]/);
   });
 

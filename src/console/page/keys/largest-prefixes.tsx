@@ -1,8 +1,8 @@
 import "./keys.css";
 import { useEffect, useState } from "preact/hooks";
+import type { PrefixSize } from "../../../cli/key-space/prefix-sizes.ts";
+import type { SpaceReport } from "../../../cli/key-space/space.ts";
 import { sizeText } from "../../../cli/size-text.ts";
-import type { PrefixSize } from "../../keys/prefix-sizes.ts";
-import type { SpaceReport } from "../../keys/space.ts";
 import { bytesOf } from "../../text.ts";
 import { announce } from "../announce.tsx";
 import { call, items } from "../api.ts";

@@ -2,11 +2,11 @@ import { sizeKeyValue } from "../../../proto/generated/mvccpb.ts";
 import type { Connection } from "../../client/connection.ts";
 import type { WireRange } from "../../client/key-range.ts";
 import { CompactedError, RequestError } from "../../client/request-error.ts";
-import { throttle } from "../throttle.ts";
-import { isCompacted, replay } from "../values/replay.ts";
 import { type PrefixSize, PrefixSizes } from "./prefix-sizes.ts";
 import { pagesOf } from "./range-reader.ts";
 import { countKeys, isSameRange, latestRevision, prefixRange, type Reader, readableRanges } from "./readable.ts";
+import { isCompacted, replay } from "./replay.ts";
+import { throttle } from "./throttle.ts";
 
 export interface SpaceQuestion {
   readonly prefix: string;

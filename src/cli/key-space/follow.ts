@@ -7,7 +7,7 @@ import type { Connection, OpenStream } from "../../client/connection.ts";
 import type { WireRange } from "../../client/key-range.ts";
 import { errorOfStatusText, RequestError, requestErrorOf } from "../../client/request-error.ts";
 import type { WatchPosition } from "../../client/watch.ts";
-import { latestRevision } from "../keys/readable.ts";
+import { latestRevision } from "./readable.ts";
 
 /** `position` is the one after the step. The value of `pair` is a view of the whole response. */
 export type Step = { readonly position: WatchPosition } & (

@@ -3,7 +3,7 @@ import type { KeyValue } from "../../../proto/generated/mvccpb.ts";
 import type { Connection } from "../../client/connection.ts";
 import type { WireRange } from "../../client/key-range.ts";
 import { CompactedError, RequestError } from "../../client/request-error.ts";
-import { follow } from "../live/follow.ts";
+import { follow } from "./follow.ts";
 
 export interface PastChange {
   readonly isDelete: boolean;

@@ -1,5 +1,3 @@
-import { folderOf } from "./listing.ts";
-
 export interface PrefixSize {
   readonly prefix: string;
   /** The row is one key, not all keys that begin with it. */
@@ -128,4 +126,10 @@ function isSameAsPart(node: Node): boolean {
 function rowOf({ prefix, isKey, keys, currentBytes, versions, storedBytes }: Node, depth: number): PrefixSize {
   const historyBytes = Math.max(0, storedBytes - currentBytes);
   return { prefix, isKey, depth, keys, currentBytes, historyBytes, oldVersions: Math.max(0, versions - keys) };
+}
+
+/** Returns the folder directly below `prefix` that contains the key, if there is one. */
+export function folderOf(key: string, prefix: string, separator: string): string | undefined {
+  const at = separator === "" ? -1 : key.indexOf(separator, prefix.length);
+  return at < 0 ? undefined : key.slice(0, at + separator.length);
 }

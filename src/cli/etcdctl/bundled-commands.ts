@@ -1,0 +1,46 @@
+/** Describes `console` and `doctor`, whose code is in console.js. */
+import type { Description } from "./command.ts";
+import type { Flag } from "./flags.ts";
+
+/** They differ from the codes of failed commands, so that a script cannot mistake a wrong flag for a mere warning. */
+export const DOCTOR_EXIT_CODES = { ok: 0, notice: 0, warning: 10, critical: 20 } as const;
+
+export const doctorFlags: readonly Flag[] = [
+  { name: "backups", kind: "text", help: "directory with the backups of the cluster, or one backup" },
+  { name: "backup-age", kind: "duration", fallback: "26h", help: "age from which the newest backup is too old" },
+  {
+    name: "certificate-warning",
+    kind: "duration",
+    fallback: "336h",
+    help: "time before the end of a certificate from which it is a problem",
+  },
+  { name: "metrics-urls", kind: "list", help: "further addresses at which members serve /metrics" },
+];
+
+export const doctorDescription: Description = {
+  name: "doctor",
+  args: "",
+  about: "say what is wrong with the cluster, and what to do next",
+  notes: [
+    "It changes nothing, and also works without a majority. A member has 2s to answer, and 8s if nothing else explains its silence.",
+    "--command-timeout replaces both limits.",
+    `Exit code: 0 if the cluster is healthy or there are only notices, ${DOCTOR_EXIT_CODES.warning} for warnings, ${DOCTOR_EXIT_CODES.critical} for critical problems.`,
+  ],
+  flags: doctorFlags,
+};
+
+export const consoleDescription: Description = {
+  name: "console",
+  args: "[NAME]",
+  about: "see the cluster and mend it, in the browser",
+  notes: [
+    "The page is served on 127.0.0.1 until Ctrl-C, and has the permissions of these flags. NAME is shown in the page.",
+    "Further clusters follow after --, each with its name and its own flags. Variables apply only to the first:",
+    "  quorate console test --endpoints test1:2379 -- live --endpoints live1:2379 --user root",
+  ],
+  flags: [
+    { name: "port", kind: "number", help: "port of the page (default: 2378, or any free one if that is in use)" },
+    { name: "no-browser", kind: "bool", help: "only print the address" },
+    ...doctorFlags,
+  ],
+};
