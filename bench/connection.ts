@@ -4,6 +4,7 @@
  * that it uses. If the server violates the protocol, the connection and all its calls end with that reason.
  */
 import { connect as connectSocket, type Socket } from "node:net";
+import { ConnectionError, INITIAL } from "../src/client-port/rpc/http2/protocol.ts";
 import { type AnswerHeaders, AnswerHeadersReader } from "./answer-headers.ts";
 import {
   expectLength,
@@ -18,9 +19,9 @@ import {
   setting,
   uint32At,
 } from "./frames.ts";
-import { DEFAULT_TABLE_SIZE, HpackError, RequestHeaders } from "./hpack.ts";
 import { nowUs } from "./meter.ts";
 import { OpenStreams } from "./open-streams.ts";
+import { RequestHeaders } from "./request-headers.ts";
 
 /** gRPC's status 0 as it is written in trailers. */
 export const OK = "0";
@@ -97,7 +98,7 @@ export class Connection {
   private constructor(host: string, port: number, token: string | undefined, onReady: (failure?: Error) => void) {
     this.#authority = `${host}:${port}`;
     this.#token = token;
-    this.#headers = new RequestHeaders(this.#authority, DEFAULT_TABLE_SIZE, token);
+    this.#headers = new RequestHeaders(this.#authority, INITIAL.headerTableBytes, token);
     this.#onReady = onReady;
     const onread = {
       buffer: Buffer.allocUnsafeSlow(READ_BYTES),
@@ -263,7 +264,7 @@ export class Connection {
         this.#keep(this.#rest, this.#frames(this.#rest, end), end);
       }
     } catch (error) {
-      if (!(error instanceof ProtocolError || error instanceof HpackError)) throw error;
+      if (!(error instanceof ProtocolError || error instanceof ConnectionError)) throw error;
       this.#fail(`the server broke the protocol: ${error.message}`);
     } finally {
       this.#isReading = false;

@@ -1,7 +1,7 @@
 import { describe, expect, test } from "vitest";
 import { AnswerHeadersReader } from "../../bench/answer-headers.ts";
-import { HpackDecoder } from "../../bench/hpack.ts";
 import { drawer } from "../../bench/values.ts";
+import { HpackDecoder } from "../../src/client-port/rpc/http2/hpack-decoder.ts";
 
 function text(word: string): number[] {
   return [word.length, ...Buffer.from(word, "latin1")];
@@ -48,7 +48,7 @@ describe("headers of answers", () => {
     read(reader, inserted("grpc-status", "8"));
     expect(read(reader, [NEWEST]).grpcStatus).toBe("8");
     read(reader, [0x20]);
-    expect(() => read(reader, [NEWEST])).toThrow("no field 62");
+    expect(() => read(reader, [NEWEST])).toThrow("out of range");
   });
 
   test("that change the table change it each time", () => {
@@ -56,21 +56,21 @@ describe("headers of answers", () => {
     const block = inserted("grpc-status", "0");
     for (let i = 0; i < 3; i++) read(reader, block);
     expect(read(reader, [NEWEST + 2]).grpcStatus).toBe("0");
-    expect(() => read(reader, [NEWEST + 3])).toThrow("no field 65");
+    expect(() => read(reader, [NEWEST + 3])).toThrow("out of range");
   });
 
   test("say what the decoder alone says, whatever comes", () => {
     const draw = drawer(3);
     const reader = new AnswerHeadersReader();
-    const decoder = new HpackDecoder();
+    const decoder = new HpackDecoder(4_096);
     const status = (): string => String(draw(3)).repeat(1 + 40 * draw(2));
     for (let i = 0; i < 20_000; i++) {
       const kind = draw(20);
       let block = [NEWEST + draw(2), ...(draw(2) === 0 ? [STATUS_200] : plain("x", "y"))];
       if (i < 2 || kind === 0) block = inserted("grpc-status", status());
       else if (kind < 8) block = plain("grpc-status", status());
-      const fields = decoder.decode(Buffer.from(block), 0, block.length);
-      const of = (name: string): string | undefined => fields.find((field) => field.name === name)?.value;
+      const fields = decoder.decode(Buffer.from(block), 0, block.length, 4_096) ?? [];
+      const of = (name: string): string | undefined => fields.find((_, at) => fields[at - 1] === name);
       const { httpStatus, grpcStatus } = read(reader, block);
       expect([httpStatus, grpcStatus]).toEqual([of(":status"), of("grpc-status")]);
     }

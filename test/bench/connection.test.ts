@@ -322,7 +322,7 @@ describe("frames that Node's server does not send", () => {
       "interrupted",
     ],
     ["a CONTINUATION of nothing", [frame(9, 4, 1, OK_HEADERS)], "of nothing"],
-    ["headers that are no HPACK", [frame(1, 4, 1, Buffer.from([0xfe]))], "no field 126"],
+    ["headers that are no HPACK", [frame(1, 4, 1, Buffer.from([0xfe]))], "an index is out of range"],
     [
       "padding that is longer than its frame",
       [frame(1, 4, 1, OK_HEADERS), frame(0, 8, 1, Buffer.from([9, 0]))],
