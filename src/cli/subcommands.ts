@@ -15,7 +15,7 @@ const subcommands: ReadonlyMap<string, () => Promise<Run<ClientDeps>>> = new Map
 const CLIENT_COMMANDS: ReadonlySet<string> = new Set([
   ...["put", "get", "del", "txn", "watch", "lease", "lock", "elect", "member", "endpoint", "snapshot", "user", "role"],
   ...["auth", "alarm", "compaction", "defrag", "move-leader", "make-mirror", "edit", "diff", "top", "check"],
-  ...["backup", "console", "doctor", "completion", "space", "version", "help"],
+  ...["backup", "console", "doctor", "downgrade", "completion", "space", "version", "help"],
 ]);
 
 /** Their flags may stand before the name of the command. Members have no such flags, but `-wal-dir` is no `-w`. */

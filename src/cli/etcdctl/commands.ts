@@ -290,6 +290,11 @@ export const commands: readonly Command[] = [
     about: "make another member the leader",
     load: async () => (await import("./maintenance.ts")).moveLeader,
   },
+  ...inGroup("downgrade", () => import("./downgrade.ts"), [
+    ["validate", "VERSION", "check whether the cluster can go back to this version of etcd", "validate"],
+    ["enable", "VERSION", "start a downgrade to the previous minor version of etcd", "enable"],
+    ["cancel", "", "cancel the downgrade", "cancel"],
+  ]),
   {
     name: "make-mirror",
     args: "ADDRESS",
