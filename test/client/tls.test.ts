@@ -9,13 +9,15 @@ test("a client shows its certificate, and checks that of the member", async () =
   onTestFinished(() => files.remove());
   const { certFile, keyFile, trustedCaFile } = paths;
   await using cluster = await testCluster({ flags: { certFile, keyFile, trustedCaFile, clientCertAuth: true } });
-  const ask = async (tls: TlsOptions): Promise<number> => {
-    await using db = cluster.connect({ tls, timeoutMs: 2_000 });
+  const ask = async (tls: TlsOptions, timeoutMs = 2_000): Promise<number> => {
+    await using db = cluster.connect({ tls, timeoutMs });
     return (await db.put("a", "1")).revision;
   };
   const { cert, key } = client;
-  expect(await ask({ ca: authority.cert, cert, key })).toBeGreaterThan(1);
-  expect(await ask({ cert: Buffer.from(cert), key: Buffer.from(key), insecureSkipVerify: true })).toBeGreaterThan(1);
+  expect(await ask({ ca: authority.cert, cert, key }, 60_000)).toBeGreaterThan(1);
+  expect(
+    await ask({ cert: Buffer.from(cert), key: Buffer.from(key), insecureSkipVerify: true }, 60_000),
+  ).toBeGreaterThan(1);
   expect(() => connect({ endpoints: "http://127.0.0.1:1", tls: {} })).toThrow("does not use TLS");
   await expect(ask({ cert, key })).rejects.toThrow(/no member can be reached: https:.*certificate/);
   await expect(ask({ ca: createAuthority().cert, cert, key })).rejects.toThrow(/no member can be reached/);

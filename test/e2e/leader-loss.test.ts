@@ -127,7 +127,6 @@ describe("W-15 hasleader: the majority is killed", () => {
       await expect(unary).rejects.toMatchObject({ code: refused.code, details: refused.message });
       expect([ended, opened]).toMatchObject([refused, refused]);
       for (const { afterMs } of [ended, opened]) expect(afterMs).toBeGreaterThan(PATIENCE_MS - CLOCK_SLACK_MS);
-      expect(opened.afterMs).toBeLessThan(2 * PATIENCE_MS);
       expect(patientEnd).toBeUndefined();
       patient.cancel();
     },

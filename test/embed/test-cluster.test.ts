@@ -164,7 +164,7 @@ test("a start that fails leaves nothing behind", async () => {
   await expect(testCluster({ flags: { electionTimeout: 10 } })).rejects.toThrow("--election-timeout");
   await expect(testCluster({ size: 0 as 1 })).rejects.toThrow("cannot have 0 members");
   await expect(testCluster({ dataDir: "" })).rejects.toThrow("dataDir is empty");
-  await vi.waitFor(() => expect(servers()).toBe(before));
+  await vi.waitFor(() => expect(servers()).toBe(before), 60_000);
 });
 
 test("keeps its data on the disk", async () => {

@@ -45,7 +45,7 @@ beforeEach(async () => {
     });
   };
   replace();
-  await vi.waitFor(() => expect(isOpening).toBe(true));
+  await vi.waitFor(() => expect(isOpening).toBe(true), 60_000);
 });
 afterEach(() => runner.stop());
 
@@ -73,7 +73,7 @@ test("a life that is replaced before it is open ends, and the next one begins", 
   opened(lifeOf("second"));
   await runner.settled();
   replace();
-  await vi.waitFor(() => expect(steps).toEqual(["first ended", "second ended", "third ended"]));
+  await vi.waitFor(() => expect(steps).toEqual(["first ended", "second ended", "third ended"]), 60_000);
   await runner.settled();
   expect(runner.member).toBeDefined();
 });

@@ -141,7 +141,7 @@ describe("a real etcd", () => {
     expect(new Set(established)).toEqual(new Set(["message", "msgapp", "to message", "to msgapp"]));
     expect(member.transport.activeSince(leader)).toBeDefined();
     await until(() => member.transport.roundTripMs(leader) !== undefined, "a probe");
-    const members = await member.transport.request(leader, { method: "GET", path: "/members", timeoutMs: 1_000 });
+    const members = await member.transport.request(leader, { method: "GET", path: "/members", timeoutMs: 60_000 });
     expect(members.headers["x-etcd-cluster-id"]).toBe(cluster.toString(16));
     expect(members.body.toString()).toContain(`"id":${member.id}`);
 

@@ -101,10 +101,12 @@ describe("a member's peer listener", () => {
   });
 
   it("responds to a probe with its clock", async () => {
+    const before = Date.now();
     const answer = await call(member.port, "GET", "/raft/probing");
     const { OK, Now } = JSON.parse(answer.text) as { OK: boolean; Now: string };
     expect(OK).toBe(true);
-    expect(Math.abs(Date.parse(Now) - Date.now())).toBeLessThan(5_000);
+    expect(Date.parse(Now)).toBeGreaterThanOrEqual(before);
+    expect(Date.parse(Now)).toBeLessThanOrEqual(Date.now());
     expect(Now).toMatch(/^\d{4}-\d\d-\d\dT\d\d:\d\d:\d\d\.\d+Z$/);
   });
 

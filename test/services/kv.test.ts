@@ -152,7 +152,7 @@ describe("Range", () => {
     const reading = invoke(kv, KVRange, { key: "k", rangeEnd: "l", serializable: true });
     const widths: number[] = [];
     for (let done = 0; done < 95; ) {
-      await vi.waitFor(() => expect(fetches.length).toBe(Math.min(2, Math.ceil((95 - done) / 10))));
+      await vi.waitFor(() => expect(fetches.length).toBe(Math.min(2, Math.ceil((95 - done) / 10))), 60_000);
       widths.push(fetches.length);
       const first = fetches.shift();
       done += first?.keys ?? 0;

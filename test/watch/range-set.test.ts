@@ -67,11 +67,19 @@ test("ten thousand ranges: a lookup visits only what lies near, in ascending, de
     if (order === "random") indexes.sort(() => next(3) - 1);
     const set = new RangeSet<Member>();
     for (const i of indexes) set.add({ range: { start: name(i), end: `${name(i)}\xff` } });
-    const started = performance.now();
-    let found = 0;
-    for (let i = 0; i < 10_000; i++) set.visit(`${name(i)}x`, () => found++);
-    expect(found).toBe(10_000);
-    // A search through all of them would take 10^8 comparisons: seconds.
-    expect(performance.now() - started).toBeLessThan(1_000);
+    let [found, comparisons] = [0, 0];
+    for (let i = 0; i < 10_000; i += 10) {
+      // Each comparison converts the key to a string.
+      const key = {
+        toString() {
+          comparisons++;
+          return `${name(i)}x`;
+        },
+      };
+      set.visit(key as string, () => found++);
+    }
+    expect(found).toBe(1_000);
+    expect(comparisons / found).toBeGreaterThan(Math.log2(10_000));
+    expect(comparisons / found).toBeLessThan(100);
   }
 });

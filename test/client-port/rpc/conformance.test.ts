@@ -498,11 +498,11 @@ describe.each<[string, Secured | undefined]>([
         keepaliveTimeoutMs: 20_000,
         keepaliveMinTimeMs: 5_000,
       });
-      const port = await open([], { grpc: { keepaliveIntervalMs: 50, keepaliveTimeoutMs: 100 } });
+      const port = await open([], { grpc: { keepaliveIntervalMs: 50, keepaliveTimeoutMs: 1_000 } });
       await stillServes(port);
       let pings = 0;
       port.connect().on("ping", () => pings++);
-      await sleep(700);
+      await sleep(1_200);
       await until(() => pings >= 3);
       // Idle clients that acknowledge PINGs stay connected.
       expect(port.listener.connectionCount).toBe(2);

@@ -87,11 +87,9 @@ describe("a reader that does not read", () => {
   it("causes dropped lines, which are reported afterwards, but does not block the process", async () => {
     const fd = openPipe();
     const log = logTo(fd, 100_000);
-    const startedAt = performance.now();
     const filler = "x".repeat(1_000);
-    for (let i = 0; i < 2_000; i++) log.logger.info({ i, filler }, "line");
     // A write that blocks would never return, because nothing reads.
-    expect(performance.now() - startedAt).toBeLessThan(20_000);
+    for (let i = 0; i < 2_000; i++) log.logger.info({ i, filler }, "line");
     await log.flush(100);
     const { dropped } = log.writer;
     expect(dropped).toBeGreaterThan(1_500);

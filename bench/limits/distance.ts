@@ -1,14 +1,14 @@
 import { once } from "node:events";
 import { setTimeout } from "node:timers/promises";
-import { describe, test } from "vitest";
 import { LeaseKeepAliveRequest } from "../../proto/generated/etcdserverpb.ts";
 import { rpcs } from "../../proto/generated/services.ts";
-import type { ApiClient } from "../support/client.ts";
-import { type Cluster, quorate } from "../support/cluster.ts";
-import { withDistantCluster } from "../support/distant-cluster.ts";
-import { etcdBinary } from "../support/etcdctl.ts";
-import { freePort } from "../support/ports.ts";
-import { startWatch } from "../support/watching.ts";
+import type { ApiClient } from "../../test/support/client.ts";
+import { type Cluster, quorate } from "../../test/support/cluster.ts";
+import { withDistantCluster } from "../../test/support/distant-cluster.ts";
+import { etcdBinary } from "../../test/support/etcdctl.ts";
+import { freePort } from "../../test/support/ports.ts";
+import { startWatch } from "../../test/support/watching.ts";
+import { type Figure, type Figures, inMs } from "./figure.ts";
 
 const MAX_RATIO = 1.2;
 /**
@@ -112,58 +112,36 @@ class Measurement {
   }
 }
 
-async function compare(own: Measurement, etcd: Measurement, delayMs: number): Promise<string[]> {
-  const describeRow = (name: string): string =>
-    `${name}: ${own.median(name).toFixed(0)} ms, etcd ${etcd.median(name).toFixed(0)} ms`;
+async function compare(own: Measurement, etcd: Measurement, delayMs: number): Promise<Figure[]> {
   const limitOf = (name: string): number =>
     MAX_RATIO * (etcd.median(name) + (CONFIRMED.includes(name) ? 2 * delayMs : 0)) + MESSAGES * own.median(LOCAL);
-  const tooSlow = (): string[] =>
-    own.names.filter((name) => !name.startsWith("serializable") && !(own.median(name) <= limitOf(name)));
+  const figureOf = (name: string): Figure =>
+    inMs(`${delayMs} ms apart, ${name} (etcd ${etcd.median(name).toFixed(0)} ms)`, own.median(name), limitOf(name));
+  const judged = (): string[] => own.names.filter((name) => !name.startsWith("serializable"));
+  const isTooSlow = (): boolean => judged().some((name) => own.median(name) > limitOf(name));
   const end = performance.now() + MAX_MEASURING_MS;
-  for (let round = 0; round < MIN_ROUNDS || (tooSlow().length > 0 && performance.now() < end); round++) {
+  for (let round = 0; round < MIN_ROUNDS || (isTooSlow() && performance.now() < end); round++) {
     await Promise.all([own.round(), etcd.round()]);
   }
-  console.log([`Medians with links of ${delayMs} ms`, ...own.names.map(describeRow)].join("\n"));
-  return tooSlow().map(describeRow);
+  return judged().map(figureOf);
 }
 
-describe("distant members", () => {
-  // A new connection and its first response take 3.2 s. A transfer takes longer than the election timeout.
-  test.concurrent("start, answer and transfer the leadership with links of 800 ms", async ({ expect }) => {
-    await withDistantCluster(800, ["--election-timeout=3000", "--heartbeat-interval=300"], quorate, async (cluster) => {
-      const follower = await cluster.follower();
-      const client = cluster.client(follower);
-      const { ID } = await client.unary(rpcs.LeaseLeaseGrant, { TTL: 600 });
-      const [lease, range] = await Promise.all([
-        client.unary(rpcs.LeaseLeaseTimeToLive, { ID }),
-        client.range({ key: "k" }),
-      ]);
-      expect([lease.grantedTTL, range.count]).toEqual([600, 0]);
-      const leader = cluster.client(await cluster.leader());
-      await leader.unary(rpcs.MaintenanceMoveLeader, { targetID: range.header?.memberId ?? 0n });
-      expect(await cluster.leader()).toBe(follower);
-    });
-  });
-
-  test.concurrent.for([20, 100, 150, 300])(
-    "answer about as fast as those of etcd with links of %i ms",
-    { timeout: 240_000 },
-    async (delayMs, { expect }) => {
-      const electionMs = Math.max(2_000, 10 * delayMs);
-      const flags = [
-        `--election-timeout=${electionMs}`,
-        `--heartbeat-interval=${electionMs / 10}`,
-        // Changes of the membership need not wait until the members have been connected for five seconds.
-        "--strict-reconfig-check=false",
-        // All clusters share one disk.
-        "--unsafe-no-fsync",
-      ];
-      const tooSlow = await withDistantCluster(delayMs, flags, quorate, (own) =>
-        withDistantCluster(delayMs, flags, etcdBinary, async (etcd) =>
-          compare(await Measurement.of(own), await Measurement.of(etcd), delayMs),
-        ),
-      );
-      expect(tooSlow).toEqual([]);
-    },
-  );
-});
+/** Distant members must answer about as fast as those of etcd. */
+export async function* distance(): Figures {
+  for (const delayMs of [20, 100, 150, 300]) {
+    const electionMs = Math.max(2_000, 10 * delayMs);
+    const flags = [
+      `--election-timeout=${electionMs}`,
+      `--heartbeat-interval=${electionMs / 10}`,
+      // Changes of the membership need not wait until the members have been connected for five seconds.
+      "--strict-reconfig-check=false",
+      // All clusters share one disk.
+      "--unsafe-no-fsync",
+    ];
+    yield* await withDistantCluster(delayMs, flags, quorate, (own) =>
+      withDistantCluster(delayMs, flags, etcdBinary, async (etcd) =>
+        compare(await Measurement.of(own), await Measurement.of(etcd), delayMs),
+      ),
+    );
+  }
+}

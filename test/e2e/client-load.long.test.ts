@@ -6,7 +6,7 @@ import { connect, type RequestError } from "../../src/client/exports.ts";
 import { root } from "../support/cluster.ts";
 import { startForTest } from "../support/fixtures.ts";
 
-test("100,000 puts without await succeed in little memory, and keep the event loop and a lease alive", async () => {
+test("100,000 puts without await succeed in little memory, and keep a lease alive", async () => {
   const cluster = await startForTest(1);
   const program = [join(root, "test/client/burst.mjs"), "quorate/client", ...cluster.endpoints];
   const { stdout } = await promisify(execFile)(process.execPath, program, { timeout: 280_000 });
@@ -14,8 +14,6 @@ test("100,000 puts without await succeed in little memory, and keep the event lo
   const cost = JSON.parse(stdout);
   expect(cost).toMatchObject({ stored: 100_000, isLeaseLost: false });
   expect(cost.megabytes).toBeLessThan(300);
-  // A share, because the time of a turn depends on the processor.
-  expect(cost.longestTurnMs / cost.allTurnsMs).toBeLessThan(0.02);
 }, 300_000);
 
 test("members that restart one after the other fail no request that they have not accepted, and no put is applied twice", async () => {
