@@ -30,7 +30,7 @@ export function sizeFlags(engine: Engine): string[] {
  * and the system on which they were tested get them.
  */
 export function tuningFlags(engine: Engine): string[] {
-  if (engine.platform !== "linux" || !/^v(20|22|24)\./.test(engine.version)) return [];
+  if (engine.platform !== "linux" || !/^v(20|22|24|26)\./.test(engine.version)) return [];
   // Never allocate the objects of a request among the long-lived ones. V8 can decide that in the first seconds, if many
   // requests wait at that moment. Then all later ones cost up to twice the processor time and latency.
   const flags = ["--no-allocation-site-pretenuring"];

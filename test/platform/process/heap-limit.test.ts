@@ -83,7 +83,8 @@ describe("the flags of bin/quorate", () => {
 
   test.runIf(process.platform === "linux")("a version that was not tested with them only gets the heap limit", () => {
     expect(flagsFor("v99.0.0")).toEqual([]);
-    expect(flagsFor("v20.19.0")).toContain("--no-allocation-site-pretenuring");
+    for (const major of [20, 22, 24, 26])
+      expect(flagsFor(`v${major}.19.0`)).toContain("--no-allocation-site-pretenuring");
   });
 
   test.runIf(process.platform === "linux")("late garbage collections require a heap limit of 1 GiB", () => {
