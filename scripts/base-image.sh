@@ -23,7 +23,8 @@ mirror=$(debian_mirror)
 work=$(mktemp -d)
 trap 'rm -rf --one-file-system "$work"' EXIT
 rootfs=$work/rootfs
-debootstrap --variant=minbase "$suite" "$rootfs" "$mirror" >"$work/log" 2>&1 || { tail -n 20 "$work/log" >&2; fail "debootstrap failed"; }
+# Node 26 needs libatomic.
+debootstrap --variant=minbase --include=libatomic1 "$suite" "$rootfs" "$mirror" >"$work/log" 2>&1 || { tail -n 20 "$work/log" >&2; fail "debootstrap failed"; }
 rm -rf "$rootfs"/var/cache/apt/* "$rootfs"/var/lib/apt/lists/* "$rootfs"/usr/share/{doc,man,info,locale}/* \
   "$rootfs"/var/log/*
 mkdir -p "$rootfs/usr/local/lib/node_modules" "$rootfs/etc/ssl/certs"

@@ -10,12 +10,10 @@ import { mkdtempSync, readdirSync, readFileSync, rmSync, writeFileSync } from "n
 import { tmpdir } from "node:os";
 import { dirname, join } from "node:path";
 import { parseArgs } from "node:util";
-import { NATIVE_NOTICES, nativeFileOf } from "./build/executable.mjs";
+import { cratesNamedIn, NATIVE_NOTICES, nativeFileOf } from "./build/executable.mjs";
 import { NATIVE } from "./build/modules.mjs";
 import { root } from "./ensure.mjs";
 
-/** The path of a source file in a panic message. Crates that the standard library uses are in rust/deps. */
-const SOURCE_PATH = /(registry\/src\/[\w.-]+|rust\/deps)\/([\w-]+?)-(\d+\.\d+\.\d+[\w.+-]*)\//g;
 const LICENSE_FILE = /(^|\/)((un)?licen[cs]e|copying|copyright|notice)([-.][^/]*)?(?<!\.rs)$/i;
 const TARGETS = ["x86_64-unknown-linux-gnu", "aarch64-unknown-linux-gnu"];
 /** The crates of napi-rs are published without the license file of their repository. It names these holders. */
@@ -29,14 +27,6 @@ Each text appears once, after the parts that it applies to. scripts/native-notic
 
 const read = (...path) => readFileSync(join(...path), "utf8");
 const run = (cwd, command, ...words) => execFileSync(command, words, { cwd, encoding: "utf8", maxBuffer: 2 ** 26 });
-
-function cratesNamedIn(binary) {
-  const crates = new Map();
-  for (const [, place, name, version] of binary.matchAll(SOURCE_PATH)) {
-    crates.set(`${name} ${version}`, { name, version, standard: place === "rust/deps" });
-  }
-  return [...crates.values()];
-}
 
 /** Returns the dependencies of a Cargo.toml that stands for the module. They are empty if it is not written in Rust. */
 function dependenciesOf(binary) {

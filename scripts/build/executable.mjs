@@ -7,9 +7,10 @@ import { execFileSync } from "node:child_process";
 import {
   chmodSync,
   copyFileSync,
-  existsSync,
+  cpSync,
   mkdirSync,
   mkdtempSync,
+  readdirSync,
   readFileSync,
   realpathSync,
   renameSync,
@@ -17,9 +18,12 @@ import {
   writeFileSync,
 } from "node:fs";
 import { createRequire } from "node:module";
-import { basename, dirname, join, resolve } from "node:path";
+import { basename, join, resolve } from "node:path";
 import { fileURLToPath } from "node:url";
+import { require as loadTypeScript } from "tsx/cjs/api";
 import { root } from "../ensure.mjs";
+import { writeCodeCache } from "./code-cache.mjs";
+import { licensesOf, packagesOf } from "./join.mjs";
 import { NATIVE } from "./modules.mjs";
 
 const load = createRequire(import.meta.url);
@@ -28,16 +32,20 @@ const program = join(root, "dist", "program");
 export const NATIVE_NOTICES = join(root, "packaging", "native-notices.txt");
 /** The mark in Node that says whether it contains a program. */
 const FUSE = "NODE_SEA_FUSE_fce680ab2cc467b6e072b8b5df1996b2";
+/** The path of a source file in a panic message. Crates that the standard library uses are in rust/deps. */
+const SOURCE_PATH = /(registry\/src\/[\w.-]+|rust\/deps)\/([\w-]+?)-(\d+\.\d+\.\d+[\w.+-]*)\//g;
+const LEVEL_SOURCES = join(root, "node_modules", "classic-level", "deps");
 
-/** Writes `quorate`, LICENSES.txt, and native/ with the modules that the executable then need not unpack. */
-export async function buildExecutable(folder) {
-  checkNode();
+/** Writes `quorate`, LICENSES.txt, the SBOM, and native/ with the modules that the executable then need not unpack. */
+async function buildExecutable(folder) {
+  if (process.platform !== "linux") throw new Error(`the executable is made on Linux, not on ${process.platform}`);
+  const node = loadTypeScript("./embedded-node.ts", import.meta.url).inspectNode(process.execPath);
   const native = Object.fromEntries(NATIVE.map((name) => [name, nativeFileOf(name)]));
-  const { licensesOf } = await import("./join.mjs");
+  const nativePackages = NATIVE.map((name) => join("node_modules", name.startsWith("@koromix") ? "koffi" : name));
   const licenses = [
-    `This program contains Node.js ${process.versions.node}, under this license:\n\n${nodeLicense()}`,
+    `This program contains Node.js ${node.version}, under this license:\n\n${readFileSync(node.licenseFile, "utf8")}`,
     readFileSync(join(program, "LICENSES.txt"), "utf8"),
-    licensesOf(NATIVE.map((name) => join("node_modules", name.startsWith("@koromix") ? "koffi" : name))),
+    licensesOf(nativePackages),
     `This program contains LevelDB and Snappy, under these licenses:\n\n${levelLicenses()}`,
     readFileSync(NATIVE_NOTICES, "utf8"),
   ];
@@ -48,12 +56,12 @@ export async function buildExecutable(folder) {
   const work = mkdtempSync(join(resolve(folder), ".executable-"));
   try {
     const executable = join(work, "quorate");
-    copyFileSync(process.execPath, executable);
-    chmodSync(executable, 0o755);
-    const words = [executable, "NODE_SEA_BLOB", writeBlob(native, work), "--sentinel-fuse", FUSE];
-    // It prints harmless warnings. The error of a failure has the output.
-    execFileSync(process.execPath, [load.resolve("postject/dist/cli.js"), ...words], { stdio: "pipe" });
+    // Another Node may have made the caches in dist/.
+    cpSync(program, work, { recursive: true });
+    await writeCodeCache(work);
+    inject(assetsOf(native, work), work, executable);
     execFileSync(executable, ["--version"], { stdio: ["ignore", "ignore", "inherit"] });
+    writeSbom(join(folder, "quorate.cdx.json"), executable, nativePackages, Object.values(native));
     // An older one may be running.
     renameSync(executable, join(folder, "quorate"));
   } finally {
@@ -61,42 +69,46 @@ export async function buildExecutable(folder) {
   }
 }
 
-function checkNode() {
-  if (process.platform !== "linux") throw new Error(`the executable is made on Linux, not on ${process.platform}`);
-  const shared = Object.keys(process.config.variables).filter(
-    (name) => name.startsWith("node_shared") && process.config.variables[name] === true,
-  );
-  if (shared.length > 0) {
-    throw new Error(
-      `${process.execPath} needs libraries of this machine (${shared.join(", ")}): use a Node from nodejs.org`,
-    );
-  }
-}
-
-/** Returns the path of the file with all that goes into Node. */
-function writeBlob(native, work) {
+function assetsOf(native, work) {
   const names = Object.fromEntries(Object.entries(native).map(([name, file]) => [name, basename(file)]));
   writeFileSync(join(work, "native.json"), JSON.stringify(names));
-  const files = [
-    ...["main.js", "main.cache", "local.js", "local.cache", "serve.js", "console.js"].map((name) =>
-      join(program, name),
-    ),
-    ...Object.values(native),
-    join(work, "native.json"),
-  ];
+  const own = ["main.js", "main.cache", "local.js", "local.cache", "serve.js", "console.js", "native.json"];
+  return Object.fromEntries([...own, ...Object.values(native)].map((file) => [basename(file), file]));
+}
+
+/** Prefers Node's own tool, because postject breaks Node 26 for arm64. */
+function inject(assets, work, executable) {
+  // The tools print harmless warnings. The error of a failure has the output.
+  const node = (...words) => execFileSync(process.execPath, words, { cwd: work, stdio: "pipe" });
+  const hasOwnTool = node("--help").includes("--build-sea");
   const settings = {
     // Relative, because stack traces name it.
     main: "quorate.js",
-    output: join(work, "blob"),
+    output: hasOwnTool ? executable : "blob",
     disableExperimentalSEAWarning: true,
-    assets: Object.fromEntries(files.map((file) => [basename(file), file])),
+    assets,
   };
   writeFileSync(join(work, "settings.json"), JSON.stringify(settings));
-  execFileSync(process.execPath, ["--experimental-sea-config", join(work, "settings.json")], {
-    cwd: program,
-    stdio: "pipe",
+  node(hasOwnTool ? "--build-sea" : "--experimental-sea-config", "settings.json");
+  if (!hasOwnTool) copyFileSync(process.execPath, executable);
+  chmodSync(executable, 0o755);
+  if (!hasOwnTool)
+    node(load.resolve("postject/dist/cli.js"), executable, "NODE_SEA_BLOB", "blob", "--sentinel-fuse", FUSE);
+}
+
+function writeSbom(path, executable, nativePackages, nativeFiles) {
+  const sbom = loadTypeScript("./sbom.ts", import.meta.url).sbomOf({
+    program: load(join(root, "package.json")),
+    executable,
+    versions: process.versions,
+    packages: [...load(join(program, "bundled.json")), ...packagesOf(nativePackages)],
+    native: nativeFiles.map((file) => {
+      const [owner] = packagesOf([file]);
+      const crates = cratesNamedIn(readFileSync(file, "latin1"));
+      return { file, owner, crates, vendored: owner.name === "classic-level" ? levelParts() : [] };
+    }),
   });
-  return settings.output;
+  writeFileSync(path, `${JSON.stringify(sbom, null, 2)}\n`);
 }
 
 /** Each package has its own rules for the file that fits this machine. */
@@ -105,19 +117,27 @@ export function nativeFileOf(name) {
   return execFileSync(process.execPath, ["-p", script], { cwd: root, encoding: "utf8" }).trim();
 }
 
-function nodeLicense() {
-  const prefix = dirname(dirname(process.execPath));
-  const places = ["LICENSE", "share/doc/nodejs/LICENSE", "share/doc/node/LICENSE", "share/doc/nodejs/copyright"];
-  const found = places.map((place) => join(prefix, place)).find(existsSync);
-  if (found === undefined)
-    throw new Error(`the license of Node must be in the release: put it at ${join(prefix, "LICENSE")}`);
-  return readFileSync(found, "utf8");
+export function cratesNamedIn(binary) {
+  const crates = new Map();
+  for (const [, place, name, version] of binary.matchAll(SOURCE_PATH)) {
+    crates.set(`${name} ${version}`, { name, version, standard: place === "rust/deps" });
+  }
+  return [...crates.values()];
+}
+
+function levelParts() {
+  const level = readdirSync(join(LEVEL_SOURCES, "leveldb")).find((name) => name.startsWith("leveldb-"));
+  const header = readFileSync(join(LEVEL_SOURCES, "snappy/linux/snappy-stubs-public.h"), "utf8");
+  const snappy = header.match(/(?<=#define SNAPPY_(MAJOR|MINOR|PATCHLEVEL) )\d+/g);
+  return [
+    { name: "google/leveldb", version: level.replace("leveldb-", ""), license: "BSD-3-Clause" },
+    { name: "google/snappy", version: snappy.join("."), license: "BSD-3-Clause" },
+  ];
 }
 
 function levelLicenses() {
-  const sources = join(root, "node_modules", "classic-level", "deps");
   return ["leveldb/leveldb-1.20/LICENSE", "snappy/snappy/COPYING"]
-    .map((file) => readFileSync(join(sources, file), "utf8"))
+    .map((file) => readFileSync(join(LEVEL_SOURCES, file), "utf8"))
     .join("\n");
 }
 

@@ -1,6 +1,6 @@
 /** Joins compiled modules to a few files, with esbuild. */
 import { mkdirSync, readdirSync, readFileSync, writeFileSync } from "node:fs";
-import { basename, join } from "node:path";
+import { basename, join, resolve } from "node:path";
 import { fileURLToPath } from "node:url";
 import { build, transform } from "esbuild";
 import { INLINED, LEFT_OUT } from "./modules.mjs";
@@ -81,9 +81,20 @@ function packageOf(file) {
   return /^.*node_modules\/(?:@[^/]+\/)?[^/]+/.exec(path)?.[0];
 }
 
+function foldersOf(files) {
+  return [...new Set(files.flatMap((file) => packageOf(resolve(root, file)) ?? []))].sort();
+}
+
+/** Returns the packages that contain the files. */
+export function packagesOf(files) {
+  return foldersOf(files).map((folder) => {
+    const { name, version, license } = JSON.parse(readFileSync(join(folder, "package.json"), "utf8"));
+    return { name, version, license };
+  });
+}
+
 export function licensesOf(files) {
-  const folders = new Set(files.flatMap((file) => packageOf(join(root, file)) ?? []));
-  const texts = [...folders].sort().map((folder) => {
+  const texts = foldersOf(files).map((folder) => {
     const { name, version } = JSON.parse(readFileSync(join(folder, "package.json"), "utf8"));
     const notices = readdirSync(folder).filter((file) => /^(licen[cs]e|notice)/i.test(file));
     if (notices.length === 0) throw new Error(`${name} has no license file, so it must not be in a bundle`);

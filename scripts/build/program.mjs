@@ -7,7 +7,7 @@ import { basename, join, relative, sep } from "node:path";
 import { fileURLToPath } from "node:url";
 import { gzipSync } from "node:zlib";
 import { build } from "esbuild";
-import { licensesOf, markAsCommonJs, packages, shared } from "./join.mjs";
+import { licensesOf, markAsCommonJs, packages, packagesOf, shared } from "./join.mjs";
 import { threads } from "./modules.mjs";
 
 const root = fileURLToPath(new URL("../..", import.meta.url));
@@ -55,10 +55,9 @@ export async function joinProgram(folder, { inputs, define }) {
   };
   mkdirSync(folder, { recursive: true });
   for (const [name, { text }] of Object.entries(files)) writeFileSync(join(folder, name), text);
-  writeFileSync(
-    join(folder, "LICENSES.txt"),
-    licensesOf([...inputs, ...Object.values(files).flatMap((file) => file.inputs)]),
-  );
+  const bundled = [...inputs, ...Object.values(files).flatMap((file) => file.inputs)];
+  writeFileSync(join(folder, "LICENSES.txt"), licensesOf(bundled));
+  writeFileSync(join(folder, "bundled.json"), JSON.stringify(packagesOf(bundled)));
   markAsCommonJs(folder);
 }
 

@@ -13,7 +13,7 @@ export async function writeArchive({ program, version, work }) {
   put(join(folder, "quorate.service"), source("systemd/quorate.service"));
   put(join(folder, "quorate.yaml"), source("packaging/quorate.yaml"));
   put(join(folder, "LICENSE"), source("LICENSE"));
-  put(join(folder, "LICENSES.txt"), readFileSync(join(program, "LICENSES.txt")));
+  for (const file of ["LICENSES.txt", "quorate.cdx.json"]) put(join(folder, file), readFileSync(join(program, file)));
 
   const archive = `${name}.tar.gz`;
   const options = ["--owner=root:0", "--group=root:0", "--sort=name", `--use-compress-program=gzip -${GZIP_LEVEL}`];

@@ -60,6 +60,7 @@ function putFiles(program, tree, version) {
     // systemd reads /usr/lib, whether or not /lib is a link to it.
     "usr/lib/systemd/system/quorate.service": unit,
     "usr/share/doc/quorate/copyright": `${source("packaging/debian/copyright")}${licenses}`,
+    "usr/share/doc/quorate/quorate.cdx.json": readFileSync(join(program, "quorate.cdx.json")),
     "usr/share/doc/quorate/changelog.gz": gzipSync(changelog, { level: 9 }),
     "usr/share/lintian/overrides/quorate": source("packaging/debian/lintian-overrides"),
   })) {

@@ -1,15 +1,32 @@
 /** `npm run release`: writes the executable, the archive and the Debian package for this machine's platform to release/. */
 import { mkdirSync, readFileSync, renameSync, rmSync, statSync } from "node:fs";
-import { basename, join, relative } from "node:path";
+import { basename, join, relative, resolve } from "node:path";
+import { parseArgs } from "node:util";
 import { ensure, root, say } from "../ensure.mjs";
 import { writeArchive } from "./release-archive.mjs";
 import { canMakeDebianPackage, writeDebianPackage } from "./release-debian.mjs";
+import { outputOf } from "./release-files.mjs";
 
 const folder = join(root, "release");
 const work = join(folder, ".work");
 
+const USAGE = "usage: npm run release [-- --node PATH]   writes to release/, and embeds the Node at PATH or this one";
+
+function chosenNode() {
+  // Without the two dashes, npm takes the option for itself.
+  if (process.env.npm_config_node !== undefined) throw new Error(`put -- before --node\n${USAGE}`);
+  try {
+    const { node = process.execPath } = parseArgs({ options: { node: { type: "string" } } }).values;
+    if (node === "") throw new Error("the path after --node is empty");
+    // npm has changed the directory.
+    return resolve(process.env.INIT_CWD ?? ".", node);
+  } catch (error) {
+    throw new Error(`${error.message}\n${USAGE}`);
+  }
+}
+
 async function release() {
-  if (process.argv.length > 2) throw new Error("npm run release takes no options. It writes to release/.");
+  const path = chosenNode();
   if (process.platform !== "linux" || !["x64", "arm64"].includes(process.arch)) {
     throw new Error(
       `a release can only be made on Linux for x64 or arm64; this is ${process.platform} for ${process.arch}. ` +
@@ -18,7 +35,9 @@ async function release() {
   }
   ensure();
   // Imported only now, because it needs the packages that ensure() installs.
-  const { buildExecutable } = await import("../build/executable.mjs");
+  const tsx = await import("tsx/cjs/api");
+  const { inspectNode, noticesOf } = tsx.require("../build/embedded-node.ts", import.meta.url);
+  const node = inspectNode(path);
   const { version } = JSON.parse(readFileSync(join(root, "package.json"), "utf8"));
   // The files are installed for all users, whatever the mask of the user who makes them.
   process.umask(0o022);
@@ -27,7 +46,7 @@ async function release() {
   mkdirSync(program, { recursive: true });
   try {
     say("making the executable");
-    await buildExecutable(program);
+    await outputOf(node.path, ["scripts/build/executable.mjs", program], root);
 
     const isDebian = canMakeDebianPackage();
     say(isDebian ? "packing the archive and the Debian package" : "packing the archive");
@@ -40,12 +59,14 @@ async function release() {
     });
 
     // The files get their names only when all are complete.
-    for (const file of [join(program, "quorate"), join(program, "LICENSES.txt"), ...packed]) {
+    const single = ["quorate", "LICENSES.txt", "quorate.cdx.json"].map((name) => join(program, name));
+    for (const file of [...single, ...packed]) {
       const target = join(folder, basename(file));
       renameSync(file, target);
       const megabytes = Math.round(statSync(target).size / 1e6);
       process.stdout.write(`${relative(root, target)}${megabytes > 0 ? `  (${megabytes} MB)` : ""}\n`);
     }
+    for (const notice of noticesOf(node)) say(notice);
     if (!isDebian) say("NO DEBIAN PACKAGE was made: that needs Debian or Ubuntu, with dpkg-deb on the PATH");
   } finally {
     rmSync(work, { recursive: true, force: true });

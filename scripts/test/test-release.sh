@@ -1,6 +1,6 @@
 #!/usr/bin/env bash
 # `npm run test:release`: makes a release, and tests its files in a minimal Debian without Node. Needs root on Debian, and installs
-# debootstrap. Elsewhere it prints that the tests were skipped, or fails if QUORATE_RELEASE=required.
+# debootstrap. It also needs systemd-analyze. QUORATE_RELEASE_NODE names another Node to embed.
 # Options go to vitest. QUORATE_DEBIAN_ROOT names a result of debootstrap to use instead of a new one. It is not changed.
 set -euo pipefail
 cd "$(dirname "$0")/../.."
@@ -8,16 +8,10 @@ say() { echo "test-release: $*" >&2; }
 fail() { say "$@"; exit 1; }
 . scripts/install/debian.sh
 
-skip() {
-  say "***********************************************************************"
-  say "SKIPPED: the tests of the release did NOT run: $*"
-  say "***********************************************************************"
-  [ "${QUORATE_RELEASE-}" != required ] || exit 1
-  exit 0
-}
-grep -qsx ID=debian /etc/os-release || skip "they need Debian"
-[ "$(id -u)" = 0 ] || skip "they need root, for debootstrap and chroot"
-unshare --mount mount -t proc proc /proc 2>/dev/null || skip "this machine allows no mounts in a namespace"
+grep -qsx ID=debian /etc/os-release || fail "these tests need Debian"
+[ "$(id -u)" = 0 ] || fail "these tests need root, for debootstrap and chroot"
+unshare --mount mount -t proc proc /proc 2>/dev/null || fail "these tests need mounts in a namespace, which this machine denies"
+command -v systemd-analyze >/dev/null || fail "systemd-analyze is missing: apt-get install systemd"
 
 work=$(mktemp -d)
 jobs=()
@@ -41,13 +35,13 @@ if [ -z "${QUORATE_DEBIAN_ROOT-}" ]; then
   say "making a minimal Debian (debootstrap), and meanwhile the release"
   export QUORATE_DEBIAN_ROOT=$work/debian
   mirror=$(debian_mirror)
-  # Its mounts end with its namespace, also if it is interrupted.
-  setsid unshare --mount debootstrap --variant=minbase "$(. /etc/os-release && echo "${VERSION_CODENAME:-sid}")" \
+  # Its mounts end with its namespace, also if it is interrupted. Node 26 needs libatomic.
+  setsid unshare --mount debootstrap --variant=minbase --include=libatomic1 "$(. /etc/os-release && echo "${VERSION_CODENAME:-sid}")" \
     "$QUORATE_DEBIAN_ROOT" "$mirror" >"$work/debootstrap.log" 2>&1 &
   jobs=($!)
 fi
 
-npm run --silent release
+npm run --silent release -- ${QUORATE_RELEASE_NODE:+--node "$QUORATE_RELEASE_NODE"}
 
 export QUORATE_ETCD_PACKAGES=$work/etcd
 mkdir "$QUORATE_ETCD_PACKAGES"

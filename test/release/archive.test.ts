@@ -33,6 +33,7 @@ test("the archive has one folder, whose files belong to root and can be read by 
     `drwxr-xr-x root/root ${name}/monitoring/`,
     `drwxr-xr-x root/root ${name}/native/`,
     `-rwxr-xr-x root/root ${name}/quorate`,
+    `-rw-r--r-- root/root ${name}/quorate.cdx.json`,
     `-rw-r--r-- root/root ${name}/quorate.service`,
     `-rw-r--r-- root/root ${name}/quorate.yaml`,
   ]);

@@ -34,12 +34,14 @@ function createMachine(): void {
 test("the package installs beside those of etcd and starts nothing; its sample starts; a purge leaves only the data", async () => {
   createMachine();
   const fields = execFileSync("dpkg-deb", ["--field", join(release, file)], { encoding: "utf8" });
-  expect(fields).toMatch(/^Depends: libc6 \(>= 2\.\d+\).*libstdc\+\+6 \(>= /m);
+  expect(fields).toMatch(/^Depends: .*libc6 \(>= 2\.\d+\).*libstdc\+\+6 \(>= /m);
+  expect(fields.includes("libatomic1")).toBe(execFileSync("ldd", [join(release, "quorate")]).includes("libatomic"));
 
   expect(await machine.type("package")).toContain("No member was started");
   expect(systemd.newChanges()).toEqual([]);
   expect(await machine.run("stat -c '%U:%G %a' /var/lib/quorate; dpkg --verify quorate")).toBe("quorate:quorate 700\n");
   expect(machine.read("/usr/share/doc/quorate/copyright")).toContain("Node.js");
+  await machine.run("cmp /usr/share/doc/quorate/quorate.cdx.json /mnt/release/quorate.cdx.json");
   // dpkg refuses to unpack a file that another package has.
   machine.share(prepared("QUORATE_ETCD_PACKAGES"), "/mnt/etcd");
   await machine.run("dpkg --unpack /mnt/etcd/*.deb");
