@@ -12,8 +12,14 @@ const END = "<!-- end of flags -->";
 const isSupported = flags.map(
   ({ name, fallback, help }) => `| \`--${name}\` | ${fallback === "" ? "" : `\`${fallback}\``} | ${help} |`,
 );
-const reasons = (treatment: string): string[] =>
-  otherFlags.filter((flag) => flag.treatment === treatment).map(({ name, reason }) => `| \`--${name}\` | ${reason} |`);
+/** One row for each reason, with all flags that have it. */
+function reasons(treatment: string): string[] {
+  const treated = otherFlags.filter((flag) => flag.treatment === treatment);
+  return [...new Set(treated.map(({ reason }) => reason))].map((reason) => {
+    const names = treated.filter((flag) => flag.reason === reason).map(({ name }) => `\`--${name}\``);
+    return `| ${names.join(", ")} | ${reason} |`;
+  });
+}
 const gateRows = [...gates].map(([name, { treatment, reason }]) => `| \`${name}\` | ${treatment} | ${reason} |`);
 const table = [
   "| Flag | Default | Meaning |",
@@ -28,7 +34,7 @@ const table = [
   "|---|---|---|",
   ...gateRows,
   "",
-  "## Flags of etcd without effect",
+  "## Flags without effect",
   "",
   "They are accepted with a warning.",
   "",

@@ -30,7 +30,7 @@ const USAGE = `Usage: quorate adopt --check DATA-DIR [--endpoints URL[,URL]]
                       the values with which the member was started (--back)
   --endpoints         client URLs of running members (--check)
   --user              NAME:PASSWORD for them, while authentication is enabled
-  --cacert            trusted authorities (PEM) of https:// endpoints
+  --cacert            CA bundle (PEM) for https:// endpoints
   --cert, --key       client certificate (PEM) for them, and its private key
   --help              print this and exit
 `;

@@ -19,7 +19,7 @@ const USAGE = `Usage: quorate rebuild --data-dir DIR --endpoints URL[,URL]
   --data-dir          the member's data directory
   --wal-dir           its log, if that is elsewhere
   --endpoints         client URLs of other members, which are tried in turn
-  --cacert            trusted authorities (PEM) of https:// endpoints
+  --cacert            CA bundle (PEM) for https:// endpoints
   --cert, --key       client certificate (PEM) for them, and its private key
   --user              NAME:PASSWORD of root, while authentication is enabled
   --wal-segment-bytes the value with which the member is started

@@ -28,7 +28,7 @@ export interface MemberFlags {
   readonly keyFile?: string | undefined;
   /** Clients must present a trusted certificate (https:// only). Default: `false` */
   readonly clientCertAuth?: boolean | undefined;
-  /** Trusted certificate authorities (PEM); clients must then present a certificate */
+  /** CA bundle (PEM) for client certificates; clients must then present a certificate */
   readonly trustedCaFile?: string | undefined;
   /** Certificate (PEM) for connections to client addresses; only checked */
   readonly clientCertFile?: string | undefined;
@@ -48,7 +48,7 @@ export interface MemberFlags {
   readonly peerKeyFile?: string | undefined;
   /** Other members must present a trusted certificate (https:// only). Default: `false` */
   readonly peerClientCertAuth?: boolean | undefined;
-  /** Trusted authorities (PEM) of members, which must then present a certificate */
+  /** CA bundle (PEM) for members, which must then present a certificate */
   readonly peerTrustedCaFile?: string | undefined;
   /** Certificate that this member presents to others (default: --peer-cert-file) */
   readonly peerClientCertFile?: string | undefined;
@@ -114,7 +114,7 @@ export interface MemberFlags {
   readonly discoveryCert?: string | undefined;
   /** Private key (PEM) of --discovery-cert */
   readonly discoveryKey?: string | undefined;
-  /** Trusted authorities (PEM) of --discovery-endpoints */
+  /** CA bundle (PEM) for --discovery-endpoints */
   readonly discoveryCacert?: string | undefined;
   /** User at --discovery-endpoints: NAME, or NAME:PASSWORD */
   readonly discoveryUser?: string | undefined;

@@ -24,7 +24,7 @@ export const globalFlags: readonly Flag[] = [
   { name: "hex", kind: "bool", help: "print keys, values and ids in hexadecimal digits" },
   { name: "user", kind: "text", help: "NAME or NAME:PASSWORD; asks for a missing password" },
   { name: "password", kind: "text", help: "password of the user, if --user has none" },
-  { name: "cacert", kind: "text", help: "trusted authorities (PEM) of endpoints that use TLS" },
+  { name: "cacert", kind: "text", help: "CA bundle (PEM) for endpoints that use TLS" },
   { name: "cert", kind: "text", help: "certificate (PEM) to present to them" },
   { name: "key", kind: "text", help: "private key (PEM) of the certificate" },
   {
