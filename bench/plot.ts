@@ -1,4 +1,4 @@
-/** Draws the ratios: a bar for each, from 1 (equal) to its value, and a mark at the target. */
+/** Draws the ratios: a bar for each, from 1 (equal) to its value. */
 import { type Measure, type Result, type Verdict, verdictsOf } from "./judge.ts";
 
 interface Panel {
@@ -22,7 +22,7 @@ const BAR = 12;
 const PANEL_HEAD = 52;
 const PANEL_GAP = 24;
 const TOP = 44;
-const COLOURS = { good: "#2b7a4b", bad: "#b5482d", line: "#555555", grid: "#d9d9d9", mark: "#1a1a1a", text: "#1a1a1a" };
+const COLOURS = { good: "#2b7a4b", bad: "#b5482d", line: "#555555", grid: "#d9d9d9", text: "#1a1a1a" };
 
 export function svgOf(results: readonly Result[]): string {
   const parts: string[] = [];
@@ -33,8 +33,7 @@ export function svgOf(results: readonly Result[]): string {
         name: result.workload.name,
         verdict: verdictsOf(result).find(({ measure }) => measure === panel.measure),
       }))
-      .filter((row): row is Row => row.verdict?.ratio !== undefined && row.verdict.ratio > 0)
-      .filter(({ verdict }) => panel.measure !== "memory" || verdict.target !== undefined);
+      .filter((row): row is Row => row.verdict?.ratio !== undefined && row.verdict.ratio > 0);
     if (rows.length === 0) continue;
     parts.push(panelOf(panel, rows, y));
     y += PANEL_HEAD + rows.length * ROW + PANEL_GAP;
@@ -44,7 +43,7 @@ export function svgOf(results: readonly Result[]): string {
     `  font-family="system-ui, sans-serif" font-size="12" fill="${COLOURS.text}" role="img">`,
     "<title>Quorate's results divided by etcd's</title>",
     `<rect width="${WIDTH}" height="${y}" fill="#ffffff"/>`,
-    text(LEFT, 26, "Quorate divided by etcd: 1 means equal, | marks the target", 'font-size="14" font-weight="600"'),
+    text(LEFT, 26, "Quorate divided by etcd: 1 means equal", 'font-size="14" font-weight="600"'),
     ...parts,
     "</svg>",
     "",
@@ -57,7 +56,7 @@ interface Row {
 }
 
 function panelOf({ title, better }: Panel, rows: readonly Row[], top: number): string {
-  const figures = rows.flatMap(({ verdict }) => [verdict.ratio, verdict.target ?? 1]);
+  const figures = rows.map(({ verdict }) => verdict.ratio);
   const low = Math.floor(Math.log2(Math.min(0.5, ...figures)));
   const high = Math.ceil(Math.log2(Math.max(2, ...figures)));
   const x = (ratio: number): number => LEFT + ((Math.log2(ratio) - low) / (high - low)) * (WIDTH - LEFT - RIGHT);
@@ -73,21 +72,13 @@ function panelOf({ title, better }: Panel, rows: readonly Row[], top: number): s
   for (const [i, { name, verdict }] of rows.entries()) {
     const middle = first + i * ROW + ROW / 2;
     const from = Math.min(x(1), x(verdict.ratio));
-    const isGood = verdict.isMet ?? (better === "more" ? verdict.ratio >= 1 : verdict.ratio <= 1);
+    const isGood = better === "more" ? verdict.ratio >= 1 : verdict.ratio <= 1;
     const width = Math.max(1, Math.abs(x(verdict.ratio) - x(1)));
     parts.push(text(LEFT - 10, middle + 4, name, 'text-anchor="end"'));
     parts.push(
       `<rect x="${round(from)}" y="${middle - BAR / 2}" width="${round(width)}" height="${BAR}" fill="${isGood ? COLOURS.good : COLOURS.bad}"/>`,
     );
-    if (verdict.target !== undefined) {
-      const at = round(x(verdict.target));
-      parts.push(
-        `<path d="M${at} ${middle - ROW / 2 + 2}V${middle + ROW / 2 - 2}" stroke="${COLOURS.mark}" stroke-width="2"/>`,
-      );
-    }
-    parts.push(
-      text(WIDTH - RIGHT + 12, middle + 4, `${verdict.ratio.toFixed(2)}${verdict.isMet === false ? " missed" : ""}`),
-    );
+    parts.push(text(WIDTH - RIGHT + 12, middle + 4, verdict.ratio.toFixed(2)));
   }
   return parts.join("\n");
 }

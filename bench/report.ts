@@ -40,7 +40,7 @@ export function markdownOf(setting: Setting, results: readonly Result[], plot: s
       "### Workloads",
       results.map(({ workload }) => wrapped(`- \`${workload.name}\`: ${workload.about}`, "  ")).join("\n"),
     ],
-    isComparison ? ["### Ratios", wrapped(RATIOS_TEXT), ratioTable(results)] : [],
+    isComparison ? ["### Ratios", wrapped(RATIOS_TEXT), ratioTable(results, ratioText)] : [],
     plot === undefined ? [] : [`![Quorate's results divided by etcd's](${plot})`],
     ["### Throughput and latency", wrapped(RATES_TEXT), rateTable(results)],
     othersTable(results),
@@ -52,14 +52,15 @@ export function markdownOf(setting: Setting, results: readonly Result[], plot: s
     .join("\n");
 }
 
-/** Only the tables. */
+/** The tables, and how they compare with the targets. */
 export function terminalText(results: readonly Result[]): string {
   const isComparison = results.some(({ runs }) => runs.some(({ maker }) => maker === "etcd"));
   return [
     rateTable(results),
     othersTable(results),
     costTable(results),
-    isComparison ? ratioTable(results) : [],
+    isComparison ? ratioTable(results, verdictText) : [],
+    section("### Missed targets", missedOf(results)),
     faults(results),
   ]
     .flat()
@@ -89,8 +90,7 @@ function methodOf(setting: Setting): string {
 
 const RATIOS_TEXT =
   "Quorate's median divided by etcd's. More throughput is better; less of the others is better. CPU is per operation. " +
-  'CPU and memory are those of all members together. A ratio that reaches its target is marked "met". Otherwise the ' +
-  "target follows the ratio.";
+  "CPU and memory are those of all members together.";
 const RATES_TEXT =
   "Latencies are in milliseconds. The spread is the largest difference between the rate of a run and the median.";
 const OTHERS_TEXT =
@@ -166,13 +166,17 @@ function costTable(results: readonly Result[]): string {
   );
 }
 
-function ratioTable(results: readonly Result[]): string {
+function ratioTable(results: readonly Result[], textOf: (verdict: Verdict | undefined) => string): string {
   const rows = results.map((result) => {
     const verdicts = verdictsOf(result);
-    const cell = (measure: Measure): string => verdictText(verdicts.find((one) => one.measure === measure));
+    const cell = (measure: Measure): string => textOf(verdicts.find((one) => one.measure === measure));
     return [result.workload.name, cell("throughput"), cell("p99"), cell("cpu"), cell("memory")];
   });
   return table(["workload", "throughput", "p99", "CPU", "memory"], rows, 1);
+}
+
+function ratioText(verdict: Verdict | undefined): string {
+  return verdict?.ratio?.toFixed(2) ?? "";
 }
 
 /** Returns a ratio and, if there is a target, whether it is met, or the missed target. */
@@ -189,10 +193,8 @@ function faults(results: readonly Result[]): string[] {
   const notes = results.flatMap(({ workload, runs }) =>
     runs.flatMap(({ maker, run }) => run.notes.map((note) => `${workload.name}, ${NAMES[maker]}: ${note}`)),
   );
-  const missed = missedOf(results);
   return [
     ...section("### NOT VALID: requests failed, or had wrong responses", all),
-    ...section("### Missed targets", missed),
     ...section("### Notes", [...new Set(notes)]),
   ];
 }

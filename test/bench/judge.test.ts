@@ -138,17 +138,17 @@ describe("the report", () => {
     expect(terminalText([met])).not.toContain("NOT VALID");
   });
 
-  test("shows a ratio with its target where it is missed", () => {
+  test("shows a ratio with its target where it is missed, only in the terminal", () => {
+    expect(markdownOf(setting, [met, missed], undefined)).not.toMatch(/target| met /);
+    expect(terminalText([missed])).toContain("Missed targets");
     expect(terminalText([met])).toMatch(/put-1000 +\| +2\.20 met \| +1\.00 met \| +0\.50 met \|/);
     expect(terminalText([missed])).toMatch(/put-1000 +\| +2\.20 < 2\.2 \| +1\.01 > 1 \| +0\.51 > 0\.5/);
   });
 });
 
-test("the picture has a bar for each ratio, and a mark for each target", () => {
+test("the picture has a bar for each ratio", () => {
   const svg = svgOf([met, missed]);
   // The background is one, too.
-  expect(svg.match(/<rect /g)?.length).toBe(1 + 6);
-  expect(svg.match(/stroke-width="2"/g)?.length).toBe(6);
-  expect(svg.match(/ missed</g)?.length).toBe(3);
+  expect(svg.match(/<rect /g)?.length).toBe(1 + 8);
   expect(svg).not.toMatch(/NaN|Infinity|undefined/);
 });
