@@ -172,7 +172,7 @@ const CODE = /(?<![\w-]|namedCurve: ")(?:[GHRPDWLNVMXBOT]|TX)-\d+\b/g;
 
 describe("comments, names and files", () => {
   test("comments and test names use only the codes that docs/facts.md defines", () => {
-    const defined = new Set(readFileSync(join(root, "docs/facts.md"), "utf8").match(/(?<=^\| )[A-Z]+-\d+(?= )/gm));
+    const defined = new Set(readFileSync(join(root, "docs/facts.md"), "utf8").match(/(?<=^- \*\*)[A-Z]+-\d+/gm));
     expect(defined.size).toBeGreaterThan(100);
     const texts = projectFiles(/\.(ts|mjs|sh|md)$|^bin\//).filter(
       (file) => !/^test\/(facts|tidy)\.test\.ts$/.test(file),

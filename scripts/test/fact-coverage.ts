@@ -28,7 +28,9 @@ export function factCoverage(): FactCoverage[] {
       }
     }
   }
-  const rows = readFileSync(join(root, LIST), "utf8").matchAll(/^\| ([A-Z]+-\d+) \| (.*?) \| ?(.*?) ?\|$/gm);
+  const rows = readFileSync(join(root, LIST), "utf8").matchAll(
+    /^- \*\*([A-Z]+-\d+)\*\* (.*?)(?: Not tested: (.*)\.)?$/gm,
+  );
   return [...rows].map(([, id = "", about = "", untested = ""]) => ({
     id,
     about,

@@ -3,9 +3,8 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { afterAll, beforeAll, describe, expect, onTestFinished, test } from "vitest";
 import { quorate, startCluster } from "../support/cluster.ts";
-import { EtcdctlSession, etcdBinary, etcdctl, etcdVersion, run } from "../support/etcdctl.ts";
+import { EtcdctlSession, etcdBinary, etcdctl } from "../support/etcdctl.ts";
 import { until } from "../support/until.ts";
-import { checkSection, table } from "./compatibility.ts";
 import { auth, users } from "./etcdctl/auth-cases.ts";
 import {
   type Answer,
@@ -49,13 +48,6 @@ async function answers(program: string, side: Side, name: string, given: Subcomm
   return all;
 }
 
-/** Returns the entry for the table. */
-function verdict(ours: readonly Answer[] = [], theirs: readonly Answer[] = []): string {
-  if (ours.length === 0 || JSON.stringify(ours) !== JSON.stringify(theirs)) return "DIFFERS";
-  if (theirs.every(isUnsupported)) return "-";
-  return theirs.every(isPanic) ? "panics" : "same";
-}
-
 /** etcdctl 3.5 announces a change of etcdctl 3.6. */
 const ANNOUNCEMENT = /^In etcd v3\.6, .*\n/m;
 
@@ -73,8 +65,6 @@ function comparable(answers: readonly Answer[], theirs: readonly Answer[]): read
 describe("every subcommand of etcdctl", () => {
   let site: Site;
   const theirs = new Map<string, Answers>();
-  const rows = new Map<string, string[]>(subcommands.map(([name, cases]) => [name, [name, String(cases.length)]]));
-  const others: string[][] = [];
 
   beforeAll(async () => {
     site = await findSite();
@@ -97,8 +87,14 @@ describe("every subcommand of etcdctl", () => {
       test(name, async () => {
         const ours = await answers("etcdctl", side, name, cases);
         const expected = theirs.get(name);
-        rows.get(name)?.push(...FORMATS.map((format) => verdict(ours.get(format), expected?.get(format))));
         expect(ours).toEqual(expected);
+        // Equal refusals or crashes of etcdctl say nothing about the server.
+        for (const format of ["simple", "json"] as const) {
+          expect(
+            ours.get(format)?.some((answer) => !isUnsupported(answer) && !isPanic(answer)),
+            format,
+          ).toBe(true);
+        }
       });
     }
 
@@ -118,7 +114,6 @@ describe("every subcommand of etcdctl", () => {
       await etcdctl([there], "del", "mirror/b");
       await until("what came has come back", async () => (await values(there, "back/")) === "3\n4\n");
       expect(await values(here, "mirror/")).toBe("3\n4\n");
-      others.push(["make-mirror", "works", "from Quorate to an etcd and back, what is there and what comes"]);
     });
   });
 
@@ -142,19 +137,8 @@ describe("every subcommand of etcdctl", () => {
         const compared = (all: Answers) =>
           FORMATS.map((format) => [format, comparable(all.get(format) ?? [], expected.get(format) ?? [])]);
         const [mine, wanted] = [compared(ours), compared(expected)];
-        rows.get(name)?.push(JSON.stringify(mine) === JSON.stringify(wanted) ? "same" : "DIFFERS");
         expect(mine).toEqual(wanted);
       });
     }
-  });
-
-  test("docs/compatibility.md is up to date", async () => {
-    const version = (text: string): string => /\d+\.\d+\.\d+/.exec(text)?.[0] ?? text;
-    const client = version((await run("etcdctl", ["version"])).stdout);
-    checkSection(
-      "etcdctl",
-      `etcdctl ${client}, compared with etcd ${etcdVersion}.`,
-      `${table(["subcommand", "ways", ...FORMATS, "quorate"], [...rows.values()])}\n${table(["subcommand", "", "what was seen"], others)}`,
-    );
   });
 });

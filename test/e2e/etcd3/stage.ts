@@ -2,7 +2,7 @@ import { Etcd3, type IOptions } from "etcd3";
 import type { Cluster, MemberProcess } from "../../support/cluster.ts";
 import { memberIdOf } from "../../support/requests.ts";
 
-/** One row of the table in docs/compatibility.md: a feature of the package, and a test that it works. */
+/** A feature of the package, and a test that it works. */
 export interface Feature {
   readonly name: string;
   readonly shown: string;
