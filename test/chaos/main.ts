@@ -41,7 +41,6 @@ async function setUp(options: Options): Promise<Setup> {
   }
   if (program.isTestBuild) features.push("test build");
   if (program.canHeal) features.push("healing");
-  if (released) features.push("release");
   if (spawnSync("prlimit", ["--version"]).status === 0) features.push("prlimit");
   const lacks = (kind: string): Feature | undefined => FAULTS[kind]?.needs?.find((need) => !features.includes(need));
   for (const feature of new Set(wanted.flatMap((kind) => lacks(kind) ?? []))) {

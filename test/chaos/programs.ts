@@ -1,19 +1,17 @@
 /** The programs that the members of a round run. */
 
 import { execFileSync } from "node:child_process";
-import { existsSync, mkdirSync, mkdtempSync, readFileSync, renameSync, rmSync } from "node:fs";
+import { mkdirSync, mkdtempSync, readFileSync, rmSync } from "node:fs";
 import { join, relative } from "node:path";
 import { pathToFileURL } from "node:url";
 import { build, type Plugin } from "esbuild";
 import { plant } from "../simulator/mutants/bundle.ts";
-import { extractReleased, hasReleased } from "../support/released-version.ts";
+import { LAST_RELEASE, releasedCommand } from "../support/released-version.ts";
 import type { Mistake } from "./mistakes.ts";
 
 export const root = join(import.meta.dirname, "../..");
 /** Inside the project, so that the programs find its packages. */
 const BUILDS = join(root, ".tools/chaos");
-/** The release from which members are upgraded. */
-export const UPGRADED_FROM = "c73ed26";
 
 /** The processes of a round end before optimized code has paid for its compilation. */
 export const NO_OPTIMIZER = "--max-opt=1";
@@ -79,18 +77,7 @@ export async function buildTestProgram(mistake: Mistake | undefined): Promise<Pr
   return { ...programAt(process.execPath, ...engineFlags, NO_OPTIMIZER, outfile), isTestBuild: true };
 }
 
-/** Builds the release once. Returns undefined in a clone that does not have its commit. */
-export function releasedProgram(commit = UPGRADED_FROM): Program | undefined {
-  const folder = join(BUILDS, commit);
-  if (!existsSync(folder)) {
-    if (!hasReleased(commit)) return undefined;
-    console.log(`building ${commit} for upgrades`);
-    const unfinished = `${folder}.${process.pid}`;
-    extractReleased(unfinished, commit);
-    execFileSync("npm", ["run", "--silent", "build"], { cwd: unfinished, stdio: "inherit" });
-    // Another run may have been faster.
-    if (existsSync(folder)) rmSync(unfinished, { recursive: true });
-    else renameSync(unfinished, folder);
-  }
-  return { command: [join(folder, "bin/quorate")], isTestBuild: false, canHeal: false };
+/** The release from which members are upgraded. Disks are damaged only after the upgrade. */
+export function releasedProgram(): Program {
+  return { command: [releasedCommand(LAST_RELEASE)], isTestBuild: false, canHeal: false };
 }

@@ -11,10 +11,11 @@ import { type Cluster, createCluster, type MemberProcess, quorate, root } from "
 import { run } from "../support/etcdctl.ts";
 import { directoryForTest } from "../support/fixtures.ts";
 import { freePorts } from "../support/ports.ts";
+import { RELEASES } from "../support/released-version.ts";
 import { digestOf, succeed } from "./data-moves.ts";
 
-/** Data directories that the released version e6f0186 has written: see test/fixtures/released. */
-const ARCHIVE = join(root, "test", "fixtures", "released", "e6f0186.tgz");
+/** Data directories that the first release has written: see test/fixtures/released. */
+const ARCHIVE = join(root, "test", "fixtures", "released", `${RELEASES[0]}.tgz`);
 
 const MEMBERS = [
   { id: "33e28ca5985213ff", name: "r3", peerURLs: ["http://127.0.0.1:23431"] },

@@ -1,12 +1,21 @@
 import { execFileSync } from "node:child_process";
-import { copyFileSync, existsSync, lstatSync, mkdirSync, readlinkSync, realpathSync, rmSync } from "node:fs";
+import {
+  copyFileSync,
+  cpSync,
+  existsSync,
+  lstatSync,
+  mkdirSync,
+  readlinkSync,
+  realpathSync,
+  rmSync,
+  unlinkSync,
+} from "node:fs";
 import { join } from "node:path";
 import { afterEach, expect, test } from "vitest";
 import { expectAcknowledged } from "../support/agreement.ts";
 import { type Cluster, type MemberProcess, root } from "../support/cluster.ts";
-import { run } from "../support/etcdctl.ts";
 import { Load } from "../support/load.ts";
-import { extractReleased, hasReleased } from "../support/released-version.ts";
+import { builtRelease } from "../support/released-version.ts";
 import { Machine, type Place, placeOfSample, placesOf, prepared, release, version } from "./machine.ts";
 import { OWN_UNIT, PACKAGED_UNIT, Systemd } from "./systemd.ts";
 
@@ -63,103 +72,97 @@ test("the package installs beside those of etcd and starts nothing; its sample s
   expect(left).toBe("/var/lib/quorate\nmember\n");
 });
 
-test.runIf(hasReleased(CLONED))(
-  "no acknowledged write is lost from a clone to the package, to a newer package, and through removal and purge",
-  async () => {
-    createMachine();
-    await installClone();
-    const places = await placesOf(["/var/lib/quorate", "/var/lib/m2", "/var/lib/m3"]);
-    const [first] = places as [Place];
-    // The first member is the service. The others stand for machines on which the same commands run at the same time.
-    const configOf = (place: Place): string => (place === first ? "/etc/quorate.yaml" : `/etc/${place.name}.yaml`);
-    for (const place of places) machine.write(configOf(place), place.config);
-    await machine.run(`install -d -m 0700 -o quorate -g quorate ${places.map(({ dataDir }) => dataDir).join(" ")}`);
+test("no acknowledged write is lost from a clone to the package, to a newer package, and through removal and purge", async () => {
+  createMachine();
+  await installClone();
+  const places = await placesOf(["/var/lib/quorate", "/var/lib/m2", "/var/lib/m3"]);
+  const [first] = places as [Place];
+  // The first member is the service. The others stand for machines on which the same commands run at the same time.
+  const configOf = (place: Place): string => (place === first ? "/etc/quorate.yaml" : `/etc/${place.name}.yaml`);
+  for (const place of places) machine.write(configOf(place), place.config);
+  await machine.run(`install -d -m 0700 -o quorate -g quorate ${places.map(({ dataDir }) => dataDir).join(" ")}`);
 
-    const members = places.map((place) => systemd.member(place, configOf(place)));
-    const running = machine.cluster(members);
-    cluster = running;
-    for (const member of members) member.start();
-    systemd.supervise(running.member(0));
-    await running.ready();
-    const load = new Load(running.clients, 1, "load");
-    await load.progress(100);
+  const members = places.map((place) => systemd.member(place, configOf(place)));
+  const running = machine.cluster(members);
+  cluster = running;
+  for (const member of members) member.start();
+  systemd.supervise(running.member(0));
+  await running.ready();
+  const load = new Load(running.clients, 1, "load");
+  await load.progress(100);
 
-    const restartEach = async (): Promise<void> => {
-      for (const [i, place] of places.entries()) {
-        const old = members[i] as MemberProcess;
-        await old.kill("SIGTERM");
-        const member = systemd.member(place, configOf(place));
-        members[i] = member;
-        running.replace(old, member);
-        member.start();
-        if (place === first) systemd.supervise(member);
-        await running.ready([member]);
-        expect(programOf(member)).toMatch(new RegExp(`${PROGRAM}$`));
-        await load.progress(100);
-      }
-      await expectAcknowledged(running, load);
-    };
-    const expectUndisturbed = async (): Promise<void> => {
-      expect(members.map((member) => member.running)).toEqual([true, true, true]);
-      expect(machine.read("/etc/quorate.yaml")).toBe(first.config);
+  const restartEach = async (): Promise<void> => {
+    for (const [i, place] of places.entries()) {
+      const old = members[i] as MemberProcess;
+      await old.kill("SIGTERM");
+      const member = systemd.member(place, configOf(place));
+      members[i] = member;
+      running.replace(old, member);
+      member.start();
+      if (place === first) systemd.supervise(member);
+      await running.ready([member]);
+      expect(programOf(member)).toMatch(new RegExp(`${PROGRAM}$`));
       await load.progress(100);
-    };
-
-    // The package does not stop a member that it has not installed.
-    const install = `dpkg --force-confold --install /mnt/release/${file}`;
-    await machine.run(`${install}; dpkg --remove quorate`);
-    expect(systemd.newChanges()).toEqual([]);
-
-    const advice = await machine.type("migrate");
-    expect(advice).toContain("Run: rm /usr/local/bin/quorate");
-    expect(advice).toContain(`rm ${OWN_UNIT} && systemctl reenable quorate`);
-    expect(systemd.newChanges()).toEqual(["reenable quorate"]);
-    await expectUndisturbed();
-    await restartEach();
-    rmSync(machine.path("/usr/local/bin/node"));
-
-    await machine.run(`dpkg-deb --raw-extract /mnt/release/${file} /tmp/newer
-      sed -i 's/^Version: .*/&.1/' /tmp/newer/DEBIAN/control
-      dpkg-deb -Znone --build /tmp/newer /tmp/newer.deb`);
-    const upgrade = await machine.run("apt-get install /tmp/newer.deb");
-    expect(upgrade.match(/^quorate: .*/gm)).toEqual([expect.stringContaining("still runs the previous version")]);
-    expect(systemd.newChanges()).toEqual([]);
-    for (const member of members) expect(programOf(member)).toMatch(/ \(deleted\)$/);
-    await expectUndisturbed();
-    await restartEach();
-
-    await machine.run("dpkg --remove quorate");
-    expect(members.map((member) => member.running)).toEqual([false, true, true]);
-    expect(existsSync(machine.path(PROGRAM))).toBe(false);
+    }
+    await expectAcknowledged(running, load);
+  };
+  const expectUndisturbed = async (): Promise<void> => {
+    expect(members.map((member) => member.running)).toEqual([true, true, true]);
     expect(machine.read("/etc/quorate.yaml")).toBe(first.config);
     await load.progress(100);
+  };
 
-    const dataNow = (): Promise<string> => machine.run("id quorate; tar -c -C /var/lib quorate | sha256sum");
-    const data = await dataNow();
-    await machine.run("dpkg --purge quorate");
-    expect(existsSync(machine.path("/etc/quorate.yaml"))).toBe(false);
-    await load.progress(100);
-    for (const member of members) await member.kill("SIGKILL");
-    await machine.run(install);
-    expect(await dataNow()).toBe(data);
+  // The package does not stop a member that it has not installed.
+  const install = `dpkg --force-confold --install /mnt/release/${file}`;
+  await machine.run(`${install}; dpkg --remove quorate`);
+  expect(systemd.newChanges()).toEqual([]);
 
-    machine.write("/etc/quorate.yaml", first.config);
-    for (const member of members) member.start();
-    await running.ready();
-    await load.progress(100);
-    await load.stop();
-    await expectAcknowledged(running, load);
-  },
-  400_000,
-);
+  const advice = await machine.type("migrate");
+  expect(advice).toContain("Run: rm /usr/local/bin/quorate");
+  expect(advice).toContain(`rm ${OWN_UNIT} && systemctl reenable quorate`);
+  expect(systemd.newChanges()).toEqual(["reenable quorate"]);
+  await expectUndisturbed();
+  await restartEach();
+  rmSync(machine.path("/usr/local/bin/node"));
+
+  await machine.run(`dpkg-deb --raw-extract /mnt/release/${file} /tmp/newer
+      sed -i 's/^Version: .*/&.1/' /tmp/newer/DEBIAN/control
+      dpkg-deb -Znone --build /tmp/newer /tmp/newer.deb`);
+  const upgrade = await machine.run("apt-get install /tmp/newer.deb");
+  expect(upgrade.match(/^quorate: .*/gm)).toEqual([expect.stringContaining("still runs the previous version")]);
+  expect(systemd.newChanges()).toEqual([]);
+  for (const member of members) expect(programOf(member)).toMatch(/ \(deleted\)$/);
+  await expectUndisturbed();
+  await restartEach();
+
+  await machine.run("dpkg --remove quorate");
+  expect(members.map((member) => member.running)).toEqual([false, true, true]);
+  expect(existsSync(machine.path(PROGRAM))).toBe(false);
+  expect(machine.read("/etc/quorate.yaml")).toBe(first.config);
+  await load.progress(100);
+
+  const dataNow = (): Promise<string> => machine.run("id quorate; tar -c -C /var/lib quorate | sha256sum");
+  const data = await dataNow();
+  await machine.run("dpkg --purge quorate");
+  expect(existsSync(machine.path("/etc/quorate.yaml"))).toBe(false);
+  await load.progress(100);
+  for (const member of members) await member.kill("SIGKILL");
+  await machine.run(install);
+  expect(await dataNow()).toBe(data);
+
+  machine.write("/etc/quorate.yaml", first.config);
+  for (const member of members) member.start();
+  await running.ready();
+  await load.progress(100);
+  await load.stop();
+  await expectAcknowledged(running, load);
+}, 400_000);
 
 /** Installs the older version as its manual says. */
 async function installClone(): Promise<void> {
   const clone = machine.path("/opt/quorate");
-  extractReleased(clone, CLONED);
-  const built = await run("npm", ["run", "build"], { cwd: clone, timeoutMs: 200_000 });
-  expect(built.code, `${built.stdout}${built.stderr}`).toBe(0);
-  rmSync(join(clone, "node_modules"));
+  cpSync(builtRelease(CLONED), clone, { recursive: true, verbatimSymlinks: true });
+  unlinkSync(join(clone, "node_modules"));
   mkdirSync(join(clone, "node_modules"));
   machine.share(realpathSync(join(root, "node_modules")), "/opt/quorate/node_modules");
   copyFileSync(process.execPath, machine.path("/usr/local/bin/node"));

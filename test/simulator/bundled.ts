@@ -10,3 +10,12 @@ export const { runPlan }: typeof import("./run.ts") = await withFolder(async (fo
   process.setSourceMapsEnabled(true);
   return createRequire(import.meta.url)(file);
 });
+
+/** Throws if the seed fails. */
+export const runPassing: typeof runPlan = async (...settings) => {
+  const result = await runPlan(...settings);
+  const { seed, failure, plan, lastLines } = result;
+  if (failure === undefined) return result;
+  const headline = `seed "${seed}" at ${failure.at} ms: ${failure.checker}: ${failure.message}`;
+  throw new Error([headline, plan, ...lastLines.slice(-30)].join("\n"));
+};

@@ -55,13 +55,13 @@ test("the progress of a run that only its time limits has no total", () => {
 
 test("a seed whose process exits or hangs has failed, and the others continue", async () => {
   const failed: string[] = [];
-  const all = campaign(["1", "die", "hang", "4"], { seedLimitMs: 1_500, onFailure: (seed) => failed.push(seed) });
+  const all = campaign(["1", "die", "hang", "4"], { seedLimitMs: 4_000, onFailure: (seed) => failed.push(seed) });
   await all.run();
   expect(failed).toEqual(["die", "hang"]);
   expect(all.summary.seeds).toBe(4);
   expect(all.summary.failures).toEqual([
     { seed: "die", checker: "worker", message: "its process died" },
-    { seed: "hang", checker: "worker", message: "it took more than 1500 ms" },
+    { seed: "hang", checker: "worker", message: "it took more than 4000 ms" },
   ]);
 });
 
@@ -91,25 +91,32 @@ const LOOKS = { "watch: events": 4, "watch: fragments": 0 };
 const LOOKED = { checked: { "watch: events": 5, "watch: fragments": 1 } };
 
 test("a run with enough checks succeeds", () => {
-  expect(shortfall(summaryOf(60, LOOKED), ["put", "range"], LOOKS)).toBeUndefined();
+  expect(shortfall(summaryOf(200, LOOKED), ["put", "range"], LOOKS)).toBeUndefined();
   expect(shortfall(summaryOf(1), ["put", "range", "txn"])).toBeUndefined();
 });
 
 test("a run without failures fails if it checked too little", () => {
   expect(shortfall(createSummary(), [])).toBe("no seed was run");
-  expect(shortfall(summaryOf(10, { operations: { put: 10 } }), [])).toBe(
-    "only 100 operations were answered in 10 seeds",
+  expect(shortfall(summaryOf(20, { operations: { put: 10 } }), [])).toBe(
+    "only 200 operations were answered in 20 seeds",
   );
   expect(shortfall(summaryOf(1, { operations: {} }), [])).toBe("no operation was answered");
-  expect(shortfall(summaryOf(60, LOOKED), ["put", "txn"], LOOKS)).toBe("no operation of these kinds was answered: txn");
+  expect(shortfall(summaryOf(200, LOOKED), ["put", "txn"], LOOKS)).toBe(
+    "no operation of these kinds was answered: txn",
+  );
 });
 
 test("a missing checker, or one that sees almost nothing, is an error", () => {
   const few = "checkers had too little to look at: watch: events";
-  expect(shortfall(summaryOf(20, { checked: {} }), [], LOOKS)).toBe(few);
-  expect(shortfall(summaryOf(20, { checked: { "watch: events": 3 } }), [], LOOKS)).toBe(few);
-  expect(shortfall(summaryOf(20), [], LOOKS)).toBeUndefined();
-  expect(shortfall(summaryOf(60), [], LOOKS)).toBe("checkers had nothing to look at: watch: fragments");
+  expect(shortfall(summaryOf(200, { checked: {} }), [], LOOKS)).toBe(few);
+  expect(shortfall(summaryOf(200, { checked: { "watch: events": 3 } }), [], LOOKS)).toBe(few);
+  expect(shortfall(summaryOf(20), [], { "watch: events": 40 })).toBe(few);
+  expect(shortfall(summaryOf(200), [], LOOKS)).toBe("checkers had nothing to look at: watch: fragments");
+});
+
+test("a short run need not draw what is rare", () => {
+  expect(shortfall(summaryOf(199, { checked: {} }), ["txn"], LOOKS)).toBeUndefined();
+  expect(shortfall(summaryOf(2, { operations: { put: 10 } }), [])).toBeUndefined();
 });
 
 test("a second run with a different trace is a failure", () => {

@@ -21,7 +21,7 @@ import { WorkerFailure } from "./worker-process.ts";
 /** Two kinds of the plan are ranges for a client. */
 const EXPECTED_KINDS = OPERATION_KINDS.filter((kind) => kind !== "serializableRange" && kind !== "oldRange");
 const DEFAULT_SEEDS = 20;
-const DEFAULT_SEEDS_FOR_A_MUTANT = "300";
+const DEFAULT_SEEDS_FOR_A_MUTANT = "600";
 const PROGRESS_MS = 5_000;
 const REPORT_MS = 60_000;
 /** The slowest seeds take half a minute. */
@@ -37,7 +37,9 @@ const USAGE = `usage: npm run simulate -- [options]
   --check-replay    every seed twice: the traces must be the same
   --released        some members run the last released version
   --mutants [NAME]  plant the known mistakes one by one and look for each;
-                    --seeds: as many for one at most
+                    --seeds: as many for one at most;
+                    the recorded seeds come first, unless --from is given
+  --record          with --mutants: record the seeds that find them
   --json            the summary as JSON
   --report FILE     the summary so far as JSON, every minute and at the end
   --report PAGE.html  with --seed: a page that shows the seed; with --mutants NAME: under that mistake
@@ -46,9 +48,10 @@ Ctrl-C or SIGTERM ends a run with the summary so far.`;
 function parseOptions() {
   const [text, flag] = [{ type: "string" }, { type: "boolean" }] as const;
   const texts = { seed: text, seeds: text, from: text, minutes: text, jobs: text, report: text };
-  const flags = { trace: flag, "check-replay": flag, released: flag, mutants: flag, json: flag };
+  const flags = { trace: flag, "check-replay": flag, released: flag, mutants: flag, record: flag, json: flag };
   const { values, positionals: names } = parseArgs({ allowPositionals: true, options: { ...texts, ...flags } });
   if (!values.mutants && names.length > 0) throw new UsageError(`what is ${names.join(" ")}?`);
+  if (values.record && !values.mutants) throw new UsageError("--record needs --mutants");
   return { ...values, names, jobs: wholeNumber("jobs", values.jobs ?? `${availableParallelism()}`) };
 }
 
@@ -65,7 +68,8 @@ async function main(ended: AbortSignal): Promise<number> {
   return await withFolder(async (folder) => {
     if (options.mutants) {
       const maxSeeds = wholeNumber("seeds", options.seeds ?? DEFAULT_SEEDS_FOR_A_MUTANT);
-      const allFound = await runMutants({ names, firstSeed: firstSeedOf(options), maxSeeds, jobs, ended, folder });
+      const seeds = { firstSeed: firstSeedOf(options), maxSeeds, triesRecorded: options.from === undefined };
+      const allFound = await runMutants({ ...seeds, records: options.record === true, names, jobs, ended, folder });
       return exitCodeOf(ended) ?? (allFound ? 0 : 1);
     }
     const file = join(folder, "worker.cjs");
@@ -144,7 +148,7 @@ const CONTRADICTIONS = [
 /** The same if the report is a page. */
 const PAGE_CONTRADICTIONS = [
   ["seed", ["seeds", "from", "minutes"]],
-  ["report", ["trace", "json", "check-replay"]],
+  ["report", ["trace", "json", "check-replay", "record"]],
   ["mutants", ["released"]],
 ] as const;
 

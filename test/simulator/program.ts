@@ -20,13 +20,13 @@ function configOf(words: readonly string[], plan: Plan): Config {
   return { ...parsed.config, limits: limitsOfPlan(plan) };
 }
 
-/** The content of the bundle of a released version (released/program.mjs). */
+/** The content of the bundle of a released version (released/bundle.ts). */
 export interface ReleasedProgram {
   readonly program: Program;
   readonly setLimits: (limits: Limits) => void;
 }
 
-/** Leaves out what the released version does not have: growth from restored data, users, and the remaining time of leases in the log. */
+/** Leaves out what the first release does not have: growth from restored data, users, and the remaining time of leases in the log. */
 export function planWithReleased(plan: Plan): Plan {
   return { ...plan, origin: "empty", users: undefined, leaseCheckpoints: false };
 }

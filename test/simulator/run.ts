@@ -68,7 +68,7 @@ const TICK_MS = 1_000;
 
 /** Runs one seed, from the first start to the last check. */
 export async function runPlan(drawn: Plan, options: RunOptions = {}): Promise<RunResult> {
-  // The released version does not know the flag.
+  // The checks of repairs require more than releases can do.
   const plan = options.released === undefined ? drawn : { ...drawn, heals: false, losesMajority: false };
   const before = process.cpuUsage();
   options.released?.setLimits(limitsOfPlan(plan));

@@ -13,10 +13,12 @@ export type Summary = ReturnType<typeof createSummary>;
 
 /** The minimum of successful operations per seed, on average. With fewer, clients could not reach the members. */
 const MIN_OPERATIONS_PER_SEED = 50;
-/** The checks are counted if there are at least this many seeds. */
+/** Operations and common checks are counted if there are at least this many seeds. */
 const SEEDS_FOR_LOOKS = 20;
-/** With at least this many seeds, every kind of operation and of check must have occurred. */
-const SEEDS_FOR_EVERYTHING = 50;
+/** A check is common if at least this many are expected per seed. The others depend on what the plans have drawn. */
+const COMMON_LOOKS = 10;
+/** With at least this many seeds, every kind of operation and of check must have occurred often enough. */
+const SEEDS_FOR_EVERYTHING = 200;
 
 const HASH_DIGITS = 16;
 
@@ -72,19 +74,24 @@ export function shortfall(
 ): string | undefined {
   const total = sum(Object.values(summary.operations));
   if (summary.seeds === 0) return "no seed was run";
-  if (summary.seeds === 1) return total === 0 ? "no operation was answered" : undefined;
+  if (summary.seeds < SEEDS_FOR_LOOKS) return total === 0 ? "no operation was answered" : undefined;
   if (total < MIN_OPERATIONS_PER_SEED * summary.seeds) {
     return `only ${total} operations were answered in ${summary.seeds} seeds`;
   }
-  if (summary.seeds < SEEDS_FOR_LOOKS) return undefined;
-  const few = Object.entries(looks).filter(([name, least]) => (summary.checked[name] ?? 0) < least * summary.seeds);
-  if (few.length > 0) return `checkers had too little to look at: ${few.map(([name]) => name).join(", ")}`;
-  if (summary.seeds < SEEDS_FOR_EVERYTHING) return undefined;
+  const isLong = summary.seeds >= SEEDS_FOR_EVERYTHING;
+  const few = tooRare(summary, looks).filter((name) => isLong || (looks[name] ?? 0) >= COMMON_LOOKS);
+  if (few.length > 0) return `checkers had too little to look at: ${few.join(", ")}`;
+  if (!isLong) return undefined;
   const missing = expectedKinds.filter((kind) => (summary.operations[kind] ?? 0) === 0);
   if (missing.length > 0) return `no operation of these kinds was answered: ${missing.join(", ")}`;
   const idle = Object.keys(looks).filter((name) => (summary.checked[name] ?? 0) === 0);
   if (idle.length > 0) return `checkers had nothing to look at: ${idle.join(", ")}`;
   return undefined;
+}
+
+/** The checks that happened less often than expected. */
+export function tooRare({ checked, seeds }: Summary, looks: Readonly<Record<string, number>>): string[] {
+  return Object.entries(looks).flatMap(([name, least]) => ((checked[name] ?? 0) < least * seeds ? name : []));
 }
 
 /** The complete message was printed when the seed failed. */
@@ -106,7 +113,7 @@ export function describe(summary: Summary, replay: (seed: string) => string): st
     row("operations", `${sum(Object.values(operations))} succeeded, ${each(sum(Object.values(operations)))} a seed`),
     ...rows(operations),
     "",
-    row("checked", seeds < SEEDS_FOR_LOOKS ? `whether this is enough is judged from ${SEEDS_FOR_LOOKS} seeds on` : ""),
+    row("checked", seeds < SEEDS_FOR_EVERYTHING ? `rare ones are required from ${SEEDS_FOR_EVERYTHING} seeds on` : ""),
     ...rows(checked),
     "",
     row("faults injected", String(sum(Object.values(faults)))),

@@ -14,7 +14,7 @@ import { inspectLevelBackend, openLevelBackend } from "../../storage/store/level
 import { agree } from "../support/agree.ts";
 import { createMemoryBackend } from "../support/memory-backend.ts";
 import { createRandom, type Random } from "../support/random.ts";
-import { extractReleased, hasReleased } from "../support/released-version.ts";
+import { extractReleased } from "../support/released-version.ts";
 import { contentOf, filesIn, noise, readAndClose, temporaryPaths } from "./store-fixtures.ts";
 
 vi.mock("node:fs/promises", { spy: true });
@@ -80,7 +80,7 @@ function observed<T extends object>(target: T, before: () => void): T {
   });
 }
 
-describe.skipIf(!hasReleased("c73ed26"))("a store of a released version", () => {
+describe("a store of a released version", () => {
   beforeAll(async () => {
     const [first, second] = [newPath(), newPath()];
     extractReleased(first, "e6f0186");

@@ -1,23 +1,49 @@
 import { execFileSync, spawnSync } from "node:child_process";
-import { mkdirSync, symlinkSync } from "node:fs";
-import { join } from "node:path";
+import { chmodSync, existsSync, mkdirSync, mkdtempSync, realpathSync, renameSync, rmSync, symlinkSync } from "node:fs";
+import { join, relative } from "node:path";
 
-/** The commit of the last released version. */
-export const RELEASED = "e6f0186";
+/** The commits of all releases, the oldest first. */
+export const RELEASES = ["e6f0186", "c73ed26", "8fa6ea9"] as const;
+export type Release = (typeof RELEASES)[number];
+export const LAST_RELEASE = RELEASES.at(-1) as Release;
 
 const root = join(import.meta.dirname, "..", "..");
+const BUILDS = join(root, ".tools", "releases");
 
-/** A shallow clone does not have it. */
-export function hasReleased(commit = RELEASED): boolean {
-  const isThere = spawnSync("git", ["cat-file", "-e", `${commit}^{commit}`], { cwd: root }).status === 0;
-  if (!isThere) console.warn(`SKIPPED: this clone does not have the released commit ${commit}`);
-  return isThere;
+/** Writes the sources of a release to a directory. Its dependencies are among the packages of the current version. */
+export function extractReleased(directory: string, release: Release): void {
+  const archive = spawnSync("git", ["archive", release], { cwd: root, maxBuffer: 1 << 30 });
+  if (archive.status !== 0) {
+    throw new Error(
+      `cannot read the release ${release} from the git history (${`${archive.error ?? archive.stderr}`.trim()}): ` +
+        "use a full clone, or run `git fetch --unshallow` in a shallow one",
+    );
+  }
+  mkdirSync(directory, { recursive: true });
+  execFileSync("tar", ["-x", "-C", directory], { input: archive.stdout });
+  symlinkSync(relative(realpathSync(directory), join(root, "node_modules")), join(directory, "node_modules"));
 }
 
-/** Writes its sources to a new directory. Its dependencies are among the dependencies and devDependencies of the current version. */
-export function extractReleased(directory: string, commit = RELEASED): void {
-  mkdirSync(directory, { recursive: true });
-  const archive = execFileSync("git", ["archive", commit], { cwd: root, maxBuffer: 1 << 30 });
-  execFileSync("tar", ["-x", "-C", directory], { input: archive });
-  symlinkSync(join(root, "node_modules"), join(directory, "node_modules"));
+/** Returns the command `quorate` of a release. */
+export function releasedCommand(release: Release): string {
+  return join(builtRelease(release), "bin", "quorate");
+}
+
+/** Returns the directory of a release, which is built at its first use. All tests share it, so none may change it. */
+export function builtRelease(release: Release): string {
+  const directory = join(BUILDS, release);
+  if (existsSync(directory)) return directory;
+  mkdirSync(BUILDS, { recursive: true });
+  const unfinished = mkdtempSync(`${directory}-`);
+  try {
+    extractReleased(unfinished, release);
+    execFileSync("npm", ["run", "--silent", "build"], { cwd: unfinished, stdio: "inherit" });
+    chmodSync(unfinished, 0o755);
+    renameSync(unfinished, directory);
+  } catch (error) {
+    rmSync(unfinished, { recursive: true, force: true });
+    // Another process may have finished the same build first.
+    if (!existsSync(directory)) throw error;
+  }
+  return directory;
 }

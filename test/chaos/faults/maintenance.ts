@@ -2,10 +2,11 @@
 import { readFileSync, rmSync } from "node:fs";
 import { join } from "node:path";
 import { connect } from "node:tls";
+import { LAST_RELEASE } from "../../support/released-version.ts";
 import { now } from "../events.ts";
 import type { MemberProcess } from "../member-process.ts";
 import { output } from "../network.ts";
-import { root, UPGRADED_FROM } from "../programs.ts";
+import { root } from "../programs.ts";
 import { effectOn, type Faults } from "./fault.ts";
 
 const QUORATE = join(root, "bin/quorate");
@@ -69,7 +70,6 @@ export const maintenanceFaults: Faults = {
     },
   },
   upgrade: {
-    needs: ["release"],
     async run({ cluster, random }) {
       const { program } = cluster.settings;
       const member = random.shuffled(cluster.members).find((member) => member.program !== program);
@@ -77,7 +77,7 @@ export const maintenanceFaults: Faults = {
       member.program = program;
       await member.hold(random.pick(["SIGTERM", "SIGKILL"] as const));
       member.release();
-      return effectOn([member], `from ${UPGRADED_FROM}`);
+      return effectOn([member], `from ${LAST_RELEASE}`);
     },
   },
 };

@@ -126,12 +126,5 @@ export const partitionFaults: Faults = {
     const some = matches.map(([hook, condition]): Match => [hook, `${condition} numgen random mod 100 < ${percent}`]);
     return { members, detail: `${percent} %`, matches: some };
   }),
-  "connection-resets": {
-    ...resets,
-    async run(scene) {
-      // After a reset, the released version can post a forwarded proposal again, which is then applied twice.
-      const { members, settings } = scene.cluster;
-      return members.every(({ program }) => program === settings.program) ? resets.run(scene) : undefined;
-    },
-  },
+  "connection-resets": resets,
 };

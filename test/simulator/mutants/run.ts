@@ -5,6 +5,7 @@ import { getOrCreate } from "../collections.ts";
 import { bundle } from "./bundle.ts";
 import { type Finding, type Hunt, hunt } from "./hunt.ts";
 import type { Checker, Mutant } from "./mutant.ts";
+import { promisingSeeds, recordSeed } from "./seeds.ts";
 import { mutantNamed, mutants } from "./table.ts";
 
 export interface MutantsOptions {
@@ -13,6 +14,10 @@ export interface MutantsOptions {
   readonly firstSeed: number;
   /** The maximum of seeds for one mutant. */
   readonly maxSeeds: number;
+  /** Whether the recorded seeds come before `firstSeed`. */
+  readonly triesRecorded: boolean;
+  /** Whether the seeds that find mutants are recorded. */
+  readonly records: boolean;
   readonly jobs: number;
   /** Aborted to end early. The results so far are printed. */
   readonly ended: AbortSignal;
@@ -40,6 +45,7 @@ export async function runMutants(options: MutantsOptions): Promise<boolean> {
       const hunted = await huntFor(mutant, control, options);
       if (ended.aborted) return;
       hunts.set(mutant, hunted);
+      if (options.records && hunted.found !== undefined) recordSeed(mutant.name, hunted.found.seed);
       console.log(`${String(hunts.size).padStart(3)}/${chosen.length} ${mutant.name}: ${describe(hunted)}`);
     }
   });
@@ -64,7 +70,8 @@ async function huntFor(mutant: Mutant, control: Control, options: MutantsOptions
   const { firstSeed, maxSeeds, folder, ended } = options;
   const path = join(folder, `${mutant.name}.cjs`);
   await bundle(ENTRY, mutant, path);
-  const candidates = Array.from({ length: maxSeeds }, (_, i) => firstSeed + i);
+  const fresh = Array.from({ length: maxSeeds }, (_, i) => firstSeed + i);
+  const candidates = [...(options.triesRecorded ? promisingSeeds(mutant.name) : []), ...fresh].slice(0, maxSeeds);
   const total: Hunt = { found: undefined, seeds: 0, simulatedMs: 0 };
   while (total.found === undefined && total.seeds < maxSeeds) {
     const { found, seeds, simulatedMs } = await hunt(path, mutant.name, candidates.slice(total.seeds), ended);

@@ -1,9 +1,5 @@
-/**
- * The released version as a Program (../program.ts). bundle.ts builds this file with the sources of that version, to which
- * the imports refer. Errors that cross the border become those of the other side.
- */
+/** This release as a ReleasedProgram (../program.ts). */
 import { limits, parseConfig } from "released:src/config.ts";
-import { PeerCallError } from "released:src/peer/transport.ts";
 import { bootstrap } from "released:src/server/bootstrap.ts";
 import { startMember } from "released:src/server/member.ts";
 import { clusterService } from "released:src/services/cluster.ts";
@@ -12,6 +8,7 @@ import { kvService } from "released:src/services/kv.ts";
 import { leaseService } from "released:src/services/lease.ts";
 import { maintenanceService } from "released:src/services/maintenance.ts";
 import { watchService } from "released:src/services/watch.ts";
+import { networkOf } from "./peer-errors.mjs";
 
 /** The limits of the plan, as the current version has them. */
 let wanted;
@@ -32,18 +29,9 @@ export const program = {
   async openLife(config, host, { onReplaced, onFatal, onRemoved }) {
     const { env, log, disk, resolveHost } = host;
     const openBackend = async (path) => withFormerMethods(await host.openBackend(path));
-    const askPeer = (...request) => withOwnErrors(host.askPeer(...request));
+    const { askPeer, createTransport } = networkOf(host);
     const booted = await bootstrap(config, { disk, log, openBackend, askPeer, resolveHost });
     const data = (await host.onOpened(booted)) ?? booted;
-    const createTransport = async (identity, callbacks) => {
-      const transport = await host.createTransport(identity, callbacks);
-      return {
-        ...transport,
-        addresses: [],
-        sendSnapshot: (...snapshot) => withOwnErrors(transport.sendSnapshot(...snapshot)),
-        request: (...request) => withOwnErrors(transport.request(...request)),
-      };
-    };
     const callbacks = { onReplaced, onFatal, onRemoved };
     const member = await startMember(config, data, { env, log, disk, openBackend, createTransport, ...callbacks });
     const stopping = new AbortController();
@@ -85,12 +73,4 @@ export const program = {
 /** It runs on the current store, because its own needs a real disk. Without deleted rows, it never defragments. */
 function withFormerMethods(backend) {
   return Object.assign(backend, { deletedRows: 0, measure: async () => backend.size(), verify: async () => undefined });
-}
-
-async function withOwnErrors(work) {
-  try {
-    return await work;
-  } catch (error) {
-    throw error?.name === "PeerCallError" ? new PeerCallError(error.message, error.connected, error) : error;
-  }
 }
