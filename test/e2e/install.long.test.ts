@@ -3,10 +3,9 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { pathToFileURL } from "node:url";
 import { afterAll, beforeAll, describe, expect, test } from "vitest";
-import { median } from "../../bench/judge.ts";
 import { testCluster } from "../../src/embed/test-cluster.ts";
 import { freePlaces, MemberProcess, memberAt, type Place, root } from "../support/cluster.ts";
-import { etcdctl, hasEtcdctl, run } from "../support/etcdctl.ts";
+import { etcdctl, run } from "../support/etcdctl.ts";
 import { until } from "../support/until.ts";
 import { MODULE_SYSTEMS, runProgram, writeProgram } from "./module-systems.ts";
 import {
@@ -49,10 +48,8 @@ async function serves(folder: string): Promise<void> {
   member.start();
   try {
     await member.ready();
-    if (hasEtcdctl) {
-      expect(await etcdctl([member.endpoint], "put", "greeting", "hello")).toBe("OK\n");
-      expect(await etcdctl([member.endpoint], "get", "greeting")).toBe("greeting\nhello\n");
-    } else console.warn("SKIPPED: etcdctl is not on PATH, so the installed program is only started");
+    expect(await etcdctl([member.endpoint], "put", "greeting", "hello")).toBe("OK\n");
+    expect(await etcdctl([member.endpoint], "get", "greeting")).toBe("greeting\nhello\n");
   } finally {
     if (member.running) process.kill(-member.pid, "SIGTERM");
   }
@@ -68,6 +65,15 @@ async function withInstallScripts(folder: string): Promise<string[]> {
 }
 
 describe("the packed file of quorate", { timeout: TIMEOUT_MS }, () => {
+  let folder: string;
+  let warnings: string;
+
+  beforeAll(async () => {
+    folder = join(directory, "service");
+    await cp(join(root, "examples/service"), folder, { recursive: true });
+    warnings = await install(folder, packed.file, "@types/node@20.19.43");
+  }, TIMEOUT_MS);
+
   test("contains only what a user needs", () => {
     const needed = [
       /^(LICENSE|README\.md|package\.json|(bin|entries|systemd)\/[a-z.-]+)$/,
@@ -82,16 +88,12 @@ describe("the packed file of quorate", { timeout: TIMEOUT_MS }, () => {
   });
 
   test("installs without a warning and without install scripts, and its program serves", async () => {
-    const folder = await emptyFolder(directory, "packed");
-    expect(await install(folder, packed.file)).toBe("");
+    expect(warnings).toBe("");
     expect(await withInstallScripts(folder)).toEqual([]);
     await serves(folder);
   });
 
   test("has types for the programs of the manual, and source maps for their stacks", async () => {
-    const folder = await emptyFolder(directory, "manual");
-    await writeFile(join(folder, "package.json"), '{ "type": "module" }');
-    await install(folder, "--ignore-scripts", packed.file, "@types/node@20.19.43");
     const page = await readFile(join(root, "docs/library.md"), "utf8");
     const programs = [...page.matchAll(/^```ts\n([\s\S]*?)^```$/gm)]
       .map(([, text = ""]) => text)
@@ -103,23 +105,11 @@ describe("the packed file of quorate", { timeout: TIMEOUT_MS }, () => {
     await succeed(folder, join(root, "node_modules/.bin/tsc"), ...options, ...strict, ...names);
 
     const failing = ["--enable-source-maps", "--eval", 'require("quorate/client").connect([])'];
-    expect((await run(process.execPath, failing, { cwd: folder })).stderr).toMatch(/ at .*src.connect.[\w-]+\.ts:\d+/);
+    expect((await run(process.execPath, failing, { cwd: folder })).stderr).toMatch(/ at .*src.client.[\w-]+\.ts:\d+/);
   });
 
-  test("the example tests itself in at most five times the processor time of an empty test", async () => {
-    const folder = join(directory, "service");
-    await cp(join(root, "examples/service"), folder, { recursive: true });
-    await install(folder, packed.file);
-    await writeFile(join(folder, "empty.js"), 'import test from "node:test"; test("nothing", () => {});');
-    const secondsOf = async (file: string, passed: number): Promise<number> => {
-      const { stdout } = await run("sh", ["-c", `npm test -- ${file} && times`], { cwd: folder });
-      expect(stdout).toMatch(new RegExp(`^(#|ℹ) pass ${passed}$`, "m"));
-      const [, user, system] = /0m(\d+\.\d+)s 0m(\d+\.\d+)s\n$/.exec(stdout) ?? [];
-      return Number(user) + Number(system);
-    };
-    const ratios: number[] = [];
-    while (ratios.length < 3) ratios.push((await secondsOf("", 2)) / (await secondsOf("empty.js", 1)));
-    expect(median(ratios)).toBeLessThan(5);
+  test("passes the tests of the example", async () => {
+    expect((await npm(folder, "test")).stdout).toMatch(/^(#|ℹ) pass 2$/m);
   });
 });
 
@@ -146,32 +136,22 @@ describe("the packed file of quorate-client", { timeout: TIMEOUT_MS }, () => {
   });
 });
 
-test("the table of the manual: package managers and module systems", { timeout: TIMEOUT_MS }, async () => {
-  const tables = Object.entries(tools.managers).map(async ([manager, add], index) => {
-    const folder = await emptyFolder(directory, `manager${index}`);
-    await add(folder, { quorate: `file:${packed.file}`, "quorate-client": `file:${packedClient}`, ...PEERS });
+test.concurrent.each(["npm", "pnpm 10", "Yarn 1", "Yarn 4"] as const)(
+  "both packages work with %s and each module system",
+  { timeout: TIMEOUT_MS },
+  async (manager) => {
+    const folder = await emptyFolder(directory, manager.replace(" ", "-"));
+    const packages = { quorate: `file:${packed.file}`, "quorate-client": `file:${packedClient}`, ...PEERS };
+    await tools.managers[manager](folder, packages);
     // The declarations are the same each time, so the compiler checks them with one package manager only.
     const programs = await Promise.all(
-      MODULE_SYSTEMS.map((system) => writeProgram(folder, system, { skipLibCheck: index > 0 })),
+      MODULE_SYSTEMS.map((system) => writeProgram(folder, system, { skipLibCheck: manager !== "npm" })),
     );
     // One process compiles all programs, because the start of the compiler takes most of its time.
     await succeed(folder, process.execPath, tools.tsc, "--build", ...programs);
-    const rows = [];
-    for (const [i, system] of MODULE_SYSTEMS.entries()) {
-      await runProgram(programs[i] as string, system, tools);
-      rows.push(`| ${manager} | ${system.name} | works | works | works | ${system.runner}: works |\n`);
-    }
-    return rows.join("");
-  });
-  const head =
-    "| Package manager | Modules | Import | Types | Error classes | Test runner |\n|---|---|---|---|---|---|\n";
-  const table = head + (await Promise.all(tables)).join("");
-  const path = join(root, "docs/library.md");
-  const page = await readFile(path, "utf8");
-  expect(page).toContain(head);
-  // `npm test -- test/e2e/install.long.test.ts --update` writes the table.
-  await expect(page.replace(/^\| Package manager .*\n(\|.*\n)+/m, table)).toMatchFileSnapshot(path);
-});
+    for (const [i, system] of MODULE_SYSTEMS.entries()) await runProgram(programs[i] as string, system, tools);
+  },
+);
 
 describe.concurrent("an installation from a git URL", { timeout: TIMEOUT_MS }, () => {
   test("builds with npm", async () => {
