@@ -29,8 +29,8 @@ const withHidden = overriding((machine) => ({
   },
 }));
 
-async function start(limits: Partial<Limits>, store = createMemoryBackend()): Promise<Member> {
-  const config = configOf("--name=alone", "--data-dir=/alone", "--feature-gates=LeaseCheckpoint=true");
+async function start(limits: Partial<Limits>, store = createMemoryBackend(), ...flags: string[]): Promise<Member> {
+  const config = configOf("--name=alone", "--data-dir=/alone", "--feature-gates=LeaseCheckpoint=true", ...flags);
   disk = new MemoryDisk();
   const host = { env, disk, openBackend: async () => store };
   const started = await startAlone({ ...config, limits: { ...config.limits, ...limits } }, host, faults, withHidden);
@@ -170,6 +170,14 @@ test("L-10: a revoke that waits for the disk keeps no other lease from its check
   await env.advance(295_000);
   await withoutDisk(20_000, { leaseRevoke: { ID: 7n } });
   expect(server.state.leases.get(8n)?.remainingSeconds).toBeGreaterThan(0);
+});
+
+test("L-10: a lease gets no checkpoint in a cluster whose members would not store it", async () => {
+  await stop(member);
+  member = await start({}, createMemoryBackend(), "--etcd-version=3.5");
+  await propose({ leaseGrant: { ID: 7n, TTL: 600 } });
+  await env.advance(320_000);
+  expect(member.server.state.leases.get(7n)?.remainingSeconds).toBe(0);
 });
 
 test("L-4: the renewal of an expired lease is not answered for the next lease with its id", async () => {
