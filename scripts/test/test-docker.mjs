@@ -27,7 +27,7 @@ if (missing === undefined) {
   process.env.BASE_IMAGE = base();
   run(join(root, "node_modules", ".bin", "vitest"), [
     "run",
-    ...(words.some((word) => word.includes("test/docker")) ? [] : ["test/docker"]),
+    ...(words.some((word) => word.includes("test/docker")) ? [] : ["test/docker", "--exclude=**/*.long.test.ts"]),
     ...words,
     "--no-file-parallelism",
     "--disable-console-intercept=true",

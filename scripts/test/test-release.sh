@@ -41,7 +41,7 @@ if [ -z "${QUORATE_DEBIAN_ROOT-}" ]; then
   jobs=($!)
 fi
 
-npm run --silent release -- ${QUORATE_RELEASE_NODE:+--node "$QUORATE_RELEASE_NODE"}
+node_modules/.bin/vitest run test/release/make.test.ts
 
 export QUORATE_ETCD_PACKAGES=$work/etcd
 mkdir "$QUORATE_ETCD_PACKAGES"
@@ -53,4 +53,4 @@ for job in "${jobs[@]}"; do
   wait "$job" || { tail -n 20 "$work/debootstrap.log" >&2; fail "debootstrap failed"; }
 done
 jobs=()
-node_modules/.bin/vitest run test/release/ "$@"
+node_modules/.bin/vitest run test/release/ --exclude test/release/make.test.ts "$@"

@@ -6,6 +6,7 @@ import type { Step } from "./steps.ts";
 
 /** Each test file belongs to the first suite that matches, and each suite is a step of one tier. */
 export const SUITES = {
+  "long-containers": /^test\/docker\/.*\.long\.test\.ts$/,
   containers: /^test\/docker\//,
   release: /^test\/release\//,
   floods: /^test\/timing\//,
@@ -81,6 +82,10 @@ export const TIERS = {
       ],
     },
     script("release", "test:release"),
+    {
+      name: "long-containers",
+      command: ["scripts/with-engine.sh", "npm", "run", "--silent", "test:docker", "--", ...filesOf("long-containers")],
+    },
     suite("floods", "--no-file-parallelism"),
     script("patroni", "test:patroni --minutes 2"),
     script("mutants", "simulate --mutants"),

@@ -1,10 +1,11 @@
 import { setTimeout as sleep } from "node:timers/promises";
 import { afterAll, beforeAll, describe, expect, test } from "vitest";
 import { rpcs } from "../../proto/generated/services.ts";
+import { block, testThatBlocksRan } from "../manual/blocks.ts";
 import { root } from "../support/cluster.ts";
 import { run } from "../support/etcdctl.ts";
 import { type Acknowledged, Load, readAll } from "../support/load.ts";
-import { blockOf, typeSession } from "../support/readme-session.ts";
+import { typeSession } from "../support/readme-session.ts";
 import { type ComposeCluster, type ContainerMember, createComposeCluster, until } from "./compose-cluster.ts";
 import { LeaseKeeper, Reader, RefusedWriter, Watcher } from "./witnesses.ts";
 
@@ -74,8 +75,10 @@ describe("the cluster of docker-compose.yml", () => {
   });
 
   test("the session of the README at the three endpoints", async () => {
-    const [first, second, third] = cluster.members.map(({ clientPort }) => clientPort) as [number, number, number];
-    await typeSession([first, second, third]);
+    await typeSession(
+      block("lease keep-alive --once"),
+      cluster.members.map(({ clientPort }) => clientPort),
+    );
   }, 300_000);
 
   test("clients start: writers, readers, watchers, leases", async () => {
@@ -176,12 +179,7 @@ describe("the cluster of docker-compose.yml", () => {
     // `member add` requires connections of at least five seconds, and the members were just recreated.
     await sleep(7_000);
     const since = performance.now();
-    const replace = await run("bash", ["-eu", "-o", "pipefail", "-c", blockOf("replace")], {
-      timeoutMs: 120_000,
-      env: { ...cluster.environment, ETCDCTL_API: "3", ETCDCTL_ENDPOINTS: cluster.endpoints.join(",") },
-      cwd: root,
-    });
-    expect(replace.code, `${replace.stdout}${replace.stderr}`).toBe(0);
+    await cluster.type(block("docker compose rm --stop"));
     await lost.caughtUp(others(lost));
     await load.progress(100, 120_000);
     const seconds = ((performance.now() - since) / 1000).toFixed(1);
@@ -194,7 +192,7 @@ describe("the cluster of docker-compose.yml", () => {
     await disturb("killed", [first, second, third], kill, (each) => each.start());
     const before = load.acknowledged.length;
     await cluster.compose("down");
-    await cluster.compose("up", "--detach");
+    await cluster.type(block("docker compose up"));
     await Promise.all(cluster.members.map((member) => member.caughtUp(cluster.members)));
     await load.progress(100, 120_000);
     expect(load.acknowledged.length).toBeGreaterThan(before);
@@ -275,3 +273,5 @@ function writesOutOfOrder(writes: readonly Acknowledged[]): readonly string[] {
   }
   return wrong;
 }
+
+testThatBlocksRan(import.meta.url);

@@ -5,6 +5,7 @@ import {
   type StartedDockerComposeEnvironment,
   Wait,
 } from "testcontainers";
+import { runRecorded } from "../manual/blocks.ts";
 import { ApiClient } from "../support/client.ts";
 import { root } from "../support/cluster.ts";
 import { run } from "../support/etcdctl.ts";
@@ -205,6 +206,19 @@ export class ComposeCluster {
     });
     if (result.code !== 0) throw new Error(`docker compose ${args.join(" ")}: ${result.stdout}${result.stderr}`);
     return result.stdout;
+  }
+
+  /** Runs a block of the manual with the settings of this project. A final `up` does not stay in the foreground. */
+  type(block: string): Promise<void> {
+    return runRecorded(block, async (text) => {
+      const script = text.replace(/ up$/, " up --detach");
+      const { code, stdout, stderr } = await run("bash", ["-eu", "-o", "pipefail", "-c", script], {
+        timeoutMs: BUILD_MS,
+        env: { ...this.environment, ETCDCTL_ENDPOINTS: this.endpoints.join() },
+        cwd: root,
+      });
+      if (code !== 0) throw new Error(`${script}\n${stdout}${stderr}`);
+    });
   }
 
   get environment(): Record<string, string> {

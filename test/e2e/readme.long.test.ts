@@ -6,10 +6,11 @@ import { join } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
 import { afterAll, afterEach, beforeAll, describe, expect, test } from "vitest";
 import { isFree } from "../../src/embed/free-ports.ts";
-import { quorate, root } from "../support/cluster.ts";
-import { etcdBinary, run } from "../support/etcdctl.ts";
-import { blocks, typeSession } from "../support/readme-session.ts";
+import { block, runRecorded, testThatBlocksRan } from "../manual/blocks.ts";
+import { quorate } from "../support/cluster.ts";
+import { run } from "../support/etcdctl.ts";
 import { until } from "../support/until.ts";
+import { cloneInto, succeed } from "./packed.ts";
 
 /** The last line that `npm start` prints about its start. */
 const READY = "Ctrl-C stops the cluster and keeps its data.\n";
@@ -43,7 +44,7 @@ class Start {
   constructor(args: readonly string[]) {
     const env = Object.fromEntries(Object.entries(process.env).filter(([name]) => !name.startsWith("npm_")));
     // A process group, like the foreground job of a terminal: Ctrl-C reaches all its processes.
-    this.#child = spawn("npm", ["start", "--", ...args], {
+    this.#child = spawn("sh", ["-c", `exec ${block("npm start")} -- "$@"`, "sh", ...args], {
       cwd: clone,
       env,
       stdio: ["ignore", "pipe", "pipe"],
@@ -96,8 +97,7 @@ function start(args: readonly string[]): Start {
 
 beforeAll(async () => {
   directory = await mkdtemp(join(tmpdir(), "quorate-readme-"));
-  clone = join(directory, "clone");
-  execFileSync("git", ["clone", "--quiet", root, clone]);
+  clone = cloneInto(directory);
   base = await freeBasePort();
 });
 
@@ -108,12 +108,16 @@ afterAll(async () => {
   await rm(directory, { recursive: true, force: true });
 });
 
-/** Runs the commands of README.md and of the first steps in docs/operations.md, with nothing installed. */
+async function type(text: string): Promise<string> {
+  return (await succeed(clone, "bash", "-eu", "-o", "pipefail", "-c", text)).stdout;
+}
+
+/** The first test installs and builds for the others. test/manual runs the commands that need no clone. */
 describe("a clean clone", () => {
-  test("npm start installs, builds and runs three members; the session works; Ctrl-C stops them; the next start finds their data", async () => {
+  test("npm start installs, builds and runs three members; its hint works; Ctrl-C stops them; the next start finds their data", async () => {
     expect(existsSync(join(clone, "node_modules"))).toBe(false);
     const first = start(["--base-port", String(base)]);
-    await first.until(READY);
+    await runRecorded(block("npm start"), () => first.until(READY));
     const printed = first.output.slice(first.output.indexOf("Starting"));
     const endpoints = [base, base + 20_000, base + 30_000].map((port) => `127.0.0.1:${port}`);
     expect(printed.replace(/ +leader$/m, "")).toBe(`Starting 3 members. Logs: data/quorate*.log
@@ -134,15 +138,16 @@ Ctrl-C stops the cluster and keeps its data.
     expect(Math.max(...printed.split("\n").map(({ length }) => length))).toBeLessThanOrEqual(80);
     expect(readFileSync(join(clone, "data", "quorate3.log"), "utf8")).toContain("ready to serve client requests");
 
-    await typeSession([base, base + 20_000, base + 30_000], clone);
+    const [hint = ""] = /export .*\n.*/.exec(printed) ?? [];
+    expect(await type(hint)).toBe("OK\ngreeting\nhello\n");
 
     await first.ctrlC();
     expect(first.output).toMatch(/Stopping \d members?\.\nStopped\.\n/);
 
     const second = start(["--base-port", String(base)]);
     await second.until(READY);
-    const found = await run(quorate, [`--endpoints=127.0.0.1:${base}`, "get", "owner", "--print-value-only"]);
-    expect(found.stdout).toBe("bob\n");
+    const found = await run(quorate, [`--endpoints=127.0.0.1:${base}`, "get", "greeting", "--print-value-only"]);
+    expect(found.stdout).toBe("hello\n");
     await second.ctrlC();
     expect(second.output).toMatch(/Stopping \d members?\.\nStopped\.\n/);
   });
@@ -220,29 +225,25 @@ Ctrl-C stops the cluster and keeps its data.
   });
 
   test("npm ci && npm run build, bin/quorate --version, --help", async () => {
-    const block = blocks().find(({ text }) => text.startsWith("npm ci"))?.text;
-    const result = await run("bash", ["-euc", `cd ${clone} && ${block}`], { timeoutMs: 240_000 });
-    expect(result.stderr).not.toContain("error");
-    expect(result.code).toBe(0);
-    expect(result.stdout).toContain("etcd Version: 3.6.14");
-    expect(result.stdout).toContain("Usage: quorate [flags]");
+    const output = await runRecorded(block("npm ci && npm run build"), type);
+    expect(output).toContain("etcd Version: 3.6.14");
+    expect(output).toContain("Usage: quorate [flags]");
   });
 
-  // `npm test` runs `npm run check`, which writes nothing.
-  test("npm run format, generate, simulate, facts, oracle and npm test -- test/raft change nothing in the clone", async () => {
-    for (const command of [
-      "npm run format",
-      "npm run generate",
-      "UPDATE_SCRIPTS=1 npm test -- test/raft/scripts.test.ts",
-      "npm run simulate -- --seed 57",
-      "npm run facts",
-      ...(etcdBinary === undefined ? [] : ["npm run oracle -- --seeds 2 --ops 100"]),
-    ]) {
-      const result = await run("bash", ["-euc", `cd ${clone} && ${command}`], { timeoutMs: 240_000 });
-      expect(result.code, `${command}\n${result.stdout}\n${result.stderr}`).toBe(0);
+  test("npm test, for one file", async () => {
+    const oneFile = (text: string) => type(`NO_COLOR=1 UPDATE_SCRIPTS=1 ${text} -- test/raft/scripts.test.ts`);
+    expect(await runRecorded(block("npm test"), oneFile)).toMatch(/Test Files +1 passed/);
+  });
+
+  test("the commands for contributors change nothing in the clone", async () => {
+    // The last two touch source files, so a later command would build again.
+    for (const script of ["simulate -- --seed 57", "facts", "oracle -- --seeds 2 --ops 100", "format", "generate"]) {
+      await type(`npm run ${script}`);
     }
     expect(
       execFileSync("git", ["status", "--porcelain", "--untracked-files=no"], { cwd: clone, encoding: "utf8" }),
     ).toBe("");
   }, 600_000);
 }, 900_000);
+
+testThatBlocksRan(import.meta.url);

@@ -7,32 +7,7 @@ import type { ServiceError } from "../support/client.ts";
 import { type MemberProcess, quorate } from "../support/cluster.ts";
 import { patient, run } from "../support/etcdctl.ts";
 import { startForTest } from "../support/fixtures.ts";
-import { blocks } from "../support/readme-session.ts";
 import { enableAuth } from "../support/requests.ts";
-
-/** The commands of the manual, with passwords, which etcdctl would ask for. */
-function commands(): string {
-  const first = blocks().findIndex(({ text }) => text.startsWith("etcdctl user add root\n"));
-  const section = blocks().slice(first, first + 3);
-  return section.map(({ text }) => text.replaceAll(/(user add|--user) (\w+)/g, "$1 $2:secret")).join("");
-}
-
-test("the commands of the manual allow a user only the keys of its role", async () => {
-  const cluster = await startForTest(1);
-  const type = (script: string) =>
-    run("bash", ["-euc", script.replaceAll("etcdctl", `etcdctl ${patient.join(" ")}`)], {
-      env: { ETCDCTL_API: "3", ETCDCTL_ENDPOINTS: cluster.endpoints.join() },
-    });
-  const { code, stdout, stderr } = await type(commands());
-  expect(code, `${stdout}\n${stderr}`).toBe(0);
-  expect(stdout).toContain("Authentication Enabled\nOK\n");
-
-  expect(await type("etcdctl --user app:secret get /app/a")).toMatchObject({ stdout: "/app/a\n1\n", stderr: "" });
-  expect((await type("etcdctl --user app:secret put /other 1")).stderr).toContain("permission denied");
-  expect((await type("etcdctl get /app/a")).stderr).toContain("user name is empty");
-  expect((await type("etcdctl --user root:secret auth disable")).stdout).toBe("Authentication Disabled\n");
-  expect((await type("etcdctl get /app/a")).stdout).toBe("/app/a\n1\n");
-});
 
 test("root can rebuild the state store of a member", async () => {
   const cluster = await startForTest(3);

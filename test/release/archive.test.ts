@@ -1,6 +1,7 @@
 import { execFileSync } from "node:child_process";
 import { join } from "node:path";
 import { afterAll, expect, test } from "vitest";
+import { block, testThatBlocksRan } from "../manual/blocks.ts";
 import type { Cluster } from "../support/cluster.ts";
 import { Machine, placeOfSample, release, version } from "./machine.ts";
 import { Systemd } from "./systemd.ts";
@@ -42,7 +43,7 @@ test("the archive has one folder, whose files belong to root and can be read by 
 test("the manual installs the archive; its sample starts; the file can be replaced while the member runs", async () => {
   execFileSync("cp", ["--archive", release, machine.path("/mnt/release")]);
   const systemd = new Systemd(machine);
-  expect(await machine.type("archive")).toContain(`${name}.tar.gz: OK`);
+  expect(await machine.type(block("sha256sum --check"))).toContain(`${name}.tar.gz: OK`);
   const folder = `/mnt/release/${name}`;
   for (const part of ["Node.js", "classic-level"]) expect(machine.read(`${folder}/LICENSES.txt`)).toContain(part);
 
@@ -55,10 +56,12 @@ test("the manual installs the archive; its sample starts; the file can be replac
   const etcdctl = `${folder}/etcdctl --endpoints ${member.endpoint} --dial-timeout=60s --command-timeout=60s`;
   expect(await machine.run(`${etcdctl} put greeting hello`)).toBe("OK\n");
 
-  await machine.type("file");
+  expect(await machine.type(block("/usr/local/bin/quorate\nquorate --version"))).toContain(version);
   expect(await machine.run(`${etcdctl} get greeting`)).toBe("greeting\nhello\n");
   await member.kill("SIGTERM");
   member.start();
   await member.ready();
   expect(await machine.run(`${etcdctl} get greeting`)).toBe("greeting\nhello\n");
 });
+
+testThatBlocksRan(import.meta.url);

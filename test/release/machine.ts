@@ -4,10 +4,10 @@ import { chmodSync, mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync 
 import { tmpdir } from "node:os";
 import { dirname, join } from "node:path";
 import { expect } from "vitest";
+import { runRecorded } from "../manual/blocks.ts";
 import { Cluster, freePlaces, MemberProcess, root } from "../support/cluster.ts";
 import { type CommandResult, run } from "../support/etcdctl.ts";
 import { freePorts } from "../support/ports.ts";
-import { blockOf } from "../support/readme-session.ts";
 
 export const release = join(root, "release");
 export const { version } = JSON.parse(readFileSync(join(root, "package.json"), "utf8")) as { version: string };
@@ -87,8 +87,8 @@ export class Machine {
 
   /** Runs a block of the manual in /mnt, where the tests put the folder `release`. The machine has no sudo. */
   type(block: string): Promise<string> {
-    return this.run(
-      `sudo() { "$@"; }; echo 'APT::Get::Assume-Yes "true";' >/etc/apt/apt.conf.d/yes; cd /mnt\n${blockOf(block)}`,
+    return runRecorded(block, (text) =>
+      this.run(`sudo() { "$@"; }; echo 'APT::Get::Assume-Yes "true";' >/etc/apt/apt.conf.d/yes; cd /mnt\n${text}`),
     );
   }
 

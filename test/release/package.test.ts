@@ -12,6 +12,7 @@ import {
 } from "node:fs";
 import { join } from "node:path";
 import { afterEach, expect, test } from "vitest";
+import { block, testThatBlocksRan } from "../manual/blocks.ts";
 import { expectAcknowledged } from "../support/agreement.ts";
 import { type Cluster, type MemberProcess, root } from "../support/cluster.ts";
 import { Load } from "../support/load.ts";
@@ -46,7 +47,7 @@ test("the package installs beside those of etcd and starts nothing; its sample s
   expect(fields).toMatch(/^Depends: .*libc6 \(>= 2\.\d+\).*libstdc\+\+6 \(>= /m);
   expect(fields.includes("libatomic1")).toBe(execFileSync("ldd", [join(release, "quorate")]).includes("libatomic"));
 
-  expect(await machine.type("package")).toContain("No member was started");
+  expect(await machine.type(block("sudo apt install ./release/quorate_*.deb"))).toContain("No member was started");
   expect(systemd.newChanges()).toEqual([]);
   expect(await machine.run("stat -c '%U:%G %a' /var/lib/quorate; dpkg --verify quorate")).toBe("quorate:quorate 700\n");
   expect(machine.read("/usr/share/doc/quorate/copyright")).toContain("Node.js");
@@ -117,7 +118,7 @@ test("no acknowledged write is lost from a clone to the package, to a newer pack
   await machine.run(`${install}; dpkg --remove quorate`);
   expect(systemd.newChanges()).toEqual([]);
 
-  const advice = await machine.type("migrate");
+  const advice = await machine.type(block("dpkg --force-confold"));
   expect(advice).toContain("Run: rm /usr/local/bin/quorate");
   expect(advice).toContain(`rm ${OWN_UNIT} && systemctl reenable quorate`);
   expect(systemd.newChanges()).toEqual(["reenable quorate"]);
@@ -174,3 +175,5 @@ async function installClone(): Promise<void> {
 function programOf({ pid }: MemberProcess): string {
   return readlinkSync(`/proc/${pid}/exe`);
 }
+
+testThatBlocksRan(import.meta.url);
