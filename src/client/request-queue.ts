@@ -1,4 +1,3 @@
-import { HeapGrowth } from "./heap-growth.ts";
 import { RequestError } from "./request-error.ts";
 import { clearInterval, setImmediate, setInterval, wallNow } from "./timers.ts";
 
@@ -28,9 +27,6 @@ const REJECTIONS_PER_TURN = 500;
  */
 const CHECK_MS = 100;
 
-/** From this length on, the queue is a large part of the heap of a small program. */
-const LONG_QUEUE = 5_000;
-
 export interface Queued {
   readonly bytes: Buffer;
   readonly signal: AbortSignal | undefined;
@@ -55,7 +51,6 @@ export function shortestAttemptMs(timeoutMs: number): number {
 export class RequestQueue<Request extends Queued> {
   readonly #send: (request: Request, deadline: number) => Promise<unknown>;
   readonly #limits: QueueLimits;
-  readonly #heapGrowth = new HeapGrowth();
   #running = 0;
   #runningBytes = 0;
   /** The slots before `#first` are empty. */
@@ -123,7 +118,6 @@ export class RequestQueue<Request extends Queued> {
     this.#isTurnScheduled = true;
     setImmediate(() => {
       this.#isTurnScheduled = false;
-      if (this.#length >= LONG_QUEUE) this.#heapGrowth.limit();
       this.#startSome();
       for (const { request, resolve } of this.#dropped.splice(-REJECTIONS_PER_TURN)) {
         resolve(
