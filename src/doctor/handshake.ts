@@ -33,7 +33,7 @@ export async function shakeHands(
     await once(socket, "secureConnect", { signal });
     const chain = chainForReport(socket, context).map((certificate) => certificate.toLegacyObject());
     const certificates = chain.map(({ subject, valid_to }, depth) => ({
-      what: depth === 0 ? "the certificate for clients" : `the certificate of the authority "${subject?.CN ?? ""}"`,
+      what: depth === 0 ? "the certificate for clients" : `the certificate of the CA "${subject?.CN ?? ""}"`,
       endsAt: Date.parse(valid_to),
     }));
     // A client learns the signature algorithms of a server only from its request for a certificate.

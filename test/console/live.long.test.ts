@@ -214,11 +214,12 @@ describeConsole("live and permissions", (stage) => {
         await eventually(() => page.getByRole("status", { name: "Answer" }).textContent()).toContain(answer);
       };
       const open = await stage.open("permissions");
-      const whileOff = "Yes. Users are off, so every client may. With users on, intern may not read the key /a.";
+      const whileOff =
+        "Yes. Authentication is disabled, so every client may. Once it is enabled, intern may not read the key /a.";
       await ask(open, "intern", "read", "key", "/a", `${whileOff}The user has no role`);
       await access.enable();
       await click(open, "Read again");
-      await shows(open, "This cluster requires a login.");
+      await shows(open, "Authentication is enabled.");
 
       const page = await stage.open("permissions", {
         ...high(830),

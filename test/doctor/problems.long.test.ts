@@ -231,9 +231,9 @@ describe.for(programs)("with %s", LIMIT, ([, binary]) => {
     await finds("unreachable-tls-needed", endpoints);
     await finds("unreachable-unknown-authority", [`https://${endpoints[0]}`]);
     await finds("unreachable-client-certificate", endpoints, ca);
-    expect((await finds("unreachable-client-certificate", endpoints, ...as(-1))).title).toContain("(--cert) ended");
+    expect((await finds("unreachable-client-certificate", endpoints, ...as(-1))).title).toContain("(--cert) expired");
     expect((await finds("certificate-ends", endpoints, ...as(5))).title).toBe(
-      "Your certificate (--cert) ends in 5 days",
+      "Your certificate (--cert) expires in 5 days",
     );
 
     files.write("member", authority.issue("member", "both", 1));

@@ -12,7 +12,7 @@ export const doctorFlags: readonly Flag[] = [
     name: "certificate-warning",
     kind: "duration",
     fallback: "336h",
-    help: "time before the end of a certificate from which it is a problem",
+    help: "warn this long before a certificate expires",
   },
   { name: "metrics-urls", kind: "list", help: "further addresses at which members serve /metrics" },
 ];
@@ -32,7 +32,7 @@ export const doctorDescription: Description = {
 export const consoleDescription: Description = {
   name: "console",
   args: "[NAME]",
-  about: "see the cluster and mend it, in the browser",
+  about: "see the cluster and repair it, in the browser",
   notes: [
     "The page is served on 127.0.0.1 until Ctrl-C, and has the permissions of these flags. NAME is shown in the page.",
     "Further clusters follow after --, each with its name and its own flags. Variables apply only to the first:",

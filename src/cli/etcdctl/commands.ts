@@ -156,7 +156,7 @@ export const commands: readonly Command[] = [
   },
   ...inGroup("lease", () => import("./lease.ts"), [
     ["grant", "SECONDS", "create a lease", "grant"],
-    ["revoke", "LEASE", "end a lease, which deletes its keys", "revoke"],
+    ["revoke", "LEASE", "revoke a lease, which deletes its keys", "revoke"],
     [
       "timetolive",
       "LEASE",
@@ -165,7 +165,13 @@ export const commands: readonly Command[] = [
       [flag("keys", "also print its keys")],
     ],
     ["list", "", "list all leases", "list"],
-    ["keep-alive", "LEASE", "renew a lease until it ends", "keepAlive", [flag("once", "renew it once")]],
+    [
+      "keep-alive",
+      "LEASE",
+      "renew a lease until it is revoked or expires",
+      "keepAlive",
+      [flag("once", "renew it once")],
+    ],
   ]),
   {
     name: "lock",
@@ -240,7 +246,7 @@ export const commands: readonly Command[] = [
     ["list", "", "list the users", "list"],
     ["passwd", "NAME", "change the password of a user", "changePassword", [interactive]],
     ["grant-role", "USER ROLE", "give a user a role", "grantRole"],
-    ["revoke-role", "USER ROLE", "take a role from a user", "revokeRole"],
+    ["revoke-role", "USER ROLE", "revoke a role from a user", "revokeRole"],
   ]),
   ...inGroup("role", () => import("./roles.ts"), [
     ["add", "NAME", "create a role", "add"],
@@ -254,12 +260,12 @@ export const commands: readonly Command[] = [
       "grantPermission",
       [prefix, fromKey],
     ],
-    ["revoke-permission", "ROLE KEY [END]", "take a permission back", "revokePermission", [prefix, fromKey]],
+    ["revoke-permission", "ROLE KEY [END]", "revoke a permission", "revokePermission", [prefix, fromKey]],
   ]),
   ...inGroup("auth", () => import("./auth.ts"), [
-    ["enable", "", "require a user for each request", "enable"],
-    ["disable", "", "allow requests without a user", "disable"],
-    ["status", "", "print whether users are required", "status"],
+    ["enable", "", "enable authentication: each request needs a user", "enable"],
+    ["disable", "", "disable authentication", "disable"],
+    ["status", "", "print whether authentication is enabled", "status"],
   ]),
   ...inGroup("alarm", () => import("./maintenance.ts"), [
     ["list", "", "list the alarms", "listAlarms", [flag("names", "print a table with the names of the members")]],

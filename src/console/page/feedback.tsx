@@ -6,7 +6,7 @@ import { CallError } from "./link.ts";
 import { UserText } from "./user-text.tsx";
 
 const ADVICE: Readonly<Record<string, string>> = {
-  userEmpty: "This cluster requires a login. Start the console again with --user NAME.",
+  userEmpty: "Authentication is enabled. Start the console again with --user NAME.",
   authFailed: "Start the console again with the right --user and password.",
   permissionDenied: "The user of this console may not do this.",
   noSpace: "Make room on the page Cluster: compact, defragment, and clear the alarm.",

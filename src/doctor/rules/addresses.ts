@@ -11,7 +11,7 @@ const START = "run.md#run-a-cluster-on-several-machines";
 const CAUSES: Readonly<Record<FailureKind, readonly [cause: string, nextStep: string, manual: string]>> = {
   refused: [
     "the connection is refused",
-    "No program listens there. Start the member, or correct --endpoints. If it ends again, its log says why.",
+    "No program listens there. Start the member, or correct --endpoints. If it exits again, its log says why.",
     "repair.md#repair-a-cluster",
   ],
   timeout: [
@@ -27,11 +27,11 @@ const CAUSES: Readonly<Record<FailureKind, readonly [cause: string, nextStep: st
   "no-route": ["there is no way to the address", "Check the machine, the routes, the firewall and the proxy.", START],
   "unknown-host": ["the host name is unknown", "Correct the name in --endpoints, or check the DNS.", START],
   "bad-address": ["the address is not valid", "Write each of --endpoints as HOST:PORT, or as a URL.", START],
-  "tls-needed": ["the member expects TLS", "Write https:// in --endpoints, and name the authority with --cacert.", TLS],
+  "tls-needed": ["the member expects TLS", "Write https:// in --endpoints, and name the CA with --cacert.", TLS],
   "tls-not-spoken": ["the member does not use TLS", "Write http:// in --endpoints.", TLS],
   "unknown-authority": [
-    "the member's certificate is from an unknown authority",
-    "Name the authority that has signed it with --cacert.",
+    "the member's certificate is from an unknown CA",
+    "Name the CA that has signed it with --cacert.",
     TLS,
   ],
   "wrong-name": [
@@ -40,14 +40,14 @@ const CAUSES: Readonly<Record<FailureKind, readonly [cause: string, nextStep: st
     TLS,
   ],
   "ended-certificate": [
-    "the member's certificate has ended",
+    "the member's certificate has expired",
     "Replace the files of the certificate on the member. It needs no restart.",
     TLS,
   ],
   "early-certificate": ["the member's certificate is not valid yet", "Check the clock of this machine.", TLS],
   "client-certificate": [
     "the member requires a valid client certificate",
-    "Use --cert and --key, with a certificate for clientAuth that has not ended, from an authority that the member trusts.",
+    "Use --cert and --key, with a certificate for clientAuth that has not expired, from a CA that the member trusts.",
     TLS,
   ],
   "no-member": [
@@ -92,7 +92,7 @@ function byCause(
       : ` The error is: ${group[0]?.failure?.text}`;
     return {
       kind: `unreachable-${kind}`,
-      ...rest(isOwn ? `your certificate (--cert) ended at ${timeText(end, survey.at)}` : cause, urls),
+      ...rest(isOwn ? `your certificate (--cert) expired at ${timeText(end, survey.at)}` : cause, urls),
       meaning: `At ${urls}, ${cause}.${detail}`,
       nextStep,
       manual,

@@ -100,7 +100,7 @@ export const membersDown: Rule = (evidence) => {
     title: `${down.length} of ${members.length} members unreachable${sinceText(evidence, down)}: ${listed(namesOf(down))}`,
     meaning: `${down.map(whyMissing).join(" ")}${doubt}`,
     ifIgnored: reserveText(evidence),
-    nextStep: `Check the machine and the process of ${listed(namesOf(down))}, and start it. If it runs already or ends again, its log says why. Replace a member that is lost for good.`,
+    nextStep: `Check the machine and the process of ${listed(namesOf(down))}, and start it. If it runs already or exits again, its log says why. Replace a member that is lost for good.`,
     manual: "repair.md#repair-a-cluster",
     members: namesOf(down),
   };

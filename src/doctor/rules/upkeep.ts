@@ -86,10 +86,10 @@ export const certificates: Rule = ({ survey, members, answering, ownCertificateE
     problems.push({
       kind: "certificate-ends",
       severity: left < CRITICAL_SHARE * options.certificateWarningMs ? "critical" : "warning",
-      title: left < 0 ? `${subject} ended ${spanText(-left)} ago` : `${subject} ends in ${spanText(left)}`,
+      title: left < 0 ? `${subject} expired ${spanText(-left)} ago` : `${subject} expires in ${spanText(left)}`,
       meaning: `${capitalized(listed(whats))}: valid until ${timeText(endsAt, survey.at)}.`,
       ifIgnored:
-        "After the end, new connections that depend on it fail. Open ones continue, which hides the fault until a restart.",
+        "Once it has expired, new connections that depend on it fail. Open ones continue, which hides the fault until a restart.",
       nextStep: "Issue a new certificate, and replace the files. A member needs no restart for its own certificate.",
       manual: whats.every((text) => text.includes("--peer-"))
         ? "secure.md#use-tls-between-members"
@@ -180,7 +180,7 @@ export const usersOff: Rule = (evidence) => {
     kind: "users-off",
     severity: "notice",
     title: "Every client in the network may read and change everything",
-    meaning: `Authentication is off, and ${exposed} requires no client certificate.`,
+    meaning: `Authentication is disabled, and ${exposed} requires no client certificate.`,
     ifIgnored: "Whoever reaches that address can read all keys, delete them, and remove members.",
     nextStep: "Require client certificates, or add users and enable authentication. The first user is root:",
     command: commandOf(evidence, ["user", "add", "root"]),

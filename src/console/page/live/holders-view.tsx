@@ -58,7 +58,7 @@ const LOCK_COLUMNS: readonly Column<LineRow>[] = [
 
 const LEASE_COLUMNS: readonly Column<LeaseRow>[] = [
   { title: "Lease", cell: ({ lease }) => <code>{lease.id}</code> },
-  { title: "Ends in", cell: ({ lease }) => <Countdown lease={lease} /> },
+  { title: "Expires in", cell: ({ lease }) => <Countdown lease={lease} /> },
   {
     title: "Keys",
     cell: ({ keys, keyCount }) => (

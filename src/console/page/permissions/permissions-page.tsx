@@ -44,8 +44,8 @@ function Limits({ overview: { areUsersOn, seesAll, leftOut, self = "" } }: { rea
     <>
       {!areUsersOn && (
         <p class="note warning">
-          <strong>Users are off.</strong> Every client may read and write every key. The permissions on this page apply
-          after <code>quorate auth enable</code>.
+          <strong>Authentication is disabled.</strong> Every client may read and write every key. The permissions on
+          this page apply after <code>quorate auth enable</code>.
         </p>
       )}
       {!seesAll && (

@@ -83,7 +83,7 @@ function AnswerNote({ asked, answer: { areUsersOn, verdict } }: { readonly asked
     <div class={`note ${isAllowed || !areUsersOn ? "ok" : "critical"}`}>
       <p>
         <strong>{isAllowed || !areUsersOn ? "Yes." : "No."}</strong>{" "}
-        {!areUsersOn && "Users are off, so every client may. With users on, "}
+        {!areUsersOn && "Authentication is disabled, so every client may. Once it is enabled, "}
         <UserText text={user} /> may {isAllowed ? "" : "not "}
         {action} {isAll ? "all keys" : isPrefix ? "all keys with the prefix " : "the key "}
         {!isAll && <UserText bytes={key} />}.
