@@ -72,7 +72,7 @@ export interface Backend {
    * Reclaims the disk space of deleted rows without blocking reads or writes. Resolves when `size` reflects the result. Calls run one
    * after the other. If the disk is too full for it, it rejects, and the store can still be used.
    */
-  compact(options?: CompactOptions): Promise<void>;
+  defragment(options?: DefragmentOptions): Promise<void>;
 
   readonly integrity: Integrity;
 
@@ -84,7 +84,7 @@ export interface Backend {
  * `getMany` make the store fail, because they may interrupt the apply of an entry.
  */
 export interface Integrity {
-  /** Describes each damaged block that was found. `compact` removes those that are not lost. */
+  /** Describes each damaged block that was found. `defragment` removes those that are not lost. */
   readonly damage: readonly string[];
   /** Called when another damaged block is found. It must not use the store. */
   onDamage: ((description: string) => void) | undefined;
@@ -101,11 +101,11 @@ export interface LostBlock {
   /** The rows that the store needs, and the size of their values. */
   readonly keys: readonly string[];
   readonly bytes: number;
-  /** Keeps the values of `keys` in memory until `compact`. Returns false if they cannot be those that the block had. */
+  /** Keeps the values of `keys` in memory until `defragment`. Returns false if they cannot be those that the block had. */
   supply(values: readonly Uint8Array[]): boolean;
 }
 
-export interface CompactOptions {
+export interface DefragmentOptions {
   /** Files in which deleted rows have a smaller share stay as they are, unless they are damaged. Default: 0. */
   readonly minShare?: number;
   /** Resolves when all changes that are staged at its call are durable. Needed if others call `flush`. */

@@ -59,7 +59,7 @@ async function defragment(
     try {
       signal.throwIfAborted();
       await backend
-        .compact({ onProgress: (part) => progress.at("defragmenting", part * before, before) })
+        .defragment({ onProgress: (part) => progress.at("defragmenting", part * before, before) })
         .finally(() => signal.throwIfAborted());
     } finally {
       signal.removeEventListener("abort", stop);

@@ -172,7 +172,7 @@ export class Repair {
     const store = must(this.store, "a store to patch");
     const reason = await fetchLostRows(store.integrity, fetch);
     // The rewrite may meet further damage, which is then listed.
-    await store.compact({ minShare: Number.POSITIVE_INFINITY }).catch(unlessDamage);
+    await store.defragment({ minShare: Number.POSITIVE_INFINITY }).catch(unlessDamage);
     const [damage] = store.integrity.damage;
     return damage && `${reason} (${damage})`;
   }

@@ -1,5 +1,13 @@
 import { assert } from "../../raft/assert.ts";
-import type { Backend, BackendSize, BackendSnapshot, Bucket, CompactOptions, OnSlice, RowSource } from "../backend.ts";
+import type {
+  Backend,
+  BackendSize,
+  BackendSnapshot,
+  Bucket,
+  DefragmentOptions,
+  OnSlice,
+  RowSource,
+} from "../backend.ts";
 import type { ChunkReader } from "../chunk-reader.ts";
 import { slices } from "../row-slices.ts";
 import { BUCKETS, CONSISTENT_INDEX, encodeUint64, isRevisionKey, mainOf } from "../schema.ts";
@@ -67,7 +75,7 @@ export class SegmentStore implements Backend {
   #flush: Promise<void> | undefined;
   /** The last commit that was started. Each waits for the one before it, and fails if that has failed. */
   #commit: Promise<void> = Promise.resolve();
-  #compaction: Promise<unknown> = Promise.resolve();
+  #defragmentation: Promise<unknown> = Promise.resolve();
   #snapshots = 0;
   #hasFailed = false;
   #closing: Promise<void> | undefined;
@@ -281,14 +289,14 @@ export class SegmentStore implements Backend {
     return this.#files.droppedBytes;
   }
 
-  compact(options: CompactOptions = {}): Promise<void> {
-    const compaction = this.#compaction.then(() => this.#compact(options));
+  defragment(options: DefragmentOptions = {}): Promise<void> {
+    const defragmentation = this.#defragmentation.then(() => this.#defragment(options));
     // Only its caller gets the error.
-    this.#compaction = compaction.catch(() => undefined);
-    return compaction;
+    this.#defragmentation = defragmentation.catch(() => undefined);
+    return defragmentation;
   }
 
-  async #compact({ minShare = 0, flushed = () => this.flush(), onProgress }: CompactOptions): Promise<void> {
+  async #defragment({ minShare = 0, flushed = () => this.flush(), onProgress }: DefragmentOptions): Promise<void> {
     const checkOpen = (): void => {
       if (this.#closing !== undefined) throw new Error("the store was closed");
     };
@@ -369,7 +377,7 @@ export class SegmentStore implements Backend {
 
   async #close(): Promise<void> {
     this.#cache.shrink();
-    await this.#compaction;
+    await this.#defragmentation;
     await Promise.allSettled([this.#commit]);
     await this.#files.close().finally(() => this.#table.close());
   }

@@ -78,7 +78,7 @@ export class SimStores {
 
   #observe(store: Backend): void {
     const { count } = this.#deps;
-    const { delete: remove, flush, compact, load, loadFiles, snapshot, get, getMany } = store;
+    const { delete: remove, flush, defragment, load, loadFiles, snapshot, get, getMany } = store;
     let hasDropped = false;
     store.delete = (bucket, key) => {
       if (bucket === "key") {
@@ -94,14 +94,14 @@ export class SimStores {
       await this.#during(activity, () => flush.call(store));
       if (isReplacing) this.#end("replacement");
     };
-    store.compact = (options) => {
+    store.defragment = (options) => {
       const onProgress = (part: number): void => {
         count("rewrites");
         if (!this.#running.includes("replacement")) this.#begin("replacement");
         if (store.size().total > store.size().inUse) count("rewrites of segments that are still read");
         options?.onProgress?.(part);
       };
-      const work = (): Promise<void> => compact.call(store, { ...options, onProgress });
+      const work = (): Promise<void> => defragment.call(store, { ...options, onProgress });
       return store.droppedBytes === 0 ? work() : this.#during("rewrite", work);
     };
     store.load = (source, onSlice) => this.#during("load", () => load.call(store, source, onSlice));

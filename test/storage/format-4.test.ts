@@ -19,7 +19,8 @@ import { contentOf, filesIn, noise, readAndClose, temporaryPaths } from "./store
 
 vi.mock("node:fs/promises", { spy: true });
 
-type Open = (path: string) => Promise<Backend & { measure(): Promise<BackendSize> }>;
+/** In these releases, `defragment` is called `compact`. */
+type Open = (path: string) => Promise<Backend & { compact(): Promise<void>; measure(): Promise<BackendSize> }>;
 const newPath = temporaryPaths();
 const released = {} as Record<"e6f0186" | "c73ed26", Open>;
 let isSplit: (path: string) => Promise<boolean>;

@@ -18,12 +18,12 @@ function openOn(disk: MemoryDisk, onFailure?: (error: BackendError) => void): Pr
   return openMemoryStore({ disk, directory: "/state", ...TINY, onFailure, now: () => 0 });
 }
 
-/** Changes, flushes, compactions and reads of snapshots overlap. Returns their errors, after the first round that has any. */
+/** Changes, flushes, defragmentations and reads of snapshots overlap. Returns their errors, after the first round that has any. */
 async function scenario(work: Workload, rounds: number): Promise<unknown[]> {
   const errors: unknown[] = [];
   const start = (task: Promise<unknown>) => task.catch((error: unknown) => errors.push(error));
   for (let round = 0; round < rounds && errors.length === 0; round++) {
-    const tasks = [start(work.compact()), start(contentOf(work.store))];
+    const tasks = [start(work.defragment()), start(contentOf(work.store))];
     for (let step = 1; step <= 18; step++) {
       work.change();
       if (step % 6 === 0) await start(work.flush());
@@ -139,7 +139,7 @@ test("a rewrite does not commit deletes that are only staged", async () => {
   const disk = new MemoryDisk();
   const store = await filled(disk, createRandom(1));
   const content = await contentOf(store);
-  await store.compact({ flushed: async () => store.delete("key", revisionKey(1, 0)) });
+  await store.defragment({ flushed: async () => store.delete("key", revisionKey(1, 0)) });
   agree(await readAndClose(openOn(disk.crash(() => 0))), content);
   await store.flush();
   agree(await readAndClose(openOn(disk.crash(() => 0))), content.slice(1));
@@ -159,12 +159,12 @@ test.each([
         throw Object.assign(new Error(message), fields);
       }
     };
-    const isFull = await store.compact().then(() => false, isDiskFull);
+    const isFull = await store.defragment().then(() => false, isDiskFull);
     isReached = left <= 0;
     expect(isFull).toBe(isReached);
     expect(segmentsOn(disk).reduce((sum, path) => sum + disk.peek(path).length, 0)).toBeLessThan(store.inUseBytes);
     left = -1;
-    await store.compact();
+    await store.defragment();
     expect([store.droppedBytes, failures]).toEqual([0, []]);
     await expectOneOf([Promise.resolve(content)], disk, `operation ${at}`);
   }
@@ -176,10 +176,10 @@ test("a rewrite does not begin if it would take the last free space", async () =
   let free = 16 << 20;
   const store = await openMemoryStore({ disk, directory: "/state", ...TINY, freeBytes: async () => free });
   const [files, content] = [segmentsOn(disk), await contentOf(store)];
-  expect(await store.compact().then(() => false, isDiskFull)).toBe(true);
+  expect(await store.defragment().then(() => false, isDiskFull)).toBe(true);
   expect(files).toEqual(expect.arrayContaining(segmentsOn(disk)));
   free = 17 << 20;
-  await store.compact();
+  await store.defragment();
   agree([store.droppedBytes, await contentOf(store)], [0, content], "after the rewrite");
 });
 
@@ -192,10 +192,10 @@ test.each(["before", "during"])("a rewrite leaves room for the log if a snapshot
   disk.before = ({ kind, path }) => {
     if (kind === "create" && path.endsWith(".seg")) snapshot ??= store.snapshot();
   };
-  expect(await store.compact().then(() => false, isDiskFull)).toBe(true);
+  expect(await store.defragment().then(() => false, isDiskFull)).toBe(true);
   expect(files).toEqual(expect.arrayContaining(segmentsOn(disk)));
   await snapshot?.close();
-  await store.compact();
+  await store.defragment();
   agree([store.droppedBytes, await contentOf(store)], [0, content], "after the snapshot");
 });
 

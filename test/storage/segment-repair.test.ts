@@ -37,7 +37,7 @@ async function repair(store: Backend, ...donors: Backend[]): Promise<void> {
       }),
     ),
   );
-  await store.compact(ONLY_DAMAGED);
+  await store.defragment(ONLY_DAMAGED);
 }
 
 async function scrub({ integrity }: Backend): Promise<number> {
@@ -60,7 +60,7 @@ test.each(HARMS)("%s in deleted rows costs nothing, and a rewrite removes it", a
     const store = await openOn(copy);
     expect(store.integrity.damage).not.toEqual([]);
     agree(await contentOf(store), content);
-    await store.compact(ONLY_DAMAGED);
+    await store.defragment(ONLY_DAMAGED);
     expect(copy.paths().filter((path) => path.includes("000001"))).toEqual([]);
     agree(await readAndClose(openOn(copy)), content);
   }
@@ -72,7 +72,7 @@ test.each<(typeof HARMS)[number]>([
   ["a missing file", (disk) => disk.remove(FIRST)],
 ])("%s in live rows is refused, and repaired from a store with other blocks", async (_, harm) => {
   const [{ disk, content }, donor] = [await filled(), await filled({ blockBytes: 330 })];
-  await donor.store.compact();
+  await donor.store.defragment();
   for (let at = 2_100; at < 4_000; at += effort(131, 13)) {
     const copy = disk.crash(() => 0);
     await harm(copy, at);
@@ -105,7 +105,7 @@ test("a block is put together from two damaged stores, and not from one with oth
 
 test.each<[string, (store: Backend) => Promise<unknown>]>([
   ["a snapshot", contentOf],
-  ["a rewrite", (store) => store.compact()],
+  ["a rewrite", (store) => store.defragment()],
 ])("%s that meets damage fails, reports it, and leaves a store that works", async (_, read) => {
   const events: unknown[] = [];
   const { disk, store } = await filled({ onFailure: (error) => events.push(error) });
@@ -124,7 +124,7 @@ test("the scrub finds damage that the page cache hides, and repairs it from ther
   disk.openUncached = (path) => platter.open(path);
   await scrub(store);
   expect([store.integrity.damage.length, store.integrity.lost()]).toEqual([1, []]);
-  await store.compact(ONLY_DAMAGED);
+  await store.defragment(ONLY_DAMAGED);
   expect(disk.paths()).not.toContain(FIRST);
   agree(await readAndClose(openOn(disk)), content);
 });

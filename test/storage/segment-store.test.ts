@@ -32,7 +32,7 @@ function settingsOf(random: Random): Partial<StoreOptions> {
   };
 }
 
-/** Changes and reads a store while it flushes and compacts. Returns when no work is left. */
+/** Changes and reads a store while it flushes and defragments. Returns when no work is left. */
 async function runBesideModel(work: Workload, random: Random, steps: number): Promise<void> {
   const { store, model } = work;
   const running: Promise<unknown>[] = [];
@@ -54,7 +54,7 @@ async function runBesideModel(work: Workload, random: Random, steps: number): Pr
     else if (drawn < 66) agree(asked.map((key) => store.get(bucket, key)).map(textOf), expected);
     else if (drawn < 72) running.push(store.getMany(bucket, asked).then((found) => agree(found.map(textOf), expected)));
     else if (drawn < 76) running.push(work.flush());
-    else if (drawn < 78) running.push(work.compact(random.pick([0, 0.3, 0.9])));
+    else if (drawn < 78) running.push(work.defragment(random.pick([0, 0.3, 0.9])));
     else if (drawn < 80) snapshots.push([store.snapshot(), model.snapshot()]);
     else if (drawn < 81) running.push(...snapshots.splice(random.below(snapshots.length), 1).map(compare));
     else for (let turns = random.below(20); turns > 0; turns--) await setImmediate();
@@ -71,11 +71,11 @@ describe("a store agrees with its model", () => {
     const work = new Workload(await openOn(disk, settingsOf(random)), random);
     for (let life = 0; life < 3; life++) {
       await runBesideModel(work, random, 400);
-      const isCompacted = random.chance(0.5);
-      await (isCompacted ? work.compact() : undefined);
+      const isDefragmented = random.chance(0.5);
+      await (isDefragmented ? work.defragment() : undefined);
       await work.flush();
       const { inUseBytes, droppedBytes } = work.store;
-      if (isCompacted) expect(droppedBytes).toBe(0);
+      if (isDefragmented) expect(droppedBytes).toBe(0);
       expect(work.store.size()).toEqual({ total: inUseBytes, inUse: inUseBytes });
       expect(segmentsOn(disk)).toEqual([...open].sort());
       const fileBytes = segmentsOn(disk).reduce((sum, path) => sum + disk.peek(path).length, 0);
@@ -90,7 +90,7 @@ describe("a store agrees with its model", () => {
       agree(await contentOf(work.store), await contentOf(work.model));
     }
     work.delete(work.keys);
-    await work.compact();
+    await work.defragment();
     expect(segmentsOn(disk)).toEqual([]);
   });
 
@@ -117,20 +117,20 @@ describe("a store agrees with its model", () => {
   });
 });
 
-test.each([0, 0.3])("few segments remain of many compactions with the least share %d", async (minShare) => {
+test.each([0, 0.3])("few segments remain of many defragmentations with the least share %d", async (minShare) => {
   const [disk, random] = [new MemoryDisk(), createRandom(1)];
   const store = await openOn(disk, { segmentBytes: 2_000 });
   for (let round = 0, main = 1; round < 300; round++) {
     for (let n = 0; n < 10; n++) store.put("key", revisionKey(++main, 0), noise(random, 100));
     for (let n = 1; n < 10; n++) store.delete("key", revisionKey(main - n, 0));
     await store.flush();
-    await store.compact({ minShare });
+    await store.defragment({ minShare });
     expect(segmentsOn(disk).length).toBeLessThan(35);
     expect(store.droppedBytes).toBeLessThanOrEqual(minShare * store.inUseBytes);
   }
 });
 
-test("N-3: compact reclaims space while flushes follow each other, and a snapshot only keeps its files", async () => {
+test("N-3: defragment reclaims space while flushes follow each other, and a snapshot only keeps its files", async () => {
   const random = createRandom(1);
   const store = await openOn(slowDisk(random).disk, { blockBytes: 4_096, segmentBytes: 20_000 });
   for (let main = 1; main <= 100; main++) store.put("key", revisionKey(main, 0), noise(random, 1_000));
@@ -139,13 +139,13 @@ test("N-3: compact reclaims space while flushes follow each other, and a snapsho
   await store.flush();
   expect(store.droppedBytes / 90_000).toBeCloseTo(1, 1);
   const parts: number[] = [];
-  const compaction = store.compact({ flushed: async () => undefined, onProgress: (part) => parts.push(part) });
+  const defragmentation = store.defragment({ flushed: async () => undefined, onProgress: (part) => parts.push(part) });
   for (let index = 0; parts.at(-1) !== 1; index++) {
     expect(index).toBeLessThan(1_000);
     store.putAppliedIndex(index);
     await store.flush();
   }
-  await compaction;
+  await defragmentation;
   expect(store.size().inUse).toBeLessThan(11_000);
   expect(store.size().total).toBeGreaterThan(110_000);
   expect(await linesOf(snapshot)).toHaveLength(100);
@@ -164,7 +164,7 @@ test("a rewrite keeps the files that a slow getMany reads", async () => {
   const values = store.getMany("key", keys);
   disk.before = () => undefined;
   for (const key of keys) store.delete("key", key);
-  reading = store.compact();
+  reading = store.defragment();
   await reading;
   expect(segmentsOn(disk)).toHaveLength(1);
   expect((await values).map(String)).toEqual(["value", "value"]);

@@ -78,8 +78,8 @@ export class Workload {
     return this.#flush;
   }
 
-  compact(minShare = 0): Promise<void> {
-    return this.store.compact({ minShare, flushed: () => this.flush() });
+  defragment(minShare = 0): Promise<void> {
+    return this.store.defragment({ minShare, flushed: () => this.flush() });
   }
 }
 

@@ -44,7 +44,7 @@ test.each([1, 2, 3, 4, 5, 6])(
     const run = async (steps: number): Promise<void> => {
       for (let step = 0; step < steps; step++) {
         work.change();
-        if (random.chance(0.1)) running.push(random.chance(0.8) ? work.flush() : work.compact(0.3));
+        if (random.chance(0.1)) running.push(random.chance(0.8) ? work.flush() : work.defragment(0.3));
         for (let turns = random.below(6); turns > 0; turns--) await setImmediate();
       }
     };

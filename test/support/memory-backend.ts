@@ -146,7 +146,7 @@ export class MemoryBackend implements Backend {
     return { total: this.inUseBytes, inUse: this.inUseBytes };
   }
 
-  async compact(): Promise<void> {
+  async defragment(): Promise<void> {
     this.#checkOpen();
   }
 

@@ -139,7 +139,7 @@ export class Scrubber implements Part {
     const { integrity } = replica.backend;
     const reason = await fetchLostRows(integrity, this.#deps.fetchRows);
     if (!this.#timers.isStopped && integrity.damage.length > 0) {
-      await replica.backend.compact({ minShare: Number.POSITIVE_INFINITY, flushed: () => replica.flushed() });
+      await replica.backend.defragment({ minShare: Number.POSITIVE_INFINITY, flushed: () => replica.flushed() });
     }
     if (this.#logDamage === undefined) return reason;
     if (!this.#timers.isStopped && this.#isDispensable()) this.#deps.onDamagedLog?.(this.#logDamage);

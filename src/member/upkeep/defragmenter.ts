@@ -15,8 +15,8 @@ export interface DefragmenterDeps {
   readonly isNospace: () => boolean;
   /** Resolves when the accepted compactions have removed their revisions. */
   readonly removed: () => Promise<void>;
-  /** Backend.compact. */
-  readonly compact: (minShare: number) => Promise<void>;
+  /** Backend.defragment. */
+  readonly defragment: (minShare: number) => Promise<void>;
 }
 
 /** Less is only reclaimed near the quota. */
@@ -61,7 +61,7 @@ export class Defragmenter {
     log.info({ "current-db-size-bytes": before }, "starting defragment");
     await this.#removedSoon();
     try {
-      await this.#deps.compact(0);
+      await this.#deps.defragment(0);
     } catch (error) {
       if (this.#stopped) throw errors.stopped;
       if (!isDiskFull(error)) throw error;
@@ -154,7 +154,7 @@ export class Defragmenter {
     const before = this.#deps.size().inUse;
     this.#reclaimedAt = startedAt;
     try {
-      await this.#deps.compact(minShare);
+      await this.#deps.defragment(minShare);
     } catch (error) {
       if (!this.#isResting) void this.#rest();
       // The disk is full, or it has failed. The store reports the latter to the member.

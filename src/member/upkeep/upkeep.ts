@@ -215,11 +215,11 @@ function createDefragmenter(replica: Replica, removed: () => Promise<void>): Def
     droppedBytes: () => backend.droppedBytes,
     isNospace: () => machine.alarms.isActive(AlarmType.NOSPACE),
     removed,
-    compact: async (minShare) => {
+    defragment: async (minShare) => {
       const startedAt = env.now();
       observer.runningDefragmentations++;
       try {
-        await backend.compact({ minShare, flushed: () => replica.flushed() });
+        await backend.defragment({ minShare, flushed: () => replica.flushed() });
         observer.defragmentations.observe((env.now() - startedAt) / 1_000);
       } finally {
         observer.runningDefragmentations--;

@@ -11,7 +11,7 @@ let inUse: number;
 let dropped: number;
 let isNospace: boolean;
 let hasSnapshots: boolean;
-/** A number is a compaction of the store with this `minShare`. */
+/** A number is a defragmentation with this `minShare`. */
 let steps: (string | number)[];
 let warnings: string[];
 let finish: (() => void)[];
@@ -28,7 +28,7 @@ function open(quotaBytes: number | undefined): Defragmenter {
     hasSnapshots: () => hasSnapshots,
     isNospace: () => isNospace,
     removed: () => removed(),
-    compact: async (minShare) => {
+    defragment: async (minShare) => {
       steps.push(minShare);
       if (fail !== undefined) throw fail;
       dropped = 0;
@@ -172,7 +172,7 @@ test("a client does not wait long for the end of a large compaction", async () =
 
 test("`reclaim` rewrites the store for a single row, and not without one", async () => {
   const defragmenter = open(100 * MIB);
-  const compactions = async (): Promise<number> => {
+  const defragmentations = async (): Promise<number> => {
     const reclaimed = Promise.all([defragmenter.reclaim(), defragmenter.reclaim()]);
     await env.settle();
     const running = finish.splice(0);
@@ -180,9 +180,9 @@ test("`reclaim` rewrites the store for a single row, and not without one", async
     await reclaimed;
     return running.length;
   };
-  expect(await compactions()).toBe(0);
+  expect(await defragmentations()).toBe(0);
   dropped = 1;
-  expect([await compactions(), await compactions()]).toEqual([1, 0]);
+  expect([await defragmentations(), await defragmentations()]).toEqual([1, 0]);
 });
 
 test("a client learns that the disk is too full for a defragmentation, and how much space it needs", async () => {

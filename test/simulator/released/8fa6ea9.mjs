@@ -24,8 +24,18 @@ export const program = {
       ports.ready();
       return ports;
     };
-    return openLife(config, { ...host, ...networkOf(host), observer: new Observer(), serveClients }, events);
+    const openBackend = async (...args) => withFormerMethods(await host.openBackend(...args));
+    return openLife(
+      config,
+      { ...host, openBackend, ...networkOf(host), observer: new Observer(), serveClients },
+      events,
+    );
   },
 
   clientServices,
 };
+
+/** It runs on the current store, and calls `defragment` by its former name. */
+function withFormerMethods(backend) {
+  return Object.assign(backend, { compact: backend.defragment });
+}

@@ -72,5 +72,10 @@ export const program = {
 
 /** It runs on the current store, because its own needs a real disk. Without deleted rows, it never defragments. */
 function withFormerMethods(backend) {
-  return Object.assign(backend, { deletedRows: 0, measure: async () => backend.size(), verify: async () => undefined });
+  return Object.assign(backend, {
+    deletedRows: 0,
+    compact: backend.defragment,
+    measure: async () => backend.size(),
+    verify: async () => undefined,
+  });
 }
