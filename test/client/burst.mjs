@@ -4,7 +4,7 @@ import { monitorEventLoopDelay } from "node:perf_hooks";
 
 const [module, endpoint] = process.argv.slice(2);
 const { connect } = await import(module);
-const db = connect(endpoint);
+const db = connect({ endpoints: [endpoint], timeoutMs: 60_000 });
 const lease = await db.lease({ ttlSeconds: 5 });
 const { signal } = new AbortController();
 

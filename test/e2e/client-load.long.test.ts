@@ -6,14 +6,15 @@ import { connect, type RequestError } from "../../src/client/exports.ts";
 import { root } from "../support/cluster.ts";
 import { startForTest } from "../support/fixtures.ts";
 
-test("100,000 puts without await succeed in little memory, and keep a lease alive", async () => {
+test("100,000 puts without await succeed in a heap of 256 MiB, and keep a lease alive", async () => {
   const cluster = await startForTest(1);
   const program = [join(root, "test/client/burst.mjs"), "quorate/client", ...cluster.endpoints];
-  const { stdout } = await promisify(execFile)(process.execPath, program, { timeout: 280_000 });
+  const { stdout } = await promisify(execFile)(process.execPath, ["--max-old-space-size=256", ...program], {
+    timeout: 280_000,
+  });
   console.log(stdout);
   const cost = JSON.parse(stdout);
   expect(cost).toMatchObject({ stored: 100_000, isLeaseLost: false });
-  expect(cost.megabytes).toBeLessThan(300);
 }, 300_000);
 
 test("members that restart one after the other fail no request that they have not accepted, and no put is applied twice", async () => {
