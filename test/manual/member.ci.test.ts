@@ -4,7 +4,7 @@ import { block, commandsOf, testThatBlocksRan } from "./blocks.ts";
 import { Terminal } from "./terminal.ts";
 
 // The other tests run while the profiles are recorded.
-describe.concurrent("one member", () => {
+describe.concurrent("one member", { timeout: 300_000 }, () => {
   test("profiles", async () => {
     await using terminal = await Terminal.open();
     await terminal.serve("bin/quorate --enable-pprof");

@@ -38,7 +38,7 @@ test("every test file belongs to one tier", () => {
   expect(steps.map(({ name }) => name).sort()).toEqual(Object.keys(SUITES).sort());
   const named = steps.flatMap(({ command }) => command.filter((word) => word.startsWith("test/")));
   // Their scripts run the whole folder.
-  const others = projectFiles(/^test\/(docker|release)\/.*\.test\.ts$/);
+  const others = projectFiles(/^test\/(docker(?!.*\.long\.)|release)\/.*\.test\.ts$/);
   expect([...named, ...others].sort()).toEqual(projectFiles(/^(?!examples\/).*\.test\.\w+$/));
 });
 
