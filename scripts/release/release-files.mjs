@@ -33,7 +33,7 @@ export function putManual(folder) {
     const files = readdirSync(join(root, top), { recursive: true }).filter((file) => /\.\w+$/.test(file));
     for (const file of files) put(join(folder, top, file), readFileSync(join(root, top, file)));
   }
-  put(join(folder, "README.md"), source("README.md"));
+  for (const file of ["README.md", "CHANGELOG.md", "SECURITY.md"]) put(join(folder, file), source(file));
 }
 
 /** Returns the output of a command. The error of a failed command contains its stderr. */

@@ -24,9 +24,11 @@ test("the archive has one folder, whose files belong to root and can be read by 
   const inFolder = /^(-rw-r--r--|drwxr-xr-x) root\/root [^/]+\/(native|docs|monitoring)\/./;
   expect(entries.filter((entry) => !inFolder.test(entry))).toEqual([
     `drwxr-xr-x root/root ${name}/`,
+    `-rw-r--r-- root/root ${name}/CHANGELOG.md`,
     `-rw-r--r-- root/root ${name}/LICENSE`,
     `-rw-r--r-- root/root ${name}/LICENSES.txt`,
     `-rw-r--r-- root/root ${name}/README.md`,
+    `-rw-r--r-- root/root ${name}/SECURITY.md`,
     `drwxr-xr-x root/root ${name}/docs/`,
     `lrwxrwxrwx root/root ${name}/etcd -> quorate`,
     `lrwxrwxrwx root/root ${name}/etcdctl -> quorate`,
