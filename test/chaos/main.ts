@@ -1,13 +1,14 @@
 /** `npm run chaos`, see docs/chaos.md. Exits with 1 if a round fails, and with 2 for a wrong command line. */
 
 import { spawn, spawnSync } from "node:child_process";
+import { randomInt } from "node:crypto";
 import { once } from "node:events";
 import { existsSync, mkdirSync, mkdtempSync, rmSync } from "node:fs";
 import { join } from "node:path";
 import { Counter, sum } from "../simulator/collections.ts";
 import { exitCodeOf, runProgram, UsageError } from "../support/harness.ts";
 import { answeredIn, checkRound, type Verdict } from "./check.ts";
-import { appendLine, eventsOf, now, readLines, recordEvent } from "./events.ts";
+import { eventsOf, now, recordEvent } from "./events.ts";
 import type { Feature } from "./faults/fault.ts";
 import { FAULTS } from "./faults/table.ts";
 import { historyOf } from "./history.ts";
@@ -18,7 +19,6 @@ import { planOf, type Settings } from "./plan.ts";
 import { checkWithPorcupine } from "./porcupine.ts";
 import { buildTestProgram, NO_OPTIMIZER, programAt, releasedProgram, root } from "./programs.ts";
 import { writeChaosReport } from "./report.ts";
-import { type Result, totalsText } from "./totals.ts";
 
 /** A round that takes this much longer than its faults hangs. */
 const OVERTIME_MS = 360_000;
@@ -99,7 +99,7 @@ async function verdictsOf(
   return [...checkRound(directory, entries), ...(independent ? [independent] : [])];
 }
 
-async function judge(directory: string, options: Options): Promise<Pick<Result, "faults" | "operations" | "failures">> {
+async function judge(directory: string, options: Options) {
   const events = eventsOf(directory);
   const counter = new Counter();
   for (const event of events) if (event.kind === "fault") counter.add(event.name);
@@ -128,25 +128,15 @@ async function checkAgain(directory: string, options: Options): Promise<boolean>
   return verdicts.every(({ isSatisfied }) => isSatisfied);
 }
 
-function commitOf({ program }: Options): string {
-  const words = ["describe", "--always", "--dirty", "--exclude=*", "--abbrev=7"];
-  return program ?? (spawnSync("git", words, { cwd: root, encoding: "utf8" }).stdout?.trim() || "unknown");
-}
-
 async function runRounds(options: Options, interrupted: AbortSignal): Promise<boolean> {
   const setup = await setUp(options);
   const runs = options.directory ?? join(root, "chaos-runs");
   mkdirSync(runs, { recursive: true });
-  const file = join(runs, options.plant ? `totals-${options.plant}.jsonl` : "totals.jsonl");
-  const earlier = readLines<Result>(file);
-  const counted = options.resume ? earlier : [];
-  const commit = commitOf(options);
   const network = setup.features.includes("namespaces") ? "namespaces" : "loopback";
-  let hasPassed = counted.every(({ failures }) => failures.length === 0);
-  let seed = options.seed ?? earlier.reduce((highest, result) => Math.max(highest, result.seed), 0) + 1;
+  const failedSeeds: number[] = [];
+  let seed = options.seed ?? randomInt(1_000_000);
   console.log(`${options.rounds} × ${setup.seconds} s on ${network}, with ${setup.faults.length} kinds of faults`);
-  for (let round = counted.length + 1; round <= options.rounds && !interrupted.aborted; round++, seed++) {
-    while (counted.some((result) => result.seed === seed)) seed++;
+  for (let round = 1; round <= options.rounds && !interrupted.aborted; round++, seed++) {
     const startedAt = now();
     const directory = mkdtempSync(join(runs, `seed-${seed}-`));
     const settings = { ...setup, directory, seed };
@@ -157,21 +147,21 @@ async function runRounds(options: Options, interrupted: AbortSignal): Promise<bo
     }
     const { members } = planOf(settings);
     const { faults, operations, failures } = await judge(directory, options);
-    const { seconds } = setup;
-    appendLine(file, { seed, commit, seconds, members, network, faults, operations, failures } satisfies Result);
     console.log(
       `round ${round}/${options.rounds}, seed ${seed}: ${failures.length > 0 ? "FAILED" : "ok"}; ${members} members, ` +
         `${sum(Object.values(faults))} faults, ${operations} operations, ${Math.round((now() - startedAt) / 1_000)} s`,
     );
+    const kinds = Object.entries(faults).map(([kind, count]) => `${kind} ${count}`);
+    console.log(`  faults: ${kinds.join(", ")}`);
     for (const failure of failures) console.log(`  ${failure}`);
-    hasPassed &&= failures.length === 0;
+    if (failures.length > 0) failedSeeds.push(seed);
     if (failures.length === 0 && !options.keep) rmSync(directory, { recursive: true });
     else console.log(`  ${existsSync(join(directory, "round.json")) ? join(directory, "report.html") : directory}`);
     // A round with too little to check has not found the mistake.
     if (options.plant && failures.some((failure) => !failure.includes("too little to check"))) break;
   }
-  console.log(`\nTotals in ${file}\n${totalsText(readLines<Result>(file))}`);
-  return hasPassed;
+  if (failedSeeds.length > 0) console.log(`Failed seeds: ${failedSeeds.join(", ")}`);
+  return failedSeeds.length === 0;
 }
 
 await runProgram(USAGE, async (interrupted) => {

@@ -10,14 +10,13 @@ export const USAGE = `npm run chaos -- [FLAGS]    runs real members under faults
 
   --rounds N         default: 1
   --seconds N        the time of faults in each round; default: 60
-  --seed N           the seed of the first round; default: the next after those in the totals
+  --seed N           the seed of the first round; default: a random one
   --members 3|5      default: the seed decides
   --faults LIST      only these kinds, separated by commas; partition-* is all that begin so
   --loopback         no network namespaces, and so no faults of the network
   --program FILE     another build of Quorate; no faults that need the test build
   --plant NAME       plants a mistake of test/chaos/mistakes.ts, and stops at the first round that fails
-  --directory DIR    for the rounds and the totals; default: chaos-runs
-  --resume           the rounds in the totals count towards --rounds
+  --directory DIR    for the rounds; default: chaos-runs
   --keep             also keeps the directories of rounds that pass
   --porcupine        also asks an independent checker, which needs Go
   --check DIR        only checks a kept round again, and writes its report
@@ -31,7 +30,7 @@ export function optionsOf(words: readonly string[], base: string) {
   const [text, flag] = [{ type: "string" }, { type: "boolean" }] as const;
   const texts = { rounds: text, seconds: text, seed: text, members: text, faults: text, plant: text };
   const paths = { program: text, directory: text, check: text };
-  const options = { ...texts, ...paths, loopback: flag, resume: flag, keep: flag, porcupine: flag };
+  const options = { ...texts, ...paths, loopback: flag, keep: flag, porcupine: flag };
   const { values } = parseArgs({ args: [...words], options });
   const members = whole("members", values.members, 3);
   if (members !== undefined && members !== 3 && members !== 5) throw new UsageError("--members must be 3 or 5");

@@ -4,18 +4,17 @@ import { once } from "node:events";
 import { mkdtempSync, readdirSync, readFileSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
+import { text } from "node:stream/consumers";
 import { afterAll, expect, test } from "vitest";
 import { until } from "../support/until.ts";
-import { readLines } from "./events.ts";
 import { root } from "./programs.ts";
-import type { Result } from "./totals.ts";
 
 const scratch = mkdtempSync(join(tmpdir(), "quorate-chaos-"));
 afterAll(() => rmSync(scratch, { recursive: true }));
 
 function chaos(directory: string, ...flags: string[]) {
-  const words = ["scripts/test/chaos.mjs", `--directory=${directory}`, "--members=3", ...flags];
-  return spawn(process.execPath, words, { cwd: root, stdio: ["ignore", "inherit", "inherit"] });
+  const words = ["scripts/test/chaos.mjs", `--directory=${directory}`, "--members=3", "--seed=1", ...flags];
+  return spawn(process.execPath, words, { cwd: root, stdio: ["ignore", "pipe", "inherit"] });
 }
 
 /** The command lines of the processes that name this directory. */
@@ -33,17 +32,15 @@ function processesOf(directory: string): string[] {
     .filter((command) => command.includes(directory));
 }
 
-test("a round adds its result to the totals, from which a run resumes", async () => {
-  const directory = join(scratch, "totals");
-  const flags = ["--loopback", "--seconds=8", "--faults=defragmentation", "--resume"];
-  const [code] = await once(chaos(directory, ...flags), "exit");
-  expect(await once(chaos(directory, ...flags), "exit")).toEqual([code, null]);
-  const results = readLines<Result>(join(directory, "totals.jsonl"));
-  expect(results).toMatchObject([{ seed: 1, network: "loopback", faults: { defragmentation: expect.any(Number) } }]);
+test("a round prints its result, and keeps its directory only if it fails", async () => {
+  const directory = join(scratch, "round");
+  const child = chaos(directory, "--loopback", "--seconds=8", "--faults=defragmentation");
+  const [output, [code]] = await Promise.all([text(child.stdout), once(child, "exit")]);
+  expect(output).toMatch(/^round 1\/1, seed 1: .*\n {2}faults: defragmentation \d+$/m);
   // On a busy machine, so short a round can have too few operations. It then fails, and its directory stays.
-  const failures = results.flatMap((result) => result.failures);
-  expect(failures.filter((text) => !/^[^:]+: too little to check/.test(text))).toEqual([]);
-  expect([code, readdirSync(directory).length]).toEqual(failures.length === 0 ? [0, 1] : [1, 2]);
+  const failures = output.match(/^ {2}(?!faults: |.*report\.html$).*/gm) ?? [];
+  expect(failures.filter((line) => !/^[^:]+: too little to check/.test(line))).toEqual([]);
+  expect([code, readdirSync(directory).length]).toEqual(failures.length === 0 ? [0, 0] : [1, 1]);
 });
 
 test.runIf(process.platform === "linux").each([
