@@ -11,7 +11,7 @@ import { ensure, root, run } from "./ensure.mjs";
 
 ensure();
 // It needs esbuild, which a fresh clone has only now.
-const { joinAsCommonJs } = await import("./build/join.mjs");
+const { bundleAsCommonJs } = await import("./build/bundler.mjs");
 
 const modules = { client: library.client, "message-pack": library["message-pack"] };
 const folder = join(root, "dist", "quorate-client");
@@ -38,7 +38,7 @@ const description = {
 };
 
 rmSync(folder, { recursive: true, force: true });
-await joinAsCommonJs(join(folder, "library"), modules, ["@grpc/grpc-js"]);
+await bundleAsCommonJs(join(folder, "library"), modules, ["@grpc/grpc-js"]);
 for (const [path, text] of typesOf(join(root, "dist", "types"), Object.values(modules))) {
   mkdirSync(dirname(join(folder, "types", path)), { recursive: true });
   writeFileSync(join(folder, "types", path), text);

@@ -1,26 +1,26 @@
 /**
- * Joins the modules in dist/ to a few files, because Node needs twice as long to load the four hundred modules one by one.
+ * Bundles the modules in dist/ into a few files, because Node needs twice as long to load the four hundred modules one by one.
  * dist/program/ has the program that bin/quorate and the single executable run, and dist/library/ what other programs import.
  */
 import { renameSync, rmSync } from "node:fs";
 import { join } from "node:path";
 import { fileURLToPath } from "node:url";
+import { bundleAsCommonJs, markAsCommonJs } from "./bundler.mjs";
 import { writeCodeCache } from "./code-cache.mjs";
-import { joinAsCommonJs, markAsCommonJs } from "./join.mjs";
 import { INLINED, library } from "./modules.mjs";
-import { joinProgram, joinThreads } from "./program.mjs";
+import { bundleProgram, bundleThreads } from "./program.mjs";
 import { keepTypes } from "./types.mjs";
 
 const dist = fileURLToPath(new URL("../../dist", import.meta.url));
 
-const threads = await joinThreads(join(dist, "threads"));
+const threads = await bundleThreads(join(dist, "threads"));
 // A member may start during a build, and a build may fail.
 const [program, next] = [join(dist, "program"), join(dist, "next-program")];
-await joinProgram(next, threads);
+await bundleProgram(next, threads);
 await writeCodeCache(next);
 rmSync(program, { recursive: true, force: true });
 renameSync(next, program);
 rmSync(join(dist, "library"), { recursive: true, force: true });
-await joinAsCommonJs(join(dist, "library"), library, INLINED, threads);
+await bundleAsCommonJs(join(dist, "library"), library, INLINED, threads);
 keepTypes(join(dist, "types"), Object.values(library));
 markAsCommonJs(join(dist, "types"));

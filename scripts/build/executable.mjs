@@ -22,8 +22,8 @@ import { basename, join, resolve } from "node:path";
 import { fileURLToPath } from "node:url";
 import { require as loadTypeScript } from "tsx/cjs/api";
 import { root } from "../ensure.mjs";
+import { licensesOf, packagesOf } from "./bundler.mjs";
 import { writeCodeCache } from "./code-cache.mjs";
-import { licensesOf, packagesOf } from "./join.mjs";
 import { NATIVE } from "./modules.mjs";
 
 const load = createRequire(import.meta.url);

@@ -7,7 +7,7 @@ import { basename, join, relative, sep } from "node:path";
 import { fileURLToPath } from "node:url";
 import { gzipSync } from "node:zlib";
 import { build } from "esbuild";
-import { licensesOf, markAsCommonJs, packages, packagesOf, shared } from "./join.mjs";
+import { licensesOf, markAsCommonJs, packages, packagesOf, shared } from "./bundler.mjs";
 import { threads } from "./modules.mjs";
 
 const root = fileURLToPath(new URL("../..", import.meta.url));
@@ -21,12 +21,12 @@ const asFunction = {
 };
 
 /** Returns the inputs, and the `define` that puts the programs of the threads into a bundle. Tests use those in `folder`. */
-export async function joinThreads(folder) {
+export async function bundleThreads(folder) {
   mkdirSync(folder, { recursive: true });
   const sources = {};
   const inputs = [];
   for (const [name, module] of Object.entries(threads)) {
-    const thread = await joined(module, { minifyWhitespace: true });
+    const thread = await bundleOf(module, { minifyWhitespace: true });
     writeFileSync(join(folder, `${name}.js`), thread.text);
     sources[name] = thread.text;
     inputs.push(...thread.inputs);
@@ -34,10 +34,10 @@ export async function joinThreads(folder) {
   return { inputs, define: { BUNDLED_THREADS: JSON.stringify(sources) } };
 }
 
-export async function joinProgram(folder, { inputs, define }) {
-  const serve = await joined("src/serve", asFunction, { ...define, BUNDLED_MODULES: "MODULES_OF_THIS_BUNDLE" });
+export async function bundleProgram(folder, { inputs, define }) {
+  const serve = await bundleOf("src/serve", asFunction, { ...define, BUNDLED_MODULES: "MODULES_OF_THIS_BUNDLE" });
   const local = new Set();
-  const main = await joined("src/main", {
+  const main = await bundleOf("src/main", {
     ...asFunction,
     external: ["./serve.js", "./local.js"],
     plugins: [leaveOut(local)],
@@ -46,12 +46,12 @@ export async function joinProgram(folder, { inputs, define }) {
   const stdin = { contents: `module.exports = { ${loaders} };`, resolveDir: root };
   const node = [process.version, process.platform, process.arch, statSync(process.execPath).size].join();
   const files = {
-    "quorate.js": await joined("src/start", {}, { BUILT_WITH: JSON.stringify(node) }),
+    "quorate.js": await bundleOf("src/start", {}, { BUILT_WITH: JSON.stringify(node) }),
     "main.js": main,
-    "local.js": await joined(undefined, { ...asFunction, stdin }, define),
+    "local.js": await bundleOf(undefined, { ...asFunction, stdin }, define),
     "serve.js": { ...serve, text: withModules(serve.text) },
-    "console.js": await joinConsole(),
-    "engine-flags.js": await joined("src/platform/process/print-engine-flags"),
+    "console.js": await bundleConsole(),
+    "engine-flags.js": await bundleOf("src/platform/process/print-engine-flags"),
   };
   mkdirSync(folder, { recursive: true });
   for (const [name, { text }] of Object.entries(files)) writeFileSync(join(folder, name), text);
@@ -62,7 +62,7 @@ export async function joinProgram(folder, { inputs, define }) {
 }
 
 /** `quorate console` with its page, and `quorate doctor`. It is made from the source, so that it can be made alone. */
-export async function joinConsole() {
+export async function bundleConsole() {
   const { outputFiles, metafile } = await build({
     absWorkingDir: root,
     entryPoints: { page: "src/console/page/main.tsx" },
@@ -80,11 +80,13 @@ export async function joinConsole() {
     gzipSync(contents, { level: 9 }).toString("base64"),
   ]);
   const options = { ...asFunction, entryPoints: ["src/console/program.ts"] };
-  const { text, inputs } = await joined(undefined, options, { CONSOLE_PAGE: JSON.stringify(Object.fromEntries(page)) });
+  const { text, inputs } = await bundleOf(undefined, options, {
+    CONSOLE_PAGE: JSON.stringify(Object.fromEntries(page)),
+  });
   return { text, inputs: [...inputs, ...Object.keys(metafile.inputs)] };
 }
 
-async function joined(module, options = {}, define = {}) {
+async function bundleOf(module, options = {}, define = {}) {
   const { outputFiles, metafile } = await build({
     ...shared,
     entryPoints: module === undefined ? [] : [join("dist", `${module}.js`)],

@@ -3,7 +3,7 @@ export interface Position {
   readonly line: number;
 }
 
-/** The modules of the bundle that contains this file, each with the line before its first one. See scripts/build/join.mjs. */
+/** The modules of the bundle that contains this file, each with the line before its first one. See scripts/build/program.mjs. */
 declare const BUNDLED_MODULES: readonly Position[] | undefined;
 
 const bundled = typeof BUNDLED_MODULES === "undefined" ? [] : BUNDLED_MODULES;

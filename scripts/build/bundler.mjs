@@ -1,4 +1,4 @@
-/** Joins compiled modules to a few files, with esbuild. */
+/** Bundles compiled modules into a few files, with esbuild. */
 import { mkdirSync, readdirSync, readFileSync, writeFileSync } from "node:fs";
 import { basename, join, resolve } from "node:path";
 import { fileURLToPath } from "node:url";
@@ -12,7 +12,7 @@ export const shared = { platform: "node", target: "node20", logLevel: "warning" 
  * Writes CommonJS modules to `folder`, with source maps. Both `import` and `require` load these files, so a program has one
  * copy of each class. esbuild shares code only between ES modules, so each file is converted afterwards.
  */
-export async function joinAsCommonJs(folder, modules, inlined = INLINED, threads = { inputs: [], define: {} }) {
+export async function bundleAsCommonJs(folder, modules, inlined = INLINED, threads = { inputs: [], define: {} }) {
   const inject = [join(root, "scripts", "build", "real-timers.mjs")];
   const options = { inject, define: threads.define, sourcemap: "inline", write: false };
   const { outputFiles, metafile } = await split(folder, modules, inlined, options);
