@@ -12,7 +12,7 @@ import { openLevelBackend } from "../../storage/store/level-backend.ts";
 import { memberJson } from "../../storage/stored-json.ts";
 import { temporaryDirectory } from "../embed/fixtures.ts";
 import { flipped, openMember, snapshotOf } from "./saved-state.ts";
-import { failed, typed } from "./terminal.ts";
+import { failed, typed as typedWith } from "./terminal.ts";
 
 const ROWS = 500;
 const PEERS = "a=http://127.0.0.1:1,b=http://127.0.0.1:2";
@@ -30,6 +30,19 @@ const bytes = await snapshotOf((backend) => {
   backend.put("members", memberKey(7n), Buffer.from(memberJson(record)));
 });
 
+const SEGMENT_BYTES = 65_536;
+/** Each restore would otherwise write 64 MB of zeros for its log. */
+const smallDisk: Disk = {
+  ...nodeDisk,
+  async create(path) {
+    const created = await nodeDisk.create(path);
+    const allocate = created.allocate.bind(created);
+    created.allocate = (size) => allocate(Math.min(size, SEGMENT_BYTES));
+    return created;
+  },
+};
+const typed: typeof typedWith = (words, changed, program) => typedWith(words, { disk: smallDisk, ...changed }, program);
+
 let root: string;
 let file: string;
 beforeEach(async () => {
@@ -46,7 +59,7 @@ function restore(dir: string, source = file, ...more: string[]): string[] {
   return ["restore", source, ...flags, ...more];
 }
 
-const started = (dir: string) => openMember({ ...A, "data-dir": dir });
+const started = (dir: string) => openMember({ ...A, "data-dir": dir, "wal-segment-bytes": `${SEGMENT_BYTES}` });
 
 async function left(): Promise<string[]> {
   return (await readdir(root)).filter((name) => !name.endsWith(".db"));
@@ -164,7 +177,7 @@ describe("quorate restore", () => {
     const words = restore(dir, file, `--wal-dir=${wal}`);
     expect(await typed(words, { openBackend: () => Promise.reject(new Error("no room")) })).toEqual(failed("no room"));
     const disk: Disk = {
-      ...nodeDisk,
+      ...smallDisk,
       syncDirectory: (path) => (path === wal ? Promise.reject(new Error("EIO")) : nodeDisk.syncDirectory(path)),
     };
     expect(await typed(words, { disk })).toEqual(failed("EIO"));
@@ -198,7 +211,7 @@ describe("quorate restore", () => {
       shapes.push(shape);
       await cp(dir, copy, { recursive: true, filter: (path) => !path.includes("/lock.") }).catch(() => undefined);
     };
-    const disk = new Proxy(nodeDisk, {
+    const disk = new Proxy(smallDisk, {
       get: (target, name) => {
         const value: unknown = Reflect.get(target, name);
         if (typeof value !== "function") return value;

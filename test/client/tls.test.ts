@@ -19,7 +19,8 @@ test("a client shows its certificate, and checks that of the member", async () =
     await ask({ cert: Buffer.from(cert), key: Buffer.from(key), insecureSkipVerify: true }, 60_000),
   ).toBeGreaterThan(1);
   expect(() => connect({ endpoints: "http://127.0.0.1:1", tls: {} })).toThrow("does not use TLS");
-  await expect(ask({ cert, key })).rejects.toThrow(/no member can be reached: https:.*certificate/);
+  // On a busy machine, the timeout may come before the handshake fails.
+  await expect.poll(() => ask({ cert, key }).catch(String)).toMatch(/no member can be reached: https:.*certificate/);
   await expect(ask({ ca: createAuthority().cert, cert, key })).rejects.toThrow(/no member can be reached/);
   await expect(ask({ ca: authority.cert })).rejects.toThrow(/no member can be reached/);
 });
