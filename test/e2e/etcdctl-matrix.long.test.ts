@@ -2,8 +2,9 @@ import { mkdtemp, rm, symlink } from "node:fs/promises";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { afterAll, beforeAll, describe, expect, onTestFinished, test } from "vitest";
-import { quorate, startCluster } from "../support/cluster.ts";
+import { quorate } from "../support/cluster.ts";
 import { EtcdctlSession, etcdBinary, etcdctl } from "../support/etcdctl.ts";
+import { startForTest } from "../support/fixtures.ts";
 import { until } from "../support/until.ts";
 import { auth, users } from "./etcdctl/auth-cases.ts";
 import {
@@ -20,8 +21,12 @@ import { kv, watch } from "./etcdctl/kv-cases.ts";
 import { hashes, lease, maintenance, member, recipes } from "./etcdctl/other-cases.ts";
 import { findSite, Side, type Site } from "./etcdctl/side.ts";
 
-const groups = [kv, watch, hashes, lease, recipes, users, auth, member, maintenance];
-const subcommands = groups.flatMap((group) => Object.entries(group));
+/** These run at the same time, each on its own clusters. Within a part, a case may use the data of earlier ones. */
+const PARTS = {
+  "keys and users": [kv, watch, hashes, users, auth],
+  "leases and maintenance": [lease, recipes, maintenance],
+  members: [member],
+};
 
 /** The other subcommands have no table, so only their first case runs in that format. */
 const WITH_TABLE = ["member list", "endpoint hashkv", "endpoint health", "endpoint status"];
@@ -62,7 +67,8 @@ function comparable(answers: readonly Answer[], theirs: readonly Answer[]): read
   });
 }
 
-describe("every subcommand of etcdctl", () => {
+describe.concurrent.each(Object.entries(PARTS))("every subcommand of etcdctl for %s", (_, part) => {
+  const subcommands = part.flatMap((group) => Object.entries(group));
   let site: Site;
   const theirs = new Map<string, Answers>();
 
@@ -74,9 +80,9 @@ describe("every subcommand of etcdctl", () => {
     } finally {
       await etcd.end();
     }
-  }, 300_000);
+  }, PROCESSES_MS);
 
-  describe("answers the same with a real etcd and with Quorate", () => {
+  describe("answers the same with a real etcd and with Quorate", { concurrent: false, timeout: PROCESSES_MS }, () => {
     let side: Side;
     beforeAll(async () => {
       side = await Side.start(site);
@@ -97,27 +103,9 @@ describe("every subcommand of etcdctl", () => {
         }
       });
     }
-
-    test("make-mirror, from Quorate to etcd and back", async () => {
-      const other = await startCluster(1, [], etcdBinary);
-      onTestFinished(() => other.destroy());
-      const there = side.endpoints[0] ?? "";
-      const here = other.endpoints[0] ?? "";
-      const values = (endpoint: string, prefix: string) =>
-        etcdctl([endpoint], "get", prefix, "--prefix", "--print-value-only");
-      await side.put("mirror/a=1", "mirror/b=2");
-      const out = new EtcdctlSession([there], "make-mirror", "--prefix=mirror/", here);
-      const back = new EtcdctlSession([here], "make-mirror", "--prefix=mirror/", "--dest-prefix=back/", there);
-      for (const session of [out, back]) onTestFinished(() => session.stop());
-      await until("what was there has come back", async () => (await values(there, "back/")) === "1\n2\n");
-      await side.put("mirror/a=3", "mirror/c=4");
-      await etcdctl([there], "del", "mirror/b");
-      await until("what came has come back", async () => (await values(there, "back/")) === "3\n4\n");
-      expect(await values(here, "mirror/")).toBe("3\n4\n");
-    });
   });
 
-  describe("answers the same as the command of Quorate", { timeout: PROCESSES_MS }, () => {
+  describe("answers the same as the command of Quorate", { concurrent: false, timeout: PROCESSES_MS }, () => {
     let side: Side;
     let programs: string;
     beforeAll(async () => {
@@ -141,4 +129,24 @@ describe("every subcommand of etcdctl", () => {
       });
     }
   });
+});
+
+test("make-mirror, from Quorate to etcd and back", async () => {
+  const own = await startForTest(3);
+  const other = await startForTest(1, [], etcdBinary);
+  const there = own.endpoints[0] ?? "";
+  const here = other.endpoints[0] ?? "";
+  const values = (endpoint: string, prefix: string) =>
+    etcdctl([endpoint], "get", prefix, "--prefix", "--print-value-only");
+  await own.client().put("mirror/a", "1");
+  await own.client().put("mirror/b", "2");
+  const out = new EtcdctlSession([there], "make-mirror", "--prefix=mirror/", here);
+  const back = new EtcdctlSession([here], "make-mirror", "--prefix=mirror/", "--dest-prefix=back/", there);
+  for (const session of [out, back]) onTestFinished(() => session.stop());
+  await until("what was there has come back", async () => (await values(there, "back/")) === "1\n2\n");
+  await own.client().put("mirror/a", "3");
+  await own.client().put("mirror/c", "4");
+  await etcdctl([there], "del", "mirror/b");
+  await until("what came has come back", async () => (await values(there, "back/")) === "3\n4\n");
+  expect(await values(here, "mirror/")).toBe("3\n4\n");
 });

@@ -180,7 +180,7 @@ export class Side {
     this.#place = place;
     await this.add(true, `http://127.0.0.1:${place.peer}`);
     const all = [...this.#site.founders, place].map(({ name, peer }) => `${name}=http://127.0.0.1:${peer}`).join(",");
-    const learner = joining(this.cluster, place, all, { extraFlags: STEADY, binary: this.binary });
+    const learner = joining(this.cluster, place, all, { extraFlags: [...STEADY, ...CHEAP], binary: this.binary });
     await this.cluster.ready([learner]);
     const applied = async (client: ApiClient): Promise<number> => (await client.status()).raftAppliedIndex;
     await until("the learner has the log", async () => {
