@@ -291,7 +291,7 @@ function drawMembership(random: Random): MembershipPlan | undefined {
 }
 
 /** Members are added, promoted, moved and removed during the run. */
-function drawChanges(random: Random) {
+export function drawChanges(random: Random) {
   return {
     /** The mean pause of the operator between two steps. */
     everyMs: random.logReal(60, 4_000),

@@ -19,8 +19,11 @@ const HANG_MS = 180_000;
  * is meaningless.
  */
 export async function hunt(file: string, mutant: string, list: readonly number[], ended: AbortSignal): Promise<Hunt> {
-  // A mutant may use memory without limit.
-  const worker = new WorkerProcess(["--max-old-space-size=1500", file, `--mutant=${mutant}`], ended);
+  // A mutant may use memory without limit. A search prints no stack traces, and source maps take time.
+  const worker = new WorkerProcess(
+    ["--max-old-space-size=1500", "--no-enable-source-maps", file, `--mutant=${mutant}`],
+    ended,
+  );
   const hunted: Hunt = { found: undefined, seeds: 0, simulatedMs: 0 };
   for (const seed of list) {
     const answer = await worker.run(String(seed), HANG_MS);

@@ -1,4 +1,5 @@
 import type { Mutant } from "./mutant.ts";
+import { changing } from "./plans.ts";
 
 /** Membership changes. */
 export const membershipMutants: readonly Mutant[] = [
@@ -19,6 +20,7 @@ export const membershipMutants: readonly Mutant[] = [
     to: `for (const pr of leadership.progress) matches.push(pr.match);`,
     why: "An entry on the leader and a learner may be on a minority of the voters.",
     seenBy: ["durability", "log-matching"],
+    direct: changing(["slowDisk"], { promotes: 0.05, sizes: [3, 1, 2, 4, 3] }),
   },
   {
     name: "two-changes-at-once",
@@ -27,6 +29,7 @@ export const membershipMutants: readonly Mutant[] = [
     to: `leadership.pendingConfIndex > lastIndex(raft.log)`,
     why: "With two unapplied changes, majorities may not overlap.",
     seenBy: ["leader-per-term", "log-matching", "durability"],
+    direct: changing([], { pairs: 0.7, slowApply: true }),
   },
   {
     name: "removed-leader-goes-on",
@@ -35,6 +38,7 @@ export const membershipMutants: readonly Mutant[] = [
     to: "",
     why: "A leader that has applied its own removal accepts no proposals, and prevents the election of another.",
     seenBy: ["leader-per-term", "liveness"],
+    direct: changing([], { pairs: 0.7, slowApply: true }),
   },
   {
     name: "learner-taken-for-a-voter",
@@ -43,6 +47,7 @@ export const membershipMutants: readonly Mutant[] = [
     to: `return isMember(raft, id);`,
     why: "A learner without a leader campaigns, and the voters elect it.",
     seenBy: ["leader-per-term", "liveness"],
+    direct: changing(["succession"], { promotes: 0.05, maxLearners: 2 }),
   },
   {
     name: "promoted-learner-stays-one",
@@ -51,6 +56,7 @@ export const membershipMutants: readonly Mutant[] = [
     to: `const learners = [...raft.learners];`,
     why: "It votes, but the leader does not count its acknowledgements. Two majorities may not overlap.",
     seenBy: ["durability", "log-matching", "leader-per-term"],
+    direct: changing(["slowDisk"], { promotes: 0.5 }),
   },
   {
     name: "configuration-not-stored",
@@ -93,5 +99,6 @@ export const membershipMutants: readonly Mutant[] = [
       "One of two members is removed and ends. The power of the other one fails before its disk has the commit " +
       "of that change. After its restart, it needs the votes of both, and never leads again.",
     seenBy: ["liveness", "progress", "members"],
+    direct: changing(["lastVoter"], { sizes: [1, 2, 3, 2] }),
   },
 ];

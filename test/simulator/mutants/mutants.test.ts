@@ -4,6 +4,7 @@ import { expect, test } from "vitest";
 import { withFolder } from "../../support/harness.ts";
 import { bundle, plant, ROOT } from "./bundle.ts";
 import type { Mutant } from "./mutant.ts";
+import { regressions } from "./regressions.ts";
 import { mutants } from "./table.ts";
 
 test("there are enough mutants, each with a name and a reason", () => {
@@ -18,7 +19,7 @@ test("there are enough mutants, each with a name and a reason", () => {
 });
 
 test("the place of each mutant exists exactly once", async () => {
-  for (const mutant of mutants) {
+  for (const mutant of [...mutants, ...regressions]) {
     const text = await readFile(join(ROOT, mutant.file), "utf8");
     expect(plant(mutant, text, mutant.file)).not.toBe(text);
   }

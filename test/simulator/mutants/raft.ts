@@ -1,4 +1,5 @@
 import type { Mutant } from "./mutant.ts";
+import { brokenPromises, lateReads, only, slowSyncs, successions } from "./plans.ts";
 
 /** The consensus core: elections, votes, replication, commit, reads. */
 export const raftMutants: readonly Mutant[] = [
@@ -12,6 +13,7 @@ export const raftMutants: readonly Mutant[] = [
     type: "MsgVoteResp",`,
     why: "A voter crashes before its vote is on disk, and then votes for another candidate in the same term.",
     seenBy: ["leader-per-term", "durability"],
+    direct: brokenPromises,
   },
   {
     name: "vote-request-before-disk",
@@ -23,6 +25,7 @@ export const raftMutants: readonly Mutant[] = [
       "the same term again, its voters repeat their votes, and it writes a different entry at an index that it " +
       "has used.",
     seenBy: ["leader-per-term", "log-matching", "durability"],
+    direct: brokenPromises,
   },
   {
     name: "vote-without-sync",
@@ -31,6 +34,7 @@ export const raftMutants: readonly Mutant[] = [
     to: `mustSync: log.unsettledChange > 0 || entries.length > 0 || snapshot !== undefined, thenSend`,
     why: "The term and the vote are written, but not synced before the response. A power failure loses them.",
     seenBy: ["leader-per-term", "durability"],
+    direct: brokenPromises,
   },
   {
     name: "vote-not-replayed",
@@ -55,6 +59,7 @@ export const raftMutants: readonly Mutant[] = [
     to: `const granted = free && hasAll;`,
     why: "A member without the committed entries is elected and replaces them.",
     seenBy: ["durability", "log-matching", "member"],
+    direct: successions,
   },
   {
     name: "up-to-date-by-length",
@@ -65,6 +70,7 @@ export const raftMutants: readonly Mutant[] = [
       "A long log with uncommitted entries of an old term wins over a shorter one with committed entries of a " +
       "newer term.",
     seenBy: ["durability", "log-matching", "member"],
+    direct: successions,
   },
   {
     name: "up-to-date-by-term",
@@ -73,6 +79,7 @@ export const raftMutants: readonly Mutant[] = [
     to: `return term >= own;`,
     why: "A member without the last committed entries of the term is elected.",
     seenBy: ["durability", "log-matching", "member"],
+    direct: successions,
   },
   {
     name: "prevotes-counted-as-votes",
@@ -101,6 +108,7 @@ export const raftMutants: readonly Mutant[] = [
     to: `if (message.term < 0) {`,
     why: "Entries of a deposed leader are accepted, and old acknowledgements are counted.",
     seenBy: ["log-matching", "durability", "member", "liveness"],
+    direct: successions,
   },
   {
     name: "no-answer-to-an-older-term",
@@ -111,6 +119,7 @@ export const raftMutants: readonly Mutant[] = [
       "The term of a disconnected member has increased by its campaigns. It ignores the leader, and the others " +
       "ignore it because they have a leader. It never returns.",
     seenBy: ["liveness"],
+    direct: only(["isolate"], { preVote: false }),
   },
   {
     name: "check-quorum-never-forgets",
@@ -121,6 +130,12 @@ export const raftMutants: readonly Mutant[] = [
       "A leader that receives no messages stays leader. If only one direction is cut, it prevents a quorum from " +
       "electing another.",
     seenBy: ["liveness"],
+    direct: only(["succession", "oneWay"], {
+      faultLastsMs: 15_000,
+      faultEveryMs: 5_000,
+      safetyMs: 60_000,
+      workload: { thinkMs: 2_000 },
+    }),
   },
 
   // Replication.
@@ -131,6 +146,7 @@ export const raftMutants: readonly Mutant[] = [
     to: `if (termAt(log, index) === undefined) {`,
     why: "Entries are appended after an entry of another term. Two logs are equal at an index, but not before it.",
     seenBy: ["log-matching", "state-hash", "durability", "member"],
+    direct: successions,
   },
   {
     name: "conflicting-entry-kept",
@@ -139,6 +155,7 @@ export const raftMutants: readonly Mutant[] = [
     to: `if (term !== undefined) continue;`,
     why: "An entry of a deposed leader stays in the log, and is committed by the new leader's commit index.",
     seenBy: ["log-matching", "state-hash", "durability", "member"],
+    direct: successions,
   },
   {
     name: "old-append-truncates",
@@ -147,6 +164,7 @@ export const raftMutants: readonly Mutant[] = [
     to: "",
     why: "A delayed MsgApp removes entries that the follower has acknowledged since.",
     seenBy: ["durability", "log-matching", "liveness", "member"],
+    direct: only(["duplicate", "reorder", "delay"]),
   },
   {
     name: "acknowledged-before-disk",
@@ -189,6 +207,7 @@ export const raftMutants: readonly Mutant[] = [
     to: "",
     why: "If the last MsgApp before a pause is lost, no member notices that, and the follower stays behind.",
     seenBy: ["liveness"],
+    direct: only(["drop"], { tellsLoss: 0, tinyLimits: true }),
   },
   {
     name: "window-keeps-its-last",
@@ -207,6 +226,7 @@ export const raftMutants: readonly Mutant[] = [
       "Each replaced entry reduces the limit permanently. At some point this member, as leader, accepts no " +
       "proposals.",
     seenBy: ["member", "liveness"],
+    direct: successions,
   },
   {
     name: "transfer-never-given-up",
@@ -215,6 +235,7 @@ export const raftMutants: readonly Mutant[] = [
     to: "",
     why: "A leader that transfers its leadership to a missing member refuses proposals for the rest of its term.",
     seenBy: ["liveness"],
+    direct: only(["lastTransfer"]),
   },
 
   // Commit and durability.
@@ -225,6 +246,7 @@ export const raftMutants: readonly Mutant[] = [
     to: `if (index <= log.commit) return;`,
     why: "An entry of an older term on a majority of members can still be replaced (figure 8 of the Raft paper).",
     seenBy: ["log-matching", "durability", "member"],
+    direct: only(["succession"], { tinyLimits: true, windowEntries: 5 }),
   },
   {
     name: "commits-what-its-own-disk-has",
@@ -241,6 +263,7 @@ export const raftMutants: readonly Mutant[] = [
     to: `onAcknowledged(own, lastIndex(raft.log));`,
     why: "With one follower, an entry counts as committed while the leader is still writing it, and can be lost.",
     seenBy: ["durability", "log-matching", "member"],
+    direct: slowSyncs,
   },
   {
     name: "persisted-covers-later-writes",
@@ -249,6 +272,7 @@ export const raftMutants: readonly Mutant[] = [
     to: `log.stable = Math.max(log.stable, log.writing);`,
     why: "A finished write also confirms writes that started later.",
     seenBy: ["durability", "log-matching", "member"],
+    direct: slowSyncs,
   },
   {
     name: "claims-survive-replacement",
@@ -259,6 +283,7 @@ export const raftMutants: readonly Mutant[] = [
       "A write that was in progress when its entries were replaced confirms the new entries (the ABA problem at " +
       "the top of log.ts).",
     seenBy: ["durability", "member"],
+    direct: only(["succession", "stalledDisk", "slowDisk"], { syncMs: 12 }),
   },
   {
     name: "applies-before-its-own-disk",
@@ -285,6 +310,7 @@ export const raftMutants: readonly Mutant[] = [
     to: `readRounds[0].number <= lastReadRound`,
     why: "A deposed leader that does not know the new one serves reads.",
     seenBy: ["linearizability"],
+    direct: lateReads,
   },
   {
     name: "read-index-before-own-commit",
@@ -293,6 +319,7 @@ export const raftMutants: readonly Mutant[] = [
     to: "",
     why: "The commit index of a new leader may be lower than that which its predecessor acknowledged.",
     seenBy: ["linearizability"],
+    direct: lateReads,
   },
   {
     name: "read-confirmed-by-any-heartbeat",
@@ -301,5 +328,6 @@ export const raftMutants: readonly Mutant[] = [
     to: `const number = leadership.lastReadRound;`,
     why: "A response to a heartbeat from before a round does not show who led when the round started.",
     seenBy: ["linearizability"],
+    direct: lateReads,
   },
 ];

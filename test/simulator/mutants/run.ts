@@ -2,9 +2,10 @@ import { rm } from "node:fs/promises";
 import { join } from "node:path";
 import { inParallel } from "../../support/harness.ts";
 import { getOrCreate } from "../collections.ts";
+import { drawPlan } from "../swarm.ts";
 import { bundle } from "./bundle.ts";
 import { type Finding, type Hunt, hunt } from "./hunt.ts";
-import type { Checker, Mutant } from "./mutant.ts";
+import { type Checker, directed, type Mutant } from "./mutant.ts";
 import { promisingSeeds, recordSeed } from "./seeds.ts";
 import { mutantNamed, mutants } from "./table.ts";
 
@@ -57,9 +58,9 @@ type Control = (mutant: Mutant, seed: number) => Promise<boolean>;
 
 function createControl(original: string, ended: AbortSignal): Control {
   const known = new Map<string, Promise<boolean>>();
-  return ({ name, direct }, seed) =>
-    getOrCreate(known, direct === undefined ? `${seed}` : `${name} ${seed}`, async () => {
-      const { found } = await hunt(original, name, [seed], ended);
+  return (mutant, seed) =>
+    getOrCreate(known, JSON.stringify(directed(mutant, drawPlan(`${seed}`))), async () => {
+      const { found } = await hunt(original, mutant.name, [seed], ended);
       if (found === undefined || ended.aborted) return true;
       console.log(`    seed ${seed} fails without a mutant, too, and does not count: ${summary(found.finding)}`);
       return false;

@@ -1,5 +1,6 @@
 import { OPERATION_KINDS, type Plan } from "../swarm.ts";
 import type { Mutant } from "./mutant.ts";
+import { compacting, lateReads, only, slowSyncs, successions } from "./plans.ts";
 
 /** The code between clients and consensus: proposals, reads, lease expiry, first starts. */
 export const serverMutants: readonly Mutant[] = [
@@ -20,6 +21,7 @@ export const serverMutants: readonly Mutant[] = [
     let taken = 0;`,
     why: "A command that an earlier leader received may still be committed, and is then executed twice.",
     seenBy: ["linearizability", "revisions", "watch"],
+    direct: successions,
   },
   {
     name: "read-joins-a-round-under-way",
@@ -30,6 +32,7 @@ export const serverMutants: readonly Mutant[] = [
       "The index of the round was recorded before the read arrived, and may be older than a write that the " +
       "client knows.",
     seenBy: ["linearizability"],
+    direct: lateReads,
   },
   {
     name: "read-answered-for-an-earlier-round",
@@ -38,6 +41,7 @@ export const serverMutants: readonly Mutant[] = [
     to: "round === undefined",
     why: "A late answer to an earlier round has an index from before the reads of this round.",
     seenBy: ["linearizability"],
+    direct: lateReads,
   },
   {
     name: "read-answered-only-for-its-last-request",
@@ -54,6 +58,7 @@ export const serverMutants: readonly Mutant[] = [
     to: `if (point.index <= this.#appliedIndex() + 1) this.#resolve(round.readers);`,
     why: "Off by one: the read may miss the last committed entry.",
     seenBy: ["linearizability"],
+    direct: lateReads,
   },
   {
     name: "next-read-round-not-begun",
@@ -73,6 +78,7 @@ export const serverMutants: readonly Mutant[] = [
     to: "",
     why: "A read-only transaction returns the state of this member, which may be outdated.",
     seenBy: ["linearizability"],
+    direct: lateReads,
   },
   {
     name: "header-newer-than-its-pairs",
@@ -81,6 +87,13 @@ export const serverMutants: readonly Mutant[] = [
     to: `return pairs.response({ header: { ...header, revision: this.#mvcc.currentRevision }, more, count: result.count });`,
     why: "A range that takes several turns reports a later revision than that of its pairs.",
     seenBy: ["linearizability", "serializable"],
+    direct: compacting([], {
+      members: 1,
+      tinyLimits: true,
+      turnMs: 2,
+      readSliceKeys: 1,
+      workload: { keys: 40, thinkMs: 60, watchers: 3 },
+    }),
   },
   {
     name: "second-life-allowed",
@@ -89,6 +102,7 @@ export const serverMutants: readonly Mutant[] = [
     to: `if (!members.some((member) => member.id === id && member.clientURLs.length > 99)) return;`,
     why: "A member that lost its disk returns with the same id, without its acknowledged entries.",
     seenBy: ["second life", "durability"],
+    direct: only(["lostDisk"]),
   },
 
   // Lease time.
@@ -140,6 +154,7 @@ export const serverMutants: readonly Mutant[] = [
     to: `const seconds = lease.remainingSeconds;`,
     why: "With a new leader, every lease expires after an election timeout.",
     seenBy: ["leases"],
+    direct: only(["transfer", "succession"], { mix: { leaseGrant: 3, leaseKeepAlive: 8, serializableRange: 9 } }),
   },
   {
     name: "due-lease-renewed",
@@ -166,6 +181,7 @@ export const serverMutants: readonly Mutant[] = [
     to: `if (answer.status !== 200) return 0;`,
     why: "A client of a follower gets the response that its lease is gone, although only the leader has changed.",
     seenBy: ["leases"],
+    direct: only(["transfer", "succession"], { mix: { leaseGrant: 3, leaseKeepAlive: 8, serializableRange: 9 } }),
   },
   {
     name: "header-tells-the-term-of-the-election",
@@ -176,6 +192,7 @@ export const serverMutants: readonly Mutant[] = [
       "The term in a header is that of the last applied entry (H-1). A member may know a later term without " +
       "entries.",
     seenBy: ["headers"],
+    direct: only(["transfer", "succession"], { mix: { leaseGrant: 3, leaseKeepAlive: 8, serializableRange: 9 } }),
   },
   {
     name: "status-takes-committed-for-applied",
@@ -184,6 +201,7 @@ export const serverMutants: readonly Mutant[] = [
     to: `raftAppliedIndex: commit,`,
     why: "Clients use this index to wait until a member has caught up. They would read outdated data.",
     seenBy: ["status"],
+    direct: slowSyncs,
   },
   {
     name: "lease-list-without-the-due",

@@ -1,5 +1,6 @@
 import { growingFrom } from "../swarm.ts";
 import type { Mutant } from "./mutant.ts";
+import { lagging } from "./plans.ts";
 
 /** Cuts of the log, and snapshots between members. */
 export const snapshotMutants: readonly Mutant[] = [
@@ -35,6 +36,7 @@ export const snapshotMutants: readonly Mutant[] = [
     to: `if (this.#stopped) this.offer();`,
     why: "A leader that starts with a cut log knows no snapshot to send, so members that are behind stay behind.",
     seenBy: ["liveness", "progress"],
+    direct: lagging(1, "powerLoss", "crashAtBoundary"),
   },
   {
     name: "log-does-not-start-from-the-snapshot",
@@ -43,6 +45,7 @@ export const snapshotMutants: readonly Mutant[] = [
     to: `    if (log === undefined || (known !== undefined && known !== term)) {`,
     why: "After a restart, the log is the old one, which does not match the state.",
     seenBy: ["member", "durability"],
+    direct: lagging(1),
   },
   {
     name: "state-put-in-place-undecided",
@@ -67,6 +70,7 @@ export const snapshotMutants: readonly Mutant[] = [
     to: `await onReceived(`,
     why: "The log starts from a state that does not exist.",
     seenBy: ["member", "durability"],
+    direct: lagging(1),
   },
   {
     name: "old-state-under-the-new-log",
@@ -75,6 +79,7 @@ export const snapshotMutants: readonly Mutant[] = [
     to: `if (snapshot === undefined || seq > 0) this.enqueue({ kind: "persisted", seq });`,
     why: "The member continues instead of restarting, and applies the entries after the snapshot to the old state.",
     seenBy: ["state-hash", "member"],
+    direct: lagging(1),
   },
   {
     name: "bucket-left-out-of-the-copy",
@@ -83,6 +88,7 @@ export const snapshotMutants: readonly Mutant[] = [
     to: `          if (bucket !== "lease") this.put(bucket, key, value);`,
     why: "Keys have leases that the member does not know.",
     seenBy: ["state-hash", "leases", "lease-lists", "hash-kv", "member", "linearizability"],
+    direct: lagging(1),
   },
   {
     name: "failed-snapshot-not-reported",

@@ -1,4 +1,5 @@
 import type { Mutant } from "./mutant.ts";
+import { restartsWithLeases } from "./plans.ts";
 
 /** The replicated state machine: keys, transactions, leases, and its state after a restart. */
 export const stateMutants: readonly Mutant[] = [
@@ -83,6 +84,7 @@ export const stateMutants: readonly Mutant[] = [
     to: `    return record;`,
     why: "After a restart, the lease is unknown to this member, and its later entries have other effects.",
     seenBy: ["state-hash", "leases", "member", "revisions", "linearizability"],
+    direct: restartsWithLeases,
   },
   {
     name: "revoked-lease-comes-back",
@@ -91,6 +93,7 @@ export const stateMutants: readonly Mutant[] = [
     to: "",
     why: "After a restart, a revoked lease exists again, on this member only.",
     seenBy: ["state-hash", "leases", "member", "revisions", "linearizability"],
+    direct: restartsWithLeases,
   },
   {
     name: "attachments-lost-at-restart",
@@ -99,6 +102,7 @@ export const stateMutants: readonly Mutant[] = [
     to: "",
     why: "A restarted member knows the leases, but not their keys. A revoke deletes no keys there.",
     seenBy: ["state-hash", "revisions", "leases", "hash-kv", "member", "linearizability"],
+    direct: restartsWithLeases,
   },
   {
     name: "detachments-lost-at-restart",
@@ -107,6 +111,7 @@ export const stateMutants: readonly Mutant[] = [
     to: "",
     why: "A restarted member attaches keys to leases that they no longer have. A revoke deletes too many keys there.",
     seenBy: ["state-hash", "member", "hash-kv", "linearizability", "revisions"],
+    direct: restartsWithLeases,
   },
   {
     name: "revoke-in-the-order-of-attaching",
@@ -117,6 +122,7 @@ export const stateMutants: readonly Mutant[] = [
       "After a restart, the order in which keys were attached is different, and so are the sub-revisions of the " +
       "deletes.",
     seenBy: ["state-hash", "watch", "hash-kv"],
+    direct: restartsWithLeases,
   },
   {
     name: "members-not-stored-for-raft",
@@ -125,5 +131,6 @@ export const stateMutants: readonly Mutant[] = [
     to: "",
     why: "A restarted member knows no voters, and never votes or leads again.",
     seenBy: ["liveness", "member"],
+    direct: restartsWithLeases,
   },
 ];

@@ -1,4 +1,5 @@
 import type { Mutant } from "./mutant.ts";
+import { compacting, manyWatches, only, rewrites, slowSyncs, tornWrites } from "./plans.ts";
 
 /** The write-ahead log, the applied index, keys and revisions. */
 export const storageMutants: readonly Mutant[] = [
@@ -20,6 +21,7 @@ export const storageMutants: readonly Mutant[] = [
       "The last batch decides for the whole group. If it has only a commit index, the entries of the others are " +
       "not synced.",
     seenBy: ["durability", "member", "log-matching"],
+    direct: slowSyncs,
   },
   {
     name: "sync-not-waited-for",
@@ -28,6 +30,10 @@ export const storageMutants: readonly Mutant[] = [
     to: `if (mustSync && !tail.synced) void this.#sync();`,
     why: "A missing `await` after a commit index that was written alone: acknowledged data is not on disk yet.",
     seenBy: ["durability", "member", "log-matching"],
+    direct: only(["crashAfterPromise", "crashAtBoundary", "powerLoss"], {
+      syncMs: 12,
+      workload: { thinkMs: 1_500, maxValueBytes: 2_000 },
+    }),
   },
   {
     name: "own-write-synced-alone",
@@ -94,6 +100,7 @@ export const storageMutants: readonly Mutant[] = [
     to: `if (frame.kind !== "record") {`,
     why: "An incomplete or damaged record is accepted.",
     seenBy: ["log-matching", "state-hash", "durability", "member"],
+    direct: tornWrites,
   },
   {
     name: "torn-write-left-behind",
@@ -115,6 +122,7 @@ export const storageMutants: readonly Mutant[] = [
   if (contentEnd >= 0) return undefined;`,
     why: "After a bit flip, the member silently removes all acknowledged records that follow.",
     seenBy: ["damaged log", "durability"],
+    direct: only(["logDamage"], { segmentBytes: 65_536 }),
   },
   {
     name: "replay-keeps-replaced-entries",
@@ -123,6 +131,7 @@ export const storageMutants: readonly Mutant[] = [
     to: "",
     why: "Entries that a later leader replaced return at the start.",
     seenBy: ["member", "log-matching"],
+    direct: only(["succession", "kill"], { faultEveryMs: 3_000 }),
   },
   {
     name: "replayed-log-not-synced",
@@ -156,6 +165,7 @@ export const storageMutants: readonly Mutant[] = [
       "A process is killed between write and sync. The next one reads the bytes, considers them durable and " +
       "acknowledges them. Then the power fails.",
     seenBy: ["durability", "member"],
+    direct: tornWrites,
   },
   {
     name: "log-reads-miss-replacements",
@@ -164,6 +174,7 @@ export const storageMutants: readonly Mutant[] = [
     to: "",
     why: "A member that serves a follower from its disk sends entries that were replaced.",
     seenBy: ["member"],
+    direct: only(["succession", "farBehind"], { tinyLimits: true, windowEntries: 5, keepSegments: 0 }),
   },
   {
     name: "log-reads-with-the-wrong-previous-term",
@@ -176,6 +187,7 @@ export const storageMutants: readonly Mutant[] = [
       "If the term changes between two reads, a follower that is far behind rejects the entries of the leader " +
       "again and again.",
     seenBy: ["liveness", "log-matching"],
+    direct: only(["succession", "farBehind"], { tinyLimits: true, windowEntries: 5, keepSegments: 0 }),
   },
   {
     name: "log-reads-unchecked",
@@ -228,6 +240,7 @@ export const storageMutants: readonly Mutant[] = [
     to: `  if (generation.closed && lastMain(generation) === target) return count;\n`,
     why: "A watch from exactly the compact revision misses the deletes of that revision (C-2).",
     seenBy: ["watch", "state-hash", "hash-kv", "member"],
+    direct: manyWatches,
   },
   {
     name: "tombstone-before-its-puts",
@@ -236,6 +249,7 @@ export const storageMutants: readonly Mutant[] = [
     to: `removed(revisions[i * 2] as number, revisions[i * 2 + 1] as number, closed && i === dropped - 1);`,
     why: "The last row of a slice is mistaken for the tombstone. Its put stays in the store, and a restart finds it.",
     seenBy: ["state-hash", "linearizability", "hash-kv", "member", "watch"],
+    direct: rewrites,
   },
   {
     name: "re-created-key-keeps-its-age",
@@ -286,6 +300,13 @@ export const storageMutants: readonly Mutant[] = [
       const result = first ??`,
     why: "A compaction removes the data of a read at an old revision that takes several turns.",
     seenBy: ["linearizability", "member"],
+    direct: compacting([], {
+      members: 1,
+      tinyLimits: true,
+      turnMs: 2,
+      readSliceKeys: 1,
+      workload: { keys: 40, thinkMs: 60, watchers: 3 },
+    }),
   },
   {
     name: "log-reads-the-clock",

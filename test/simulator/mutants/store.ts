@@ -1,18 +1,18 @@
 import type { FaultClass, Plan } from "../swarm.ts";
 import type { Mutant } from "./mutant.ts";
+import { only, rewrites } from "./plans.ts";
 
 /** A short plan with frequent compactions and rewrites, and with these faults besides. */
 function rewriting(...faults: FaultClass[]): (plan: Plan) => Plan {
   return (plan) => ({
-    ...plan,
-    faults: ["defragment", ...faults],
+    ...only(["defragment", ...faults], { workload: { clients: 4, thinkMs: 40 }, mix: { compact: 2.4, hashKv: 1.8 } })(
+      plan,
+    ),
     faultEveryMs: 400,
     faultLastsMs: 500,
-    safetyMs: 40_000,
     flushMs: 1,
     compactionBatch: 1,
     store: { ...plan.store, cacheBytes: 0, slowReads: 0.7 },
-    workload: { ...plan.workload, clients: 4, thinkMs: 40, mix: { ...plan.workload.mix, compact: 2.4, hashKv: 1.8 } },
   });
 }
 
@@ -56,6 +56,7 @@ export const storeMutants: readonly Mutant[] = [
     to: `state.segment.committed = state.segment.state;`,
     why: "Rows that were added during a flush count as written. They are lost unless the segment changes again.",
     seenBy: ["store", "member"],
+    direct: rewrites,
   },
   {
     name: "flush-without-its-index",
@@ -64,6 +65,7 @@ export const storeMutants: readonly Mutant[] = [
     to: `const changes = this.#table.beginFlush();`,
     why: "The store contains effects and the index of an earlier flush. A restart applies entries twice.",
     seenBy: ["store", "state-hash", "revisions", "member", "durability"],
+    direct: rewrites,
   },
   {
     name: "drops-not-stored",
@@ -72,6 +74,7 @@ export const storeMutants: readonly Mutant[] = [
     to: `Buffer.alloc(RECORD_BYTES)`,
     why: "The record of a segment lacks its bits. Revisions that a compaction has dropped return at the next start.",
     seenBy: ["store"],
+    direct: rewrites,
   },
 
   // Rewrites.

@@ -1,4 +1,5 @@
 import type { Mutant } from "./mutant.ts";
+import { compacting, manyWatches } from "./plans.ts";
 
 /** Watches: live events, history, progress, compaction. */
 export const watchMutants: readonly Mutant[] = [
@@ -43,6 +44,13 @@ export const watchMutants: readonly Mutant[] = [
     to: `return watcher.state !== "dead" && watcher.startRevision <= this.#current;`,
     why: "A watch gets a progress notification for a revision before it has all events up to it.",
     seenBy: ["watch"],
+    direct: compacting([], {
+      members: 1,
+      tinyLimits: true,
+      turnMs: 2,
+      readSliceKeys: 1,
+      workload: { keys: 40, thinkMs: 60, watchers: 3 },
+    }),
   },
   {
     name: "watch-at-the-compact-revision-canceled",
@@ -51,6 +59,7 @@ export const watchMutants: readonly Mutant[] = [
     to: `if (watcher.next <= this.#source.compactRevision) this.#kill(watcher);`,
     why: "A watch from exactly the compact revision is refused, although it can be served (W-6).",
     seenBy: ["watch"],
+    direct: manyWatches,
   },
   {
     name: "watch-jumps-over-a-compaction",
@@ -69,6 +78,13 @@ export const watchMutants: readonly Mutant[] = [
     to: "",
     why: "A watch reads history that a compaction has removed since its creation.",
     seenBy: ["member", "watch"],
+    direct: compacting([], {
+      members: 1,
+      tinyLimits: true,
+      turnMs: 2,
+      readSliceKeys: 1,
+      workload: { keys: 40, thinkMs: 60, watchers: 3 },
+    }),
   },
   {
     name: "filters-swapped",
@@ -100,14 +116,7 @@ export const watchMutants: readonly Mutant[] = [
       "After a rotation, the root of the tree does not know the ends of the intervals below it. A wide watch " +
       "misses keys.",
     seenBy: ["watch"],
-    // Many watches in the tree of one member.
-    direct: (plan) => ({
-      ...plan,
-      members: 1,
-      membership: undefined,
-      faults: [],
-      workload: { ...plan.workload, watchers: 3, watchesPerStream: 30, keys: 40 },
-    }),
+    direct: manyWatches,
   },
   {
     name: "catch-up-not-begun",
@@ -138,5 +147,6 @@ export const watchMutants: readonly Mutant[] = [
       "After a compaction has canceled one watch, no other watch on its stream gets progress responses any more, " +
       "as in etcd (W-11).",
     seenBy: ["watch"],
+    direct: manyWatches,
   },
 ];
