@@ -1,13 +1,31 @@
+import { readFileSync } from "node:fs";
 import { defineConfig } from "vitest/config";
+import { projectFiles } from "./test/support/project-files.ts";
 
 // Settings in the user's shell, such as the ETCDCTL_ENDPOINTS of the README, must not change what the tests do.
 for (const name of Object.keys(process.env)) {
   if (/^ETCD(CTL)?_/.test(name) && name !== "ETCD_BIN") Reflect.deleteProperty(process.env, name);
 }
 
+/**
+ * A new process and its imports cost more than most files of unit tests. So these share processes, except those that replace
+ * modules or timers, measure the heap, or rely on a hook in an imported module, which only its first importer would get.
+ */
+const sharing = projectFiles(
+  /^test\/(api|bench|client-port|config|datadir|member|peer|proto|raft|replica|services|state|storage|watch)\/[^.]*\.test\.ts$/,
+).filter(
+  (file) =>
+    !/vi\.(mock|doMock|useFakeTimers)|garbage\.ts|mvcc-fixtures\.ts/.test(
+      readFileSync(new URL(file, import.meta.url), "utf8"),
+    ),
+);
+
 export default defineConfig({
   test: {
-    include: ["test/**/*.test.ts"],
+    projects: [
+      { extends: true, test: { name: "alone", include: ["test/**/*.test.ts"], exclude: sharing } },
+      { extends: true, test: { name: "shared", include: sharing, isolate: false } },
+    ],
     testTimeout: 120_000,
     hookTimeout: 120_000,
     expect: { poll: { timeout: 60_000 } },

@@ -12,7 +12,7 @@ fail() { echo "install-programs: $*. Install $package yourself." >&2; exit 1; }
 if [ ! -d "$dir/programs" ]; then
   echo "install-programs: fetching $package" >&2
   debian_complete "$dir" "$package"
-  libraries=$(printf '%s:' "$dir"/lib/*-linux-* "$dir"/usr/lib/*-linux-*)
+  libraries=$(printf '%s:' "$dir"/lib/*-linux-* "$dir"/usr/lib/*-linux-*{,/"$package"})
   mkdir -p "$dir/new"
   for program in "$@"; do
     file=$(PATH=$dir/bin:$dir/usr/bin:$dir/sbin:$dir/usr/sbin type -P "$program") || fail "$package has no $program"

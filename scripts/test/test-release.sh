@@ -1,6 +1,6 @@
 #!/usr/bin/env bash
 # `npm run test:release`: makes a release, and tests its files in a minimal Debian without Node. Needs root on Debian, and installs
-# debootstrap. It also needs systemd-analyze. QUORATE_RELEASE_NODE names another Node to embed.
+# debootstrap. QUORATE_RELEASE_NODE names another Node to embed.
 # Options go to vitest. QUORATE_DEBIAN_ROOT names a result of debootstrap to use instead of a new one. It is not changed.
 set -euo pipefail
 cd "$(dirname "$0")/../.."
@@ -11,7 +11,7 @@ fail() { say "$@"; exit 1; }
 grep -qsx ID=debian /etc/os-release || fail "these tests need Debian"
 [ "$(id -u)" = 0 ] || fail "these tests need root, for debootstrap and chroot"
 unshare --mount mount -t proc proc /proc 2>/dev/null || fail "these tests need mounts in a namespace, which this machine denies"
-command -v systemd-analyze >/dev/null || fail "systemd-analyze is missing: apt-get install systemd"
+command -v systemd-analyze >/dev/null || PATH=$(scripts/install/install-programs.sh systemd systemd-analyze):$PATH
 
 work=$(mktemp -d)
 jobs=()

@@ -191,7 +191,7 @@ test("stagedBytes includes a running flush, which allows no second one", async (
   expect(store.stagedBytes / 1_000).toBeCloseTo(1, 1);
 });
 
-test.skipIf(compress === undefined)("uncompressByLoops reads what the native module writes", () => {
+test("uncompressByLoops reads what the native module writes", () => {
   const random = createRandom(1);
   for (let round = 0; round < 300; round++) {
     const parts = [Buffer.alloc(0)] as Buffer[];

@@ -243,7 +243,7 @@ async function etcdctl(endpoint: string, ...args: string[]): Promise<string> {
 
 async function withEtcd(dataDir: string, client: string, peer: string, use: () => Promise<void>): Promise<void> {
   const child = spawn(
-    etcd as string,
+    etcd,
     [
       ["--data-dir", dataDir],
       ["--listen-client-urls", client],

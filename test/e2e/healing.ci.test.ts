@@ -191,7 +191,7 @@ test("the only member keeps its damaged data", async () => {
   expect((await readFile(path)).equals(content)).toBe(true);
 });
 
-test.runIf(existsSync("/dev/shm"))("a log that is linked to another disk is set aside on that disk", async () => {
+test.runIf(process.platform === "linux")("a log that is linked to another disk is set aside on that disk", async () => {
   cluster = await startCluster(3, FLAGS);
   const member = cluster.member(0);
   await cluster.client(member).put("key", "value");

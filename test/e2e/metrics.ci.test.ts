@@ -78,7 +78,7 @@ describe("/metrics of three members", () => {
     for (const { of, expr } of [...alertQueries(), ...dashboardQueries()]) {
       const used = usedIn(expr);
       expect([of, used.length > 0]).toEqual([of, true]);
-      // test/tls/expiry.test.ts has members with certificates, and test/doctor/restart.test.ts some with obstacles.
+      // test/tls/expiry.test.ts has members with certificates, and test/doctor/restart.ci.test.ts some with obstacles.
       for (const { name, labels } of used.filter(
         (metric) => !/^up$|^quorate_(certificate|restart)_/.test(metric.name),
       )) {
