@@ -66,7 +66,8 @@ const base: Omit<BenchOptions, "workloads"> = {
   valueBytes: 256,
   callKeys: 100,
   start: { members: 1, dataDirectory: tmpdir(), cpuProfile: undefined },
-  flags: { quorate: ["--wal-segment-bytes=4000000"], etcd: [] },
+  // Several clusters share one disk.
+  flags: { quorate: ["--wal-segment-bytes=4000000", "--unsafe-no-fsync"], etcd: ["--unsafe-no-fsync"] },
 };
 
 /** Measures again for longer while a run has nothing to show, because some operations take seconds on a busy machine. */
