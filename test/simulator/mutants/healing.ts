@@ -1,13 +1,6 @@
 import type { Plan } from "../swarm.ts";
 import type { Mutant } from "./mutant.ts";
-
-function healing(plan: Plan): Plan {
-  return {
-    ...plan,
-    heals: true,
-    faults: [...new Set([...plan.faults, "lostDisk", "storeDamage", "isolate"] as const)],
-  };
-}
+import { only } from "./plans.ts";
 
 /** Members that replace their damaged data. */
 export const healingMutants: readonly Mutant[] = [
@@ -18,7 +11,7 @@ export const healingMutants: readonly Mutant[] = [
     to: `void memberAttributes;`,
     why: "The state of a donor that is behind lacks entries that the healed member has acknowledged.",
     seenBy: ["durability"],
-    direct: healing,
+    direct: only(["lostDisk", "isolate", "slowDisk"], { heals: true, faultEveryMs: 1_000, syncMs: 12 }),
   },
   {
     name: "the-donor-dies",
@@ -27,7 +20,14 @@ export const healingMutants: readonly Mutant[] = [
     to: `(error) => this.#failed(error)),`,
     why: "A member that meets damage while it sends its state stops, although the receiver is down already.",
     seenBy: ["store"],
-    direct: (plan) => ({ ...withFaults(plan, "lostDisk", "secondFault"), scrubMs: 0 }),
+    direct: only(["lostDisk", "secondFault"], {
+      heals: true,
+      scrubMs: 0,
+      flushMs: 1,
+      faultEveryMs: 400,
+      workload: { thinkMs: 1_000 },
+      mix: { compact: 0 },
+    }),
   },
   {
     name: "damaged-members-give-nothing",

@@ -15,10 +15,7 @@ export interface Mutant {
   readonly why: string;
   /** The checkers that can detect it. Violations of others do not count. */
   readonly seenBy: readonly Checker[];
-  /**
-   * Directs a plan at the mistake. Only for mistakes that few plans show; every value must be one that a plan can have by
-   * chance.
-   */
+  /** Directs a plan at the mistake, so that a search takes seconds. plans.ts has common ones. */
   readonly direct?: (plan: Plan) => Plan;
 }
 

@@ -5,6 +5,7 @@ import { withFolder } from "../../support/harness.ts";
 import { bundle, plant, ROOT } from "./bundle.ts";
 import type { Mutant } from "./mutant.ts";
 import { regressions } from "./regressions.ts";
+import { recordedSeeds } from "./seeds.ts";
 import { mutants } from "./table.ts";
 
 test("there are enough mutants, each with a name and a reason", () => {
@@ -16,6 +17,10 @@ test("there are enough mutants, each with a name and a reason", () => {
     expect(why.length, name).toBeGreaterThan(20);
     expect(seenBy, name).not.toEqual([]);
   }
+});
+
+test("each mutant has a seed: npm run simulate -- --mutants NAME --record", () => {
+  expect(Object.keys(recordedSeeds())).toEqual(mutants.map(({ name }) => name).sort());
 });
 
 test("the place of each mutant exists exactly once", async () => {

@@ -3,7 +3,7 @@ import { Random } from "../random.ts";
 import { drawChanges, type FaultClass, type MembershipPlan, type Plan, type WorkloadPlan } from "../swarm.ts";
 
 type Direct = (plan: Plan) => Plan;
-export type Changes = Partial<Omit<Plan, "workload">> & {
+type Changes = Partial<Omit<Plan, "workload">> & {
   readonly workload?: Partial<Omit<WorkloadPlan, "mix">>;
   readonly mix?: Partial<WorkloadPlan["mix"]>;
 };
@@ -48,22 +48,24 @@ export function compacting(faults: readonly FaultClass[], changes: Changes = {})
   return only(faults, { compactionBatch: 1, mix: { put: 10, compact: 2.4, deleteRange: 4, oldRange: 6 }, ...changes });
 }
 
-/** Followers need entries that the leader has only on its disk, or no longer. */
-export function lagging(keepSegments: number, ...faults: readonly FaultClass[]): Direct {
-  const log = { keepSegments, segmentBytes: 4_096, windowEntries: 50, tinyLimits: false };
-  const clients = { workload: { maxValueBytes: 100, thinkMs: 120 }, mix: { put: 30, leaseGrant: 1 } };
-  return only(["farBehind", ...faults], { ...log, ...clients, faultEveryMs: 2_500 });
-}
-
-export function writingMuch(...faults: readonly FaultClass[]): Direct {
-  const workload = { maxValueBytes: 2_000, thinkMs: 100 };
-  return only(faults, { segmentBytes: 4_096, workload, mix: { put: 30 } });
-}
-
+/** Followers need entries that the leader no longer has. */
+export const lagging = only(["farBehind"], {
+  keepSegments: 1,
+  segmentBytes: 4_096,
+  windowEntries: 50,
+  tinyLimits: false,
+  faultEveryMs: 2_500,
+  workload: { maxValueBytes: 100, thinkMs: 120 },
+  mix: { put: 30, leaseGrant: 1 },
+});
 export const successions = only(["succession"], { safetyMs: 40_000, workload: { clients: 16, thinkMs: 800 } });
 export const brokenPromises = only(["succession", "transfer", "crashAfterPromise"], { syncMs: 12 });
 export const slowSyncs = only(["slowDisk", "powerLoss"], { syncMs: 12, tinyLimits: false, workload: { thinkMs: 60 } });
-export const tornWrites = writingMuch("crashAtBoundary", "crashLoop");
+export const tornWrites = only(["crashAtBoundary", "crashLoop"], {
+  segmentBytes: 4_096,
+  workload: { maxValueBytes: 2_000, thinkMs: 100 },
+  mix: { put: 30 },
+});
 export const lateReads = only(["succession", "delay", "reorder"], {
   meanLatencyMs: 8,
   workload: { clients: 16, thinkMs: 120, keys: 2 },

@@ -119,7 +119,12 @@ export const raftMutants: readonly Mutant[] = [
       "The term of a disconnected member has increased by its campaigns. It ignores the leader, and the others " +
       "ignore it because they have a leader. It never returns.",
     seenBy: ["liveness"],
-    direct: only(["isolate"], { preVote: false }),
+    direct: only(["isolate"], {
+      preVote: false,
+      faultEveryMs: 10_000,
+      faultLastsMs: 15_000,
+      workload: { thinkMs: 2_000 },
+    }),
   },
   {
     name: "check-quorum-never-forgets",
@@ -328,6 +333,10 @@ export const raftMutants: readonly Mutant[] = [
     to: `const number = leadership.lastReadRound;`,
     why: "A response to a heartbeat from before a round does not show who led when the round started.",
     seenBy: ["linearizability"],
-    direct: lateReads,
+    direct: only(["succession"], {
+      safetyMs: 120_000,
+      workload: { clients: 16, thinkMs: 800, keys: 2 },
+      mix: { range: 18 },
+    }),
   },
 ];

@@ -41,7 +41,12 @@ export const serverMutants: readonly Mutant[] = [
     to: "round === undefined",
     why: "A late answer to an earlier round has an index from before the reads of this round.",
     seenBy: ["linearizability"],
-    direct: lateReads,
+    direct: only(["duplicate", "reorder", "delay"], {
+      faultEveryMs: 700,
+      meanLatencyMs: 8,
+      workload: { clients: 16, thinkMs: 120, keys: 2 },
+      mix: { range: 18 },
+    }),
   },
   {
     name: "read-answered-only-for-its-last-request",
@@ -50,6 +55,7 @@ export const serverMutants: readonly Mutant[] = [
     to: "number === this.#lastId",
     why: "If the answer of a distant leader takes longer than the delay before a repetition, no answer ever counts.",
     seenBy: ["liveness", "progress"],
+    direct: only([], { heartbeatMs: 300, electionMs: 3_000, distance: 0.5, tinyLimits: false }),
   },
   {
     name: "read-does-not-wait-for-apply",
@@ -126,8 +132,11 @@ export const serverMutants: readonly Mutant[] = [
     to: `const confirmed = Promise.resolve();`,
     why: "A paused leader acknowledges a renewal that its successor does not know.",
     seenBy: ["leases"],
-    // A leader that is paused and cut off does not learn of its successor when it resumes.
-    direct: (plan) => ({ ...renewingLeases(plan), faults: ["pause", "isolate"] }),
+    direct: only(["succession"], {
+      safetyMs: 60_000,
+      workload: { clients: 16, thinkMs: 400 },
+      mix: { leaseGrant: 1, leaseKeepAlive: 24, leaseTimeToLive: 12, leaseRevoke: 2 },
+    }),
   },
   {
     name: "renewal-beside-a-checkpoint",
@@ -163,6 +172,12 @@ export const serverMutants: readonly Mutant[] = [
     to: `    else if (hasExpired(deadline, env.now()) && deadline.retryAt === 0) return`,
     why: "A renewal is acknowledged while the revoke of the lease is in the log.",
     seenBy: ["leases"],
+    direct: only(["slowDisk"], {
+      members: 1,
+      syncMs: 12,
+      workload: { clients: 16, thinkMs: 1_000, leaseSeconds: 4 },
+      mix: { leaseGrant: 24, leaseKeepAlive: 24 },
+    }),
   },
   {
     name: "expiry-scan-stuck",

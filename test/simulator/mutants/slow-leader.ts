@@ -101,7 +101,11 @@ export const slowLeaderMutants: readonly Mutant[] = [
     to: "const LATE_ELECTIONS = 0.6;",
     why: "A leader whose event loop is blocked again and again ends the leases whose renewals wait behind others on a stream.",
     seenBy: ["slow leader"],
-    direct: playing(5, "loop is blocked"),
+    direct: (plan) =>
+      playing(
+        5,
+        ...Array<Episode>(4).fill("loop is blocked"),
+      )({ ...plan, heartbeatMs: 100, meanLatencyMs: 8, syncMs: 0.5, turnMs: 0.02, calmMs: 0, losesMajority: false }),
   },
 ];
 

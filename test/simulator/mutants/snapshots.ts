@@ -1,6 +1,6 @@
 import { growingFrom } from "../swarm.ts";
 import type { Mutant } from "./mutant.ts";
-import { lagging } from "./plans.ts";
+import { lagging, only } from "./plans.ts";
 
 /** Cuts of the log, and snapshots between members. */
 export const snapshotMutants: readonly Mutant[] = [
@@ -36,7 +36,8 @@ export const snapshotMutants: readonly Mutant[] = [
     to: `if (this.#stopped) this.offer();`,
     why: "A leader that starts with a cut log knows no snapshot to send, so members that are behind stay behind.",
     seenBy: ["liveness", "progress"],
-    direct: lagging(1, "powerLoss", "crashAtBoundary"),
+    direct: (plan) =>
+      growingFrom("adopted", only(["transfer"], { keepSegments: 0, workload: { thinkMs: 2_000 } })(plan)),
   },
   {
     name: "log-does-not-start-from-the-snapshot",
@@ -45,7 +46,7 @@ export const snapshotMutants: readonly Mutant[] = [
     to: `    if (log === undefined || (known !== undefined && known !== term)) {`,
     why: "After a restart, the log is the old one, which does not match the state.",
     seenBy: ["member", "durability"],
-    direct: lagging(1),
+    direct: lagging,
   },
   {
     name: "state-put-in-place-undecided",
@@ -70,7 +71,7 @@ export const snapshotMutants: readonly Mutant[] = [
     to: `await onReceived(`,
     why: "The log starts from a state that does not exist.",
     seenBy: ["member", "durability"],
-    direct: lagging(1),
+    direct: lagging,
   },
   {
     name: "old-state-under-the-new-log",
@@ -79,7 +80,7 @@ export const snapshotMutants: readonly Mutant[] = [
     to: `if (snapshot === undefined || seq > 0) this.enqueue({ kind: "persisted", seq });`,
     why: "The member continues instead of restarting, and applies the entries after the snapshot to the old state.",
     seenBy: ["state-hash", "member"],
-    direct: lagging(1),
+    direct: lagging,
   },
   {
     name: "bucket-left-out-of-the-copy",
@@ -88,7 +89,7 @@ export const snapshotMutants: readonly Mutant[] = [
     to: `          if (bucket !== "lease") this.put(bucket, key, value);`,
     why: "Keys have leases that the member does not know.",
     seenBy: ["state-hash", "leases", "lease-lists", "hash-kv", "member", "linearizability"],
-    direct: lagging(1),
+    direct: lagging,
   },
   {
     name: "failed-snapshot-not-reported",
@@ -97,19 +98,14 @@ export const snapshotMutants: readonly Mutant[] = [
     to: ``,
     why: "Raft waits forever for a failed snapshot, and sends nothing to the follower.",
     seenBy: ["liveness", "progress"],
-    // Members crash while they take a snapshot, and the leader that sends it stays until the end.
-    direct: (plan) => ({
-      ...plan,
-      members: 3,
-      membership: undefined,
-      faults: ["farBehind", "crashAtBoundary"],
-      faultEveryMs: 4_000,
-      faultLastsMs: 2_000,
-      calmMs: 18_000 + 150 * plan.heartbeatMs,
-      tinyLimits: false,
-      segmentBytes: 4_096,
+    direct: only(["farBehind", "crashAtBoundary"], {
       keepSegments: 1,
-      windowEntries: 50,
+      segmentBytes: 4_096,
+      tinyLimits: true,
+      windowEntries: 5,
+      storeFlushMs: 1,
+      faultEveryMs: 4_000,
+      workload: { maxValueBytes: 2_000 },
     }),
   },
 ];

@@ -1,5 +1,5 @@
 import type { Mutant } from "./mutant.ts";
-import { compacting, manyWatches, only, rewrites, slowSyncs, tornWrites } from "./plans.ts";
+import { compacting, manyWatches, only, rewrites, tornWrites } from "./plans.ts";
 
 /** The write-ahead log, the applied index, keys and revisions. */
 export const storageMutants: readonly Mutant[] = [
@@ -21,7 +21,15 @@ export const storageMutants: readonly Mutant[] = [
       "The last batch decides for the whole group. If it has only a commit index, the entries of the others are " +
       "not synced.",
     seenBy: ["durability", "member", "log-matching"],
-    direct: slowSyncs,
+    direct: only(["slowDisk", "stalledDisk", "crashAfterPromise"], {
+      members: 5,
+      heartbeatMs: 50,
+      syncMs: 12,
+      segmentBytes: 65_536,
+      tinyLimits: false,
+      faultEveryMs: 700,
+      workload: { thinkMs: 1_500, maxValueBytes: 8 },
+    }),
   },
   {
     name: "sync-not-waited-for",
@@ -100,7 +108,7 @@ export const storageMutants: readonly Mutant[] = [
     to: `if (frame.kind !== "record") {`,
     why: "An incomplete or damaged record is accepted.",
     seenBy: ["log-matching", "state-hash", "durability", "member"],
-    direct: tornWrites,
+    direct: only(["powerLoss", "logDamage"], { segmentBytes: 65_536, workload: { maxValueBytes: 2_000 } }),
   },
   {
     name: "torn-write-left-behind",
@@ -122,7 +130,16 @@ export const storageMutants: readonly Mutant[] = [
   if (contentEnd >= 0) return undefined;`,
     why: "After a bit flip, the member silently removes all acknowledged records that follow.",
     seenBy: ["damaged log", "durability"],
-    direct: only(["logDamage"], { segmentBytes: 65_536 }),
+    direct: only(["logDamage", "slowStore"], {
+      members: 5,
+      faultEveryMs: 400,
+      flushMs: 1_500,
+      storeFlushMs: 300,
+      tinyLimits: false,
+      segmentBytes: 65_536,
+      workload: { thinkMs: 1_000, maxValueBytes: 8 },
+      mix: { compact: 0, hashKv: 0 },
+    }),
   },
   {
     name: "replay-keeps-replaced-entries",
@@ -196,19 +213,15 @@ export const storageMutants: readonly Mutant[] = [
     to: `if (frame.kind !== "record") {`,
     why: "A bit flip on the leader's disk gets into the log of a follower that is far behind.",
     seenBy: ["log-matching", "state-hash"],
-    // A follower soon needs entries that the leader has only on disk. The log is never cut.
-    direct: (plan) => ({
-      ...plan,
+    direct: only(["logRot"], {
       members: 5,
-      membership: undefined,
-      faults: ["logRot"],
-      faultEveryMs: 5_000,
-      safetyMs: 20_000,
-      calmMs: 0,
-      tinyLimits: false,
-      windowEntries: 50,
+      faultEveryMs: 3_000,
       keepSegments: 0,
-      workload: { ...plan.workload, clients: 16, thinkMs: 200 },
+      tinyLimits: true,
+      windowEntries: 5,
+      storeFlushMs: 1,
+      workload: { maxValueBytes: 2_000, thinkMs: 600 },
+      mix: { put: 30 },
     }),
   },
 
