@@ -78,7 +78,7 @@ describe("the packed file of quorate", { timeout: TIMEOUT_MS }, () => {
     const needed = [
       /^(LICENSE|README\.md|package\.json|(bin|entries|systemd)\/[a-z.-]+)$/,
       /^dist\/(program|library)\/([^/]+\.js|LICENSES\.txt)$/,
-      /^dist\/program\/((main|local)\.cache|package\.json)$/,
+      /^dist\/program\/((main|local)\.cache|(bundled|package)\.json)$/,
       /^dist\/library\/([^/]+\.js\.map|package\.json)$/,
       /^dist\/types\/(.+\.d\.ts|package\.json)$/,
     ];
