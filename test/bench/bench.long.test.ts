@@ -161,7 +161,7 @@ test.concurrent("by h2load, which leaves nothing behind", { timeout: TIMEOUT_MS 
   expect((await leftovers()).filter((name) => !before.includes(name))).toEqual([]);
 });
 
-test.concurrent.each(["put-100", "range-ser", "watch", "keep-alive"])(
+test.each(["put-100", "range-ser", "watch", "keep-alive"])(
   "%s beside etcd, three members each, in turn",
   { timeout: TIMEOUT_MS },
   async (name) => {
@@ -174,8 +174,7 @@ test.concurrent.each(["put-100", "range-ser", "watch", "keep-alive"])(
   },
 );
 
-// Some of these wait for the timeout of an answer that never comes.
-describe.concurrent("what a load makes of a server", () => {
+describe("what a load makes of a server", () => {
   /** Faults of a load that was sound for some operations, and that the server then failed as it is told to. */
   const faultsWith = async (name: string, fault?: Fault, client: ClientKind = "raw"): Promise<Faults> => {
     const server = await startFakeServer();
@@ -203,7 +202,8 @@ describe.concurrent("what a load makes of a server", () => {
     expect(await faultsWith(name)).toEqual({ failures: {}, problems: [] });
   });
 
-  test.each<[string, Fault, string]>([
+  // Some of these wait for the timeout of an answer that never comes.
+  test.concurrent.each<[string, Fault, string]>([
     ["put-100", "refuses puts", "8 etcdserver: mvcc: database space exceeded"],
     ["put-100", "answers puts with nothing", "a call is answered with 0 messages"],
     ["put-100", "answers puts twice", "a call is answered with 2 messages"],
@@ -263,7 +263,7 @@ describe.concurrent("what a load makes of a server", () => {
   });
 });
 
-describe.concurrent("the command", () => {
+describe("the command", () => {
   const servers: FakeServer[] = [];
   let out: string;
   beforeAll(async () => {
