@@ -103,16 +103,17 @@ export const storeMutants: readonly Mutant[] = [
     to: `group.map(({ state }) => state);`,
     why: "After a crash before the next flush, the store is back before a compaction, but lacks revisions that it dropped.",
     seenBy: ["store"],
-    direct: only(["defragment", "storeTrap", "kill"], {
+    direct: only(["defragment", "storeTrap", "starved"], {
       members: 1,
       faultEveryMs: 400,
       faultLastsMs: 500,
       flushMs: 1_500,
+      storeFlushMs: 0.3,
+      tinyLimits: false,
       compactionBatch: 1,
       turnMs: 2,
-      safetyMs: 60_000,
       workload: { thinkMs: 80 },
-      mix: { compact: 2.4 },
+      mix: { put: 30, compact: 2.4 },
     }),
   },
   {
