@@ -136,6 +136,8 @@ function nameAt(words: readonly string[], from: number): number | undefined {
 
 function named(names: readonly string[], typed: string): string | undefined {
   if (names.includes(typed)) return typed;
+  // A released abbreviation, with which `downgrade` also begins.
+  if (typed === "do" && names.includes("doctor")) return "doctor";
   const matches = names.filter((name) => name.startsWith(typed));
   return matches.length === 1 ? matches[0] : undefined;
 }

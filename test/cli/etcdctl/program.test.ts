@@ -29,6 +29,7 @@ describe("errors", () => {
     const unknown = `unknown command "lease take"\nRun 'quorate --help' for usage.`;
     expect(await typed(["lease", "take"])).toEqual(failed(unknown));
     expect((await typed(["lease", "time", "xyz"])).err).toContain("bad lease ID arg");
+    expect(await typed(["do", "--help"])).toMatchObject({ code: 0, out: expect.stringContaining("quorate doctor") });
   });
 
   test("wrong flags and arguments have the exit codes of etcdctl", async () => {
