@@ -22,8 +22,7 @@ const { values, positionals } = parseArgs({
 });
 const runs = Number(values.runs);
 if (!Number.isSafeInteger(runs) || runs < 1) throw new Error(`--runs must be a positive number, not ${values.runs}`);
-if (!hasEtcdctl)
-  throw new Error("etcdctl must be on the PATH: on Debian, scripts/install/install-etcd.sh downloads it");
+if (!hasEtcdctl) throw new Error("etcdctl must be on the PATH: scripts/install/install-etcd.sh builds it");
 const programs = ["etcdctl", ...(positionals.length > 0 ? positionals.map((path) => resolve(path)) : [quorate])];
 
 function run(program: string, cluster: Cluster, line: string): void {

@@ -6,10 +6,10 @@ const REPEAT = { quick: undefined, ci: "bash .ci/run", all: "npm run test:all --
 
 const [tier, ...words] = process.argv.slice(2) as [keyof typeof TIERS, ...string[]];
 
-function chosenSteps(): Step[] {
+async function chosenSteps(): Promise<Step[]> {
   const steps = TIERS[tier]();
   if (words.length === 0) return steps;
-  if (tier === "quick") return [chosenTests(words)];
+  if (tier === "quick") return [await chosenTests(words)];
   const names = steps.map(({ name }) => name);
   if (words.every((word) => names.includes(word))) return steps.filter(({ name }) => words.includes(name));
   console.error(`usage: ${REPEAT[tier]} [STEP...]\nThe steps are: ${names.join(", ")}.`);
@@ -18,7 +18,7 @@ function chosenSteps(): Step[] {
 
 const interrupted = new AbortController();
 for (const signal of ["SIGINT", "SIGTERM"]) process.on(signal, () => interrupted.abort(signal));
-const failed = await runSteps(chosenSteps(), console.log, interrupted.signal);
+const failed = await runSteps(await chosenSteps(), console.log, interrupted.signal);
 if (failed.length > 0) {
   if (REPEAT[tier] !== undefined) console.log(`To repeat them: ${REPEAT[tier]} ${failed.join(" ")}`);
   process.exitCode = 1;

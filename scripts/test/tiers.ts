@@ -78,7 +78,7 @@ export const TIERS = {
       command: [
         "bash",
         "-ec",
-        `folder=$(scripts/install/install-etcd.sh ${NEWER_ETCD}); ETCD_BIN=$folder/etcd npm test -- test/e2e/discovery`,
+        `folder=$(scripts/install/install-etcd.sh ${NEWER_ETCD}); ETCD_BIN=$folder/etcd npm test -- e2e/discovery e2e/signed-tokens`,
       ],
     },
     script("release", "test:release"),
@@ -87,6 +87,11 @@ export const TIERS = {
       command: ["scripts/with-engine.sh", "npm", "run", "--silent", "test:docker", "--", ...filesOf("long-containers")],
     },
     suite("floods", "--no-file-parallelism"),
+    // These limits guard against waits and quadratic work, which only a clock can show.
+    {
+      name: "limits",
+      command: [process.execPath, "--import=tsx", "bench/limits.ts", "shutdown", "defragment", "algorithms"],
+    },
     script("patroni", "test:patroni --minutes 2"),
     script("mutants", "simulate --mutants"),
     script("seeds", "simulate --minutes 3"),
@@ -94,8 +99,9 @@ export const TIERS = {
 };
 
 /** The step of `npm test -- WORD...`. Without the name of a file, the words are flags for the unit tests. */
-export function chosenTests(words: readonly string[]): Step {
-  const names = words.filter((word, i) => !word.startsWith("-") && words[i - 1] !== "-t");
+export async function chosenTests(words: readonly string[]): Promise<Step> {
+  const { parseCLI } = await import("vitest/node");
+  const names = parseCLI(["vitest", "run", ...words]).filter;
   if (names.length === 0) return suite("unit", ...words);
   const files = TEST_FILES.filter((file) => names.some((name) => file.includes(name) || name.includes(file)));
   return vitest("tests", files, words);

@@ -7,6 +7,7 @@ import { existsSync, mkdirSync, mkdtempSync, rmSync } from "node:fs";
 import { join } from "node:path";
 import { Counter, sum } from "../simulator/collections.ts";
 import { exitCodeOf, runProgram, UsageError } from "../support/harness.ts";
+import { LAST_RELEASE } from "../support/released-version.ts";
 import { answeredIn, checkRound, type Verdict } from "./check.ts";
 import { eventsOf, now, recordEvent } from "./events.ts";
 import type { Feature } from "./faults/fault.ts";
@@ -32,7 +33,8 @@ async function setUp(options: Options): Promise<Setup> {
   }
   const program = options.program ? programAt(options.program) : await buildTestProgram(mistake);
   const wanted = options.faults ?? Object.keys(FAULTS).filter((kind) => !mistake || kind !== "upgrade");
-  const released = wanted.includes("upgrade") ? releasedProgram() : undefined;
+  const hasHistory = spawnSync("git", ["cat-file", "-e", LAST_RELEASE], { cwd: import.meta.dirname }).status === 0;
+  const released = hasHistory && wanted.includes("upgrade") ? releasedProgram() : undefined;
   const features: Feature[] = options.loopback ? [] : networkFeatures();
   if (!features.includes("namespaces") && !options.loopback) {
     console.log(
@@ -41,6 +43,7 @@ async function setUp(options: Options): Promise<Setup> {
   }
   if (program.isTestBuild) features.push("test build");
   if (program.canHeal) features.push("healing");
+  if (hasHistory) features.push("git history");
   if (spawnSync("prlimit", ["--version"]).status === 0) features.push("prlimit");
   const lacks = (kind: string): Feature | undefined => FAULTS[kind]?.needs?.find((need) => !features.includes(need));
   for (const feature of new Set(wanted.flatMap((kind) => lacks(kind) ?? []))) {

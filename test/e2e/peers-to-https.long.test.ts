@@ -19,6 +19,7 @@ test("members change from http to https, as the manual says, and serve all the t
     await cluster.start([cluster.replace(member, member.variant(flags))]);
     await load.progress(100);
   };
+  const since = performance.now();
   await load.progress(100);
   const identity = [`--peer-cert-file=${path("member.crt")}`, `--peer-key-file=${path("member.key")}`];
   for (const member of cluster.members)
@@ -31,5 +32,7 @@ test("members change from http to https, as the manual says, and serve all the t
   }
   await load.stop();
   expect((await etcdctl(cluster.endpoints, "member", "list")).match(/ https:/g)).toHaveLength(3);
+  // An election takes about a second. Without the first round, members could not talk to each other for longer.
+  expect(load.longestGap(since)).toBeLessThan(10_000);
   await expectAcknowledged(cluster, load);
 });

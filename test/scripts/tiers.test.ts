@@ -25,12 +25,15 @@ test("steps after an interruption do not count as passed", async () => {
   expect((await report([exits("a", 0)], AbortSignal.abort())).failed).toEqual(["a"]);
 });
 
-test.each(["etcd", "chromium"] as const)("a step fails if %s cannot be had", async (tool) => {
+test.each([
+  ["etcd", "ETCD_BIN"],
+  ["chromium", "CHROMIUM_BIN"],
+] as const)("a step fails if its %s does not run", async (tool, variable) => {
   onTestFinished(() => void vi.unstubAllEnvs());
-  for (const name of ["PATH", "ETCD_BIN", "CHROMIUM_BIN"]) vi.stubEnv(name, "");
+  vi.stubEnv(variable, "./no-such-program");
   const { failed, text } = await report([{ ...exits("a", 0), tools: [tool] }]);
   expect(failed).toEqual(["a"]);
-  expect(text).toContain(`install-${tool}.sh has failed`);
+  expect(text).toContain(`FAILED: ${variable}`);
 });
 
 test("every test file belongs to one tier", () => {
@@ -42,9 +45,10 @@ test("every test file belongs to one tier", () => {
   expect([...named, ...others].sort()).toEqual(projectFiles(/^(?!examples\/).*\.test\.\w+$/));
 });
 
-test("chosen files get the tools of their tier", () => {
-  expect(chosenTests(["test/raft", "-t", "console"]).tools).toEqual([]);
-  expect(chosenTests(["test/console"]).tools).toEqual(expect.arrayContaining(["etcd", "chromium"]));
+test("chosen files get the tools of their tier, and flags alone choose the unit tests", async () => {
+  expect((await chosenTests(["test/raft", "-t", "console"])).tools).toEqual([]);
+  expect((await chosenTests(["test/console"])).tools).toEqual(expect.arrayContaining(["etcd", "chromium"]));
+  expect((await chosenTests(["--maxWorkers", "1"])).name).toBe("unit");
 });
 
 test("a test skips itself only on another system or for another variant, never for a missing tool", () => {

@@ -5,7 +5,7 @@ import type { Order } from "../inside/orders.ts";
 import type { MemberProcess } from "../member-process.ts";
 import type { NetworkFeature } from "../network.ts";
 
-export type Feature = NetworkFeature | "test build" | "healing" | "prlimit";
+export type Feature = NetworkFeature | "test build" | "healing" | "git history" | "prlimit";
 
 /** What a fault works with. */
 export interface Scene {

@@ -31,14 +31,15 @@ export const ENTRY = "test/simulator/worker.ts";
 
 /**
  * Searches for every mutant, each in its own process, and prints the number of seeds that were necessary. A seed counts
- * only if it passes without the mutant. Returns true if all were found.
+ * only if it passes without the mutant. Returns true if all were found, and no seed failed without its mutant.
  */
 export async function runMutants(options: MutantsOptions): Promise<boolean> {
   const { names, jobs, folder, ended } = options;
   const chosen = names.length === 0 ? mutants : names.map(mutantNamed);
   const original = join(folder, "original.cjs");
   await bundle(ENTRY, undefined, original);
-  const control = createControl(original, ended);
+  const controls = new Map<string, Promise<boolean>>();
+  const control = createControl(original, controls, ended);
   const hunts = new Map<Mutant, Hunt>();
   const waiting = [...chosen];
   await inParallel(jobs, async () => {
@@ -50,19 +51,18 @@ export async function runMutants(options: MutantsOptions): Promise<boolean> {
       console.log(`${String(hunts.size).padStart(3)}/${chosen.length} ${mutant.name}: ${describe(hunted)}`);
     }
   });
-  return report(chosen, hunts);
+  return report(chosen, hunts) && (await Promise.all(controls.values())).every(Boolean);
 }
 
 /** Returns whether a seed passes without the mutant. Runs each plan once. */
 type Control = (mutant: Mutant, seed: number) => Promise<boolean>;
 
-function createControl(original: string, ended: AbortSignal): Control {
-  const known = new Map<string, Promise<boolean>>();
+function createControl(original: string, known: Map<string, Promise<boolean>>, ended: AbortSignal): Control {
   return (mutant, seed) =>
     getOrCreate(known, JSON.stringify(directed(mutant, drawPlan(`${seed}`))), async () => {
       const { found } = await hunt(original, mutant.name, [seed], ended);
       if (found === undefined || ended.aborted) return true;
-      console.log(`    seed ${seed} fails without a mutant, too, and does not count: ${summary(found.finding)}`);
+      console.log(`    seed ${seed} FAILS without a mutant, too: ${summary(found.finding)}`);
       return false;
     });
 }
