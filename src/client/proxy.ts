@@ -1,6 +1,7 @@
 /** Chooses the HTTP proxy for a gRPC connection, by the rules of etcd's Go client. */
 import { BlockList, isIP } from "node:net";
 import { unescape as percentDecoded } from "node:querystring";
+import { isUrl } from "../platform/network/is-url.ts";
 
 export interface HttpProxy {
   /** host:port */
@@ -26,7 +27,7 @@ export function proxyFor(target: Target, env: Readonly<Record<string, string | u
   const exceptions = [...LOOPBACK, ...(env["NO_PROXY"] || env["no_proxy"] || "").toLowerCase().split(",")];
   if (exceptions.some((exception) => covers(exception.trim(), target))) return undefined;
   const url = value.includes("://") ? value : `http://${value}`;
-  if (!URL.canParse(url)) return undefined;
+  if (!isUrl(url)) return undefined;
   const { protocol, hostname, port, username, password } = new URL(url);
   return {
     address: `${hostname}:${port || (protocol === "http:" ? 80 : 443)}`,

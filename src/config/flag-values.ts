@@ -1,6 +1,7 @@
 /** Parses and checks the values of flags. */
 import { isIP } from "node:net";
 import { parseAddress } from "../platform/network/address.ts";
+import { isUrl } from "../platform/network/is-url.ts";
 import { type Flag, flagOf } from "./flags.ts";
 import { usage } from "./usage.ts";
 
@@ -119,7 +120,7 @@ export function parseOrigins(value: string): readonly string[] {
   if (value === "*") return ["*"];
   const list = value.split(",").map((origin) => origin.trim());
   for (const origin of list) {
-    if (!URL.canParse(origin) || !/^https?:\/\/[^/]+$/i.test(origin)) {
+    if (!isUrl(origin) || !/^https?:\/\/[^/]+$/i.test(origin)) {
       throw new FlagValueError("cors", value, `"${origin}" is not an origin such as http://example.com:8080`);
     }
   }
@@ -132,8 +133,7 @@ function checkUrl(flag: string, text: string): void {
   if (address === undefined) {
     const port = /:(\d+)$/.exec(text)?.[1];
     const why = Number(port) > 65_535 ? `${port} is no port number` : "not a URL such as http://127.0.0.1:2379";
-    const isUrl = URL.canParse(text);
-    throw new FlagValueError(flag, text, isUrl ? "URL scheme must be http, https, unix, or unixs" : why);
+    throw new FlagValueError(flag, text, isUrl(text) ? "URL scheme must be http, https, unix, or unixs" : why);
   }
   if (!/:\d+$/.test(text)) throw new ConfigError(`--${flag}: URL address does not have the form "host:port": ${text}`);
 }

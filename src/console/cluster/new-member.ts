@@ -1,5 +1,6 @@
 import { isIP } from "node:net";
 import * as v from "valibot";
+import { isUrl } from "../../platform/network/is-url.ts";
 import { bytesOf, shellWord } from "../text.ts";
 import type { ClusterState, MemberState } from "./state.ts";
 
@@ -39,7 +40,7 @@ export function mistakeOf(member: NewMember, others: readonly MemberState[]): st
     ["client", clientUrl, 2379],
   ] as const) {
     const [, scheme = "", host, given] = URL_PARTS.exec(url) ?? [];
-    if (!scheme.startsWith("http") || Number(given) > 65_535 || !URL.canParse(url)) {
+    if (!scheme.startsWith("http") || Number(given) > 65_535 || !isUrl(url)) {
       return `The ${kind} URL needs a scheme, a host and a port, and no path, as in http://10.0.0.4:${port}.`;
     }
     if (host === "0.0.0.0" || host === "[::]") return `The ${kind} URL must name the machine, which ${host} does not.`;

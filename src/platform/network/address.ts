@@ -1,4 +1,5 @@
 import type { Socket } from "node:net";
+import { isUrl } from "./is-url.ts";
 
 /** An address in a URL. `isSecure` is true for https:// and unixs://, which use TLS. */
 export type Address =
@@ -12,7 +13,7 @@ export type SocketPlace = { readonly host: string; readonly port: number } | { r
 export function parseAddress(url: string): Address | undefined {
   const unix = /^unix(s?):\/\/([^?#]+)/i.exec(url);
   if (unix !== null) return { kind: "unix", isSecure: unix[1] !== "", path: decoded(unix[2] as string) };
-  if (!URL.canParse(url)) return undefined;
+  if (!isUrl(url)) return undefined;
   const { protocol, hostname, port } = new URL(url);
   if (protocol !== "http:" && protocol !== "https:") return undefined;
   const isSecure = protocol === "https:";

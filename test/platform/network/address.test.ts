@@ -30,3 +30,9 @@ test("schemes do not matter for the place", () => {
   expect(isSamePlace("x", "x")).toBe(false);
   expect(formatAddress({ kind: "unix", isSecure: true, path: "/a" })).toBe("/a");
 });
+
+test("an international host name stays valid when the code is optimized", () => {
+  let refused = 0;
+  for (let i = 0; i < 50_000; i++) if (parseAddress("http://bücher.example:2380") === undefined) refused++;
+  expect(refused).toBe(0);
+});
