@@ -54,7 +54,7 @@ const shellScripts = (): string[] =>
   );
 
 export const TIERS = {
-  quick: (): Step[] => [script("static", "check"), suite("unit")],
+  quick: (): Step[] => [script("static", "check"), suite("unit", "--maxWorkers=4")],
   ci: (): Step[] => [
     { name: "quick", command: ["npm", "test"] },
     { name: "shell", tools: ["shellcheck"], command: ["shellcheck", "-x", "--severity=warning", ...shellScripts()] },

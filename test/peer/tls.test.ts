@@ -98,7 +98,7 @@ describe("members that speak TLS with each other", () => {
       pipeline(socket, createConnection(b.port, "127.0.0.1"), socket, () => undefined);
     });
     const a = await dialling(url.replace("http", "https"), { tls: memberTls(files, "one") });
-    const call = a.transport.request(2n, { method: "POST", path: "/members/promote/3", timeoutMs: 60_000 });
+    const call = a.transport.request(2n, { method: "POST", path: "/members/promote/3", timeoutMs: 2_000 });
     await expect(call).rejects.toMatchObject({ connected: true });
     accept();
     await until(() => paths.includes("/members/promote/3"), "the call arrives");
