@@ -29,6 +29,7 @@ export default defineConfig({
     testTimeout: 120_000,
     hookTimeout: 120_000,
     expect: { poll: { timeout: 60_000 } },
-    maxWorkers: 3,
+    // Most tests also wait for their members.
+    maxWorkers: 4,
   },
 });

@@ -6,7 +6,7 @@ set -euo pipefail
 root=$(cd "$(dirname "$0")/../.." && pwd)
 version=${1:-$(cat "$root/scripts/install/etcd-version")}
 dir=$root/.tools/etcd-$version
-fail() { echo "install-etcd: $*. Put etcd, etcdctl and etcdutl $version on PATH yourself." >&2; exit 1; }
+fail() { echo "install-etcd: $*. Put etcd, etcdctl and etcdutl $version into $dir yourself." >&2; exit 1; }
 . "$root/scripts/install/debian.sh"
 [[ $version =~ ^3\.[0-9]+\.[0-9]+$ ]] || { echo "usage: $0 [VERSION], such as 3.7.4" >&2; exit 2; }
 if [ ! -d "$dir" ]; then

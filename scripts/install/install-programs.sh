@@ -12,11 +12,11 @@ fail() { echo "install-programs: $*. Install $package yourself." >&2; exit 1; }
 if [ ! -d "$dir/programs" ]; then
   echo "install-programs: fetching $package" >&2
   debian_complete "$dir" "$package"
-  libraries=$(printf '%s:' "$dir"/lib/*-linux-* "$dir"/usr/lib/*-linux-*{,/"$package"})
+  libraries=$(cd "$dir" && printf '$dir/%s:' lib/*-linux-* usr/lib/*-linux-*{,/"$package"})
   mkdir -p "$dir/new"
   for program in "$@"; do
     file=$(PATH=$dir/bin:$dir/usr/bin:$dir/sbin:$dir/usr/sbin type -P "$program") || fail "$package has no $program"
-    printf '#!/usr/bin/env bash\nLD_LIBRARY_PATH=%q exec %q "$@"\n' "${libraries%:}" "$file" >"$dir/new/$program"
+    printf '#!/bin/sh\ndir=${0%%/*}/..\nLD_LIBRARY_PATH="%s" exec "$dir%s" "$@"\n' "${libraries%:}" "${file#"$dir"}" >"$dir/new/$program"
     chmod +x "$dir/new/$program"
   done
   mv "$dir/new" "$dir/programs"

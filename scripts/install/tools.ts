@@ -5,21 +5,26 @@ import { delimiter, join } from "node:path";
 
 /** The version of etcd that the tests compare with, unless ETCD_BIN names another. */
 const ETCD_VERSION = readFileSync(join(import.meta.dirname, "etcd-version"), "utf8").trim();
+const NEWER_ETCD_VERSION = "3.6.17";
 
 const canRun = (program: string): boolean => spawnSync(program, ["--version"], { stdio: "ignore" }).error === undefined;
 
 const versionOf = (program: string, word: string): string | undefined =>
   /version: (\S+)/i.exec(spawnSync(program, [word], { encoding: "utf8" }).stdout ?? "")?.[1];
 
-/** Runs an installer of this folder, and puts the directory that it prints on PATH. */
-function install(name: string, ...words: readonly string[]): void {
+/** Runs an installer of this folder, and returns the directory of its programs. */
+function unpack(name: string, ...words: readonly string[]): string {
   const script = `install-${name}.sh`;
   const { status, stdout } = spawnSync("bash", [join(import.meta.dirname, script), ...words], {
     encoding: "utf8",
     stdio: ["ignore", "pipe", "inherit"],
   });
   if (status !== 0) throw new Error(`scripts/install/${[script, ...words].join(" ")} has failed`);
-  process.env.PATH = `${stdout.trim()}${delimiter}${process.env.PATH}`;
+  return stdout.trim();
+}
+
+function install(name: string, ...words: readonly string[]): void {
+  process.env.PATH = `${unpack(name, ...words)}${delimiter}${process.env.PATH}`;
 }
 
 function etcd(): void {
@@ -47,6 +52,9 @@ const TOOLS = {
   /** For commands that compare with the version that the user has. */
   "any etcd": (): void => {
     if (!canRun(process.env.ETCD_BIN || "etcd") || !canRun("etcdctl")) etcd();
+  },
+  "newer etcd": (): void => {
+    process.env.NEWER_ETCD_BIN ||= join(unpack("etcd", NEWER_ETCD_VERSION), "etcd");
   },
   chromium,
   curl: fromPackage("curl", "curl"),

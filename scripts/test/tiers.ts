@@ -17,9 +17,6 @@ export const SUITES = {
 };
 type Suite = keyof typeof SUITES;
 
-/** For what etcd-version of scripts/install/ lacks. */
-const NEWER_ETCD = "3.7.4";
-
 const TEST_FILES = projectFiles(/^test\/.*\.test\.ts$/);
 const suiteOf = (file: string) => (Object.keys(SUITES) as Suite[]).find((suite) => SUITES[suite].test(file));
 const filesOf = (suite: Suite): string[] => TEST_FILES.filter((file) => suiteOf(file) === suite);
@@ -31,6 +28,7 @@ function toolsOf(file: string): Tool[] {
   if (/^test\/(console|report)\//.test(file)) tools.push("chromium");
   if (file.startsWith("test/bench/")) tools.push("h2load");
   if (file.startsWith("test/chaos/")) tools.push("nft");
+  if (textOf(file).includes("newerEtcdBinary")) tools.push("newer etcd");
   if (file.includes("/alerts.")) tools.push("prometheus");
   return tools;
 }
@@ -54,12 +52,11 @@ const shellScripts = (): string[] =>
   );
 
 export const TIERS = {
-  quick: (): Step[] => [script("static", "check"), suite("unit", "--maxWorkers=4")],
+  quick: (): Step[] => [script("static", "check"), suite("unit")],
   ci: (): Step[] => [
     { name: "quick", command: ["npm", "test"] },
     { name: "shell", tools: ["shellcheck"], command: ["shellcheck", "-x", "--severity=warning", ...shellScripts()] },
-    // These tests mostly wait for their members.
-    suite("clusters", "--maxWorkers=5"),
+    suite("clusters"),
     suite("browser"),
     script("chaos", "chaos --seed 1 --members 3 --seconds 45", "ip", "nft", "namespaces"),
     { name: "containers", command: ["scripts/with-engine.sh", "npm", "run", "--silent", "test:docker"] },
@@ -72,14 +69,6 @@ export const TIERS = {
         TEST_FILES.filter((file) => /^import .*\/effort\.ts"/m.test(textOf(file))),
       ),
       env: { THOROUGH: "1" },
-    },
-    {
-      name: "newer-etcd",
-      command: [
-        "bash",
-        "-ec",
-        `folder=$(scripts/install/install-etcd.sh ${NEWER_ETCD}); ETCD_BIN=$folder/etcd npm test -- e2e/discovery e2e/signed-tokens`,
-      ],
     },
     script("release", "test:release"),
     {

@@ -3,15 +3,11 @@ import { rpcs } from "../../proto/generated/services.ts";
 import { DnsServer } from "../datadir/discovery/dns-server.ts";
 import { CertificateFiles, createAuthority } from "../support/certificates.ts";
 import { type Cluster, type MemberProcess, type Place, quorate, startAll } from "../support/cluster.ts";
-import { etcdBinary, etcdVersion } from "../support/etcdctl.ts";
+import { etcdBinary, newerEtcdBinary } from "../support/etcdctl.ts";
 import { createForTest, forTest, startForTest } from "../support/fixtures.ts";
 import { patiently } from "../support/reconfigure.ts";
 import { enableAuth } from "../support/requests.ts";
 import { Certificates, createSecureCluster } from "../support/secure-cluster.ts";
-
-/** etcd can use a registry since version 3.6. `npm run test:all` repeats this file with such a version. */
-const mayRegister = etcdVersion !== undefined && !/^3\.[0-5]\./.test(etcdVersion);
-const thirdBinary = mayRegister ? etcdBinary : quorate;
 
 /** Members without --initial-cluster, not started. */
 const scattered = (
@@ -43,7 +39,7 @@ describe.each([
   test("three members form a cluster, and later start without it", async () => {
     const registry = await startForTest(1, [], binary);
     await setSize(registry, 3);
-    const cluster = await scattered([quorate, quorate, thirdBinary], () => registryFlags(registry));
+    const cluster = await scattered([quorate, quorate, newerEtcdBinary], () => registryFlags(registry));
     const [first, ...others] = cluster.members as [MemberProcess, ...MemberProcess[]];
     first.start();
     await first.logged("waiting for peers from discovery service");

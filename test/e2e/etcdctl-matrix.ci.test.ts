@@ -3,6 +3,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { afterAll, beforeAll, describe, expect, onTestFinished, test } from "vitest";
 import { quorate } from "../support/cluster.ts";
+import { effort } from "../support/effort.ts";
 import { EtcdctlSession, etcdBinary, etcdctl } from "../support/etcdctl.ts";
 import { startForTest } from "../support/fixtures.ts";
 import { until } from "../support/until.ts";
@@ -105,6 +106,8 @@ describe.concurrent.each(Object.entries(PARTS))("every subcommand of etcdctl for
     }
   });
 
+  // It starts Node a thousand times.
+  if (effort(true, false)) return;
   describe("answers the same as the command of Quorate", { concurrent: false, timeout: PROCESSES_MS }, () => {
     let side: Side;
     let programs: string;

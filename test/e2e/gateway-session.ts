@@ -41,7 +41,8 @@ export class GatewaySession {
     const text = await textOf(response, lines);
     this.#remember(text);
     return {
-      status: response.statusCode,
+      // Go redirects with 301 or 307, depending on the version that has built etcd.
+      status: response.statusCode === 307 ? 301 : response.statusCode,
       headers: Object.fromEntries(Object.entries(response.headers).filter(([name]) => !OWN_HEADERS.includes(name))),
       lines: this.#named(text).split("\n").map(comparable),
     };
@@ -78,7 +79,7 @@ async function textOf(response: IncomingMessage, lines: number): Promise<string>
 
 /** Some builds of etcd add spaces, also without a line break. */
 function comparable(line: string): unknown {
-  if (!line.startsWith("{")) return line;
+  if (!line.startsWith("{")) return line.replace("Temporary Redirect", "Moved Permanently");
   const text = line.replace(/\\u00a0|\u00a0/g, " ");
   return JSON.parse(text, (name, value: unknown) => {
     if (OWN_FIELDS.has(name)) return undefined;

@@ -6,7 +6,7 @@ import type { ReadableStream } from "node:stream/web";
 import { afterAll, beforeAll, describe, expect, test } from "vitest";
 import { gatewayRoutes } from "../../src/client-port/json/gateway-routes.ts";
 import { type Cluster, startCluster } from "../support/cluster.ts";
-import { etcdBinary } from "../support/etcdctl.ts";
+import { newerEtcdBinary } from "../support/etcdctl.ts";
 import { startForTest } from "../support/fixtures.ts";
 import { gatewayRequests } from "./gateway-requests.ts";
 import { GatewaySession } from "./gateway-session.ts";
@@ -32,10 +32,10 @@ describe("the JSON gateway", () => {
   afterAll(() => cluster?.destroy());
 
   test("answers every route like that of a real etcd", async () => {
-    const [own, etcd] = [await startForTest(1), await startForTest(1, [], etcdBinary)];
+    const [own, etcd] = [await startForTest(1), await startForTest(1, [], newerEtcdBinary)];
     const [ours, theirs] = [own, etcd].map((each) => new GatewaySession(each.member(0).endpoint));
     for (const request of gatewayRequests) {
-      expect([request, await ours?.send(request)]).toEqual([request, await theirs?.send(request)]);
+      expect.soft([request, await ours?.send(request)]).toEqual([request, await theirs?.send(request)]);
     }
   });
 

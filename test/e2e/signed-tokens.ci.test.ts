@@ -5,13 +5,11 @@ import { describe, expect, test } from "vitest";
 import { rpcs } from "../../proto/generated/services.ts";
 import type { ApiClient } from "../support/client.ts";
 import { quorate } from "../support/cluster.ts";
-import { etcdBinary, etcdVersion } from "../support/etcdctl.ts";
+import { etcdBinary, newerEtcdBinary } from "../support/etcdctl.ts";
 import { directoryForTest, startForTest } from "../support/fixtures.ts";
 import { enableAuth } from "../support/requests.ts";
 
 const PASSWORD = "secret";
-/** It does not support EdDSA. */
-const isBefore36 = etcdVersion?.startsWith("3.5.") === true;
 
 const pairs = {
   RS256: () => generateKeyPairSync("rsa", { modulusLength: 2_048 }),
@@ -40,11 +38,12 @@ describe("signed tokens", () => {
     return client;
   };
 
-  test.each(["RS256", "ES256", "HS256", ...(isBefore36 ? [] : (["EdDSA"] as const))] as const)(
+  test.each(["RS256", "ES256", "HS256", "EdDSA"] as const)(
     "%s: etcd and Quorate accept each other's",
     async (method) => {
       const authToken = `jwt,sign-method=${method},${keysFor(method)},ttl=10m`;
-      const servers = await Promise.all([quorate, etcdBinary].map((binary) => start(binary, authToken)));
+      const etcd = method === "EdDSA" ? newerEtcdBinary : etcdBinary;
+      const servers = await Promise.all([quorate, etcd].map((binary) => start(binary, authToken)));
       const [ours, theirs] = servers as [ApiClient, ApiClient];
       for (const [issuer, verifier] of [
         [ours, theirs],

@@ -23,7 +23,7 @@ test("a member tells systemd when it serves clients, that its event loop runs, a
   await until("the member is ready", heard("READY=1"));
   expect(states[0]).toBe("READY=1");
   await member.ready();
-  expect(member.log).toMatch(/"caller":"clients\/client-port\.js:\d+","msg":"ready to serve client requests"/);
+  expect(member.log).toMatch(/"caller":"client-port\/client-port\.js:\d+","msg":"ready to serve client requests"/);
   await until("a sign of life", heard("WATCHDOG=1"));
   await member.kill("SIGTERM");
   expect(heard("STOPPING=1")()).toBe(true);

@@ -1,7 +1,7 @@
 import { afterAll, beforeAll, describe, expect, test } from "vitest";
 import { WebSocket } from "ws";
 import { type Cluster, startCluster } from "../support/cluster.ts";
-import { etcdBinary } from "../support/etcdctl.ts";
+import { newerEtcdBinary } from "../support/etcdctl.ts";
 import { startForTest } from "../support/fixtures.ts";
 import { GatewaySession } from "./gateway-session.ts";
 
@@ -51,7 +51,6 @@ const CONVERSATIONS: readonly (readonly [path: string, messages: readonly string
   ["/v3/watch", ['{"create_request":', `{"key":"${key}"}}`, '{"cancel_request":{"watch_id":0}}'], 2],
   ["/v3/lease/keepalive", ['{"ID":5}', '{"ID":"6"}'], 2],
   ["/v3/election/observe", ['{"name":5}'], 2],
-  ["/v3/kv/range", [`{"key":"${key}"}`], 2],
   ["/v3beta/kv/range", ['{"key":5}'], 2],
   ["/v3/nothing", ["{}"], 2],
   ["/version", [], 1],
@@ -65,11 +64,16 @@ describe("WebSockets to the JSON gateway", () => {
   afterAll(() => cluster?.destroy());
 
   test("a real etcd answers the same", async () => {
-    const etcd = await startForTest(1, [], etcdBinary);
+    const etcd = await startForTest(1, [], newerEtcdBinary);
     for (const [path, messages, count] of CONVERSATIONS) {
       const ours = await talk(cluster, path, messages, count);
       expect([path, ours]).toEqual([path, await talk(etcd, path, messages, count)]);
     }
+  });
+
+  // etcd waits for the end of the request, which a WebSocket cannot send.
+  test("a unary call is answered after its message", async () => {
+    expect(await talk(cluster, "/v3/kv/range", [`{"key":"${key}"}`], 2)).toEqual([{}, "closed"]);
   });
 
   test("pages of other origins are refused", async () => {

@@ -58,7 +58,7 @@ export async function type(
     until,
   );
   const bytes = format === "protobuf" ? wireText(stdout) : undefined;
-  const text = bytes ?? stdout.toString(format === "protobuf" ? "latin1" : "utf8");
+  const text = bytes ?? ofAnyBuild(stdout.toString(format === "protobuf" ? "latin1" : "utf8"));
   // etcdctl's own log lines, and the stack of a panic, contain memory addresses.
   const err = stderr.replace(/^\{"level".*\n/gm, "").replace(/\ngoroutine \d+ [\s\S]*$/, "");
   return {
@@ -67,6 +67,15 @@ export async function type(
     out: mask === undefined ? text : mask(text, side),
     err: mask === undefined ? err : mask(err, side),
   };
+}
+
+/** Builds of etcdctl differ in the borders of tables, and in whether the fields of a status repeat the term. */
+function ofAnyBuild(text: string): string {
+  return text
+    .replace(/[┌┬┐├┼┤└┴┘]/g, "+")
+    .replaceAll("─", "-")
+    .replaceAll("│", "|")
+    .replace(/^("RaftIndex" : \d+\n)"RaftTerm" : \d+\n/gm, "$1");
 }
 
 function run(

@@ -21,7 +21,7 @@ export const anyOrder: Mask = (text) =>
 export const initialCluster: Mask = (text) => text.replace(/^(ETCD_INITIAL_CLUSTER=)"(.*)"$/m, "$1\n$2");
 
 /** The columns of a table are as wide as their widest cell. */
-const anyWidth: Mask = (text) => text.replace(/[─┬┼┴]+/g, "─").replace(/ +/g, " ");
+const anyWidth: Mask = (text) => text.replace(/^\+-[-+]+$/gm, "+-+").replace(/ +/g, " ");
 
 /** Versions, sizes, and the number of log entries. */
 export const ownFigures: Mask = chain(anyWidth, (text) =>
@@ -31,7 +31,7 @@ export const ownFigures: Mask = chain(anyWidth, (text) =>
     .replace(/("(?:dbSize|dbSizeInUse|raftIndex|raftAppliedIndex)":)\d+/g, "$1N")
     .replace(/("(?:DBSize|DBSizeInUse|RaftIndex|RaftAppliedIndex)" : )\d+/g, "$1N")
     .replace(/, \d+, \d+, $/gm, ", INDEX, INDEX, ")
-    .replace(/│ \d+ │ \d+ │ +│$/gm, "│ INDEX │ INDEX │ │"),
+    .replace(/\| \d+ \| \d+ \| +\|$/gm, "| INDEX | INDEX | |"),
 );
 
 export const times: Mask = chain(anyWidth, (text) => text.replace(/\b[\d.]+(?:ms|µs|s)\b/g, "TIME"));
