@@ -50,7 +50,7 @@ export async function scriptedMember(react: (earlier: number, path: string) => R
     },
     async [Symbol.asyncDispose]() {
       for (const session of sessions) session.destroy();
-      await once(server.close(), "close");
+      await new Promise((resolve) => server.close(resolve));
     },
   };
 }

@@ -131,6 +131,8 @@ export async function openPort(handlers: readonly AnyHandler[] = [], options: Po
     "grpc.max_receive_message_length": -1,
     "grpc.max_send_message_length": -1,
     "grpc.use_local_subchannel_pool": 1,
+    // grpc-js would send the IP address as the server's name, which Node 26 refuses.
+    ...(shown && { "grpc.ssl_target_name_override": "localhost" }),
   });
   onTestFinished(async () => {
     client.close();
