@@ -20,15 +20,14 @@ const sharing = projectFiles(
     ),
 );
 
+const patient = { testTimeout: 120_000, hookTimeout: 120_000, expect: { poll: { timeout: 60_000 } } };
+
 export default defineConfig({
   test: {
     projects: [
-      { extends: true, test: { name: "alone", include: ["test/**/*.test.ts"], exclude: sharing } },
-      { extends: true, test: { name: "shared", include: sharing, isolate: false } },
+      { test: { ...patient, name: "alone", include: ["test/**/*.test.ts"], exclude: sharing } },
+      { test: { ...patient, name: "shared", include: sharing, isolate: false } },
     ],
-    testTimeout: 120_000,
-    hookTimeout: 120_000,
-    expect: { poll: { timeout: 60_000 } },
     // Most tests also wait for their members.
     maxWorkers: 4,
   },

@@ -7,7 +7,7 @@
  */
 import { spawnSync } from "node:child_process";
 import { join } from "node:path";
-import { ensure, ensureTools, root, run, say } from "../ensure.mjs";
+import { ensure, ensureTools, load, root, run, say } from "../ensure.mjs";
 
 const DEFAULT_BASE = "node:24-slim";
 const LOCAL_BASE = "quorate-base";
@@ -27,7 +27,9 @@ if (missing === undefined) {
   process.env.BASE_IMAGE = base();
   run(join(root, "node_modules", ".bin", "vitest"), [
     "run",
-    ...(words.some((word) => word.includes("test/docker")) ? [] : ["test/docker", "--exclude=**/*.long.test.ts"]),
+    ...(words.some((word) => word.includes("test/docker"))
+      ? []
+      : (await load("scripts/test/tiers.ts")).filesOf("containers")),
     ...words,
     "--no-file-parallelism",
     "--disable-console-intercept=true",

@@ -53,4 +53,5 @@ for job in "${jobs[@]}"; do
   wait "$job" || { tail -n 20 "$work/debootstrap.log" >&2; fail "debootstrap failed"; }
 done
 jobs=()
-node_modules/.bin/vitest run test/release/ --exclude test/release/make.test.ts "$@"
+mapfile -t files < <(find test/release -name '*.test.ts' ! -name make.test.ts)
+node_modules/.bin/vitest run "${files[@]}" "$@"

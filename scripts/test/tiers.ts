@@ -19,7 +19,7 @@ type Suite = keyof typeof SUITES;
 
 const TEST_FILES = projectFiles(/^test\/.*\.test\.ts$/);
 const suiteOf = (file: string) => (Object.keys(SUITES) as Suite[]).find((suite) => SUITES[suite].test(file));
-const filesOf = (suite: Suite): string[] => TEST_FILES.filter((file) => suiteOf(file) === suite);
+export const filesOf = (suite: Suite): string[] => TEST_FILES.filter((file) => suiteOf(file) === suite);
 const textOf = (file: string): string => readFileSync(new URL(`../../${file}`, import.meta.url), "utf8");
 
 function toolsOf(file: string): Tool[] {
