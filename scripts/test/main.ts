@@ -6,14 +6,18 @@ const REPEAT = { quick: undefined, ci: "bash .ci/run", all: "npm run test:all --
 
 const [tier, ...words] = process.argv.slice(2) as [keyof typeof TIERS, ...string[]];
 
+function refuse(text: string): never {
+  console.error(text);
+  process.exit(words.includes("--help") ? 0 : 2);
+}
+
 async function chosenSteps(): Promise<Step[]> {
   const steps = TIERS[tier]();
   if (words.length === 0) return steps;
-  if (tier === "quick") return [await chosenTests(words)];
+  if (tier === "quick") return [await chosenTests(words).catch(({ message }: Error) => refuse(message))];
   const names = steps.map(({ name }) => name);
   if (words.every((word) => names.includes(word))) return steps.filter(({ name }) => words.includes(name));
-  console.error(`usage: ${REPEAT[tier]} [STEP...]\nThe steps are: ${names.join(", ")}.`);
-  process.exit(words.includes("--help") ? 0 : 2);
+  return refuse(`usage: ${REPEAT[tier]} [STEP...]\nThe steps are: ${names.join(", ")}.`);
 }
 
 const interrupted = new AbortController();

@@ -2,6 +2,7 @@
 import { spawn } from "node:child_process";
 import { once } from "node:events";
 import { join } from "node:path";
+import { setImmediate } from "node:timers/promises";
 import { provide, type Tool } from "../install/tools.ts";
 
 export interface Step {
@@ -18,14 +19,20 @@ function clock(ms: number): string {
   return `${Math.floor(seconds / 60)}:${String(seconds % 60).padStart(2, "0")}`.padStart(6);
 }
 
+/** Installers block the event loop, which reads a signal that came meanwhile only in its next whole turn. */
+async function isInterrupted(interrupted: AbortSignal): Promise<boolean> {
+  await setImmediate();
+  await setImmediate();
+  return interrupted.aborted;
+}
+
 /** Returns why the step has failed. An interrupted step gets the time to stop its own processes. */
 async function failureOf({ tools = [], command, env }: Step, interrupted: AbortSignal): Promise<string | undefined> {
-  if (interrupted.aborted) return "not run";
-  // On Windows, npm is a batch file, which only a shell can run.
-  const shell = command[0] === "npm" && process.platform === "win32";
+  if (await isInterrupted(interrupted)) return "not run";
   try {
     provide(tools);
-    const options = { cwd: ROOT, stdio: "inherit", env: { ...process.env, ...env }, shell } as const;
+    if (await isInterrupted(interrupted)) return "not run";
+    const options = { cwd: ROOT, stdio: "inherit", env: { ...process.env, ...env } } as const;
     const child = spawn(command[0], command.slice(1), options);
     interrupted.onabort = () => child.kill(interrupted.reason);
     const [code, signal] = await once(child, "exit");

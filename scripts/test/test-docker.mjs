@@ -7,7 +7,7 @@
  */
 import { spawnSync } from "node:child_process";
 import { join } from "node:path";
-import { ensure, ensureTools, load, root, run, say } from "../ensure.mjs";
+import { ensure, ensureTools, load, root, run, runToItsEnd, say } from "../ensure.mjs";
 
 const DEFAULT_BASE = "node:24-slim";
 const LOCAL_BASE = "quorate-base";
@@ -25,7 +25,7 @@ if (missing === undefined) {
   ensure();
   await ensureTools(["etcd"]);
   process.env.BASE_IMAGE = base();
-  run(join(root, "node_modules", ".bin", "vitest"), [
+  runToItsEnd(join(root, "node_modules", ".bin", "vitest"), [
     "run",
     ...(words.some((word) => word.includes("test/docker"))
       ? []

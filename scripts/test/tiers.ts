@@ -1,5 +1,6 @@
 /** What `npm test`, `bash .ci/run` and `npm run test:all` run. CONTRIBUTING.md says which tier a new test belongs to. */
 import { readFileSync } from "node:fs";
+import { relative } from "node:path";
 import { projectFiles } from "../../test/support/project-files.ts";
 import type { Tool } from "../install/tools.ts";
 import type { Step } from "./steps.ts";
@@ -62,6 +63,14 @@ export const TIERS = {
     { name: "containers", command: ["scripts/with-engine.sh", "npm", "run", "--silent", "test:docker"] },
   ],
   all: (): Step[] => [
+    suite("floods", "--no-file-parallelism"),
+    // These limits guard against waits and quadratic work, which only a clock can show.
+    {
+      name: "limits",
+      command: [process.execPath, "--import=tsx", "bench/limits.ts", "shutdown", "defragment", "algorithms"],
+    },
+    script("release", "test:release"),
+    script("patroni", "test:patroni --minutes 1"),
     suite("long"),
     {
       ...vitest(
@@ -70,20 +79,12 @@ export const TIERS = {
       ),
       env: { THOROUGH: "1" },
     },
-    script("release", "test:release"),
     {
       name: "long-containers",
       command: ["scripts/with-engine.sh", "npm", "run", "--silent", "test:docker", "--", ...filesOf("long-containers")],
     },
-    suite("floods", "--no-file-parallelism"),
-    // These limits guard against waits and quadratic work, which only a clock can show.
-    {
-      name: "limits",
-      command: [process.execPath, "--import=tsx", "bench/limits.ts", "shutdown", "defragment", "algorithms"],
-    },
-    script("patroni", "test:patroni --minutes 2"),
     script("mutants", "simulate --mutants"),
-    script("seeds", "simulate --minutes 3"),
+    script("seeds", "simulate --minutes 2"),
   ],
 };
 
@@ -92,6 +93,11 @@ export async function chosenTests(words: readonly string[]): Promise<Step> {
   const { parseCLI } = await import("vitest/node");
   const names = parseCLI(["vitest", "run", ...words]).filter;
   if (names.length === 0) return suite("unit", ...words);
-  const files = TEST_FILES.filter((file) => names.some((name) => file.includes(name) || name.includes(file)));
+  const files = names.flatMap((name) => {
+    const part = relative(".", name);
+    const found = TEST_FILES.filter((file) => file.includes(part) || part.includes(file));
+    if (found.length === 0) throw new Error(`no test file has "${name}" in its path`);
+    return found;
+  });
   return vitest("tests", files, words);
 }

@@ -49,6 +49,7 @@ test("chosen files get the tools of their tier, and flags alone choose the unit 
   expect((await chosenTests(["test/raft", "-t", "console"])).tools).toEqual([]);
   expect((await chosenTests(["test/console"])).tools).toEqual(expect.arrayContaining(["etcd", "chromium"]));
   expect((await chosenTests(["--maxWorkers", "1"])).name).toBe("unit");
+  await expect(chosenTests(["./test/raft", "test/nope"])).rejects.toThrow('no test file has "test/nope"');
 });
 
 test("a test skips itself only on another system or for another variant, never for a missing tool", () => {
