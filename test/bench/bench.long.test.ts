@@ -202,8 +202,7 @@ describe("what a load makes of a server", () => {
     expect(await faultsWith(name)).toEqual({ failures: {}, problems: [] });
   });
 
-  // Some of these wait for the timeout of an answer that never comes.
-  test.concurrent.each<[string, Fault, string]>([
+  test.each<[string, Fault, string]>([
     ["put-100", "refuses puts", "8 etcdserver: mvcc: database space exceeded"],
     ["put-100", "answers puts with nothing", "a call is answered with 0 messages"],
     ["put-100", "answers puts twice", "a call is answered with 2 messages"],
