@@ -1,4 +1,4 @@
-import { setTimeout as delay } from "node:timers/promises";
+import { setTimeout as delay, setImmediate } from "node:timers/promises";
 import { expect, test, vi } from "vitest";
 import { createProcessMetrics } from "../../../src/client-port/metrics/process-metrics.ts";
 import { parseMetrics } from "../../support/metrics.ts";
@@ -14,7 +14,10 @@ test("the delay of the event loop is the time by which a timer is late, also on 
   await delay(350);
   const end = performance.now() + 500;
   while (performance.now() < end);
+  // Otherwise the next timer could fire in the same turn as the one above, before that of the measurement.
+  await setImmediate();
   await delay(1);
+  await setImmediate();
   const delays = await read();
   const [min, mean, , max] = delays as number[];
   // A timer became due within the first 100 ms of the 500.
