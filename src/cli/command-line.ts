@@ -2,7 +2,7 @@
 import { type Config, parseConfig } from "../config/config.ts";
 import { ConfigError } from "../config/flag-values.ts";
 import { messageOf } from "./etcdctl/failure.ts";
-import type { Run, SubcommandDeps } from "./subcommand.ts";
+import type { Run, SubcommandDeps, Terminal } from "./subcommand.ts";
 
 /** Options of `parseArgs`. */
 export const TEXT = { type: "string" } as const;
@@ -32,11 +32,11 @@ export function etcdutlCommand(run: (words: readonly string[], deps: SubcommandD
 }
 
 /** Returns a subcommand that etcdutl does not have. If `parse` throws, it prints the usage and exits with 2. */
-export function ownCommand<Parsed>(
+export function ownCommand<Parsed, Deps extends Terminal = SubcommandDeps>(
   usage: string,
   parse: (args: string[]) => Parsed | "help",
-  run: (parsed: Parsed, deps: SubcommandDeps) => Promise<number>,
-): Run {
+  run: (parsed: Parsed, deps: Deps) => Promise<number>,
+): Run<Deps> {
   return async (words, deps) => {
     let parsed: Parsed | "help";
     try {

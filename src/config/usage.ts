@@ -5,6 +5,7 @@ const USAGE_WIDTH = 80;
 export function usage(): string {
   const lines = [
     "Usage: quorate [flags]                 start a member",
+    "       quorate certs NAME=HOST...      create certificates and settings",
     "       quorate restore FILE [flags]    create a member from a snapshot file",
     "       quorate import DIR [flags]      create a member from a stopped etcd",
     "       quorate inspect DIR...          show what data directories contain",

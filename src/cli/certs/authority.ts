@@ -1,0 +1,119 @@
+import { createPublicKey, generateKeyPairSync, type KeyObject, type X509Certificate } from "node:crypto";
+import { extension, keyIdOf, type Name, signCertificate } from "../../platform/tls/certificate-writer.ts";
+import { type Folder, PUBLIC, SECRET } from "./folder.ts";
+import { AUTHORITY_DAYS, type Holder } from "./request.ts";
+
+const DAY_MS = 86_400_000;
+/** A machine whose clock is behind by this much still accepts a new certificate. */
+const BACKDATED_MS = 3_600_000;
+const FILES = { member: "ca", client: "client-ca" };
+const START_ANEW = "or create new CAs in another --dir";
+
+export function addKey(folder: Folder, file: string): KeyObject {
+  const { privateKey } = generateKeyPairSync("ec", { namedCurve: "P-256" });
+  folder.add(file, privateKey.export({ type: "pkcs8", format: "pem" }).toString(), SECRET);
+  return privateKey;
+}
+
+/** The CA of members, or that of clients. Peers trust only the first, so a client's certificate cannot pass as a member's. */
+export class Authority {
+  readonly certificate: X509Certificate;
+  readonly #folder: Folder;
+  readonly #kind: Holder["kind"];
+  readonly #now: number;
+  readonly #certFile: string;
+  readonly #keyFile: string;
+  /** Read only to sign, so the key of the members' CA can be locked away while clients are added. */
+  #key: KeyObject | undefined;
+
+  /** Creates both CAs if the folder has no trace of them. */
+  static open(folder: Folder, now: number): Record<Holder["kind"], Authority> {
+    const isUsed =
+      folder.foldersWith("tls.crt").length > 0 ||
+      Object.values(FILES).some((name) => folder.has(`${name}.crt`) || folder.has(`${name}.key`));
+    return {
+      member: new Authority(folder, "member", now, isUsed),
+      client: new Authority(folder, "client", now, isUsed),
+    };
+  }
+
+  private constructor(folder: Folder, kind: Holder["kind"], now: number, exists: boolean) {
+    this.#folder = folder;
+    this.#kind = kind;
+    this.#now = now;
+    this.#certFile = `${FILES[kind]}.crt`;
+    this.#keyFile = `${FILES[kind]}.key`;
+    this.certificate = exists ? this.#read() : this.#create();
+  }
+
+  #create(): X509Certificate {
+    this.#key = addKey(this.#folder, this.#keyFile);
+    const publicKey = createPublicKey(this.#key);
+    const name = this.#nameFor(publicKey);
+    const extensions = [
+      extension.authority,
+      extension.keyUsage("certificatesAndLists"),
+      extension.subjectKey(publicKey),
+    ];
+    const content = { subject: name, issuer: name, publicKey, extensions, ...this.#validity(AUTHORITY_DAYS) };
+    const certificate = signCertificate(content, this.#key, "sha256");
+    this.#folder.add(this.#certFile, certificate.toString(), PUBLIC);
+    return certificate;
+  }
+
+  #read(): X509Certificate {
+    const certificate = this.#folder.certificate(this.#required(this.#certFile));
+    const path = this.#folder.path(this.#certFile);
+    if (certificate.subject !== this.#nameFor(certificate.publicKey).join("=")) {
+      throw new Error(`${path} is not this command's CA for ${this.#kind}s: use the tool that made it, ${START_ANEW}`);
+    }
+    if (Date.parse(certificate.validTo) > this.#now) return certificate;
+    throw new Error(`${path} expired on ${certificate.validTo}: correct the clock, ${START_ANEW}`);
+  }
+
+  hasIssued(certificate: X509Certificate): boolean {
+    return certificate.verify(this.certificate.publicKey);
+  }
+
+  /** The certificate expires with the CA at the latest. */
+  issue({ name, hosts }: Holder, publicKey: KeyObject, days: number): X509Certificate {
+    const own = this.certificate;
+    const isMember = this.#kind === "member";
+    // A common name would make the member a user.
+    const subject: Name = [isMember ? "O" : "CN", name];
+    const extensions = [
+      extension.noAuthority,
+      extension.keyUsage("signature"),
+      extension.subjectKey(publicKey),
+      extension.issuerKey(own.publicKey),
+      ...(isMember
+        ? [extension.purposes("serverAuth", "clientAuth"), extension.hosts(hosts)]
+        : [extension.purposes("clientAuth")]),
+    ];
+    const validity = this.#validity(days, Date.parse(own.validTo));
+    const content = { subject, issuer: this.#nameFor(own.publicKey), publicKey, extensions, ...validity };
+    return signCertificate(content, this.#signingKey(), "sha256");
+  }
+
+  #signingKey(): KeyObject {
+    const folder = this.#folder;
+    this.#key ??= folder.key(this.#required(this.#keyFile));
+    if (this.certificate.checkPrivateKey(this.#key)) return this.#key;
+    throw new Error(`${folder.path(this.#keyFile)} is not the key of ${this.#certFile}: restore it, ${START_ANEW}`);
+  }
+
+  #required(file: string): string {
+    if (this.#folder.has(file)) return file;
+    throw new Error(`${this.#folder.path(file)} is missing: restore it, ${START_ANEW}`);
+  }
+
+  /** During a rotation, a bundle has the old and the new CA. Some programs try only one CA of each name. */
+  #nameFor(publicKey: KeyObject): Name {
+    return ["CN", `Quorate ${this.#kind} CA ${keyIdOf(publicKey).slice(0, 8)}`];
+  }
+
+  #validity(days: number, latest = Number.POSITIVE_INFINITY) {
+    const end = Math.min(this.#now + days * DAY_MS, latest);
+    return { notBefore: new Date(this.#now - BACKDATED_MS), notAfter: new Date(end) };
+  }
+}

@@ -1,0 +1,125 @@
+import { X509Certificate } from "node:crypto";
+import * as fs from "node:fs";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
+import { beforeEach, expect, test } from "vitest";
+import { parse } from "yaml";
+import { typed } from "./terminal.ts";
+
+let dir: string;
+beforeEach(() => {
+  dir = fs.mkdtempSync(join(tmpdir(), "quorate-certs-"));
+  return () => fs.rmSync(dir, { recursive: true });
+});
+
+const at = (file: string): string => join(dir, file);
+const read = (file: string): string => fs.readFileSync(at(file), "utf8");
+const certificate = (file: string) => new X509Certificate(read(file));
+const attempt = (line: string, day = "2030-01-01") =>
+  typed(["certs", "--dir", dir, ...line.split(" ")], { wallTime: () => `${day}T12:00:00Z` });
+
+async function certs(line: string, day?: string): Promise<string> {
+  const { code, out, err } = await attempt(line, day);
+  expect({ code, err }).toEqual({ code: 0, err: "" });
+  return out;
+}
+
+function contents(): Record<string, string> {
+  const names = fs.readdirSync(dir, { recursive: true, encoding: "utf8" }).sort();
+  return Object.fromEntries(names.filter((name) => fs.statSync(at(name)).isFile()).map((name) => [name, read(name)]));
+}
+
+test("a member has hosts and is no user; a client is a user, and has another CA", async () => {
+  await certs("root=*.DB.svc,db.example.com.,10.0.0.1,[fd00::1] --client zoë@example.com,app");
+  const [member, client] = [certificate("root/tls.crt"), certificate("zoë@example.com/tls.crt")];
+  expect(member.subject).toBe("O=root");
+  for (const host of ["db-7.db.svc", "db.example.com", "localhost"]) expect(member.checkHost(host)).toBeDefined();
+  for (const address of ["10.0.0.1", "fd00::1", "127.0.0.1"]) expect(member.checkIP(address)).toBe(address);
+  expect([client.subject, client.subjectAltName]).toEqual(["CN=zoë@example.com", undefined]);
+  const { publicKey } = certificate("app/ca.crt");
+  expect([member.verify(publicKey), client.verify(publicKey)]).toEqual([true, false]);
+  expect(fs.readdirSync(at("root")).sort()).toEqual(["ca.crt", "tls.crt", "tls.key", "trusted-ca.crt"]);
+});
+
+test("only the owner can read keys and the password, which is not printed", async () => {
+  expect(await certs("m1=db1 --client app")).not.toContain(read("root-password").trim());
+  const secret = Object.keys(contents()).filter((file) => (fs.statSync(at(file)).mode & 0o777) === 0o600);
+  expect(secret).toEqual(["app/tls.key", "ca.key", "client-ca.key", "m1/root-password", "m1/tls.key", "root-password"]);
+});
+
+test("a later member joins the first ones, also after their folders were moved away", async () => {
+  await certs("m1=db1 m2=[fd00::2]:4000");
+  for (const name of ["m1", "m2"]) fs.rmSync(at(name), { recursive: true });
+  const before = contents();
+  await certs("m3=db3:5000");
+  expect(contents()).toMatchObject({ ...before, "m3/root-password": before["root-password"] });
+  expect(parse(read("m3/quorate.yaml"))).toMatchObject({
+    join: "https://db1:2380,https://[fd00::2]:4001",
+    "listen-client-urls": "https://0.0.0.0:5000",
+    "initial-advertise-peer-urls": "https://db3:5001",
+  });
+});
+
+test("a renewal changes only the dates of certificates, up to the end of their CA", async () => {
+  await certs("m1=db1,*.db.svc,fd00::1 --client app");
+  fs.renameSync(at("app"), at("root"));
+  const identity = (file: string) => {
+    const { subject, issuer, subjectAltName, keyUsage, publicKey } = certificate(file);
+    return [subject, issuer, subjectAltName?.split(", ").sort(), keyUsage, publicKey.export({ format: "jwk" })];
+  };
+  const files = ["m1/tls.crt", "root/tls.crt"];
+  const [before, identities] = [contents(), files.map(identity)];
+  expect(await certs("--renew --days 30", "2032-03-01")).toContain("for the user app, valid until 2032-03-31");
+  expect(Object.keys(contents()).filter((file) => read(file) !== before[file])).toEqual(files);
+  expect(files.map(identity)).toEqual(identities);
+  await certs("--renew", "2039-12-01");
+  expect(certificate("m1/tls.crt").validTo).toBe(certificate("ca.crt").validTo);
+  expect((await attempt("--renew", "2040-01-01")).err).toContain("ca.crt expired on Dec 30");
+});
+
+test("naming a member again changes its hosts, and keeps its key and edited files", async () => {
+  await certs("m1=db1");
+  for (const file of ["m1/quorate.yaml", "m1/ca.crt"]) fs.appendFileSync(at(file), "# edited\n");
+  const before = contents();
+  expect(await certs("m1=db1,db.example.com")).toContain("not changed: check its addresses");
+  expect(contents()).toEqual({ ...before, "m1/tls.crt": expect.any(String) });
+  expect(certificate("m1/tls.crt").checkHost("db.example.com")).toBeDefined();
+});
+
+test.each([
+  ["renew", 2, '"renew" is not NAME=HOST'],
+  ["m1=a,m2=b", 2, "is not NAME=HOST"],
+  ["m1=", 2, 'invalid host "" of m1'],
+  ["m1=https://db1:2380", 2, "without a scheme"],
+  ["m1=10.0.0.256", 2, "invalid host"],
+  ["m1=db-*.svc", 2, "invalid host"],
+  ["m1=0.0.0.0", 2, "at which others reach"],
+  ["m1=db1:65535", 2, "from 1 to 65534"],
+  ["--client ../app", 2, "invalid name"],
+  ["app=db1 --client App", 2, "given twice"],
+  ["m1=db1 --days 1y", 2, "--days must be"],
+  ["--days 5", 2, "name a member"],
+  ["--renew m1=db1", 2, "leave out either"],
+  ["--renew", 1, "no certificates to renew"],
+  ["--client ca.key", 1, "reserved"],
+  ["m1=db1 m2=db1:2380", 1, "m1 and m2 would share a port"],
+])("%s is refused, and creates nothing", async (line, code, message) => {
+  expect(await attempt(line)).toEqual({ code, out: "", err: expect.stringContaining(message) });
+  expect(fs.readdirSync(dir)).toEqual([]);
+});
+
+test.each([
+  ["ca.crt is missing", () => fs.rmSync(at("ca.crt"))],
+  ["ca.key is missing", () => fs.rmSync(at("ca.key"))],
+  ["founders is missing", () => fs.rmSync(at("founders"))],
+  ["ca.key holds no private key", () => fs.truncateSync(at("ca.key"), 50)],
+  ["ca.key is not the key of ca.crt", () => fs.copyFileSync(at("client-ca.key"), at("ca.key"))],
+  ["is not this command's CA for members", () => fs.copyFileSync(at("client-ca.crt"), at("ca.crt"))],
+  ["belongs to the client app", () => fs.renameSync(at("app"), at("m2"))],
+])("nothing changes after the error: %s", async (message, damage) => {
+  await certs("m1=db1 --client app");
+  damage();
+  const before = contents();
+  expect(await attempt("m3=db3 m2=db2")).toEqual({ code: 1, out: "", err: expect.stringContaining(message) });
+  expect(contents()).toEqual(before);
+});
