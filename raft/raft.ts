@@ -13,7 +13,7 @@
 
 import { assert, unreachable } from "./assert.ts";
 import { campaign, flushTransfer, hasLostEntries, leaderGone, tick, transferLeader } from "./election.ts";
-import { appliedTo, entriesBetween, isInstalling, lastIndex, nextCommitted, trim } from "./log.ts";
+import { appliedTo, entriesBetween, isInstalling, lastIndex, lastTerm, nextCommitted, trim } from "./log.ts";
 import { applyConfChange } from "./membership.ts";
 import { stepMessage } from "./messages.ts";
 import { nextPersist, onPersisted } from "./persist.ts";
@@ -161,6 +161,10 @@ export function unapplied(raft: Raft): readonly Entry[] | undefined {
   const { log } = raft;
   if (isInstalling(log)) return undefined;
   return entriesBetween(log, log.applied + 1, lastIndex(log), Number.POSITIVE_INFINITY);
+}
+
+export function lastTermOf({ log }: Raft): number {
+  return lastTerm(log);
 }
 
 export interface Status extends HardState, SoftState {

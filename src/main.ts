@@ -71,12 +71,12 @@ async function main(words: readonly string[]): Promise<void> {
   // Loading the code of a member takes longer than most commands.
   const subcommand = await subcommandOf(basename(process.argv[1] ?? ""), words);
   if (subcommand !== undefined) return command(subcommand);
-  // `quorate heal` has the flags, the peer port and the code of a member.
-  const heals = words[0] === "heal";
-  const flags = heals ? words.slice(1) : words;
-  if (isSea()) await (await import("./executable/prepare.ts")).prepareMember(flags);
-  const { serve, healOnce } = await import("./serve.ts");
-  await (heals ? healOnce(flags) : serve(flags));
+  // These commands have the flags and the code of a member.
+  const name = words[0] === "heal" ? "healOnce" : words[0] === "force-new-cluster" ? "forceOnce" : "serve";
+  const flags = name === "serve" ? words : words.slice(1);
+  const ofMember = flags.filter((word) => word !== "--confirm-lost");
+  if (isSea()) await (await import("./executable/prepare.ts")).prepareMember(ofMember);
+  await (await import("./serve.ts"))[name](flags);
 }
 
 void main(process.argv.slice(2));

@@ -10,6 +10,7 @@ import { withCertificateMetrics } from "./client-port/metrics/certificate-metric
 import type { ReadMetrics } from "./client-port/metrics/process-metrics.ts";
 import type { Config } from "./config/config.ts";
 import { ConfigError } from "./config/flag-values.ts";
+import { readJoinToken } from "./config/join.ts";
 import { DataWatch } from "./datadir/data-watch.ts";
 import { NextStart } from "./datadir/next-start.ts";
 import { waitForPredecessor } from "./datadir/predecessor.ts";
@@ -113,13 +114,7 @@ export async function createNodeHost(
     freeBytes: nodeDiskUsage.freeBytes,
     resolveHost,
     discover: (given) => discoverMembers(given, env, log),
-    askPeer: async (url, path, timeoutMs) => {
-      const dialer = new PeerDialer(new NameLookup(env), peers, config.ownAddress);
-      const sockets = { perHost: DEFAULT_PEER_LIMITS.callSockets, total: Number.POSITIVE_INFINITY, kept: false };
-      const client = new PeerHttpClient(env, DEFAULT_PEER_LIMITS.responseBytes, dialer, sockets);
-      const request = { method: "GET", path, timeoutMs: forDistance(timeoutMs, config.electionMs) } as const;
-      return await client.call(url, request).finally(() => client.close());
-    },
+    ...peerAccess(config, env, peers),
     createTransport: (identity, callbacks) =>
       openPeerTransport({
         env,
@@ -136,8 +131,28 @@ export async function createNodeHost(
     // The data directory often tells more, such as which process runs this member already.
     openPorts: () => openPorts().catch((error: unknown) => log.warn({ error: String(error) }, "cannot listen yet")),
     attachPorts: ({ server }, stopping, isReplayed) => ports.attach(server, stopping, isReplayed),
+    setWaiting: (reason) => {
+      ports.waiting = reason;
+    },
     setHealing: (isHealing) => {
       ports.isHealing = isHealing;
+    },
+  };
+}
+
+/** How a process calls peer ports outside of Raft. Throws ConfigError. */
+export function peerAccess(config: Config, env: Env, tls: TlsFiles): Pick<Host, "askPeer" | "joinToken"> {
+  const names = new NameLookup(env);
+  return {
+    joinToken: readJoinToken(config.join),
+    askPeer: async (url, path, timeoutMs, body) => {
+      const dialer = new PeerDialer(names, tls, config.ownAddress);
+      const sockets = { perHost: DEFAULT_PEER_LIMITS.callSockets, total: Number.POSITIVE_INFINITY, kept: false };
+      const client = new PeerHttpClient(env, DEFAULT_PEER_LIMITS.responseBytes, dialer, sockets);
+      const request = { method: "GET", path, timeoutMs: forDistance(timeoutMs, config.electionMs) };
+      return await client
+        .call(url, body ? { ...request, method: "POST", body } : request)
+        .finally(() => client.close());
     },
   };
 }

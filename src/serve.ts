@@ -3,14 +3,19 @@ import { codeOf } from "../storage/is-error.ts";
 import { createProcessMetrics } from "./client-port/metrics/process-metrics.ts";
 import { configAgain, configOf } from "./config/command-line.ts";
 import type { Config } from "./config/config.ts";
+import { flagOf } from "./config/flags.ts";
 import { heal } from "./member/healing/healing.ts";
+import { Channel } from "./member/joining/channel.ts";
+import { recover } from "./member/joining/recovery.ts";
 import type { Host } from "./member/life.ts";
 import { logStart, MemberRunner } from "./member/runner.ts";
-import { createNodeHost } from "./node-host.ts";
+import { createNodeHost, peerAccess } from "./node-host.ts";
 import { openLog } from "./platform/logging/log-outputs.ts";
 import type { PinoLog } from "./platform/logging/log-pino.ts";
+import { createNodeEnv } from "./platform/node-env.ts";
 import { type Ending, endProcess } from "./platform/process/ending.ts";
 import { ServiceManager } from "./platform/process/service-manager.ts";
+import { TlsFiles } from "./platform/tls/tls-files.ts";
 
 const LOG_FLUSH_MS = 2_000;
 
@@ -25,6 +30,20 @@ const HEAL_USAGE = `Usage: quorate heal [flags]
   quorate --help lists them.
 `;
 
+const FORCE_USAGE = `Usage: quorate force-new-cluster [--confirm-lost] [flags]
+
+  Continues a cluster with --join after most members have lost their data. The
+  running member with the latest log becomes the only one, and empty members
+  join it. Writes that only the lost members had are gone.
+
+  --confirm-lost  voters that do not answer will never start with their data
+
+  Give it the flags, variables or --config-file with which any member starts.
+  quorate --help lists them.
+`;
+
+const asksForHelp = (words: readonly string[]): boolean => words.some((word) => /^--?h(elp)?$/.test(word));
+
 /** Runs a member until a signal or an error ends the process. `words` are its flags. */
 export function serve(words: readonly string[]): Promise<void> {
   return runWithLog(words, (config, log, exit) => runMember(config, log, exit, words), "failed to start the member");
@@ -32,7 +51,7 @@ export function serve(words: readonly string[]): Promise<void> {
 
 /** Repairs the data of a stopped member, and ends the process. `words` are the member's flags. */
 export async function healOnce(words: readonly string[]): Promise<void> {
-  if (words.some((word) => /^--?h(elp)?$/.test(word))) return void process.stdout.write(HEAL_USAGE);
+  if (asksForHelp(words)) return void process.stdout.write(HEAL_USAGE);
   const run: Run = async (config, { logger }, exit) => {
     const host = await createNodeHost(config, logger, createProcessMetrics());
     // A signal ends the process at once, which is as safe as a crash.
@@ -41,6 +60,36 @@ export async function healOnce(words: readonly string[]): Promise<void> {
     await exit(0);
   };
   await runWithLog(words, run, "failed to heal the member");
+}
+
+/** `words` are the flags of any member, and --confirm-lost. */
+export async function forceOnce(words: readonly string[]): Promise<void> {
+  if (asksForHelp(words)) return void process.stdout.write(FORCE_USAGE);
+  const flags = words.filter((word) => word !== "--confirm-lost");
+  const config = configOf(flags, readFileSync);
+  if (config === undefined) return;
+  try {
+    if (config.join === undefined) {
+      throw new Error(
+        "this command needs the settings of a member with --join. Other members start with --force-new-cluster",
+      );
+    }
+    const env = createNodeEnv();
+    const { logger } = await openLog({ ...config.log, outputs: ["stderr"], rotation: undefined });
+    const access = peerAccess(config, env, new TlsFiles(config.peerTls, logger));
+    const isAdvertised =
+      String(config.settings["initial-advertise-peer-urls"]) !== flagOf("initial-advertise-peer-urls").fallback;
+    await recover({
+      env,
+      channel: new Channel({ env, ...access }, () => undefined),
+      urls: [...config.join.founders, ...(isAdvertised ? config.advertisePeerUrls : [])],
+      isLossConfirmed: flags.length < words.length,
+      say: (line) => process.stdout.write(`${line}\n`),
+    });
+  } catch (error) {
+    process.stderr.write(`Error: ${messageOf(error)}\n`);
+    process.exitCode = 1;
+  }
 }
 
 type Run = (config: Config, log: PinoLog, exit: Exit) => Promise<void>;

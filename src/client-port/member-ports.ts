@@ -28,10 +28,12 @@ interface Listeners {
 /** The ports for clients and metrics. They are open before, between and during the lives of a member. */
 export class MemberPorts {
   isHealing = false;
+  /** Why a member with --join waits. */
+  waiting: string | undefined;
   readonly #config: Config;
   readonly #options: MemberPortsOptions & ClientPortOptions;
   readonly #room: WaitingRoom;
-  readonly #reason = (): string => (this.isHealing ? HEALING : STARTING);
+  readonly #reason = (): string => this.waiting ?? (this.isHealing ? HEALING : STARTING);
   #listeners: Listeners | undefined;
 
   constructor(config: Config, options: MemberPortsOptions) {

@@ -19,6 +19,7 @@ import {
   parseInitialCluster,
   parseOrigins,
 } from "./flag-values.ts";
+import { joinConfig } from "./join.ts";
 import { DEFAULT_LIMITS } from "./limits.ts";
 import { logSettings } from "./logging.ts";
 import { checkOtherFlags } from "./other-values.ts";
@@ -258,14 +259,16 @@ function clusterConfig(flags: FlagReader, advertisePeerUrls: readonly string[]) 
   if (state !== "new" && state !== "existing") {
     throw new FlagValueError("initial-cluster-state", state, "neither new nor existing");
   }
+  const join = joinConfig(flags);
   const discovery = discoveryConfig(flags);
   const initialCluster: readonly PeerSpec[] = flags.isSet("initial-cluster")
     ? parseInitialCluster(flags.text("initial-cluster"))
     : [{ name, urls: [...advertisePeerUrls].sort() }];
   return {
     name,
+    join,
     discovery,
-    /** Only this member if `discovery` tells where to find the others. */
+    /** Only this member if `join` or `discovery` tells where to find the others. */
     initialCluster,
     initialClusterState: state as "new" | "existing",
     initialClusterToken: discovery?.kind === "registry" ? discovery.token : flags.text("initial-cluster-token"),
@@ -273,7 +276,7 @@ function clusterConfig(flags: FlagReader, advertisePeerUrls: readonly string[]) 
     /** Whether the member may continue with the data of an etcd. */
     adoptEtcd: flags.bool("adopt-etcd"),
     /** Whether the member replaces damaged or lost data by that of another member. */
-    heal: flags.bool("heal"),
+    heal: flags.bool("heal") || join !== undefined,
     /** The lowest version of etcd that this member reports, as X.Y. Undefined: that of the cluster. */
     etcdVersion: etcdVersion(flags.text("etcd-version")),
   };

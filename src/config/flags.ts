@@ -127,6 +127,14 @@ export const flags: readonly Flag[] = [
     "continue as the member of the stopped etcd whose data is in --data-dir (not in etcd)",
   ),
   flag(
+    "join",
+    "urls",
+    "",
+    "peer URLs of the founders; replaces the --initial-cluster flags, includes --heal (not in etcd)",
+  ),
+  flag("join-token-file", "text", "", "shared secret for --join, unless members have certificates (not in etcd)"),
+  flag("cluster-size", "int", "0", "with --join: members beyond this number leave; 0 means any number (not in etcd)"),
+  flag(
     "heal",
     "bool",
     "false",

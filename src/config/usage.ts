@@ -11,6 +11,7 @@ export function usage(): string {
     "       quorate inspect DIR...          show what data directories contain",
     "       quorate rebuild [flags]         heal with the store of a chosen member",
     "       quorate heal [flags]            repair damaged or lost data",
+    "       quorate force-new-cluster       continue after the loss of a majority",
     "       quorate adopt --back DIR        turn a stopped member into an etcd",
     "       quorate hashkv PATH             print the hash of stored data",
     "       quorate status PATH             print the size and revision of the same",

@@ -53,6 +53,8 @@ export interface BootDeps extends JoinDeps {
   readonly onWalWrite?: WalOptions["onWrite"];
   /** Returns the configuration with the members that `config.discovery` leads to. Only needed if that is set. */
   readonly discover?: (config: Config) => Promise<Config>;
+  /** For --join. Returns the configuration for a first start, or throws. */
+  readonly onEmptyDisk?: () => Config;
   /** The heap limit of this process. Not limited by default. */
   readonly heapBytes?: number;
   /** Only needed for --adopt-etcd. */
@@ -250,7 +252,10 @@ interface Start {
 }
 
 async function firstStart(given: Config, deps: BootDeps): Promise<Start> {
-  const config = given.discovery === undefined ? given : await must(deps.discover, "the host can search")(given);
+  const config =
+    given.discovery === undefined
+      ? (deps.onEmptyDisk?.() ?? given)
+      : await must(deps.discover, "the host can search")(given);
   return await (config.initialClusterState === "existing" ? joinExisting(config, deps) : bootstrapNew(config, deps));
 }
 

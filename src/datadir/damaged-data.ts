@@ -21,6 +21,7 @@ import { ensurePlaceholder, hasPlaceholder } from "./etcd/placeholder.ts";
 import { HISTORY_FILE, type History, readHistoryFile, writeHistoryFile } from "./history-file.ts";
 import { NOSPACE_NOTE } from "./nospace-note.ts";
 import { forgetHistory, writeOwnHistory } from "./own-history.ts";
+import { StartResources } from "./start-resources.ts";
 import { memberDirOf, nameOf, stateFiles } from "./state-files.ts";
 
 /** Files in `member/`, for what the next start might not find by itself. */
@@ -31,7 +32,8 @@ export type RepairPlaces = Pick<Config, "dataDir" | "walDir" | "walSegmentBytes"
 
 const INCOMING = "incoming";
 const PROBE = "probe";
-const ASIDE = /^damaged-(\d+)$/;
+const ASIDE = /^(damaged|removed)-(\d+)$/;
+type AsideKind = "damaged" | "removed";
 
 export const HEAL_ADVICE = "get its data from the other members (quorate heal, with the flags of this member)";
 
@@ -71,14 +73,21 @@ export function incomingDirOf({ dataDir }: RepairPlaces): string {
   return `${dataDir}/${INCOMING}`;
 }
 
-/** The numbers N of the directories `damaged-N`. */
-export async function asideNumbers(disk: Disk, { dataDir, walDir }: RepairPlaces): Promise<readonly number[]> {
+/** The numbers N of the directories `KIND-N`. */
+export async function asideNumbers(
+  disk: Disk,
+  { dataDir, walDir }: RepairPlaces,
+  kind: AsideKind = "damaged",
+): Promise<readonly number[]> {
   const names = new Set([...(await disk.list(dataDir)), ...(await disk.list(walDir))]);
-  return [...names].flatMap((name) => ASIDE.exec(name)?.[1] ?? []).map(Number);
+  return [...names]
+    .filter((name) => name.startsWith(kind))
+    .flatMap((name) => ASIDE.exec(name)?.[2] ?? [])
+    .map(Number);
 }
 
-export async function nextAside(disk: Disk, places: RepairPlaces): Promise<string> {
-  return `damaged-${Math.max(0, ...(await asideNumbers(disk, places))) + 1}`;
+export async function nextAside(disk: Disk, places: RepairPlaces, kind: AsideKind = "damaged"): Promise<string> {
+  return `${kind}-${Math.max(0, ...(await asideNumbers(disk, places, kind))) + 1}`;
 }
 
 /** Creates a directory for damaged files of the log, on its disk. */
@@ -145,6 +154,18 @@ export async function replaceData(
   return aside;
 }
 
+/** Steps 2 and 3 for the data of a removed member, which moves to `removed-N`. The member then heals with a new id. */
+export async function setRemovedAside(disk: Disk, places: RepairPlaces): Promise<readonly string[]> {
+  const locks = new StartResources(disk);
+  try {
+    for (const directory of [memberDirOf(places), places.walDir]) await locks.lock(`${directory}/lock`);
+    await setMark(disk, places, MARKS.healing);
+    return await moveAside(disk, places, await hasLogApart(disk, places), "removed");
+  } finally {
+    await locks.unlock();
+  }
+}
+
 /** Whether files can move between the directories. Operators put parts of a data directory on other disks, by links or mounts. */
 async function isOnSameDisk(disk: Disk, one: string, other: string): Promise<boolean> {
   await mark(disk, one, PROBE);
@@ -160,10 +181,15 @@ async function isOnSameDisk(disk: Disk, one: string, other: string): Promise<boo
 }
 
 /** Moves files instead of the two directories, which hold the locks and may be mount points. */
-async function moveAside(disk: Disk, config: RepairPlaces, isLogApart: boolean): Promise<readonly string[]> {
+async function moveAside(
+  disk: Disk,
+  config: RepairPlaces,
+  isLogApart: boolean,
+  kind?: AsideKind,
+): Promise<readonly string[]> {
   const { dataDir, walDir } = config;
   const memberDir = memberDirOf(config);
-  const name = await nextAside(disk, config);
+  const name = await nextAside(disk, config, kind);
   const aside = `${dataDir}/${name}`;
   const logAside = logAsideOf(config, name, isLogApart);
   const { history } = await readHistoryFile(disk, memberDir);

@@ -24,8 +24,9 @@ export function foundingOf(config: Config): Founding {
     .sort((a, b) => (a.id < b.id ? -1 : 1));
   const own = members.find((member) => member.name === config.name);
   if (own === undefined) throw new ConfigError(`--initial-cluster has no member "${config.name}"`);
-  // SRV records have no names. The entries must be the same on all members, so each one announces its name later.
-  const nameOf = ({ name }: { readonly name: string }): string => (config.discovery?.kind === "srv" ? "" : name);
+  // SRV records and --join have no names. The entries must be the same on all members, so each one announces its name later.
+  const nameOf = ({ name }: { readonly name: string }): string =>
+    config.discovery?.kind === "srv" || config.join ? "" : name;
   const entries: Entry[] = members.map((member, position) => ({
     type: ENTRY_CONF_CHANGE,
     term: 1,

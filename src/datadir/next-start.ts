@@ -5,6 +5,7 @@ import { dirname, join } from "node:path";
 import { codeOf, ignoring, isError } from "../../storage/is-error.ts";
 import { segmentsAmong } from "../../storage/wal/wal-segment.ts";
 import type { Config } from "../config/config.ts";
+import { readJoinToken } from "../config/join.ts";
 import type { Logger } from "../platform/logging/log.ts";
 import { JOURNAL } from "../platform/logging/log-journal.ts";
 import { isSecureUrl, parseAddress } from "../platform/network/address.ts";
@@ -63,6 +64,7 @@ export class NextStart {
         ),
       () => checkData(running),
       () => checkPlace(running, next, place),
+      () => checkJoinToken(next),
       () => checkLogFiles(next),
       () => this.#checkTls(next.clientTls, true),
       () => this.#checkTls(next.peerTls, place.members > 1 && next.listenPeerUrls.some(isSecureUrl)),
@@ -156,11 +158,17 @@ function checkPlace(running: Config, next: Config, { peerUrls, members }: Place)
   // A proxy may forward a peer URL to any port, so only a change counts.
   const listens = ({ listenPeerUrls }: Config): boolean =>
     listenPeerUrls.some((own) => peerUrls.map(portOf).includes(portOf(own)));
-  if (listens(running) && !listens(next)) {
+  if (listens(running) && !listens(next) && next.join === undefined) {
     throw new Error(
       `its --config-file now sets listen-peer-urls to ${next.listenPeerUrls}, but its peers use ${peerUrls}`,
     );
   }
+}
+
+async function checkJoinToken({ join }: Config): Promise<void> {
+  if (join?.tokenFile === undefined) return;
+  // A pipe can be read only once. `readJoinToken` reports a missing file.
+  if (!(await stat(join.tokenFile).catch(() => undefined))?.isFIFO()) readJoinToken(join);
 }
 
 function portOf(url: string): string {

@@ -16,6 +16,7 @@ export type FailureKind =
   | "refused"
   | "timeout"
   | "starting"
+  | "waiting"
   | "no-route"
   | "unknown-host"
   | "bad-address"
@@ -89,8 +90,10 @@ export async function lookAt(session: Session, target: Target, timeoutMs: number
   }
   const text = withoutTlsCause(error.message).replace(/^No connection established\. Last error: /, "");
   const known = error.code === "DeadlineExceeded" ? "timeout" : FAILURES.find(([, sign]) => sign.test(text))?.[0];
+  const { whyNoMetrics = "" } = metrics;
+  const wait = /the member waits to (join|heal): .*/.exec(whyNoMetrics)?.[0];
+  if (wait !== undefined) return { ...look, failure: { kind: "waiting", text: wait } };
   if (known === undefined || known === "timeout") {
-    const { whyNoMetrics = "" } = metrics;
     const absence = /the member is (starting|healing)$/.exec(whyNoMetrics)?.[0];
     if (absence !== undefined) return { ...look, failure: { kind: "starting", text: absence } };
   }

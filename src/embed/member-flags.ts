@@ -124,6 +124,12 @@ export interface MemberFlags {
   readonly forceNewCluster?: boolean | undefined;
   /** Continue as the member of the stopped etcd whose data is in --data-dir (not in etcd). Default: `false` */
   readonly adoptEtcd?: boolean | undefined;
+  /** Peer URLs of the founders; replaces the --initial-cluster flags, includes --heal (not in etcd) */
+  readonly join?: string | readonly string[] | undefined;
+  /** Shared secret for --join, unless members have certificates (not in etcd) */
+  readonly joinTokenFile?: string | undefined;
+  /** With --join: members beyond this number leave; 0 means any number (not in etcd). Default: `0` */
+  readonly clusterSize?: number | undefined;
   /** Repair damaged or lost data from the other members, instead of refusing to start (not in etcd). Default: `false` */
   readonly heal?: boolean | undefined;
   /** Pause between two checks of all data on the disk; 0 is never (not in etcd). Default: `1h` */

@@ -1,7 +1,7 @@
 import type { Backend } from "../../storage/backend.ts";
 import { hexId } from "../api/ids.ts";
 import type { Config } from "../config/config.ts";
-import { bootstrap } from "../datadir/bootstrap.ts";
+import { type BootDeps, bootstrap } from "../datadir/bootstrap.ts";
 import type { DataWatch } from "../datadir/data-watch.ts";
 import type { AdoptionDeps } from "../datadir/etcd/adoption.ts";
 import type { MemberData } from "../datadir/member-data.ts";
@@ -18,10 +18,14 @@ const SLOW_SYNC_MS = 1_000;
 export interface Host
   extends Omit<MemberDeps, keyof LifeEvents | "onLostEntries" | "onCorrupt" | "onDamagedLog">,
     HealingPorts,
-    Pick<WaitingDeps, "freeBytes"> {
+    Pick<BootDeps, "onEmptyDisk">,
+    Pick<WaitingDeps, "freeBytes" | "setWaiting"> {
   /** `onFailure` is called when the open store fails. The member must then stop. `isForRepair` also opens one with lost rows. */
   readonly openBackend: (path: string, onFailure?: (error: unknown) => void, isForRepair?: boolean) => Promise<Backend>;
-  readonly askPeer: (url: string, path: string, timeoutMs: number) => Promise<PeerResponse>;
+  /** With a body, the request is a POST. */
+  readonly askPeer: (url: string, path: string, timeoutMs: number, body?: Buffer) => Promise<PeerResponse>;
+  /** The content of --join-token-file. */
+  readonly joinToken?: string | undefined;
   readonly resolveHost: (host: string) => Promise<string>;
   /** Finds the other members for the flags --discovery-... */
   readonly discover?: (config: Config) => Promise<Config>;

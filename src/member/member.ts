@@ -13,6 +13,7 @@ import { QuietLog } from "../platform/logging/quiet-log.ts";
 import type { TokenSigner } from "../platform/token-signer.ts";
 import { Admission } from "../replica/admission.ts";
 import { FormerLife } from "../replica/former-life.ts";
+import type { Part } from "../replica/part.ts";
 import { PeerInbox } from "../replica/peer-inbox.ts";
 import { Replica, type ReplicaDeps } from "../replica/replica.ts";
 import { sleep } from "../replica/timers.ts";
@@ -31,7 +32,7 @@ import { HistoryKeeper } from "./history/history-keeper.ts";
 import { KnownHistory } from "./history/known-history.ts";
 import { LeaseKeeper } from "./leases/lease-keeper.ts";
 import { createServer, type MemberParts, RoleListeners } from "./member-server.ts";
-import { createPeerRoutes } from "./peer-routes.ts";
+import { createPeerRoutes, type PeerRouteDeps } from "./peer-routes.ts";
 import { RestartCheck, type RestartDeps } from "./restart-check.ts";
 import type { Server } from "./server.ts";
 import { positionOf } from "./upkeep/store-comparison.ts";
@@ -44,6 +45,8 @@ import { Watches } from "./watches.ts";
  * members need not handle its closed connections while they commit the first entries of the new term.
  */
 const AFTER_HANDOVER_MS = 100;
+
+type Autopilot = Part & { readonly ready: Promise<void> };
 
 export interface MemberDeps extends ReplicaDeps, RestartDeps {
   /** The clock of leases, simple tokens and automatic compaction, which tests move forward. The default is `env`. */
@@ -59,6 +62,9 @@ export interface MemberDeps extends ReplicaDeps, RestartDeps {
   /** The alarm CORRUPT was raised for this member or for all members. */
   readonly onCorrupt?: (() => void) | undefined;
   readonly onDamagedLog?: ScrubberDeps["onDamagedLog"];
+  /** For --join (joining/joining.ts). The member is ready only when this part is. */
+  readonly createAutopilot?: (replica: Replica, cluster: ClusterKeeper) => Autopilot;
+  readonly answerJoin?: PeerRouteDeps["answerJoin"];
 }
 
 export interface Member {
@@ -98,7 +104,7 @@ export async function startMember(config: Config, data: MemberData, deps: Member
     close = () => transport.close().finally(() => release(data));
     const parts = createParts(config, data, deps, transport, inbox, known);
     close = () => parts.replica.stop();
-    return run(parts);
+    return run(parts, deps.createAutopilot?.(parts.replica, parts.cluster));
   } catch (error) {
     await close().catch((reason: unknown) => deps.log.warn({ error: String(reason) }, "could not clean up"));
     throw error;
@@ -144,13 +150,13 @@ function createParts(
     isNospace: () => replica.machine.alarms.isActive(AlarmType.NOSPACE),
     enqueue: replica.enqueue,
     receiveSnapshot: (message, file) => replica.snapshotReceiver.receive(message, file),
-    routes: routesOf(parts, copies),
+    routes: routesOf(parts, copies, deps),
     onRefused: () => cluster.departure.leave("refused"),
   });
   return parts;
 }
 
-function run(parts: MemberParts): Member {
+function run(parts: MemberParts, autopilot: Autopilot | undefined): Member {
   const { replica, access, watches, leases, upkeep, cluster, roles } = parts;
   replica.run([
     access,
@@ -162,9 +168,11 @@ function run(parts: MemberParts): Member {
     roles,
     parts.scrubber,
     new CountedChanges(replica.observer),
+    ...(autopilot ? [autopilot] : []),
   ]);
+  const { ready: joined } = autopilot ?? cluster;
   const checkOwnStore = () => upkeep.corruptionCheck.checkOwnStore();
-  const ready = replica.config.initialCorruptCheck ? cluster.ready.then(checkOwnStore) : cluster.ready;
+  const ready = replica.config.initialCorruptCheck ? joined.then(checkOwnStore) : joined;
   // If the member stops before it is ready, only callers that await `ready` get the error.
   ready.catch(() => undefined);
   return {
@@ -236,11 +244,16 @@ function createCopies(replica: Replica, { corruptionAlarm }: Upkeep, { disk }: M
   });
 }
 
-function routesOf({ replica, access, leases, upkeep, cluster }: MemberParts, copies: Copies): PeerHttpHandler {
+function routesOf(
+  { replica, access, leases, upkeep, cluster }: MemberParts,
+  copies: Copies,
+  { answerJoin }: MemberDeps,
+): PeerHttpHandler {
   const { config, env } = replica;
   const { cluster: members } = replica.machine;
   const donor = new Donor(replica, cluster.ready, () => upkeep.corruptionAlarm.isCorrupt);
   return createPeerRoutes({
+    answerJoin,
     donate: (to, neededIndex) => donor.donate(to, neededIndex),
     copies: (path) => copies.handle(path),
     clusterId: replica.clusterId,

@@ -13,7 +13,7 @@ import type { Credentials } from "../api/caller.ts";
 import { ApiError, errors } from "../api/errors.ts";
 import { hexId } from "../api/ids.ts";
 import { SEGMENTS_FORMAT } from "../datadir/store-file.ts";
-import { HISTORY_PATH } from "../peer/history-claim.ts";
+import { HISTORY_PATH, JOIN_PATH } from "../peer/history-claim.ts";
 import type { HttpHeaders, PeerHttpAnswer, PeerHttpHandler } from "../peer/transport.ts";
 import { withAnnounced } from "../replica/former-life.ts";
 import { SNAPSHOT_FORMAT_PATH } from "../replica/snapshots/snapshot-receiver.ts";
@@ -41,6 +41,8 @@ export interface PeerRouteDeps {
   readonly strain: () => string;
   readonly donate: (to: bigint, neededIndex?: number) => Promise<Donation>;
   readonly copies: (path: string) => Promise<PeerHttpAnswer | undefined>;
+  /** Only a member with --join has this route. */
+  readonly answerJoin?: ((body: Buffer) => Promise<PeerHttpAnswer>) | undefined;
   readonly versions: () => Versions;
 }
 
@@ -73,6 +75,8 @@ export function createPeerRoutes(deps: PeerRouteDeps): PeerHttpHandler {
         return method === "GET" ? downgradeAnswer(deps) : wrongMethod("GET");
       case HISTORY_PATH:
         return method === "GET" ? deps.history(body) : wrongMethod("GET");
+      case JOIN_PATH:
+        return deps.answerJoin?.(body);
       case STRAIN_PATH:
         return method === "GET" ? text(200, deps.strain()) : wrongMethod("GET");
       case SNAPSHOT_FORMAT_PATH:

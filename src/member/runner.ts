@@ -2,6 +2,7 @@ import type { Config } from "../config/config.ts";
 import type { Logger } from "../platform/logging/log.ts";
 import { QUORATE_COMMIT, QUORATE_VERSION } from "../platform/version.ts";
 import { withTimeout } from "../replica/timers.ts";
+import { Joining } from "./joining/joining.ts";
 import { type Host, type Life, type LifeEvents, openLife } from "./life.ts";
 import type { Member } from "./member.ts";
 
@@ -38,6 +39,7 @@ export class MemberRunner {
   readonly #config: Config;
   readonly #host: Host;
   readonly #events: RunnerEvents;
+  readonly #joining: Joining | undefined;
   /** Undefined between two lives. */
   #life: Life | undefined;
   /** Resolves when the previous life has ended. Undefined if that has ended already. */
@@ -51,6 +53,7 @@ export class MemberRunner {
     this.#config = config;
     this.#host = host;
     this.#events = events;
+    this.#joining = config.join && new Joining(config, host);
   }
 
   /**
@@ -92,7 +95,8 @@ export class MemberRunner {
     };
     let life: Life;
     try {
-      life = await openLife(config, this.#host, { ...this.#events, onReplaced }, signal);
+      const events = { ...this.#events, onReplaced };
+      life = await (this.#joining?.openLife(config, events, signal) ?? openLife(config, this.#host, events, signal));
     } catch (error) {
       if (signal.aborted && error === signal.reason) return;
       throw error;
@@ -120,6 +124,7 @@ export class MemberRunner {
   async stop(): Promise<void> {
     this.#stopping.abort();
     await this.#formerEnd;
+    await this.#joining?.waitForTurn();
     await this.#life?.member.handOver();
     if (this.#life !== undefined) await this.#end(this.#life, STOP_GRACE_MS);
   }

@@ -27,6 +27,8 @@ export function mayExchange(own: string | undefined, other: string | undefined):
 }
 
 export const HISTORY_PATH = "/quorate/history";
+/** Its messages name the history themselves (src/member/joining/messages.ts). */
+export const JOIN_PATH = "/quorate/join";
 export const HISTORY_MISMATCH = "history mismatch";
 
 /** These requests change nothing, and return no data of clients. */

@@ -13,7 +13,7 @@ import { BodyReceiver, type Refusal } from "./request-body.ts";
 import { BrokenBodyError } from "./snapshot-body.ts";
 import { SnapshotIntake } from "./snapshot-intake.ts";
 import { SEGMENTS_PATH, SNAPSHOT_PATH } from "./snapshot-upload.ts";
-import { type PeerCallbacks, type PeerHttpAnswer, SnapshotRefusedError } from "./transport.ts";
+import { NO_CLUSTER, type PeerCallbacks, type PeerHttpAnswer, SnapshotRefusedError } from "./transport.ts";
 
 export interface RouterHooks
   extends Pick<PeerCallbacks, "isRemoved" | "onMessage" | "onSnapshot" | "handle" | "absence"> {
@@ -66,7 +66,7 @@ export class PeerRouter {
     // The request and the response both emit "close" when the connection ends. An error before that gives no further
     // information.
     response.on("error", (error) => logger.debug({ error: error.message }, "a peer went away before its answer"));
-    response.setHeader("X-Etcd-Cluster-ID", formatId(identity.clusterId));
+    if (identity.clusterId !== NO_CLUSTER) response.setHeader("X-Etcd-Cluster-ID", formatId(identity.clusterId));
     for (const [name, value] of Object.entries(claimHeaders(identity))) response.setHeader(name, value);
     const send = (reply: Reply): void => {
       if (reply !== undefined) this.#answer(request, response, "text" in reply ? this.#refuse(request, reply) : reply);
@@ -83,6 +83,7 @@ export class PeerRouter {
 
   #serve(request: IncomingMessage, response: ServerResponse): Reply | Promise<Reply> {
     const path = (request.url ?? "").split("?", 1)[0] as string;
+    if (this.#options.identity.clusterId === NO_CLUSTER) return this.#other(request, path);
     // Not logged here, because it is normal until a new member has learned its history.
     if (this.#isOfOtherHistory(request, path)) return { status: 412, body: `${HISTORY_MISMATCH}\n` };
     if (path === "/raft" || path === SNAPSHOT_PATH || path === SEGMENTS_PATH) {

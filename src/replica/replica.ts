@@ -90,6 +90,8 @@ export class Replica {
   readonly withdrawn: AbortSignal = this.#withdrawal.signal;
   #disconnecting: Promise<void> | undefined;
   #parts: readonly Part[] = [];
+  /** Where members have answered, and the addresses that the member list had for them then. */
+  readonly #routes = new Map<bigint, { readonly listed: string; readonly urls: readonly string[] }>();
   #leader = 0n;
   #isStopping = false;
   #lossReportedAt = Number.NEGATIVE_INFINITY;
@@ -255,6 +257,14 @@ export class Replica {
     this.#setPeers();
   }
 
+  /** Tries these URLs of a member first, until its address in the member list changes. */
+  reroute(id: bigint, urls: readonly string[]): void {
+    const listed = this.machine.cluster.member(id)?.peerURLs;
+    if (listed === undefined) return;
+    this.#routes.set(id, { listed: listed.join(), urls: [...new Set([...urls, ...listed])] });
+    this.#setPeers();
+  }
+
   /** Called when a part has removed compacted rows. */
   staged(): void {
     this.#node.staged();
@@ -348,6 +358,10 @@ export class Replica {
     const isMember = cluster.member(this.memberId) !== undefined;
     const told = isMember ? [] : this.#data.joined.filter(({ id }) => !cluster.isRemoved(id));
     const peers = new Map([...cluster.members(), ...told].map(({ id, peerURLs }) => [id, { id, urls: peerURLs }]));
+    for (const [id, { listed, urls }] of this.#routes) {
+      if (peers.get(id)?.urls.join() === listed) peers.set(id, { id, urls });
+      else this.#routes.delete(id);
+    }
     peers.delete(this.memberId);
     this.transport.setPeers([...peers.values()]);
   }

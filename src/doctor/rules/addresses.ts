@@ -24,6 +24,11 @@ const CAUSES: Readonly<Record<FailureKind, readonly [cause: string, nextStep: st
     "Wait. Its log shows the progress, or what it waits for.",
     "repair.md#repair-a-cluster",
   ],
+  waiting: [
+    "the member waits for others",
+    "Remove the cause that it names. It then goes on by itself.",
+    "run.md#what-a-member-does-at-its-start",
+  ],
   "no-route": ["there is no way to the address", "Check the machine, the routes, the firewall and the proxy.", START],
   "unknown-host": ["the host name is unknown", "Correct the name in --endpoints, or check the DNS.", START],
   "bad-address": ["the address is not valid", "Write each of --endpoints as HOST:PORT, or as a URL.", START],
@@ -57,7 +62,8 @@ const CAUSES: Readonly<Record<FailureKind, readonly [cause: string, nextStep: st
   ],
 };
 
-export const causeOf = ({ kind, text }: Failure): string => (text.startsWith("another ") ? text : CAUSES[kind][0]);
+export const causeOf = ({ kind, text }: Failure): string =>
+  kind === "waiting" || text.startsWith("another ") ? text : CAUSES[kind][0];
 
 /** The user's addresses at which no member answers. */
 export const failedLooks = ({ survey }: Evidence): Look[] =>
@@ -93,7 +99,10 @@ function byCause(
     return {
       kind: `unreachable-${kind}`,
       ...rest(isOwn ? `your certificate (--cert) expired at ${timeText(end, survey.at)}` : cause, urls),
-      meaning: `At ${urls}, ${cause}.${detail}`,
+      meaning:
+        kind === "waiting"
+          ? group.map(({ url, failure }) => `At ${url}, ${failure?.text}.`).join(" ")
+          : `At ${urls}, ${cause}.${detail}`,
       nextStep,
       manual,
     };

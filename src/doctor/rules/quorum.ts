@@ -116,7 +116,7 @@ export const neverStarted: Rule = (evidence) =>
       meaning: `The cluster waits for it at ${listed(peerUrls)}.${isLearner ? "" : " It already counts for the majority."}`,
       ifIgnored: isLearner ? "The cluster may refuse to add another learner." : reserveText(evidence),
       nextStep:
-        "Start it with an empty data directory and --initial-cluster-state=existing. If it was added by mistake, remove it:",
+        "Start it with an empty data directory and --join or --initial-cluster-state=existing. If it was added by mistake, remove it:",
       command: commandOf(evidence, ["member", "remove", id]),
       manual: "change.md#add-a-member",
       members: [name],

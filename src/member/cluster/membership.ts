@@ -94,6 +94,21 @@ export class Membership {
     });
   }
 
+  /** Adds a process with --join as a learner, and returns its id. It is known to run, so no majority is at risk. */
+  admit(name: string, peerURLs: readonly string[], limits: CallLimits): Promise<bigint> {
+    return this.#inTurn(limits, async () => {
+      const id = addedMemberIdOf(peerURLs, this.#deps.env.wallClock());
+      const context = learnerJson({ id, name, peerURLs, clientURLs: [], isLearner: true }, this.#deps.maxLearners);
+      await this.#change(ConfChangeType.ConfChangeAddLearnerNode, id, context, limits, () => undefined);
+      return id;
+    });
+  }
+
+  /** Promotes this member, which knows by itself that it keeps up. */
+  promoteSelf(limits: CallLimits): Promise<readonly Member[]> {
+    return this.#inTurn(limits, () => this.#proposePromotion(this.#deps.memberId, limits));
+  }
+
   remove(id: bigint, limits: CallLimits): Promise<readonly Member[]> {
     return this.#inTurn(limits, async () => {
       const refusal: Refusal = (view) => refusalOfRemoval(view, id);
@@ -154,10 +169,14 @@ export class Membership {
       const { env, raft, appliedIndex } = this.#deps;
       await waitUntilApplied(env, commitIndex(raft), appliedIndex);
       this.#checkProgress(id);
-      // Only this entry has the field `isPromote`, which `memberJson` does not support.
-      const context = `{"id":${id},"peerURLs":null,"isPromote":true}`;
-      return (await this.#change(ConfChangeType.ConfChangeAddNode, id, context, limits, refusalOfPromotion)).members;
+      return await this.#proposePromotion(id, limits);
     });
+  }
+
+  async #proposePromotion(id: bigint, limits: CallLimits): Promise<readonly Member[]> {
+    // Only this entry has the field `isPromote`, which `memberJson` does not support.
+    const context = `{"id":${id},"peerURLs":null,"isPromote":true}`;
+    return (await this.#change(ConfChangeType.ConfChangeAddNode, id, context, limits, refusalOfPromotion)).members;
   }
 
   /** Checks and proposes the change in one synchronous step, because members can fail during any wait before it. */

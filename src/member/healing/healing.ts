@@ -31,7 +31,10 @@ const PATIENCE = { first: 5, most: 60 };
 /** Peers may need the old entries of the log. So they get this many election timeouts to fill a gap, before the log is cut after it. */
 const CUT_PATIENCE = 10;
 
-export interface HealingDeps extends JoinDeps, WaitingDeps, Pick<MemberDeps, "disk" | "observer" | "createTransport"> {
+export interface HealingDeps
+  extends JoinDeps,
+    WaitingDeps,
+    Pick<MemberDeps, "disk" | "observer" | "createTransport" | "answerJoin"> {
   /** With `isForRepair`, a store with lost rows is opened too. */
   readonly openBackend: (path: string, onFailure?: undefined, isForRepair?: boolean) => Promise<Backend>;
 }
@@ -39,6 +42,17 @@ export interface HealingDeps extends JoinDeps, WaitingDeps, Pick<MemberDeps, "di
 /** The store of this member may have data that the others lack. Nothing was changed. */
 export class OwnDataError extends Error {
   override readonly name = "OwnDataError";
+}
+
+/** A member with --join must ask for a seat, because no other member lists it. `ids` are those in its log. */
+export class NoSeatError extends Error {
+  override readonly name = "NoSeatError";
+  readonly ids: WalMetadata | undefined;
+
+  constructor(ids: WalMetadata | undefined) {
+    super("no member lists this one");
+    this.ids = ids;
+  }
 }
 
 /**
@@ -100,6 +114,7 @@ class Healing {
         return healed.replaced !== "damaged parts";
       }
     } finally {
+      this.#deps.setWaiting?.(undefined);
       await this.#locks.unlock();
     }
   }
@@ -155,13 +170,14 @@ class Healing {
       const [first] = witnessesAmong(answers);
       if (first !== undefined) return { nodeID: first.own.id, clusterID: first.clusterId };
       await this.#waiting.forPeers(answers.join("; "), "witness");
+      if (this.#deps.answerJoin) throw new NoSeatError(undefined);
     }
   }
 
   #refuseIfAlone(): void {
     if (!this.#search.isHopeless) return;
     throw new ConfigError(
-      `this member cannot heal, because --initial-cluster names no other member: add their peer URLs, or restore a backup if ` +
+      `this member cannot heal, because ${this.#config.join ? "--join" : "--initial-cluster"} names no other member: add their peer URLs, or restore a backup if ` +
         `there is none; nothing was changed. The reason to heal: ${this.#cause}`,
     );
   }
@@ -182,6 +198,7 @@ class Healing {
       peers: () => this.#search.peers(),
     });
     const prepare = async (): Promise<void> => {
+      this.#deps.setWaiting?.(undefined);
       await this.#lock(true);
       await disk.makeDirectory(repair.receivingDir);
     };
@@ -237,6 +254,8 @@ class Healing {
     const isLeftOut = witnesses.length === 0 && this.#search.hasMetOtherHistory;
     const need = repair.neededIndex !== undefined ? "copies" : witnesses.length > 0 ? "majority" : "witness";
     await this.#waiting.forPeers(reasons.join("; "), isLeftOut ? "history" : need, patchMs);
+    const isUnlisted = witnesses.length === 0 && this.#search.hasMetStranger && !intake.hasNews;
+    if (isKnown && isUnlisted && this.#deps.answerJoin) throw new NoSeatError(ids);
     return !isKnown && witnesses.length === 0 && !intake.isReceiving;
   }
 

@@ -2,12 +2,14 @@ import { must } from "../../../raft/assert.ts";
 import type { LogPoint } from "../../../storage/wal/wal.ts";
 import type { Repair } from "../../datadir/repair.ts";
 import { SEGMENTS_FORMAT } from "../../datadir/store-file.ts";
+import { JOIN_PATH } from "../../peer/history-claim.ts";
 import { type PeerCallbacks, type SnapshotMessage, SnapshotRefusedError } from "../../peer/transport.ts";
 import {
   SNAPSHOT_FORMAT_PATH,
   SnapshotReceiver,
   type SnapshotReceiverDeps,
 } from "../../replica/snapshots/snapshot-receiver.ts";
+import type { PeerRouteDeps } from "../peer-routes.ts";
 import type { Copies } from "./copies.ts";
 
 export interface IntakeDeps extends Omit<SnapshotReceiverDeps, "commitIndex" | "onReceived" | "inspect" | "memberDir"> {
@@ -15,6 +17,7 @@ export interface IntakeDeps extends Omit<SnapshotReceiverDeps, "commitIndex" | "
   readonly prepare: () => Promise<void>;
   readonly repair: Pick<Repair, "receivingDir" | "misfitOf" | "lossThrough">;
   readonly copies: Pick<Copies, "handle">;
+  readonly answerJoin?: PeerRouteDeps["answerJoin"];
   /** Called when a transfer has ended, with or without a result. */
   readonly onEnded: () => void;
 }
@@ -97,10 +100,11 @@ export class Intake implements PeerCallbacks {
   }
 
   readonly absence = "the member is healing";
-  readonly handle = async (_method: string, path: string) =>
-    path === SNAPSHOT_FORMAT_PATH
-      ? { status: 200, body: SEGMENTS_FORMAT }
-      : ((await this.#deps.copies.handle(path)) ?? { status: 503, body: `${this.absence}\n` });
+  readonly handle: PeerCallbacks["handle"] = async (_method, path, body) => {
+    if (path === SNAPSHOT_FORMAT_PATH) return { status: 200, body: SEGMENTS_FORMAT };
+    if (path === JOIN_PATH) return await this.#deps.answerJoin?.(body);
+    return (await this.#deps.copies.handle(path)) ?? { status: 503, body: `${this.absence}\n` };
+  };
   readonly isRemoved = (): boolean => false;
   readonly onMessage = ignore;
   readonly onUnreachable = ignore;

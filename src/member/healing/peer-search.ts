@@ -20,11 +20,13 @@ export interface Witness {
   readonly own: MemberRecord;
 }
 
-/** Finds the other members of the same history: those of --initial-cluster and of the own store, and all that they know. */
+/** Finds the other members of the same history: those of --initial-cluster, --join and of the own store, and all that they know. */
 export class PeerSearch {
   /** In the last `ask`: whether a member had another history, and whether one was starting or healing. */
   hasMetOtherHistory = false;
   hasMetBusyMember = false;
+  /** Whether a member of the same history did not have this one at its address. */
+  hasMetStranger = false;
   readonly #config: Config;
   readonly #deps: JoinDeps;
   readonly #urls: Set<string>;
@@ -40,6 +42,7 @@ export class PeerSearch {
     this.#config = config;
     this.#deps = deps;
     this.#urls = new Set(config.initialCluster.filter(({ name }) => name !== config.name).flatMap(({ urls }) => urls));
+    for (const url of config.join?.founders ?? []) if (!config.advertisePeerUrls.includes(url)) this.#urls.add(url);
   }
 
   learn({ ids, members, history, hardState }: Pick<Repair, "ids" | "members" | "history" | "hardState">): void {
@@ -91,6 +94,7 @@ export class PeerSearch {
   ask(known?: WalMetadata): Promise<readonly (Witness | string)[]> {
     this.hasMetOtherHistory = false;
     this.hasMetBusyMember = false;
+    this.hasMetStranger = false;
     return Promise.all([...this.#urls].map((url) => this.#askOne(url, known)));
   }
 
@@ -119,6 +123,7 @@ export class PeerSearch {
     this.hasMetOtherHistory ||= conflict !== undefined;
     if (conflict !== undefined) return conflict;
     for (const member of members) if (member !== own) for (const other of member.peerURLs) this.#urls.add(other);
+    this.hasMetStranger ||= own?.id !== known?.nodeID;
     if (own === undefined) return `${url}: it has no member at ${this.#config.advertisePeerUrls.join()}`;
     if (known !== undefined && known.nodeID !== own.id) {
       return `${url}: its member at this address is ${hexId(own.id)}, and the log is that of ${hexId(known.nodeID)}`;

@@ -58,9 +58,12 @@ export class SelfHealing {
     }
     this.#isOpen = true;
     if (found.machine.cluster.members().length > 1 && new PeerSearch(this.#config, this.#deps).isHopeless) {
+      const [flag, more] = this.#config.join
+        ? ["--join", ""]
+        : ["--initial-cluster", ", and set --initial-cluster-state=existing"];
       this.#deps.log.warn(
-        { advice: "list all members there, and set --initial-cluster-state=existing" },
-        "--initial-cluster names no other member, so this member cannot heal, and would found a new cluster on an empty disk",
+        { advice: `list all members there${more}` },
+        `${flag} names no other member, so this member cannot heal, and would found a new cluster on an empty disk`,
       );
     }
     return found;

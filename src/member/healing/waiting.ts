@@ -31,9 +31,11 @@ export interface WaitingDeps {
   readonly log: Logger;
   /** The free space of the disk with this directory. */
   readonly freeBytes?: (directory: string) => Promise<number>;
+  /** Tells probes and clients why a member with --join waits. */
+  readonly setWaiting?: (reason: string | undefined) => void;
 }
 
-/** The pauses of a member that cannot heal yet, and their log lines. All of them throw if the healing is aborted. */
+/** The pauses of a member that cannot heal or join yet, and their log lines. All of them throw if the healing is aborted. */
 export class Waiting {
   readonly #config: Config;
   readonly #deps: WaitingDeps;
@@ -54,6 +56,13 @@ export class Waiting {
     const { electionMs } = this.#config;
     this.#log(reason, ADVICE[need]);
     return this.sleep(Math.min(Math.max(electionMs / 2, attemptMs), 2 * electionMs));
+  }
+
+  /** Members that start together wait for each other for a moment, which is not worth a warning. */
+  forSeat(reason: string, waitedMs: number): Promise<void> {
+    const { electionMs } = this.#config;
+    if (waitedMs >= 2 * electionMs && this.#isNews(reason)) this.#deps.log.warn({ reason }, "cannot join yet");
+    return this.sleep(waitedMs < 10 * electionMs ? electionMs / 5 : electionMs);
   }
 
   /** Each transfer costs a healthy member a read of its whole store. */
@@ -79,10 +88,15 @@ export class Waiting {
   }
 
   #log(reason: string, advice: string): void {
-    const { env, log } = this.#deps;
-    if (reason === this.#logged.reason && env.now() - this.#logged.at < REPEAT_MS) return;
-    this.#logged = { reason, at: env.now() };
-    log.warn({ reason, advice }, "cannot heal yet");
+    if (this.#config.join) this.#deps.setWaiting?.(`the member waits to heal: ${reason}`);
+    if (this.#isNews(reason)) this.#deps.log.warn({ reason, advice }, "cannot heal yet");
+  }
+
+  #isNews(reason: string): boolean {
+    const at = this.#deps.env.now();
+    if (reason === this.#logged.reason && at - this.#logged.at < REPEAT_MS) return false;
+    this.#logged = { reason, at };
+    return true;
   }
 
   /** Ends the current pause. */
