@@ -68,6 +68,9 @@ const COMPANIONS: Readonly<Record<string, Readonly<Record<string, string>>>> = {
 const LEFT_OUT: ReadonlySet<string> = new Set([
   "config-file",
   "heal",
+  "join",
+  "join-token-file",
+  "cluster-size",
   "scrub-interval",
   "rpc-transport",
   "etcd-version",

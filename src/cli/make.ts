@@ -4,6 +4,7 @@ import { parseArgs } from "node:util";
 import type { Disk } from "../../storage/disk/disk.ts";
 import { type Config, checkInitialCluster, parseConfig } from "../config/config.ts";
 import { boolOf } from "../config/flag-values.ts";
+import { asFounder } from "../datadir/founding.ts";
 import { configOf, etcdutlCommand, UsageError, wholeNumber } from "./command-line.ts";
 import { type Made, type MakeDeps, refuseNonEmpty, resultOf } from "./new-member.ts";
 import { createProgress } from "./progress.ts";
@@ -66,8 +67,12 @@ export function makerCommand(maker: Maker): Run {
     const parsed = parse(options, words);
     if (parsed === "help") return deps.out(usageOf(maker, options));
     const defaults = options.map(([name, fallback]) => [name, fallback] as const);
-    const values = new Map([...defaults, ...valuesInFile(parsed.values, deps.err), ...parsed.values]);
-    const args = argumentsOf(values, parsed.sources, maker.noSource);
+    const inFile = configInFile(parsed.values, deps.err);
+    const values = new Map([...defaults, ...(inFile ? valuesOf(inFile) : []), ...parsed.values]);
+    const given = argumentsOf(values, parsed.sources, maker.noSource);
+    const join = parsed.values.has("initial-cluster") ? undefined : inFile?.join;
+    // Each founder would otherwise become a cluster of its own.
+    const args = join ? { ...given, config: asFounder({ ...given.config, join }) } : given;
     const { disk, readOnlyDisk: sourceDisk, openBackend } = deps;
     const progress = createProgress(deps.err, deps.now);
     const signal = deps.interruption();
@@ -111,10 +116,10 @@ function parse(options: readonly Option[], words: readonly string[]) {
   return { values, sources: positionals };
 }
 
-/** Returns the values of MEMBER_OPTIONS with which a member starts from --config-file. Throws UsageError and ConfigError. */
-function valuesInFile(given: ReadonlyMap<string, string>, err: (text: string) => void): [string, string][] {
+/** Returns the settings with which a member starts from --config-file. Throws UsageError and ConfigError. */
+function configInFile(given: ReadonlyMap<string, string>, err: (text: string) => void): Config | undefined {
   const path = given.get("config-file");
-  if (path === undefined) return [];
+  if (path === undefined) return undefined;
   const parsed = parseConfig([`--config-file=${path}`], {}, (file) => readFileSync(file, "utf8"));
   if (path === "" || parsed.kind !== "run") throw new UsageError("flag needs an argument: --config-file");
   const { config } = parsed;
@@ -123,6 +128,11 @@ function valuesInFile(given: ReadonlyMap<string, string>, err: (text: string) =>
     throw new UsageError(`${path} finds the members by discovery: name all of them with --initial-cluster`);
   }
   for (const warning of config.warnings) err(`warning: ${warning}\n`);
+  return config;
+}
+
+/** The values of MEMBER_OPTIONS. */
+function valuesOf(config: Config): [string, string][] {
   return Object.entries({
     "data-dir": config.dataDir,
     // The default follows a --data-dir on the command line.

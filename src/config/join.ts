@@ -12,7 +12,7 @@ export interface JoinConfig {
   readonly size: number | undefined;
 }
 
-/** Whoever records a signed message can try out tokens. */
+/** A recorded message is enough to try out tokens. */
 const MIN_TOKEN_LENGTH = 16;
 const MAKE_TOKEN = "make one with `head -c 24 /dev/urandom | base64 > FILE`, and copy it to all members";
 const REPLACED = [

@@ -17,6 +17,19 @@ export interface Founding {
   readonly entries: readonly Entry[];
 }
 
+/** Returns the settings with which a member of --join founds the cluster. Throws ConfigError. */
+export function asFounder(config: Config): Config {
+  const founders = config.join?.founders ?? [];
+  const own = founders.find((url) => config.advertisePeerUrls.includes(url));
+  if (own === undefined) {
+    throw new ConfigError(
+      `--join does not have ${config.advertisePeerUrls.join()}: start this member empty, after the founders`,
+    );
+  }
+  const initialCluster = founders.map((url) => ({ name: url === own ? config.name : url, urls: [url] }));
+  return { ...config, initialCluster, advertisePeerUrls: [own] };
+}
+
 /** Throws ConfigError. */
 export function foundingOf(config: Config): Founding {
   const members = config.initialCluster

@@ -19,7 +19,15 @@ export async function joinCluster(founders = 3) {
   const cluster = new Cluster([], directory);
   onTestFinished(() => cluster.destroy());
   onTestFailed(() => {
-    for (const { name, log } of cluster.members) console.error(`${name}:\n${log.slice(-3_000)}`);
+    for (const { name, log } of cluster.members)
+      console.error(
+        `${name}:\n${log
+          .split("\n")
+          .slice(1)
+          .filter((line) => !line.includes(`"peer/`))
+          .slice(-10)
+          .join("\n")}`,
+      );
   });
   const joinFlags = [`--join=${places.slice(0, founders).map(peerUrlOf)}`, `--join-token-file=${directory}/token`];
   /** Starts a process at the place with this number, from 1 on. `name` also chooses the data directory. */
@@ -36,7 +44,7 @@ export async function joinCluster(founders = 3) {
     return member;
   };
   const list = async (at: MemberProcess) =>
-    (await reconnecting(() => cluster.client(at).call(rpcs.ClusterMemberList, { linearizable: true }))).members;
+    (await reconnecting(() => cluster.client(at).unary(rpcs.ClusterMemberList, { linearizable: true }))).members;
   return {
     cluster,
     places,

@@ -65,7 +65,7 @@ test("only a process with the token and a name of its own joins, and a removed m
   await until("the removal", () =>
     cluster
       .client(a)
-      .call(rpcs.ClusterMemberRemove, { ID })
+      .unary(rpcs.ClusterMemberRemove, { ID })
       .then(Boolean, () => false),
   );
   await readiness(d, /was removed from the cluster/);

@@ -1,4 +1,4 @@
-import { readdir, rm } from "node:fs/promises";
+import { readdir, rm, writeFile } from "node:fs/promises";
 import { expect, test } from "vitest";
 import { rpcs } from "../../proto/generated/services.ts";
 import { memberAt, type Place, quorate } from "../support/cluster.ts";
@@ -90,7 +90,7 @@ test.for(["etcd", LAST_RELEASE])("a cluster of %s switches to --join by a rollin
   expect(await voters(last)).toBe("m1,m2,m3,m4");
 });
 
-test("empty founders join a member that was restored from a backup", async () => {
+test("a backup is restored as a cluster of one that the others join, or with the files of the founders", async () => {
   const { cluster, start, startThree, expectKey, voters } = await joinCluster();
   const [a, b, c] = await startThree();
   const file = `${cluster.directory}/backup.db`;
@@ -106,8 +106,17 @@ test("empty founders join a member that was restored from a backup", async () =>
       `--initial-advertise-peer-urls=${a.peerUrl}`,
     ]),
   ).toMatchObject({ code: 0 });
-  await expectKey(start(2), start(3), start(1));
+  const restored = [start(2), start(3), start(1)];
+  await expectKey(...restored);
   expect(await voters(a)).toBe("m1,m2,m3");
+
+  await loseDisk(...restored);
+  for (const { flags, dataDir } of [a, b]) {
+    await writeFile(`${dataDir}.yaml`, flags.map((flag) => flag.slice(2).replace("=", ": ")).join("\n"));
+    expect(await run(quorate, ["restore", file, `--config-file=${dataDir}.yaml`])).toMatchObject({ code: 0 });
+  }
+  await expectKey(start(1), start(2), start(3));
+  expect(await voters(b)).toBe("m1,m2,m3");
 });
 
 test("a single founder grows, also by `member add`, and heals instead of founding again", async () => {
@@ -115,7 +124,7 @@ test("a single founder grows, also by `member add`, and heals instead of foundin
   const a = start(1);
   await cluster.ready();
   await cluster.client(a).put("key", "value");
-  await cluster.client(a).call(rpcs.ClusterMemberAdd, { peerURLs: [peerUrlOf(places[1] as Place)] });
+  await cluster.client(a).unary(rpcs.ClusterMemberAdd, { peerURLs: [peerUrlOf(places[1] as Place)] });
   await expectKey(start(2), start(3));
   await loseDisk(a);
   await expectKey(start(1, ["--election-timeout=3000"]));

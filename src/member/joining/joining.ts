@@ -5,6 +5,7 @@ import { ConfigError } from "../../config/flag-values.ts";
 import type { JoinConfig } from "../../config/join.ts";
 import { LostDataError, setRemovedAside } from "../../datadir/damaged-data.ts";
 import { forceNewCluster } from "../../datadir/force-new-cluster.ts";
+import { asFounder } from "../../datadir/founding.ts";
 import { type MemberData, release } from "../../datadir/member-data.ts";
 import { readOwnHistory } from "../../datadir/own-history.ts";
 import { NoSeatError } from "../healing/healing.ts";
@@ -12,7 +13,15 @@ import { type Host, type Life, type LifeEvents, openLife } from "../life.ts";
 import { Autopilot } from "./autopilot.ts";
 import { Channel, drawId } from "./channel.ts";
 import { type Admission, Lobby, type Remains } from "./lobby.ts";
-import { isAt, isSameCluster, type JoinReply, type JoinRequest, type Presence, presencesIn } from "./messages.ts";
+import {
+  isAt,
+  isSameCluster,
+  type JoinReply,
+  type JoinRequest,
+  type Presence,
+  presencesIn,
+  type Seat,
+} from "./messages.ts";
 import { twinRefusal } from "./start-decision.ts";
 
 /** A start with data waits this long for each of two rounds of answers. */
@@ -79,11 +88,7 @@ export class Joining {
         if (admission === undefined) throw new EmptyDiskError();
         this.#isEmpty = admission.kind === "heal";
         if (this.#isEmpty) throw new LostDataError("it has a seat in the cluster, and no data");
-        const own = must(
-          config.initialCluster.find(({ name }) => name === config.name),
-          "its own seat",
-        );
-        return { ...config, advertisePeerUrls: own.urls };
+        return admission.kind === "found" ? asFounder(config) : config;
       },
       onOpened: async (found) => {
         ids = { nodeID: found.memberId, clusterID: found.clusterId };
@@ -219,17 +224,10 @@ export class Joining {
   }
 }
 
-/** The --initial-cluster flags that an expert would have written for this start. */
+/** Tells the healing, or a start with an empty log, who the members are. */
 function configFor(config: Config, admission: Admission | undefined): Config {
-  if (admission === undefined) return config;
-  const isNew = admission.kind === "found";
-  const seats = isNew ? must(config.join, "the flag --join").founders.map((url) => ({ urls: [url] })) : admission.seats;
-  return {
-    ...config,
-    initialCluster: seats.map(({ urls }) => ({
-      name: isAt({ urls }, config.advertisePeerUrls) ? config.name : urls.join(),
-      urls,
-    })),
-    initialClusterState: isNew ? "new" : "existing",
-  };
+  if (admission === undefined || admission.kind === "found") return config;
+  const nameOf = (seat: Seat): string => (isAt(seat, config.advertisePeerUrls) ? config.name : seat.urls.join());
+  const initialCluster = admission.seats.map((seat) => ({ name: nameOf(seat), urls: seat.urls }));
+  return { ...config, initialCluster, initialClusterState: "existing" };
 }
