@@ -1,7 +1,8 @@
 import { isSecureUrl, parseAddress } from "../platform/network/address.ts";
 import type { NamedFile, SelfSigned, TlsConfig, TlsProtocols } from "../platform/tls/tls-config.ts";
 import type { FlagReader } from "./flag-reader.ts";
-import { ConfigError } from "./flag-values.ts";
+import { ConfigError, type PeerSpec } from "./flag-values.ts";
+import type { JoinConfig } from "./join.ts";
 
 type Endpoint = TlsConfig["endpoint"];
 
@@ -54,6 +55,14 @@ export function peerTlsConfig(source: TlsSource, listenUrls: readonly string[]):
   // As in etcd, members with certificates of public authorities can share that of their domain.
   const commonDomain = config.files.trustedCa === undefined ? source.flags.text("discovery-srv") : "";
   return { ...config, checksSource, ...(commonDomain !== "" && { commonDomain }) };
+}
+
+/** Adds the hosts by which the certificates of other members are recognized without reverse DNS. */
+export function withPeerHosts(tls: TlsConfig, initial: readonly PeerSpec[], join: JoinConfig | undefined): TlsConfig {
+  const hostsOf = (urls: readonly string[]): string[] =>
+    urls.map(parseAddress).flatMap((address) => (address?.kind === "tcp" ? [address.host] : []));
+  const knownHosts = [...hostsOf(initial.flatMap(({ urls }) => urls)), ...tls.allowedHostnames];
+  return { ...tls, knownHosts, founderHosts: hostsOf(join?.founders ?? []) };
 }
 
 function tlsConfig(source: TlsSource, endpoint: Endpoint, listenUrls: readonly string[]): TlsConfig {

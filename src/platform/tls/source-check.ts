@@ -1,4 +1,6 @@
+import { isIP } from "node:net";
 import type { ShownCertificate } from "./shown-certificate.ts";
+import type { TlsConfig } from "./tls-config.ts";
 
 /** Looks up host names in DNS. Both methods return an empty list if nothing is found. */
 export interface HostLookup {
@@ -14,12 +16,22 @@ export async function sourceRefusal(
   certificate: ShownCertificate,
   source: string | undefined,
   lookup: HostLookup,
+  { knownHosts = [], founderHosts = [] }: TlsConfig,
 ): Promise<string | undefined> {
   const { addresses, hostnames } = certificate;
   // Unix sockets have no address.
   if (source === undefined || (addresses.length === 0 && hostnames.length === 0)) return undefined;
-  if (certificate.isFor(source) || (await isAddressOf(source, hostnames, lookup))) return undefined;
+  if ([source, ...founderHosts].some((host) => certificate.isFor(host))) return undefined;
+  const covered = knownHosts.filter((host) => isIP(host) === 0 && !hostnames.includes(host) && certificate.isFor(host));
+  const checks = covered.map(async (host) => (await lookup.addressesOf(host)).includes(source));
+  if (await isAnyTrue([...checks, isAddressOf(source, hostnames, lookup)])) return undefined;
   return `${source} is none of the addresses and host names of the certificate`;
+}
+
+/** Does not wait for the other checks, because the lookup of a member that is down can take many seconds. */
+function isAnyTrue(checks: readonly Promise<boolean>[]): Promise<boolean> {
+  const all = Promise.all(checks).then((results) => results.includes(true));
+  return Promise.race(checks.map(async (check) => (await check) || all).concat(all));
 }
 
 async function isAddressOf(source: string, names: readonly string[], lookup: HostLookup): Promise<boolean> {

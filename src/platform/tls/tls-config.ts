@@ -47,6 +47,10 @@ export interface TlsConfig extends CertificateRules {
   readonly clientCertRequired: boolean;
   /** Refuses a client certificate that has addresses or host names if the connection comes from another address. */
   readonly checksSource: boolean;
+  /** A wildcard certificate that covers one of these hosts may come from the addresses of that host. */
+  readonly knownHosts?: readonly string[];
+  /** A certificate for one of these hosts may come from any address. The name of a new pod resolves late. */
+  readonly founderHosts?: readonly string[];
   /** The certificates of servers may be for this name instead of their hosts. */
   readonly commonDomain?: string | undefined;
   /**

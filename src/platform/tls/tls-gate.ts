@@ -102,12 +102,12 @@ export class TlsGate {
   }
 
   async #checkSource(socket: TLSSocket, certificate: ShownCertificate, hosts: HostLookup): Promise<void> {
-    const { env, handshakeTimeoutMs } = this.#options;
+    const { env, files, handshakeTimeoutMs } = this.#options;
     const timer = env.setTimer(
       () => this.#refuse(socket, certificate, "looking up its host names took too long"),
       handshakeTimeoutMs,
     );
-    const refusal = await sourceRefusal(certificate, sourceOf(socket), hosts);
+    const refusal = await sourceRefusal(certificate, sourceOf(socket), hosts, files.config);
     timer.cancel();
     if (socket.destroyed) return;
     if (refusal === undefined) this.#secured(socket);
