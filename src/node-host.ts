@@ -12,6 +12,7 @@ import type { Config } from "./config/config.ts";
 import { ConfigError } from "./config/flag-values.ts";
 import { readJoinToken } from "./config/join.ts";
 import { DataWatch } from "./datadir/data-watch.ts";
+import { openRootPassword } from "./datadir/first-password.ts";
 import { NextStart } from "./datadir/next-start.ts";
 import { waitForPredecessor } from "./datadir/predecessor.ts";
 import { createPasswords } from "./member/auth/passwords.ts";
@@ -60,6 +61,7 @@ export async function createNodeHost(
   readConfig = (): Config => config,
 ): Promise<NodeHost> {
   const env = createNodeEnv();
+  const rootPassword = await openRootPassword(config, nodeDisk, log);
   const { clientTls, peerTls } = config;
   const peers = await openTlsFiles(peerTls, env, log);
   const clients = clientTls && (await openTlsFiles(clientTls, env, log));
@@ -96,6 +98,7 @@ export async function createNodeHost(
     heapBytes: heapLimitBytes(),
     adoption: { usage: nodeDiskUsage, now: env.now, checkAddresses: openPorts },
     passwords,
+    rootPassword,
     waitForPredecessor: () =>
       waitForPredecessor(config, {
         env,

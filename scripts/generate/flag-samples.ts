@@ -70,6 +70,7 @@ const LEFT_OUT: ReadonlySet<string> = new Set([
   "heal",
   "join",
   "join-token-file",
+  "root-password-file",
   "cluster-size",
   "scrub-interval",
   "rpc-transport",

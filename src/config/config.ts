@@ -24,9 +24,10 @@ import { DEFAULT_LIMITS } from "./limits.ts";
 import { logSettings } from "./logging.ts";
 import { checkOtherFlags } from "./other-values.ts";
 import { ownAddressOf } from "./own-address.ts";
+import { rootPasswordOf } from "./root-password.ts";
 import { labelOf, type Settings, valueError, withPresentNames } from "./settings.ts";
 import { type Environment, readCommandLine, readEnvironment } from "./sources.ts";
-import { clientTlsConfig, peerTlsConfig } from "./tls.ts";
+import { clientTlsConfig, peerTlsConfig, withPeerHosts } from "./tls.ts";
 import { tlsProtocols } from "./tls-protocols.ts";
 import { usage } from "./usage.ts";
 
@@ -59,7 +60,7 @@ export function parseConfig(
   const configFile = configFileOf(commandLine, env);
   const settings = withPresentNames(readSettings(commandLine, env, { configFile, readFile }, warnings));
   try {
-    const config = build(withAdvertisedHost(settings, findHost, warnings), warnings);
+    const config = build(withAdvertisedHost(settings, findHost, warnings), env, warnings);
     if (configFile === "") requireAdvertisedClientUrls(settings);
     return { kind: "run", config };
   } catch (error) {
@@ -81,15 +82,20 @@ function readSettings(
 ): Settings {
   if (configFile === "") return new Map([...commandLine, ...readEnvironment(env, commandLine, warnings)]);
   const others = [...commandLine, ...readEnvironment(env, new Map(), [])]
-    .filter(([name]) => name !== "config-file" && name !== "version")
+    .filter(
+      ([name, { source }]) => name !== "config-file" && name !== "version" && source !== "ETCD_ROOT_PASSWORD_FILE",
+    )
     .map(([, setting]) => labelOf(setting));
   if (others.length > 0) {
     warnings.push(`ignored because --config-file ${configFile} replaces all other settings: ${others.join(", ")}`);
   }
+  if (commandLine.has("root-password-file")) {
+    throw new ConfigError(`--config-file replaces all other flags: set root-password-file in ${configFile}`);
+  }
   return readConfigFile(configFile, readFile, warnings);
 }
 
-function build(settings: Settings, warnings: string[]) {
+function build(settings: Settings, env: Environment, warnings: string[]) {
   checkOtherFlags(settings, warnings);
   const flags = new FlagReader(settings);
   if (flags.bool("unsafe-no-fsync")) {
@@ -102,7 +108,8 @@ function build(settings: Settings, warnings: string[]) {
   return Object.freeze({
     ...addresses,
     ...cluster,
-    ...authConfig(flags, warnings),
+    peerTls: withPeerHosts(addresses.peerTls, cluster.initialCluster, cluster.join),
+    ...authConfig(flags, env, warnings),
     ...timingConfig(flags),
     ...quotaConfig(flags, warnings),
     log: logSettings(flags),
@@ -237,7 +244,7 @@ function metricsUrls(flags: FlagReader, others: readonly string[]): readonly str
   return urls;
 }
 
-function authConfig(flags: FlagReader, warnings: string[]) {
+function authConfig(flags: FlagReader, env: Environment, warnings: string[]) {
   let bcryptCost = flags.int("bcrypt-cost", 0, 1_000);
   if (bcryptCost < MIN_BCRYPT_COST || bcryptCost > MAX_BCRYPT_COST) {
     warnings.push(`--bcrypt-cost ${bcryptCost} is not from ${MIN_BCRYPT_COST} to ${MAX_BCRYPT_COST}: using 10`);
@@ -248,6 +255,7 @@ function authConfig(flags: FlagReader, warnings: string[]) {
     // Like etcd, treat 0 as the default.
     authTokenTtlMs: (flags.int("auth-token-ttl", 0, 1_000_000_000) || 300) * 1_000,
     bcryptCost,
+    rootPassword: rootPasswordOf(flags.text("root-password-file"), env, warnings),
     /** Whether the common name of a client certificate is a user name. */
     areCertificatesUsers: flags.bool("client-cert-auth"),
   };

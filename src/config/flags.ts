@@ -91,6 +91,12 @@ export const flags: readonly Flag[] = [
     "simple",
     "tokens of users: 'simple', or 'jwt,sign-method=M,priv-key=FILE,pub-key=FILE,ttl=5m'",
   ),
+  flag(
+    "root-password-file",
+    "text",
+    "",
+    "a new cluster enables authentication, with this password for root (not in etcd)",
+  ),
   flag("auth-token-ttl", "int", "300", "seconds until an unused simple token expires"),
   flag("bcrypt-cost", "int", "10", "cost of hashing a password, from 4 to 31; each step doubles the time"),
   flag("enable-grpc-gateway", "bool", "true", "serve the API as JSON over HTTP under /v3/"),

@@ -7,7 +7,12 @@ import { usage } from "./usage.ts";
 export type Environment = Readonly<Record<string, string | undefined>>;
 
 /** Variables that do not set a flag, or not one that `readEnvironment` handles. */
-const SPECIAL_VARIABLES: ReadonlySet<string> = new Set(["ETCD_UNSUPPORTED_ARCH", "ETCD_CONFIG_FILE", "ETCD_BIN"]);
+const SPECIAL_VARIABLES: ReadonlySet<string> = new Set([
+  "ETCD_UNSUPPORTED_ARCH",
+  "ETCD_CONFIG_FILE",
+  "ETCD_BIN",
+  "ETCD_ROOT_PASSWORD",
+]);
 
 function variableOf(flag: string): string {
   return `ETCD_${flag.toUpperCase().replaceAll("-", "_")}`;

@@ -74,6 +74,8 @@ export interface MemberFlags {
   readonly cipherSuites?: string | undefined;
   /** Tokens of users: 'simple', or 'jwt,sign-method=M,priv-key=FILE,pub-key=FILE,ttl=5m'. Default: `simple` */
   readonly authToken?: string | undefined;
+  /** A new cluster enables authentication, with this password for root (not in etcd) */
+  readonly rootPasswordFile?: string | undefined;
   /** Seconds until an unused simple token expires. Default: `300` */
   readonly authTokenTtl?: number | undefined;
   /** Cost of hashing a password, from 4 to 31; each step doubles the time. Default: `10` */

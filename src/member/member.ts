@@ -5,6 +5,7 @@ import { unapplied } from "../../raft/raft.ts";
 import type { NodeId } from "../../raft/types.ts";
 import { limitsOf, PATIENT } from "../api/call-limits.ts";
 import { type Config, requestTimeoutMs } from "../config/config.ts";
+import type { RootPassword } from "../config/root-password.ts";
 import { refuseSecondLife } from "../datadir/join.ts";
 import { type MemberData, release } from "../datadir/member-data.ts";
 import type { PeerCallbacks, PeerHttpHandler, PeerIdentity, PeerTransport } from "../peer/transport.ts";
@@ -21,6 +22,7 @@ import { AS_ROOT } from "../state/auth/access.ts";
 import type { Command } from "../state/command.ts";
 import { AccessControl } from "./auth/access-control.ts";
 import type { Passwords } from "./auth/passwords.ts";
+import { RootSetup } from "./auth/root-setup.ts";
 import { ClusterKeeper } from "./cluster/cluster-keeper.ts";
 import { strainText } from "./cluster/resignation.ts";
 import { versionsOf } from "./cluster/versions.ts";
@@ -53,6 +55,7 @@ export interface MemberDeps extends ReplicaDeps, RestartDeps {
   readonly clock?: Env;
   readonly createTransport: (identity: PeerIdentity, callbacks: PeerCallbacks) => Promise<PeerTransport>;
   readonly passwords: Passwords;
+  readonly rootPassword?: RootPassword | undefined;
   /** Signs the tokens of users. Without it, logins give simple tokens. */
   readonly signer?: TokenSigner | undefined;
   /** Heap limit of this process; none by default. */
@@ -125,9 +128,11 @@ function createParts(
   const replica: Replica = new Replica(config, data, deps, transport, () => upkeep.corruptionAlarm.isCorrupt);
   const formerLife = createFormerLife(replica, data, onFatal);
   const limitsOfWatches = watchLimits(config.limits, config.maxRequestBytes);
+  const rootSetup = deps.rootPassword && new RootSetup(replica, deps.passwords, deps.rootPassword);
   const access = new AccessControl({
     ...deps,
     machine,
+    rootSetup,
     tokenTtlMs: config.authTokenTtlMs,
     areCertificatesUsers: config.areCertificatesUsers,
     caughtUp: () => replica.reads.sharedBarrier(),
@@ -138,7 +143,7 @@ function createParts(
   const upkeep = new Upkeep(replica, { clock, heapBytes, nospaceNote: data.nospaceNote, onFatal });
   if (deps.onCorrupt !== undefined) upkeep.corruptionAlarm.onCorrupt(deps.onCorrupt);
   const history = new HistoryKeeper(replica, data, known);
-  const cluster = new ClusterKeeper(replica, data, formerLife, history, deps.onRemoved);
+  const cluster = new ClusterKeeper(replica, data, formerLife, history, rootSetup, deps.onRemoved);
   const roles = new RoleListeners();
   const copies = createCopies(replica, upkeep, deps);
   const scrubber = new Scrubber(replica, { ...deps, wal: data.wal, fetchRows: copies.fetchRows });

@@ -1,9 +1,11 @@
 import { PATIENT } from "../api/call-limits.ts";
 import { errors } from "../api/errors.ts";
 import { hexId } from "../api/ids.ts";
+import { ConfigError } from "../config/flag-values.ts";
 import type { FormerLife } from "../replica/former-life.ts";
 import type { Replica } from "../replica/replica.ts";
 import { sleep } from "../replica/timers.ts";
+import type { RootSetup } from "./auth/root-setup.ts";
 import type { Departure } from "./cluster/departure.ts";
 import type { HistoryKeeper } from "./history/history-keeper.ts";
 
@@ -16,6 +18,7 @@ export async function publish(
   formerLife: FormerLife,
   departure: Departure,
   history: HistoryKeeper,
+  rootSetup: RootSetup | undefined,
 ): Promise<void> {
   const { env, log, memberId } = replica;
   const { name, heartbeatMs } = replica.config;
@@ -43,9 +46,11 @@ export async function publish(
       await replica.reads.barrier(PATIENT);
       mayAnnounce ??= formerLife.mayAnnounce(cluster.members());
       if (!mayAnnounce) break;
+      await rootSetup?.run();
       await history.announce();
       break;
     } catch (error) {
+      if (error instanceof ConfigError) throw error;
       log.warn({ error: String(error) }, "failed to publish local member to cluster through raft; trying again");
       await sleep(env, heartbeatMs);
     }

@@ -3,6 +3,7 @@ import { pipeline } from "node:stream";
 import { type ConnectionOptions, connect } from "node:tls";
 import { afterAll, afterEach, describe, expect, it, vi } from "vitest";
 import type { TlsConfig } from "../../src/platform/tls/tls-config.ts";
+import { config } from "../config/parse.ts";
 import { type Certificate, CertificateFiles, createAuthority } from "../support/certificates.ts";
 import { memberTls, memberTlsConfig } from "../tls/member-tls.ts";
 import type { Member } from "./harness.ts";
@@ -168,6 +169,17 @@ describe("a peer port that requires certificates", () => {
     const hosted = await open(3n, "one", { allowedHostnames: ["a.example.org"] });
     expect(await ask(hosted, shown(authority.issue("three", "both", 30, places)))).toBe("HTTP/1.1 200 OK");
     expect(await ask(hosted, shown(two))).toBe("closed");
+  });
+
+  it("with --join, accepts a certificate for a founder's host from any address, unless another check refuses it", async () => {
+    const { founderHosts = [] } = config(["--join=https://db-0.db.invalid:2380", "--join-token-file=token"]).peerTls;
+    const member = await open(1n, "one", { founderHosts, allowedNames: ["two"] });
+    const askAs = (name: string, host: string, issuer = authority) =>
+      ask(member, shown(issuer.issue(name, "both", 30, { names: [host], addresses: [] })));
+    expect(await askAs("two", "*.db.invalid")).toBe("HTTP/1.1 200 OK");
+    expect(await askAs("two", "*.web.invalid")).toBe("closed");
+    expect(await askAs("three", "*.db.invalid")).toBe("closed");
+    expect(await askAs("two", "*.db.invalid", createAuthority("foreign"))).not.toContain("HTTP");
   });
 
   it("accepts a certificate only from its own addresses, unless told otherwise", async () => {

@@ -2,7 +2,7 @@ import type { AuthenticateRequest, AuthenticateResponse } from "../../../proto/g
 import { type CallLimits, withLimits } from "../../api/call-limits.ts";
 import { ANONYMOUS, type Caller, type Credentials } from "../../api/caller.ts";
 import { DATA_LOST } from "../../api/data-lost.ts";
-import { type ApiError, errors } from "../../api/errors.ts";
+import { type ApiError, errors, NotReady } from "../../api/errors.ts";
 import type { Env } from "../../platform/env.ts";
 import type { Logger } from "../../platform/logging/log.ts";
 import type { TokenSigner } from "../../platform/token-signer.ts";
@@ -22,6 +22,7 @@ export interface AccessControlOptions {
   readonly passwords: Passwords;
   /** Undefined for simple tokens. */
   readonly signer?: TokenSigner | undefined;
+  readonly rootSetup?: { readonly isPending: boolean } | undefined;
   readonly tokenTtlMs: number;
   /** Whether the common name of a client certificate is a user name. */
   readonly areCertificatesUsers: boolean;
@@ -91,8 +92,10 @@ export class AccessControl implements Part {
 
   /** Returns why the caller may not do this, or undefined if it is allowed. Throws if the token is not valid. */
   refusal(credentials: Credentials, access: Access): ApiError | undefined {
-    const { auth } = this.#options.machine;
-    return auth.isEnabled ? auth.refusal(this.callerOf(credentials), access) : undefined;
+    const { machine, rootSetup } = this.#options;
+    if (machine.auth.isEnabled) return machine.auth.refusal(this.callerOf(credentials), access);
+    // A starting member answers a few requests, such as Status. Clients repeat them after this error.
+    return rootSetup?.isPending ? new NotReady(errors.noLeader.code, errors.noLeader.message) : undefined;
   }
 
   /** Throws an ApiError if the token is not valid. A token takes precedence over a certificate. */

@@ -2,6 +2,7 @@ import { availableParallelism } from "node:os";
 import { Worker } from "node:worker_threads";
 import type { CallLimits } from "../../api/call-limits.ts";
 import { ApiError, Code, errors } from "../../api/errors.ts";
+import { MAX_PASSWORD_BYTES } from "../../config/root-password.ts";
 import type { PasswordTask } from "./password-thread.ts";
 import { threadProgram } from "./thread-program.ts";
 
@@ -24,8 +25,6 @@ export interface PasswordThread {
   close(): Promise<void>;
 }
 
-/** bcrypt ignores the rest of a longer password. */
-const MAX_PASSWORD_BYTES = 72;
 /** More logins are refused. At cost 10 and with one thread, the last one waits for about a minute. */
 export const MAX_WAITING = 1_000;
 /** A flood of logins leaves the other cores to the rest of the member. */

@@ -10,6 +10,7 @@ import type { Part } from "../../replica/part.ts";
 import type { Replica } from "../../replica/replica.ts";
 import type { Trouble } from "../../replica/strain.ts";
 import type { Applied } from "../../state/machine.ts";
+import type { RootSetup } from "../auth/root-setup.ts";
 import type { HistoryKeeper } from "../history/history-keeper.ts";
 import { publish } from "../publishing.ts";
 import { ClusterVersion, versionGuard } from "./cluster-version.ts";
@@ -31,6 +32,7 @@ export class ClusterKeeper implements Part {
   readonly #replica: Replica;
   readonly #data: MemberData;
   readonly #formerLife: FormerLife;
+  readonly #rootSetup: RootSetup | undefined;
   readonly #versionLog: VersionLog;
   #isLeading = false;
   #setReady: (ready: Promise<void>) => void = () => undefined;
@@ -44,6 +46,7 @@ export class ClusterKeeper implements Part {
     data: MemberData,
     formerLife: FormerLife,
     history: HistoryKeeper,
+    rootSetup: RootSetup | undefined,
     onRemoved: () => void,
   ) {
     const { config, env, log, machine, memberId, raft, transport } = replica;
@@ -54,6 +57,7 @@ export class ClusterKeeper implements Part {
     this.#data = data;
     this.history = history;
     this.#formerLife = formerLife;
+    this.#rootSetup = rootSetup;
     this.leadership = new Leadership({
       ...common,
       enqueue: replica.enqueue,
@@ -89,7 +93,7 @@ export class ClusterKeeper implements Part {
     if (machine.cluster.isRemoved(memberId)) this.departure.leave("applied");
     this.#formerLife.start();
     if (config.initialElectionTickAdvance) advanceFirstElection(this.#replica);
-    const published = publish(this.#replica, this.#formerLife, this.departure, this.history);
+    const published = publish(this.#replica, this.#formerLife, this.departure, this.history, this.#rootSetup);
     // The error is for callers that await `ready`.
     this.ready.then(
       () => warnOfOtherLimit(config.maxLearners, machine.cluster, log),
