@@ -9,11 +9,11 @@ const MEMBERS = [
   ["127.0.0.1:12379"],
 ];
 
-/** The host of any URL, or any host with a port. `rsa:2048` is a kind of key. */
-const ADDRESS = /(?<=:\/\/)[^\s/,'"]+|(?:\b(?!rsa:)[\w.-]+|\[[\w:]+\]):\d+(?![\d.])/g;
+/** The host of any URL, or any host with a port. */
+const ADDRESS = /(?<=:\/\/)[^\s/,'"]+|(?:\b[\w.-]+|\[[\w:]+\]):\d+(?![\d.])/g;
 /** Keys also begin with a slash, so this names the folders of a system. */
 const PATH = /(?<=^|[\s='"<>,])\/(?:bin|data|etc|home|lib|mnt|opt|root|run|srv|tmp|usr|var)\b/g;
-const MEMBER = /^(exec env )?(\w+=\S+ )*(\S+\/|npx )?(quorate|etcd)($| --)/;
+const MEMBER = /^(exec env )?(\w+=\S+ )*(\S+\/|npx )?(quorate|etcd)($| --(?!cacert))/;
 
 /** Throws for an address that belongs to none of the places. */
 export function relocate(text: string, places: readonly Place[], directory: string): string {

@@ -3,6 +3,8 @@ import { describe, expect, test } from "vitest";
 import { block, commandsOf, testThatBlocksRan } from "./blocks.ts";
 import { Terminal } from "./terminal.ts";
 
+const CERTIFICATES = "quorate certs m1=127.0.0.1 --client root";
+
 // The other tests run while the profiles are recorded.
 describe.concurrent("one member", { timeout: 300_000 }, () => {
   test("profiles", async () => {
@@ -58,41 +60,41 @@ describe.concurrent("one member", { timeout: 300_000 }, () => {
 
   test("TLS, users, and the emergency access", async () => {
     await using terminal = await Terminal.open();
-    await terminal.type(block("-out ca.crt"));
-    await terminal.type(block("-out client.crt"));
-    const start = block("--cert-file server.crt");
+    await terminal.type(CERTIFICATES);
+    const [start = "", health = ""] = commandsOf(block("--cert-file certs/m1"));
     let member = await terminal.serve(start);
-    expect(await terminal.type(block("--cert client.crt"))).toMatch(/^OK\n\{"health":"true"/);
-    await expect(terminal.type("curl --cacert ca.crt https://127.0.0.1:2379/health")).rejects.toThrow(
+    expect(await terminal.type(health)).toMatch(/^\{"health":"true"/);
+    await expect(terminal.type("curl --cacert certs/ca.crt https://127.0.0.1:2379/health")).rejects.toThrow(
       /curl: \((35|5\d|16)\)/,
     );
     await member.kill("SIGTERM");
 
     member = await terminal.serve("bin/quorate");
     await terminal.typeWithPassword(block("etcdctl user add root"), "secret");
-    await terminal.type(block("etcdctl role add app"));
-    await terminal.typeWithPassword(block("etcdctl auth enable"), "secret");
-    expect(await terminal.type("etcdctl --user app:secret get /app/a")).toBe("/app/a\n1\n");
+    await terminal.type("export ETCDCTL_USER=root:secret");
+    await terminal.typeWithPassword(block("etcdctl role add app"), "secret");
+    await terminal.type("export -n ETCDCTL_USER");
+    expect(await terminal.type("etcdctl --user app:secret put /app/a 1")).toBe("OK\n");
     await expect(terminal.type("etcdctl --user app:secret put /other 1")).rejects.toThrow("permission denied");
     await expect(terminal.type("etcdctl get /app/a")).rejects.toThrow("user name is empty");
     await member.kill("SIGTERM");
 
     await terminal.serve(`${start} --client-cert-auth`);
-    await terminal.type(block("-out root.crt"));
-    const status = block("--cert root.crt");
-    expect(await terminal.type(status)).toMatch(/^https:.*, true, /);
+    const status = block("tls.key endpoint status");
+    expect(await terminal.type(status)).toMatch(/^127.*, true, /);
     expect(await terminal.type(status.replace("endpoint status", "auth disable"))).toBe("Authentication Disabled\n");
   });
 
   test("variables choose the cluster, the user and the CA", async () => {
     await using terminal = await Terminal.open();
-    await terminal.type(block("-out ca.crt"));
-    await terminal.serve(block("--cert-file server.crt").replace(" --trusted-ca-file ca.crt", ""));
+    await terminal.type(CERTIFICATES);
+    const [start = ""] = commandsOf(block("--cert-file certs/m1"));
+    await terminal.serve(start.replace(/ --trusted-ca-file.*/, ""));
     for (const user of ["root", "ann"]) {
-      await terminal.type(`etcdctl --cacert ca.crt user add ${user}:secret`);
-      await terminal.type(`etcdctl --cacert ca.crt user grant-role ${user} root`);
+      await terminal.type(`etcdctl --cacert certs/ca.crt user add ${user}:secret`);
+      await terminal.type(`etcdctl --cacert certs/ca.crt user grant-role ${user} root`);
     }
-    await terminal.type("etcdctl --cacert ca.crt auth enable");
+    await terminal.type("etcdctl --cacert certs/ca.crt auth enable");
     await terminal.type(block("export ETCDCTL_USER=ann:secret"));
     expect(await terminal.type("quorate put k v")).toBe("OK\n");
   });

@@ -27,8 +27,8 @@ export class Terminal {
     symlinkSync(quorate, this.path("bin/quorate"));
   }
 
-  static async open(): Promise<Terminal> {
-    return new Terminal(await freePlaces(4));
+  static async open(places?: readonly Place[]): Promise<Terminal> {
+    return new Terminal(places ?? (await freePlaces(4)));
   }
 
   [Symbol.asyncDispose](): Promise<void> {
