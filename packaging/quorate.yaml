@@ -16,7 +16,8 @@ advertise-client-urls: http://127.0.0.1:2379
 listen-peer-urls: http://127.0.0.1:2380
 initial-advertise-peer-urls: http://127.0.0.1:2380
 
-# The same on all members, for example:
-# quorate1=http://10.0.0.1:2380,quorate2=http://10.0.0.2:2380,quorate3=http://10.0.0.3:2380
+# For several machines, replace the last two settings by these, which are the same on all members:
+# join: http://10.0.0.1:2380,http://10.0.0.2:2380,http://10.0.0.3:2380
+# join-token-file: /etc/quorate.token
 initial-cluster: quorate1=http://127.0.0.1:2380
 initial-cluster-token: my-cluster

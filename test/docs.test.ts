@@ -21,7 +21,7 @@ describe("the manual", () => {
   });
 
   test("has a valid configuration file", () => {
-    const file = block("initial-cluster-token: my-cluster", "yaml");
+    const file = block("join-token-file: /etc/quorate.token", "yaml");
     const parsed = parseConfig(["--config-file=quorate.yaml"], {}, () => file);
     expect(parsed).toMatchObject({ kind: "run", config: { name: "quorate1", warnings: [] } });
   });

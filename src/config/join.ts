@@ -35,8 +35,6 @@ export function joinConfig(flags: FlagReader): JoinConfig | undefined {
   if (replaced.length > 0) throw new ConfigError(`--join replaces ${replaced.join(" and ")}: give only --join`);
   if (flags.isSet("heal") && !flags.bool("heal")) throw new ConfigError("--join includes --heal: remove --heal=false");
   const founders = [...flags.urls("join")].sort();
-  const twice = founders.find((url, place) => url === founders[place + 1]);
-  if (twice !== undefined) throw new ConfigError(`--join has ${twice} twice: give one peer URL of each founder`);
   const urls = [...founders, ...flags.urls("listen-peer-urls"), ...flags.urls("initial-advertise-peer-urls")];
   // Without a CA file, every certificate of a public authority would do.
   if (tokenFile === undefined && !(urls.every(isSecureUrl) && flags.text("peer-trusted-ca-file") !== "")) {

@@ -18,7 +18,8 @@ describe.concurrent("one member", { timeout: 300_000 }, () => {
   test("flags, variables and a file start the same member; its heap can be raised", async () => {
     await using terminal = await Terminal.open();
     // Only the first member, with its first client address.
-    terminal.write("/etc/quorate.yaml", block("initial-cluster-token: my-cluster", "yaml").replaceAll(/,.*/g, ""));
+    terminal.write("/etc/quorate.token", "the-token-of-this-test");
+    terminal.write("/etc/quorate.yaml", block("join-token-file: /etc/quorate.token", "yaml").replaceAll(/,.*/g, ""));
     for (const [i, command] of commandsOf(block("ETCD_NAME=quorate1")).entries()) {
       const member = await terminal.serve(command);
       expect(await terminal.type("etcdctl member list")).toContain("started, quorate1,");

@@ -1,0 +1,53 @@
+import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
+import { expect, onTestFinished, test } from "vitest";
+import { parseConfig } from "../../src/config/config.ts";
+import { readJoinToken } from "../../src/config/join.ts";
+
+const JOIN = "--join=http://a:1 --join-token-file=t";
+const TLS =
+  "--join=https://a:1 --initial-advertise-peer-urls=https://a:1 --listen-peer-urls=https://0.0.0.0:1 --peer-cert-file=c --peer-key-file=k";
+const parse = (line: string, file = "") => parseConfig(line.split(" "), {}, () => file);
+
+test.for([
+  ["--join=http://a:1", "needs a --join-token-file"],
+  [TLS, "needs a --join-token-file"],
+  [
+    `${TLS} --peer-trusted-ca-file=ca --listen-peer-urls=https://0.0.0.0:1,http://0.0.0.0:2`,
+    "needs a --join-token-file",
+  ],
+  ["--cluster-size=3", "--cluster-size needs --join"],
+  [`${JOIN} --initial-cluster-state=existing`, "--join replaces --initial-cluster-state"],
+  [`${JOIN} --heal=false`, "--join includes --heal"],
+] as const)("%s is refused", ([line, error]) => {
+  expect(() => parse(line)).toThrow(error);
+});
+
+test("peer certificates replace the token", () => {
+  expect(parse(`${TLS} --peer-trusted-ca-file=ca`)).toMatchObject({
+    config: { heal: true, join: { tokenFile: undefined } },
+  });
+});
+
+test.for(["http://b:1,http://a:1", "http://b:1, http://a:1", '["http://b:1", "http://a:1"]'])("join: %s", (value) => {
+  const parsed = parse("--config-file=f", `join: ${value}\njoin-token-file: t\ncluster-size: 3\n`);
+  expect(parsed).toMatchObject({ config: { join: { founders: ["http://a:1", "http://b:1"], size: 3 } } });
+});
+
+test("a token is the same however an editor has saved it", () => {
+  const directory = mkdtempSync(join(tmpdir(), "quorate-token-"));
+  onTestFinished(() => rmSync(directory, { recursive: true }));
+  const tokenFile = join(directory, "token");
+  const read = (content?: string | Buffer) => {
+    if (content !== undefined) writeFileSync(tokenFile, content);
+    return readJoinToken({ founders: [], size: undefined, tokenFile });
+  };
+  expect(() => read()).toThrow("cannot read the file (ENOENT)");
+  const token = "0123456789abcdef";
+  for (const saved of [token, ` ${token} \r\n\r\n`, `\ufeff${token}\n`, Buffer.from(`\ufeff${token}\r\n`, "utf16le")]) {
+    expect(read(saved)).toBe(token);
+  }
+  expect(() => read("short\n")).toThrow("at least 16 characters");
+  expect(() => read("x".repeat(5_000))).toThrow("more than 4096 bytes");
+});
