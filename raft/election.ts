@@ -191,7 +191,7 @@ function standForElection(raft: Raft, transfer: boolean): void {
 function voteRequest(raft: Raft, type: "MsgPreVote" | "MsgVote", to: NodeId, transfer: boolean): Message {
   const term = type === "MsgPreVote" ? raft.term + 1 : raft.term;
   const { log } = raft;
-  return { type, from: raft.id, to, term, index: lastIndex(log), logTerm: lastTerm(log), transfer };
+  return { type, from: raft.id, to, term, index: lastIndex(log), logTerm: lastTerm(log), transfer, binds: true };
 }
 
 /**

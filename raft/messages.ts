@@ -56,6 +56,8 @@ function stepForwarded(raft: Raft, message: Forwarded): void {
   if (leadership === undefined || pr === undefined) return;
   switch (message.type) {
     case "MsgProp":
+      // Its proposer may have proposed it again.
+      if (message.term !== 0 && message.term !== raft.term) return;
       propose(raft, message.entries);
       pr.awaited = lastIndex(raft.log);
       return;
@@ -134,6 +136,10 @@ function answerOlderTerm(raft: Raft, message: InTerm): void {
 
 function stepInTerm(raft: Raft, message: InTerm): void {
   const { leadership } = raft;
+  if ((message.type === "MsgHeartbeat" || (message.type === "MsgVote" && raft.leader === NONE)) && message.binds) {
+    raft.binder = message.from;
+    raft.binderTerm = message.term;
+  }
   switch (message.type) {
     case "MsgPreVote":
     case "MsgVote":

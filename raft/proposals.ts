@@ -17,6 +17,11 @@ export function canPropose(raft: Raft): boolean {
   );
 }
 
+/** Whether a proposal that is made now can become an entry only in the current term. */
+export function bindsProposals({ leadership, leader, term, binder, binderTerm }: Raft): boolean {
+  return leadership !== undefined || (leader === binder && term === binderTerm);
+}
+
 /**
  * Drops the proposals if none may be made. The driver has to call `canPropose` first, and forwarded proposals may be
  * lost anyway.
@@ -24,7 +29,10 @@ export function canPropose(raft: Raft): boolean {
 export function propose(raft: Raft, proposals: readonly Proposal[]): void {
   if (!canPropose(raft)) return;
   if (raft.leadership !== undefined) appendProposals(raft, raft.leadership, proposals);
-  else raft.outbox.push({ type: "MsgProp", from: raft.id, to: raft.leader, term: 0, entries: proposals });
+  else {
+    const term = bindsProposals(raft) ? raft.term : 0;
+    raft.outbox.push({ type: "MsgProp", from: raft.id, to: raft.leader, term, entries: proposals });
+  }
 }
 
 /**

@@ -28,7 +28,7 @@ import { becomeFollower, progressOf } from "./state.ts";
 import type { ConfState, Entry, HardState, Input, NodeId, Ready, SoftState } from "./types.ts";
 import { NONE } from "./types.ts";
 
-export { canPropose } from "./proposals.ts";
+export { bindsProposals, canPropose } from "./proposals.ts";
 export { isConfirmedBy } from "./read-index.ts";
 export { isCommitUntold } from "./replication.ts";
 export { createRaft, type Raft } from "./state.ts";

@@ -75,7 +75,7 @@ export function broadcastHeartbeat(raft: Raft, leadership: Leadership): void {
  */
 export function sendHeartbeat(raft: Raft, pr: Progress, context: Uint8Array): void {
   const commit = Math.min(pr.match, commitInForce(raft.log));
-  raft.outbox.push({ type: "MsgHeartbeat", from: raft.id, to: pr.id, term: raft.term, commit, context });
+  raft.outbox.push({ type: "MsgHeartbeat", from: raft.id, to: pr.id, term: raft.term, commit, context, binds: true });
 }
 
 export function flushAppends(raft: Raft, leadership: Leadership): void {

@@ -45,6 +45,9 @@ export interface Raft {
   yields: boolean;
   /** The last term that this member left to a competing pre-candidate. See standBack in election.ts. */
   stoodBackFor: number;
+  /** The last leader or candidate that has offered to accept bound proposals, and the term of that offer. */
+  binder: NodeId;
+  binderTerm: number;
   /** Whether this pre-candidate asks again at each tick, because the others may notice the loss of the leader later. */
   repeatsPrevote: boolean;
   /** The value of the last input `fitness`. */
@@ -142,6 +145,8 @@ export function createRaft(config: RaftConfig, restored: Restored): Raft {
     electionTimeoutTicks: 0,
     yields: false,
     stoodBackFor: 0,
+    binder: NONE,
+    binderTerm: 0,
     repeatsPrevote: false,
     isFit: true,
     votes: new Map(),

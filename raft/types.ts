@@ -54,9 +54,12 @@ export interface Snapshot {
 interface Envelope {
   readonly from: NodeId;
   readonly to: NodeId;
-  /** 0 in messages that are forwarded and belong to no term: MsgProp, MsgReadIndex and MsgTransferLeader. */
+  /** 0 in messages that are forwarded and belong to no term: an unbound MsgProp, MsgReadIndex and MsgTransferLeader. */
   readonly term: number;
 }
+
+/** As leader of this term, the sender accepts a MsgProp that is bound to the term. etcd and earlier releases do not. */
+type BindingOffer = true | undefined;
 
 /** The messages of the peer protocol, with the fields that etcd uses for each type. */
 export type Message = Envelope &
@@ -78,7 +81,12 @@ export type Message = Envelope &
         readonly rejectHint: number;
         readonly logTerm: number;
       }
-    | { readonly type: "MsgHeartbeat"; readonly commit: number; readonly context: Uint8Array }
+    | {
+        readonly type: "MsgHeartbeat";
+        readonly commit: number;
+        readonly context: Uint8Array;
+        readonly binds?: BindingOffer;
+      }
     | { readonly type: "MsgHeartbeatResp"; readonly context: Uint8Array }
     | {
         readonly type: "MsgPreVote" | "MsgVote";
@@ -89,6 +97,7 @@ export type Message = Envelope &
          * from a leader.
          */
         readonly transfer: boolean;
+        readonly binds?: BindingOffer;
       }
     | {
         readonly type: "MsgPreVoteResp" | "MsgVoteResp";

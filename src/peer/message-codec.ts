@@ -19,6 +19,14 @@ const MAX_TERM_OR_INDEX = 2 ** 52;
 /** Ids of reads and rounds. Members send 8 bytes. */
 const MAX_CONTEXT_BYTES = 64;
 
+/**
+ * The type of a MsgProp that is bound to its term. etcd and earlier releases do not know it. So they never append it, even if
+ * one of them has replaced the receiver while the message was on its way.
+ */
+const BOUND_PROPOSAL = 100;
+/** The `rejectHint` of a heartbeat or vote request with `binds`. etcd and earlier releases ignore the field there. */
+const BINDS = 1;
+
 export function toWire(m: Message): raftpb.Message {
   switch (m.type) {
     case "MsgApp":
@@ -36,19 +44,41 @@ export function toWire(m: Message): raftpb.Message {
         EMPTY,
       );
     case "MsgHeartbeat":
-      return wire(m, raftpb.MessageType.MsgHeartbeat, 0, 0, NO_ENTRIES, m.commit, false, 0, m.context);
+      return wire(
+        m,
+        raftpb.MessageType.MsgHeartbeat,
+        0,
+        0,
+        NO_ENTRIES,
+        m.commit,
+        false,
+        m.binds ? BINDS : 0,
+        m.context,
+      );
     case "MsgHeartbeatResp":
       return wire(m, raftpb.MessageType.MsgHeartbeatResp, 0, 0, NO_ENTRIES, 0, false, 0, m.context);
     case "MsgPreVote":
     case "MsgVote": {
       const context = m.transfer ? CAMPAIGN_TRANSFER : EMPTY;
-      return wire(m, raftpb.MessageType[m.type], m.index, m.logTerm, NO_ENTRIES, 0, false, 0, context);
+      return wire(
+        m,
+        raftpb.MessageType[m.type],
+        m.index,
+        m.logTerm,
+        NO_ENTRIES,
+        0,
+        false,
+        m.binds ? BINDS : 0,
+        context,
+      );
     }
     case "MsgPreVoteResp":
     case "MsgVoteResp":
       return wire(m, raftpb.MessageType[m.type], 0, m.logTerm, NO_ENTRIES, m.commit, m.reject, 0, EMPTY);
-    case "MsgProp":
-      return wire(m, raftpb.MessageType.MsgProp, 0, 0, m.entries.map(proposed), 0, false, 0, EMPTY);
+    case "MsgProp": {
+      const type = m.term === 0 ? raftpb.MessageType.MsgProp : BOUND_PROPOSAL;
+      return wire(m, type, 0, 0, m.entries.map(proposed), 0, false, 0, EMPTY);
+    }
     case "MsgReadIndex":
       return wire(m, raftpb.MessageType.MsgReadIndex, 0, 0, [request(m.id)], 0, false, 0, EMPTY);
     case "MsgReadIndexResp":
@@ -152,7 +182,15 @@ export function fromWire(m: raftpb.Message): Message {
       };
     case raftpb.MessageType.MsgHeartbeat:
       checkTerm(m);
-      return { type: "MsgHeartbeat", from, to, term, commit: m.commit, context: shortContext(m, m.context) };
+      return {
+        type: "MsgHeartbeat",
+        from,
+        to,
+        term,
+        commit: m.commit,
+        context: shortContext(m, m.context),
+        binds: offerOf(m),
+      };
     case raftpb.MessageType.MsgHeartbeatResp:
       checkTerm(m);
       return { type: "MsgHeartbeatResp", from, to, term, context: shortContext(m, m.context) };
@@ -161,7 +199,7 @@ export function fromWire(m: raftpb.Message): Message {
       checkTerm(m);
       const type = m.type === raftpb.MessageType.MsgVote ? "MsgVote" : "MsgPreVote";
       const transfer = CAMPAIGN_TRANSFER.equals(m.context);
-      return { type, from, to, term, index: m.index, logTerm: m.logTerm, transfer };
+      return { type, from, to, term, index: m.index, logTerm: m.logTerm, transfer, binds: offerOf(m) };
     }
     case raftpb.MessageType.MsgPreVoteResp:
     case raftpb.MessageType.MsgVoteResp: {
@@ -170,8 +208,10 @@ export function fromWire(m: raftpb.Message): Message {
       return { type, from, to, term, reject: m.reject, commit: m.commit, logTerm: m.logTerm };
     }
     case raftpb.MessageType.MsgProp:
-      if (m.entries.length === 0) throw invalid(m, "without entries");
-      return { type: "MsgProp", from, to, term: 0, entries: m.entries.map((entry) => proposal(m, entry)) };
+      return { type: "MsgProp", from, to, term: 0, entries: proposalsOf(m) };
+    case BOUND_PROPOSAL:
+      checkTerm(m);
+      return { type: "MsgProp", from, to, term, entries: proposalsOf(m) };
     case raftpb.MessageType.MsgReadIndex:
       return { type: "MsgReadIndex", from, to, term: 0, id: requestId(m) };
     case raftpb.MessageType.MsgReadIndexResp:
@@ -218,6 +258,15 @@ export function checkedAppend(m: Append): Append {
  */
 export function isForwarded(m: Message): boolean {
   return m.type === "MsgProp" || m.type === "MsgReadIndex" || m.type === "MsgTransferLeader";
+}
+
+function offerOf(m: raftpb.Message): true | undefined {
+  return m.rejectHint === BINDS || undefined;
+}
+
+function proposalsOf(m: raftpb.Message): Proposal[] {
+  if (m.entries.length === 0) throw invalid(m, "without entries");
+  return m.entries.map((entry) => proposal(m, entry));
 }
 
 function proposal(m: raftpb.Message, entry: raftpb.Entry): Proposal {

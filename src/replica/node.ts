@@ -1,5 +1,13 @@
 import { assert } from "../../raft/assert.ts";
-import { canPropose, isCommitUntold, type Raft, step, takeReady, windowStart } from "../../raft/raft.ts";
+import {
+  bindsProposals,
+  canPropose,
+  isCommitUntold,
+  type Raft,
+  step,
+  takeReady,
+  windowStart,
+} from "../../raft/raft.ts";
 import type { Entry, Input, LogRead, Message, Persist, ReadPoint, Ready, SoftState } from "../../raft/types.ts";
 import type { Backend } from "../../storage/backend.ts";
 import { type Wal, WalDamagedError } from "../../storage/wal/wal.ts";
@@ -279,7 +287,7 @@ export class Node {
     if (proposals.heldCount > 0 && this.#isGathering()) return;
     let proposed = false;
     while (proposals.heldCount > 0 && canPropose(raft)) {
-      const batch = proposals.takeHeld(this.#limits.raftMessageBytes, this.#soft);
+      const batch = proposals.takeHeld(this.#limits.raftMessageBytes, this.#soft, bindsProposals(raft));
       if (batch.length === 0) break;
       step(raft, { kind: "propose", proposals: batch });
       proposed = true;

@@ -31,6 +31,8 @@ interface Pending {
   readonly heapBytes: number;
   /** The term in which it was passed to Raft; 0 while it is held. */
   term: number;
+  /** Only the leader of `term` can append it, and only in that term. */
+  isBound: boolean;
   /** The caller was notified. */
   isOver: boolean;
 }
@@ -48,9 +50,9 @@ const SWEEP_MS = 100;
 /**
  * Commands that are not applied yet, each with the caller that waits for it.
  *
- * A command is held until a leader is known, and then passed to Raft exactly once. It is never proposed again, so it is
- * applied at most once (G-7). If a held command fails, it was not applied. If a submitted command fails, its outcome is
- * unknown.
+ * A command is held until a leader is known, and then passed to Raft. It is held again only if that proposal can never be
+ * committed, so it is applied at most once (G-7). If a held command fails, it was not applied. If a submitted command fails,
+ * its outcome is unknown.
  */
 export class Proposals {
   readonly #env: Env;
@@ -66,6 +68,8 @@ export class Proposals {
   #heapBytes = 0;
   /** Size of the proposals that were passed to Raft and are not applied. */
   #submittedBytes = 0;
+  /** The term of all these proposals. */
+  #submittedTerm = 0;
   #nextId: bigint;
   #sweeping = false;
   #stopped = false;
@@ -166,6 +170,7 @@ export class Proposals {
       waiter,
       heapBytes,
       term: 0,
+      isBound: false,
       isOver: false,
     };
     this.#pending.set(keyOf(id), pending);
@@ -179,8 +184,12 @@ export class Proposals {
   /**
    * Removes and returns the next held proposals in order, about `maxBytes`. Skips canceled requests. Returns none while
    * too many submitted bytes are not applied: otherwise a burst would overflow the queue to the leader and be dropped.
+   * `isBound` is the result of Raft's `bindsProposals`.
    */
-  takeHeld(maxBytes: number, soft: SoftState): readonly Proposal[] {
+  takeHeld(maxBytes: number, soft: SoftState, isBound = false): readonly Proposal[] {
+    // Those of an earlier term may be proposed again, and must keep their place.
+    if (this.#submittedBytes > 0 && this.#submittedTerm !== soft.term) return [];
+    this.#submittedTerm = soft.term;
     const batch: Proposal[] = [];
     let bytes = 0;
     let taken = 0;
@@ -196,6 +205,7 @@ export class Proposals {
         continue;
       }
       pending.term = soft.term;
+      pending.isBound = isBound;
       bytes += size;
       this.#submittedBytes += size;
       batch.push(pending.proposal);
@@ -213,15 +223,26 @@ export class Proposals {
   }
 
   /**
-   * Called when the first entry of the leader of `term` was applied.
-   * Requests that were passed to Raft in an earlier term and are not applied by now were lost with the earlier leader.
-   * They fail now, because waiting for the timeout would not tell the caller more. Their outcome is unknown, since a copy
-   * may still be on its way to the new leader.
+   * Called when the first entry of the leader of `term` was applied. No entry of an earlier term can follow it. So a
+   * proposal that is bound to such a term and still waits is never committed, and its command is held again.
+   *
+   * An unbound proposal may still be on its way to a leader. It fails now with an unknown outcome, because the timeout would
+   * not tell the caller more. A membership change fails too, because it was checked against the members that ran before.
    */
   leaderEntryApplied(term: number): void {
+    if (this.#submittedTerm >= term) return;
+    const again: Pending[] = [];
     for (const pending of this.#pending.values()) {
-      if (pending.term !== 0 && pending.term < term) this.#finish(pending, errors.timeoutLeaderFailure);
+      if (pending.term === 0) continue;
+      if (pending.isBound && pending.proposal.type === ENTRY_NORMAL) {
+        pending.term = 0;
+        this.#submittedBytes -= pending.proposal.data.length;
+        again.push(pending);
+      } else this.#finish(pending, errors.timeoutLeaderFailure);
     }
+    if (again.length === 0) return;
+    this.#held = [...again.sort((a, b) => (a.id < b.id ? -1 : 1)), ...this.#held];
+    this.#wake();
   }
 
   /** Fails all requests with errors.stopped. */

@@ -32,6 +32,9 @@ const EVERY: readonly Message[] = [
   { type: "MsgPreVoteResp", from, to, term: 4, reject: false, commit: 0, logTerm: 0 },
   { type: "MsgVoteResp", from, to, term: 4, reject: true, commit: 9, logTerm: 3 },
   { type: "MsgProp", from, to, term: 0, entries: [{ type: 0, data }] },
+  { type: "MsgProp", from, to, term: 4, entries: [{ type: 0, data }] },
+  { type: "MsgHeartbeat", from, to, term: 3, commit: 5, context: data, binds: true },
+  { type: "MsgVote", from, to, term: 4, index: 9, logTerm: 3, transfer: false, binds: true },
   { type: "MsgReadIndex", from, to, term: 0, id: Buffer.from("12345678") },
   { type: "MsgReadIndexResp", from, to, term: 4, id: Buffer.from("12345678"), index: 9 },
   {
@@ -48,6 +51,11 @@ const EVERY: readonly Message[] = [
 describe("raft messages on the wire", () => {
   it.each(EVERY)("$type is the same after encoding and decoding", (message) => {
     expect(decodeMessage(encode(raftpb.Message, toWire(message)))).toEqual(message);
+  });
+
+  it("gives a bound proposal a type that etcd does not have", () => {
+    const { type } = toWire({ type: "MsgProp", from, to, term: 4, entries: [{ type: 0, data }] });
+    expect(Object.values(raftpb.MessageType)).not.toContain(type);
   });
 
   it("encodes every proto2 field as etcd does, including those that are zero", () => {

@@ -161,7 +161,7 @@ test("G-6: a membership change is an entry of its own type, and only its caller'
 
   // A leader that failed may or may not have replicated it.
   const lost = track(promised((waiter) => proposals.proposeConfChange(change, PATIENT, waiter)));
-  proposals.takeHeld(1_000, leading(3));
+  proposals.takeHeld(1_000, leading(3), true);
   proposals.leaderEntryApplied(4);
   await env.settle();
   expect(lost.state).toBe(errors.timeoutLeaderFailure.message);
@@ -176,7 +176,7 @@ test("a canceled command that is still held is never passed to Raft", async () =
   expect(call.state).toBe(errors.canceled.message);
 });
 
-test("a command that was lost with an earlier leader fails when the first entry of the new leader is applied", async () => {
+test("an unbound command that was lost with an earlier leader fails when the first entry of the new leader is applied", async () => {
   const old = track(propose(put, PATIENT));
   proposals.takeHeld(1_000, leading(3));
   const held = track(propose(put, PATIENT));

@@ -310,7 +310,7 @@ export class Network {
     if (isFree) counts.add("message reordered");
     const delayMs = isFree ? transit : this.#inOrder(station, lane, transit);
     this.#deliver(station, to, message.to, bytes, lane, delayMs);
-    // A duplicated proposal would be a second one. No transport repeats it, and its proposer sends it only once (G-7).
+    // A duplicated proposal would be a second one. No transport repeats it (G-7).
     if (duplicate > 0 && message.type !== "MsgProp" && random.chance(duplicate)) {
       counts.add("message duplicated");
       const later = delayMs + random.real(0, 10 * this.weather.meanMs);

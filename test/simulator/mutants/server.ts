@@ -7,21 +7,29 @@ export const serverMutants: readonly Mutant[] = [
   {
     name: "proposed-again-under-a-new-leader",
     file: "src/replica/proposals.ts",
-    from: `    const batch: Proposal[] = [];
-    let bytes = 0;
-    let taken = 0;`,
-    to: `    for (const pending of this.#pending.values()) {
-      if (pending.term === 0 || pending.term >= soft.term) continue;
-      pending.term = 0;
-      this.#submittedBytes -= pending.proposal.data.length;
-      this.#held.push(pending);
-    }
-    const batch: Proposal[] = [];
-    let bytes = 0;
-    let taken = 0;`,
+    from: `if (this.#submittedBytes > 0 && this.#submittedTerm !== soft.term) return [];`,
+    to: `this.leaderEntryApplied(soft.term);`,
     why: "A command that an earlier leader received may still be committed, and is then executed twice.",
     seenBy: ["linearizability", "revisions", "watch"],
     direct: successions,
+  },
+  {
+    name: "proposed-again-in-its-own-term",
+    file: "src/replica/proposals.ts",
+    from: `if (this.#submittedTerm >= term) return;`,
+    to: `if (this.#submittedTerm > term) return;`,
+    why: "A command that follows the first entry of its leader counts as lost, and is executed twice.",
+    seenBy: ["linearizability", "revisions", "watch"],
+    direct: successions,
+  },
+  {
+    name: "bound-proposal-accepted-in-a-later-term",
+    file: "raft/messages.ts",
+    from: `if (message.term !== 0 && message.term !== raft.term) return;`,
+    to: "",
+    why: "A delayed proposal reaches a member that leads again. Its proposer has repeated it, so it is executed twice.",
+    seenBy: ["linearizability", "revisions", "watch"],
+    direct: only(["transfer", "delay", "reorder"], { faultEveryMs: 100, mix: { put: 30 }, workload: { thinkMs: 60 } }),
   },
   {
     name: "read-joins-a-round-under-way",

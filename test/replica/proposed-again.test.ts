@@ -1,0 +1,170 @@
+/** Three real drivers with the real Raft and codec. Each test decides when a forwarded proposal arrives. */
+import { beforeEach, expect, test } from "vitest";
+import { decode, encode } from "../../proto/codec.ts";
+import { InternalRaftRequest, PutRequest } from "../../proto/generated/etcdserverpb.ts";
+import * as raftpb from "../../proto/generated/raftpb.ts";
+import type { Entry, Message } from "../../raft/types.ts";
+import { PATIENT } from "../../src/api/call-limits.ts";
+import { errors } from "../../src/api/errors.ts";
+import { DEFAULT_LIMITS as limits } from "../../src/config/limits.ts";
+import { decodeMessage, toWire } from "../../src/peer/message-codec.ts";
+import { Observer } from "../../src/platform/metrics/observer.ts";
+import { Node } from "../../src/replica/node.ts";
+import { Proposals } from "../../src/replica/proposals.ts";
+import type { StateMachine } from "../../src/state/machine.ts";
+import type { Wal } from "../../storage/wal/wal.ts";
+import { appliedWith } from "../member/fakes.ts";
+import { newRaft } from "../raft/setup.ts";
+import { FakeEnv } from "../support/fake-env.ts";
+import { createMemoryBackend } from "../support/memory-backend.ts";
+
+let env: FakeEnv;
+let a: Voter;
+let b: Voter;
+let c: Voter;
+let isDelayed: (message: Message) => boolean;
+let delayed: Message[];
+
+class Voter {
+  readonly id: bigint;
+  readonly node: Node;
+  readonly appliedKeys: string[] = [];
+  readonly outcomes: unknown[] = [];
+  /** Like etcd and earlier releases, it does not offer to bind proposals. */
+  isOlder = false;
+  readonly #proposals: Proposals;
+
+  constructor(id: bigint) {
+    this.id = id;
+    const observer = new Observer();
+    const options = { memberId: id, maxRequestBytes: 1_000, requestTimeoutMs: 7_000, limits, observer };
+    this.#proposals = new Proposals(env, options, () => this.node.wake());
+    const apply = ({ index, data }: Entry) => {
+      const { header, put } = decode(InternalRaftRequest, data);
+      if (put !== undefined) this.appliedKeys.push(put.key);
+      return appliedWith({ index, requestId: header?.ID ?? 0n, leaderEntry: data.length === 0 });
+    };
+    const ignore = (): void => undefined;
+    this.node = new Node(
+      {
+        raft: newRaft({ confState: { voters: [1n, 2n, 3n], learners: [] } }, { id }),
+        wal: { append: async () => undefined } as unknown as Wal,
+        machine: { appliedIndex: 0, apply } as unknown as StateMachine,
+        backend: createMemoryBackend(),
+        env,
+        observer,
+        proposals: this.#proposals,
+        send: (messages) => {
+          for (const message of messages) this.#send(message);
+        },
+        onMembersChanged: ignore,
+        onAppliedIndex: ignore,
+        onReads: ignore,
+        onSoftState: ignore,
+        onFlushed: ignore,
+        sendSnapshot: ignore,
+        onEntriesGone: ignore,
+        onReplaced: ignore,
+        onFatal: (error) => expect.unreachable(String(error)),
+      },
+      { heartbeatMs: 100, backendFlushMs: 100, windowEntries: 100, limits },
+    );
+    this.node.start([]);
+  }
+
+  #send(message: Message): void {
+    if (isDelayed(message)) delayed.push(message);
+    else deliver(this.isOlder && "binds" in message ? { ...message, binds: undefined } : message);
+  }
+
+  async put(key: string): Promise<void> {
+    const waiter = { succeed: () => this.outcomes.push("ok"), fail: (error: unknown) => this.outcomes.push(error) };
+    this.#proposals.propose({ put: PutRequest.create({ key }) }, PATIENT, waiter);
+    await env.advance(10);
+  }
+
+  async handOverTo({ id }: Voter): Promise<void> {
+    this.node.enqueue({ kind: "transferLeader", to: id });
+    await env.advance(10);
+  }
+}
+
+function deliver(sent: Message): void {
+  const message = decodeMessage(encode(raftpb.Message, toWire(sent)));
+  [a, b, c].find(({ id }) => id === message.to)?.node.enqueue({ kind: "message", message });
+}
+
+async function deliverDelayed(change = (message: Message) => message): Promise<void> {
+  expect(delayed).not.toEqual([]);
+  isDelayed = () => false;
+  for (const message of delayed.splice(0)) deliver(change(message));
+  await env.advance(300);
+}
+
+function expectApplied(...keys: string[]): void {
+  expect([a, b, c].map(({ appliedKeys }) => appliedKeys)).toEqual([keys, keys, keys]);
+}
+
+beforeEach(async () => {
+  env = new FakeEnv();
+  delayed = [];
+  isDelayed = ({ type }) => type === "MsgProp" && delayed.length === 0;
+  [a, b, c] = [new Voter(1n), new Voter(2n), new Voter(3n)];
+  a.node.enqueue({ kind: "campaign" });
+  await env.advance(10);
+});
+
+test("a proposal that reaches its leader in a later term is not applied a second time", async () => {
+  await c.put("k");
+  await a.handOverTo(b);
+  expect(c.outcomes).toEqual(["ok"]);
+  await b.handOverTo(a);
+  expect(a.node.softState.role).toBe("leader");
+  await deliverDelayed();
+  expectApplied("k");
+});
+
+test("a proposal for etcd or an earlier release is not repeated, because it can reach the next leader", async () => {
+  b.isOlder = true;
+  await a.handOverTo(b);
+  await c.put("k");
+  await b.handOverTo(a);
+  await deliverDelayed((message) => ({ ...message, from: b.id, to: a.id }));
+  expectApplied("k");
+  expect(c.outcomes).toEqual([errors.timeoutLeaderFailure]);
+});
+
+test("a proposal that the next leader commits is not repeated", async () => {
+  isDelayed = ({ type, to }) => type === "MsgApp" && to === c.id;
+  await c.put("k");
+  await a.handOverTo(b);
+  await env.advance(200);
+  expect([c.node.softState.leader, c.outcomes]).toEqual([b.id, []]);
+  await deliverDelayed();
+  expectApplied("k");
+  expect(c.outcomes).toEqual(["ok"]);
+});
+
+test("proposals that a leader drops during its handover succeed, in their order and before later ones", async () => {
+  isDelayed = ({ type }) => type === "MsgTimeoutNow";
+  await a.handOverTo(b);
+  for (const key of "12345") await c.put(key);
+  isDelayed = ({ type }) => type === "MsgAppResp";
+  for (const message of delayed.splice(0)) deliver(message);
+  await env.advance(10);
+  expect(c.node.softState.leader).toBe(b.id);
+  await c.put("6");
+  await deliverDelayed();
+  expectApplied(..."123456");
+  expect(c.outcomes).toEqual(Array(6).fill("ok"));
+});
+
+test("a leader that was cut off proposes its overwritten entries again", async () => {
+  isDelayed = ({ from, to }) => from === a.id || to === a.id;
+  await a.put("k");
+  await env.advance(4_000);
+  expect([b.id, c.id]).toContain(c.node.softState.leader);
+  await deliverDelayed();
+  expectApplied("k");
+  expect(a.outcomes).toEqual(["ok"]);
+});
