@@ -131,6 +131,7 @@ export async function createNodeHost(
         callbacks,
         limits: { ...timeoutsFor(config.electionMs), connections: room.peers, callSockets: room.calls },
       }),
+    sendClientsOn: () => ports.sendClientsOn(),
     // The data directory often tells more, such as which process runs this member already.
     openPorts: () => openPorts().catch((error: unknown) => log.warn({ error: String(error) }, "cannot listen yet")),
     attachPorts: ({ server }, stopping, isReplayed) => ports.attach(server, stopping, isReplayed),

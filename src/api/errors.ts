@@ -35,7 +35,7 @@ export class ApiError extends Error {
 /** Marks a call that had no effect, for errors whose code and message do not say so. */
 export class Refusal extends ApiError {}
 
-/** The member has not finished its start. The gRPC server makes the client repeat the call at another member. */
+/** The member starts or stops. The gRPC server makes the client repeat the call at another member. */
 export class NotReady extends Refusal {}
 
 /** The trailer of a Refusal has the value "true". Clients of etcd ignore it. */
@@ -148,4 +148,4 @@ export function messageTooLarge(bytes: number, limit: number): ApiError {
 }
 
 /** A stopping member did not start the call, so the client can send it to another member. */
-export const stoppedBeforeStart = new Refusal(errors.stopped.code, errors.stopped.message);
+export const stoppedBeforeStart = new NotReady(errors.stopped.code, errors.stopped.message);

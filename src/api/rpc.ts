@@ -132,6 +132,10 @@ export interface RpcServer {
    * sends its first request.
    */
   accept(connection: import("node:net").Socket, used: () => void): void;
+  /** Tells all clients, also later ones, to make their next calls elsewhere. Calls are still served. */
+  sendClientsOn(): void;
+  /** The open connections whose clients have confirmed this. No call of theirs is on its way. */
+  readonly sentOnCount: number;
   /** Refuses new calls and waits for running unary calls. Cancels the remaining calls after graceMs. */
   close(graceMs: number): Promise<void>;
 }

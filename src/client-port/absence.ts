@@ -7,6 +7,7 @@ import { splitTarget } from "./request-target.ts";
 import { type PlainHandler, textAnswer } from "./rpc/plain-http.ts";
 
 export const STARTING = "the member is starting";
+export const STOPPING = "the member is stopping";
 export const HEALING = "the member is healing";
 
 /** The member is alive, so that no probe ends it. It has no metrics, because alert rules must count it as down. */

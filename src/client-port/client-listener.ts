@@ -1,4 +1,4 @@
-import type { Server as HttpServer } from "node:http";
+import type { Server as HttpServer, ServerResponse } from "node:http";
 import type { Socket } from "node:net";
 import type { RpcServer } from "../api/rpc.ts";
 import type { Env } from "../platform/env.ts";
@@ -6,6 +6,7 @@ import type { Address } from "../platform/network/address.ts";
 import { Listener, type ListenerOptions } from "../platform/network/listener.ts";
 import { peek } from "../platform/network/peek.ts";
 import type { TlsFiles } from "../platform/tls/tls-files.ts";
+import { sleep } from "../replica/timers.ts";
 import { PREFACE } from "./rpc/http2/protocol.ts";
 import type { WaitingRoom } from "./waiting-room.ts";
 
@@ -26,6 +27,7 @@ export interface ClientAddresses {
 
 export const HANDSHAKE_TIMEOUT_MS = 10_000;
 const DRAIN_CHECK_MS = 20;
+const SENT_ON_CHECK_MS = 5;
 
 /**
  * Listens for clients on each URL. gRPC and HTTP/1 share the port, with and without TLS. The first bytes of a
@@ -49,6 +51,8 @@ export async function listenClient(
 }
 
 interface Serving {
+  readonly rpc: RpcServer;
+  readonly endKeepAlive: (() => void) | undefined;
   accept(socket: Socket, isHttp2: boolean): void;
   /** Waits for running requests, at most graceMs, and closes the connections. */
   finish(graceMs: number): Promise<void>;
@@ -91,6 +95,22 @@ export class ClientListener {
     await Promise.all(former.map((serving) => serving.finish(graceMs)));
   }
 
+  /**
+   * Stops listening and tells the clients to go elsewhere, but still serves them. Resolves when no request can be on its way, or
+   * after `limitMs`. A client of HTTP/1 is told only with its next response.
+   */
+  async sendClientsOn(limitMs: number): Promise<void> {
+    const { env } = this.#options;
+    const endAt = env.now() + limitMs;
+    this.#listener.stopAccepting();
+    for (const { rpc, endKeepAlive } of this.#servings) {
+      rpc.sendClientsOn();
+      endKeepAlive?.();
+    }
+    const sentOn = (): number => this.#servings.reduce((sum, { rpc }) => sum + rpc.sentOnCount, 0);
+    while (this.connectionCount > sentOn() && env.now() < endAt) await sleep(env, SENT_ON_CHECK_MS);
+  }
+
   /** Stops listening and waits for running requests. Closes the remaining connections after graceMs. */
   async close(graceMs: number): Promise<void> {
     if (this.#isClosing) return;
@@ -108,6 +128,8 @@ export class ClientListener {
     const requests = http && countRequests(http);
     const httpSockets = new Set<Socket>();
     return {
+      rpc,
+      endKeepAlive: http && keepAliveSwitch(http),
       accept: (socket, isHttp2) => {
         if (isHttp2) return rpc.accept(socket, () => this.#listener.used(socket));
         if (http === undefined) return void socket.destroy();
@@ -152,6 +174,21 @@ function protocolOf(seen: Buffer): "http1" | "http2" | undefined {
   return compared < PREFACE.length ? undefined : "http2";
 }
 
+/** Returns a function after whose call every response that has not begun closes its connection, and says so. */
+function keepAliveSwitch(http: HttpServer): () => void {
+  const latest = new Map<Socket, ServerResponse>();
+  let isOff = false;
+  http.on("connection", (socket) => socket.once("close", () => latest.delete(socket)));
+  http.prependListener("request", ({ socket }, response) => {
+    if (isOff) response.setHeader("connection", "close");
+    else latest.set(socket, response);
+  });
+  return () => {
+    isOff = true;
+    for (const response of latest.values()) if (!response.headersSent) response.setHeader("connection", "close");
+  };
+}
+
 /** Returns the number of unanswered requests for each connection. A response counts until the kernel has all of it. */
 function countRequests(http: HttpServer): ReadonlyMap<Socket, number> {
   const running = new Map<Socket, number>();
@@ -187,7 +224,7 @@ async function finishHttp(
     for (const [socket, requests] of connections) if (requests === 0) socket.destroy();
     const leftMs = endAt - env.now();
     if (![...connections.values()].some((requests) => requests > 0) || leftMs <= 0) break;
-    await new Promise<void>((resolve) => env.setTimer(resolve, Math.min(leftMs, DRAIN_CHECK_MS)));
+    await sleep(env, Math.min(leftMs, DRAIN_CHECK_MS));
   }
   http.close();
 }

@@ -2,7 +2,7 @@ import type { Config } from "../config/config.ts";
 import type { LifePorts } from "../member/life.ts";
 import type { Server } from "../member/server.ts";
 import { formatAddress } from "../platform/network/address.ts";
-import { HEALING, STARTING } from "./absence.ts";
+import { HEALING, STARTING, STOPPING } from "./absence.ts";
 import { type ClientListener, HANDSHAKE_TIMEOUT_MS, listenClient } from "./client-listener.ts";
 import { absentClientServers, type ClientPortOptions, clientServers, logReady } from "./client-port.ts";
 import { absentMetricsServers, metricsServers } from "./metrics-port.ts";
@@ -15,6 +15,8 @@ const RESTART_MS = 20_000;
 const REPLAY_CHECK_MS = 50;
 /** For the answers that are being sent when the member takes over. */
 const ABSENT_GRACE_MS = 500;
+/** A round trip to a distant client. An idle client delays every stop by this time. */
+const SEND_ON_MS = 250;
 
 export interface MemberPortsOptions extends Omit<ClientPortOptions, "onSentAway"> {
   readonly maxConnections: { readonly clients: number; readonly metrics: number };
@@ -35,6 +37,7 @@ export class MemberPorts {
   readonly #room: WaitingRoom;
   readonly #reason = (): string => this.waiting ?? (this.isHealing ? HEALING : STARTING);
   #listeners: Listeners | undefined;
+  #isStopping = false;
 
   constructor(config: Config, options: MemberPortsOptions) {
     this.#config = config;
@@ -76,9 +79,10 @@ export class MemberPorts {
     const { clients, metrics } = await this.open();
     const [config, options, room] = [this.#config, this.#options, this.#room];
     const { env, logger } = options;
-    const metricsReplaced = metrics.replace(metricsServers(config, server, options), ABSENT_GRACE_MS);
-    for (const address of metrics.addresses.flat()) logger.info({ address: formatAddress(address) }, "serving metrics");
     let isStarting = true;
+    const whyUnready = () => (this.#isStopping ? STOPPING : isStarting ? STARTING : undefined);
+    const metricsReplaced = metrics.replace(metricsServers(config, server, whyUnready, options), ABSENT_GRACE_MS);
+    for (const address of metrics.addresses.flat()) logger.info({ address: formatAddress(address) }, "serving metrics");
     let clientsReplaced: Promise<void> | undefined;
     const takeOver = (): void => {
       const life = { stopping, isStarting: () => isStarting };
@@ -113,6 +117,12 @@ export class MemberPorts {
       this.#listeners?.clients.replace(absentClientServers(config, this.#reason, options), graceMs),
       this.#listeners?.metrics.replace(absentMetricsServers(config, this.#reason, options), graceMs),
     ]);
+  }
+
+  /** See Host.sendClientsOn. */
+  async sendClientsOn(): Promise<void> {
+    this.#isStopping = true;
+    await this.#listeners?.clients.sendClientsOn(SEND_ON_MS);
   }
 
   async close(graceMs: number): Promise<void> {

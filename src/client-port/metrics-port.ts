@@ -1,6 +1,6 @@
 import { type Config, requestTimeoutMs } from "../config/config.ts";
 import type { Server } from "../member/server.ts";
-import { absentRoutes, withoutKeepAlive } from "./absence.ts";
+import { absentRoutes, meansReady, withoutKeepAlive } from "./absence.ts";
 import type { ClientAddresses } from "./client-listener.ts";
 import type { ClientPortOptions } from "./client-port.ts";
 import { createHttpServer, httpDefaults } from "./http-server.ts";
@@ -16,8 +16,16 @@ const NOWHERE = "/404";
 /** As in etcd, these addresses are open to every host name, and web pages cannot read them. */
 const ACCESS = { allowedHosts: ["*"], allowedOrigins: [] };
 
-/** Serves metrics and health checks on addresses of their own, if there are any. They need no leader. */
-export function metricsServers(config: Config, server: Server, options: ClientPortOptions): ClientAddresses[] {
+/**
+ * Serves metrics and health checks on addresses of their own, if there are any. They need no leader. `whyUnready` returns a reason
+ * while the client port does not serve new clients.
+ */
+export function metricsServers(
+  config: Config,
+  server: Server,
+  whyUnready: () => string | undefined,
+  options: ClientPortOptions,
+): ClientAddresses[] {
   if (config.listenMetricsUrls.length === 0) return [];
   const { env, logger, observer, processMetrics } = options;
   const metrics = createMetrics(server, observer, processMetrics);
@@ -30,8 +38,14 @@ export function metricsServers(config: Config, server: Server, options: ClientPo
     requestTimeoutMs: requestTimeoutMs(config),
     cors: ACCESS.allowedOrigins,
   });
-  const plain: PlainHandler = (request, gone) =>
-    all(SERVED.test(movedTo(request.target) ?? request.target) ? request : { ...request, target: NOWHERE }, gone);
+  const plain: PlainHandler = async (request, gone) => {
+    if (!SERVED.test(movedTo(request.target) ?? request.target))
+      return await all({ ...request, target: NOWHERE }, gone);
+    // A failed check tells more than the reason.
+    const answer = await all(request, gone);
+    const reason = answer.status === 200 && meansReady(request.target) ? whyUnready() : undefined;
+    return reason === undefined ? answer : await absentRoutes(() => reason)(request, gone);
+  };
   return serversOf(config, plain, options);
 }
 

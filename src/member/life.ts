@@ -36,6 +36,8 @@ export interface Host
    * `isReplayed` returns true. `stopping` is aborted when the member begins to stop.
    */
   readonly attachPorts: (member: Member, stopping: AbortSignal, isReplayed: () => boolean) => Promise<LifePorts>;
+  /** The first step of a stop: accepts no more clients, and tells the connected ones to go elsewhere. They are still served. */
+  readonly sendClientsOn?: () => Promise<void>;
   /** Only for a real disk. */
   readonly dataWatch?: DataWatch | undefined;
   /** Only needed for --adopt-etcd. */

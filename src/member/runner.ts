@@ -118,13 +118,14 @@ export class MemberRunner {
   }
 
   /**
-   * Transfers the leadership if possible, and stops the member. Resolves when all data is on disk. Rejects if the disk
-   * hangs.
+   * Sends the clients on, transfers the leadership if possible, and stops the member. Resolves when all data is on disk.
+   * Rejects if the disk hangs.
    */
   async stop(): Promise<void> {
     this.#stopping.abort();
     await this.#formerEnd;
     await this.#joining?.waitForTurn();
+    await this.#host.sendClientsOn?.();
     await this.#life?.member.handOver();
     if (this.#life !== undefined) await this.#end(this.#life, STOP_GRACE_MS);
   }

@@ -70,6 +70,36 @@ describe("requests that a connection sends before it gets responses", () => {
   });
 });
 
+describe("sending clients of HTTP/1 on", () => {
+  it("answers the running or next request of each connection, and says that it is the last", async () => {
+    let finish: (() => void) | undefined;
+    const port = await openPort([], {
+      http: async ({ target }) => {
+        if (target === "/slow") await new Promise<void>((resolve) => (finish = resolve));
+        return { status: 200, headers: {}, body: target };
+      },
+    });
+    const [busy, kept, fresh] = [new RawClient(port, get("/slow")), new RawClient(port, get()), new RawClient(port)];
+    await until(() => finish !== undefined && kept.received.length > 0 && port.listener.connectionCount === 3);
+    const sentOn = port.listener.sendClientsOn(3_600_000);
+    await expect(fetch(`http://127.0.0.1:${port.port}/`)).rejects.toMatchObject({ cause: { code: "ECONNREFUSED" } });
+    finish?.();
+    for (const { socket } of [kept, fresh]) socket.write(get("/next"));
+    for (const client of [busy, kept, fresh]) {
+      await client.closed;
+      expect(String(client.received)).toMatch(/connection: close\r\n.*\/(slow|next)$/s);
+    }
+    await sentOn;
+  });
+
+  it("does not wait beyond the limit for an idle connection", async () => {
+    const port = await openPort();
+    await new RawClient(port, get()).until((received) => received.length > 0);
+    await port.listener.sendClientsOn(20);
+    expect(port.listener.connectionCount).toBe(1);
+  });
+});
+
 describe("connections that never become calls", () => {
   it("answers random bytes with 400 and closes", async () => {
     const port = await openPort();
@@ -147,7 +177,7 @@ describe("connections that never become calls", () => {
 it("a WebSocket keeps its place when too many connections are open", async () => {
   const http = createServer();
   http.on("upgrade", (_, socket) => socket.write("switched"));
-  const rpc = { accept: () => undefined, close: async () => undefined };
+  const rpc = { accept: () => undefined, sendClientsOn: () => undefined, sentOnCount: 0, close: async () => undefined };
   const options = { maxConnections: 1, handshakeTimeoutMs: 10_000, env, logger: recordingLogger() };
   const listener = await listenClient([{ urls: ["http://127.0.0.1:0"], rpc, http }], options);
   const [address] = listener.addresses[0] ?? [];
@@ -172,7 +202,12 @@ it("addresses without HTTP/1 close its connections, and serve gRPC", async () =>
 describe("listening", () => {
   it("fails with the error of the system if a URL is in use", async () => {
     const port = await openPort();
-    const unused = { accept: () => undefined, close: async () => undefined };
+    const unused = {
+      accept: () => undefined,
+      sendClientsOn: () => undefined,
+      sentOnCount: 0,
+      close: async () => undefined,
+    };
     const options = { maxConnections: 1, handshakeTimeoutMs: 1, env, logger: port.logger };
     const urls = ["http://127.0.0.1:0", `http://127.0.0.1:${port.port}`];
     await expect(listenClient([{ urls, rpc: unused, http: createServer() }], options)).rejects.toMatchObject({

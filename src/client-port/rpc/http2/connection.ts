@@ -19,6 +19,9 @@ export interface ConnectionHost extends ServerContext, RequestRouter {
   closed(connection: Connection): void;
 }
 
+/** The payload of the PING that follows the first GOAWAY. */
+const AFTER_GOAWAY = Buffer.from("stopping", "latin1");
+
 /**
  * One HTTP/2 connection of a client (RFC 9113), from the first byte of its preface to the closed socket.
  *
@@ -40,7 +43,7 @@ export class Connection {
   readonly #startTimer: ConnectionParts["startTimer"];
   #headersTimer: Timer | undefined;
   #lingerTimer: Timer | undefined;
-  #isDraining = false;
+  #goaway: "none" | "sent" | "confirmed" = "none";
   /** The last GOAWAY is written: nothing more is read or answered. */
   #isEnded = false;
   #isClosed = false;
@@ -78,18 +81,37 @@ export class Connection {
     socket.resume();
   }
 
-  /** Tells the client to open no more streams, and closes the connection when the open streams have ended. */
-  drain(): void {
-    if (this.#isDraining || this.#isEnded) return;
-    this.#isDraining = true;
+  /**
+   * §6.8: tells the client to open no more streams, but serves those that are on their way. They arrive before the
+   * acknowledgement of the PING.
+   */
+  sendOn(): void {
+    if (this.#goaway !== "none" || this.#isEnded) return;
+    this.#sendFirstGoaway();
+    this.#output.writer.frame(FrameType.ping, Flag.none, 0, AFTER_GOAWAY);
+    this.#output.wrote();
+  }
+
+  get isSentOn(): boolean {
+    return this.#goaway === "confirmed";
+  }
+
+  #sendFirstGoaway(): void {
+    this.#goaway = "sent";
     this.#output.writeGoaway(MAX_STREAM_ID, ErrorCode.noError, "");
     this.#output.wrote();
+  }
+
+  /** Tells the client to open no more streams, and closes the connection when the open streams have ended. */
+  drain(): void {
+    if (this.#isEnded) return;
+    if (this.#goaway === "none") this.#sendFirstGoaway();
     this.#streams.whenEmpty(() => this.#end(ErrorCode.noError, ""));
   }
 
   /** §8.7: a refused stream had no effect, so gRPC repeats its call. After GOAWAY, it uses another connection for that. */
   sendAway(stream: Http2Stream, onFirst: (source: string | undefined) => void): void {
-    if (!this.#isDraining) onFirst(this.#socket.remoteAddress);
+    if (this.#goaway === "none") onFirst(this.#socket.remoteAddress);
     this.drain();
     this.#streamFrames.refuse(stream);
   }
@@ -207,6 +229,7 @@ export class Connection {
     if (streamId !== 0) throw protocolError("PING on a stream");
     if (end - start !== PING_BYTES) throw new ConnectionError(ErrorCode.frameSizeError, "PING of a wrong length");
     if ((flags & Flag.ack) === 0) this.#pings.received(Buffer.from(buffer.subarray(start, end)));
+    else if (this.#goaway === "sent" && AFTER_GOAWAY.equals(buffer.subarray(start, end))) this.#goaway = "confirmed";
     else if (!this.#keepalive.acknowledged()) {
       this.client.spend(this.client.idleFrames, "unexpected acknowledgements");
     }

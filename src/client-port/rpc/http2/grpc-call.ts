@@ -33,10 +33,10 @@ import type { Http2Stream, StreamReceiver } from "./stream.ts";
 export interface CallHost extends ServerContext {
   /** Called exactly once for each call, when it has ended. */
   over(call: GrpcCall): void;
-  sendAway(client: ClientAccount, stream: Http2Stream, userAgent: string): void;
+  sendAway(client: ClientAccount, stream: Http2Stream, head: CallHead, error: NotReady): void;
 }
 
-type CallHead = Extract<RequestHead, { kind: "call" }>;
+export type CallHead = Extract<RequestHead, { kind: "call" }>;
 
 /**
  * A call moves from "new" to "requested" with its first request message. It closes from either state, when its status is
@@ -330,19 +330,12 @@ export class GrpcCall implements CallContext, StreamReceiver, MessageSink, Reply
     this.#host.over(this);
     try {
       if (error === undefined) this.#stream.succeed();
-      else if (error instanceof NotReady) this.#refuse(error);
+      else if (error instanceof NotReady) this.#host.sendAway(this.#client, this.#stream, this.#head, error);
       else this.#stream.fail(error.code, error.message, error instanceof Refusal);
     } catch (thrown) {
       // The caller can be a timer or a promise, where the error would end the process.
       this.#client.broken(thrown);
     }
-  }
-
-  /** Only Quorate's own clients repeat a write after an error. They keep the connection, to ask for the status. */
-  #refuse({ code, message }: NotReady): void {
-    const userAgent = this.metadata("user-agent") ?? "";
-    if (userAgent.startsWith("quorate")) this.#stream.fail(code, message, true);
-    else this.#host.sendAway(this.#client, this.#stream, userAgent);
   }
 
   #bug(thrown: unknown): ApiError {

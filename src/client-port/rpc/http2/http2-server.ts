@@ -1,6 +1,6 @@
 import type { Socket } from "node:net";
 import { unreachable } from "../../../../raft/assert.ts";
-import { type ApiError, errors, Refusal, stoppedBeforeStart } from "../../../api/errors.ts";
+import { type ApiError, errors, type NotReady, Refusal, stoppedBeforeStart } from "../../../api/errors.ts";
 import type { AnyHandler, RpcServer } from "../../../api/rpc.ts";
 import type { Env } from "../../../platform/env.ts";
 import type { Logger } from "../../../platform/logging/log.ts";
@@ -13,7 +13,7 @@ import { type PlainHandler, STOPPED } from "../plain-http.ts";
 import type { ClientAccount } from "./client-account.ts";
 import { Connection, type ConnectionHost } from "./connection.ts";
 import { BufferPool } from "./frame-writer.ts";
-import { type CallHost, GrpcCall } from "./grpc-call.ts";
+import { type CallHead, type CallHost, GrpcCall } from "./grpc-call.ts";
 import type { HeaderList } from "./hpack-decoder.ts";
 import { JsonStream } from "./json-stream.ts";
 import { DEFAULT_HTTP2_LIMITS, type Http2Limits } from "./limits.ts";
@@ -51,6 +51,7 @@ export class Http2Server implements RpcServer, ConnectionHost, CallHost {
   readonly #handlers: ReadonlyMap<string, CountedHandler>;
   readonly #connections = new Set<Connection>();
   #unaryCalls = 0;
+  #isSendingOn = false;
   #isClosing = false;
   /** Called when no unary call is running any more, and when a connection is closed. */
   #onProgress: (() => void) | undefined;
@@ -78,6 +79,16 @@ export class Http2Server implements RpcServer, ConnectionHost, CallHost {
     socket.on("error", (error) => this.logger.debug({ peer, error: String(error) }, "client connection failed"));
     this.#connections.add(connection);
     connection.start();
+    if (this.#isSendingOn) connection.sendOn();
+  }
+
+  sendClientsOn(): void {
+    this.#isSendingOn = true;
+    for (const connection of this.#connections) connection.sendOn();
+  }
+
+  get sentOnCount(): number {
+    return [...this.#connections].filter(({ isSentOn }) => isSentOn).length;
   }
 
   async close(graceMs: number): Promise<void> {
@@ -117,9 +128,9 @@ export class Http2Server implements RpcServer, ConnectionHost, CallHost {
   }
 
   open(stream: Http2Stream, head: ValidHead, client: ClientAccount): StreamReceiver {
-    if (this.#isClosing && head.kind !== "notGrpc") return refusal(stream, stoppedBeforeStart);
     switch (head.kind) {
       case "call": {
+        if (this.#isClosing) return answer(() => this.sendAway(client, stream, head, stoppedBeforeStart));
         const call = new GrpcCall(stream, head, client, this);
         if (call.isUnary) this.#unaryCalls++;
         return call;
@@ -158,7 +169,13 @@ export class Http2Server implements RpcServer, ConnectionHost, CallHost {
 
   // CallHost
 
-  sendAway(client: ClientAccount, stream: Http2Stream, userAgent: string): void {
+  /** Only Quorate's own clients repeat a write after an error. They keep the connection, to ask for the status. */
+  sendAway(client: ClientAccount, stream: Http2Stream, head: CallHead, { code, message }: NotReady): void {
+    const userAgent = head.metadata.get("user-agent") ?? "";
+    if (userAgent.startsWith("quorate")) {
+      stream.fail(code, message, true);
+      return;
+    }
     const connection = [...this.#connections].find((each) => each.client === client);
     connection?.sendAway(stream, (source) => this.options.onSentAway?.(source, userAgent));
   }

@@ -184,11 +184,34 @@ describe("frames that RFC 9113 allows", () => {
     await until(() => watched.length === 1);
     const closed = port.listener.close(60_000);
     await client.until(() => client.of(FrameType.goaway).length > 0);
-    client.send(call(5), data(1, range("key"), Flag.endStream));
+    const ofLibrary = Buffer.concat([requestBlock(KVRange.path), block([["user-agent", "quorate"]])]);
+    client.send(headers(5, ofLibrary), data(5, range("key"), Flag.endStream));
+    client.send(call(7), data(1, range("key"), Flag.endStream));
     expect(await answer(client, 1)).toEqual({ status: "0", count: 3 });
     expect(await answer(client, 5)).toEqual({ status: "14", count: -1 });
     expect(client.fieldsOf(5)).toMatchObject({ "grpc-message": errors.stopped.message, "quorate-refused": "true" });
+    // Other clients repeat a write only after this.
+    const reset = client.of(FrameType.rstStream).find(({ streamId }) => streamId === 7);
+    expect(reset?.payload.readUInt32BE(0)).toBe(ErrorCode.refusedStream);
     await closed;
+  });
+
+  it("a client that is sent on is served until it has confirmed the GOAWAY", async () => {
+    const { client, port } = await connected();
+    client.send(call(1));
+    await answer(client, 1);
+    let isSentOn = false;
+    const sentOn = port.listener.sendClientsOn(3_600_000).then(() => (isSentOn = true));
+    await client.until(() => client.of(FrameType.ping).length > 0);
+    expect(client.goaway).toEqual({ code: ErrorCode.noError, lastStreamId: 2 ** 31 - 1, text: "" });
+    client.send(call(3));
+    expect(await answer(client, 3)).toEqual({ status: "0", count: 3 });
+    expect(isSentOn).toBe(false);
+    client.send(...client.of(FrameType.ping).map(({ payload }) => frame(FrameType.ping, Flag.ack, 0, payload)));
+    await sentOn;
+    await port.listener.close(60_000);
+    await client.until(() => client.isClosed);
+    expect(client.of(FrameType.goaway).map(({ payload }) => payload.readUInt32BE(0))).toEqual([2 ** 31 - 1, 3]);
   });
 
   it("a stop sends GOAWAY, refuses new calls, and closes the connection after the last response", async () => {
