@@ -17,7 +17,7 @@ test("100,000 puts without await succeed in a heap of 256 MiB, and keep a lease 
   expect(cost).toMatchObject({ stored: 100_000, isLeaseLost: false });
 }, 300_000);
 
-test("members that restart one after the other fail no request that they have not accepted, and no put is applied twice", async () => {
+test("members that restart one after the other fail no request, and no put is applied twice", async () => {
   const cluster = await startForTest(3);
   const clients = Array.from({ length: 6 }, () => connect({ endpoints: cluster.endpoints, timeoutMs: 60_000 }));
   for (const client of clients) onTestFinished(() => client.close());
@@ -25,16 +25,11 @@ test("members that restart one after the other fail no request that they have no
   const failures: string[] = [];
   const writers = [...clients, ...clients, ...clients].map(async (db, writer) => {
     let puts = 0;
-    let unknown = 0;
     for (; isRestarting; puts++) {
-      await db.put(`${writer}`, "v").catch((error: RequestError) => {
-        // A member has forwarded this put to a leader that was replaced. It cannot know the outcome.
-        if (error.reason === "timeoutLeaderFailure") unknown++;
-        else failures.push(`put: ${error}`);
-      });
+      await db.put(`${writer}`, "v").catch((error: RequestError) => failures.push(`put: ${error}`));
       await db.get(`${writer}`).catch((error: unknown) => failures.push(`get: ${error}`));
     }
-    return { puts, unknown, version: (await db.get(`${writer}`))?.version ?? 0 };
+    return { puts, version: (await db.get(`${writer}`))?.version ?? 0 };
   });
   try {
     for (const member of cluster.members) await cluster.restart([member], "SIGTERM");
@@ -43,7 +38,6 @@ test("members that restart one after the other fail no request that they have no
   }
   const results = await Promise.all(writers);
   console.log(`${results.reduce((sum, { puts }) => sum + puts, 0)} pairs of put and get`);
-  console.log(`${results.reduce((sum, { unknown }) => sum + unknown, 0)} puts have met a change of the leader`);
   expect(failures).toEqual([]);
-  expect(results.filter(({ puts, unknown, version }) => version > puts || version < puts - unknown)).toEqual([]);
+  expect(results.filter(({ puts, version }) => version !== puts)).toEqual([]);
 });

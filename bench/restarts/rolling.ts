@@ -1,0 +1,61 @@
+import { setTimeout as sleep } from "node:timers/promises";
+import { rpcs } from "../../proto/generated/services.ts";
+import { type Cluster, createCluster } from "../../test/support/cluster.ts";
+import { Certificates, createSecureCluster } from "../../test/support/secure-cluster.ts";
+import { CLIENTS, LoadProcess } from "./load-process.ts";
+
+const WRITERS = 8;
+const PASSWORD = "secret";
+
+export interface Rolling {
+  readonly binary: string;
+  readonly client: keyof typeof CLIENTS;
+  /** With TLS on all ports, and a login. */
+  readonly isSecure: boolean;
+  /** The first of every three is that of the leader. */
+  readonly restarts: number;
+  /** Between a member's readiness and the next stop. */
+  readonly pauseMs: number;
+}
+
+/** Restarts the three members of a new cluster with SIGTERM, one at a time and under load. */
+export async function roll({ binary, client, isSecure, restarts, pauseMs }: Rolling) {
+  const tls = isSecure ? new Certificates() : undefined;
+  const cluster = await (tls ? createSecureCluster(tls, [binary, binary, binary]) : createCluster(3, [], binary));
+  let load: LoadProcess | undefined;
+  try {
+    const command = await CLIENTS[client](cluster.directory);
+    await cluster.start();
+    if (isSecure) await enableUsers(cluster);
+    const endpoints = cluster.endpoints.map((endpoint) => `${isSecure ? "https" : "http"}://${endpoint}`);
+    const certificates = tls?.files.directory;
+    load = new LoadProcess(command, { endpoints, writers: WRITERS, certificates, password: PASSWORD });
+    await load.morePuts(500);
+    const gapsMs = { leader: [] as number[], follower: [] as number[] };
+    for (let done = 0; done < restarts; done++) {
+      const leader = await cluster.leader();
+      const member = [leader, ...cluster.others(leader)][done % 3] ?? leader;
+      load.longestGapMs = 0;
+      await cluster.restart([member], "SIGTERM");
+      await Promise.all([sleep(pauseMs), load.morePuts(100)]);
+      gapsMs[member === leader ? "leader" : "follower"].push(load.longestGapMs);
+    }
+    const applied = await load.finish();
+    return { gapsMs, applied, puts: load.puts, events: load.events, failures: load.failures };
+  } finally {
+    load?.kill();
+    await cluster.destroy();
+    tls?.files.remove();
+  }
+}
+
+/** `client` is the name in the certificate with which this process asks for the leader. */
+async function enableUsers(cluster: Cluster): Promise<void> {
+  const api = cluster.client();
+  await api.unary(rpcs.AuthRoleAdd, { name: "root" });
+  for (const name of ["root", "client"]) {
+    await api.unary(rpcs.AuthUserAdd, { name, password: PASSWORD });
+    await api.unary(rpcs.AuthUserGrantRole, { user: name, role: "root" });
+  }
+  await api.unary(rpcs.AuthAuthEnable, {});
+}
