@@ -23,11 +23,12 @@ export function rootPasswordOf(file: string, env: Environment, warnings: string[
     warnings.push("ETCD_ROOT_PASSWORD is left to Bitnami's scripts, because ETCD_DAEMON_USER is set");
     return undefined;
   }
-  return () => checked(given.replace(/[\r\n]+$/, ""), "ETCD_ROOT_PASSWORD");
+  return () => checked(given, "ETCD_ROOT_PASSWORD");
 }
 
 /** An invisible character would lock the operator out of the new cluster. */
-function checked(password: string, source: string): string {
+function checked(text: string, source: string): string {
+  const password = text.replace(/[\r\n]\s*$/, "");
   const refusal = (why: string): ConfigError => new ConfigError(`${source}: the password ${why}`);
   if (password.trim() === "") throw refusal("is empty: set one");
   if (/[\r\n]/.test(password)) throw refusal("has several lines: keep only one");

@@ -16,7 +16,7 @@ function read(content: string | Buffer): string | undefined {
 
 test("the encoding and the line ending of the file do not change the password", () => {
   const marked = "\ufeffopen sésame\r\n";
-  const files = ["open sésame", "open sésame\n\n", marked, Buffer.from(marked, "utf16le")];
+  const files = ["open sésame", "open sésame\n  \n", marked, Buffer.from(marked, "utf16le")];
   for (const content of files) expect(read(content)).toBe("open sésame");
 });
 
