@@ -10,7 +10,9 @@ import { parseArgs } from "node:util";
 import { exitCodeOf, runProgram, UsageError, wholeNumber, withFolder } from "../support/harness.ts";
 import { Campaign, type Seeds } from "./campaign.ts";
 import { EXPECTED_LOOKS, EXPECTED_WITH_RELEASED } from "./expected-looks.ts";
+import { EXPECTED_WITH_JOIN } from "./joining/episodes.ts";
 import { bundle } from "./mutants/bundle.ts";
+import { joiningMutants } from "./mutants/joining.ts";
 import { ENTRY, runMutants } from "./mutants/run.ts";
 import { bundleReleased } from "./released/bundle.ts";
 import { writeSeedPage } from "./seed-page.ts";
@@ -20,6 +22,11 @@ import { WorkerFailure } from "./worker-process.ts";
 
 /** Two kinds of the plan are ranges for a client. */
 const EXPECTED_KINDS = OPERATION_KINDS.filter((kind) => kind !== "serializableRange" && kind !== "oldRange");
+const MODES = {
+  plain: { flag: "", kinds: EXPECTED_KINDS, looks: EXPECTED_LOOKS },
+  released: { flag: " --released", kinds: EXPECTED_KINDS, looks: EXPECTED_WITH_RELEASED },
+  join: { flag: " --join", kinds: ["put"], looks: EXPECTED_WITH_JOIN },
+};
 const DEFAULT_SEEDS = 20;
 const DEFAULT_SEEDS_FOR_A_MUTANT = "600";
 const PROGRESS_MS = 5_000;
@@ -36,6 +43,7 @@ const USAGE = `usage: npm run simulate -- [options]
   --jobs J          processes (one for each core)
   --check-replay    every seed twice: the traces must be the same
   --released        some members run the last released version
+  --join            members with --join found, grow, shrink and heal a cluster
   --mutants [NAME]  plant the known mistakes one by one and look for each;
                     --seeds: as many for one at most;
                     the recorded seeds come first, unless --from is given
@@ -48,7 +56,15 @@ Ctrl-C or SIGTERM ends a run with the summary so far.`;
 function parseOptions() {
   const [text, flag] = [{ type: "string" }, { type: "boolean" }] as const;
   const texts = { seed: text, seeds: text, from: text, minutes: text, jobs: text, report: text };
-  const flags = { trace: flag, "check-replay": flag, released: flag, mutants: flag, record: flag, json: flag };
+  const flags = {
+    trace: flag,
+    "check-replay": flag,
+    released: flag,
+    join: flag,
+    mutants: flag,
+    record: flag,
+    json: flag,
+  };
   const { values, positionals: names } = parseArgs({ allowPositionals: true, options: { ...texts, ...flags } });
   if (!values.mutants && names.length > 0) throw new UsageError(`what is ${names.join(" ")}?`);
   if (values.record && !values.mutants) throw new UsageError("--record needs --mutants");
@@ -76,15 +92,15 @@ async function main(ended: AbortSignal): Promise<number> {
     await bundle(ENTRY, undefined, file);
     const words = [file];
     if (options.released) words.push(`--released=${await bundleReleased(folder)}`);
+    if (options.join) words.push("--join");
     if (options["check-replay"]) words.push("--twice");
     return await (options.trace ? trace : runSeeds)(words, options, ended);
   });
 }
 
 async function runSeeds(words: readonly string[], options: Options, ended: AbortSignal): Promise<number> {
-  const replayOf = (seed: string) =>
-    `npm run simulate -- --seed ${seed}${options.released ? " --released" : ""} --trace`;
-  const looks = options.released ? EXPECTED_WITH_RELEASED : EXPECTED_LOOKS;
+  const { flag, kinds, looks } = MODES[options.join ? "join" : options.released ? "released" : "plain"];
+  const replayOf = (seed: string) => `npm run simulate -- --seed ${seed}${flag} --trace`;
   const seeds = seedsOf(options);
   const campaign = new Campaign({
     words,
@@ -106,7 +122,7 @@ async function runSeeds(words: readonly string[], options: Options, ended: Abort
       elapsedMs: campaign.elapsedMs,
       simulatedHours: simulatedMs / 3_600_000,
       simulatedSecondsInCpuSecond: cpuMs === 0 ? 0 : simulatedMs / cpuMs,
-      shortfall: shortfall(summary, EXPECTED_KINDS, looks) ?? null,
+      shortfall: shortfall(summary, kinds, looks) ?? null,
       ...summary,
     };
     try {
@@ -128,7 +144,7 @@ async function runSeeds(words: readonly string[], options: Options, ended: Abort
   ];
   await campaign.run().finally(() => timers.forEach(clearInterval));
   report(ended.aborted ? "ended early" : "complete");
-  const short = shortfall(summary, EXPECTED_KINDS, looks);
+  const short = shortfall(summary, kinds, looks);
   console.log(
     options.json ? JSON.stringify({ ...summary, shortfall: short }, undefined, 2) : describe(summary, replayOf),
   );
@@ -143,6 +159,7 @@ const CONTRADICTIONS = [
   ["seed", ["seeds", "from", "minutes", "mutants"]],
   ["trace", ["seeds", "json", "report", "check-replay", "mutants"]],
   ["mutants", ["minutes", "json", "report", "check-replay", "released"]],
+  ["join", ["mutants", "released"]],
 ] as const;
 
 /** The same if the report is a page. */
@@ -158,6 +175,9 @@ async function page(file: string, options: Options, signal: AbortSignal): Promis
   if (options.seed === undefined) throw new UsageError(`--report ${file}: a page shows one seed, so it needs --seed`);
   refuseContradictions(options, PAGE_CONTRADICTIONS);
   if (options.mutants && names.length !== 1) throw new UsageError("--mutants: a page needs the name of one mutant");
+  if (options.join || joiningMutants.some(({ name }) => name === names[0])) {
+    throw new UsageError(`--report ${file}: runs with --join have no page; use --join --seed S --trace`);
+  }
   if (!existsSync(dirname(file))) throw new UsageError(`--report ${file}: there is no directory ${dirname(file)}`);
   const seed = seedsOf(options).at(0);
   try {

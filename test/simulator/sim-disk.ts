@@ -53,7 +53,7 @@ export interface DiskDeps {
   readonly state: DiskState;
   readonly random: Random;
   readonly counts: Counter;
-  readonly stores: SimStores;
+  readonly stores: Pick<SimStores, "operated" | "met">;
   /** Called when a healing has put a new log in place. */
   readonly onNewLog: () => void;
 }

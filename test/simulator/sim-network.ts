@@ -87,7 +87,12 @@ export interface NetworkDeps {
   readonly onReceived: (host: number, message: Message) => void;
   /** Called when a snapshot begins to arrive. */
   readonly onSnapshot: (host: number) => void;
+  /** The host to which a URL leads, or NOWHERE. With it, a connection also depends on who answers there. */
+  readonly resolve?: (from: number, url: string) => number;
 }
+
+/** A host on which no process runs. */
+export const NOWHERE = 0;
 
 /** The delay of a message increases by this time per millisecond of the lag. */
 const LAG_GROWTH = 0.6;
@@ -234,7 +239,7 @@ export class Network {
         this.#turnAway();
       },
       activeSince: (id) => {
-        const to = this.#hostOf(station, id);
+        const to = this.#routeOf(station, id);
         return to === undefined ? undefined : station.activeSince.get(to);
       },
       roundTripMs: () => 2 * (this.weather.meanMs + this.#distanceMs),
@@ -250,9 +255,15 @@ export class Network {
     if (station !== undefined) this.#close(station, isNoticed);
   }
 
-  /** Sends a GET request to the member that listens at the URL. */
-  ask(from: number, owner: Owner, url: string, path: string, timeoutMs: number): Promise<PeerResponse> {
-    return this.#call(from, owner, hostOf(url), { method: "GET", path, timeoutMs });
+  /** Sends a request to the member that listens at the URL. With a body, it is a POST. */
+  ask(from: number, owner: Owner, url: string, path: string, timeoutMs: number, body?: Buffer): Promise<PeerResponse> {
+    const request = { path, timeoutMs, ...(body ? { method: "POST", body } : { method: "GET" }) };
+    return this.#call(from, owner, this.#resolve(from, url), request);
+  }
+
+  /** Must be called when `resolve` has new results. */
+  namesChanged(): void {
+    this.#changed();
   }
 
   /** A member asks the leader to transfer the leadership to it. */
@@ -284,7 +295,7 @@ export class Network {
     const { world, counts, random } = this.#deps;
     if (station.isClosed || station.owner.dead) return;
     if (message.type === "MsgSnap") throw new Error("a snapshot among messages");
-    const to = this.#hostOf(station, message.to);
+    const to = this.#routeOf(station, message.to);
     if (to === undefined) return;
     this.#deps.onSend(station.host, message);
     if (world.trace.onLine !== undefined)
@@ -440,7 +451,7 @@ export class Network {
     for (const station of this.#stations.values()) {
       if (station.toldRemoved) continue;
       for (const [url] of station.peers.values()) {
-        const other = url === undefined ? undefined : this.#stations.get(hostOf(url));
+        const other = url === undefined ? undefined : this.#stations.get(this.#resolve(station.host, url));
         if (other === undefined || !this.isConnected(station.host, other.host)) continue;
         if (!areForeign(other, station) && other.callbacks.isRemoved(station.identity.memberId))
           this.#tellRemoved(station);
@@ -539,17 +550,36 @@ export class Network {
   }
 
   #hostOf(station: Station, id: NodeId): number | undefined {
-    const [url] = station.peers.get(id) ?? [];
-    return url === undefined ? station.met.get(id) : hostOf(url);
+    const hosts = station.peers.get(id)?.map((url) => this.#resolve(station.host, url)) ?? [];
+    return hosts.find((host) => this.#stations.get(host)?.identity.memberId === id) ?? hosts[0] ?? station.met.get(id);
+  }
+
+  #resolve(from: number, url: string): number {
+    return this.#deps.resolve?.(from, url) ?? hostOf(url);
+  }
+
+  /** Like `#hostOf`, for messages. They also travel on a stream that their receiver has opened. */
+  #routeOf(station: Station, id: NodeId): number | undefined {
+    const host = this.#hostOf(station, id);
+    if (this.#deps.resolve === undefined || !station.peers.has(id)) return host;
+    const { memberId, clusterId } = station.identity;
+    for (const other of this.#stations.values()) {
+      if (other.identity.memberId !== id || other.identity.clusterId !== clusterId || other.callbacks.absence) continue;
+      if (other.host === host) return host;
+      if (other.peers.has(memberId) && this.#hostOf(other, memberId) === station.host) return other.host;
+    }
+    return NOWHERE;
   }
 
   /** Connections follow the state of the links at once. */
   #changed(): void {
     let isNew = false;
     for (const station of this.#stations.values()) {
-      for (const [url] of station.peers.values()) {
-        if (url === undefined) continue;
-        const host = hostOf(url);
+      const hosts = [...station.peers.keys()].flatMap((id) => this.#routeOf(station, id) ?? []);
+      if (this.#deps.resolve !== undefined) {
+        for (const host of station.activeSince.keys()) if (!hosts.includes(host)) station.activeSince.delete(host);
+      }
+      for (const host of hosts) {
         const isUp = this.#stations.has(host) && this.isConnected(station.host, host);
         if (!isUp) station.activeSince.delete(host);
         else if (!station.activeSince.has(host)) {
@@ -558,7 +588,7 @@ export class Network {
         }
       }
     }
-    if (isNew) this.#turnAway();
+    if (isNew || this.#deps.resolve !== undefined) this.#turnAway();
     this.onChange();
   }
 }

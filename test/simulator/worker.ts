@@ -5,6 +5,7 @@
  *     --twice          also returns the trace hash of a second run
  *     --trace          prints every event instead
  *     --page           returns what the page of the seed shows instead
+ *     --join           runs members with --join (joining/)
  *     --mutant NAME    directs the plans at this mutant
  *     --released FILE  some members run the version in this bundle
  */
@@ -12,6 +13,8 @@ import { writeSync } from "node:fs";
 import { createRequire } from "node:module";
 import { createInterface } from "node:readline";
 import { parseArgs } from "node:util";
+import { runJoining } from "./joining/run.ts";
+import { joiningMutants } from "./mutants/joining.ts";
 import { directed } from "./mutants/mutant.ts";
 import { mutantNamed } from "./mutants/table.ts";
 import { planWithReleased } from "./program.ts";
@@ -22,8 +25,12 @@ import type { Answer } from "./summary.ts";
 import { drawPlan, type Plan } from "./swarm.ts";
 
 const [text, flag] = [{ type: "string" }, { type: "boolean" }] as const;
-const { values } = parseArgs({ options: { twice: flag, trace: flag, page: flag, mutant: text, released: text } });
+const { values } = parseArgs({
+  options: { twice: flag, trace: flag, page: flag, join: flag, mutant: text, released: text },
+});
 const options: RunOptions = values.released ? { released: createRequire(__filename)(values.released) } : {};
+const isJoining = values.join || joiningMutants.some(({ name }) => name === values.mutant);
+const run: typeof runPlan = isJoining ? ({ seed }, given) => runJoining(seed, given?.onLine) : runPlan;
 
 function planOf(seed: string): Plan {
   const plan = drawPlan(seed);
@@ -32,13 +39,13 @@ function planOf(seed: string): Plan {
 }
 
 async function answer(plan: Plan): Promise<Answer> {
-  const result = await runPlan(plan, options);
-  return { result, again: values.twice ? (await runPlan(plan, options)).traceHash : undefined };
+  const result = await run(plan, options);
+  return { result, again: values.twice ? (await run(plan, options)).traceHash : undefined };
 }
 
 /** Prints every event, and then the result. */
 async function trace(plan: Plan): Promise<void> {
-  const { seed, failure, traceHash } = await runPlan(plan, { ...options, onLine: sayNow });
+  const { seed, failure, traceHash } = await run(plan, { ...options, onLine: sayNow });
   if (failure === undefined) return console.error(`seed ${seed} passes, trace hash ${traceHash}`);
   console.error(`\nseed ${seed} failed at ${failure.at.toFixed(3)} ms: ${failure.checker}\n${failure.message}`);
   process.exitCode = 1;

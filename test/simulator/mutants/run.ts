@@ -5,6 +5,7 @@ import { getOrCreate } from "../collections.ts";
 import { drawPlan } from "../swarm.ts";
 import { bundle } from "./bundle.ts";
 import { type Finding, type Hunt, hunt } from "./hunt.ts";
+import { joiningMutants } from "./joining.ts";
 import { type Checker, directed, type Mutant } from "./mutant.ts";
 import { promisingSeeds, recordSeed } from "./seeds.ts";
 import { mutantNamed, mutants } from "./table.ts";
@@ -57,9 +58,12 @@ export async function runMutants(options: MutantsOptions): Promise<boolean> {
 /** Returns whether a seed passes without the mutant. Runs each plan once. */
 type Control = (mutant: Mutant, seed: number) => Promise<boolean>;
 
+const planOf = (mutant: Mutant, seed: number) =>
+  joiningMutants.includes(mutant) ? seed : directed(mutant, drawPlan(`${seed}`));
+
 function createControl(original: string, known: Map<string, Promise<boolean>>, ended: AbortSignal): Control {
   return (mutant, seed) =>
-    getOrCreate(known, JSON.stringify(directed(mutant, drawPlan(`${seed}`))), async () => {
+    getOrCreate(known, JSON.stringify(planOf(mutant, seed)), async () => {
       const { found } = await hunt(original, mutant.name, [seed], ended);
       if (found === undefined || ended.aborted) return true;
       console.log(`    seed ${seed} FAILS without a mutant, too: ${summary(found.finding)}`);

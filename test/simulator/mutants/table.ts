@@ -1,6 +1,7 @@
 import { UsageError } from "../../support/harness.ts";
 import { healingMutants } from "./healing.ts";
 import { historyMutants } from "./histories.ts";
+import { joiningMutants } from "./joining.ts";
 import { membershipMutants } from "./membership.ts";
 import type { Mutant } from "./mutant.ts";
 import { raftMutants } from "./raft.ts";
@@ -20,6 +21,7 @@ export const mutants: readonly Mutant[] = [
   ...snapshotMutants,
   ...healingMutants,
   ...historyMutants,
+  ...joiningMutants,
   ...stateMutants,
   ...serverMutants,
   ...slowLeaderMutants,

@@ -1,0 +1,231 @@
+/** What happens to a cluster in its life. Each episode begins with a whole cluster, which must be whole again after it. */
+import { must } from "../../../raft/assert.ts";
+import { majority } from "../../../raft/quorum.ts";
+import { PATIENT } from "../../../src/api/call-limits.ts";
+import { ApiError } from "../../../src/api/errors.ts";
+import { ConfigError } from "../../../src/config/flag-values.ts";
+import { Channel } from "../../../src/member/joining/channel.ts";
+import { recover } from "../../../src/member/joining/recovery.ts";
+import type { Host } from "../../../src/member/life.ts";
+import { Machine } from "../machine.ts";
+import { createSimEnv } from "../sim-env.ts";
+import { peerUrl } from "../sim-network.ts";
+import { textOf } from "../supervisor.ts";
+import type { Pod } from "./fleet.ts";
+import { JOIN_TOKEN, Process } from "./process.ts";
+import { MAX_MEMBERS } from "./scene.ts";
+import { type Stage, until } from "./stage.ts";
+
+/** The machine of a second process with the name of a member. */
+export const TWIN_HOST = MAX_MEMBERS + 1;
+
+interface Episode {
+  readonly name: string;
+  readonly minMembers: number;
+  readonly play: (stage: Stage) => Promise<void>;
+}
+
+export const FOUNDING: Episode = { name: "founding", minMembers: 1, play: found };
+
+export const EPISODES: readonly Episode[] = [
+  { name: "restart of all", minMembers: 1, play: restartAll },
+  { name: "lost minority", minMembers: 3, play: loseMinority },
+  { name: "lost majority", minMembers: 2, play: loseMajority },
+  { name: "new size", minMembers: 1, play: resize },
+  { name: "new size, taken back", minMembers: 1, play: resizeAndReturn },
+  { name: "member remove", minMembers: 2, play: removeMember },
+  { name: "new addresses", minMembers: 1, play: move },
+  { name: "second process", minMembers: 1, play: startTwin },
+];
+
+/** The least number of checks per seed, see EXPECTED_LOOKS. */
+export const EXPECTED_WITH_JOIN: Readonly<Record<string, number>> = {
+  "histories compared": 50,
+  "acknowledged writes found": 1_000,
+  "crashes while founding": 0.1,
+  "crashes while taking a seat": 0.05,
+  "crashes while healing": 0.1,
+  "crashes while forcing": 0.01,
+  ...Object.fromEntries(EPISODES.map(({ name }) => [`whole after: ${name}`, 0.05])),
+};
+
+async function found({ fleet, faults, random }: Stage): Promise<void> {
+  faults.begin();
+  for (const pod of fleet.wanted) fleet.switchOn(pod, random.logReal(1, 10_000));
+}
+
+async function restartAll({ fleet, faults }: Stage): Promise<void> {
+  faults.begin();
+  for (const { process } of fleet.wanted) process?.stop();
+}
+
+function choose({ fleet, random }: Stage, least: number, most: number): Pod[] {
+  return random.shuffled(fleet.wanted).slice(0, random.between(least, most));
+}
+
+/** If all founders are empty, only the calls of the other members prevent a second cluster. So these must arrive. */
+function leavesFounder({ fleet }: Stage, lost: readonly Pod[]): boolean {
+  return fleet.founders().some((pod) => pod.isOn && !lost.includes(pod));
+}
+
+async function loseMinority(stage: Stage): Promise<void> {
+  const { fleet, faults, random, sleep } = stage;
+  const lost = choose(stage, 1, fleet.size - majority(fleet.size));
+  const hasFounder = leavesFounder(stage, lost);
+  if (hasFounder) faults.begin();
+  for (const pod of [...lost, ...lost.filter(() => random.chance(0.3))]) {
+    await sleep(random.logReal(1, 5_000));
+    fleet.loseDisk(pod);
+    if (hasFounder && random.chance(0.3)) changeAddress(stage, pod);
+  }
+}
+
+async function loseMajority(stage: Stage): Promise<void> {
+  const { fleet, faults, ledger, random, sleep } = stage;
+  const lost = choose(stage, fleet.size - majority(fleet.size) + 1, fleet.size - 1);
+  const survivors = fleet.wanted.filter((pod) => !lost.includes(pod));
+  const servers = survivors.map(({ process }) => must(process?.server, "a whole cluster"));
+  // The operator confirms the loss of machines that stay off, and has made sure that all others answer.
+  const staysOff = leavesFounder(stage, lost) && random.chance(0.2);
+  if (leavesFounder(stage, lost) && !staysOff) {
+    faults.begin();
+    faults.inject(random.pick(["partition", "late name", "wrong name"] as const), random.pick(survivors));
+  }
+  await sleep(random.real(0, 2_000));
+  for (const pod of lost) {
+    pod.isOn = !staysOff;
+    fleet.loseDisk(pod);
+  }
+  ledger.keepOnly(servers);
+  const former = ledger.history;
+  await sleep(random.real(0, 10_000));
+  await until(stage, "force-new-cluster has worked", async () => {
+    // The operator does not wait for a command whose member has crashed.
+    await Promise.race([forceNewCluster(stage, random.pick(survivors), staysOff), sleep(10_000)]);
+    return ledger.history !== former;
+  });
+  await sleep(faults.leftMs);
+  await until(stage, "the new history serves", () => fleet.serving.some(({ history }) => history === ledger.history));
+  if (staysOff) for (const pod of lost) fleet.switchOn(pod);
+  // As the command advises.
+  await until(stage, "all survivors run", () =>
+    survivors.every(({ process }) => process?.history.endsWith("undefined") === false),
+  );
+  for (const pod of survivors) if (pod.process?.history === former) fleet.loseDisk(pod);
+}
+
+async function forceNewCluster(stage: Stage, pod: Pod, isLossConfirmed: boolean): Promise<void> {
+  const { world, network, fleet, random } = stage;
+  const owner = { name: "command", dead: false, heldUntil: 0 };
+  const env = createSimEnv(world, owner, pod.clock, random);
+  const askPeer: Host["askPeer"] = (...request) => network.ask(pod.number, owner, ...request);
+  const channel = new Channel({ env, askPeer, joinToken: JOIN_TOKEN }, () => undefined);
+  const urls = [...fleet.founders(), pod].map(({ url }) => url);
+  const say = (line: string): void => world.note(owner.name, "says", line);
+  try {
+    await recover({ env, channel, urls, isLossConfirmed, say });
+  } catch (error) {
+    if (!(error instanceof ConfigError)) throw error;
+    say(error.message);
+  }
+}
+
+async function resize(stage: Stage): Promise<void> {
+  const { fleet, faults, random, setup } = stage;
+  const size = random.between(setup.flags === "plain" ? fleet.size : 1, MAX_MEMBERS);
+  // If a majority stops, its members wait only for some seconds for their removal.
+  if (size >= majority(fleet.size)) faults.begin();
+  scale(stage, size);
+  await roll(stage);
+}
+
+async function resizeAndReturn(stage: Stage): Promise<void> {
+  const { fleet, faults, random, sleep } = stage;
+  const { size } = fleet;
+  faults.begin();
+  scale(stage, random.between(1, size));
+  update(stage, must(fleet.wanted.at(-1), "a member"));
+  await sleep(random.logReal(500, 30_000));
+  scale(stage, size);
+  await roll(stage);
+}
+
+/** Starts or stops pods all at once, like a StatefulSet with the policy Parallel. */
+function scale({ fleet, world }: Stage, size: number): void {
+  world.note("operator", "scales", `from ${fleet.size} to ${size}`);
+  fleet.size = size;
+  for (const pod of fleet.pods) {
+    if (pod.number > size) fleet.switchOff(pod);
+    else if (!pod.isOn) fleet.switchOn(pod);
+  }
+}
+
+/** A rolling update, from the last pod to the first. */
+async function roll(stage: Stage): Promise<void> {
+  for (const pod of stage.fleet.wanted.toReversed()) {
+    update(stage, pod);
+    await until(
+      stage,
+      `${pod.name} is ready in a rolling update`,
+      () => !!pod.process?.server && !pod.process.isStopping,
+    );
+  }
+}
+
+function update({ fleet }: Stage, pod: Pod): void {
+  if (pod.size !== fleet.size) pod.process?.stop();
+  pod.size = fleet.size;
+}
+
+/** With --cluster-size the member returns by itself. Otherwise a founder needs a restart, and another member an empty disk. */
+async function removeMember(stage: Stage): Promise<void> {
+  const { fleet, faults, random, setup, sleep } = stage;
+  const needsEmptyDisk = setup.flags === "plain" && fleet.size > setup.founders;
+  const pod = random.pick(fleet.wanted.slice(needsEmptyDisk ? setup.founders : 0));
+  const id = must(pod.process?.server, "a whole cluster").memberId;
+  const knows = ({ process }: Pod): boolean => process?.server?.state.cluster.isRemoved(id) === true;
+  faults.begin();
+  await until(stage, `${pod.name} is removed`, async () => {
+    const removal = random.pick(fleet.wanted).process?.server?.membership.remove(id, PATIENT);
+    await Promise.race([removal, sleep(5_000)]).catch((error: unknown) => {
+      if (!(error instanceof ApiError)) throw error;
+    });
+    return fleet.wanted.some((other) => other !== pod && knows(other));
+  });
+  if (setup.flags !== "plain") return;
+  await sleep(random.real(0, 8_000));
+  if (needsEmptyDisk) fleet.loseDisk(pod);
+  else pod.process?.stop();
+}
+
+async function move(stage: Stage): Promise<void> {
+  const { fleet, faults, random, sleep } = stage;
+  faults.begin();
+  await sleep(random.real(0, 2_000));
+  for (const pod of choose(stage, 1, fleet.size)) changeAddress(stage, pod);
+}
+
+/** Processes that start from now on have the new address in --join. */
+function changeAddress({ world, network }: Stage, pod: Pod): void {
+  pod.process?.end("kill");
+  pod.url = peerUrl(pod.number, Math.ceil(world.now));
+  network.namesChanged();
+}
+
+/** The process has an empty disk or a copy of the member's, and its own peer URL or that of the member. */
+async function startTwin(stage: Stage): Promise<void> {
+  const { fleet, hardware, random, world, fail } = stage;
+  const pod = random.pick(fleet.wanted);
+  const machine = new Machine(TWIN_HOST, hardware, random.split(`twin ${world.now}`));
+  if (random.chance(0.5)) machine.disk = pod.disk.crash((n) => n);
+  const url = random.pick([pod.url, peerUrl(TWIN_HOST)]);
+  const twin = new Process(stage, machine, fleet.configOf({ ...pod, url }), {
+    onReady: () => fail("second life", `a second process serves as ${pod.name}`),
+    onFatal: (error) => {
+      if (!String(error).includes(`the member ${pod.name} already runs`)) fail("member", textOf(error));
+    },
+    onLogged: () => undefined,
+    onEnded: () => undefined,
+  });
+  await until(stage, `the second ${pod.name} is refused`, () => twin.dead);
+}

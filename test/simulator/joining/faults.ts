@@ -1,0 +1,134 @@
+import type { DiskOperation } from "../../../storage/disk/memory-disk.ts";
+import { NOWHERE } from "../sim-network.ts";
+import type { Fleet, Pod } from "./fleet.ts";
+import type { Process } from "./process.ts";
+import type { Fault, Scene } from "./scene.ts";
+
+const CHANGES: readonly DiskOperation["kind"][] = [
+  "create",
+  "write",
+  "sync",
+  "syncDirectory",
+  "rename",
+  "remove",
+  "removeTree",
+  "makeDirectory",
+];
+
+/** The log lines that precede work on the data directory, and about how many changes that work makes. */
+const DELICATE = [
+  { work: "founding", line: "all founders are empty", changes: 30 },
+  { work: "taking a seat", line: "the cluster has a seat", changes: 20 },
+  { work: "healing", line: "healing this member", changes: 60 },
+  { work: "forcing", line: "forcing a new cluster", changes: 12 },
+];
+
+/** The faults that accompany an episode. None of them destroys synced data. */
+export class Faults {
+  totalMs = 0;
+  readonly #scene: Scene;
+  readonly #fleet: Fleet;
+  /** For the machines `askers`, the name of `pod` leads to `host`. */
+  readonly #names = new Set<{ readonly askers: readonly Pod[]; readonly pod: Pod; readonly host: number }>();
+  #endsAt = 0;
+
+  constructor(scene: Scene, fleet: Fleet) {
+    this.#scene = scene;
+    this.#fleet = fleet;
+  }
+
+  get leftMs(): number {
+    return Math.max(0, this.#endsAt - this.#scene.world.now);
+  }
+
+  /** Injects faults for some seconds. */
+  begin(): void {
+    const { world, random, setup } = this.#scene;
+    if (setup.faults.length === 0) return;
+    this.#endsAt = world.now + random.real(3_000, 25_000);
+    this.totalMs += this.leftMs;
+    for (let at = 0; at < this.leftMs; at += random.exponential(setup.faultEveryMs)) {
+      world.schedule(undefined, at, "fault", () =>
+        this.inject(random.pick(setup.faults), random.pick(this.#fleet.wanted)),
+      );
+    }
+  }
+
+  /** Undefined if no pod has the URL. */
+  resolve(from: number, url: string): number | undefined {
+    for (const { askers, pod, host } of this.#names) {
+      if (pod.url === url && askers.some(({ number }) => number === from)) return host;
+    }
+    return this.#fleet.pods.find((pod) => pod.url === url)?.number;
+  }
+
+  logged(process: Process, message: string): void {
+    const { setup, random } = this.#scene;
+    const delicate = DELICATE.find(({ line }) => message.startsWith(line));
+    if (delicate && this.leftMs > 0 && setup.faults.includes("crash at a disk operation") && random.chance(0.5)) {
+      this.#trap(process, delicate.changes, delicate.work);
+    }
+  }
+
+  inject(fault: Fault, pod: Pod): void {
+    const { world, network, random, counts } = this.#scene;
+    const { pods, wanted } = this.#fleet;
+    const some = random.chance(0.6) ? pods : pods.filter(() => random.chance(0.5));
+    counts.add(fault);
+    world.note(pod.name, "fault", fault);
+    switch (fault) {
+      case "partition": {
+        const side = [pod, ...pods.filter(() => random.chance(0.2))];
+        const others = some.filter((other) => !side.includes(other));
+        const links = side.flatMap((a) => others.map((b) => [a.number, b.number] as const));
+        if (random.chance(0.8)) links.push(...links.map(([a, b]) => [b, a] as const));
+        for (const link of links) network.cut(...link);
+        this.#later(`partition ${links.join(" ")}`, () => {
+          for (const link of links) network.mend(...link);
+        });
+        break;
+      }
+      case "lossy links":
+        Object.assign(network.weather, { drop: random.real(0, 0.2), delay: random.real(0, 0.2), delayMs: 1_500 });
+        this.#later(fault, () => Object.assign(network.weather, { drop: 0, delay: 0 }));
+        break;
+      case "crash":
+        if (random.chance(0.25)) pod.process?.stop();
+        else pod.process?.end(random.pick(["kill", "power loss"] as const));
+        break;
+      case "crash at a disk operation":
+        if (pod.process) this.#trap(pod.process, 10, "running");
+        break;
+      case "late name":
+      case "wrong name": {
+        const name = { askers: some, pod, host: fault === "late name" ? NOWHERE : random.pick(wanted).number };
+        this.#names.add(name);
+        network.namesChanged();
+        this.#later(`${pod.name} leads to host ${name.host} for ${some.map((each) => each.name)}`, () => {
+          this.#names.delete(name);
+          network.namesChanged();
+        });
+      }
+    }
+  }
+
+  #later(what: string, undo: () => void): void {
+    const { world, random } = this.#scene;
+    const lastsMs = Math.min(this.leftMs, random.logReal(500, 20_000));
+    world.note("world", "fault", `${what} until ${Math.round(world.now + lastsMs)}`);
+    world.schedule(undefined, lastsMs, "fault ends", undo);
+  }
+
+  #trap(process: Process, changes: number, work: string): void {
+    const { world, random, checked } = this.#scene;
+    const { diskState } = process.machine;
+    const crash = (): void => {
+      checked.add(`crashes while ${work}`);
+      process.end(random.chance(0.7) ? "power loss" : "kill");
+    };
+    diskState.crashAt = { kinds: CHANGES, left: random.between(1, changes), crash };
+    world.schedule(process, this.leftMs, "fault ends", () => {
+      diskState.crashAt = undefined;
+    });
+  }
+}

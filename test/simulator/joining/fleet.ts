@@ -1,0 +1,100 @@
+import { type Config, parseConfig } from "../../../src/config/config.ts";
+import { MemoryDisk } from "../../../storage/disk/memory-disk.ts";
+import { Machine } from "../machine.ts";
+import { peerUrl } from "../sim-network.ts";
+import { textOf } from "../supervisor.ts";
+import { Process, type ProcessEvents } from "./process.ts";
+import { MAX_MEMBERS, type Scene } from "./scene.ts";
+
+/** The place of one member. Its disk stays when it is switched off. */
+export class Pod extends Machine {
+  readonly name = `m${this.number}`;
+  url = peerUrl(this.number);
+  /** The number of members in its settings. */
+  size = 0;
+  /** Its process is started again whenever it ends. */
+  isOn = false;
+  process: Process | undefined;
+}
+
+/** Starts and stops processes as an orchestrator does. It knows nothing about the cluster. */
+export class Fleet {
+  readonly pods: readonly Pod[];
+  size: number;
+  readonly #scene: Scene;
+  readonly #events: Pick<ProcessEvents, "onLogged" | "onReady">;
+
+  constructor(scene: Scene, events: Pick<ProcessEvents, "onLogged" | "onReady">) {
+    const { setup, hardware, random } = scene;
+    this.#scene = scene;
+    this.#events = events;
+    this.size = setup.members;
+    this.pods = Array.from({ length: MAX_MEMBERS }, (_, i) => new Pod(i + 1, hardware, random.split(`pod ${i}`)));
+  }
+
+  get wanted(): Pod[] {
+    return this.pods.slice(0, this.size);
+  }
+
+  get serving(): Process[] {
+    return this.pods.flatMap(({ process }) => (process?.server ? process : []));
+  }
+
+  founders(size = this.size): Pod[] {
+    const { flags, founders } = this.#scene.setup;
+    return this.pods.slice(0, flags === "chart" ? size : founders);
+  }
+
+  switchOn(pod: Pod, afterMs = pod.random.logReal(10, 3_000)): void {
+    pod.isOn = true;
+    pod.size = this.size;
+    this.#startIn(pod, afterMs);
+  }
+
+  switchOff(pod: Pod): void {
+    pod.isOn = false;
+    pod.process?.stop();
+  }
+
+  loseDisk(pod: Pod): void {
+    pod.process?.end(pod.random.pick(["kill", "power loss"] as const));
+    pod.disk = new MemoryDisk();
+    this.#scene.world.note(pod.name, "loses its disk");
+    this.#scene.counts.add("lost disk");
+  }
+
+  configOf({ name, url, size }: Pick<Pod, "name" | "url" | "size">): Config {
+    const { setup, hardware } = this.#scene;
+    const flags = {
+      name,
+      "data-dir": "/data",
+      "initial-advertise-peer-urls": url,
+      join: this.founders(size).map((founder) => founder.url),
+      "join-token-file": "/token",
+      ...(setup.flags !== "plain" && { "cluster-size": size }),
+      "snapshot-catchup-entries": hardware.windowEntries,
+      "max-wals": hardware.keepSegments,
+      "wal-segment-bytes": hardware.segmentBytes,
+      "backend-batch-interval": `${hardware.flushMs}ms`,
+    };
+    const words = Object.entries(flags).map(([flag, value]) => `--${flag}=${value}`);
+    const parsed = parseConfig(words, {}, () => "");
+    if (parsed.kind !== "run") throw new Error("a configuration that does not run");
+    return parsed.config;
+  }
+
+  #startIn(pod: Pod, milliseconds: number): void {
+    const scene = this.#scene;
+    scene.world.schedule(undefined, milliseconds, "power on", () => {
+      if (!pod.isOn || pod.process !== undefined) return;
+      pod.process = new Process(scene, pod, this.configOf(pod), {
+        ...this.#events,
+        onFatal: (error) => scene.fail("member", `${pod.name} ended itself: ${textOf(error)}`),
+        onEnded: () => {
+          pod.process = undefined;
+          this.#startIn(pod, pod.random.logReal(10, 4_000));
+        },
+      });
+    });
+  }
+}

@@ -1,0 +1,71 @@
+import { PutRequest, type PutResponse } from "../../../proto/generated/etcdserverpb.ts";
+import { PATIENT } from "../../../src/api/call-limits.ts";
+import { ApiError } from "../../../src/api/errors.ts";
+import type { Server } from "../../../src/member/server.ts";
+import type { Process } from "./process.ts";
+import type { Scene } from "./scene.ts";
+
+/** Writes keys, and checks that one history serves them and keeps them. */
+export class Ledger {
+  acknowledged = 0;
+  /** The cluster id and the history id of the members that may serve. */
+  history: string | undefined;
+  readonly #scene: Scene;
+  /** The ids that recoveries have drawn since the history last changed. */
+  readonly #forced = new Set<unknown>();
+  /** The revision of each acknowledged write. Each has its own key. */
+  readonly #revisions = new Map<string, number>();
+  #keys = 0;
+
+  constructor(scene: Scene) {
+    this.#scene = scene;
+  }
+
+  logged(message: string, fields: object): void {
+    if (message.startsWith("forcing a new cluster")) this.#forced.add(Reflect.get(fields, "history-id"));
+  }
+
+  /** The process has become ready, or has acknowledged a write. */
+  serves({ name, history }: Process): void {
+    if (this.history === undefined || this.#forced.has(history.split("/")[1])) {
+      this.history = history;
+      this.#forced.clear();
+    }
+    this.#scene.checked.add("histories compared");
+    if (history !== this.history) this.#scene.fail("histories", `${name} serves ${history} after ${this.history}`);
+  }
+
+  /** Returns whether the write was acknowledged. The member must then have all earlier ones. Stays pending if the process ends. */
+  async write(process: Process): Promise<boolean> {
+    const { checked, fail } = this.#scene;
+    const { server } = process;
+    if (server === undefined) return false;
+    const key = `k${this.#keys++}`;
+    const earlier = [...this.#revisions.keys()];
+    try {
+      const put = PutRequest.create({ key, value: Buffer.alloc(100) });
+      const { header } = (await server.propose({ put }, PATIENT)) as PutResponse;
+      this.#revisions.set(key, Number(header?.revision));
+    } catch (error) {
+      if (error instanceof ApiError) return false;
+      throw error;
+    }
+    this.acknowledged++;
+    this.serves(process);
+    checked.add("acknowledged writes found", earlier.length);
+    const lost = earlier.filter((each) => this.#revisions.has(each) && !this.#has(server, each));
+    if (lost.length > 0) fail("durability", `${process.name} lacks the acknowledged writes ${lost.join()}`);
+    return true;
+  }
+
+  /** A majority has lost its disks. Only the writes that one of these members has applied must survive. */
+  keepOnly(survivors: readonly Server[]): void {
+    for (const key of this.#revisions.keys()) {
+      if (!survivors.some((server) => this.#has(server, key))) this.#revisions.delete(key);
+    }
+  }
+
+  #has({ state: { mvcc } }: Server, key: string): boolean {
+    return mvcc.get(key, mvcc.currentRevision)?.createRevision === this.#revisions.get(key);
+  }
+}

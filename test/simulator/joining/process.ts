@@ -1,0 +1,124 @@
+import { hexId } from "../../../src/api/ids.ts";
+import type { Config } from "../../../src/config/config.ts";
+import type { Host } from "../../../src/member/life.ts";
+import { MemberRunner } from "../../../src/member/runner.ts";
+import type { Server } from "../../../src/member/server.ts";
+import type { PeerIdentity } from "../../../src/peer/transport.ts";
+import { Observer } from "../../../src/platform/metrics/observer.ts";
+import { openMemoryStore } from "../../../storage/store/memory-store.ts";
+import { fakePasswords } from "../../member/auth/fake-passwords.ts";
+import type { Machine } from "../machine.ts";
+import { driveDisk, tear } from "../sim-disk.ts";
+import { createSimEnv } from "../sim-env.ts";
+import type { Owner } from "../world.ts";
+import type { Scene } from "./scene.ts";
+
+export const JOIN_TOKEN = "the token of the simulator";
+/** As in Kubernetes, a process is killed this long after it was told to stop. */
+const GRACE_MS = 30_000;
+
+export interface ProcessEvents {
+  readonly onLogged: (process: Process, message: string, fields: object) => void;
+  readonly onReady: (process: Process) => void;
+  readonly onFatal: (error: unknown) => void;
+  readonly onEnded: () => void;
+}
+
+/** A process with the real MemberRunner, which may go through many lives. After its end, none of its code runs. */
+export class Process implements Owner {
+  readonly name: string;
+  readonly machine: Machine;
+  dead = false;
+  heldUntil = 0;
+  isStopping = false;
+  /** Set while it serves clients. */
+  server: Server | undefined;
+  lastLogged = "";
+  readonly #scene: Scene;
+  readonly #events: ProcessEvents;
+  readonly #runner: MemberRunner;
+  #identity: PeerIdentity | undefined;
+
+  constructor(scene: Scene, machine: Machine, config: Config, events: ProcessEvents) {
+    this.name = `m${machine.number}.${++machine.lives}`;
+    this.machine = machine;
+    this.#scene = scene;
+    this.#events = events;
+    const onRemoved = (): void => this.#fatal(new Error("a member with --join exits after its removal"));
+    this.#runner = new MemberRunner(config, this.#host(), { onFatal: this.#fatal, onRemoved });
+    scene.world.note(this.name, "starts", `${config.advertisePeerUrls} ${JSON.stringify(config.join)}`);
+    scene.world.schedule(this, 0, "start", () => void this.#runner.start().catch(this.#fatal));
+  }
+
+  get history(): string {
+    return `${hexId(this.#identity?.clusterId ?? 0n)}/${this.#identity?.history?.claim}`;
+  }
+
+  /** Like SIGTERM. */
+  stop(): void {
+    const { world } = this.#scene;
+    if (this.isStopping) return;
+    this.isStopping = true;
+    world.note(this.name, "is told to stop");
+    world.schedule(this, 0, "stop", () => void this.#runner.stop().then(() => this.end("stop"), this.#fatal));
+    world.schedule(this, GRACE_MS, "grace", () => this.#fatal(new Error(`it does not stop within ${GRACE_MS} ms`)));
+  }
+
+  end(how: "stop" | "kill" | "power loss" | "fatal"): void {
+    if (this.dead) return;
+    const { machine } = this;
+    this.dead = true;
+    this.server = undefined;
+    machine.disk = how === "power loss" ? machine.disk.crash((n) => tear(n, machine.random)) : machine.disk.restart();
+    machine.diskState.crashAt = undefined;
+    this.#scene.world.note(this.name, "ends", how);
+    this.#scene.network.leave(machine.number, how !== "power loss");
+    this.#events.onEnded();
+  }
+
+  readonly #fatal = (error: unknown): void => {
+    if (!this.dead) this.#events.onFatal(error);
+    this.end("fatal");
+  };
+
+  #host(): Host {
+    const { world, network, counts, hardware } = this.#scene;
+    const { disk, diskState: state, number, clock } = this.machine;
+    const random = this.machine.random.split(this.name);
+    const env = createSimEnv(world, this, clock, random.split("env"));
+    const ignore = (): void => undefined;
+    const stores = { operated: ignore, met: ignore };
+    driveDisk(disk, { world, counts, owner: this, state, random, stores, onNewLog: ignore });
+    const say = (fields: object, message: string): void => {
+      this.lastLogged = `${message} ${JSON.stringify(fields)}`;
+      world.trace.say(world.now, this.name, "logs", this.lastLogged);
+      this.#events.onLogged(this, message, fields);
+    };
+    return {
+      env,
+      disk,
+      log: { debug: ignore, info: say, warn: say, error: say },
+      passwords: fakePasswords,
+      observer: new Observer(),
+      joinToken: JOIN_TOKEN,
+      openBackend: (directory, onFailure = ignore, isForRepair = false) =>
+        openMemoryStore({ ...hardware.store, disk, directory, now: env.now, onFailure, isForRepair }),
+      askPeer: (...request) => network.ask(number, this, ...request),
+      resolveHost: async (host) => host,
+      createTransport: async (identity, callbacks) => {
+        this.#identity = identity;
+        return network.open(number, this, env, identity, callbacks);
+      },
+      attachPorts: async ({ server }) => ({
+        ready: () => {
+          this.server = server;
+          world.note(this.name, "is ready", this.history);
+          this.#events.onReady(this);
+        },
+        close: async () => {
+          this.server = undefined;
+        },
+      }),
+    };
+  }
+}

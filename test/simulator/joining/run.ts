@@ -1,0 +1,95 @@
+import { Counter } from "../collections.ts";
+import type { Violation } from "../history.ts";
+import { Random } from "../random.ts";
+import type { RunOptions, RunResult } from "../run.ts";
+import { Network, NOWHERE, peerUrl } from "../sim-network.ts";
+import { textOf } from "../supervisor.ts";
+import { World } from "../world.ts";
+import { EPISODES, FOUNDING, TWIN_HOST } from "./episodes.ts";
+import { Faults } from "./faults.ts";
+import { Fleet } from "./fleet.ts";
+import { Ledger } from "./ledger.ts";
+import { drawHardware, drawSetup, type Scene } from "./scene.ts";
+import { converge, type Stage } from "./stage.ts";
+
+const WRITE_EVERY_MS = 400;
+
+/** Runs one seed of members with --join. */
+export async function runJoining(seed: string, onLine?: RunOptions["onLine"]): Promise<RunResult> {
+  const before = process.cpuUsage();
+  let failure: Violation | undefined;
+  const fail = (checker: string, message: string): void => {
+    failure ??= { checker, message, at: world.now };
+    world.finish();
+  };
+  const world: World = new World((owner, error) => fail("uncaught", `${owner?.name ?? "world"}: ${textOf(error)}`));
+  world.trace.onLine = onLine;
+  const stage = createStage(seed, world, fail);
+  world.schedule(undefined, 0, "begin", () => void Promise.all([play(stage), keepWriting(stage)]));
+  await world.run();
+  const { user, system } = process.cpuUsage(before);
+  return {
+    seed,
+    traceHash: world.trace.hash,
+    simulatedMs: world.now,
+    faultyMs: Math.min(stage.faults.totalMs, world.now),
+    cpuMs: (user + system) / 1_000,
+    events: world.events,
+    operations: { put: stage.ledger.acknowledged },
+    checked: stage.checked.counts,
+    faults: stage.counts.counts,
+    failure,
+    plan: JSON.stringify(stage.setup),
+    lastLines: world.trace.lastLines,
+  };
+}
+
+function createStage(seed: string, world: World, fail: Scene["fail"]): Stage {
+  const [setup, hardware, random] = [drawSetup(seed), drawHardware(seed), new Random(seed)];
+  const [counts, checked] = [new Counter(), new Counter()];
+  const ignore = (): void => undefined;
+  const network: Network = new Network({
+    world,
+    counts,
+    plan: hardware,
+    random: random.split("network"),
+    resolve: (from, url) => faults.resolve(from, url) ?? (url === peerUrl(TWIN_HOST) ? TWIN_HOST : NOWHERE),
+    onSend: ignore,
+    onReceived: ignore,
+    onSnapshot: ignore,
+  });
+  const sleep = (milliseconds: number): Promise<void> => world.delay(undefined, milliseconds, "wait");
+  const scene = { setup, hardware, world, network, random, counts, checked, sleep, fail };
+  const ledger = new Ledger(scene);
+  const fleet = new Fleet(scene, {
+    onReady: (process) => ledger.serves(process),
+    onLogged: (process, message, fields) => {
+      ledger.logged(message, fields);
+      faults.logged(process, message);
+    },
+  });
+  const faults: Faults = new Faults({ ...scene, random: random.split("faults") }, fleet);
+  return { ...scene, fleet, faults, ledger };
+}
+
+async function play(stage: Stage): Promise<void> {
+  const { setup, world, fleet, checked } = stage;
+  for (let number = 0; number <= setup.episodes; number++) {
+    // A change in the timing of the product leaves the episodes of a seed as they are.
+    const random = stage.random.split(`episode ${number}`);
+    const episode =
+      number === 0 ? FOUNDING : random.pick(EPISODES.filter(({ minMembers }) => minMembers <= fleet.size));
+    world.note("world", "episode", episode.name);
+    await episode.play({ ...stage, random });
+    await converge(stage, episode.name);
+    checked.add(`whole after: ${episode.name}`);
+  }
+  world.finish();
+}
+
+async function keepWriting({ fleet, ledger, random, sleep }: Stage): Promise<void> {
+  for (;;) {
+    await sleep(random.exponential(WRITE_EVERY_MS));
+    if (fleet.serving.length > 0) void ledger.write(random.pick(fleet.serving));
+  }
+}

@@ -1,0 +1,49 @@
+import type { Faults } from "./faults.ts";
+import type { Fleet, Pod } from "./fleet.ts";
+import type { Ledger } from "./ledger.ts";
+import type { Scene } from "./scene.ts";
+
+/** What an episode works with. */
+export interface Stage extends Scene {
+  readonly fleet: Fleet;
+  readonly faults: Faults;
+  readonly ledger: Ledger;
+}
+
+/** Each step must end within this time after the faults. */
+const PATIENCE_MS = 60_000;
+const POLL_MS = 250;
+
+export async function until(stage: Stage, goal: string, isDone: () => boolean | Promise<boolean>): Promise<void> {
+  const { world, fleet, faults, fail, sleep } = stage;
+  const limit = world.schedule(undefined, faults.leftMs + PATIENCE_MS, "patience", () => {
+    const states = fleet.pods.flatMap((pod) =>
+      pod.process ? `${pod.name}: ${listOf(pod) ?? pod.process.lastLogged}` : [],
+    );
+    fail("liveness", [`waited in vain until ${goal}`, ...states].join("\n"));
+  });
+  while (!(await isDone())) await sleep(POLL_MS);
+  limit.cancel();
+}
+
+/** Waits until the faults have ended, and exactly the wanted members are voters, are ready, and accept a write. */
+export async function converge(stage: Stage, episode: string): Promise<void> {
+  const { fleet, faults, ledger, sleep } = stage;
+  const { wanted, pods } = fleet;
+  const list = wanted.map(({ name, url }) => `${name}=${url}`).join();
+  const isSettled = (pod: Pod): boolean => (pod.isOn ? listOf(pod) === list && !pod.process?.isStopping : !pod.process);
+  await sleep(faults.leftMs);
+  await until(stage, `the cluster is whole after "${episode}": ${list}`, async () => {
+    if (!pods.every(isSettled)) return false;
+    const written = await Promise.all(fleet.serving.map((process) => ledger.write(process)));
+    return written.every(Boolean) && pods.every(isSettled);
+  });
+}
+
+function listOf({ process }: Pod): string | undefined {
+  const members = process?.server?.state.cluster.members();
+  return members
+    ?.map(({ name, peerURLs, isLearner }) => `${name}=${peerURLs}${isLearner ? " (learner)" : ""}`)
+    .sort()
+    .join();
+}
