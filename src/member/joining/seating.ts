@@ -96,6 +96,9 @@ export function nextToRemove(
 
 /** Whether a member that was told to stop helps by waiting. Of several, the one with the lowest name goes first. */
 export function isNeeded(seats: readonly Seat[], own: Seat, isSurplus: boolean, conditionOf: ConditionOf): boolean {
+  const [first, ...others] = seats.filter(({ isLearner }) => !isLearner).sort(byName);
+  // The first of two voters may return with the size 1, and then needs the second one for the removal.
+  if (first && others.length === 1 && others[0] === own && conditionOf(first) !== "running") return true;
   if (!hasMajority(seats, (seat) => seat === own || isUp(conditionOf(seat)))) return false;
   if (isSurplus) return true;
   if (own.isLearner || !hasMajority(seats, (seat) => seat !== own)) return false;

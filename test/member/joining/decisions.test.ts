@@ -119,6 +119,9 @@ test.for([
   ["r?s", "m3"],
   ["dds", ""],
   ["rs", ""],
+  ["ss", "m2"],
+  ["ds", "m2"],
+  ["sd", ""],
 ] as const)("of %s, these wait before they stop: %s", ([letters, names]) => {
   const [all, conditionOf] = [seats(letters.length), conditions(letters)];
   const waiting = all.filter((own) => conditionOf(own) === "stopping" && isNeeded(all, own, false, conditionOf));
