@@ -16,6 +16,8 @@ import { Sponsor, timely } from "./sponsor.ts";
 
 /** A learner becomes a voter after it has lagged by less than an election timeout for this many of them. */
 const STEADY_ELECTIONS = 3;
+/** The timeout of a call to a missing member, in election timeouts. */
+const CALL_ELECTIONS = 2;
 /** A start waits this long for the removal of members that have stopped, so that a rolling update does not go on before. */
 const SHRINK_MS = 15_000;
 /** Container engines commonly kill a process 30 s after they have told it to stop. */
@@ -155,7 +157,9 @@ export class Autopilot implements Part {
     const missing = seats.filter(
       ({ id }) => id !== memberId && this.#replica.transport.activeSince(idOf(id)) === undefined,
     );
-    await this.#channel.survey(missing.flatMap(({ urls }) => urls));
+    const urls = missing.flatMap((seat) => seat.urls);
+    // An empty founder listens for only one election timeout, so the next calls must not wait for one that hangs.
+    this.#channel.survey(urls, CALL_ELECTIONS * this.#replica.config.electionMs).catch(this.#onFatal);
     return false;
   }
 
