@@ -19,7 +19,7 @@ import { type AdoptionDeps, adoptEtcd } from "./etcd/adoption.ts";
 import { refuseEtcdData } from "./etcd/etcd-refusal.ts";
 import { refuseLowerVersion, refuseNewerCluster } from "./etcd/etcd-version.ts";
 import { ensurePlaceholder, hasPlaceholder } from "./etcd/placeholder.ts";
-import { forceNewCluster, refuseTornForce } from "./force-new-cluster.ts";
+import { forceNewCluster, mustForce } from "./force-new-cluster.ts";
 import { foundingOf } from "./founding.ts";
 import {
   askMembers,
@@ -88,10 +88,10 @@ export async function bootstrap(config: Config, deps: BootDeps): Promise<MemberD
   const resources = new StartResources(disk);
   try {
     const opened = await openData(config, deps, planned, resources, adopted);
-    if (!config.forceNewCluster) refuseTornForce(config, opened);
+    const isForced = mustForce(config, opened);
     await ensurePlaceholder(disk, memberDirOf(config), log);
     const { unlock } = resources;
-    return { ...(config.forceNewCluster ? await forceNewCluster(config, deps, opened) : opened), unlock };
+    return { ...(isForced ? await forceNewCluster(config, deps, opened) : opened), unlock };
   } catch (error) {
     await resources.discard(log);
     throw error;

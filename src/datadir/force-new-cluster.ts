@@ -10,7 +10,7 @@
  *
  * These entries, the term, the vote and the commit index are one write with one sync, before Raft starts. If a crash
  * tears this write, the log may end in some of the entries. The member must then be started with the flag again, which
- * completes the change. Without the flag it refuses to start. Its log would count as newer than any other, so members
+ * completes the change. Without the flag or --join it refuses to start. Its log would count as newer than any other, so members
  * could elect it although it lacks entries that they have.
  *
  * The term rises by more than the number of terms that can have passed meanwhile. Other members may have had leaders
@@ -98,23 +98,26 @@ export async function forceNewCluster(config: Config, deps: JoinDeps & HistoryDe
 }
 
 /**
- * Throws ConfigError if the log ends in a part of the write of --force-new-cluster.
+ * Whether this start must force a new cluster. Without the flag, throws ConfigError if the log ends in a part of that write. A
+ * member with --join completes the write instead, because its flags never change.
  *
  * In a log that Raft has written, the first entry of a term is the empty entry of its leader. Here it is a membership
  * change. A member may also receive these entries from the forced member, because it joined later. It is not a member
  * yet according to the entries before them, and a torn write in its log is handled as usual.
  */
-export function refuseTornForce(
+export function mustForce(
   config: Config,
   { memberId, machine, restored }: Pick<Opened, "memberId" | "machine" | "restored">,
-): void {
+): boolean {
+  if (config.forceNewCluster) return true;
   const { hardState, before, entries } = restored;
   let term = before.term;
   for (const [place, entry] of entries.entries()) {
     const isLeap = entry.type === ENTRY_CONF_CHANGE && entry.term >= term + TERM_LEAP;
     if (entry.index > hardState.commit && isLeap) {
       const cluster = membersAfter(machine.cluster, entries.slice(0, place), config.maxLearners);
-      if (cluster.member(memberId) === undefined) return;
+      if (cluster.member(memberId) === undefined) return false;
+      if (config.join) return true;
       throw new ConfigError(
         `the log in ${config.walDir} ends in an incomplete write of --force-new-cluster at entry ${entry.index}: start ` +
           "this member with --force-new-cluster again to complete it; nothing was changed",
@@ -122,6 +125,7 @@ export function refuseTornForce(
     }
     ({ term } = entry);
   }
+  return false;
 }
 
 function isAlone(memberId: bigint, cluster: Cluster): boolean {

@@ -257,7 +257,7 @@ describe("--force-new-cluster", () => {
     }
   });
 
-  test("a log that ends in a part of the write is refused without the flag, which completes the change", async () => {
+  test.for(["the flag", "--join"])("a torn write is refused without %s, which completes it", async (flag) => {
     const { memberId } = await ran(5);
     const whole = await force();
     const written = whole.restored.entries.slice(-2);
@@ -268,7 +268,9 @@ describe("--force-new-cluster", () => {
     await ran(5);
     await append(batch(written.slice(0, 1)));
     await expect(start()).rejects.toThrow(/ends in an incomplete write of --force-new-cluster/);
-    expect(membersOf(await force())).toEqual([memberId]);
+    const withJoin = configWith(`--join=${URLS}`, "--join-token-file=/token");
+    const completed = flag === "--join" ? bootstrap(withJoin, { ...new Machine(disk).deps, ...deps }) : force();
+    expect(membersOf(await completed)).toEqual([memberId]);
   });
 
   test("members are refused before their removal is applied, and so are unknown senders", async () => {
