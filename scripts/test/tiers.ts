@@ -85,6 +85,7 @@ export const TIERS = {
     },
     script("mutants", "simulate --mutants"),
     script("seeds", "simulate --minutes 2"),
+    script("join-seeds", "simulate --join --minutes 1"),
   ],
 };
 

@@ -49,9 +49,19 @@ export const EXPECTED_WITH_JOIN: Readonly<Record<string, number>> = {
   ...Object.fromEntries(EPISODES.map(({ name }) => [`whole after: ${name}`, 0.05])),
 };
 
-async function found({ fleet, faults, random }: Stage): Promise<void> {
+async function found(stage: Stage): Promise<void> {
+  const { fleet, faults, random, setup, sleep } = stage;
   faults.begin();
   for (const pod of fleet.wanted) fleet.switchOn(pod, random.logReal(1, 10_000));
+  if (setup.founders === 1 || setup.founders < fleet.size || random.chance(0.7)) return;
+  const victim = random.pick(fleet.wanted);
+  await until(stage, `${victim.name} has a log`, () => victim.hasLog);
+  await sleep(random.logReal(1, 2_000));
+  fleet.loseDisk(victim);
+  await sleep(faults.leftMs + 15_000);
+  // A founder that has not founded yet counts as lost once a leader was elected.
+  const survivors = fleet.wanted.filter(({ hasLog }) => hasLog);
+  if (survivors.length < majority(fleet.size)) await recoverFrom(stage, survivors, false);
 }
 
 async function restartAll({ fleet, faults }: Stage): Promise<void> {
@@ -68,11 +78,18 @@ function leavesFounder({ fleet }: Stage, lost: readonly Pod[]): boolean {
   return fleet.founders().some((pod) => pod.isOn && !lost.includes(pod));
 }
 
+/** A machine that does not answer must not delay those calls. */
+function cutOffOne({ fleet, faults }: Stage, lost: readonly Pod[]): void {
+  const pod = lost.find((each) => !fleet.founders().includes(each));
+  if (pod !== undefined) faults.isolate(pod, 15_000);
+}
+
 async function loseMinority(stage: Stage): Promise<void> {
   const { fleet, faults, random, sleep } = stage;
   const lost = choose(stage, 1, fleet.size - majority(fleet.size));
   const hasFounder = leavesFounder(stage, lost);
   if (hasFounder) faults.begin();
+  else cutOffOne(stage, lost);
   for (const pod of [...lost, ...lost.filter(() => random.chance(0.3))]) {
     await sleep(random.logReal(1, 5_000));
     fleet.loseDisk(pod);
@@ -87,7 +104,8 @@ async function loseMajority(stage: Stage): Promise<void> {
   const servers = survivors.map(({ process }) => must(process?.server, "a whole cluster"));
   // The operator confirms the loss of machines that stay off, and has made sure that all others answer.
   const staysOff = leavesFounder(stage, lost) && random.chance(0.2);
-  if (leavesFounder(stage, lost) && !staysOff) {
+  if (!leavesFounder(stage, lost)) cutOffOne(stage, lost);
+  else if (!staysOff) {
     faults.begin();
     faults.inject(random.pick(["partition", "late name", "wrong name"] as const), random.pick(survivors));
   }
@@ -97,21 +115,21 @@ async function loseMajority(stage: Stage): Promise<void> {
     fleet.loseDisk(pod);
   }
   ledger.keepOnly(servers);
-  const former = ledger.history;
   await sleep(random.real(0, 10_000));
+  await recoverFrom(stage, survivors, staysOff);
+  if (staysOff) for (const pod of lost) fleet.switchOn(pod);
+}
+
+/** The operator repeats the command until it works, and then empties the disks that have the former history. */
+async function recoverFrom(stage: Stage, survivors: readonly Pod[], isLossConfirmed: boolean): Promise<void> {
+  const { fleet, ledger, random, sleep } = stage;
+  const former = ledger.history;
   await until(stage, "force-new-cluster has worked", async () => {
     // The operator does not wait for a command whose member has crashed.
-    await Promise.race([forceNewCluster(stage, random.pick(survivors), staysOff), sleep(10_000)]);
+    await Promise.race([forceNewCluster(stage, random.pick(survivors), isLossConfirmed), sleep(10_000)]);
     return ledger.history !== former;
   });
-  await sleep(faults.leftMs);
-  await until(stage, "the new history serves", () => fleet.serving.some(({ history }) => history === ledger.history));
-  if (staysOff) for (const pod of lost) fleet.switchOn(pod);
-  // As the command advises.
-  await until(stage, "all survivors run", () =>
-    survivors.every(({ process }) => process?.history.endsWith("undefined") === false),
-  );
-  for (const pod of survivors) if (pod.process?.history === former) fleet.loseDisk(pod);
+  for (const pod of [...survivors, ...fleet.pods.slice(fleet.size)]) if (pod !== ledger.origin) fleet.loseDisk(pod);
 }
 
 async function forceNewCluster(stage: Stage, pod: Pod, isLossConfirmed: boolean): Promise<void> {
@@ -135,8 +153,11 @@ async function resize(stage: Stage): Promise<void> {
   const size = random.between(setup.flags === "plain" ? fleet.size : 1, MAX_MEMBERS);
   // If a majority stops, its members wait only for some seconds for their removal.
   if (size >= majority(fleet.size)) faults.begin();
+  // Three voters can do without one disk at any time.
+  const losesDisk = fleet.size >= 3 && size > fleet.size && fleet.founders().length > 1 && random.chance(0.5);
   scale(stage, size);
-  await roll(stage);
+  const loss = losesDisk && stage.sleep(random.real(0, 10_000)).then(() => fleet.loseDisk(random.pick(fleet.wanted)));
+  await Promise.all([roll(stage), loss]);
 }
 
 async function resizeAndReturn(stage: Stage): Promise<void> {

@@ -54,6 +54,16 @@ export class Faults {
     }
   }
 
+  /** Cuts one pod off, without any other fault. */
+  isolate({ number }: Pod, milliseconds: number): void {
+    const { world, network } = this.#scene;
+    this.#endsAt = world.now + milliseconds;
+    for (const other of this.#fleet.pods.filter((pod) => pod.number !== number)) {
+      network.cut(other.number, number);
+      world.schedule(undefined, milliseconds, "fault ends", () => network.mend(other.number, number));
+    }
+  }
+
   /** Undefined if no pod has the URL. */
   resolve(from: number, url: string): number | undefined {
     for (const { askers, pod, host } of this.#names) {

@@ -15,6 +15,10 @@ export class Pod extends Machine {
   /** Its process is started again whenever it ends. */
   isOn = false;
   process: Process | undefined;
+
+  get hasLog(): boolean {
+    return this.disk.paths().some((path) => /^\/data\/member\/wal\/[^/]+\.wal$/.test(path));
+  }
 }
 
 /** Starts and stops processes as an orchestrator does. It knows nothing about the cluster. */

@@ -10,6 +10,8 @@ export class Ledger {
   acknowledged = 0;
   /** The cluster id and the history id of the members that may serve. */
   history: string | undefined;
+  /** The machine that served it first. */
+  origin: Process["machine"] | undefined;
   readonly #scene: Scene;
   /** The ids that recoveries have drawn since the history last changed. */
   readonly #forced = new Set<unknown>();
@@ -26,9 +28,10 @@ export class Ledger {
   }
 
   /** The process has become ready, or has acknowledged a write. */
-  serves({ name, history }: Process): void {
+  serves({ name, history, machine }: Process): void {
     if (this.history === undefined || this.#forced.has(history.split("/")[1])) {
       this.history = history;
+      this.origin = machine;
       this.#forced.clear();
     }
     this.#scene.checked.add("histories compared");

@@ -27,6 +27,22 @@ export const joiningMutants: readonly Mutant[] = [
     seenBy: ["histories"],
   },
   {
+    name: "calls-wait-for-a-silent-member",
+    file: "src/member/joining/autopilot.ts",
+    from: `this.#channel.survey(urls, CALL_ELECTIONS`,
+    to: `await this.#channel.survey(urls, CALL_ELECTIONS`,
+    why: "The only founder has lost its disk, and founds a second cluster while a call to another member hangs.",
+    seenBy: ["histories"],
+  },
+  {
+    name: "two-voters-stop-at-once",
+    file: "src/member/joining/seating.ts",
+    from: `conditionOf(first) !== "running") return true;`,
+    to: `conditionOf(first) !== "running") return false;`,
+    why: "A cluster shrinks from two members to one, which has no majority to remove the other.",
+    seenBy: ["liveness"],
+  },
+  {
     name: "the-oldest-log-continues",
     file: "src/member/joining/recovery.ts",
     from: `byLatestLog(a.view, b.view) ||`,

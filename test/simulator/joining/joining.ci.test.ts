@@ -1,0 +1,17 @@
+import { expect, test } from "vitest";
+import { withFolder } from "../../support/harness.ts";
+import { runMutants } from "../mutants/run.ts";
+import { EPISODES } from "./episodes.ts";
+import { runSeeds } from "./seeds.ts";
+
+test("seeds with every episode pass", { timeout: 400_000 }, async () => {
+  const { failures, checked } = await runSeeds(30);
+  expect(failures).toEqual([]);
+  expect(EPISODES.filter(({ name }) => !checked[`whole after: ${name}`])).toEqual([]);
+});
+
+test("a founding by a mere majority is found", { timeout: 400_000 }, async () => {
+  const search = { names: ["a-majority-founds"], firstSeed: 1, maxSeeds: 200, triesRecorded: true, records: false };
+  const ended = new AbortController().signal;
+  expect(await withFolder((folder) => runMutants({ ...search, jobs: 1, ended, folder }))).toBe(true);
+});
