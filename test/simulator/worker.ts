@@ -29,8 +29,8 @@ const { values } = parseArgs({
   options: { twice: flag, trace: flag, page: flag, join: flag, mutant: text, released: text },
 });
 const options: RunOptions = values.released ? { released: createRequire(__filename)(values.released) } : {};
-const isJoining = values.join || joiningMutants.some(({ name }) => name === values.mutant);
-const run: typeof runPlan = isJoining ? ({ seed }, given) => runJoining(seed, given?.onLine) : runPlan;
+const aim = values.join ? {} : joiningMutants.find(({ name }) => name === values.mutant)?.aim;
+const run: typeof runPlan = aim ? ({ seed }, given) => runJoining(seed, given, aim) : runPlan;
 
 function planOf(seed: string): Plan {
   const plan = drawPlan(seed);

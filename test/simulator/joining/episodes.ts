@@ -81,7 +81,7 @@ function leavesFounder({ fleet }: Stage, lost: readonly Pod[]): boolean {
 /** A machine that does not answer must not delay those calls. */
 function cutOffOne({ fleet, faults }: Stage, lost: readonly Pod[]): void {
   const pod = lost.find((each) => !fleet.founders().includes(each));
-  if (pod !== undefined) faults.isolate(pod, 15_000);
+  if (pod !== undefined) faults.hide(pod);
 }
 
 async function loseMinority(stage: Stage): Promise<void> {
@@ -107,7 +107,7 @@ async function loseMajority(stage: Stage): Promise<void> {
   if (!leavesFounder(stage, lost)) cutOffOne(stage, lost);
   else if (!staysOff) {
     faults.begin();
-    faults.inject(random.pick(["partition", "late name", "wrong name"] as const), random.pick(survivors));
+    if (random.chance(0.6)) faults.hide(random.pick(survivors), random.chance(0.5) ? random.pick(lost) : undefined);
   }
   await sleep(random.real(0, 2_000));
   for (const pod of lost) {

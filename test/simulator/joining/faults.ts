@@ -23,13 +23,21 @@ const DELICATE = [
   { work: "forcing", line: "forcing a new cluster", changes: 12 },
 ];
 
+const HIDDEN_MS = 15_000;
+
+/** For the machines `askers`, the name of `pod` leads to `host`. */
+interface WrongName {
+  readonly askers: readonly Pod[];
+  readonly pod: Pod;
+  readonly host: number;
+}
+
 /** The faults that accompany an episode. None of them destroys synced data. */
 export class Faults {
   totalMs = 0;
   readonly #scene: Scene;
   readonly #fleet: Fleet;
-  /** For the machines `askers`, the name of `pod` leads to `host`. */
-  readonly #names = new Set<{ readonly askers: readonly Pod[]; readonly pod: Pod; readonly host: number }>();
+  readonly #names = new Set<WrongName>();
   #endsAt = 0;
 
   constructor(scene: Scene, fleet: Fleet) {
@@ -45,23 +53,20 @@ export class Faults {
   begin(): void {
     const { world, random, setup } = this.#scene;
     if (setup.faults.length === 0) return;
-    this.#endsAt = world.now + random.real(3_000, 25_000);
-    this.totalMs += this.leftMs;
+    this.#lastFor(random.real(3_000, 25_000));
     for (let at = 0; at < this.leftMs; at += random.exponential(setup.faultEveryMs)) {
       world.schedule(undefined, at, "fault", () =>
-        this.inject(random.pick(setup.faults), random.pick(this.#fleet.wanted)),
+        this.#inject(random.pick(setup.faults), random.pick(this.#fleet.wanted)),
       );
     }
   }
 
-  /** Cuts one pod off, without any other fault. */
-  isolate({ number }: Pod, milliseconds: number): void {
-    const { world, network } = this.#scene;
-    this.#endsAt = world.now + milliseconds;
-    for (const other of this.#fleet.pods.filter((pod) => pod.number !== number)) {
-      network.cut(other.number, number);
-      world.schedule(undefined, milliseconds, "fault ends", () => network.mend(other.number, number));
-    }
+  /** Cuts a pod off for longer than a founding takes. With `heir`, its name leads to that pod meanwhile. */
+  hide(pod: Pod, heir?: Pod): void {
+    const { pods } = this.#fleet;
+    this.#lastFor(HIDDEN_MS);
+    this.#cut([pod], pods, true, HIDDEN_MS);
+    if (heir !== undefined) this.#mislead({ askers: pods, pod, host: heir.number }, HIDDEN_MS);
   }
 
   /** Undefined if no pod has the URL. */
@@ -80,27 +85,26 @@ export class Faults {
     }
   }
 
-  inject(fault: Fault, pod: Pod): void {
+  #lastFor(milliseconds: number): void {
+    if (milliseconds <= this.leftMs) return;
+    this.totalMs += milliseconds - this.leftMs;
+    this.#endsAt = this.#scene.world.now + milliseconds;
+  }
+
+  #inject(fault: Fault, pod: Pod): void {
     const { world, network, random, counts } = this.#scene;
     const { pods, wanted } = this.#fleet;
     const some = random.chance(0.6) ? pods : pods.filter(() => random.chance(0.5));
+    const lastsMs = Math.min(this.leftMs, random.logReal(500, 20_000));
     counts.add(fault);
     world.note(pod.name, "fault", fault);
     switch (fault) {
-      case "partition": {
-        const side = [pod, ...pods.filter(() => random.chance(0.2))];
-        const others = some.filter((other) => !side.includes(other));
-        const links = side.flatMap((a) => others.map((b) => [a.number, b.number] as const));
-        if (random.chance(0.8)) links.push(...links.map(([a, b]) => [b, a] as const));
-        for (const link of links) network.cut(...link);
-        this.#later(`partition ${links.join(" ")}`, () => {
-          for (const link of links) network.mend(...link);
-        });
+      case "partition":
+        this.#cut([pod, ...pods.filter(() => random.chance(0.2))], some, random.chance(0.8), lastsMs);
         break;
-      }
       case "lossy links":
         Object.assign(network.weather, { drop: random.real(0, 0.2), delay: random.real(0, 0.2), delayMs: 1_500 });
-        this.#later(fault, () => Object.assign(network.weather, { drop: 0, delay: 0 }));
+        this.#undoIn(lastsMs, fault, () => Object.assign(network.weather, { drop: 0, delay: 0 }));
         break;
       case "crash":
         if (random.chance(0.25)) pod.process?.stop();
@@ -110,23 +114,43 @@ export class Faults {
         if (pod.process) this.#trap(pod.process, 10, "running");
         break;
       case "late name":
-      case "wrong name": {
-        const name = { askers: some, pod, host: fault === "late name" ? NOWHERE : random.pick(wanted).number };
-        this.#names.add(name);
-        network.namesChanged();
-        this.#later(`${pod.name} leads to host ${name.host} for ${some.map((each) => each.name)}`, () => {
-          this.#names.delete(name);
-          network.namesChanged();
-        });
-      }
+      case "wrong name":
+        this.#mislead(
+          { askers: some, pod, host: fault === "late name" ? NOWHERE : random.pick(wanted).number },
+          lastsMs,
+        );
     }
   }
 
-  #later(what: string, undo: () => void): void {
-    const { world, random } = this.#scene;
-    const lastsMs = Math.min(this.leftMs, random.logReal(500, 20_000));
-    world.note("world", "fault", `${what} until ${Math.round(world.now + lastsMs)}`);
-    world.schedule(undefined, lastsMs, "fault ends", undo);
+  #cut(side: readonly Pod[], among: readonly Pod[], isMutual: boolean, lastsMs: number): void {
+    const { network } = this.#scene;
+    const others = among.filter((other) => !side.includes(other));
+    const links = side.flatMap((a) => others.map((b) => [a.number, b.number] as const));
+    if (isMutual) links.push(...links.map(([a, b]) => [b, a] as const));
+    for (const link of links) network.cut(...link);
+    this.#undoIn(lastsMs, `cuts ${links.join(" ")}`, () => {
+      for (const link of links) network.mend(...link);
+    });
+  }
+
+  #mislead(name: WrongName, lastsMs: number): void {
+    const { network } = this.#scene;
+    this.#names.add(name);
+    network.namesChanged();
+    this.#undoIn(
+      lastsMs,
+      `${name.pod.name} leads to host ${name.host} for ${name.askers.map((pod) => pod.name)}`,
+      () => {
+        this.#names.delete(name);
+        network.namesChanged();
+      },
+    );
+  }
+
+  #undoIn(milliseconds: number, what: string, undo: () => void): void {
+    const { world } = this.#scene;
+    world.note("world", "fault", `${what} until ${Math.round(world.now + milliseconds)}`);
+    world.schedule(undefined, milliseconds, "fault ends", undo);
   }
 
   #trap(process: Process, changes: number, work: string): void {

@@ -9,13 +9,17 @@ import { EPISODES, FOUNDING, TWIN_HOST } from "./episodes.ts";
 import { Faults } from "./faults.ts";
 import { Fleet } from "./fleet.ts";
 import { Ledger } from "./ledger.ts";
-import { drawHardware, drawSetup, type Scene } from "./scene.ts";
+import { drawHardware, drawSetup, type Scene, type Setup } from "./scene.ts";
 import { converge, type Stage } from "./stage.ts";
 
 const WRITE_EVERY_MS = 400;
 
-/** Runs one seed of members with --join. */
-export async function runJoining(seed: string, onLine?: RunOptions["onLine"]): Promise<RunResult> {
+/** Runs one seed of members with --join. `aim` replaces parts of what the seed draws. */
+export async function runJoining(
+  seed: string,
+  { onLine }: RunOptions = {},
+  aim: Partial<Setup> = {},
+): Promise<RunResult> {
   const before = process.cpuUsage();
   let failure: Violation | undefined;
   const fail = (checker: string, message: string): void => {
@@ -24,7 +28,7 @@ export async function runJoining(seed: string, onLine?: RunOptions["onLine"]): P
   };
   const world: World = new World((owner, error) => fail("uncaught", `${owner?.name ?? "world"}: ${textOf(error)}`));
   world.trace.onLine = onLine;
-  const stage = createStage(seed, world, fail);
+  const stage = createStage(seed, { ...drawSetup(seed), ...aim }, world, fail);
   world.schedule(undefined, 0, "begin", () => void Promise.all([play(stage), keepWriting(stage)]));
   await world.run();
   const { user, system } = process.cpuUsage(before);
@@ -44,8 +48,8 @@ export async function runJoining(seed: string, onLine?: RunOptions["onLine"]): P
   };
 }
 
-function createStage(seed: string, world: World, fail: Scene["fail"]): Stage {
-  const [setup, hardware, random] = [drawSetup(seed), drawHardware(seed), new Random(seed)];
+function createStage(seed: string, setup: Setup, world: World, fail: Scene["fail"]): Stage {
+  const [hardware, random] = [drawHardware(seed), new Random(seed)];
   const [counts, checked] = [new Counter(), new Counter()];
   const ignore = (): void => undefined;
   const network: Network = new Network({
@@ -77,8 +81,10 @@ async function play(stage: Stage): Promise<void> {
   for (let number = 0; number <= setup.episodes; number++) {
     // A change in the timing of the product leaves the episodes of a seed as they are.
     const random = stage.random.split(`episode ${number}`);
-    const episode =
-      number === 0 ? FOUNDING : random.pick(EPISODES.filter(({ minMembers }) => minMembers <= fleet.size));
+    const possible = EPISODES.filter(
+      ({ name, minMembers }) => minMembers <= fleet.size && name === (setup.only ?? name),
+    );
+    const episode = number === 0 ? FOUNDING : random.pick(possible);
     world.note("world", "episode", episode.name);
     await episode.play({ ...stage, random });
     await converge(stage, episode.name);

@@ -18,10 +18,14 @@ export function drawSetup(seed: string) {
     founders,
     members: flags === "chart" || random.chance(0.5) ? founders : random.between(founders, MAX_MEMBERS),
     episodes: random.between(2, 5),
+    /** If set, all episodes after the founding have this name. */
+    only: undefined as string | undefined,
     faults: FAULTS.filter(() => random.chance(0.6)),
     faultEveryMs: random.logReal(400, 4_000),
   };
 }
+
+export type Setup = ReturnType<typeof drawSetup>;
 
 /** The speeds and sizes of disks, clocks and links are those of an ordinary seed. */
 export function drawHardware(seed: string) {
@@ -31,7 +35,7 @@ export function drawHardware(seed: string) {
 
 /** What all parts of a run share. */
 export interface Scene {
-  readonly setup: ReturnType<typeof drawSetup>;
+  readonly setup: Setup;
   readonly hardware: ReturnType<typeof drawHardware>;
   readonly world: World;
   readonly network: Network;

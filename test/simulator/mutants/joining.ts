@@ -1,7 +1,12 @@
+import type { Setup } from "../joining/scene.ts";
 import type { Mutant } from "./mutant.ts";
 
+function only(episode: string, founders: number, members = founders): Partial<Setup> {
+  return { only: episode, episodes: 1, flags: "sized", founders, members };
+}
+
 /** Members with --join. These mutants are searched with the runs of ../joining. */
-export const joiningMutants: readonly Mutant[] = [
+export const joiningMutants: readonly (Mutant & { readonly aim: Partial<Setup> })[] = [
   {
     name: "a-majority-founds",
     file: "src/member/joining/start-decision.ts",
@@ -9,6 +14,7 @@ export const joiningMutants: readonly Mutant[] = [
     to: `const isUnanimous = answers.size - objections.length >= majority(answers.size);`,
     why: "Founders that have lost their disks found a second cluster while the member with the data does not answer.",
     seenBy: ["histories"],
+    aim: only("lost majority", 3),
   },
   {
     name: "any-process-answers-for-a-founder",
@@ -17,6 +23,7 @@ export const joiningMutants: readonly Mutant[] = [
     to: `typeof answer === "string" ? answer : answer.phase === "empty" ? undefined : objectionOf(own, url, answer, answers);`,
     why: "The name of the founder with the data leads to an empty member, whose answer counts twice.",
     seenBy: ["histories"],
+    aim: only("lost majority", 3),
   },
   {
     name: "a-founder-does-not-listen-first",
@@ -25,6 +32,7 @@ export const joiningMutants: readonly Mutant[] = [
     to: `host.env.now() - this.#openedAt >= 0 * config.electionMs;`,
     why: "The only founder has lost its disk, and founds a second cluster before the members that joined it can call it.",
     seenBy: ["histories"],
+    aim: only("lost minority", 1, 3),
   },
   {
     name: "calls-wait-for-a-silent-member",
@@ -33,6 +41,7 @@ export const joiningMutants: readonly Mutant[] = [
     to: `await this.#channel.survey(urls, CALL_ELECTIONS`,
     why: "The only founder has lost its disk, and founds a second cluster while a call to another member hangs.",
     seenBy: ["histories"],
+    aim: only("lost majority", 1, 3),
   },
   {
     name: "two-voters-stop-at-once",
@@ -41,6 +50,7 @@ export const joiningMutants: readonly Mutant[] = [
     to: `conditionOf(first) !== "running") return false;`,
     why: "A cluster shrinks from two members to one, which has no majority to remove the other.",
     seenBy: ["liveness"],
+    aim: only("new size", 2),
   },
   {
     name: "the-oldest-log-continues",
@@ -49,5 +59,6 @@ export const joiningMutants: readonly Mutant[] = [
     to: `byLatestLog(b.view, a.view) ||`,
     why: "After the loss of a majority, writes are lost although a remaining member had them.",
     seenBy: ["durability"],
+    aim: only("lost majority", 5),
   },
 ];

@@ -5,7 +5,6 @@ import { getOrCreate } from "../collections.ts";
 import { drawPlan } from "../swarm.ts";
 import { bundle } from "./bundle.ts";
 import { type Finding, type Hunt, hunt } from "./hunt.ts";
-import { joiningMutants } from "./joining.ts";
 import { type Checker, directed, type Mutant } from "./mutant.ts";
 import { promisingSeeds, recordSeed } from "./seeds.ts";
 import { mutantNamed, mutants } from "./table.ts";
@@ -59,7 +58,7 @@ export async function runMutants(options: MutantsOptions): Promise<boolean> {
 type Control = (mutant: Mutant, seed: number) => Promise<boolean>;
 
 const planOf = (mutant: Mutant, seed: number) =>
-  joiningMutants.includes(mutant) ? seed : directed(mutant, drawPlan(`${seed}`));
+  "aim" in mutant ? [seed, mutant.aim] : directed(mutant, drawPlan(`${seed}`));
 
 function createControl(original: string, known: Map<string, Promise<boolean>>, ended: AbortSignal): Control {
   return (mutant, seed) =>
