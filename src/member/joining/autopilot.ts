@@ -10,7 +10,7 @@ import type { Replica } from "../../replica/replica.ts";
 import { Timers } from "../../replica/timers.ts";
 import type { ClusterKeeper } from "../cluster/cluster-keeper.ts";
 import type { Channel } from "./channel.ts";
-import { type Application, hasUrls, idOf, isSameCluster, type Phase, type Seat, type View } from "./messages.ts";
+import { type Application, hasUrls, idOf, isAt, isSameCluster, type Phase, type Seat, type View } from "./messages.ts";
 import { Shrinking } from "./shrinking.ts";
 import { Sponsor, timely } from "./sponsor.ts";
 
@@ -158,6 +158,9 @@ export class Autopilot implements Part {
       ({ id }) => id !== memberId && this.#replica.transport.activeSince(idOf(id)) === undefined,
     );
     const urls = missing.flatMap((seat) => seat.urls);
+    const { founders } = this.#join;
+    // A recovery or `member remove` may have removed all founders. One with a seat would keep the others from founding.
+    if (!seats.some((seat) => isAt(seat, founders))) urls.push(...founders);
     // An empty founder listens for only one election timeout, so the next calls must not wait for one that hangs.
     this.#channel.survey(urls, CALL_ELECTIONS * this.#replica.config.electionMs).catch(this.#onFatal);
     return false;

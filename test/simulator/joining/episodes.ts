@@ -19,6 +19,9 @@ import { type Stage, until } from "./stage.ts";
 /** The machine of a second process with the name of a member. */
 export const TWIN_HOST = MAX_MEMBERS + 1;
 
+/** A process that a fault has stopped runs again after this time. */
+const RESTARTED_MS = 10_000;
+
 interface Episode {
   readonly name: string;
   readonly minMembers: number;
@@ -129,7 +132,15 @@ async function recoverFrom(stage: Stage, survivors: readonly Pod[], isLossConfir
     await Promise.race([forceNewCluster(stage, random.pick(survivors), isLossConfirmed), sleep(10_000)]);
     return ledger.history !== former;
   });
-  for (const pod of [...survivors, ...fleet.pods.slice(fleet.size)]) if (pod !== ledger.origin) fleet.loseDisk(pod);
+  const outdated = [...survivors, ...fleet.pods.slice(fleet.size)].filter((pod) => pod !== ledger.origin);
+  const hasFounder = fleet.founders().some((pod) => pod === ledger.origin);
+  await emptyDisks(stage, outdated, hasFounder);
+}
+
+/** See `leavesFounder`. */
+async function emptyDisks({ fleet, faults, sleep }: Stage, pods: readonly Pod[], hasFounder: boolean): Promise<void> {
+  if (!hasFounder) await sleep(faults.leftMs + RESTARTED_MS);
+  for (const pod of pods) fleet.loseDisk(pod);
 }
 
 async function forceNewCluster(stage: Stage, pod: Pod, isLossConfirmed: boolean): Promise<void> {
@@ -198,11 +209,11 @@ function update({ fleet }: Stage, pod: Pod): void {
   pod.size = fleet.size;
 }
 
-/** With --cluster-size the member returns by itself. Otherwise a founder needs a restart, and another member an empty disk. */
+/** With --cluster-size the member returns by itself. Otherwise it needs a restart, or an empty disk if the cluster has grown. */
 async function removeMember(stage: Stage): Promise<void> {
   const { fleet, faults, random, setup, sleep } = stage;
   const needsEmptyDisk = setup.flags === "plain" && fleet.size > setup.founders;
-  const pod = random.pick(fleet.wanted.slice(needsEmptyDisk ? setup.founders : 0));
+  const pod = random.pick(fleet.wanted);
   const id = must(pod.process?.server, "a whole cluster").memberId;
   const knows = ({ process }: Pod): boolean => process?.server?.state.cluster.isRemoved(id) === true;
   faults.begin();
@@ -213,9 +224,10 @@ async function removeMember(stage: Stage): Promise<void> {
     });
     return fleet.wanted.some((other) => other !== pod && knows(other));
   });
+  if (random.chance(0.3)) await fleet.loseStore(pod);
   if (setup.flags !== "plain") return;
   await sleep(random.real(0, 8_000));
-  if (needsEmptyDisk) fleet.loseDisk(pod);
+  if (needsEmptyDisk) await emptyDisks(stage, [pod], leavesFounder(stage, [pod]));
   else pod.process?.stop();
 }
 
@@ -224,6 +236,7 @@ async function move(stage: Stage): Promise<void> {
   faults.begin();
   await sleep(random.real(0, 2_000));
   for (const pod of choose(stage, 1, fleet.size)) changeAddress(stage, pod);
+  if (fleet.size >= 3 && random.chance(0.3)) await fleet.loseStore(random.pick(fleet.wanted));
 }
 
 /** Processes that start from now on have the new address in --join. */

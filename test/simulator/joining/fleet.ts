@@ -67,6 +67,15 @@ export class Fleet {
     this.#scene.counts.add("lost disk");
   }
 
+  /** The log stays, so the member still knows its id. */
+  async loseStore(pod: Pod): Promise<void> {
+    pod.process?.end("kill");
+    await pod.disk.removeTree("/data/member/state");
+    await pod.disk.syncDirectory("/data/member");
+    this.#scene.world.note(pod.name, "loses its store");
+    this.#scene.counts.add("lost store");
+  }
+
   configOf({ name, url, size }: Pick<Pod, "name" | "url" | "size">): Config {
     const { setup, hardware } = this.#scene;
     const flags = {

@@ -44,6 +44,15 @@ export const joiningMutants: readonly (Mutant & { readonly aim: Partial<Setup> }
     aim: only("lost majority", 1, 3),
   },
   {
+    name: "removed-founders-are-not-called",
+    file: "src/member/joining/autopilot.ts",
+    from: `urls.push(...founders);`,
+    to: `urls.push();`,
+    why: "The only founder was removed, starts with an empty disk, and founds a second cluster.",
+    seenBy: ["histories"],
+    aim: { ...only("member remove", 1, 2), flags: "plain" },
+  },
+  {
     name: "two-voters-stop-at-once",
     file: "src/member/joining/seating.ts",
     from: `conditionOf(first) !== "running") return true;`,
