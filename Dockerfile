@@ -29,8 +29,8 @@ FROM scratch
 COPY --from=system / /
 ENV PATH=/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin
 # A fresh volume takes over mode and owner of the directory it is mounted on. So there is one for each place where files that
-# were written for etcd's image keep the data. By number, so that every base will do.
-RUN for directory in /data /etcd /etcd-data /etcd_data /var/etcd /var/lib/etcd /bitnami/etcd; do \
+# were written for etcd's image keep the data, and /join for the token of docker-compose.yml. By number, so that every base will do.
+RUN for directory in /data /join /etcd /etcd-data /etcd_data /var/etcd /var/lib/etcd /bitnami/etcd; do \
       mkdir -p "$directory" && chmod 0700 "$directory" && chown 1000:1000 "$directory" || exit 1; \
     done
 COPY --from=build /image /

@@ -1,4 +1,3 @@
-import { setTimeout as sleep } from "node:timers/promises";
 import { afterAll, beforeAll, describe, expect, test } from "vitest";
 import { rpcs } from "../../proto/generated/services.ts";
 import { block, testThatBlocksRan } from "../manual/blocks.ts";
@@ -161,22 +160,17 @@ describe("the cluster of docker-compose.yml", () => {
     for (const member of cluster.members) await disturb("recreated", [member], (each) => each.recreate());
   }, 300_000);
 
-  test("a member that lost its volume is refused, and is replaced by a new one, as in docs/change.md", async () => {
+  test("a member that lost its container and volume comes back as the same member", async () => {
     const lost = cluster.members[1] as ContainerMember;
-    const volume = `${cluster.project}_data2`;
-    await cluster.compose("rm", "--stop", "--force", lost.name);
-    await removeVolume(volume);
-    await cluster.compose("up", "--detach", "--no-deps", lost.name);
-    await until("it is refused", async () => (await lost.log()).includes("has already been bootstrapped"));
-
-    // `member add` requires connections of at least five seconds, and the members were just recreated.
-    await sleep(7_000);
+    const { header } = await lost.client.status();
     const since = performance.now();
     await cluster.type(block("docker compose rm --stop"));
     await lost.caughtUp(others(lost));
     await load.progress(100, 120_000);
     const seconds = ((performance.now() - since) / 1000).toFixed(1);
-    console.log(`  replaced ${lost.name}, whose volume was deleted: caught up after ${seconds} s`);
+    console.log(`  deleted the volume of ${lost.name}: caught up after ${seconds} s`);
+    expect((await lost.client.status()).header?.memberId).toBe(header?.memberId);
+    expect(await load.lostAt(lost.client)).toEqual([]);
   }, 300_000);
 
   test("two members are killed, then all, then all are taken down and started again", async () => {
@@ -244,11 +238,6 @@ describe("the cluster of docker-compose.yml", () => {
     }
   }, 300_000);
 });
-
-async function removeVolume(name: string): Promise<void> {
-  const removed = await run("docker", ["volume", "rm", name]);
-  if (removed.code !== 0) throw new Error(`docker volume rm ${name}: ${removed.stderr}`);
-}
 
 /** Returns the writes whose revision is not above that of a write that was acknowledged before they were sent. */
 function writesOutOfOrder(writes: readonly Acknowledged[]): readonly string[] {

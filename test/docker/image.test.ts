@@ -104,6 +104,10 @@ describe("the image", { concurrent: true }, () => {
     expect(await shell("cp /usr/local/bin/etcdctl /data; /data/etcdctl version")).toBe(said.stdout.trim());
   });
 
+  test.each(["certs", "force-new-cluster"])("%s is a subcommand", async (name) => {
+    expect(await docker("run", "--rm", "--network=none", image, name, "--help")).toContain(`quorate ${name}`);
+  });
+
   test("Testcontainers start a member from it", async () => {
     // The container that would clean up is an image of its own, which tests do not pull.
     await using container = await new QuorateContainer(image).withAutoCleanup(false).start();
