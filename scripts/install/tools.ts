@@ -1,11 +1,12 @@
 /** The programs besides Node that tests and benchmarks run. Those that the machine lacks are unpacked into .tools/. */
 import { spawnSync } from "node:child_process";
-import { readFileSync } from "node:fs";
+import { existsSync, readFileSync } from "node:fs";
 import { delimiter, join } from "node:path";
 
 /** The version of etcd that the tests compare with, unless ETCD_BIN names another. */
 const ETCD_VERSION = readFileSync(join(import.meta.dirname, "etcd-version"), "utf8").trim();
 const NEWER_ETCD_VERSION = "3.6.17";
+const KUBERNETES_VERSION = "1.34";
 
 const canRun = (program: string): boolean => spawnSync(program, ["--version"], { stdio: "ignore" }).error === undefined;
 
@@ -47,6 +48,28 @@ const fromPackage =
     if (!programs.every(canRun)) install("programs", name, ...programs);
   };
 
+const fromConda =
+  (name: string, packages: readonly string[], programs: readonly string[] = [name]) =>
+  (): void => {
+    if (!programs.every(canRun)) install("conda", name, ...packages);
+  };
+
+/** What scripts/with-kubernetes.sh runs. */
+function kubernetes(): void {
+  if (process.getuid?.() !== 0 || !existsSync("/sys/fs/cgroup/memory/tasks")) {
+    throw new Error("starting Kubernetes needs root and cgroups of version 1: name a cluster with QUORATE_KUBECONFIG");
+  }
+  provide(["etcd", "ip", "kubectl", "nft", "openssl"]);
+  fromConda(
+    "kubernetes",
+    [`kubernetes-server=${KUBERNETES_VERSION}`, `kubernetes-node=${KUBERNETES_VERSION}`, "coredns"],
+    ["kube-apiserver", "kube-controller-manager", "kube-scheduler", "kube-proxy", "kubelet", "coredns"],
+  )();
+  fromPackage("runc", "runc")();
+  fromPackage("containerd", "containerd", "containerd-shim-runc-v2", "ctr")();
+  process.env.CNI_PATH ||= join(unpack("programs", "containernetworking-plugins"), "../usr/lib/cni");
+}
+
 const TOOLS = {
   etcd,
   /** For commands that compare with the version that the user has. */
@@ -59,8 +82,11 @@ const TOOLS = {
   chromium,
   curl: fromPackage("curl", "curl"),
   h2load: fromPackage("nghttp2-client", "h2load"),
+  helm: fromConda("helm", ["kubernetes-helm=4"]),
   ip: fromPackage("iproute2", "ip", "tc"),
   jq: fromPackage("jq", "jq"),
+  kubectl: fromConda("kubectl", [`kubernetes-client=${KUBERNETES_VERSION}`]),
+  kubernetes,
   namespaces: (): void => {
     if (spawnSync("unshare", ["--map-root-user", "--net", "--mount", "nsenter", "--version"]).status === 0) return;
     throw new Error("no network namespace can be made: that needs Linux, util-linux, and root or user namespaces");

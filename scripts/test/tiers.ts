@@ -9,6 +9,7 @@ import type { Step } from "./steps.ts";
 export const SUITES = {
   "long-containers": /^test\/docker\/.*\.long\.test\.ts$/,
   containers: /^test\/docker\//,
+  kubernetes: /^test\/kubernetes\/.*\.long\.test\.ts$/,
   release: /^test\/release\//,
   floods: /^test\/timing\//,
   long: /\.long\.test\.ts$/,
@@ -29,6 +30,7 @@ function toolsOf(file: string): Tool[] {
   if (/^test\/(console|report)\//.test(file)) tools.push("chromium");
   if (file.startsWith("test/bench/")) tools.push("h2load");
   if (file.startsWith("test/chaos/")) tools.push("nft");
+  if (file.startsWith("test/kubernetes/")) tools.push("helm");
   if (textOf(file).includes("newerEtcdBinary")) tools.push("newer etcd");
   if (file.includes("/alerts.")) tools.push("prometheus");
   return tools;
@@ -83,6 +85,7 @@ export const TIERS = {
       name: "long-containers",
       command: ["scripts/with-engine.sh", "npm", "run", "--silent", "test:docker", "--", ...filesOf("long-containers")],
     },
+    script("kubernetes", `test:kubernetes ${filesOf("kubernetes").join(" ")}`),
     script("mutants", "simulate --mutants"),
     script("seeds", "simulate --minutes 2"),
     script("join-seeds", "simulate --join --minutes 1"),

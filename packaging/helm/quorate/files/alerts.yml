@@ -1,0 +1,224 @@
+# Made by scripts/generate/chart-files.ts from monitoring/alerts.yml. Do not edit.
+groups:
+  - name: quorate
+    rules:
+      # One name for each id. The id stands in if the member has never started, or if no member reports names.
+      - record: quorate:member_name
+        expr: |
+          topk by (job, server_id) (1, quorate_member_info{job="@JOB@",name!=""})
+            or on (job, server_id)
+          label_replace(group by (job, server_id) (etcd_debugging_server_alarms{job="@JOB@"}), "name", "$1", "server_id", "(.*)")
+
+      - alert: QuorateMemberDown
+        expr: up{job="@JOB@"} == 0
+        for: 1m
+        labels:
+          severity: warning
+        annotations:
+          summary: The member {{ $labels.instance }} does not answer.
+          description: The cluster works without it as long as a majority of the members is left.
+          runbook_url: DOCS/repair.md#repair-a-cluster
+
+      - alert: QuorateMemberUnreachable
+        expr: |
+          label_replace(max by (job, Remote) (etcd_network_active_peers{job="@JOB@"}) == 0, "server_id", "$1", "Remote", "(.*)")
+            * on (job, server_id) group_left (name) quorate:member_name
+        for: 1m
+        labels:
+          severity: warning
+        annotations:
+          summary: No other member reaches the member {{ $labels.name }} (id {{ $labels.Remote }}).
+          description: Its process has ended, or the network between the members is broken.
+          runbook_url: DOCS/repair.md#repair-a-cluster
+
+      # A member that is down has the role that it reported last.
+      - alert: QuorateNoMajority
+        expr: |
+          sum by (job) (up{job="@JOB@"} unless on (job, instance) last_over_time(etcd_server_is_learner{job="@JOB@"}[7d]) == 1)
+            <= count by (job) (up{job="@JOB@"} unless on (job, instance) last_over_time(etcd_server_is_learner{job="@JOB@"}[7d]) == 1) / 2
+        for: 30s
+        labels:
+          severity: critical
+        annotations:
+          summary: Only {{ $value }} voters answer, which is no majority.
+          description: The cluster accepts no writes until more members are started.
+          runbook_url: DOCS/repair.md#find-out-why-there-is-no-leader
+
+      - alert: QuorateNoLeader
+        expr: etcd_server_has_leader{job="@JOB@"} == 0
+        for: 30s
+        labels:
+          severity: critical
+        annotations:
+          summary: The member {{ $labels.instance }} knows no leader.
+          description: It serves neither writes nor linearizable reads. It is cut off, or the cluster has no majority.
+          runbook_url: DOCS/repair.md#find-out-why-there-is-no-leader
+
+      - alert: QuorateManyLeaderChanges
+        expr: increase(etcd_server_leader_changes_seen_total{job="@JOB@"}[15m]) >= 4
+        for: 1m
+        labels:
+          severity: warning
+        annotations:
+          summary: The leader has changed {{ $value | humanize }} times in 15 minutes.
+          description: The usual reasons are a slow disk, a slow network, or a lack of CPU.
+          runbook_url: DOCS/repair.md#a-member-that-is-only-half-alive
+
+      - alert: QuorateMemberTooSlow
+        expr: quorate_fit_to_lead{job="@JOB@"} == 0
+        for: 1m
+        labels:
+          severity: warning
+        annotations:
+          summary: The member {{ $labels.instance }} is too slow to lead.
+          description: Its disk needs longer than an election timeout for a write, or it gets too little processor time.
+          runbook_url: DOCS/repair.md#a-member-that-is-only-half-alive
+
+      - alert: QuorateAlarm
+        expr: |
+          (max by (job, server_id, alarm_type) (etcd_debugging_server_alarms{job="@JOB@"}) == 1)
+            * on (job, server_id) group_left (name) quorate:member_name
+        labels:
+          severity: critical
+        annotations:
+          summary: The member {{ $labels.name }} (id {{ $labels.server_id }}) has raised the alarm {{ $labels.alarm_type }}.
+          description: With NOSPACE, the cluster accepts no writes that need space. With CORRUPT, the member is damaged.
+          runbook_url: DOCS/{{ if eq $labels.alarm_type "NOSPACE" }}capacity.md#disk-quota{{ else }}repair.md#alarm-corrupt{{ end }}
+
+      - alert: QuorateDataDirectoryLost
+        expr: quorate_data_directory_lost{job="@JOB@"} == 1
+        labels:
+          severity: critical
+        annotations:
+          summary: The data directory of {{ $labels.instance }} was deleted, moved or replaced.
+          description: Do not restart it unless the other members have a leader. Its process may have the last copy of the data.
+          runbook_url: DOCS/backup.md#save-the-data-of-a-deleted-directory
+
+      - alert: QuorateDamagedData
+        expr: quorate_damaged_blocks{job="@JOB@"} > 0
+        for: 5m
+        labels:
+          severity: warning
+        annotations:
+          summary: The member {{ $labels.instance }} has damaged data that it could not repair.
+          description: Read its log. Stop it, run quorate heal with its flags, and check its disk.
+          runbook_url: DOCS/repair.md#heal-a-member
+
+      - alert: QuorateCannotRestart
+        expr: quorate_restart_obstacle_info{job="@JOB@"} == 1
+        for: 10m
+        labels:
+          severity: warning
+        annotations:
+          summary: The member {{ $labels.instance }} would not work after a restart.
+          description: "{{ $labels.reason }}"
+          runbook_url: DOCS/monitor.md#before-a-restart
+
+      - alert: QuorateStoreAlmostFull
+        expr: |
+          etcd_mvcc_db_total_size_in_use_in_bytes{job="@JOB@"}
+            / (etcd_server_quota_backend_bytes{job="@JOB@"} > 0) > 0.8
+        for: 5m
+        labels:
+          severity: warning
+        annotations:
+          summary: The state store of {{ $labels.instance }} takes {{ $value | humanizePercentage }} of its quota.
+          description: Compact the history, delete keys, or raise --quota-backend-bytes on all members.
+          runbook_url: DOCS/capacity.md#disk-quota
+
+      - alert: QuorateMemoryAlmostFull
+        expr: quorate_state_heap_bytes{job="@JOB@"} / quorate_state_heap_quota_bytes{job="@JOB@"} > 0.8
+        for: 5m
+        labels:
+          severity: warning
+        annotations:
+          summary: The keys of {{ $labels.instance }} take {{ $value | humanizePercentage }} of the memory for them.
+          description: At 100 %, the cluster accepts no writes. Delete keys, or raise --max-old-space-size.
+          runbook_url: DOCS/capacity.md#memory
+
+      - alert: QuorateSlowDisk
+        expr: |
+          histogram_quantile(0.99, rate(etcd_disk_wal_fsync_duration_seconds_bucket{job="@JOB@"}[5m])) > 0.5
+        for: 10m
+        labels:
+          severity: warning
+        annotations:
+          summary: One write in a hundred to the log of {{ $labels.instance }} takes {{ $value | humanizeDuration }}.
+          description: Every write of a client waits for the log of a majority.
+          runbook_url: DOCS/capacity.md#sizing
+
+      - alert: QuorateSlowNetwork
+        expr: |
+          label_replace(
+            histogram_quantile(0.99, rate(etcd_network_peer_round_trip_time_seconds_bucket{job="@JOB@"}[5m])) > 0.15,
+            "server_id", "$1", "To", "(.*)")
+            * on (job, server_id) group_left (name) quorate:member_name
+        for: 10m
+        labels:
+          severity: warning
+        annotations:
+          summary: The member {{ $labels.name }} answers {{ $labels.instance }} only after {{ $value | humanizeDuration }}.
+          runbook_url: DOCS/run.md#run-a-cluster-on-several-machines
+
+      - alert: QuorateBehind
+        expr: |
+          etcd_server_proposals_committed_total{job="@JOB@"} - etcd_server_proposals_applied_total{job="@JOB@"} > 1000
+        for: 5m
+        labels:
+          severity: warning
+        annotations:
+          summary: The member {{ $labels.instance }} has not applied {{ $value }} committed entries.
+          description: It cannot keep up with the writes.
+          runbook_url: DOCS/capacity.md#sizing
+
+      - alert: QuorateBusy
+        expr: rate(quorate_event_loop_busy_seconds_total{job="@JOB@"}[5m]) > 0.95
+        for: 10m
+        labels:
+          severity: warning
+        annotations:
+          summary: The member {{ $labels.instance }} uses all of its CPU core.
+          description: A member handles all requests on one core. Further requests wait.
+          runbook_url: DOCS/monitor.md#profiles
+
+      - alert: QuorateFailedCalls
+        expr: |
+          sum by (job, instance, grpc_method) (rate(grpc_server_handled_total{job="@JOB@",
+            grpc_code=~"Unknown|ResourceExhausted|Internal|Unavailable|DataLoss|DeadlineExceeded"}[5m]))
+            / sum by (job, instance, grpc_method) (rate(grpc_server_handled_total{job="@JOB@"}[5m])) > 0.05
+        for: 5m
+        labels:
+          severity: warning
+        annotations:
+          summary: "{{ $value | humanizePercentage }} of the {{ $labels.grpc_method }} calls to {{ $labels.instance }} fail."
+          runbook_url: DOCS/monitor.md#logs
+
+      - alert: QuorateFewOpenFilesLeft
+        expr: process_open_fds{job="@JOB@"} / process_max_fds{job="@JOB@"} > 0.8
+        for: 5m
+        labels:
+          severity: warning
+        annotations:
+          summary: The process of {{ $labels.instance }} has {{ $value | humanizePercentage }} of its files open.
+          description: Raise its limit (ulimit -n), or look for clients that open many connections.
+          runbook_url: DOCS/capacity.md#connections
+
+      - alert: QuorateCertificateExpires
+        expr: quorate_certificate_expiry_timestamp_seconds{job="@JOB@"} - time() < 14 * 86400
+        for: 1h
+        labels:
+          severity: warning
+        annotations:
+          summary: The certificate {{ $labels.file }} of {{ $labels.instance }} expires in {{ $value | humanizeDuration }}.
+          description: New connections will then fail. Replace the file of --{{ $labels.flag }}; no restart is needed.
+          runbook_url: DOCS/secure.md#serve-clients-over-tls
+
+      # Fires only in clusters that were backed up in the last two weeks.
+      - alert: QuorateOldBackup
+        expr: time() - max by (job) (max_over_time(quorate_snapshot_saved_timestamp_seconds{job="@JOB@"}[14d]) > 0) > 26 * 3600
+        labels:
+          severity: warning
+        annotations:
+          summary: The last backup is {{ $value | humanizeDuration }} old.
+          description: The job that makes backups fails, or does not run.
+          runbook_url: DOCS/backup.md#back-up

@@ -1,0 +1,82 @@
+{{/* A value as text. Helm reads the numbers of a file as floats, and would print 8e+09. */}}
+{{- define "quorate.text" -}}
+{{ kindIs "string" . | ternary . (toJson .) }}
+{{- end -}}
+
+{{/* The URLs of all members. The argument is (list CONTEXT PORT). */}}
+{{- define "quorate.urls" -}}
+{{- $top := first . -}}
+{{- range $i := until (int $top.Values.replicaCount) -}}
+{{ if $i }},{{ end }}{{ include "quorate.scheme" $top }}://{{ include "quorate.name" $top }}-{{ $i }}.{{ include "quorate.domain" $top }}:{{ last $ }}
+{{- end -}}
+{{- end -}}
+
+{{/* The flags that follow from the other values. */}}
+{{- define "quorate.ownSettings" -}}
+{{- $scheme := include "quorate.scheme" . -}}
+{{- $domain := include "quorate.domain" . -}}
+name: $(POD_NAME)
+join: {{ include "quorate.urls" (list . 2380) }}
+cluster-size: {{ .Values.replicaCount }}
+listen-client-urls: {{ $scheme }}://0.0.0.0:2379
+listen-peer-urls: {{ $scheme }}://0.0.0.0:2380
+listen-metrics-urls: http://0.0.0.0:2381
+advertise-client-urls: {{ $scheme }}://$(POD_NAME).{{ $domain }}:2379
+initial-advertise-peer-urls: {{ $scheme }}://$(POD_NAME).{{ $domain }}:2380
+{{- if eq $scheme "https" }}
+cert-file: /etc/quorate/tls.crt
+key-file: /etc/quorate/tls.key
+peer-cert-file: /etc/quorate/tls.crt
+peer-key-file: /etc/quorate/tls.key
+peer-trusted-ca-file: /etc/quorate/ca.crt
+peer-client-cert-auth: true
+# Other certificates of the same CA, such as those of clients, must not pass as members.
+peer-cert-allowed-hostname: {{ include "quorate.name" . }}-0.{{ $domain }}
+{{- else }}
+join-token-file: /etc/quorate/token
+{{- end }}
+{{- if .Values.tls.clientCertAuth }}
+trusted-ca-file: /etc/quorate/trusted-ca.crt
+client-cert-auth: true
+{{- end }}
+{{- if .Values.auth.existingSecret }}
+root-password-file: /etc/quorate/root-password
+{{- end }}
+{{- end -}}
+
+{{/* All settings are variables, so that the commands of `kubectl exec` have them too. */}}
+{{- define "quorate.environment" -}}
+- name: POD_NAME
+  valueFrom:
+    fieldRef:
+      apiVersion: v1
+      fieldPath: metadata.name
+{{- range $flag, $value := merge (include "quorate.ownSettings" . | fromYaml) .Values.settings }}
+- name: ETCD_{{ $flag | upper | replace "-" "_" }}
+  value: {{ include "quorate.text" $value | quote }}
+{{- end }}
+- name: ETCDCTL_ENDPOINTS
+  value: {{ include "quorate.urls" (list . 2379) }}
+{{- if include "quorate.tlsSecret" . }}
+- name: ETCDCTL_CACERT
+  value: /etc/quorate/ca.crt
+{{- end }}
+{{- if .Values.tls.clientCertAuth }}
+- name: ETCDCTL_CERT
+  value: /etc/quorate/tls.crt
+- name: ETCDCTL_KEY
+  value: /etc/quorate/tls.key
+{{- end }}
+{{- if .Values.auth.existingSecret }}
+- name: ROOT_PASSWORD
+  valueFrom:
+    secretKeyRef:
+      name: {{ .Values.auth.existingSecret | quote }}
+      key: {{ .Values.auth.passwordKey | quote }}
+- name: ETCDCTL_USER
+  value: root:$(ROOT_PASSWORD)
+{{- end }}
+{{- with .Values.extraEnv }}
+{{ toYaml . }}
+{{- end }}
+{{- end -}}

@@ -1,0 +1,130 @@
+{{- $selector := dict "matchLabels" (include "quorate.selector" . | fromYaml) -}}
+apiVersion: apps/v1
+kind: StatefulSet
+metadata:
+  name: {{ include "quorate.name" . }}
+  {{- include "quorate.metadata" . | nindent 2 }}
+spec:
+  replicas: {{ .Values.replicaCount }}
+  serviceName: {{ include "quorate.headless" . }}
+  # No member is ready until a majority runs. Updates still replace one pod at a time.
+  podManagementPolicy: Parallel
+  selector: {{- toYaml $selector | nindent 4 }}
+  template:
+    metadata:
+      labels: {{- merge (dict) $selector.matchLabels .Values.podLabels | toYaml | nindent 8 }}
+      {{- with .Values.podAnnotations }}
+      annotations: {{- toYaml . | nindent 8 }}
+      {{- end }}
+    spec:
+      automountServiceAccountToken: false
+      # A service called "etcd" would add ETCD_* variables.
+      enableServiceLinks: false
+      # A member waits up to 20 s while the others need it, and then finishes its requests.
+      terminationGracePeriodSeconds: 45
+      securityContext: {{- toYaml .Values.podSecurityContext | nindent 8 }}
+      {{- range $key := list "imagePullSecrets" "nodeSelector" "tolerations" "priorityClassName" }}
+      {{- with get $.Values $key }}
+      {{ $key }}: {{- toYaml . | nindent 8 }}
+      {{- end }}
+      {{- end }}
+      affinity:
+        {{- with .Values.affinity }}
+        {{- toYaml . | nindent 8 }}
+        {{- end }}
+        {{- if not (hasKey .Values.affinity "podAntiAffinity") }}
+        {{- $term := dict "topologyKey" "kubernetes.io/hostname" "labelSelector" $selector }}
+        podAntiAffinity:
+          {{- if eq .Values.spreadOverNodes "required" }}
+          requiredDuringSchedulingIgnoredDuringExecution: {{- list $term | toYaml | nindent 12 }}
+          {{- else }}
+          preferredDuringSchedulingIgnoredDuringExecution:
+            - weight: 100
+              podAffinityTerm: {{- toYaml $term | nindent 16 }}
+          {{- end }}
+        {{- end }}
+      topologySpreadConstraints:
+        {{- with .Values.topologySpreadConstraints }}
+        {{- toYaml . | nindent 8 }}
+        {{- else }}
+        - topologyKey: topology.kubernetes.io/zone
+          maxSkew: 1
+          whenUnsatisfiable: ScheduleAnyway
+          labelSelector: {{- toYaml $selector | nindent 12 }}
+        {{- end }}
+      containers:
+        - name: quorate
+          image: "{{ .Values.image.repository }}:{{ include "quorate.text" (.Values.image.tag | default .Chart.AppVersion) }}"
+          imagePullPolicy: {{ .Values.image.pullPolicy }}
+          command: [quorate]
+          env: {{- include "quorate.environment" . | nindent 12 }}
+          ports:
+            - { name: client, containerPort: 2379 }
+            - { name: peer, containerPort: 2380 }
+            - { name: metrics, containerPort: 2381 }
+          # A member also answers /livez while it reads its data or waits for others, so it needs no startup probe.
+          livenessProbe:
+            httpGet: { path: /livez, port: metrics }
+            periodSeconds: 10
+            timeoutSeconds: 10
+            failureThreshold: 6
+          readinessProbe:
+            httpGet: { path: /readyz, port: metrics }
+            periodSeconds: 2
+            timeoutSeconds: 3
+            failureThreshold: 3
+          resources: {{- toYaml .Values.resources | nindent 12 }}
+          securityContext: {{- toYaml .Values.securityContext | nindent 12 }}
+          terminationMessagePolicy: FallbackToLogsOnError
+          volumeMounts:
+            - { name: {{ .Values.persistence.name }}, mountPath: /data }
+            - { name: secrets, mountPath: /etc/quorate, readOnly: true }
+            - { name: tmp, mountPath: /tmp }
+            {{- with .Values.extraVolumeMounts }}
+            {{- toYaml . | nindent 12 }}
+            {{- end }}
+      volumes:
+        - name: secrets
+          projected:
+            sources:
+              - secret:
+                  {{- with include "quorate.tlsSecret" . }}
+                  name: {{ quote . }}
+                  items:
+                    - { key: tls.crt, path: tls.crt }
+                    - { key: tls.key, path: tls.key }
+                    - { key: ca.crt, path: ca.crt }
+                    - { key: {{ quote $.Values.tls.clientCaKey }}, path: trusted-ca.crt }
+                  {{- else }}
+                  name: {{ .Values.joinToken.existingSecret | default (print (include "quorate.name" .) "-join") | quote }}
+                  items:
+                    - { key: token, path: token }
+                  {{- end }}
+              {{- with .Values.auth.existingSecret }}
+              - secret:
+                  name: {{ quote . }}
+                  items:
+                    - { key: {{ quote $.Values.auth.passwordKey }}, path: root-password }
+              {{- end }}
+        - { name: tmp, emptyDir: {} }
+        {{- with .Values.extraVolumes }}
+        {{- toYaml . | nindent 8 }}
+        {{- end }}
+  {{- if not .Values.persistence.enabled }}
+        - { name: {{ .Values.persistence.name }}, emptyDir: {} }
+  {{- else }}
+  volumeClaimTemplates:
+    - apiVersion: v1
+      kind: PersistentVolumeClaim
+      metadata:
+        name: {{ .Values.persistence.name }}
+      spec:
+        accessModes: [ReadWriteOnce]
+        volumeMode: Filesystem
+        {{- with .Values.persistence.storageClass }}
+        storageClassName: {{ eq . "-" | ternary "" . | quote }}
+        {{- end }}
+        resources:
+          requests:
+            storage: {{ .Values.persistence.size }}
+  {{- end }}

@@ -1,0 +1,120 @@
+# The manual is docs/kubernetes.md.
+
+# The number of members. Change it with Helm, not with `kubectl scale`.
+replicaCount: 3
+# Allows an upgrade that removes half of the members or more.
+allowRiskyShrink: false
+
+image:
+  # Required: where you have pushed the image of the Dockerfile.
+  repository: ""
+  # Default: the chart's appVersion.
+  tag: ""
+  pullPolicy: IfNotPresent
+imagePullSecrets: []
+
+# Flags of docs/flags.md, without their dashes. The members get them as variables.
+settings:
+  # The volume is mounted at /data.
+  data-dir: /data/quorate
+  auto-compaction-retention: 1h
+extraEnv: []
+extraVolumes: []
+extraVolumeMounts: []
+
+# A member sizes its heap by the memory limit: see docs/capacity.md.
+resources:
+  requests:
+    cpu: 100m
+    memory: 256Mi
+  limits:
+    memory: 2Gi
+
+# Kubernetes allows no change of these after the installation.
+persistence:
+  # If false, a member loses its data with its pod.
+  enabled: true
+  size: 8Gi
+  # Default: the cluster's default class. "-" means no class.
+  storageClass: ""
+  # The claims are called NAME-POD.
+  name: data
+
+auth:
+  # A secret with root's password. It enables authentication in a new cluster.
+  existingSecret: ""
+  passwordKey: password
+
+# TLS for clients and between members. Choose it at the installation.
+tls:
+  # A secret with tls.crt, tls.key and ca.crt.
+  existingSecret: ""
+  certManager:
+    # Or an issuer that supplies ca.crt, such as {name: my-ca, kind: ClusterIssuer}.
+    issuerRef: {}
+  # Whether clients need a certificate.
+  clientCertAuth: false
+  # The key of the secret with the CAs of clients and members. `quorate certs` calls it trusted-ca.crt.
+  clientCaKey: ca.crt
+
+# Used only without TLS.
+joinToken:
+  # A secret with the key "token", of 16 characters or more. The default token can be guessed.
+  existingSecret: ""
+
+networkPolicy:
+  # Opens the peer port only to the members.
+  enabled: true
+  # The `from` of the client port, and of the metrics port. Empty lists allow all sources.
+  clientsFrom: []
+  metricsFrom: []
+
+# These need the Prometheus operator.
+serviceMonitor:
+  enabled: false
+  # Also creates a PrometheusRule with Quorate's alerts.
+  alerts: true
+  interval: 15s
+  # For the selectors of your Prometheus.
+  labels: {}
+  # The address at which your team reads the manual.
+  runbookUrl: docs/
+
+# The name of the StatefulSet. Default: RELEASE-quorate, or RELEASE if that contains "quorate".
+fullnameOverride: ""
+clusterDomain: cluster.local
+service:
+  # For clients. Default: the name of the StatefulSet.
+  name: ""
+  type: ClusterIP
+  annotations: {}
+  # Gives each member its address. Default: the name of the StatefulSet, with "-headless".
+  headlessName: ""
+
+podDisruptionBudget:
+  enabled: true
+
+# Whether one node for each member is "preferred" or "required". A podAntiAffinity in `affinity` replaces this.
+spreadOverNodes: preferred
+affinity: {}
+# Default: spread over zones where possible.
+topologySpreadConstraints: []
+nodeSelector: {}
+tolerations: []
+priorityClassName: ""
+podAnnotations: {}
+podLabels: {}
+
+podSecurityContext:
+  runAsNonRoot: true
+  runAsUser: 1000
+  runAsGroup: 1000
+  fsGroup: 1000
+  fsGroupChangePolicy: OnRootMismatch
+  seccompProfile:
+    type: RuntimeDefault
+securityContext:
+  allowPrivilegeEscalation: false
+  readOnlyRootFilesystem: true
+  capabilities:
+    drop: [ALL]

@@ -1,0 +1,69 @@
+/** The other ways to a running release: with the defaults, from a backup, from rendered manifests, and from etcd. */
+import { readFileSync } from "node:fs";
+import { describe, expect, test } from "vitest";
+import { block, testThatBlocksRan } from "../manual/blocks.ts";
+import { TOOLS_IMAGE } from "./images.ts";
+import { Namespace, STEP_MS } from "./namespace.ts";
+import { Release } from "./release.ts";
+
+describe("a release with the defaults", { timeout: STEP_MS }, () => {
+  const space = new Namespace("restricted");
+  const release = new Release(space, "http");
+
+  test("needs only the image", async () => {
+    await release.step("install with the defaults", 3, () => space.type(block("-- quorate put greeting")));
+  });
+
+  test("is restored from a backup", async () => {
+    await space.type(block("kubectl cp quorate-0:"));
+    await space.sh(`kubectl exec quorate-0 -- quorate put greeting later
+      helm uninstall quorate; kubectl delete pvc --all
+      helm install quorate packaging/helm/quorate --set image.repository=$IMAGE,replicaCount=1 --wait`);
+    await release.step("restore", 3, () => space.type(block("kubectl cp backup.db")));
+    for (const endpoint of release.endpoints(3)) {
+      expect(await space.sh(`kubectl exec quorate-0 -- quorate get greeting --endpoints ${endpoint}`)).toBe(
+        "greeting\nhello",
+      );
+    }
+  });
+});
+
+describe("rendered manifests, with client certificates and without volumes", { timeout: STEP_MS }, () => {
+  const space = new Namespace("restricted");
+  const apply = `helm template quorate packaging/helm/quorate --set image.repository=$IMAGE,persistence.enabled=false \\
+    --set tls.existingSecret=tls,tls.clientCertAuth=true,tls.clientCaKey=trusted-ca.crt | kubectl apply --filename -`;
+
+  test("make a cluster that refuses a client without a certificate", async () => {
+    await space.sh(`quorate certs "pods=*.quorate-headless.$NAMESPACE.svc.cluster.local"
+      kubectl create secret generic tls --from-file certs/pods`);
+    await new Release(space, "https").step("kubectl apply", 3, () => space.sh(apply));
+    const refused = await space.try("kubectl exec quorate-0 -- env -u ETCDCTL_CERT -u ETCDCTL_KEY quorate get k");
+    expect(refused.stderr).toContain("certificate");
+  });
+
+  test("change nothing when they are applied again", async () => {
+    await space.sh(apply.replace("kubectl apply", "kubectl diff"));
+  });
+});
+
+describe("a StatefulSet of etcd", { timeout: STEP_MS }, () => {
+  const space = new Namespace("privileged");
+  const release = new Release(space, "http", "etcd", "etcd");
+
+  test("is adopted under load, and then heals a lost volume", async () => {
+    space.write(
+      "old.yaml",
+      readFileSync(new URL("etcd.yaml", import.meta.url), "utf8").replace("TOOLS_IMAGE", TOOLS_IMAGE),
+    );
+    await space.sh("kubectl create --filename old.yaml; kubectl rollout status statefulset/etcd --timeout 4m");
+    await release.startWriters({ clients: { members: release.endpoints(3).join() }, options: {} });
+    space.write("adopt.yaml", block("fullnameOverride: etcd", "yaml"));
+    await release.step("etcd adopted", 3, () => space.type(block("--cascade=orphan")));
+    await space.sh("for i in 0 1 2; do kubectl logs etcd-$i | grep 'adopted the data of an etcd'; done");
+    await release.step("volume lost after the adoption", 3, () =>
+      space.sh("kubectl delete pvc/etcd-data-etcd-0 pod/etcd-0"),
+    );
+  });
+});
+
+testThatBlocksRan(import.meta.url);

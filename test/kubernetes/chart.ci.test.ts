@@ -1,0 +1,122 @@
+/** What Helm renders from the chart. The other tests of this folder need a Kubernetes. */
+import { readFileSync } from "node:fs";
+import { join } from "node:path";
+import { assert, expect, test } from "vitest";
+import { parse, parseAllDocuments } from "yaml";
+import { parseConfig } from "../../src/config/config.ts";
+import { root } from "../support/cluster.ts";
+import { run } from "../support/etcdctl.ts";
+
+const CHART = "packaging/helm/quorate";
+const EVERYTHING =
+  "tls.certManager.issuerRef.name=ca,tls.clientCertAuth=true,auth.existingSecret=root,serviceMonitor.enabled=true";
+
+const read = (file: string): string => readFileSync(join(root, file), "utf8");
+const helm = (...words: string[]) => run("helm", ["--set=image.repository=image", ...words], { cwd: root });
+const template = (...words: string[]) => helm("template", "db", CHART, "--namespace=shop", ...words);
+
+/** Returns the last object of each kind. */
+async function render(...words: string[]) {
+  const { code, stdout, stderr } = await template(...words);
+  expect(code, stderr).toBe(0);
+  return Object.fromEntries(parseAllDocuments(stdout).map((each) => [each.get("kind"), each.toJS()]));
+}
+
+/** Returns the variables of the second pod. */
+async function environment(...words: string[]): Promise<Record<string, string | undefined>> {
+  const { StatefulSet } = await render(...words);
+  const variables: { name: string; value?: string }[] = StatefulSet.spec.template.spec.containers[0].env;
+  return Object.fromEntries(variables.map(({ name, value }) => [name, value?.replace("$(POD_NAME)", "db-quorate-1")]));
+}
+
+test("the chart has the version of the package", () => {
+  const { version } = JSON.parse(read("package.json"));
+  expect(parse(read(`${CHART}/Chart.yaml`))).toMatchObject({ version, appVersion: version });
+});
+
+test.each(["replicaCount=3", EVERYTHING])(
+  "with %s, it passes the linter, renders the same twice, and configures a member",
+  async (values) => {
+    expect(await helm("lint", "--strict", CHART, "--set", values)).toMatchObject({ code: 0 });
+    expect(await render("--set", values)).toEqual(await render("--set", values));
+    const parsed = parseConfig([], await environment("--set", values), () => "the content of a secret");
+    assert(parsed.kind === "run");
+    expect(parsed.config.name).toBe("db-quorate-1");
+    // As in etcd, a metrics port without TLS draws a warning. The kubelet's probes have no certificate.
+    expect(parsed.config.warnings.filter((text) => !text.endsWith("for http://0.0.0.0:2381"))).toEqual([]);
+  },
+);
+
+test("all replicas are in --join, and settings keep their values", async () => {
+  const settings = { "quota-backend-bytes": 8e9, "pre-vote": false, "auto-compaction-retention": 0 };
+  expect(await environment("--set=replicaCount=2", `--set-json=settings=${JSON.stringify(settings)}`)).toMatchObject({
+    ETCD_JOIN: [0, 1].map((i) => `http://db-quorate-${i}.db-quorate-headless.shop.svc.cluster.local:2380`).join(),
+    ETCD_CLUSTER_SIZE: "2",
+    ETCD_QUOTA_BACKEND_BYTES: "8000000000",
+    ETCD_PRE_VOTE: "false",
+    ETCD_AUTO_COMPACTION_RETENTION: "0",
+  });
+});
+
+test("only members may reach the peer port", async () => {
+  const { NetworkPolicy, StatefulSet } = await render("--set=networkPolicy.clientsFrom[0].podSelector.matchLabels.a=b");
+  expect(NetworkPolicy.spec.podSelector).toEqual(StatefulSet.spec.selector);
+  expect(NetworkPolicy.spec.ingress).toEqual([
+    { from: [{ podSelector: StatefulSet.spec.selector }] },
+    { ports: [{ port: 2379, protocol: "TCP" }], from: [{ podSelector: { matchLabels: { a: "b" } } }] },
+    { ports: [{ port: 2381, protocol: "TCP" }] },
+  ]);
+});
+
+test("the pods mount the certificate of cert-manager, or the user's token", async () => {
+  const { Certificate, StatefulSet } = await render("--set", EVERYTHING);
+  expect(Certificate.spec.dnsNames).toContain("*.db-quorate-headless.shop.svc.cluster.local");
+  const secret = "spec.template.spec.volumes.0.projected.sources.0.secret.name";
+  expect(StatefulSet).toHaveProperty(secret, Certificate.spec.secretName);
+  const withToken = await render("--set=joinToken.existingSecret=mine");
+  expect(withToken.StatefulSet).toHaveProperty(secret, "mine");
+  expect(withToken).not.toHaveProperty("Secret");
+});
+
+test("the alerts are those of monitoring/, for the job of this release", async () => {
+  const { PrometheusRule, ServiceMonitor, Service } = await render("--set", EVERYTHING);
+  expect(PrometheusRule.spec).toEqual(
+    parse(read("monitoring/alerts.yml").replaceAll('job="quorate"', 'job="shop/db-quorate"')),
+  );
+  expect(ServiceMonitor.spec.endpoints[0].relabelings[0]).toMatchObject({ replacement: "shop/db-quorate" });
+  expect(Service.metadata.labels).toMatchObject(ServiceMonitor.spec.selector.matchLabels);
+});
+
+test("values for scheduling and storage reach the StatefulSet", async () => {
+  const { StatefulSet } = await render(
+    "--set=spreadOverNodes=required,priorityClassName=high,tolerations[0].key=db,image.tag=7,persistence.storageClass=-",
+  );
+  expect(StatefulSet.spec.volumeClaimTemplates[0].spec.storageClassName).toBe("");
+  expect(StatefulSet.spec.template.spec).toMatchObject({
+    affinity: {
+      podAntiAffinity: {
+        requiredDuringSchedulingIgnoredDuringExecution: [{ labelSelector: StatefulSet.spec.selector }],
+      },
+    },
+    priorityClassName: "high",
+    tolerations: [{ key: "db" }],
+    containers: [{ image: "image:7" }],
+  });
+});
+
+test.each([
+  ["image.repository=", "image.repository is missing"],
+  ["replicaCount=0", "replicaCount"],
+  ["replicas=3", "replicas"],
+  ["persistence.size=8GB", "size"],
+  ["settings.data-dir=/tmp", "data-dir"],
+  ["settings.join=x", "remove settings.join"],
+  ["settings.force-new-cluster=true", "remove settings.force-new-cluster"],
+  ["settings.quota=1", "settings.quota is no flag"],
+  ["tls.clientCertAuth=true", "tls.clientCertAuth needs"],
+  ["tls.existingSecret=a,tls.certManager.issuerRef.name=b", "not both"],
+  ["tls.existingSecret=a,joinToken.existingSecret=b", "remove joinToken.existingSecret"],
+  ["service.headlessName=db-quorate", "set another service.name"],
+])("%s is refused", async (values, message) => {
+  expect(await template("--set", values)).toMatchObject({ code: 1, stderr: expect.stringContaining(message) });
+});
