@@ -68,7 +68,7 @@ test("eleven kinds of damage to one of three members heal under writes", { timeo
     victim.start();
     await victim.logged("healed this member");
     const isPatched = victim.log.includes('"replaced":"damaged parts"');
-    if (kind.includes("a segment of the store")) expect(isPatched, kind).toBe(true);
+    if (kind.includes("a segment of the store")) expect(isPatched, `${kind}:\n${victim.log}`).toBe(true);
     await until(`the donor knows of its success: ${kind}`, () => isPatched || donations() > donated);
     await until(`serves again: ${kind}`, () => /healed this member.*ready to serve/s.test(victim.log));
     await cluster.ready();
