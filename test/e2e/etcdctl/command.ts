@@ -75,6 +75,7 @@ function ofAnyBuild(text: string): string {
     .replace(/[┌┬┐├┼┤└┴┘]/g, "+")
     .replaceAll("─", "-")
     .replaceAll("│", "|")
+    .replace(/^(\+[-+]+\n)\1/gm, "$1")
     .replace(/^("RaftIndex" : \d+\n)"RaftTerm" : \d+\n/gm, "$1");
 }
 
