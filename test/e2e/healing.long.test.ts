@@ -62,6 +62,8 @@ test("eleven kinds of damage to one of three members heal under writes", { timeo
     await reconnecting(() => cluster.client(victim).get("first"));
     await victim.kill("SIGTERM");
     await damage(victim);
+    // Members give copies only of revisions that they have flushed.
+    if (kind.includes("a segment of the store")) await load.progress(300);
     const donations = () =>
       cluster.others(victim).flatMap(({ log }) => log.match(/"sent database snapshot"/g) ?? []).length;
     const donated = donations();
