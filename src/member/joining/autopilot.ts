@@ -3,6 +3,7 @@ import { NONE } from "../../../raft/types.ts";
 import { ApiError, errors } from "../../api/errors.ts";
 import { hexId } from "../../api/ids.ts";
 import { requestTimeoutMs } from "../../config/config.ts";
+import { ConfigError } from "../../config/flag-values.ts";
 import type { JoinConfig } from "../../config/join.ts";
 import { QuietLog } from "../../platform/logging/quiet-log.ts";
 import type { Part } from "../../replica/part.ts";
@@ -13,6 +14,7 @@ import type { Channel } from "./channel.ts";
 import { type Application, hasUrls, idOf, isAt, isSameCluster, type Phase, type Seat, type View } from "./messages.ts";
 import { Shrinking } from "./shrinking.ts";
 import { Sponsor, timely } from "./sponsor.ts";
+import { twinRefusal } from "./start-decision.ts";
 
 /** A learner becomes a voter after it has lagged by less than an election timeout for this many of them. */
 const STEADY_ELECTIONS = 3;
@@ -119,7 +121,7 @@ export class Autopilot implements Part {
       this.#shrinking = shrinking;
       waitsUntil = env.now() + SHRINK_MS;
       const shrink = async (): Promise<boolean> => {
-        const isOver = shrinking.isDone || this.phase !== "running";
+        const isOver = shrinking.finish() || this.phase !== "running";
         if (isOver || (await shrinking.step(this.#cluster.membership))) waitsUntil = 0;
         return isOver;
       };
@@ -184,6 +186,9 @@ export class Autopilot implements Part {
     const sponsors = new Map<string, string>();
     for (const [url, answer] of answers) {
       if (typeof answer === "string" || answer.view === undefined || !isSameCluster(answer.view, view)) continue;
+      if (answer.view.memberId === view.memberId && !hasUrls(answer, config.advertisePeerUrls)) {
+        throw new ConfigError(twinRefusal(answer));
+      }
       if (answer.view.memberId !== view.memberId || view.seats.length === 1) sponsors.set(answer.view.memberId, url);
     }
     for (const [id, url] of sponsors) this.#replica.reroute(idOf(id), [url]);

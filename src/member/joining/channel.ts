@@ -15,6 +15,7 @@ import {
   type JoinReply,
   type JoinRequest,
   type Presence,
+  SILENT,
 } from "./messages.ts";
 
 const ASK_MS = 2_000;
@@ -23,6 +24,7 @@ const MAX_BODY_BYTES = 64 << 10;
 /** A process may be told of any number of URLs. */
 export const MAX_URLS = 128;
 const OTHER_TOKEN = "has another --join-token-file";
+const TOO_LARGE = `accepts no request above ${MAX_BODY_BYTES} bytes`;
 
 export function drawId(env: Pick<Env, "random">): string {
   return Array.from({ length: 3 }, () => env.random(2 ** 32).toString(16)).join("-");
@@ -45,12 +47,13 @@ export class Channel {
     try {
       response = await this.#host.askPeer(url, JOIN_PATH, timeoutMs, sent);
     } catch (error) {
-      if (error instanceof PeerCallError) return `does not answer (${error.message})`;
+      if (error instanceof PeerCallError) return `${SILENT}${error.message})`;
       throw error;
     }
     const { status, body } = response;
     if (status === 401) return OTHER_TOKEN;
     if (status === 404) return "runs without --join, or is no peer URL";
+    if (status === 413) return TOO_LARGE;
     if (status === 503) return "is starting";
     const reply = status === 200 ? this.#open(macOf(sent), body) : undefined;
     return isJoinReply(reply) ? reply : `does not answer like a member (status ${status})`;
@@ -73,6 +76,7 @@ export class Channel {
   }
 
   async answer(body: Buffer, reply: (request: JoinRequest) => Promise<JoinReply>): Promise<PeerHttpAnswer> {
+    if (body.length > MAX_BODY_BYTES) return { status: 413, body: `this member ${TOO_LARGE}\n` };
     const request = this.#open("request", body);
     if (request === undefined) return { status: 401, body: `this member ${OTHER_TOKEN}\n` };
     if (!isJoinRequest(request)) return { status: 400, body: "invalid request\n" };

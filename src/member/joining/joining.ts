@@ -21,6 +21,7 @@ import {
   type Presence,
   presencesIn,
   type Seat,
+  shortened,
 } from "./messages.ts";
 import { twinRefusal } from "./start-decision.ts";
 
@@ -133,10 +134,12 @@ export class Joining {
     }
   }
 
-  /** Throws if another process runs with a copy of this data, or with the name that this one is about to take. */
+  /** Throws if another process runs with a copy of this data, or with its name, or if it would serve beside its cluster. */
   async #lookAround({ clusterId, memberId, history, ahead }: MemberData): Promise<void> {
     const own = { clusterId: hexId(clusterId), historyId: history.history?.id };
     const listed = ahead.cluster.member(memberId);
+    const voters = ahead.cluster.members().filter(({ isLearner }) => !isLearner);
+    const isOnlyVoter = voters.length === 1 && voters[0]?.id === memberId;
     const answers = await this.#channel.surveyAll(
       [...this.#join.founders, ...(listed?.peerURLs ?? [])],
       LOOK_AROUND_MS,
@@ -149,6 +152,13 @@ export class Joining {
         if (view.memberId === hexId(memberId) || isNamesake) throw new ConfigError(twinRefusal(other));
       } else if (isAt(other, this.#join.founders)) {
         const advice = "to join that cluster, move the data of this member away";
+        const isExpected = view.seats.some((seat) => isAt(seat, this.#config.advertisePeerUrls));
+        if (isOnlyVoter && isExpected && view.leaderId !== undefined) {
+          throw new ConfigError(
+            `the data in ${this.#config.dataDir} is a cluster of its own, but ${name} at ${urls.join()} runs another cluster ` +
+              `with a member at this peer URL: ${advice}; to keep the data, stop that cluster; nothing was changed`,
+          );
+        }
         this.#host.log.error({ name, urls, advice }, "a member of --join has another cluster or history than this one");
       }
     }
@@ -194,7 +204,7 @@ export class Joining {
   readonly #presence = (): Presence => {
     const { name, advertisePeerUrls: urls } = this.#config;
     const autopilot = this.#life?.autopilot;
-    const view = autopilot?.view();
+    const view = autopilot && shortened(autopilot.view());
     const { phase, application } = this.#lobby ?? autopilot ?? { phase: this.#isEmpty ? "waiting" : "starting" };
     // No leader is elected in term 1.
     const isFounding = view?.clusterId === this.#foundedId && view.lastTerm === 1;

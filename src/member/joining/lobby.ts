@@ -9,7 +9,7 @@ import { Waiting } from "../healing/waiting.ts";
 import type { Host } from "../life.ts";
 import { type Channel, MAX_URLS, memberUrlsOf } from "./channel.ts";
 import { type Application, type Phase, type Presence, presencesIn, type Seat } from "./messages.ts";
-import { decideStart } from "./start-decision.ts";
+import { decideStart, isNameInUse } from "./start-decision.ts";
 
 /** A member that is down at another address keeps its name for this many election timeouts. */
 const REPLACE_ELECTIONS = 10;
@@ -43,6 +43,7 @@ export class Lobby {
   readonly #openedAt: number;
   /** Member URLs at which no empty process has answered since. */
   readonly #mayHaveData: Set<string>;
+  /** Since the holder of its name last responded. */
   #firstAppliedAt = Number.POSITIVE_INFINITY;
 
   constructor(deps: LobbyDeps) {
@@ -68,7 +69,7 @@ export class Lobby {
   heard(from: Presence): void {
     const { memberUrls } = this.#deps;
     if (from.phase === "empty") return;
-    for (const url of memberUrlsOf(from)) {
+    for (const url of [...memberUrlsOf(from), ...(hasMemberData(from) ? from.urls : [])]) {
       if (memberUrls.has(url) || memberUrls.size >= MAX_URLS / 2) continue;
       memberUrls.add(url);
       this.#mayHaveData.add(url);
@@ -102,9 +103,10 @@ export class Lobby {
     for (const presence of presencesIn(answers)) this.heard(presence);
     for (const [url, answer] of answers) {
       if (typeof answer === "string" || !memberUrls.has(url)) continue;
-      if (answer.phase === "empty" || answer.phase === "waiting") this.#mayHaveData.delete(url);
+      if (["empty", "waiting"].includes(answer.phase) && !hasMemberData(answer)) this.#mayHaveData.delete(url);
       else this.#mayHaveData.add(url);
     }
+    if (isNameInUse(own(), answers)) this.#firstAppliedAt = Number.POSITIVE_INFINITY;
     const decision = decideStart({
       own: own(),
       former: { clusterId: remains?.ids && hexId(remains.ids.clusterID), historyId: remains?.historyId },
@@ -128,6 +130,8 @@ export class Lobby {
     }
   }
 }
+
+const hasMemberData = ({ application }: Presence): boolean => application?.memberId !== undefined;
 
 function callbacksOf({ answerJoin }: Host): PeerCallbacks {
   const ignore = (): void => undefined;

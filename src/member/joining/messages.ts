@@ -71,6 +71,9 @@ export interface JoinReply {
   readonly refusal?: string;
 }
 
+/** Begins the answer of a URL at which no process has responded. */
+export const SILENT = "does not answer (";
+
 /** The reply from each URL, or why there was none. */
 export type Answers = ReadonlyMap<string, Presence | string>;
 
@@ -95,6 +98,14 @@ export const labelOf = ({ name, urls }: Pick<Seat, "name" | "urls">): string => 
 export const idOf = (hex: string): bigint => BigInt(`0x${hex}`);
 
 const MAX_ITEMS = 128;
+const MAX_SEAT_URLS = 16;
+const MAX_URL_LENGTH = 300;
+
+/** `member add` accepts more and longer URLs than fit into a message. */
+export function shortened(view: View): View {
+  const urlsOf = ({ urls }: Seat) => urls.filter(({ length }) => length <= MAX_URL_LENGTH).slice(0, MAX_SEAT_URLS);
+  return { ...view, seats: view.seats.map((seat) => ({ ...seat, urls: urlsOf(seat) })) };
+}
 
 type Check = (value: unknown) => boolean;
 const text: Check = (value) => typeof value === "string";

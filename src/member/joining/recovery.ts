@@ -38,7 +38,11 @@ export async function recover({ env, channel, urls, isLossConfirmed, say }: Reco
     if (others.length > 0) say(`To let ${others.join(", ")} join, restart each with an empty data directory.`);
     return;
   }
-  throw new ConfigError(`${name} does not lead after ${RESTART_MS / 1_000} s: see its log`);
+  const advice =
+    typeof reply === "string"
+      ? `the request to restart failed, because ${url} ${reply}. Run this command again`
+      : "see its log";
+  throw new ConfigError(`${name} does not lead after ${RESTART_MS / 1_000} s: ${advice}`);
 }
 
 const refusal = (why: string): ConfigError => new ConfigError(`${why}; nothing was changed`);

@@ -12,7 +12,7 @@ const DOWN_ELECTIONS = 3;
 /** Brings the cluster down to --cluster-size, and tells a stopping member whether the others need it. */
 export class Shrinking {
   /** Chosen once. A member that joins later was wanted by a newer size. */
-  readonly surplus: readonly string[];
+  surplus: readonly string[];
   readonly #replica: Replica;
   readonly #channel: Channel;
   readonly #view: () => View;
@@ -28,9 +28,11 @@ export class Shrinking {
     this.surplus = surplusOf(view().seats, founders, size);
   }
 
-  get isDone(): boolean {
+  /** Forgets the surplus once the size is reached, and returns whether it is. */
+  finish(): boolean {
     const { seats } = this.#view();
-    return seats.length <= this.#size || !seats.some(({ id }) => this.surplus.includes(id));
+    if (seats.length <= this.#size || !seats.some(({ id }) => this.surplus.includes(id))) this.surplus = [];
+    return this.surplus.length === 0;
   }
 
   /** Removes at most one member. Returns whether only members that run are left to remove. */

@@ -9,6 +9,7 @@ import {
   type Presence,
   presencesIn,
   type Seat,
+  SILENT,
   type View,
 } from "./messages.ts";
 
@@ -68,6 +69,15 @@ function isTwin(own: Presence, other: Presence, { seats }: View): boolean {
   // A cluster from etcd may have one name twice.
   const hasOwnSeat = seats.some((seat) => seat.name === own.name && isAt(seat, own.urls)) && !isAt(other, own.urls);
   return isLiving && other.name === own.name && !hasOwnSeat;
+}
+
+/** Whether another process that may be the member with this name has responded in any way. */
+export function isNameInUse(own: Presence, answers: Answers): boolean {
+  const seats = presencesIn(answers).flatMap(({ view }) => view?.seats.filter(({ name }) => name === own.name) ?? []);
+  const responses = seats.flatMap(({ urls }) => urls).flatMap((url) => answers.get(url) ?? []);
+  return responses.some((each) =>
+    typeof each === "string" ? !each.startsWith(SILENT) : each.name === own.name && each.processId !== own.processId,
+  );
 }
 
 export function twinRefusal({ name, urls }: Presence): string {

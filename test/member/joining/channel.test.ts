@@ -40,6 +40,11 @@ test("another token, a changed request and an echo are refused", async () => {
   expect(await echo.ask(URL)).toContain("does not answer like a member");
 });
 
+test("a request that is too large is not mistaken for one with another token", async () => {
+  const asker = channel(TOKEN, deliver, { ...from, name: "m".repeat(70_000) });
+  expect(await asker.ask(URL)).toBe("accepts no request above 65536 bytes");
+});
+
 test.for([null, 7, { ...from, urls: ["no URL"] }, { ...from, view: {} }, { ...from, application: { memberId: "x" } }])(
   "a signed request from %j is invalid",
   async (own) => expect(await channel(TOKEN, deliver, own).ask(URL)).toContain("status 400"),

@@ -1,8 +1,16 @@
 import { describe, expect, test } from "vitest";
-import type { Application, Presence, Seat, View } from "../../../src/member/joining/messages.ts";
+import { Lobby, type LobbyDeps } from "../../../src/member/joining/lobby.ts";
+import {
+  type Application,
+  isJoinReply,
+  type Presence,
+  type Seat,
+  shortened,
+  type View,
+} from "../../../src/member/joining/messages.ts";
 import { chooseSurvivor } from "../../../src/member/joining/recovery.ts";
 import { type Condition, decideSeat, isNeeded, nextToRemove, surplusOf } from "../../../src/member/joining/seating.ts";
-import { decideStart, type StartFacts } from "../../../src/member/joining/start-decision.ts";
+import { decideStart, isNameInUse, type StartFacts } from "../../../src/member/joining/start-decision.ts";
 
 const url = (n: number) => `http://m${n}:2380`;
 const seat = (n: number, more: Partial<Seat> = {}): Seat => ({
@@ -85,6 +93,31 @@ test.for<[string, string, number, Partial<Application>, Seat[]?]>([
   ["refuse", "m4", 4, {}, [seat(1), seat(2, { isLearner: true })]],
 ])("%s: %s at address %i with %j", ([kind, name, address, application, listed = seats(3)]) => {
   expect(decideSeat(listed, { name, urls: [url(address)] }, { mayReplace: false, ...application }, 1).kind).toBe(kind);
+});
+
+test.for<[boolean, Presence | string]>([
+  [true, "is starting"],
+  [true, "does not answer like a member (status 500)"],
+  [true, empty(1, { phase: "starting" })],
+  [false, "does not answer (timed out)"],
+  [false, empty(4)],
+])("the name m1 is in use (%s) if its address answers %j", ([isInUse, answer]) => {
+  expect(isNameInUse(empty(7, { name: "m1" }), answersOf(answer, member(2)))).toBe(isInUse);
+});
+
+test("a founder is no longer empty after a call from a process with the data of a member", () => {
+  const deps = { host: { env: { now: () => 0 } }, config: { electionMs: 0 }, memberUrls: new Set() };
+  const lobby = new Lobby(deps as LobbyDeps);
+  lobby.heard(empty(4, { phase: "waiting", application: { mayReplace: false } }));
+  expect(lobby.phase).toBe("empty");
+  lobby.heard(empty(4, { phase: "waiting", application: { mayReplace: false, memberId: "4" } }));
+  expect(lobby.phase).toBe("waiting");
+});
+
+test("a member with very many URLs does not make a view invalid", () => {
+  const from = member(1, { seats: [seat(2, { urls: Array.from({ length: 129 }, (_, n) => url(n)) })] });
+  expect(isJoinReply({ from })).toBe(false);
+  expect(isJoinReply({ from: { ...from, view: shortened(from.view as View) } })).toBe(true);
 });
 
 const CONDITIONS: Record<string, Condition> = { r: "running", s: "stopping", d: "down", "?": "silent" };

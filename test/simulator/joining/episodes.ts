@@ -3,6 +3,7 @@ import { must } from "../../../raft/assert.ts";
 import { majority } from "../../../raft/quorum.ts";
 import { PATIENT } from "../../../src/api/call-limits.ts";
 import { ApiError } from "../../../src/api/errors.ts";
+import type { Config } from "../../../src/config/config.ts";
 import { ConfigError } from "../../../src/config/flag-values.ts";
 import { Channel } from "../../../src/member/joining/channel.ts";
 import { recover } from "../../../src/member/joining/recovery.ts";
@@ -39,6 +40,7 @@ export const EPISODES: readonly Episode[] = [
   { name: "member remove", minMembers: 2, play: removeMember },
   { name: "new addresses", minMembers: 1, play: move },
   { name: "second process", minMembers: 1, play: startTwin },
+  { name: "data of another cluster", minMembers: 3, play: bringOtherData },
 ];
 
 /** The least number of checks per seed, see EXPECTED_LOOKS. */
@@ -48,7 +50,6 @@ export const EXPECTED_WITH_JOIN: Readonly<Record<string, number>> = {
   "crashes while founding": 0.1,
   "crashes while taking a seat": 0.05,
   "crashes while healing": 0.1,
-  "crashes while forcing": 0.01,
   ...Object.fromEntries(EPISODES.map(({ name }) => [`whole after: ${name}`, 0.05])),
 };
 
@@ -248,18 +249,45 @@ function changeAddress({ world, network }: Stage, pod: Pod): void {
 
 /** The process has an empty disk or a copy of the member's, and its own peer URL or that of the member. */
 async function startTwin(stage: Stage): Promise<void> {
-  const { fleet, hardware, random, world, fail } = stage;
+  const { fleet, hardware, random, world, network } = stage;
   const pod = random.pick(fleet.wanted);
   const machine = new Machine(TWIN_HOST, hardware, random.split(`twin ${world.now}`));
   if (random.chance(0.5)) machine.disk = pod.disk.crash((n) => n);
   const url = random.pick([pod.url, peerUrl(TWIN_HOST)]);
-  const twin = new Process(stage, machine, fleet.configOf({ ...pod, url }), {
-    onReady: () => fail("second life", `a second process serves as ${pod.name}`),
+  // It misses the member at its start, and meets it later.
+  if (url !== pod.url && fleet.size > 1 && random.chance(0.5)) {
+    for (const { number } of fleet.pods) {
+      network.cut(TWIN_HOST, number);
+      world.schedule(undefined, 3_000, "fault ends", () => network.mend(TWIN_HOST, number));
+    }
+  }
+  await expectRefusal(stage, machine, fleet.configOf({ ...pod, url }), `the member ${pod.name} already runs`);
+}
+
+/** While it is cut off, a machine founds a cluster of its own. Then it gets its former settings back. */
+async function bringOtherData(stage: Stage): Promise<void> {
+  const { fleet, faults, random, sleep, fail } = stage;
+  const pod = random.pick(fleet.wanted.slice(1));
+  const config = fleet.configOf(pod);
+  const join = { ...must(config.join, "--join"), founders: [pod.url] };
+  pod.isOn = false;
+  faults.hide(pod);
+  fleet.loseDisk(pod);
+  const alone = new Process(stage, pod, { ...config, join }, { onFatal: (error) => fail("member", textOf(error)) });
+  await sleep(faults.leftMs - 1);
+  alone.end("kill");
+  await sleep(2);
+  await expectRefusal(stage, pod, config, "is a cluster of its own");
+  fleet.loseDisk(pod);
+  fleet.switchOn(pod);
+}
+
+async function expectRefusal(stage: Stage, machine: Machine, config: Config, reason: string): Promise<void> {
+  const process = new Process(stage, machine, config, {
+    onReady: ({ name }) => stage.fail("second life", `${name} serves, instead of the refusal "${reason}"`),
     onFatal: (error) => {
-      if (!String(error).includes(`the member ${pod.name} already runs`)) fail("member", textOf(error));
+      if (!String(error).includes(reason)) stage.fail("member", textOf(error));
     },
-    onLogged: () => undefined,
-    onEnded: () => undefined,
   });
-  await until(stage, `the second ${pod.name} is refused`, () => twin.dead);
+  await until(stage, `${process.name} is refused`, () => process.dead);
 }

@@ -18,10 +18,10 @@ export const JOIN_TOKEN = "the token of the simulator";
 const GRACE_MS = 30_000;
 
 export interface ProcessEvents {
-  readonly onLogged: (process: Process, message: string, fields: object) => void;
-  readonly onReady: (process: Process) => void;
+  readonly onLogged?: (process: Process, message: string, fields: object) => void;
+  readonly onReady?: (process: Process) => void;
   readonly onFatal: (error: unknown) => void;
-  readonly onEnded: () => void;
+  readonly onEnded?: () => void;
 }
 
 /** A process with the real MemberRunner, which may go through many lives. After its end, none of its code runs. */
@@ -73,7 +73,7 @@ export class Process implements Owner {
     machine.diskState.crashAt = undefined;
     this.#scene.world.note(this.name, "ends", how);
     this.#scene.network.leave(machine.number, how !== "power loss");
-    this.#events.onEnded();
+    this.#events.onEnded?.();
   }
 
   readonly #fatal = (error: unknown): void => {
@@ -92,7 +92,7 @@ export class Process implements Owner {
     const say = (fields: object, message: string): void => {
       this.lastLogged = `${message} ${JSON.stringify(fields)}`;
       world.trace.say(world.now, this.name, "logs", this.lastLogged);
-      this.#events.onLogged(this, message, fields);
+      this.#events.onLogged?.(this, message, fields);
     };
     return {
       env,
@@ -113,7 +113,7 @@ export class Process implements Owner {
         ready: () => {
           this.server = server;
           world.note(this.name, "is ready", this.history);
-          this.#events.onReady(this);
+          this.#events.onReady?.(this);
         },
         close: async () => {
           this.server = undefined;
