@@ -174,8 +174,14 @@ class Healing {
     }
   }
 
-  #refuseIfAlone(): void {
+  #refuseIfAlone(ids?: WalMetadata): void {
     if (!this.#search.isHopeless) return;
+    // Members that have joined the only founder call it in the lobby.
+    if (this.#deps.answerJoin && this.#config.join?.size !== 1) {
+      const advice = "if the cluster has no other member, restore a backup";
+      this.#deps.log.error({ cause: this.#cause, advice }, "this member knows no other one, and waits for a call");
+      throw new NoSeatError(ids);
+    }
     throw new ConfigError(
       `this member cannot heal, because ${this.#config.join ? "--join" : "--initial-cluster"} names no other member: add their peer URLs, or restore a backup if ` +
         `there is none; nothing was changed. The reason to heal: ${this.#cause}`,
@@ -240,7 +246,7 @@ class Healing {
       return true;
     }
     const patchMs = this.#deps.env.now() - startedAt;
-    this.#refuseIfAlone();
+    this.#refuseIfAlone(ids);
     const witnesses = witnessesAmong(answers);
     const lacksId = repair.history.history === undefined && witnesses.some(({ historyId }) => historyId !== undefined);
     if (lacksId && repair.neededIndex !== undefined) {

@@ -58,12 +58,16 @@ export class SelfHealing {
     }
     this.#isOpen = true;
     if (found.machine.cluster.members().length > 1 && new PeerSearch(this.#config, this.#deps).isHopeless) {
-      const [flag, more] = this.#config.join
-        ? ["--join", ""]
-        : ["--initial-cluster", ", and set --initial-cluster-state=existing"];
+      const [flag, more, risk] = this.#config.join
+        ? ["--join", "", "would found a new cluster on an empty disk if no member reaches it"]
+        : [
+            "--initial-cluster",
+            ", and set --initial-cluster-state=existing",
+            "cannot heal, and would found a new cluster on an empty disk",
+          ];
       this.#deps.log.warn(
         { advice: `list all members there${more}` },
-        `${flag} names no other member, so this member cannot heal, and would found a new cluster on an empty disk`,
+        `${flag} names no other member, so this member ${risk}`,
       );
     }
     return found;

@@ -71,6 +71,15 @@ export const joiningMutants: readonly (Mutant & { readonly aim: Partial<Setup> }
     aim: only("second process", 3),
   },
   {
+    name: "the-only-founder-gives-up-healing",
+    file: "src/member/healing/healing.ts",
+    from: `this.#config.join?.size !== 1`,
+    to: `this.#config.join?.size === 1`,
+    why: "The only founder crashes while it heals. It then knows no other member, and exits at each start.",
+    seenBy: ["member"],
+    aim: { ...only("member remove", 1, 2), episodes: 3, faults: ["crash at a disk operation"] },
+  },
+  {
     name: "two-voters-stop-at-once",
     file: "src/member/joining/seating.ts",
     from: `conditionOf(first) !== "running") return true;`,
