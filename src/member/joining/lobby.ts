@@ -131,7 +131,9 @@ export class Lobby {
   }
 }
 
-const hasMemberData = ({ application }: Presence): boolean => application?.memberId !== undefined;
+/** The founding entries alone do not count. */
+export const hasMemberData = ({ phase, application }: Presence): boolean =>
+  phase !== "empty" && application?.memberId !== undefined;
 
 function callbacksOf({ answerJoin }: Host): PeerCallbacks {
   const ignore = (): void => undefined;

@@ -1,5 +1,5 @@
 import { describe, expect, test } from "vitest";
-import { Lobby, type LobbyDeps } from "../../../src/member/joining/lobby.ts";
+import { hasMemberData, Lobby, type LobbyDeps } from "../../../src/member/joining/lobby.ts";
 import {
   type Application,
   isJoinReply,
@@ -112,6 +112,10 @@ test("a founder is no longer empty after a call from a process with the data of 
   expect(lobby.phase).toBe("empty");
   lobby.heard(empty(4, { phase: "waiting", application: { mayReplace: false, memberId: "4" } }));
   expect(lobby.phase).toBe("waiting");
+});
+
+test("the founding entries do not keep the other founders waiting", () => {
+  expect(hasMemberData(empty(3, { application: { mayReplace: false, memberId: "3" } }))).toBe(false);
 });
 
 test("a member with very many URLs does not make a view invalid", () => {
