@@ -1,4 +1,4 @@
-/** The other ways to a running release: with the defaults, from a backup, from rendered manifests, and from etcd. */
+/** The other ways to a running release: with the defaults, from rendered manifests, and from etcd. */
 import { readFileSync } from "node:fs";
 import { describe, expect, test } from "vitest";
 import { block, testThatBlocksRan } from "../manual/blocks.ts";
@@ -14,17 +14,8 @@ describe("a release with the defaults", { timeout: STEP_MS }, () => {
     await release.step("install with the defaults", 3, () => space.type(block("-- quorate put greeting")));
   });
 
-  test("is restored from a backup", async () => {
-    await space.type(block("kubectl cp quorate-0:"));
-    await space.sh(`kubectl exec quorate-0 -- quorate put greeting later
-      helm uninstall quorate; kubectl delete pvc --all
-      helm install quorate packaging/helm/quorate --set image.repository=$IMAGE,replicaCount=1 --wait`);
-    await release.step("restore", 3, () => space.type(block("kubectl cp backup.db")));
-    for (const endpoint of release.endpoints(3)) {
-      expect(await space.sh(`kubectl exec quorate-0 -- quorate get greeting --endpoints ${endpoint}`)).toBe(
-        "greeting\nhello",
-      );
-    }
+  test("lets a drain take one member at a time", async () => {
+    await space.sh("kubectl wait pdb/quorate --for 'jsonpath={.status.disruptionsAllowed}=1' --timeout 4m");
   });
 });
 

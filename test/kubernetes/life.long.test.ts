@@ -77,14 +77,17 @@ describe("a release of the chart", { timeout: STEP_MS }, () => {
     expect(await field("statefulset/quorate", ".metadata.generation")).toBe(before);
   });
 
-  /** Runs a script while a quota keeps Kubernetes from creating pods. */
-  async function withoutNewPods(script: string): Promise<void> {
-    await space.sh(`kubectl create quota pods --hard pods=0; ${script}; kubectl delete quota pods`);
+  /** Runs `act` while a finalizer keeps Kubernetes from replacing the first pod. */
+  async function holdingFirstPod(act: () => Promise<unknown>): Promise<void> {
+    const set = (finalizers: string[] | null) =>
+      space.sh(`kubectl patch pod quorate-0 --patch '${JSON.stringify({ metadata: { finalizers } })}'`);
+    await set(["quorate.test/hold"]);
+    await act().finally(() => set(null));
   }
 
   test("is rolled back from 3 to 1 whose first pod came too late", async () => {
     const shrink = `${UPGRADE} --set replicaCount=1,allowRiskyShrink=true`;
-    await withoutNewPods(`${shrink}; kubectl wait --for delete pod/quorate-{1,2} --timeout 4m`);
+    await holdingFirstPod(() => space.sh(`${shrink}; kubectl wait --for delete pod/quorate-{1,2} --timeout 4m`));
     await space.until("kubectl exec quorate-0 -- printenv ETCD_CLUSTER_SIZE | grep -x 1");
     expect((await space.try("kubectl exec quorate-0 -- quorate put k v")).code).not.toBe(0);
     await step("rollback of a failed 3 to 1", 3, "helm rollback quorate");
@@ -95,27 +98,34 @@ describe("a release of the chart", { timeout: STEP_MS }, () => {
   });
 
   test("grows from 1 to 3 while the first pod is down, and founds no second cluster", async () => {
-    // The finalizer keeps the stopped pod from being replaced.
-    await space.sh(`kubectl delete pvc data-quorate-{1,2,3,4}
-      kubectl patch pod quorate-0 --patch '{"metadata":{"finalizers":["quorate.test/hold"]}}'
-      kubectl delete pod quorate-0 --wait=false`);
-    try {
+    await holdingFirstPod(async () => {
+      await space.sh("kubectl delete pvc data-quorate-{1,2,3,4}; kubectl delete pod quorate-0 --wait=false");
       await space.until("kubectl get pod quorate-0 --output 'jsonpath={.status.phase}' | grep -E 'Succeeded|Failed'");
       await space.sh(`${UPGRADE} --set replicaCount=3`);
       await expectNoService("quorate-1", "quorate-2");
-    } finally {
-      await space.sh(`kubectl patch pod quorate-0 --patch '{"metadata":{"finalizers":null}}'`);
-    }
+    });
     await step("1 to 3 with the first pod down", 3, "true");
   });
 
   test("serves no empty store when two volumes are lost, and continues with one command", async () => {
-    await withoutNewPods("kubectl delete --grace-period 1 pvc/data-quorate-{0,1} pod/quorate-{0,1}");
+    await space.sh("kubectl delete --grace-period 1 pvc/data-quorate-{0,1} pod/quorate-{0,1}");
     await expectNoService("quorate-0", "quorate-1");
     await release.step("two volumes lost", 3, () =>
       space.type(block("kubectl exec quorate-0 -- quorate force-new-cluster")),
     );
     await space.sh("kubectl exec quorate-1 -- quorate endpoint health");
+  });
+
+  test("is restored from a backup, with its users", async () => {
+    await space.sh("kubectl delete pod writers");
+    const keys = () => space.sh("kubectl exec quorate-2 -- quorate get --user app:secret --prefix /app/ | cksum");
+    const before = await keys();
+    await space.type(block("kubectl cp quorate-0:"));
+    await space.sh(`kubectl exec quorate-0 -- quorate put /app/later v
+      helm get values quorate --output yaml >values.yaml; helm uninstall quorate; kubectl delete pvc --all
+      helm install quorate packaging/helm/quorate --values values.yaml --set replicaCount=1 --wait`);
+    await new Release(space, "https").step("restore", 3, () => space.type(block("kubectl cp backup.db")));
+    expect(await keys()).toBe(before);
   });
 
   /** Checks that these pods run, but serve not even a read that needs no leader. */
