@@ -149,7 +149,6 @@ END
 . {
   bind $NODE
   cache
-  reload
   kubernetes cluster.local in-addr.arpa {
     kubeconfig $QUORATE_KUBECONFIG test
   }

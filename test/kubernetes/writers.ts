@@ -2,9 +2,11 @@
  * The program of the pod that writes during the tests. Its argument is a `Plan` as JSON. It answers GET /?at=ENDPOINT&at=... on
  * port 8080 with a `Report` about the time since the previous one.
  */
+import { lookup } from "node:dns/promises";
 import { createServer } from "node:http";
 import { type ConnectOptions, connect } from "../../src/client/client.ts";
 import { Writers } from "../support/load.ts";
+import { until } from "../support/until.ts";
 
 export interface Plan {
   /** The endpoints of each client, by its name. */
@@ -48,6 +50,9 @@ class ClientLoad extends Writers {
   }
 
   async compareWith(endpoint: string): Promise<void> {
+    // DNS may have cached that the name of a replaced pod does not exist, and a new client would fail at once.
+    const { hostname } = new URL(endpoint);
+    await until(`${hostname} resolves`, () => lookup(hostname).then(Boolean, () => false));
     const expected = [...this.acknowledged];
     const db = connect({ ...options, endpoints: endpoint, timeoutMs: 60_000 });
     const { pairs } = await db.getAll({ prefix: this.prefix }).finally(() => db.close());
