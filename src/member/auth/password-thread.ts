@@ -1,5 +1,5 @@
 /** The program of the threads that hash passwords. */
-import { platform, setPriority } from "node:os";
+import { getPriority, platform, setPriority } from "node:os";
 import { parentPort } from "node:worker_threads";
 import { nativeBcrypt, plainBcrypt } from "./bcrypt.ts";
 
@@ -13,7 +13,7 @@ export type PasswordTask =
  */
 const PRIORITY = 5;
 // Only on Linux is this the priority of the thread. Elsewhere it would be that of the whole member.
-if (platform() === "linux") setPriority(PRIORITY);
+if (platform() === "linux") setPriority(Math.max(getPriority(), PRIORITY));
 
 const bcrypt = nativeBcrypt() ?? plainBcrypt();
 parentPort?.on("message", (task: PasswordTask) => parentPort?.postMessage(resultOf(task)));
