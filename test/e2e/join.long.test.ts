@@ -140,3 +140,15 @@ test("a recovery leaves out members that do not answer only if their loss is con
   expect(await force("--confirm-lost")).toMatchObject({ code: 0 });
   await expectKey(a);
 });
+
+test("a recovery finds a survivor that is not a founder", async () => {
+  const { cluster, joinFlags, start, expectKey } = await joinCluster(1);
+  const [a, b] = [start(1), start(2)];
+  await cluster.ready();
+  await cluster.client(a).put("key", "value");
+  await loseDisk(a);
+  const empty = start(1, ["--election-timeout=3000"]);
+  await readiness(empty, /with data: m2/);
+  expect((await run(quorate, ["force-new-cluster", ...joinFlags])).stdout).toContain("m2 leads");
+  await expectKey(empty, b);
+});

@@ -70,7 +70,9 @@ export class Channel {
   /** Also asks the members that the answers name. */
   async surveyAll(urls: readonly string[], timeoutMs = ASK_MS): Promise<Answers> {
     const first = await this.survey(urls, timeoutMs);
-    const named = [...first.values()].flatMap((answer) => (typeof answer === "string" ? [] : memberUrlsOf(answer)));
+    const named = [...first.values()].flatMap((answer) =>
+      typeof answer === "string" ? [] : (answer.heardOf ?? memberUrlsOf(answer)),
+    );
     const further = named.filter((url) => !first.has(url));
     return new Map([...first, ...(await this.survey(further, timeoutMs))]);
   }

@@ -11,7 +11,7 @@ import { readOwnHistory } from "../../datadir/own-history.ts";
 import { NoSeatError } from "../healing/healing.ts";
 import { type Host, type Life, type LifeEvents, openLife } from "../life.ts";
 import { Autopilot } from "./autopilot.ts";
-import { Channel, drawId } from "./channel.ts";
+import { Channel, drawId, MAX_URLS } from "./channel.ts";
 import { type Admission, Lobby, type Remains } from "./lobby.ts";
 import {
   isAt,
@@ -215,7 +215,9 @@ export class Joining {
   readonly #reply = async ({ from, applies, force }: JoinRequest): Promise<JoinReply> => {
     if (from !== undefined) this.#lobby?.heard(from);
     const verdict = force ? this.#force(force) : applies && from ? await this.#life?.autopilot.sponsor.serve(from) : {};
-    return { ...verdict, from: this.#presence() };
+    const heardOf =
+      from === undefined && this.#life === undefined ? [...this.#memberUrls].slice(0, MAX_URLS) : undefined;
+    return { ...verdict, from: { ...this.#presence(), heardOf } };
   };
 
   #force({ processId, lastIndex }: NonNullable<JoinRequest["force"]>): Pick<JoinReply, "refusal"> {

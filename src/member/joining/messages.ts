@@ -41,6 +41,8 @@ export interface Presence {
   readonly phase: Phase;
   /** Set while it takes part in Raft. */
   readonly view?: View | undefined;
+  /** In replies to commands: the URLs of the members of which it has heard while it waits. */
+  readonly heardOf?: readonly string[] | undefined;
   /** Set while it asks for a seat. */
   readonly application?: Application | undefined;
 }
@@ -135,6 +137,7 @@ const presence = shape<Presence>({
   urls: list(url),
   founders: list(url),
   phase: text,
+  heardOf: optional(list(text)),
   view: optional(
     shape<View>({
       clusterId: id,
