@@ -9,6 +9,8 @@ export interface CallLimits {
   readonly signal: AbortSignal;
   /** In milliseconds, as in env.now(). Undefined if there is none. */
   readonly deadline: number | undefined;
+  /** How long the writes of the call have waited for their turn. The member adds to it if it is defined. */
+  delayMs?: number;
 }
 
 export function limitsOf(signal: AbortSignal, deadline?: number): CallLimits {

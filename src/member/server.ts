@@ -28,7 +28,10 @@ export interface Server {
   readonly state: StateMachine;
   readonly watch: WatchHub;
   /** Finds out who makes a call, and what the caller may do. */
-  readonly access: Pick<AccessControl, "check" | "callerOf" | "awaitLogin" | "login" | "loginLocally" | "hash">;
+  readonly access: Pick<
+    AccessControl,
+    "check" | "callerOf" | "nameOf" | "awaitLogin" | "login" | "loginLocally" | "hash"
+  >;
 
   versions(): Versions;
 

@@ -115,6 +115,17 @@ export class AccessControl implements Part {
     return { user, revision };
   }
 
+  /** The name under which a client is queued and counted: its user, or else that of its certificate, or else "". */
+  nameOf(credentials: Credentials): string {
+    let user = "";
+    try {
+      user = this.callerOf(credentials).user;
+    } catch (error) {
+      if (error !== errors.invalidAuthToken) throw error;
+    }
+    return user || (credentials.certificateName ?? "");
+  }
+
   #simple(token: string, revision: number): Caller | undefined {
     const user = this.#tokens.userOf(token);
     return user === undefined ? undefined : { user, revision };

@@ -62,6 +62,12 @@ export function remoteOf(socket: Socket): string {
   return source === undefined ? "@" : `${bracketed(source)}:${socket.remotePort}`;
 }
 
+/** The result of `remoteOf` without its port. */
+export function hostOf(remote: string): string {
+  const colon = remote.lastIndexOf(":");
+  return colon < 0 ? remote : remote.slice(0, colon);
+}
+
 /** Returns "host:port" or a path. */
 export function formatAddress(address: Address): string {
   return address.kind === "unix" ? address.path : `${bracketed(address.host)}:${address.port}`;

@@ -47,6 +47,7 @@ type CallState = "new" | "requested" | "closed";
 /** One gRPC call, from its headers to its status. After it has closed, only responses that are already queued are sent. */
 export class GrpcCall implements CallContext, StreamReceiver, MessageSink, Reply<unknown>, ResponseStream<unknown> {
   readonly deadline: number | undefined;
+  delayMs = 0;
   readonly #stream: Http2Stream;
   readonly #head: CallHead;
   readonly #client: ClientAccount;
