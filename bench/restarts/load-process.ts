@@ -1,23 +1,17 @@
-import { type ChildProcessByStdio, execFile, spawn } from "node:child_process";
+import { type ChildProcessByStdio, spawn } from "node:child_process";
 import { join } from "node:path";
 import { createInterface } from "node:readline";
 import type { Readable, Writable } from "node:stream";
-import { promisify } from "node:util";
 import { root } from "../../test/support/cluster.ts";
 import { until } from "../../test/support/until.ts";
+import { buildGoProgram } from "../go-program.ts";
 import type { Settings } from "./load.ts";
 
 type Command = readonly [string, ...string[]];
 
 /** The command of the load with each client. `directory` is for what has to be built. */
 export const CLIENTS = {
-  async go(directory: string): Promise<Command> {
-    const program = join(directory, "load");
-    // With -trimpath, Go has the packages in its cache from the build of the newer etcd.
-    const words = ["build", "-buildvcs=false", "-trimpath", "-o", program];
-    await promisify(execFile)("go", words, { cwd: join(import.meta.dirname, "go") });
-    return [program];
-  },
+  go: async (directory: string): Promise<Command> => [await buildGoProgram("restarts", directory)],
   library: async (): Promise<Command> => [process.execPath, "--import=tsx", join(import.meta.dirname, "load.ts")],
 };
 

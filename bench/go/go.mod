@@ -1,4 +1,4 @@
-module quorate/restarts
+module quorate/bench
 
 go 1.26.0
 

@@ -1,4 +1,4 @@
-// The load of ../load.ts with etcd's client. It has the same argument and output.
+// The load of bench/restarts/load.ts with etcd's client. It has the same argument and output.
 package main
 
 import (
