@@ -68,6 +68,8 @@ const COMPANIONS: Readonly<Record<string, Readonly<Record<string, string>>>> = {
 const LEFT_OUT: ReadonlySet<string> = new Set([
   "config-file",
   "heal",
+  "memory-limit",
+  "audit-log",
   "join",
   "join-token-file",
   "root-password-file",

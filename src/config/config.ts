@@ -16,6 +16,7 @@ import {
   type PeerSpec,
   parseAutoCompaction,
   parseBool,
+  parseBytes,
   parseInitialCluster,
   parseOrigins,
 } from "./flag-values.ts";
@@ -113,6 +114,10 @@ function build(settings: Settings, env: Environment, warnings: string[]) {
     ...timingConfig(flags),
     ...quotaConfig(flags, warnings),
     log: logSettings(flags),
+    /** The path of the audit log. Undefined if there is none. */
+    auditLog: flags.text("audit-log") || undefined,
+    /** 0 if the flag is not set. */
+    memoryLimitBytes: parseBytes({ name: "memory-limit" }, flags.text("memory-limit") || "0"),
     /** The value of each flag, for the log. */
     settings: flags.effective(),
     dataDir,

@@ -84,6 +84,14 @@ export function parseDurationMs(flag: Pick<Flag, "name">, value: string): number
   return total;
 }
 
+/** Parses 268435456, 256MiB, 256Mi or 1.5GB. kB, MB, GB and TB are decimal. A single letter is binary, as for Docker. */
+export function parseBytes(flag: Pick<Flag, "name">, value: string): number {
+  const [, number, prefix = "", ending] = /^(\d+(?:\.\d+)?) ?(?:([kmgt])(i?b?)|b)?$/.exec(value.toLowerCase()) ?? [];
+  const bytes = Math.floor(Number(number) * (ending === "b" ? 1000 : 1024) ** ["", "k", "m", "g", "t"].indexOf(prefix));
+  if (!Number.isSafeInteger(bytes)) throw new FlagValueError(flag.name, value, "not a size such as 512MiB or 2GB");
+  return bytes;
+}
+
 /** A number without a unit is in hours (periodic) or in revisions (revision). */
 export function parseAutoCompaction(mode: string, retention: string): AutoCompactionConfig {
   if (mode !== "periodic" && mode !== "revision") {

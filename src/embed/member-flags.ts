@@ -168,6 +168,8 @@ export interface MemberFlags {
   readonly maxWals?: number | undefined;
   /** Size of a file of the log in bytes (not in etcd). Default: `64000000` */
   readonly walSegmentBytes?: number | undefined;
+  /** Memory to stay within, such as 512MiB (default: the container's; not in etcd) */
+  readonly memoryLimit?: string | undefined;
   /** Maximum size of the state store in bytes; 0 is 2 GiB, negative is no limit. Default: `0` */
   readonly quotaBackendBytes?: number | undefined;
   /** Clear NOSPACE alarms when space is free again; unset: only those that members raised, false: none (not in etcd) */
@@ -206,6 +208,8 @@ export interface MemberFlags {
   readonly socketReusePort?: boolean | undefined;
   /** Debug, info, warn, error, panic or fatal. Default: `info` */
   readonly logLevel?: string | undefined;
+  /** File that records each change, administrative call and denial (not in etcd) */
+  readonly auditLog?: string | undefined;
   /** @deprecated Has no effect. The member logs a warning. */
   readonly grpcProcesses?: number | undefined;
 }

@@ -1,6 +1,7 @@
 # Made by scripts/generate/chart-files.ts from src/config/. Do not edit.
 - adopt-etcd
 - advertise-client-urls
+- audit-log
 - auth-token
 - auth-token-ttl
 - auto-compaction-mode
@@ -121,6 +122,7 @@
 - max-snapshots
 - max-txn-ops
 - max-wals
+- memory-limit
 - memory-mlock
 - metrics
 - name
