@@ -4,6 +4,7 @@
  *
  * usage: node --import tsx bench/limits.ts [GROUP...]   after `npm run build`
  */
+import { accounting } from "./limits/accounting.ts";
 import { algorithms } from "./limits/algorithms.ts";
 import { distance } from "./limits/distance.ts";
 import type { Figures } from "./limits/figure.ts";
@@ -12,7 +13,7 @@ import { defragment, failover, shutdown } from "./limits/member.ts";
 import { report } from "./limits/report-page.ts";
 
 const GROUPS = new Map<string, () => Figures>(
-  Object.entries({ failover, shutdown, defragment, distance, client, testing, algorithms, report }),
+  Object.entries({ failover, shutdown, defragment, distance, client, testing, algorithms, accounting, report }),
 );
 
 const names = process.argv.slice(2);

@@ -31,6 +31,8 @@ export interface Servers {
 export interface StartOptions {
   readonly members: number;
   readonly flags: readonly string[];
+  /** Each member writes an audit log beside its data. */
+  readonly isAudited?: boolean;
   /** The parent of the data directories. */
   readonly dataDirectory: string;
   /** Members write a CPU profile to this directory when they end. */
@@ -84,7 +86,10 @@ async function clusterOf(binary: string, options: StartOptions, cpuProfile: stri
     peer: ports[2 * i + 1] as number,
   }));
   const initial = places.map(({ name, peer }) => `${name}=http://127.0.0.1:${peer}`).join(",");
-  const members = places.map((place) => memberAt(directory, place, initial, options.flags, binary));
+  const members = places.map((place) => {
+    const audit = options.isAudited ? [`--audit-log=${join(directory, `${place.name}.audit`)}`] : [];
+    return memberAt(directory, place, initial, [...options.flags, ...audit], binary);
+  });
   if (cpuProfile !== undefined)
     return new Cluster(
       members.map((member) => profiled(member, binary, cpuProfile)),

@@ -5,6 +5,7 @@
 import { existsSync } from "node:fs";
 import { join } from "node:path";
 import { quorate } from "../test/support/cluster.ts";
+import { metricsOf, sumOf } from "../test/support/metrics.ts";
 import { createLogin } from "./first-user.ts";
 import { median } from "./judge.ts";
 import { type MeasureOptions, measure, type Run, startGenerator } from "./measure.ts";
@@ -60,7 +61,11 @@ export async function runVersus(options: VersusOptions, shown: Progress, signal:
       const compare = (ours: Side, theirs: Side): Promise<Versus> =>
         inTurns(ours, theirs, workload, options, shown, signal);
       if (against.kind === "checkout") {
-        results.push(await besideCheckout(against.root, start, (theirs) => compare({ servers }, { servers: theirs })));
+        results.push(
+          await besideCheckout(against.root, { ...start, isAudited: false }, (theirs) =>
+            compare({ servers }, { servers: theirs }),
+          ),
+        );
       } else {
         const login = await createLogin(servers);
         results.push(await compare({ servers, begin: login.on }, { servers, begin: login.off }));
@@ -124,11 +129,21 @@ async function inTurns(
       throughput: ratio((one) => one.perSecond),
       p99: ratio((one) => one.p99),
       cpu: ratio((one) => one.cpuOfAll),
-      faults: pairs.flatMap(({ our, their }) => [...our.faults, ...their.faults]),
+      faults: [
+        ...pairs.flatMap(({ our, their }) => [...our.faults, ...their.faults]),
+        ...(options.start.isAudited ? await droppedLines(ours.servers) : []),
+      ],
     };
   } finally {
     await generator.end();
   }
+}
+
+/** An audit log that drops lines would seem cheap. */
+async function droppedLines({ members }: Servers): Promise<string[]> {
+  const pages = await Promise.all(members.map(metricsOf));
+  const dropped = pages.reduce((sum, page) => sum + sumOf(page, "quorate_audit_dropped_lines_total"), 0);
+  return dropped === 0 ? [] : [`the audit log has dropped ${dropped} lines`];
 }
 
 export function ratioOf(ratios: readonly number[]): Ratio {

@@ -23,6 +23,7 @@ import { openPeerTransport } from "./peer/http-transport.ts";
 import { DEFAULT_PEER_LIMITS, timeoutsFor } from "./peer/limits.ts";
 import { NameLookup } from "./peer/name-lookup.ts";
 import type { Env } from "./platform/env.ts";
+import { AuditLog } from "./platform/logging/audit-log.ts";
 import type { Logger } from "./platform/logging/log.ts";
 import { Observer } from "./platform/metrics/observer.ts";
 import { forDistance } from "./platform/network/distance.ts";
@@ -44,6 +45,7 @@ const COPY_REPORT_MS = 5_000;
 const METRICS_CONNECTIONS = 64;
 
 export interface NodeHost extends Host {
+  readonly auditLog?: AuditLog | undefined;
   /** See src/datadir/predecessor.ts. */
   waitForPredecessor(): Promise<void>;
   /** Ends the threads of the host, and closes its ports. Only a process that continues without its member needs that. */
@@ -66,6 +68,8 @@ export async function createNodeHost(
   const peers = await openTlsFiles(peerTls, env, log);
   const clients = clientTls && (await openTlsFiles(clientTls, env, log));
   const room = roomForConnections(config, log);
+  const signer = await openTokenSigner(config);
+  const auditLog = config.auditLog && (await AuditLog.open(config.auditLog, config.name, log));
   let reportAt = Number.NEGATIVE_INFINITY;
   const onCopied = (rows: number): void => {
     if (env.now() < reportAt) return;
@@ -110,8 +114,10 @@ export async function createNodeHost(
       }),
     async close() {
       await Promise.all([passwords.close(), keptPorts.close(), ports.close(0)]);
+      await auditLog?.close();
     },
-    signer: await openTokenSigner(config),
+    signer,
+    auditLog,
     // The store is always synced: it would be damaged by a crash otherwise.
     openBackend: (path, onFailure, isForRepair) => openLevelBackend(path, { disk, onCopied, onFailure, isForRepair }),
     freeBytes: nodeDiskUsage.freeBytes,

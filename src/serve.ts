@@ -141,6 +141,7 @@ async function runMember(
     isStopping = true;
     void serviceManager.stopping();
     await member.stop();
+    await host.auditLog?.flush();
     if (ending === 0) log.warn({ "data-dir": config.dataDir }, "data-dir used by this member must be removed");
     log.info({ name: config.name }, "closed etcd server");
     hasEnded = true;

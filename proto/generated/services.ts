@@ -1,6 +1,7 @@
 // Made by scripts/generate/generate-wire.ts from proto/*.proto. Do not edit.
 import * as etcdserverpb from "./etcdserverpb.ts";
 import * as health from "./health.ts";
+import * as quoratepb from "./quoratepb.ts";
 import * as v3electionpb from "./v3electionpb.ts";
 import * as v3lockpb from "./v3lockpb.ts";
 
@@ -357,6 +358,14 @@ export const rpcs = {
     stream: "serverStream",
     request: health.HealthCheckRequest,
     response: health.HealthCheckResponse,
+  },
+  UsageReport: {
+    service: "quoratepb.Usage",
+    method: "Report",
+    path: "/quoratepb.Usage/Report",
+    stream: "unary",
+    request: quoratepb.UsageRequest,
+    response: quoratepb.UsageResponse,
   },
   ElectionCampaign: {
     service: "v3electionpb.Election",

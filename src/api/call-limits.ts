@@ -11,6 +11,12 @@ export interface CallLimits {
   readonly deadline: number | undefined;
   /** How long the writes of the call have waited for their turn. The member adds to it if it is defined. */
   delayMs?: number;
+  proposalListener?: ProposalListener | undefined;
+}
+
+/** Gets the request id of each command of a call, before the command can be applied. */
+export interface ProposalListener {
+  proposed(requestId: bigint): void;
 }
 
 export function limitsOf(signal: AbortSignal, deadline?: number): CallLimits {

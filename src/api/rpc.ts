@@ -28,6 +28,9 @@ export interface CallContext extends CallLimits, Credentials {
   metadata(name: string): string | undefined;
   /** "127.0.0.1:53122", for logs. */
   readonly peer: string;
+  /** The sizes of the messages. The transport adds to them, and the accounting resets them. */
+  receivedBytes?: number;
+  sentBytes?: number;
 }
 
 /** Receives the result of a unary call. Exactly one method is called, once, and never synchronously. Neither throws. */

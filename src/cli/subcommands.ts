@@ -3,6 +3,7 @@ import { type ClientDeps, type Run, withStores } from "./subcommand.ts";
 /** The subcommands for the files of members. Each is loaded only when it is used, because a member needs none of them. */
 const subcommands: ReadonlyMap<string, () => Promise<Run<ClientDeps>>> = new Map([
   ["adopt", withStores(async () => (await import("./adopt.ts")).adopt)],
+  ["audit", async () => (await import("./audit/audit.ts")).audit],
   ["certs", async () => (await import("./certs/certs.ts")).certs],
   ["restore", withStores(async () => (await import("./restore.ts")).restore)],
   ["import", withStores(async () => (await import("./import.ts")).importEtcd)],

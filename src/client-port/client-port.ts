@@ -9,6 +9,7 @@ import { type Address, formatAddress } from "../platform/network/address.ts";
 import type { TlsFiles } from "../platform/tls/tls-files.ts";
 import { clientServices } from "../services/client-services.ts";
 import { logSlowRequests } from "../services/slow-requests.ts";
+import { Accounting } from "../services/usage/accounting.ts";
 import { absentRoutes, absentServices, meansReady, STARTING, withoutKeepAlive } from "./absence.ts";
 import type { ClientAddresses, ClientListener } from "./client-listener.ts";
 import { corsHeaders } from "./http-access.ts";
@@ -50,7 +51,9 @@ export function clientServers(
 ): ClientAddresses[] {
   const { env, logger, observer, processMetrics } = options;
   const { limits, allowedOrigins: cors } = config;
+  const accounting = new Accounting(server, env, stopping);
   const services = clientServices(server, {
+    accounting,
     isStarting,
     env,
     observer,
@@ -64,6 +67,7 @@ export function clientServers(
   const metrics = createMetrics(server, observer, processMetrics);
   const { slowApplyMs, slowRequestMs } = config;
   const handlers = logSlowRequests(services, {
+    accounting,
     env,
     logger,
     observer,

@@ -1,9 +1,9 @@
+import { isReadOnly } from "../api/read-only.ts";
 import { abortable, LONGEST_TIMER_MS, pause } from "./abortable.ts";
 import type { Cancelable, StreamCall, UnaryRpc } from "./channel.ts";
 import { type Endpoint, encodeRequest } from "./endpoint.ts";
 import type { Endpoints } from "./endpoints.ts";
 import type { Credentials, Login } from "./login.ts";
-import { isReadOnly } from "./read-only.ts";
 import {
   clientClosed,
   mayBeCarriedOut,

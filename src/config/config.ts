@@ -22,7 +22,7 @@ import {
 } from "./flag-values.ts";
 import { joinConfig } from "./join.ts";
 import { DEFAULT_LIMITS } from "./limits.ts";
-import { logSettings } from "./logging.ts";
+import { auditSettings, logSettings } from "./logging.ts";
 import { checkOtherFlags } from "./other-values.ts";
 import { ownAddressOf } from "./own-address.ts";
 import { rootPasswordOf } from "./root-password.ts";
@@ -114,8 +114,7 @@ function build(settings: Settings, env: Environment, warnings: string[]) {
     ...timingConfig(flags),
     ...quotaConfig(flags, warnings),
     log: logSettings(flags),
-    /** The path of the audit log. Undefined if there is none. */
-    auditLog: flags.text("audit-log") || undefined,
+    auditLog: auditSettings(flags),
     /** 0 if the flag is not set. */
     memoryLimitBytes: parseBytes({ name: "memory-limit" }, flags.text("memory-limit") || "0"),
     /** The value of each flag, for the log. */

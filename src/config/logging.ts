@@ -1,3 +1,5 @@
+import { resolve } from "node:path";
+import type { AuditSettings } from "../platform/logging/audit-log.ts";
 import { JOURNAL } from "../platform/logging/log-journal.ts";
 import type { LogSettings } from "../platform/logging/log-outputs.ts";
 import type { LogRotation } from "../platform/logging/log-rotation.ts";
@@ -17,6 +19,8 @@ const LEVELS: ReadonlyMap<string, LogLevel> = new Map([
 ]);
 const STANDARD_OUTPUTS: readonly string[] = ["default", "stderr", "stdout"];
 const DEFAULT_MAX_MB = 100;
+/** Unless the operator limits their number or age. A flood of requests must not fill the disk. */
+const AUDIT_BACKUPS = 10;
 const DAY_MS = 86_400_000;
 
 export function logSettings(flags: FlagReader): LogSettings {
@@ -39,6 +43,20 @@ export function logSettings(flags: FlagReader): LogSettings {
   };
 }
 
+export function auditSettings(flags: FlagReader): AuditSettings | undefined {
+  const path = flags.text("audit-log");
+  if (path === "") return undefined;
+  if ([...STANDARD_OUTPUTS, JOURNAL, "-"].includes(path)) {
+    throw new ConfigError(`--audit-log needs the path of a file, not '${path}'`);
+  }
+  if (flags.list("log-outputs").some((output) => resolve(output) === resolve(path))) {
+    throw new ConfigError(`--audit-log and --log-outputs both name ${path}: give each its own file`);
+  }
+  const rotation = rotationOf(flags);
+  const isLimited = rotation.maxBackups > 0 || rotation.maxAgeMs > 0;
+  return { path, rotation: isLimited ? rotation : { ...rotation, maxBackups: AUDIT_BACKUPS } };
+}
+
 function checkOutputs(outputs: readonly string[]): void {
   if (outputs.length === 0) throw new ConfigError("--log-outputs is empty: name stderr, stdout or a file");
   if (outputs.length === 1) return;
@@ -48,12 +66,16 @@ function checkOutputs(outputs: readonly string[]): void {
   }
 }
 
-/** Parses the JSON that configures the rotation of etcd's logs. */
 function logRotation(flags: FlagReader, outputs: readonly string[]): LogRotation {
   const files = outputs.filter((output) => !STANDARD_OUTPUTS.includes(output) && output !== JOURNAL);
   if (files.length !== 1) {
     throw new ConfigError("--log-outputs requires a single file path when --enable-log-rotation is set");
   }
+  return rotationOf(flags);
+}
+
+/** Parses the JSON that configures the rotation of etcd's logs. */
+function rotationOf(flags: FlagReader): LogRotation {
   const given = parseRotation(flags.text("log-rotation-config-json"));
   return {
     maxBytes: (countIn(given, "maxsize") || DEFAULT_MAX_MB) * 2 ** 20,

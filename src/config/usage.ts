@@ -16,6 +16,7 @@ export function usage(): string {
     "       quorate hashkv PATH             print the hash of stored data",
     "       quorate status PATH             print the size and revision of the same",
     "       quorate defrag DIR              free disk space of a stopped member",
+    "       quorate audit FILE...           find who changed or deleted a key",
     "       (each with --help)",
     "       quorate help                    list the commands for running clusters",
     "",

@@ -1,4 +1,5 @@
 /** All that the page may ask. A route has the name `subject.route`. */
+import { clientRoutes } from "./clients.ts";
 import { clusterRoutes } from "./cluster/routes.ts";
 import { healthRoutes } from "./health.ts";
 import { keyRoutes } from "./keys/routes.ts";
@@ -11,6 +12,7 @@ export const routes = {
   keys: keyRoutes,
   values: valueRoutes,
   cluster: clusterRoutes,
+  clients: clientRoutes,
   live: liveRoutes,
   permissions: permissionRoutes,
 };

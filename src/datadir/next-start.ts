@@ -176,17 +176,18 @@ function portOf(url: string): string {
   return address?.kind === "tcp" ? `${address.port} ${address.isSecure}` : url;
 }
 
-async function checkLogFiles({ log }: Config): Promise<void> {
-  for (const path of log.outputs.filter((name) => !["stdout", "stderr", JOURNAL].includes(name))) {
+async function checkLogFiles({ log, auditLog }: Config): Promise<void> {
+  const files = log.outputs
+    .filter((name) => !["stdout", "stderr", JOURNAL].includes(name))
+    .map((path) => ({ flag: "log-outputs", path, rotation: log.rotation }));
+  if (auditLog !== undefined) files.push({ flag: "audit-log", ...auditLog });
+  for (const { flag, path, rotation } of files) {
     try {
       const exists = (await ignoring(["ENOENT"], stat(path))) !== undefined;
       // With rotation, a start creates the directory.
-      await ignoring(
-        log.rotation === undefined ? [] : ["ENOENT"],
-        access(exists ? path : dirname(path), constants.W_OK),
-      );
+      await ignoring(rotation === undefined ? [] : ["ENOENT"], access(exists ? path : dirname(path), constants.W_OK));
     } catch (error) {
-      throw new Error(`--log-outputs: cannot open ${path} (${codeOf(error)})`);
+      throw new Error(`--${flag}: cannot open ${path} (${codeOf(error)})`);
     }
   }
 }

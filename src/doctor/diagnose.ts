@@ -1,4 +1,6 @@
 /** Applies the rules, and sums up their problems. Pure. */
+
+import { ONLY_ROOT } from "../cli/usage/reader.ts";
 import type { Diagnosis, MemberHealth, Problem, Severity } from "./diagnosis.ts";
 import type { Rule } from "./evidence.ts";
 import { type Evidence, namesOf, type Patient } from "./evidence.ts";
@@ -12,6 +14,7 @@ import {
   nothingReachable,
   refusedLogin,
 } from "./rules/addresses.ts";
+import { dominantClient } from "./rules/clients.ts";
 import { differentHistories } from "./rules/histories.ts";
 import { frequentElections, slowMembers } from "./rules/pace.ts";
 import { disconnected, evenVoters, membersDown, neverStarted, noLeader, promotable } from "./rules/quorum.ts";
@@ -48,7 +51,7 @@ export function problemsOf(evidence: Evidence): Problem[] {
   const rules = [
     ...[corrupt, space, differentClusters, refusedLogin, nothingChecked, badEndpoints],
     ...(works ? [membersDown, neverStarted] : []),
-    ...(works && !slow.some(({ kind }) => kind === "slow-disk") ? [disconnected] : []),
+    ...(works && !slow.some(({ kind }) => kind === "slow-disk") ? [disconnected, dominantClient] : []),
     ...(works && slow.length === 0 ? [frequentElections, promotable] : []),
     ...(works ? [evenVoters, usersOff] : []),
     ...[damagedBlocks, cannotRestart, cannotReconnect, sharedClientUrls],
@@ -132,6 +135,8 @@ function uncheckedOf(evidence: Evidence): string[] {
     const why = failure === undefined ? "its address is unknown" : `${causeOf(failure)} (${clientUrls[0]})`;
     lines.push(`${name}: ${why}.${isHeard ? " The other members reach it." : ""} Add an address of it to --endpoints.`);
   }
+  if (refusal === undefined && survey.looks.some(({ usage }) => usage === ONLY_ROOT))
+    lines.push(`The load: ${ONLY_ROOT}.`);
   const unmeasured = answering.filter(({ metrics }) => metrics === undefined);
   if (unmeasured.length > 0) {
     const why =

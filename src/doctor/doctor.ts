@@ -36,7 +36,7 @@ export class Doctor {
   #running: Promise<Diagnosis> | undefined;
 
   constructor(session: Session, options: DoctorOptions) {
-    this.#surveyor = new Surveyor(session, options);
+    this.#surveyor = new Surveyor(session, { ...options, readsUsage: true });
     this.#options = options;
   }
 

@@ -1,9 +1,12 @@
 /** Reads the status, the list of members, the metrics and the certificates at one address. */
+
 import type { Member, StatusResponse } from "../../proto/generated/etcdserverpb.ts";
+import type { UsageResponse } from "../../proto/generated/quoratepb.ts";
 import { rpcs } from "../../proto/generated/services.ts";
 import { messageOf } from "../cli/etcdctl/failure.ts";
 import { type Metrics, metricsOf, pageOf } from "../cli/etcdctl/metrics.ts";
 import type { Session } from "../cli/etcdctl/session.ts";
+import { whyNoUsage } from "../cli/usage/reader.ts";
 import type { Metadata, UnaryRpc } from "../client/channel.ts";
 import { encodeRequest } from "../client/endpoint.ts";
 import { type RequestError, requestErrorOf } from "../client/request-error.ts";
@@ -46,6 +49,8 @@ export interface Look {
   readonly list?: readonly Member[] | undefined;
   readonly hasUsers?: boolean | undefined;
   readonly metrics?: Metrics | undefined;
+  /** The report on clients, or why there is none. */
+  readonly usage?: UsageResponse | string | undefined;
   readonly whyNoMetrics?: string | undefined;
   /** The body of /health, which names an alarm without a login. Only read if the status is refused. */
   readonly health?: string | undefined;
@@ -56,6 +61,7 @@ export interface Target {
   readonly url: string;
   readonly isGiven: boolean;
   readonly maySendPassword: boolean;
+  readonly readsUsage: boolean;
   /** Whether a member with this id may answer there. A client URL such as localhost can lead to another cluster. */
   readonly isExpected: (id: string) => boolean;
   readonly member: Awaited<ReturnType<Session["openMember"]>>;
@@ -138,11 +144,11 @@ export async function readMetrics(
   }
 }
 
-type Answers = Pick<Look, "status" | "refusal" | "list" | "hasUsers"> & { readonly error?: RequestError };
+type Answers = Pick<Look, "status" | "refusal" | "list" | "hasUsers" | "usage"> & { readonly error?: RequestError };
 
 /** Requests go without a login first, because a login needs a leader. None of them writes to the log. */
 async function ask(
-  { member: { connection, endpoint } }: Target,
+  { member: { connection, endpoint }, readsUsage }: Target,
   mayLogIn: () => Promise<boolean>,
   timeoutMs: number,
 ): Promise<Answers> {
@@ -165,15 +171,17 @@ async function ask(
     if (isLeaderless && second.error !== undefined) return { error, hasAnswered: true };
     return { ...second, hasAnswered: true };
   };
-  const [status, list, read] = await Promise.all([
+  const [status, list, read, report] = await Promise.all([
     call(rpcs.MaintenanceStatus),
     call(rpcs.ClusterMemberList),
     anonymous(rpcs.KVRange, { key: "\0", serializable: true, countOnly: true }),
+    readsUsage ? call(rpcs.UsageReport) : undefined,
   ]);
   const { error } = status;
   if (error !== undefined && !status.hasAnswered && !needsLogin(error) && error.reason === undefined) return { error };
   const hasUsers = needsLogin(read.error) || (read.error === undefined ? false : undefined);
-  return { status: status.response, refusal: error, list: list.response?.members, hasUsers };
+  const usage = report && (report.response ?? whyNoUsage(report.error));
+  return { status: status.response, refusal: error, list: list.response?.members, hasUsers, usage };
 }
 
 interface Outcome<Response> {

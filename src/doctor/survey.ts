@@ -1,8 +1,10 @@
 /** Finds the members of a cluster and reads their state. Needs neither a majority nor a login. */
+
 import type { Member } from "../../proto/generated/etcdserverpb.ts";
 import { hexId } from "../api/ids.ts";
 import type { Metrics } from "../cli/etcdctl/metrics.ts";
 import type { Session } from "../cli/etcdctl/session.ts";
+import type { MemberUsage } from "../cli/usage/summary.ts";
 import { abortable } from "../client/abortable.ts";
 import { formatUrl, isSamePlace, isSecureUrl, parseAddress } from "../platform/network/address.ts";
 import { type Failure, idIn, type Look, lookAt, readMetrics, type Target } from "./look.ts";
@@ -18,6 +20,8 @@ export interface SurveyOptions {
   readonly timeoutMs?: number;
   /** Further addresses with /metrics, in any order. */
   readonly metricsUrls?: readonly string[];
+  /** Also asks the members what their clients use. */
+  readonly readsUsage?: boolean;
 }
 
 export interface SurveyedMember {
@@ -73,7 +77,7 @@ export class Surveyor {
 
   async #survey(timeoutMs: number): Promise<Survey> {
     const session = this.#session;
-    const { metricsUrls = [] } = this.#options;
+    const { metricsUrls = [], readsUsage = false } = this.#options;
     const reached = await Promise.all((await session.addresses).map((address) => session.reach(address)));
     const given = reached.map(({ url }) => url);
     const at = Date.now();
@@ -95,7 +99,7 @@ export class Surveyor {
       this.#connections.set(url, member);
       const maySendPassword = isSecureUrl(url) || !given.every(isSecureUrl);
       const isGiven = given.includes(url);
-      const target = { url, isGiven, maySendPassword, isExpected, member: await member };
+      const target = { url, isGiven, maySendPassword, isExpected, readsUsage, member: await member };
       const result = await lookAt(session, target, timeoutMs);
       // A new connection does not wait for the pauses of the old one, or of the kernel.
       if (result.failure !== undefined) this.#disconnect(url);
@@ -152,6 +156,19 @@ export class Surveyor {
     );
     this.#connections.delete(url);
   }
+}
+
+/** The survey must have been made with `readsUsage`. */
+export function usageIn({ members, looks, clusterId }: Survey): MemberUsage[] {
+  const reports = looks.flatMap(({ usage }) => (typeof usage === "object" ? usage : []));
+  return members.map(({ id, name, address, failure }) => {
+    const report = reports.find(
+      ({ header }) => header && header.clusterId === clusterId && hexId(header.memberId) === id,
+    );
+    const answer = looks.find(({ url }) => url === address)?.usage;
+    const reason = typeof answer === "string" ? answer : `it does not answer${failure ? ` (${failure.text})` : ""}`;
+    return { member: name, usage: report ?? reason };
+  });
 }
 
 /** A client URL is text of a user. Only its scheme, host and port are used. A Unix socket is on another machine, or given. */

@@ -4,6 +4,7 @@ import { withLimits } from "../api/call-limits.ts";
 import { promised } from "../api/waiter.ts";
 import type { Part } from "../replica/part.ts";
 import type { Replica } from "../replica/replica.ts";
+import type { AuditTrail } from "./audit/audit-trail.ts";
 import type { AccessControl } from "./auth/access-control.ts";
 import { ClientWrites } from "./client-writes.ts";
 import type { ClusterKeeper } from "./cluster/cluster-keeper.ts";
@@ -21,6 +22,7 @@ import type { Watches } from "./watches.ts";
 export interface MemberParts {
   readonly replica: Replica;
   readonly access: AccessControl;
+  readonly audit: AuditTrail | undefined;
   readonly watches: Watches;
   readonly leases: LeaseKeeper;
   readonly upkeep: Upkeep;
@@ -60,6 +62,7 @@ export function createServer(parts: MemberParts): Server {
     state: machine,
     watch: watches.hub,
     access,
+    audit: parts.audit,
     versions,
     header: (revision) => writes.header(revision),
     submit: writes.submit,

@@ -10,6 +10,7 @@ import { refuseSecondLife } from "../datadir/join.ts";
 import { type MemberData, release } from "../datadir/member-data.ts";
 import type { PeerCallbacks, PeerHttpHandler, PeerIdentity, PeerTransport } from "../peer/transport.ts";
 import type { Env } from "../platform/env.ts";
+import type { AuditOutput } from "../platform/logging/audit-line.ts";
 import { QuietLog } from "../platform/logging/quiet-log.ts";
 import type { TokenSigner } from "../platform/token-signer.ts";
 import { Admission } from "../replica/admission.ts";
@@ -20,6 +21,7 @@ import { Replica, type ReplicaDeps } from "../replica/replica.ts";
 import { sleep } from "../replica/timers.ts";
 import { AS_ROOT } from "../state/auth/access.ts";
 import type { Command } from "../state/command.ts";
+import { AuditTrail } from "./audit/audit-trail.ts";
 import { AccessControl } from "./auth/access-control.ts";
 import type { Passwords } from "./auth/passwords.ts";
 import { RootSetup } from "./auth/root-setup.ts";
@@ -55,6 +57,7 @@ export interface MemberDeps extends ReplicaDeps, RestartDeps {
   readonly clock?: Env;
   readonly createTransport: (identity: PeerIdentity, callbacks: PeerCallbacks) => Promise<PeerTransport>;
   readonly passwords: Passwords;
+  readonly auditLog?: AuditOutput | undefined;
   readonly rootPassword?: RootPassword | undefined;
   /** Signs the tokens of users. Without it, logins give simple tokens. */
   readonly signer?: TokenSigner | undefined;
@@ -148,7 +151,9 @@ function createParts(
   const copies = createCopies(replica, upkeep, deps);
   const scrubber = new Scrubber(replica, { ...deps, wal: data.wal, fetchRows: copies.fetchRows });
   const restart = new RestartCheck(replica, deps);
-  const parts = { replica, restart, access, watches, leases, upkeep, scrubber, cluster, roles };
+  const isWaiting = (id: bigint): boolean => replica.proposals.isWaiting(id);
+  const audit = deps.auditLog && new AuditTrail({ output: deps.auditLog, cluster: machine.cluster, isWaiting });
+  const parts = { replica, restart, audit, access, watches, leases, upkeep, scrubber, cluster, roles };
   inbox.open({
     formerLife,
     log: new QuietLog(env, log),
@@ -173,6 +178,7 @@ function run(parts: MemberParts, autopilot: Autopilot | undefined): Member {
     roles,
     parts.scrubber,
     new CountedChanges(replica.observer),
+    ...(parts.audit ? [parts.audit] : []),
     ...(autopilot ? [autopilot] : []),
   ]);
   const { ready: joined } = autopilot ?? cluster;

@@ -9,6 +9,7 @@ import type { DatabaseFile } from "../replica/snapshots/databases.ts";
 import type { Command } from "../state/command.ts";
 import type { ApplyResult, StateMachine } from "../state/machine.ts";
 import type { WatchHub } from "../watch/watch-hub.ts";
+import type { AuditTrail } from "./audit/audit-trail.ts";
 import type { AccessControl } from "./auth/access-control.ts";
 import type { Membership } from "./cluster/membership.ts";
 import type { Versions } from "./cluster/versions.ts";
@@ -32,6 +33,9 @@ export interface Server {
     AccessControl,
     "check" | "callerOf" | "nameOf" | "awaitLogin" | "login" | "loginLocally" | "hash"
   >;
+
+  /** Undefined without --audit-log. */
+  readonly audit?: AuditTrail | undefined;
 
   versions(): Versions;
 

@@ -127,6 +127,7 @@ export class Proposals {
   ): void {
     this.#checkOpen(callLimits);
     const id = this.nextId();
+    callLimits.proposalListener?.proposed(id);
     const data = encodeCommand(command, id, this.#options.maxRequestBytes, caller);
     if (data === undefined) throw errors.requestTooLarge;
     const expiresAt = this.#env.now() + this.#options.requestTimeoutMs;
@@ -305,7 +306,7 @@ const words = new DataView(new ArrayBuffer(8));
  * The low 32 bits as a small integer of the engine. They are unique among the waiting requests: ids count up, and no
  * request waits while four billion others arrive.
  */
-function keyOf(id: bigint): number {
+export function keyOf(id: bigint): number {
   words.setBigUint64(0, id);
   return words.getInt32(4);
 }

@@ -1,6 +1,7 @@
 import type { AnyHandler } from "../api/rpc.ts";
 import type { Server } from "../member/server.ts";
 import { guardAccess } from "./access-guard.ts";
+import { guardAudit } from "./audit-guard.ts";
 import { authService } from "./auth.ts";
 import { clusterService } from "./cluster.ts";
 import { electionService } from "./election.ts";
@@ -11,12 +12,14 @@ import { leaseService } from "./lease.ts";
 import { lockService } from "./lock.ts";
 import { maintenanceService } from "./maintenance.ts";
 import type { ServiceOptions } from "./options.ts";
+import { withUsage } from "./usage/usage.ts";
 import { watchService } from "./watch.ts";
 import { guardWithdrawal } from "./withdrawal-guard.ts";
 
 /** All gRPC methods that a member serves. */
 export function clientServices(server: Server, options: ServiceOptions): readonly AnyHandler[] {
-  const handlers = guardAccess(server, [
+  const { accounting } = options;
+  const services = [
     ...kvService(server, options),
     ...watchService(server, options),
     ...leaseService(server, options),
@@ -26,6 +29,7 @@ export function clientServices(server: Server, options: ServiceOptions): readonl
     ...lockService(server, options.stopping),
     ...electionService(server, options.stopping),
     ...healthService(),
-  ]);
-  return guardWithdrawal(server, guardHandlers(server, options, handlers), handlers);
+  ];
+  const handlers = guardAccess(server, accounting ? withUsage(server, accounting, services) : services);
+  return guardAudit(server, guardWithdrawal(server, guardHandlers(server, options, handlers), handlers));
 }

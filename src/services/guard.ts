@@ -22,6 +22,7 @@ import { refuseStream, StreamLife } from "./stream-call.ts";
 const servedByLearner = new Map<string, (request: unknown) => boolean>([
   [rpcs.MaintenanceStatus.path, () => true],
   [rpcs.MaintenanceSnapshot.path, () => true],
+  [rpcs.UsageReport.path, () => true],
   [rpcs.KVRange.path, (request) => (request as RangeRequest).serializable],
 ]);
 

@@ -66,6 +66,7 @@ const accessByMethod: Readonly<Record<keyof typeof rpcs, MethodAccess>> = {
   ElectionResign: CHECKED_LATER,
   LockLock: CHECKED_LATER,
   LockUnlock: CHECKED_LATER,
+  UsageReport: AS_ROOT,
 };
 
 const accessByPath: ReadonlyMap<string, MethodAccess> = new Map(

@@ -2,10 +2,12 @@ import type { Env } from "../platform/env.ts";
 import type { Observer } from "../platform/metrics/observer.ts";
 import type { ReadBudget } from "./read-budget.ts";
 import type { ReadSlice } from "./read-pace.ts";
+import type { Accounting } from "./usage/accounting.ts";
 
 export interface ServiceOptions {
   readonly env: Env;
   readonly observer?: Observer;
+  readonly accounting?: Accounting;
   /** Aborted when the member begins to stop. */
   readonly stopping: AbortSignal;
   /** True until the member is ready. It serves few methods before that (guard.ts). */

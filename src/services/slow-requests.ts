@@ -7,6 +7,7 @@ import type { Logger } from "../platform/logging/log.ts";
 import type { Observer } from "../platform/metrics/observer.ts";
 import { durationText } from "../platform/metrics/slow-steps.ts";
 import { isReadTxn } from "../state/txn.ts";
+import type { Accounting } from "./usage/accounting.ts";
 
 /** In an overload every request is slow. Logging them all would make it worse. */
 const MAX_LINES_PER_SECOND = 100;
@@ -15,6 +16,8 @@ export interface SlowRequestOptions {
   readonly env: Env;
   readonly logger: Logger;
   readonly observer: Observer;
+  /** Gets every call with its duration, so that the clock is not read again. */
+  readonly accounting?: Pick<Accounting, "ended"> | undefined;
   /** Longer reads are logged as `apply request took too long`. */
   readonly slowApplyMs: number;
   /** Longer calls are logged as `request stats`. */
@@ -31,8 +34,15 @@ export function logSlowRequests(handlers: readonly AnyHandler[], options: SlowRe
     const { rpc, handle } = handler;
     return {
       ...handler,
-      handle: (request, context, reply) =>
-        handle(request, context, new TimedReply(timer, rpc, request, context, reply)),
+      handle: (request, context, reply) => {
+        const call = new TimedReply(timer, rpc, request, context, reply);
+        try {
+          handle(request, context, call);
+        } catch (error) {
+          options.accounting?.ended(call, 0);
+          throw error;
+        }
+      },
     };
   });
 }
@@ -109,10 +119,11 @@ class RequestTimer {
     this.#turnTime = undefined;
     if (ended.length === 0) return;
     this.#ended = [];
-    const { env, observer, slowApplyMs, slowRequestMs, logsAll } = this.#options;
+    const { env, observer, slowApplyMs, slowRequestMs, logsAll, accounting } = this.#options;
     const now = env.now();
     for (const call of ended) {
       const ms = now - call.startedAt;
+      accounting?.ended(call, ms);
       // The replica logs slow writes when it applies them.
       const isSlowRead = ms > slowApplyMs && isRead(call);
       const isSlow = isSlowRead || ms > slowRequestMs;

@@ -21,7 +21,7 @@ export function watchService(server: Server, options: ServiceOptions): AnyHandle
   return [
     stoppableStream(rpcs.WatchWatch, options.stopping, (call) => {
       notifier.add();
-      return openWatch(server, call, notifier.remove);
+      return openWatch(server, call, options, notifier.remove);
     }),
   ];
 }
@@ -32,6 +32,7 @@ export function watchService(server: Server, options: ServiceOptions): AnyHandle
 function openWatch(
   server: Server,
   { context, responses, end }: StreamCall<WatchResponse>,
+  { accounting }: ServiceOptions,
   onClosed: () => void,
 ): RequestReceiver<WatchRequest> {
   let isScheduled = false;
@@ -46,6 +47,7 @@ function openWatch(
     });
   };
   const watch = server.watch.openStream(wake, watchPermission(server, context));
+  const count = accounting?.watching(context, watch.watchers);
   const pump = (): void => {
     let header: ResponseHeader | undefined;
     while (!isOver && responses.writable) {
@@ -55,6 +57,7 @@ function openWatch(
         const revision = response.header?.revision ?? 0;
         if (header?.revision !== revision) header = server.header(revision);
         setHeader(response, header);
+        count?.(response);
         responses.send(response);
       }
     }

@@ -117,6 +117,7 @@ export class WatchHub {
     this.#streams.add(stream);
     this.#budget.streams = this.#streams.size;
     return {
+      watchers: stream.watchers as ReadonlyMap<bigint, Pick<Watcher, "range">>,
       create: (request: WatchCreateRequest) => this.#create(stream, request),
       cancel: (watchId: bigint) => this.#cancel(stream, watchId),
       /**

@@ -1,8 +1,11 @@
 /** The cases that real clusters cannot show quickly, or not on loopback. */
+
 import { execFileSync } from "node:child_process";
 import { readdirSync, readFileSync } from "node:fs";
 import { join } from "node:path";
 import { expect, test } from "vitest";
+import { ResponseHeader } from "../../proto/generated/etcdserverpb.ts";
+import { UsageRow } from "../../proto/generated/quoratepb.ts";
 import { Metrics } from "../../src/cli/etcdctl/metrics.ts";
 import { diagnosisOf, problemsOf } from "../../src/doctor/diagnose.ts";
 import type { Diagnosis } from "../../src/doctor/diagnosis.ts";
@@ -251,4 +254,17 @@ test("damaged blocks and a damaged backup are one problem each", () => {
     "damaged-data",
   ]);
   expect(kindsOf(diagnose({ backups: { isDirectory: true, damaged: "b/1.db" } }))).toEqual(["damaged-backup"]);
+});
+
+test("a client is named only if it dominates a busy cluster", () => {
+  const problemsWith = (requestsByPath: Record<string, number>) => {
+    const clients = Object.entries(requestsByPath).map(([path, requests]) => UsageRow.create({ path, requests }));
+    const header = ResponseHeader.create({ clusterId: 1n, memberId: 0xan });
+    return diagnose({ look: { usage: { header, periodMs: 1_000, clients, prefixes: [] } } }).problems;
+  };
+  expect(problemsWith({ "ann\nh\n1\n": 1_000 })).toEqual([]);
+  expect(problemsWith({ "ann\nh\n1\n": 5_000, "bob\nh\n2\n": 5_000 })).toEqual([]);
+  const [problem] = problemsWith({ "ann\nh\n1\n": 4_000, "ann\ng\n1\n": 3_500, "bob\nh\n2\n": 2_500 });
+  expect(problem?.title).toBe("The client ann causes 75 % of the load of a busy cluster");
+  expect(problem?.meaning).toContain("connections: h:1 and g:1. The clients of m2 and m3 are not counted.");
 });

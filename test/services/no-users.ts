@@ -9,6 +9,7 @@ const notExpected = (): never => {
 export const noUsers: Server["access"] = {
   check: () => undefined,
   callerOf: () => ANONYMOUS,
+  nameOf: () => "",
   awaitLogin: () => undefined,
   login: notExpected,
   loginLocally: notExpected,

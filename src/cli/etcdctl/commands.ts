@@ -357,8 +357,20 @@ export const commands: readonly Command[] = [
   {
     name: "top",
     args: "",
-    about: "show the members and their load, again every second",
-    flags: [flag("cluster", "all members of the cluster; false: only those of --endpoints", "bool", "true")],
+    about: "show the load of the members or of their clients, again every second",
+    notes: [
+      "--clients covers the last 5 to 10 seconds. A user includes its hosts, and a host its connections. -w json prints it once.",
+      "TIME adds up the durations of calls, without streams and waits for locks. DELAY is the part in which writes waited for their turn.",
+      "LOAD is the share of a sum in which 1 ms counts like 10 kB, 10 requests, or 100 watches or leases.",
+      "A lease counts for the connection that got it, until that member restarts. Transactions and leases count for their first key.",
+      "Prefixes have up to two folders. Busy members estimate their numbers from a sample, and add small rows to their parents.",
+    ],
+    flags: [
+      flag("cluster", "all members of the cluster; false: only those of --endpoints", "bool", "true"),
+      flag("clients", "show the heaviest clients and key prefixes; needs root if authentication is enabled"),
+      flag("sort", "with --clients: load, requests, bytes, time, delay, watches or leases", "text", "load"),
+      flag("limit", "with --clients: rows of each table (default: 10, or what fits the terminal)", "number"),
+    ],
     load: async () => (await import("./top.ts")).top,
   },
   { ...consoleDescription, isBundled: true },

@@ -4,13 +4,11 @@ import type { StatusResponse } from "../../../proto/generated/etcdserverpb.ts";
 import { rpcs } from "../../../proto/generated/services.ts";
 import { sizeText } from "../size-text.ts";
 import type { Action } from "./command.ts";
-import { requestMessage } from "./failure.ts";
+import { badArguments, requestMessage } from "./failure.ts";
 import { metricsOf } from "./metrics.ts";
 import type { Session } from "./session.ts";
 import { tableText } from "./table.ts";
-
-const EVERY_MS = 1_000;
-const CLEAR = "\x1b[H\x1b[J";
+import { CLEAR, EVERY_MS, topClients } from "./top-clients.ts";
 
 /** The state of a member at one moment. */
 interface Sample {
@@ -23,7 +21,10 @@ interface Sample {
 }
 
 /** Without a terminal, prints one table and ends. */
-export const top: Action = async ({ session, deps }) => {
+export const top: Action = async (call) => {
+  const { flags, session, deps } = call;
+  if (flags.bool("clients")) return await topClients(call);
+  if (flags.isGiven("sort") || flags.isGiven("limit")) throw badArguments("--sort and --limit need --clients");
   const isLive = process.stdout.isTTY === true;
   const addresses = await session.memberAddresses();
   const members = await Promise.all(addresses.map((address) => session.openMember(address)));

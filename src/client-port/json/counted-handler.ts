@@ -1,20 +1,29 @@
 import { performance } from "node:perf_hooks";
 import { ApiError, Code, errors } from "../../api/errors.ts";
-import type { AnyHandler, Reply, ResponseStream } from "../../api/rpc.ts";
+import { type AnyHandler, type CallContext, EncodedResponse, type Reply, type ResponseStream } from "../../api/rpc.ts";
 import type { CallCounts, Observer } from "../../platform/metrics/observer.ts";
 
 /** Counts the calls that the JSON gateway makes. As in etcd, they count like those of gRPC clients. */
 export function countedHandler(handler: AnyHandler, observer: Observer): AnyHandler {
   const counts = observer.callsOf(handler.rpc.path);
+  const countRequest = (context: CallContext, request: unknown): void => {
+    counts.received++;
+    context.receivedBytes = (context.receivedBytes ?? 0) + handler.rpc.request.size(request);
+  };
+  const countResponse = (context: CallContext, response: unknown): void => {
+    counts.sent++;
+    const bytes = response instanceof EncodedResponse ? response.bytes : handler.rpc.response.size(response);
+    context.sentBytes = (context.sentBytes ?? 0) + bytes;
+  };
   if (handler.kind === "unary") {
     return {
       ...handler,
       handle(request, context, reply) {
         const countEnd = countStart(counts);
-        counts.received++;
+        countRequest(context, request);
         const counted: Reply<unknown> = {
           succeed(response) {
-            counts.sent++;
+            countResponse(context, response);
             countEnd();
             reply.succeed(response);
           },
@@ -38,7 +47,7 @@ export function countedHandler(handler: AnyHandler, observer: Observer): AnyHand
       const countEnd = countStart(counts);
       const counted: ResponseStream<unknown> = {
         send(response) {
-          counts.sent++;
+          countResponse(context, response);
           responses.send(response);
         },
         get writable() {
@@ -52,7 +61,7 @@ export function countedHandler(handler: AnyHandler, observer: Observer): AnyHand
       const receiver = handler.open(counted, context);
       return {
         request(message) {
-          counts.received++;
+          countRequest(context, message);
           receiver.request(message);
         },
         halfClosed: () => receiver.halfClosed(),

@@ -7,6 +7,7 @@ import type { Exchange } from "./exchange.ts";
 /** A request to the gateway as services see it. */
 export class GatewayContext implements CallContext {
   readonly deadline: number | undefined;
+  delayMs = 0;
   readonly #exchange: Exchange;
   readonly #abort = new AbortController();
   readonly #timer: Timer | undefined;

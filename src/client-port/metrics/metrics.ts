@@ -24,5 +24,10 @@ export function createMetrics(server: Server, observer: Observer, ofProcess: Rea
   addHistoryMetrics(page, server);
   addSnapshotMetrics(page, observer);
   addGrpcMetrics(page, observer);
+  page.counter(
+    "quorate_audit_dropped_lines_total",
+    "Lines that are missing in the audit log.",
+    () => server.audit?.output.dropped ?? 0,
+  );
   return async () => `${await page.registry.metrics()}${await ofProcess()}`;
 }

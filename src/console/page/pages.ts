@@ -1,5 +1,7 @@
 /** The pages, in the order of the navigation. The frame shows the title as the heading. */
+
 import type { FunctionComponent } from "preact";
+import { ClientsPage } from "./clients/clients-page.tsx";
 import { ClusterPage } from "./cluster/cluster-page.tsx";
 import { HealthPage } from "./health/health-page.tsx";
 import { KeysPage } from "./keys/keys-page.tsx";
@@ -12,6 +14,8 @@ export const pages: readonly { readonly name: string; readonly title: string; re
   { name: "keys", title: "Keys", Page: KeysPage },
 
   { name: "live", title: "Live", Page: LivePage },
+
+  { name: "clients", title: "Clients", Page: ClientsPage },
 
   { name: "cluster", title: "Cluster", Page: ClusterPage },
 

@@ -56,6 +56,11 @@ export class LogFile implements LogTarget {
     return writeSync(this.#file.fd, chunk);
   }
 
+  async close(): Promise<void> {
+    await this.#tidying;
+    await this.#file.close();
+  }
+
   async #append(chunk: Buffer): Promise<void> {
     const now = performance.now();
     if (now - this.#checkedAt >= CHECK_MS) {

@@ -50,7 +50,7 @@ export async function tidyBackups(path: string, rotation: LogRotation, now: Date
   }
 }
 
-async function backupsOf(path: string): Promise<Backup[]> {
+export async function backupsOf(path: string): Promise<Backup[]> {
   const { name, ext } = parse(path);
   const folder = dirname(path);
   const files = await readdir(folder);

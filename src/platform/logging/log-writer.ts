@@ -47,6 +47,8 @@ export class LogWriter implements LogOutput {
   readonly #target: LogTarget;
   readonly #report: LogReport;
   readonly #maxBufferedBytes: number;
+  readonly #chunkBytes: number;
+  readonly #onExit = (): void => this.#flushAtExit();
   #lines: string[] = [];
   #bufferedBytes = 0;
   #isWriting = false;
@@ -60,11 +62,28 @@ export class LogWriter implements LogOutput {
   #waiters: (() => void)[] = [];
   dropped = 0;
 
-  constructor(target: LogTarget, report: LogReport, maxBufferedBytes = DEFAULT_MAX_BUFFERED_BYTES) {
+  constructor(
+    target: LogTarget,
+    report: LogReport,
+    maxBufferedBytes = DEFAULT_MAX_BUFFERED_BYTES,
+    chunkBytes = CHUNK_BYTES,
+  ) {
     this.#target = target;
     this.#report = report;
     this.#maxBufferedBytes = maxBufferedBytes;
-    process.once("exit", () => this.#flushAtExit());
+    this.#chunkBytes = chunkBytes;
+    process.once("exit", this.#onExit);
+  }
+
+  /** Whether a short line can be expected to reach the target. */
+  get hasRoom(): boolean {
+    return this.#error === undefined && this.#bufferedBytes + CHUNK_BYTES <= this.#maxBufferedBytes;
+  }
+
+  /** For a process that continues without this writer. Returns false if lines are still being written. */
+  release(): boolean {
+    process.off("exit", this.#onExit);
+    return !this.#isWriting;
   }
 
   write(line: string): void {
@@ -115,7 +134,7 @@ export class LogWriter implements LogOutput {
     if (this.#lines.length === 0) return undefined;
     let count = 0;
     let length = 0;
-    while (count < this.#lines.length && (count === 0 || length < CHUNK_BYTES)) {
+    while (count < this.#lines.length && (count === 0 || length < this.#chunkBytes)) {
       length += this.#lines[count++]?.length ?? 0;
     }
     this.#bufferedBytes -= length;

@@ -48,6 +48,9 @@ type CallState = "new" | "requested" | "closed";
 export class GrpcCall implements CallContext, StreamReceiver, MessageSink, Reply<unknown>, ResponseStream<unknown> {
   readonly deadline: number | undefined;
   delayMs = 0;
+  receivedBytes = 0;
+  sentBytes = 0;
+  proposalListener: CallContext["proposalListener"];
   readonly #stream: Http2Stream;
   readonly #head: CallHead;
   readonly #client: ClientAccount;
@@ -140,10 +143,12 @@ export class GrpcCall implements CallContext, StreamReceiver, MessageSink, Reply
     const { options, limits, observer } = this.#host;
     const isGzip = encoding === "gzip";
     try {
-      observer.sentBytes +=
+      const bytes =
         response instanceof EncodedResponse
           ? sendEncoded(this.#stream, response, isGzip, options.maxSendBytes)
           : sendMessage(this.#stream, handler.rpc.response, response, isGzip, options.maxSendBytes, limits);
+      observer.sentBytes += bytes;
+      this.sentBytes += bytes;
       handler.counts.sent++;
     } catch (thrown) {
       this.fail(thrown);
@@ -219,6 +224,7 @@ export class GrpcCall implements CallContext, StreamReceiver, MessageSink, Reply
       return false;
     }
     handler.counts.received++;
+    this.receivedBytes += bytes.length;
     this.#host.observer.receivedBytes += bytes.length;
     const request = decodeRequest(handler.rpc.request, bytes);
     if (request instanceof ApiError) this.fail(request);

@@ -16,6 +16,7 @@ const READS: ReadonlySet<string> = new Set(
     rpcs.AuthRoleGet,
     rpcs.AuthRoleList,
     rpcs.ElectionLeader,
+    rpcs.UsageReport,
   ].map(({ path }) => path),
 );
 

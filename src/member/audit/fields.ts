@@ -1,0 +1,103 @@
+/** The fields of audit lines. Only the fields that are named here are copied from a request, so no secret gets into a line. */
+import type { TxnRequest } from "../../../proto/generated/etcdserverpb.ts";
+import type { KeyEvent } from "../../../storage/mvcc/mvcc.ts";
+import { keyText, nameText } from "../../api/key-text.ts";
+import type { AuditLine, MoreKeys } from "../../platform/logging/audit-line.ts";
+
+/** For the put keys of a line, and again for the deleted ones. A single request can delete millions. */
+const MAX_CHANGED_CHARS = 256 << 10;
+/** For the keys of a request that has changed nothing. Any client can cause such lines, so they are short. */
+const MAX_NAMED_CHARS = 4 << 10;
+const MAX_URLS = 8;
+/** The quotes and the comma. */
+const CHARS_PER_KEY = 3;
+
+export const idText = (id: bigint): string => BigInt.asUintN(64, id).toString(16).padStart(16, "0");
+
+export function addChanges(line: AuditLine, events: readonly KeyEvent[]): void {
+  const [only] = events;
+  if (events.length === 1 && only?.type === "put") {
+    line.put = [keyText(only.key)];
+    return;
+  }
+  const [put, morePut] = keysOf(events, "put");
+  const [deleted, moreDeleted] = keysOf(events, "delete");
+  if (put.length > 0) line.put = put;
+  if (morePut !== undefined) line.morePut = morePut;
+  if (deleted.length > 0) line.deleted = deleted;
+  if (moreDeleted !== undefined) line.moreDeleted = moreDeleted;
+}
+
+function keysOf(events: readonly KeyEvent[], wanted: KeyEvent["type"]): [string[], MoreKeys | undefined] {
+  const listed: string[] = [];
+  let [chars, count, first, last] = [0, 0, "", ""];
+  for (const { type, key } of events) {
+    if (type !== wanted) continue;
+    if (chars < MAX_CHANGED_CHARS) {
+      const text = keyText(key);
+      listed.push(text);
+      chars += text.length + CHARS_PER_KEY;
+    } else {
+      if (count++ === 0 || key < first) first = key;
+      if (key > last) last = key;
+    }
+  }
+  return [listed, count === 0 ? undefined : { count, first: keyText(first), last: keyText(last) }];
+}
+
+interface Keyed extends Partial<TxnRequest> {
+  readonly key?: string;
+  readonly rangeEnd?: string;
+  readonly perm?: (Keyed & { readonly permType: number }) | undefined;
+  readonly leader?: Keyed | undefined;
+}
+
+/** Adds what a request names. */
+export function addRequest(line: AuditLine, request: object): void {
+  const keys = new Set<string>();
+  const ranges: [string, string][] = [];
+  let chars = 0;
+  const visit = ({ key = "", rangeEnd = "", perm, leader, compare = [], success = [], failure = [] }: Keyed): void => {
+    if (chars > MAX_NAMED_CHARS) return;
+    const [start, end] = [keyText(key), keyText(rangeEnd)];
+    chars += start.length + end.length + CHARS_PER_KEY;
+    if (end !== "") ranges.push([start, end]);
+    else if (start !== "") keys.add(start);
+    const operations = [...success, ...failure].map(({ request }) => request?.value);
+    for (const part of [perm, leader, ...operations, ...compare]) if (part !== undefined) visit(part);
+  };
+  visit(request);
+  if (keys.size > 0) line.keys = [...keys];
+  if (ranges.length > 0) line.ranges = ranges;
+  if (line.operation.startsWith("Lease") && "ID" in request) line.lease = idText(request.ID as bigint);
+  else addDetails(line, request);
+}
+
+const DETAILS = "name user role ID targetID memberID peerURLs isLearner action alarm version revision".split(" ");
+const ENUMS: Readonly<Record<string, readonly string[]>> = {
+  "Alarm action": ["GET", "ACTIVATE", "DEACTIVATE"],
+  "Alarm alarm": ["NONE", "NOSPACE", "CORRUPT"],
+  "Downgrade action": ["VALIDATE", "ENABLE", "CANCEL"],
+};
+const PERMISSIONS = ["read", "write", "readwrite"];
+
+function addDetails(line: AuditLine, request: object): void {
+  const details: Record<string, unknown> = {};
+  for (const name of DETAILS) {
+    const value: unknown = Reflect.get(request, name);
+    const word = typeof value === "number" ? ENUMS[`${line.operation} ${name}`]?.[value] : undefined;
+    if (word !== undefined || value) details[name] = word ?? detailOf(value);
+  }
+  const { perm } = request as Keyed;
+  if (perm !== undefined) details["permission"] = PERMISSIONS[perm.permType] ?? perm.permType;
+  if (Object.keys(details).length > 0) line.details = details;
+}
+
+function detailOf(value: unknown): unknown {
+  if (typeof value === "bigint") return value.toString(16);
+  if (Array.isArray(value)) return value.slice(0, MAX_URLS).map(urlText);
+  return typeof value === "string" ? nameText(value) : value;
+}
+
+/** A password ends with the last "@". */
+const urlText = (url: string): string => nameText(url.slice(url.lastIndexOf("@") + 1));

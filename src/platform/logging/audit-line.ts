@@ -1,0 +1,36 @@
+/** Keys that did not fit into a line. All of them are between the two that are named. */
+export interface MoreKeys {
+  readonly count: number;
+  readonly first: string;
+  readonly last: string;
+}
+
+/** A line of the audit log, without `time` and `member`. `quorate audit --help` explains the fields. */
+export interface AuditLine {
+  user?: string | undefined;
+  address?: string;
+  via?: string;
+  operation: string;
+  outcome?: "ok" | "denied" | "failed" | "unknown";
+  error?: string;
+  revision?: number | undefined;
+  put?: readonly string[];
+  morePut?: MoreKeys;
+  deleted?: readonly string[];
+  moreDeleted?: MoreKeys;
+  keys?: readonly string[];
+  ranges?: readonly (readonly [key: string, end: string])[];
+  lease?: string;
+  details?: Readonly<Record<string, unknown>>;
+  id?: string;
+  lines?: number;
+}
+
+export const DROPPED_LINES = "DroppedLines";
+
+export interface AuditOutput {
+  /** The number of lines that could not be written. */
+  readonly dropped: number;
+  /** Never blocks and never throws. */
+  write(line: AuditLine): void;
+}

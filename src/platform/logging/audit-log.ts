@@ -1,0 +1,87 @@
+import { lstat } from "node:fs/promises";
+import pino from "pino";
+import { type AuditLine, type AuditOutput, DROPPED_LINES } from "./audit-line.ts";
+import type { Logger } from "./log.ts";
+import { LogFile } from "./log-file.ts";
+import type { LogRotation } from "./log-rotation.ts";
+import { type LogReport, LogWriter } from "./log-writer.ts";
+
+/** A busy member ends one write in each turn of the event loop, and a turn can have thousands of changes. */
+const CHUNK_BYTES = 1 << 20;
+const BUFFERED_BYTES = 4 << 20;
+const FLUSH_MS = 2_000;
+
+export interface AuditSettings {
+  readonly path: string;
+  readonly rotation: LogRotation;
+}
+
+/** The file of --audit-log. Lines that it cannot write in time are dropped, and a later line has their number. */
+export class AuditLog implements AuditOutput {
+  readonly #file: LogFile;
+  readonly #writer: LogWriter;
+  readonly #pino: pino.Logger;
+  /** The dropped lines that the file mentions. */
+  #noted = 0;
+
+  /** Rejects if the file cannot be written. */
+  static async open({ path, rotation }: AuditSettings, member: string, log: Logger): Promise<AuditLog> {
+    const report: LogReport = (fields, msg) => log.warn(fields, msg);
+    // A link or a device, such as /dev/stdout, must not be renamed. The opening reports why a path cannot be examined.
+    const isRotated = (await lstat(path).catch(() => undefined))?.isFile() ?? true;
+    try {
+      return new AuditLog(await LogFile.open(path, isRotated ? rotation : undefined, report), member, report);
+    } catch (error) {
+      const reason = (error as Error).message;
+      throw new Error(`--audit-log: cannot open ${path}: ${reason}. Name a file that this member may write`);
+    }
+  }
+
+  private constructor(file: LogFile, member: string, report: LogReport) {
+    this.#file = file;
+    const reportInBoth: LogReport = (fields, msg) => {
+      report(fields, msg);
+      this.#noteDropped();
+    };
+    this.#writer = new LogWriter(file, reportInBoth, BUFFERED_BYTES, CHUNK_BYTES);
+    this.#pino = pino({ base: { member }, timestamp: timeField(), formatters: { level: () => ({}) } }, this.#writer);
+  }
+
+  get dropped(): number {
+    return this.#writer.dropped;
+  }
+
+  write(line: AuditLine): void {
+    this.#noteDropped();
+    this.#pino.info(line);
+  }
+
+  flush(): Promise<void> {
+    return this.#writer.flush(FLUSH_MS);
+  }
+
+  /** A file that hangs stays open, because closing it would hang too. */
+  async close(): Promise<void> {
+    await this.flush();
+    if (this.#writer.release()) await this.#file.close();
+  }
+
+  #noteDropped(): void {
+    const lines = this.#writer.dropped - this.#noted;
+    if (lines === 0 || !this.#writer.hasRoom) return;
+    this.#noted += lines;
+    this.#pino.info({ operation: DROPPED_LINES, lines } satisfies AuditLine);
+  }
+}
+
+/** Formats each millisecond once. The field has no comma before it, because lines have no level. */
+function timeField(): () => string {
+  let formattedAt = 0;
+  let text = "";
+  return () => {
+    const now = Date.now();
+    if (now !== formattedAt) text = `"time":"${new Date(now).toISOString()}"`;
+    formattedAt = now;
+    return text;
+  };
+}

@@ -1,0 +1,155 @@
+/** The real file of --audit-log, and the command that searches it. */
+import {
+  appendFileSync,
+  mkdtempSync,
+  readdirSync,
+  readFileSync,
+  rmSync,
+  statSync,
+  symlinkSync,
+  writeFileSync,
+} from "node:fs";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
+import { afterEach, beforeEach, expect, test } from "vitest";
+import { bytesOfName, keyOfText, keyText } from "../../src/api/key-text.ts";
+import { audit } from "../../src/cli/audit/audit.ts";
+import { configOf } from "../../src/cli/command-line.ts";
+import type { Terminal } from "../../src/cli/subcommand.ts";
+import { addChanges } from "../../src/member/audit/fields.ts";
+import type { AuditLine } from "../../src/platform/logging/audit-line.ts";
+import { AuditLog } from "../../src/platform/logging/audit-log.ts";
+import type { LogRotation } from "../../src/platform/logging/log-rotation.ts";
+import type { KeyEvent } from "../../storage/mvcc/mvcc.ts";
+import { silent } from "../support/silent-logger.ts";
+
+let folder: string;
+let path: string;
+beforeEach(() => {
+  folder = mkdtempSync(join(tmpdir(), "quorate-audit-"));
+  path = join(folder, "audit.log");
+});
+afterEach(() => rmSync(folder, { recursive: true }));
+
+const ROTATION = { maxBytes: 100 << 20, maxAgeMs: 0, maxBackups: 10, isLocalTime: false, isCompressed: false };
+const open = (changes: Partial<LogRotation> = {}) =>
+  AuditLog.open({ path, rotation: { ...ROTATION, ...changes } }, "m1", silent);
+
+async function run(...words: string[]) {
+  const result = { out: "", err: "" };
+  const terminal = { out: (text: string) => (result.out += text), err: (text: string) => (result.err += text) };
+  return { code: await audit(words, terminal as unknown as Terminal), ...result };
+}
+
+function deletion(user: string, keys: readonly string[]): AuditLine {
+  const line: AuditLine = { user, address: "10.0.0.7:5", operation: "DeleteRange", outcome: "ok" };
+  addChanges(
+    line,
+    keys.map((key) => ({ type: "delete", key }) as KeyEvent),
+  );
+  return line;
+}
+
+test("keys stay text, and can be turned back", () => {
+  expect(keyText(`${bytesOfName("ä 😀\u202e\x9b")}\x1b\n\\\xff`)).toBe(
+    "ä 😀\\xe2\\x80\\xae\\xc2\\x9b\\x1b\\x0a\\x5c\\xff",
+  );
+  for (let first = 0; first < 256; first++) {
+    for (const rest of ["x41", "...", "\x80", "\xa0\x80", "\x90\x80\x80"]) {
+      const key = String.fromCharCode(first) + rest;
+      expect(keyOfText(keyText(key))).toBe(key);
+    }
+  }
+});
+
+test.each([false, true])("a deletion is found in a rotated file (compressed: %s)", async (isCompressed) => {
+  const log = await open({ maxBytes: 200, isCompressed });
+  log.write(deletion("ann", ['a"\xff']));
+  log.write(deletion("bob", ["b"]));
+  await log.close();
+  expect(readFileSync(path, "utf8")).not.toContain("ann");
+  expect(statSync(path).mode & 0o777).toBe(0o600);
+  const all = readdirSync(folder).map((name) => join(folder, name));
+  for (const paths of [[path], all]) {
+    const { out } = await run("--deleted", "--key", 'a"\\xff', ...paths);
+    expect(out).toMatch(/^TIME.*\n\S+ +ann +10.0.0.7:5 +m1 +DeleteRange .* deleted a"\\xff\n$/);
+  }
+});
+
+test("a link is not rotated", async () => {
+  symlinkSync(join(folder, "target"), path);
+  const log = await open({ maxBytes: 200 });
+  for (const user of ["ann", "bob"]) log.write(deletion(user, ["a"]));
+  await log.close();
+  expect(readdirSync(folder)).toEqual(["audit.log", "target"]);
+});
+
+test("keys that are too many or too long for a line are found", async () => {
+  const log = await open();
+  log.write(
+    deletion(
+      "ann",
+      Array.from({ length: 100_000 }, (_, at) => `/k/${100_000 + at}`),
+    ),
+  );
+  log.write(deletion("bob", ["x".repeat(1 << 20)]));
+  await log.close();
+  expect(statSync(path).size).toBeLessThan(300_000);
+  expect((await run("--key=/k/199999", path)).out).toMatch(/ann .* deleted 100000 keys, .* to \/k\/199999/);
+  expect((await run("--key", "x".repeat(1 << 20), path)).out).toContain("bob");
+  expect(await run("--key=/k/2", path)).toMatchObject({
+    code: 1,
+    err: expect.stringContaining("The files begin at 2"),
+  });
+});
+
+test("each line is written or counted as dropped", async () => {
+  const log = await open();
+  for (let i = 0; i < 6_000; i++) log.write(deletion("ann", ["k".repeat(1_000)]));
+  await log.flush();
+  await log.close();
+  expect(log.dropped).toBeGreaterThan(0);
+  expect(readFileSync(path, "utf8").match(/"ann"/g)).toHaveLength(6_000 - log.dropped);
+  expect((await run("--key=a", path)).err).toContain(`slow or full: ${log.dropped}.`);
+});
+
+test("lines are chosen by client, time, outcome and number, and damaged ones are counted", async () => {
+  const lines = [
+    { time: "2020-01-01T00:00:00.000Z", user: "ann", address: "h:1", put: ["a/1"] },
+    { time: "2020-01-02T00:00:00.000Z", user: "bob", address: "h:2", outcome: "denied", ranges: [["a/", "a0"]] },
+    { time: new Date().toISOString(), user: "eve\x1b", address: "g:1", put: ["b"] },
+  ];
+  for (const line of lines) appendFileSync(path, `${JSON.stringify({ member: "m", operation: "Txn", ...line })}\n`);
+  appendFileSync(path, '{"time":"20');
+  const users = async (flag: string) => (await run(flag, path)).out.match(/ann|bob|eve./g)?.join();
+  for (const flag of ["--client=h", "--prefix=a", "--key=a/1"]) expect(await users(flag)).toBe("ann,bob");
+  for (const flag of ["--client=h:2", "--client=bob", "--denied", "--key=a/2"]) expect(await users(flag)).toBe("bob");
+  for (const flag of ["--since=1h", "--since=2020-01-03", "--limit=1"]) expect(await users(flag)).toBe("eve\ufffd");
+  expect((await run("--limit=1", path)).err).toMatch(/Raise --limit.*\n.*damaged.*: 1\.\n$/);
+});
+
+test("bad input gets an exact error", async () => {
+  for (const name of [path, `${path}.x.gz`]) writeFileSync(name, '{"level":"info"}\n');
+  const cases = {
+    "name the file": [],
+    "no line is that of an audit log": [path],
+    "incorrect header check": [`${path}.x.gz`],
+    "is a directory": [folder],
+    "no such file": [`${path}.x`],
+    "--since must be": ["--since=5", path],
+    "choose --key or --prefix": ["--key=a", "--prefix=a", path],
+  };
+  for (const [text, words] of Object.entries(cases)) {
+    expect(await run(...words)).toEqual({ code: 2, out: "", err: expect.stringContaining(text) });
+  }
+  expect(() => configOf({ "audit-log": "stdout" })).toThrow("needs the path of a file");
+  expect(() => configOf({ "audit-log": "a", "log-outputs": "./a" })).toThrow("give each its own file");
+  path = folder;
+  await expect(open()).rejects.toThrow(/^--audit-log: cannot open .*EISDIR/);
+});
+
+test("old files are limited unless the operator has set a limit", () => {
+  expect(configOf({ "audit-log": "a" }).auditLog?.rotation).toEqual(ROTATION);
+  const { auditLog } = configOf({ "audit-log": "a", "log-rotation-config-json": '{"maxage":1}' });
+  expect(auditLog?.rotation).toMatchObject({ maxBackups: 0, maxAgeMs: 86_400_000 });
+});
