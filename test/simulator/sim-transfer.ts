@@ -22,6 +22,9 @@ export interface TransferDeps {
   readonly deliver: (file: AsyncIterable<Buffer>) => Promise<void>;
 }
 
+/** Between two pieces. As with TCP, they do not wait for each other to cover the distance. */
+const LONGEST_GAP_MS = 100;
+
 /** The transfer of one snapshot on its own connection. It arrives completely, or both sides notice that it does not. */
 export class Transfer {
   readonly #deps: TransferDeps;
@@ -45,7 +48,7 @@ export class Transfer {
       for await (const chunk of file) {
         for (let at = 0; at < chunk.length; at += PIECE_BYTES) {
           const piece = Buffer.from(chunk.subarray(at, at + PIECE_BYTES));
-          await this.#moves(this.#deps.there, () => this.#pipe.push(piece));
+          await this.#moves(this.#deps.there, () => this.#pipe.push(piece), LONGEST_GAP_MS);
           await this.#until(() => this.#pipe.isEmpty || this.#answer !== undefined);
         }
       }
@@ -64,14 +67,18 @@ export class Transfer {
     this.#pipe.fail(new Error("the connection broke"));
   }
 
-  async #moves(transit: () => number | undefined, arrive: () => void): Promise<void> {
+  async #moves(
+    transit: () => number | undefined,
+    arrive: () => void,
+    longestMs = Number.POSITIVE_INFINITY,
+  ): Promise<void> {
     const { world, sender, receiver } = this.#deps;
     const ms = transit();
     if (ms === undefined) {
       await world.delay(sender, IDLE_MS, "snapshot stalls");
       throw new PeerCallError("the connection stalled", true);
     }
-    await world.delay(sender, ms, "piece of a snapshot");
+    await world.delay(sender, Math.min(ms, longestMs), "piece of a snapshot");
     this.#check();
     world.schedule(receiver, 0, "piece of a snapshot", arrive);
   }
