@@ -10,6 +10,10 @@ export interface Env {
   setTimer(callback: () => unknown, delayMs: number): Timer;
   /** Runs the callback after pending I/O events were processed. */
   nextTurn(callback: () => void): void;
+  /** How long the event loop has waited for events so far. */
+  idleMs?(): number;
+  /** Postpones the callbacks of `nextTurn` for as long as it is called in every turn, up to a few milliseconds. */
+  rush?(): void;
 }
 
 export interface Timer {

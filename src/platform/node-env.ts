@@ -3,6 +3,7 @@ import { performance } from "node:perf_hooks";
 import * as timers from "node:timers";
 import { runInNewContext } from "node:vm";
 import type { Env } from "./env.ts";
+import { Turns } from "./turns.ts";
 
 /** Node replaces a longer timeout by 1 ms. */
 const LONGEST_TIMEOUT_MS = 2 ** 31 - 1;
@@ -17,6 +18,7 @@ export const wallClock = String(Date.now).includes("[native code]")
 
 /** The real clock and random numbers. */
 export function createNodeEnv(): Env {
+  const turns = new Turns(now, setImmediate);
   return {
     now,
     wallClock,
@@ -32,8 +34,8 @@ export function createNodeEnv(): Env {
       wait(delayMs);
       return { cancel: () => clearTimeout(timer) };
     },
-    nextTurn: (callback) => {
-      setImmediate(callback);
-    },
+    nextTurn: turns.next,
+    idleMs: () => performance.nodeTiming.idleTime,
+    rush: turns.rush,
   };
 }

@@ -188,7 +188,8 @@ export class Listener {
   }
 
   #accept(socket: Socket, start: Serve): void {
-    const { endpoint, logger } = this.#options;
+    const { endpoint, env, logger } = this.#options;
+    env.rush?.();
     // A failed connection concerns only its client.
     socket.on("error", (error) => logger.debug({ error: String(error) }, `${endpoint} connection failed`));
     if (this.#closed !== undefined || !this.#makeRoomFor(socket)) {

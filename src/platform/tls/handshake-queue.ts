@@ -6,9 +6,13 @@ interface Waiting {
   readonly start: () => void;
 }
 
+/** More than a handshake takes, so that handshakes alone do not make the turns longer and longer. */
+const MS_PER_HANDSHAKE = 3;
+const MOST_PER_TURN = 8;
+
 /**
- * Starts one TLS handshake per turn of the event loop, because a handshake takes about as long as many requests. Source
- * addresses take turns, so that none of them can delay the others.
+ * Starts one TLS handshake per turn of the event loop, because a handshake takes about as long as many requests, and more if other
+ * work makes the turns long. Source addresses take turns, so that none of them can delay the others.
  */
 export class HandshakeQueue {
   readonly #env: Env;
@@ -31,9 +35,11 @@ export class HandshakeQueue {
   #schedule(): void {
     if (this.#isScheduled || this.#waiting.size === 0) return;
     this.#isScheduled = true;
+    const since = this.#env.now();
     this.#env.nextTurn(() => {
       this.#isScheduled = false;
-      this.#startNext();
+      const count = Math.min(MOST_PER_TURN, 1 + Math.floor((this.#env.now() - since) / MS_PER_HANDSHAKE));
+      for (let i = 0; i < count; i++) this.#startNext();
       this.#schedule();
     });
   }
