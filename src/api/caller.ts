@@ -18,3 +18,20 @@ export interface Credentials {
   /** The common name in the verified certificate of the client. Undefined without such a certificate. */
   readonly certificateName?: string | undefined;
 }
+
+/** Where a call comes from. Calls of the member itself have no origin. */
+export interface Origin {
+  /** "127.0.0.1:53122" */
+  readonly peer?: string;
+  /** Undefined if the connection cannot be paused. */
+  readonly intake?: Intake;
+}
+
+/** The receiving side of a client's connection. */
+export interface Intake {
+  /** The client's address without its port. */
+  readonly host: string;
+  /** Stops reading, so that further requests wait in the client. Responses are still sent. */
+  pause(): void;
+  resume(): void;
+}

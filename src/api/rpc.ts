@@ -1,6 +1,6 @@
 import type { Codec } from "../../proto/codec.ts";
 import type { CallLimits } from "./call-limits.ts";
-import type { Credentials } from "./caller.ts";
+import type { Credentials, Origin } from "./caller.ts";
 import type { Waiter } from "./waiter.ts";
 
 /**
@@ -24,9 +24,8 @@ export interface Rpc<Request = never, Response = never> {
  * `aborted` is true if the client cancelled the call, its deadline has passed, or its connection was closed. `signal` is
  * created on first use.
  */
-export interface CallContext extends CallLimits, Credentials {
+export interface CallContext extends CallLimits, Credentials, Origin {
   metadata(name: string): string | undefined;
-  /** "127.0.0.1:53122", for logs. */
   readonly peer: string;
   /** The sizes of the messages. The transport adds to them, and the accounting resets them. */
   receivedBytes?: number;

@@ -1,8 +1,11 @@
 import { availableParallelism } from "node:os";
 import { Worker } from "node:worker_threads";
 import type { CallLimits } from "../../api/call-limits.ts";
+import type { Origin } from "../../api/caller.ts";
 import { ApiError, Code, errors } from "../../api/errors.ts";
 import { MAX_PASSWORD_BYTES } from "../../config/root-password.ts";
+import { type FairItem, FairQueue } from "../../platform/fair-queue.ts";
+import { hostOf } from "../../platform/network/address.ts";
 import type { PasswordTask } from "./password-thread.ts";
 import { threadProgram } from "./thread-program.ts";
 
@@ -12,7 +15,7 @@ export interface Passwords {
   matches(password: string, hash: string, call: Caller): Promise<boolean>;
 }
 
-type Caller = Pick<CallLimits, "aborted">;
+type Caller = Pick<CallLimits, "aborted"> & Origin;
 
 export interface OwnPasswords extends Passwords {
   /** Ends the threads. Tasks that run or wait never end. */
@@ -44,33 +47,35 @@ export function createPasswords(
       if (Buffer.byteLength(password) > MAX_PASSWORD_BYTES) {
         throw new ApiError(Code.Unknown, `bcrypt: password length exceeds ${MAX_PASSWORD_BYTES} bytes`);
       }
-      // Only root sets passwords, and must be able to do it during a flood of logins.
-      return (await queue.run({ kind: "hash", password, cost }, call, "first")) as string;
+      return (await queue.run({ kind: "hash", password, cost }, call)) as string;
     },
-    matches: async (password, hash, call) =>
-      (await queue.run({ kind: "compare", password, hash }, call, "last")) as boolean,
+    matches: async (password, hash, call) => (await queue.run({ kind: "compare", password, hash }, call)) as boolean,
     close: async () => {
       await Promise.all(threads.map((thread) => thread.close()));
     },
   };
 }
 
-interface Waiting {
+interface Waiting extends FairItem<Waiting> {
   readonly call: Caller;
   readonly start: (thread: PasswordThread) => void;
   readonly refuse: (error: ApiError) => void;
 }
 
+/** Only root sets passwords, and must be able to do it during a flood of logins. So that costs almost nothing. */
+const COSTS = { hash: 1, compare: MAX_WAITING };
+
+/** Addresses take turns, then the users that they claim to be, then their connections. */
 class PasswordQueue {
   readonly #idle: PasswordThread[];
-  #waiting: Waiting[] = [];
+  readonly #waiting = new FairQueue<Waiting>();
 
   constructor(threads: readonly PasswordThread[]) {
     this.#idle = [...threads];
   }
 
-  async run(task: PasswordTask, call: Caller, place: "first" | "last"): Promise<string | boolean> {
-    const thread = this.#idle.pop() ?? (await this.#wait(call, place));
+  async run(task: PasswordTask, call: Caller): Promise<string | boolean> {
+    const thread = this.#idle.pop() ?? (await this.#wait(task, call));
     try {
       return await thread.run(task);
     } finally {
@@ -78,16 +83,20 @@ class PasswordQueue {
     }
   }
 
-  #wait(call: Caller, place: "first" | "last"): Promise<PasswordThread> {
+  #wait(task: PasswordTask, call: Caller): Promise<PasswordThread> {
+    const { peer = "" } = call;
+    const path = task.kind === "hash" ? [undefined, "", peer] : [hostOf(peer), task.hash, peer];
     return new Promise((start, refuse) => {
-      const waiting = { call, start, refuse };
-      if (place === "first") {
-        this.#waiting.unshift(waiting);
-        return;
-      }
-      if (this.#waiting.length >= MAX_WAITING) this.#dropAborted();
-      if (this.#waiting.length >= MAX_WAITING) throw errors.tooManyRequests;
-      this.#waiting.push(waiting);
+      const cost = COSTS[task.kind];
+      this.#waiting.push(path, { call, start, refuse, cost, flow: undefined, before: undefined, after: undefined });
+      if (this.#waiting.size <= MAX_WAITING) return;
+      const surplus = this.#waiting.surplus();
+      // The oldest requests of a client are the first whose callers give up.
+      const oldest = surplus?.flow?.first;
+      const refused = oldest?.call.aborted ? oldest : surplus;
+      if (refused === undefined) return;
+      this.#waiting.remove(refused);
+      refused.refuse(refused.call.aborted ? errors.canceled : errors.tooManyRequests);
     });
   }
 
@@ -101,11 +110,6 @@ class PasswordQueue {
       next.refuse(errors.canceled);
     }
     this.#idle.push(thread);
-  }
-
-  #dropAborted(): void {
-    for (const { call, refuse } of this.#waiting) if (call.aborted) refuse(errors.canceled);
-    this.#waiting = this.#waiting.filter(({ call }) => !call.aborted);
   }
 }
 

@@ -2,11 +2,11 @@ import type { LeaseCheckpoint } from "../../../proto/generated/etcdserverpb.ts";
 import { errors } from "../../api/errors.ts";
 import type { Waiter } from "../../api/waiter.ts";
 import type { Limits } from "../../config/limits.ts";
+import { DueQueue, type Queued } from "../../platform/due-queue.ts";
 import type { Env, Timer } from "../../platform/env.ts";
 import type { Observer } from "../../platform/metrics/observer.ts";
 import { nextTurn } from "../../replica/timers.ts";
 import type { Lease, LeaseFact, Leases } from "../../state/machine.ts";
-import { DueQueue, type Queued } from "./due-queue.ts";
 import { ExpirySpread } from "./expiry-spread.ts";
 
 export interface LeaseClockDeps {

@@ -80,14 +80,29 @@ describe("logins", () => {
     await expect(passwords.matches("refused", "hash", patient)).rejects.toBe(errors.tooManyRequests);
   });
 
+  test.each([
+    ["address", "127.0.0.2:1", "hash"],
+    ["user", "127.0.0.1:1", "other hash"],
+  ])("of another %s get their turn in a flood", async (_, peer, hash) => {
+    const refused: unknown[] = [];
+    for (let i = 0; i <= MAX_WAITING; i++) {
+      passwords.matches("flood", "hash", { ...patient, peer: `127.0.0.1:${i}` }).catch((error) => refused.push(error));
+    }
+    const login = passwords.matches("modest", hash, { ...patient, peer });
+    for (let i = 0; i < 3; i++) await thread.end(true);
+    expect([await login, refused]).toEqual([true, [errors.tooManyRequests]]);
+  });
+
   test("wait for new passwords, which only root sets", async () => {
     void passwords.matches("1", "hash", patient);
-    for (let i = 0; i < MAX_WAITING; i++) void passwords.matches("2", "hash", patient);
+    for (let i = 1; i < MAX_WAITING; i++) void passwords.matches("2", "hash", patient);
+    const last = expect(passwords.matches("3", "hash", patient)).rejects.toBe(errors.tooManyRequests);
     const hash = passwords.hash("new", patient);
     await thread.end();
     expect(thread.task).toEqual({ kind: "hash", password: "new", cost: 10 });
     await thread.end("hash of new");
     expect(await hash).toBe("hash of new");
+    await last;
   });
 });
 

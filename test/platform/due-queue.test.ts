@@ -1,6 +1,6 @@
 import { expect, test } from "vitest";
-import { DueQueue, type Queued } from "../../../src/member/leases/due-queue.ts";
-import { random } from "../../watch/random.ts";
+import { DueQueue, type Queued } from "../../src/platform/due-queue.ts";
+import { random } from "../watch/random.ts";
 
 test("the first element is the one with the lowest time, through adds, moves and removals", () => {
   const next = random(7);
