@@ -100,7 +100,12 @@ func visit(ctx context.Context) error {
 func beModest(run context.Context) {
 	const timeout = 5 * time.Second
 	client := connect()
-	renewals := must(client.KeepAlive(context.Background(), must(client.Grant(context.Background(), 3)).ID))
+	var renewals <-chan *etcd.LeaseKeepAliveResponse
+	if lease, err := client.Grant(run, 3); err != nil {
+		count(err)
+	} else {
+		renewals = must(client.KeepAlive(context.Background(), lease.ID))
+	}
 	requests, visits := time.Tick(20*time.Millisecond), time.Tick(500*time.Millisecond)
 	for {
 		select {
