@@ -49,8 +49,10 @@ const defaults = {
   hashTimeoutMs: 120_000,
   /** The same for the comparison before a member serves clients. Other members may be down at that time. */
   initialCheckMs: 30_000,
-  /** Entries that are committed but not applied. Above this limit a member refuses requests, as etcd does. */
-  backlogEntries: 5_000,
+  /** The smallest write window (src/replica/write-window.ts). It holds 400 small puts, or two of 1 MiB. */
+  writeWindowCost: 1_088 << 10,
+  /** A leader that has been behind with applying for this long lets forwarded proposals wait. */
+  applyLagMs: 50,
   /** Requests that wait for their entry to be applied. */
   pendingProposals: 50_000,
   /** Size of the entries of these requests. */

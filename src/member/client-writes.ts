@@ -1,6 +1,6 @@
 import { ResponseHeader, type TxnResponse } from "../../proto/generated/etcdserverpb.ts";
 import { type CallLimits, withLimits } from "../api/call-limits.ts";
-import { ANONYMOUS, type Caller, type Credentials } from "../api/caller.ts";
+import { ANONYMOUS, type Caller, type Credentials, type Origin } from "../api/caller.ts";
 import { errors } from "../api/errors.ts";
 import type { Waiter } from "../api/waiter.ts";
 import type { Env } from "../platform/env.ts";
@@ -9,12 +9,18 @@ import type { Replica } from "../replica/replica.ts";
 import type { Command } from "../state/command.ts";
 import { quotaBytes } from "../state/commands/lookup.ts";
 import { hasOnlyNestedPuts, withOuterPut } from "../state/nested-puts.ts";
+import { workOf } from "../state/work.ts";
 import type { AccessControl } from "./auth/access-control.ts";
 import { type OpenHeader, Submission, type SubmissionDeps } from "./submission.ts";
 import type { Upkeep } from "./upkeep/upkeep.ts";
 
 /** Commands that wait for space are not proposals yet, so the limits for those do not count them. */
 const MAX_WAITING_BYTES = 128 << 20;
+
+/** Compactions, alarms, logins and changes of users have their own share, so they do not wait for the writes of their client. */
+const UPKEEP = Symbol("upkeep");
+const isUpkeep = ({ put, txn, deleteRange, leaseGrant, leaseRevoke }: Command): boolean =>
+  (put ?? txn ?? deleteRange ?? leaseGrant ?? leaseRevoke) === undefined;
 
 /** Submits the commands of clients. Checks the quota before a command is proposed, and again before the response. */
 export class ClientWrites {
@@ -38,7 +44,7 @@ export class ClientWrites {
   }
 
   /** See Server.submit. */
-  readonly submit = (command: Command, call: CallLimits & Credentials, waiter: Waiter<unknown>): void => {
+  readonly submit = (command: Command, call: CallLimits & Credentials & Origin, waiter: Waiter<unknown>): void => {
     if (command.txn !== undefined && hasOnlyNestedPuts(command.txn)) {
       this.submit({ txn: withOuterPut(command.txn) }, call, unwrapping(waiter));
       return;
@@ -48,7 +54,6 @@ export class ClientWrites {
     const costs = quotaBytes(command);
     const submission = new Submission(this.#submissions, costs, waiter);
     if (this.#submitIfRoom(command, call, submission, caller)) return;
-    this.#replica.checkBacklog();
     if (this.#waitingBytes > MAX_WAITING_BYTES) throw errors.tooManyRequests;
     const since = this.#env.now();
     const admitted = async (): Promise<void> => {
@@ -67,9 +72,17 @@ export class ClientWrites {
    * Checks the quota and proposes the command in one synchronous step, so that the check of the next command counts this one.
    * Many commands may have waited for the same space. Returns false if there is no room.
    */
-  #submitIfRoom(command: Command, call: CallLimits, submission: Submission, caller: Caller): boolean {
+  #submitIfRoom(
+    command: Command,
+    call: CallLimits & Credentials & Origin,
+    submission: Submission,
+    caller: Caller,
+  ): boolean {
     if (!this.#upkeep.hasRoom(submission.costs)) return false;
-    this.#replica.submit(command, call, submission, undefined, caller);
+    const { machine, proposals } = this.#replica;
+    const name = isUpkeep(command) ? UPKEEP : caller.user || (call.certificateName ?? "");
+    const writer = { name, origin: call, work: workOf(machine, command) };
+    proposals.propose(command, call, submission, undefined, caller, writer);
     return true;
   }
 

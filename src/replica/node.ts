@@ -104,6 +104,8 @@ export class Node {
   #inputs: Input[] = [];
   #toApply: Entry[] = [];
   #toApplyHead = 0;
+  /** Since when each turn has left committed entries unapplied (env.now()). */
+  #behindSince: number | undefined;
   #scheduled = false;
   #soft: SoftState = { role: "follower", term: 0, leader: 0n };
   #tickTimer: Timer | undefined;
@@ -265,12 +267,26 @@ export class Node {
     const { raft } = this.#deps;
     const inputs = this.#inputs;
     this.#inputs = [];
-    for (const input of inputs) step(raft, input);
+    const isLagging = this.#isLagging();
+    for (const input of inputs) {
+      if (isLagging && input.kind === "message" && input.message.type === "MsgProp") this.enqueue(input);
+      else step(raft, input);
+    }
     this.#drainReady();
-    this.#submitProposals();
+    if (isLagging) this.wake();
+    else this.#submitProposals();
     this.#applySome();
     this.#settleTurned();
     this.#commitNews.update(isCommitUntold(raft));
+  }
+
+  /**
+   * Whether this member leads, and must catch up with applying before it takes proposals. The write window of a follower opens
+   * when the follower has applied, so a faster follower would leave the leader ever further behind, and the leases with it.
+   */
+  #isLagging(): boolean {
+    if (this.#behindSince === undefined || this.#soft.role !== "leader" || !this.#mayApply()) return false;
+    return this.#deps.env.now() - this.#behindSince > this.#limits.applyLagMs;
   }
 
   /** Called at the end of a turn, and when no further turn will come. */
@@ -449,7 +465,9 @@ export class Node {
     if (this.#toApplyHead === this.#toApply.length) {
       this.#toApply = [];
       this.#toApplyHead = 0;
+      this.#behindSince = undefined;
     } else if (this.#mayApply()) {
+      this.#behindSince ??= startedAt;
       this.wake();
     }
     this.#flusher.schedule();

@@ -13,6 +13,7 @@ import type { Command } from "../state/command.ts";
 import { heapBytes } from "../state/commands/lookup.ts";
 import { encodeCommand } from "../state/entry.ts";
 import type { Applied } from "../state/machine.ts";
+import { type QueuedWrite, WriteQueue, type Writer } from "./write-queue.ts";
 
 /**
  * Decides whether a command may still be passed to Raft, and returns its error if not. The command would follow the entries of
@@ -20,7 +21,7 @@ import type { Applied } from "../state/machine.ts";
  */
 export type Guard = (soft: SoftState, batch: readonly Proposal[]) => ApiError | undefined;
 
-interface Pending {
+interface Pending extends QueuedWrite<Pending> {
   readonly id: bigint;
   readonly proposal: Proposal;
   readonly limits: CallLimits;
@@ -50,7 +51,8 @@ const SWEEP_MS = 100;
 /**
  * Commands that are not applied yet, each with the caller that waits for it.
  *
- * A command is held until a leader is known, and then passed to Raft. It is held again only if that proposal can never be
+ * The command of a client first waits for its turn (write-queue.ts). A command is held until a leader is known, and then passed to
+ * Raft. It is held again only if that proposal can never be
  * committed, so it is applied at most once (G-7). If a held command fails, it was not applied. If a submitted command fails,
  * its outcome is unknown.
  */
@@ -63,6 +65,7 @@ export class Proposals {
   readonly #wake: () => void;
   /** By the low half of the id (`keyOf`). Every member looks up every entry here, and bigints hash slowly. */
   readonly #pending = new IntegerTable<Pending>();
+  readonly #queue: WriteQueue<Pending>;
   #held: Pending[] = [];
   #bytes = 0;
   #heapBytes = 0;
@@ -81,13 +84,18 @@ export class Proposals {
     this.#maxPendingBytes = options.limits.pendingProposalBytes;
     this.#maxSubmittedBytes = options.limits.submittedProposalBytes;
     this.#wake = wake;
+    this.#queue = new WriteQueue(options.limits, (pending) => {
+      const { limits, expiresAt } = pending;
+      if (limits.delayMs !== undefined) limits.delayMs += env.now() - (expiresAt - options.requestTimeoutMs);
+      this.#held.push(pending);
+    });
     // Member id, start time, counter (G-15). Ids repeat after a restart only if the member made 256 per millisecond.
     this.#nextId = ((options.memberId & 0xffffn) << 48n) | ((BigInt(env.wallClock()) & 0xffffffffffn) << 8n);
   }
 
   /** Proposals not passed to Raft yet, because no leader is known or a limit is reached. */
   get heldCount(): number {
-    return this.#held.length;
+    return this.#held.length + this.#queue.size;
   }
 
   /** Requests whose entry is not applied yet. */
@@ -116,7 +124,7 @@ export class Proposals {
 
   /**
    * `waiter` receives the result of applying the command on this member, or an ApiError. Throws an ApiError if the
-   * command is refused at once.
+   * command is refused at once. Commands without a `writer` are the member's own: they are few, and neither wait nor are refused.
    */
   propose(
     command: Command,
@@ -124,6 +132,7 @@ export class Proposals {
     waiter: Waiter<Applied>,
     guard?: Guard,
     caller: Caller = ANONYMOUS,
+    writer?: Writer,
   ): void {
     this.#checkOpen(callLimits);
     const id = this.nextId();
@@ -131,7 +140,7 @@ export class Proposals {
     const data = encodeCommand(command, id, this.#options.maxRequestBytes, caller);
     if (data === undefined) throw errors.requestTooLarge;
     const expiresAt = this.#env.now() + this.#options.requestTimeoutMs;
-    this.#submit(id, { type: ENTRY_NORMAL, data }, callLimits, expiresAt, guard, waiter, heapBytes(command));
+    this.#submit(id, { type: ENTRY_NORMAL, data }, callLimits, expiresAt, guard, waiter, heapBytes(command), writer);
   }
 
   /** Like `propose`, for a membership change. It has no request timeout, only the caller's deadline (G-6). */
@@ -140,6 +149,7 @@ export class Proposals {
     const id = this.nextId();
     const data = encode(ConfChange, { ...change, id });
     if (data.length > this.#options.maxRequestBytes) throw errors.requestTooLarge;
+    if (this.#isOverfull) throw errors.tooManyRequests;
     this.#submit(id, { type: ENTRY_CONF_CHANGE, data }, callLimits, Number.POSITIVE_INFINITY, undefined, waiter, 0);
   }
 
@@ -156,11 +166,9 @@ export class Proposals {
     guard: Guard | undefined,
     waiter: Waiter<Applied>,
     heapBytes: number,
+    writer?: Writer,
   ): void {
     const size = proposal.data.length;
-    if (this.#pending.size >= this.#maxPending || this.#bytes + size > this.#maxPendingBytes) {
-      throw errors.tooManyRequests;
-    }
     // Created for every request. Listing the fields is much faster than spreading another object.
     const pending: Pending = {
       id,
@@ -173,13 +181,37 @@ export class Proposals {
       term: 0,
       isBound: false,
       isOver: false,
+      cost: size + (writer?.work ?? 0),
+      position: 0,
+      usesReserve: false,
+      flow: undefined,
+      before: undefined,
+      after: undefined,
     };
     this.#pending.set(keyOf(id), pending);
-    this.#held.push(pending);
     this.#bytes += size;
     this.#heapBytes += heapBytes;
+    const isAdmitted = writer === undefined || this.#queue.add(pending, writer);
+    if (writer !== undefined) this.#makeRoomFor(pending);
+    if (isAdmitted) this.#held.push(pending);
     this.#sweep();
     this.#wake();
+  }
+
+  get #isOverfull(): boolean {
+    return this.#pending.size > this.#maxPending || this.#bytes > this.#maxPendingBytes;
+  }
+
+  /** Refuses requests of the clients that have the most queued (G-8). Throws if that is the new request. */
+  #makeRoomFor(added: Pending): void {
+    while (this.#isOverfull) {
+      const refused = this.#queue.surplus() ?? added;
+      if (refused === added) {
+        this.#forget(added);
+        throw errors.tooManyRequests;
+      }
+      this.#finish(refused, errors.tooManyRequests);
+    }
   }
 
   /**
@@ -191,6 +223,7 @@ export class Proposals {
     // Those of an earlier term may be proposed again, and must keep their place.
     if (this.#submittedBytes > 0 && this.#submittedTerm !== soft.term) return [];
     this.#submittedTerm = soft.term;
+    this.#queue.fillWindow();
     const batch: Proposal[] = [];
     let bytes = 0;
     let taken = 0;
@@ -219,6 +252,7 @@ export class Proposals {
   takeCaller(requestId: bigint): Waiter<Applied> | undefined {
     const pending = this.#find(requestId);
     if (pending === undefined) return undefined;
+    this.#queue.applied(pending);
     this.#forget(pending);
     return pending.waiter;
   }
@@ -271,15 +305,18 @@ export class Proposals {
     this.#pending.delete(keyOf(pending.id));
     this.#bytes -= pending.proposal.data.length;
     this.#heapBytes -= pending.heapBytes;
+    this.#queue.ended(pending);
     if (pending.term === 0) return;
     this.#submittedBytes -= pending.proposal.data.length;
-    if (this.#held.length > 0) this.#wake();
+    if (this.heldCount > 0) this.#wake();
   }
 
   /** One coarse timer serves all requests: timeouts last seconds, and there can be tens of thousands of requests. */
   #sweep(): void {
     if (this.#sweeping) return;
     this.#sweeping = true;
+    const idleMs = (): number => this.#env.idleMs?.() ?? 0;
+    const [since, idleBefore] = [this.#env.now(), idleMs()];
     this.#env.setTimer(() => {
       this.#sweeping = false;
       const now = this.#env.now();
@@ -290,11 +327,14 @@ export class Proposals {
         } else if (pending.limits.deadline !== undefined && now >= pending.limits.deadline) {
           this.#finish(pending, errors.deadlineExceeded);
         } else if (now >= pending.expiresAt) {
-          // If it is still held, there was no leader during the whole request timeout (G-14).
+          // If it is still held, it had no leader or no turn during the whole request timeout (G-14).
           this.#finish(pending, pending.term === 0 ? errors.deadlineExceeded : errors.timeout);
         }
       }
       this.#held = this.#held.filter((pending) => !pending.isOver);
+      const hasQueue = this.#queue.size > 0;
+      this.#queue.adapt((idleMs() - idleBefore) / (now - since));
+      if (hasQueue) this.#wake();
       if (this.#pending.size > 0) this.#sweep();
     }, SWEEP_MS);
   }

@@ -12,12 +12,12 @@ import type { RaftConfig, SoftState } from "../../raft/types.ts";
 import type { Backend } from "../../storage/backend.ts";
 import type { Disk } from "../../storage/disk/disk.ts";
 import type { Wal } from "../../storage/wal/wal.ts";
-import { type CallLimits, PATIENT } from "../api/call-limits.ts";
-import { ANONYMOUS, type Caller } from "../api/caller.ts";
+import { PATIENT } from "../api/call-limits.ts";
+import { ANONYMOUS } from "../api/caller.ts";
 import { DATA_LOST } from "../api/data-lost.ts";
 import { ApiError, errors } from "../api/errors.ts";
 import { hexId } from "../api/ids.ts";
-import { promised, type Waiter } from "../api/waiter.ts";
+import { promised } from "../api/waiter.ts";
 import { type Config, requestTimeoutMs } from "../config/config.ts";
 import { HEAL_ADVICE } from "../datadir/damaged-data.ts";
 import { type MemberData, release } from "../datadir/member-data.ts";
@@ -208,32 +208,13 @@ export class Replica {
     this.#snapshotSender.send({ type: "MsgSnap", from: this.memberId, to, term, snapshot });
   }
 
-  /**
-   * Replicates the command. `waiter` receives the result when this member has applied the command, which is then on the
-   * disks of a quorum. Throws an ApiError if the command is refused at once.
-   */
-  submit(
-    command: Command,
-    callLimits: CallLimits,
-    waiter: Waiter<Applied>,
-    guard?: Guard,
-    caller: Caller = ANONYMOUS,
-  ): void {
-    this.checkBacklog();
-    this.proposals.propose(command, callLimits, waiter, guard, caller);
-  }
-
-  /** Throws if too many entries are committed but not applied (G-8). */
-  checkBacklog(): void {
-    if (commitIndex(this.raft) > this.machine.appliedIndex + this.config.limits.backlogEntries)
-      throw errors.tooManyRequests;
-  }
-
   /** Replicates a command of the member itself, which has all permissions. Rejects if the state machine refuses the command. */
   async propose(command: Command, guard?: Guard): Promise<void> {
     const { isEnabled, revision } = this.machine.auth;
     const caller = isEnabled ? { user: ROOT, revision } : ANONYMOUS;
-    const { result } = await promised<Applied>((waiter) => this.submit(command, PATIENT, waiter, guard, caller));
+    const { result } = await promised<Applied>((waiter) =>
+      this.proposals.propose(command, PATIENT, waiter, guard, caller),
+    );
     if (result.kind === "error") throw result.error;
   }
 

@@ -126,7 +126,8 @@ class RequestTimer {
       accounting?.ended(call, ms);
       // The replica logs slow writes when it applies them.
       const isSlowRead = ms > slowApplyMs && isRead(call);
-      const isSlow = isSlowRead || ms > slowRequestMs;
+      // A write that has only waited for its turn says nothing about the member, and a flood has thousands.
+      const isSlow = isSlowRead || ms - (call.context.delayMs ?? 0) > slowRequestMs;
       if (isSlowRead) observer.slowApplies++;
       if (!logsAll && !(isSlow && this.#hasRoom(now))) continue;
       if (isSlowRead) this.#logSlowRead(call, now);

@@ -1,7 +1,6 @@
 import { expect, test, vi } from "vitest";
 import { PutRequest } from "../../proto/generated/etcdserverpb.ts";
 import { PATIENT } from "../../src/api/call-limits.ts";
-import { errors } from "../../src/api/errors.ts";
 import type { AccessControl } from "../../src/member/auth/access-control.ts";
 import { ClientWrites } from "../../src/member/client-writes.ts";
 import type { Upkeep } from "../../src/member/upkeep/upkeep.ts";
@@ -15,24 +14,15 @@ function put(writes: ClientWrites): void {
   writes.submit({ put: PutRequest.create({ key: "k" }) }, PATIENT, { succeed: vi.fn(), fail: vi.fn() });
 }
 
-function open(env: FakeEnv, replica: Partial<Replica>, hasRoom: () => boolean, waitForRoom: () => Promise<void>) {
+function open(env: FakeEnv, replica: object, hasRoom: () => boolean, waitForRoom: () => Promise<void>) {
   const upkeep = { hasRoom, quota: { waitForRoom } } as unknown as Upkeep;
   return new ClientWrites(env, silent, replica as Replica, noUsers as AccessControl, upkeep);
 }
 
-test("G-8: a command that is refused for the backlog is not checked against the quota, whose error would be unhandled", () => {
-  const waitForRoom = vi.fn(() => Promise.reject(errors.noSpace));
-  const checkBacklog = (): never => {
-    throw errors.tooManyRequests;
-  };
-  expect(() => put(open(new FakeEnv(), { checkBacklog }, () => false, waitForRoom))).toThrow(errors.tooManyRequests);
-  expect(waitForRoom).not.toHaveBeenCalled();
-});
-
 test("N-11: of the writers that wait for the same measurement, only as many are proposed as there is room for", async () => {
   const env = new FakeEnv();
   let [room, measured] = [0, gate()];
-  const replica = { checkBacklog: vi.fn(), submit: vi.fn(() => room--) };
+  const replica = { proposals: { propose: vi.fn(() => room--) } };
   const writes = open(
     env,
     replica,
@@ -44,6 +34,6 @@ test("N-11: of the writers that wait for the same measurement, only as many are 
     measured.open();
     [room, measured] = [2, gate()];
     await env.settle();
-    expect(replica.submit).toHaveBeenCalledTimes(total);
+    expect(replica.proposals.propose).toHaveBeenCalledTimes(total);
   }
 });

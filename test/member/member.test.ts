@@ -7,6 +7,7 @@ import type { Limits } from "../../src/config/limits.ts";
 import type { Member } from "../../src/member/member.ts";
 import { sleep } from "../../src/replica/timers.ts";
 import type { Command } from "../../src/state/command.ts";
+import { workOf } from "../../src/state/work.ts";
 import { MemoryDisk } from "../../storage/disk/memory-disk.ts";
 import { bucketRows } from "../state/harness.ts";
 import { FakeEnv } from "../support/fake-env.ts";
@@ -77,7 +78,7 @@ test("V-7: a new cluster of one has term 2, revision 1 and four entries: the mem
   expect(server.state.cluster.version).toBe("3.6.0");
 });
 
-test("G-8: with more than 5000 committed entries that are not applied, everything that goes through the log is refused", async () => {
+test("G-8: a member that is far behind with applying refuses no command", async () => {
   const commands: Command[] = [
     { put: pb.PutRequest.create({ key: "a" }) },
     { deleteRange: pb.DeleteRangeRequest.create({ key: "b" }) },
@@ -89,11 +90,6 @@ test("G-8: with more than 5000 committed entries that are not applied, everythin
   ];
   hidden = 5_001;
   const { raftIndex } = member.server.status();
-  for (const command of commands) {
-    expect(await propose(command)).toMatchObject({ code: 2, message: "etcdserver: too many requests" });
-  }
-  expect(member.server.status().raftIndex).toBe(raftIndex);
-  hidden = 5_000;
   const { memberId, clusterId } = member.server;
   for (const command of commands) {
     // The header is complete (H-1).
@@ -245,4 +241,40 @@ test("two members in one process have different limits", async () => {
   expect(await errorsOfThree(read, small)).toEqual([undefined, undefined, errors.tooManyRequests]);
   expect(await errorsOfThree(read, member)).toEqual([undefined, undefined, undefined]);
   await stop(small);
+});
+
+test("a compaction and another client do not wait for the queue of a greedy client", async () => {
+  const small = await start({ writeWindowCost: 10_000 });
+  const order: string[] = [];
+  const send = (name: string, peer: string, command: Command) => {
+    const call = { ...PATIENT, peer };
+    void small.server.propose(command, call).then(() => order.push(name));
+  };
+  const put = { put: pb.PutRequest.create({ key: "k" }) };
+  for (let i = 0; i < 200; i++) send("greedy", `127.0.0.1:${i % 50}`, put);
+  send("modest", "127.0.0.2:1", put);
+  send("compaction", "127.0.0.1:1", { compaction: pb.CompactionRequest.create({ revision: 1 }) });
+  await env.advance(1_000);
+  expect(order).toHaveLength(202);
+  expect(order.slice(0, 20)).toEqual(expect.arrayContaining(["modest", "compaction"]));
+  await stop(small);
+});
+
+test("the work of a command counts its operations, and the keys in its ranges and its lease", async () => {
+  await propose({ leaseGrant: pb.LeaseGrantRequest.create({ ID: 7n, TTL: 600 }) });
+  const success = Array.from({ length: 80 }, (_, i) => ({
+    request: { kind: "requestPut" as const, value: pb.PutRequest.create({ key: `k${i}`, lease: 7n }) },
+  }));
+  const txn = pb.TxnRequest.create({ success });
+  await propose({ txn });
+  const range = { key: "k", rangeEnd: "l" };
+  const commands: Command[] = [
+    { txn },
+    { txn: pb.TxnRequest.create({ failure: [{ request: { kind: "requestTxn", value: txn } }] }) },
+    { txn: pb.TxnRequest.create({ compare: [pb.Compare.create(range)] }) },
+    { deleteRange: pb.DeleteRangeRequest.create(range) },
+    { deleteRange: pb.DeleteRangeRequest.create({ key: "k1" }) },
+    { leaseRevoke: { ID: 7n } },
+  ];
+  expect(commands.map((command) => workOf(member.server.state, command) >> 10)).toEqual([42, 43, 12, 12, 2, 12]);
 });

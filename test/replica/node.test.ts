@@ -408,3 +408,29 @@ test("a read of the log that takes many election timeouts is not started again, 
   await env.settle();
   expect(sent.at(-1)).toMatchObject({ type: "MsgApp", to: 2n, index: 5, entries });
 });
+
+test("a leader that applies slowly lets forwarded proposals wait, and does not fall ever further behind", async () => {
+  await node.stop();
+  await begin({ confState: { voters: [1n], learners: [2n] } });
+  const entries = Array(2).fill({ type: 0, data: Buffer.from("x") });
+  const forward = () =>
+    node.enqueue({ kind: "message", message: { type: "MsgProp", from: 2n, to: 1n, term: 0, entries } });
+  let [written, longestLag] = [0, 0];
+  // The follower sends two more whenever the last two are committed. The leader applies one meanwhile.
+  const sync = () => {
+    for (const { batch, done } of appends.splice(0)) {
+      done();
+      written += batch.entries.length;
+      if (batch.entries.length > 0 && written < 200) forward();
+    }
+  };
+  applyEntry = ({ index }) => {
+    env.jump(DEFAULT_LIMITS.applyTurnMs);
+    longestLag = Math.max(longestLag, written - index);
+    sync();
+  };
+  forward();
+  for (await env.settle(); appends.length > 0; await env.settle()) sync();
+  expect(applied).toHaveLength(201);
+  expect(longestLag).toBeLessThan(20);
+});

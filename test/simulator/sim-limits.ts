@@ -19,9 +19,9 @@ const TINY = {
   // Has room for the proposals of all members. Above it, forwarded proposals are dropped and their callers time out.
   raftUncommittedBytes: 12_000,
   windowBytes: 1_000,
-  backlogEntries: 20,
   pendingProposals: 10,
   submittedProposalBytes: 1_000,
+  writeWindowCost: 8_000,
   pendingReads: 10,
   pendingHashes: 2,
   watchStreamBytes: 1_000,

@@ -5,7 +5,11 @@ import { HandshakeQueue } from "../../../src/platform/tls/handshake-queue.ts";
 
 test("one handshake starts per turn, source addresses take turns, and closed connections are skipped", () => {
   const turns: (() => void)[] = [];
-  const queue = new HandshakeQueue({ ...createNodeEnv(), nextTurn: (callback) => void turns.push(callback) });
+  const queue = new HandshakeQueue({
+    ...createNodeEnv(),
+    now: () => 0,
+    nextTurn: (callback) => void turns.push(callback),
+  });
   const started: string[] = [];
   const add = (name: string, source: string): Socket => {
     const socket = Object.defineProperty(new Socket(), "remoteAddress", { value: source });
@@ -21,4 +25,22 @@ test("one handshake starts per turn, source addresses take turns, and closed con
     expect(started.at(-1)).toBe(expected);
   }
   expect(turns).toEqual([]);
+});
+
+test.each([
+  [2, 1],
+  [10, 4],
+  [500, 8],
+])("after a turn of %i ms, %i handshakes start", (turnMs, expected) => {
+  const turns: (() => void)[] = [];
+  let [now, started] = [0, 0];
+  const queue = new HandshakeQueue({
+    ...createNodeEnv(),
+    now: () => now,
+    nextTurn: (callback) => turns.push(callback),
+  });
+  for (let i = 0; i < 20; i++) queue.add(new Socket(), () => started++);
+  now = turnMs;
+  turns[0]?.();
+  expect(started).toBe(expected);
 });

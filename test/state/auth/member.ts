@@ -105,8 +105,10 @@ export class Member {
       machine: this.#machine,
       clusterId: base.clusterId,
       memberId: base.memberId,
-      submit: (command: Command, _call: unknown, waiter: Waiter<Applied>, _term: number, caller: Caller) =>
-        waiter.succeed(this.#submit(command, caller)),
+      proposals: {
+        propose: (command: Command, _call: unknown, waiter: Waiter<Applied>, _term: number, caller: Caller) =>
+          waiter.succeed(this.#submit(command, caller)),
+      },
     };
     const upkeep = { hasRoom: () => true, acceptance: () => undefined };
     const writes = new ClientWrites(env, log, replica as unknown as Replica, this.#access, upkeep as unknown as Upkeep);

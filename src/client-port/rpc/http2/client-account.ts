@@ -1,15 +1,19 @@
 import type { Socket } from "node:net";
 import { TLSSocket } from "node:tls";
+import type { Intake } from "../../../api/caller.ts";
 import { Budget } from "../../../platform/budget.ts";
-import { remoteOf } from "../../../platform/network/address.ts";
+import { hostOf, remoteOf } from "../../../platform/network/address.ts";
 import { commonNameOf } from "../../certificate-name.ts";
 import { failureFields } from "../../failure-fields.ts";
 import { ConnectionError, ErrorCode } from "./protocol.ts";
 import type { ServerContext, Totals } from "./server-context.ts";
 
 /** The client of one connection: its address, the memory that the server holds for it, and its budgets. */
-export class ClientAccount {
+export class ClientAccount implements Intake {
   readonly peer: string;
+  readonly host: string;
+  /** Too many of its writes wait for their turn. */
+  isPaused = false;
   readonly isEncrypted: boolean;
   readonly held: Totals = { unsentBytes: 0, receivingBytes: 0, streams: 0 };
   readonly resets: Budget;
@@ -28,6 +32,7 @@ export class ClientAccount {
     this.#socket = socket;
     this.#server = server;
     this.peer = remoteOf(socket);
+    this.host = hostOf(this.peer);
     this.isEncrypted = socket instanceof TLSSocket;
     this.resets = new Budget(limits.resets);
     this.settings = new Budget(limits.settings);
@@ -39,6 +44,17 @@ export class ClientAccount {
   get certificateName(): string | undefined {
     if (this.#socket instanceof TLSSocket) this.#certificateName ??= commonNameOf(this.#socket);
     return this.#certificateName;
+  }
+
+  pause(): void {
+    this.isPaused = true;
+    this.#socket.pause();
+  }
+
+  resume(): void {
+    this.isPaused = false;
+    // Otherwise the output resumes the socket when the client has read it.
+    if (!this.#socket.writableNeedDrain) this.#socket.resume();
   }
 
   countStreams(count: number): void {
@@ -62,7 +78,10 @@ export class ClientAccount {
   hold(bytes: number): boolean {
     const { limits, everywhere } = this.#server;
     if (this.held.receivingBytes + bytes > limits.connectionReceivingBytes) return false;
-    if (everywhere.receivingBytes + bytes > limits.memberReceivingBytes) return false;
+    const reserveBytes = limits.memberReceivingBytes / 8;
+    // The connections that have used up the memory are refused first.
+    const isModest = this.held.receivingBytes + bytes <= reserveBytes / 32;
+    if (everywhere.receivingBytes + bytes > limits.memberReceivingBytes + (isModest ? reserveBytes : 0)) return false;
     this.release(-bytes);
     return true;
   }

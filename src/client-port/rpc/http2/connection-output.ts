@@ -91,6 +91,7 @@ export class ConnectionOutput implements StreamHost {
   // Control frames
 
   writeWindowUpdate(streamId: number, bytes: number): void {
+    if (this.#isEnded) return;
     this.writer.numberFrame(FrameType.windowUpdate, streamId, bytes);
     this.flushSoon();
   }
@@ -175,7 +176,7 @@ export class ConnectionOutput implements StreamHost {
   drained(): void {
     this.#countSocket();
     this.flushSoon();
-    if (this.#socket.isPaused()) this.#socket.resume();
+    if (this.#socket.isPaused() && !this.#client.isPaused) this.#socket.resume();
   }
 
   /** Stops reading requests while the client does not read its responses. */

@@ -160,7 +160,7 @@ export class Connection {
       this.#streamFrames.headerBlocks.unfinished !== undefined ||
       unfinishedType === FrameType.headers ||
       unfinishedType === FrameType.continuation;
-    if (!isUnfinished) this.#stopHeadersTimer();
+    if (!isUnfinished || this.client.isPaused) this.#stopHeadersTimer();
     else {
       this.#headersTimer ??= this.#startTimer(() => {
         this.client.late(ErrorCode.enhanceYourCalm, "the client did not send the headers of a request in time");

@@ -29,8 +29,10 @@ import { sendEncoded, sendMessage } from "./message-writer.ts";
 import type { RequestHead } from "./request-head.ts";
 import type { ServerContext } from "./server-context.ts";
 import type { Http2Stream, StreamReceiver } from "./stream.ts";
+import type { Upload, Uploads } from "./uploads.ts";
 
 export interface CallHost extends ServerContext {
+  readonly uploads: Uploads;
   /** Called exactly once for each call, when it has ended. */
   over(call: GrpcCall): void;
   sendAway(client: ClientAccount, stream: Http2Stream, head: CallHead, error: NotReady): void;
@@ -68,6 +70,7 @@ export class GrpcCall implements CallContext, StreamReceiver, MessageSink, Reply
   #needsDrain = false;
   #abort: AbortController | undefined;
   #timer: Timer | undefined;
+  #upload: Upload | undefined;
 
   constructor(stream: Http2Stream, head: CallHead, client: ClientAccount, host: CallHost) {
     this.#stream = stream;
@@ -106,6 +109,10 @@ export class GrpcCall implements CallContext, StreamReceiver, MessageSink, Reply
 
   get peer(): string {
     return this.#client.peer;
+  }
+
+  get intake(): ClientAccount {
+    return this.#client;
   }
 
   get certificateName(): string | undefined {
@@ -184,6 +191,11 @@ export class GrpcCall implements CallContext, StreamReceiver, MessageSink, Reply
     }
     this.#reader ??= new MessageReader(maxReceiveBytes);
     this.#reader.push(buffer, start, end, this);
+    const bytes = this.#reader.announcedBytes;
+    if (bytes <= this.#host.limits.streamWindowBytes || this.#upload !== undefined || !this.isUnary) return;
+    this.#stream.isWithheld = true;
+    const client = [this.certificateName, this.#client.host, this.#client];
+    this.#upload = this.#host.uploads.add(client, bytes, () => this.#stream.grant(bytes));
   }
 
   requestEnded(): void {
@@ -331,6 +343,7 @@ export class GrpcCall implements CallContext, StreamReceiver, MessageSink, Reply
     counts.seconds?.observe((this.#host.env.now() - this.#stream.openedAtMs) / 1_000);
     this.#timer?.cancel();
     this.#reader?.drop(this);
+    if (this.#upload !== undefined) this.#host.uploads.end(this.#upload);
     this.release(this.#heldBytes);
     if (error !== undefined) this.#abort?.abort(error);
     if (this.#receiver !== undefined) this.#closeReceiver(this.#receiver);

@@ -21,6 +21,7 @@ import { sendPlain, servePlain } from "./plain-stream.ts";
 import { type RequestHead, readHead, type ValidHead } from "./request-head.ts";
 import type { ServerContext, Totals } from "./server-context.ts";
 import { type Http2Stream, IGNORE_STREAM, type StreamReceiver } from "./stream.ts";
+import { Uploads } from "./uploads.ts";
 
 export interface Http2Options extends RpcLimits, Pick<ServerContext, "limits" | "env" | "logger"> {
   /**
@@ -46,6 +47,7 @@ export class Http2Server implements RpcServer, ConnectionHost, CallHost {
   readonly limits: Http2Limits;
   readonly options: Http2Options;
   readonly observer: Observer;
+  readonly uploads: Uploads;
   readonly pool = new BufferPool();
   readonly everywhere: Totals = { unsentBytes: 0, receivingBytes: 0, streams: 0 };
   readonly #handlers: ReadonlyMap<string, CountedHandler>;
@@ -65,6 +67,10 @@ export class Http2Server implements RpcServer, ConnectionHost, CallHost {
     this.logger = options.logger;
     this.quietLog = new QuietLog(options.env, options.logger);
     this.limits = options.limits;
+    this.uploads = new Uploads(
+      options.env,
+      Math.min(options.limits.uploadBytes, options.limits.memberReceivingBytes / 4),
+    );
   }
 
   // RpcServer

@@ -52,7 +52,7 @@ export class Keepalive {
 
   #check(): void {
     const { server, client, output } = this.#parts;
-    if (this.#hasReceived) this.start();
+    if (this.#hasReceived || client.isPaused) this.start();
     else if (this.#isWaiting) {
       server.logger.debug({ peer: client.peer }, "closed a client connection: it did not answer a ping");
       this.#socket.destroy();

@@ -32,11 +32,11 @@ export const DEFAULT_HTTP2_LIMITS = {
    * The largest frame that a client may send. Larger frames would delay other streams. This is the default of RFC 9113.
    */
   frameBytes: 16 * KIB,
-  /**
-   * The receive windows of a stream and of a connection. On a LAN, a client can send less than this before a
-   * WINDOW_UPDATE reaches it.
-   */
-  streamWindowBytes: MIB,
+  /** The receive window of a stream, as in etcd. A larger request waits for its turn (uploads.ts). */
+  streamWindowBytes: 64 * KIB,
+  /** The requests that have such a turn: more than the largest write window. At most a quarter of `memberReceivingBytes`. */
+  uploadBytes: 16 * MIB,
+  /** The receive window of a connection. On a LAN, a client can send less than this before a WINDOW_UPDATE reaches it. */
   connectionWindowBytes: 4 * MIB,
   /**
    * Memory for incomplete messages, and for the headers and requests of running calls, per connection and for all

@@ -42,6 +42,11 @@ export class MessageReader {
     return this.#heldBytes > 0;
   }
 
+  /** The size of the incomplete message with its prefix. 0 if it is not known. */
+  get announcedBytes(): number {
+    return this.#heldBytes < PREFIX_BYTES ? 0 : PREFIX_BYTES + this.#held.readUInt32BE(1);
+  }
+
   push(buffer: Buffer, start: number, end: number, sink: MessageSink): void {
     let at = start;
     if (this.#heldBytes > 0) {
@@ -96,7 +101,7 @@ export class MessageReader {
   #append(buffer: Buffer, start: number, end: number, sink: MessageSink): boolean {
     const needed = this.#heldBytes + end - start;
     if (needed > this.#held.length) {
-      const most = this.#heldBytes >= PREFIX_BYTES ? PREFIX_BYTES + this.#held.readUInt32BE(1) : FIRST_HELD_BYTES;
+      const most = this.announcedBytes || FIRST_HELD_BYTES;
       const capacity = Math.max(needed, Math.min(most, Math.max(FIRST_HELD_BYTES, 2 * needed)));
       if (!sink.hold(capacity - this.#held.length)) return false;
       const grown = Buffer.allocUnsafeSlow(capacity);

@@ -42,6 +42,7 @@ export interface StreamHost {
   /** Called when a stream has queued data that its own window allows to send. */
   waits(stream: Http2Stream): void;
   countQueued(bytes: number): void;
+  writeWindowUpdate(streamId: number, bytes: number): void;
   /** Called when the end of the response was written. */
   answered(stream: Http2Stream): void;
 }
@@ -71,6 +72,8 @@ export class Http2Stream {
   #sendBytes: number;
   /** The bytes that the client has sent since the last WINDOW_UPDATE. */
   #usedBytes = 0;
+  /** The request waits for its turn (uploads.ts), so the client gets no WINDOW_UPDATE. */
+  isWithheld = false;
   #headSent = false;
   /** The end of the response was written, or the stream is gone. */
   #localEnded = false;
@@ -105,9 +108,18 @@ export class Http2Stream {
 
   /** Returns the number of bytes for a WINDOW_UPDATE, or 0 if none is due. */
   refund(): number {
-    const bytes = refundOf(this.#usedBytes, this.#host.streamWindowBytes);
+    const bytes = this.isWithheld ? 0 : refundOf(this.#usedBytes, this.#host.streamWindowBytes);
     this.#usedBytes -= bytes;
     return bytes;
+  }
+
+  /** Lets the client send this many bytes beyond the window. */
+  grant(bytes: number): void {
+    this.isWithheld = false;
+    if (this.#localEnded) return;
+    const granted = Math.min(bytes, MAX_WINDOW - this.#host.streamWindowBytes);
+    this.#usedBytes -= granted;
+    this.#host.writeWindowUpdate(this.id, granted);
   }
 
   /** The memory of the queued data, including its overhead. */

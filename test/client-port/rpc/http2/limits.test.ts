@@ -503,7 +503,7 @@ describe("flow control", () => {
 
   it("a client that exceeds the window of a stream loses the stream; beyond that of the connection, the connection", async () => {
     const begun = Buffer.alloc(9_000);
-    begun.writeUInt32BE(1_000_000, 1);
+    begun.writeUInt32BE(19_000, 1);
     const { client } = await connected({ limits: { streamWindowBytes: 20_000 } });
     client.send(headers(1, requestBlock(KVPut.path)), data(1, begun), data(1, Buffer.alloc(16_384)), call(3));
     await client.until(() => client.resetOf(1) !== undefined);

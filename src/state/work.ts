@@ -1,0 +1,42 @@
+import type { RequestOp, TxnRequest } from "../../proto/generated/etcdserverpb.ts";
+import type { Command } from "./command.ts";
+import type { StateMachine } from "./machine.ts";
+
+/** A request, an operation of a transaction and a key of a range take about as long as replicating and storing this many bytes. */
+const REQUEST_WORK = 2_560;
+const OPERATION_WORK = 512;
+const KEY_WORK = 128;
+/** Counting takes time too. A command with this much work already has the write window to itself. */
+const COUNTED_WORK = 9 << 17;
+
+type State = Pick<StateMachine, "mvcc" | "leases">;
+
+/** Estimates the time that applying a command takes besides its bytes. The unit is the time for one byte. */
+export function workOf(state: State, { txn, deleteRange, leaseRevoke }: Command): number {
+  if (txn !== undefined) return withTxn(state, REQUEST_WORK, txn);
+  if (deleteRange !== undefined) return withKeys(state, REQUEST_WORK, deleteRange);
+  const keys = leaseRevoke === undefined ? 0 : (state.leases.get(leaseRevoke.ID)?.keys.size ?? 0);
+  return REQUEST_WORK + keys * KEY_WORK;
+}
+
+function withTxn(state: State, before: number, { compare, success, failure }: TxnRequest): number {
+  let work = before;
+  for (const range of compare) work = withKeys(state, work + KEY_WORK, range);
+  return Math.max(withOps(state, work, success), withOps(state, work, failure));
+}
+
+function withOps(state: State, before: number, ops: readonly RequestOp[]): number {
+  let work = before + ops.length * OPERATION_WORK;
+  for (const { request } of ops) {
+    if (request === undefined || request.kind === "requestPut") continue;
+    work = request.kind === "requestTxn" ? withTxn(state, work, request.value) : withKeys(state, work, request.value);
+  }
+  return work;
+}
+
+function withKeys({ mvcc }: State, before: number, range: { readonly key: string; readonly rangeEnd: string }): number {
+  if (range.rangeEnd === "" || before >= COUNTED_WORK) return before;
+  const { count, next } = mvcc.countSlice(range.key, range.rangeEnd, mvcc.currentRevision, COUNTED_WORK / KEY_WORK);
+  // Deleted keys are not counted, but they are visited.
+  return before + (next === undefined ? count * KEY_WORK : COUNTED_WORK);
+}
