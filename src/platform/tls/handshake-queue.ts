@@ -1,4 +1,5 @@
 import type { Socket } from "node:net";
+import { nextTick } from "node:process";
 import type { Env } from "../env.ts";
 
 interface Waiting {
@@ -6,13 +7,13 @@ interface Waiting {
   readonly start: () => void;
 }
 
-/** More than a handshake takes, so that handshakes alone do not make the turns longer and longer. */
-const MS_PER_HANDSHAKE = 3;
-const MOST_PER_TURN = 8;
+/** Other work per turn that does not count as busy, and the longest time for handshakes in one turn. */
+const SHORT_TURN_MS = 2;
+const LONGEST_MS = 20;
 
 /**
- * Starts one TLS handshake per turn of the event loop, because a handshake takes about as long as many requests, and more if other
- * work makes the turns long. Source addresses take turns, so that none of them can delay the others.
+ * Starts one TLS handshake per turn of the event loop, because a handshake takes about as long as many requests. If other work makes
+ * the turns long, handshakes get about as much time as that work. Source addresses take turns, so that none can delay the others.
  */
 export class HandshakeQueue {
   readonly #env: Env;
@@ -37,9 +38,17 @@ export class HandshakeQueue {
     this.#isScheduled = true;
     const since = this.#env.now();
     this.#env.nextTurn(() => {
+      const now = this.#env.now();
+      this.#startUntil(now + Math.min(LONGEST_MS, now - since - SHORT_TURN_MS));
+    });
+  }
+
+  #startUntil(end: number): void {
+    this.#startNext();
+    // Node does the work of the handshake in a tick before this one.
+    nextTick(() => {
+      if (this.#waiting.size > 0 && this.#env.now() < end) return this.#startUntil(end);
       this.#isScheduled = false;
-      const count = Math.min(MOST_PER_TURN, 1 + Math.floor((this.#env.now() - since) / MS_PER_HANDSHAKE));
-      for (let i = 0; i < count; i++) this.#startNext();
       this.#schedule();
     });
   }

@@ -1,9 +1,10 @@
 import { Socket } from "node:net";
+import { setImmediate } from "node:timers/promises";
 import { expect, test } from "vitest";
 import { createNodeEnv } from "../../../src/platform/node-env.ts";
 import { HandshakeQueue } from "../../../src/platform/tls/handshake-queue.ts";
 
-test("one handshake starts per turn, source addresses take turns, and closed connections are skipped", () => {
+test("one handshake starts per turn, source addresses take turns, and closed connections are skipped", async () => {
   const turns: (() => void)[] = [];
   const queue = new HandshakeQueue({
     ...createNodeEnv(),
@@ -22,25 +23,31 @@ test("one handshake starts per turn, source addresses take turns, and closed con
   for (const expected of ["a1", "b1", "a3", "a4"]) {
     expect(turns.length).toBe(1);
     turns.shift()?.();
+    await setImmediate();
     expect(started.at(-1)).toBe(expected);
   }
   expect(turns).toEqual([]);
 });
 
-test.each([
-  [2, 1],
-  [10, 4],
-  [500, 8],
-])("after a turn of %i ms, %i handshakes start", (turnMs, expected) => {
+test("handshakes get as much time as other work, and their own time earns them none", async () => {
   const turns: (() => void)[] = [];
-  let [now, started] = [0, 0];
+  let now = 0;
   const queue = new HandshakeQueue({
     ...createNodeEnv(),
     now: () => now,
     nextTurn: (callback) => turns.push(callback),
   });
-  for (let i = 0; i < 20; i++) queue.add(new Socket(), () => started++);
-  now = turnMs;
-  turns[0]?.();
-  expect(started).toBe(expected);
+  for (let i = 0; i < 20; i++) queue.add(new Socket(), () => process.nextTick(() => (now += 4)));
+  for (const [workMs, handshakesMs] of [
+    [1, 4],
+    [12, 12],
+    [500, 20],
+    [1, 4],
+  ] as const) {
+    now += workMs;
+    const before = now;
+    turns.shift()?.();
+    await setImmediate();
+    expect(now - before).toBe(handshakesMs);
+  }
 });
