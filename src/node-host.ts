@@ -1,5 +1,6 @@
 import { promises as dns } from "node:dns";
 import { readFileSync } from "node:fs";
+import type { Backend } from "../storage/backend.ts";
 import { nodeDiskUsage } from "../storage/disk/disk-usage.ts";
 import { nodeDisk } from "../storage/disk/node-disk.ts";
 import { hasOpenFilesIn, lockHolder } from "../storage/disk/node-lock.ts";
@@ -7,6 +8,7 @@ import { withoutSync } from "../storage/disk/unsynced-disk.ts";
 import { openLevelBackend } from "../storage/store/level-backend.ts";
 import { MemberPorts } from "./client-port/member-ports.ts";
 import { withCertificateMetrics } from "./client-port/metrics/certificate-metrics.ts";
+import { withMemoryMetrics } from "./client-port/metrics/memory-metrics.ts";
 import type { ReadMetrics } from "./client-port/metrics/process-metrics.ts";
 import type { Config } from "./config/config.ts";
 import { ConfigError } from "./config/flag-values.ts";
@@ -15,7 +17,7 @@ import { DataWatch } from "./datadir/data-watch.ts";
 import { openRootPassword } from "./datadir/first-password.ts";
 import { NextStart } from "./datadir/next-start.ts";
 import { waitForPredecessor } from "./datadir/predecessor.ts";
-import { createPasswords } from "./member/auth/passwords.ts";
+import { createPasswords, passwordThreads } from "./member/auth/passwords.ts";
 import type { Host } from "./member/life.ts";
 import { PeerDialer } from "./peer/dialer.ts";
 import { PeerHttpClient } from "./peer/http-client.ts";
@@ -25,6 +27,8 @@ import { NameLookup } from "./peer/name-lookup.ts";
 import type { Env } from "./platform/env.ts";
 import { AuditLog } from "./platform/logging/audit-log.ts";
 import type { Logger } from "./platform/logging/log.ts";
+import { MemoryPressure } from "./platform/memory/pressure.ts";
+import { processMemory } from "./platform/memory/process-memory.ts";
 import { Observer } from "./platform/metrics/observer.ts";
 import { forDistance } from "./platform/network/distance.ts";
 import { KeptPorts } from "./platform/network/kept-ports.ts";
@@ -48,6 +52,8 @@ export interface NodeHost extends Host {
   readonly auditLog?: AuditLog | undefined;
   /** See src/datadir/predecessor.ts. */
   waitForPredecessor(): Promise<void>;
+  /** Keeps the process within the memory of the member. Not for a member within another program. */
+  watchMemory(): void;
   /** Ends the threads of the host, and closes its ports. Only a process that continues without its member needs that. */
   close(): Promise<void>;
 }
@@ -78,10 +84,25 @@ export async function createNodeHost(
   };
   const forMetrics = config.listenMetricsUrls.length === 0 ? 0 : Math.min(METRICS_CONNECTIONS, room.clients >> 2);
   const observer = new Observer({ hasCallSeconds: config.hasExtensiveMetrics });
-  const processMetrics = withCertificateMetrics(ofProcess, clients ? [clients, peers] : [peers]);
+  const { limits } = config;
+  const pressure = new MemoryPressure(config.memoryBytes);
+  /** Only the store that was opened last serves reads. */
+  let store: Backend | undefined;
+  const processMetrics = withCertificateMetrics(
+    withMemoryMetrics(ofProcess, pressure, limits),
+    clients ? [clients, peers] : [peers],
+  );
   const maxConnections = { clients: room.clients - forMetrics, metrics: forMetrics };
-  const ports = new MemberPorts(config, { env, logger: log, tls: clients, observer, processMetrics, maxConnections });
-  const passwords = createPasswords(config.bcryptCost);
+  const ports = new MemberPorts(config, {
+    env,
+    logger: log,
+    tls: clients,
+    observer,
+    pressure,
+    processMetrics,
+    maxConnections,
+  });
+  const passwords = createPasswords(config.bcryptCost, passwordThreads(limits.passwordThreads));
   const { listenPeerUrls, sharesPorts } = config;
   const keptPorts = new KeptPorts();
   let hasPeerPorts = false;
@@ -112,14 +133,31 @@ export async function createNodeHost(
         // Shared ports would take connections away from the predecessor.
         checkAddresses: sharesPorts ? async () => undefined : openPorts,
       }),
+    watchMemory() {
+      const memory = processMemory(log);
+      if (memory !== undefined) pressure.watch(memory, env, log, (areKept) => store?.keepCache?.(areKept));
+    },
     async close() {
+      pressure.stop();
       await Promise.all([passwords.close(), keptPorts.close(), ports.close(0)]);
       await auditLog?.close();
     },
     signer,
     auditLog,
     // The store is always synced: it would be damaged by a crash otherwise.
-    openBackend: (path, onFailure, isForRepair) => openLevelBackend(path, { disk, onCopied, onFailure, isForRepair }),
+    async openBackend(path, onFailure, isForRepair) {
+      const { cacheBytes, listCacheBytes, flushAtBytes: loadBytes } = limits;
+      store = await openLevelBackend(path, {
+        disk,
+        onCopied,
+        onFailure,
+        isForRepair,
+        cacheBytes,
+        listCacheBytes,
+        loadBytes,
+      });
+      return store;
+    },
     freeBytes: nodeDiskUsage.freeBytes,
     resolveHost,
     discover: (given) => discoverMembers(given, env, log),
@@ -135,7 +173,13 @@ export async function createNodeHost(
         ownAddress: config.ownAddress,
         tls: peers,
         callbacks,
-        limits: { ...timeoutsFor(config.electionMs), connections: room.peers, callSockets: room.calls },
+        limits: {
+          ...timeoutsFor(config.electionMs),
+          connections: room.peers,
+          callSockets: room.calls,
+          streamQueueBytes: limits.peerQueueBytes,
+          receivingBytes: limits.peerReceivingBytes,
+        },
       }),
     sendClientsOn: () => ports.sendClientsOn(),
     // The data directory often tells more, such as which process runs this member already.

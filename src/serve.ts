@@ -54,6 +54,7 @@ export async function healOnce(words: readonly string[]): Promise<void> {
   if (asksForHelp(words)) return void process.stdout.write(HEAL_USAGE);
   const run: Run = async (config, { logger }, exit) => {
     const host = await createNodeHost(config, logger, createProcessMetrics());
+    host.watchMemory();
     // A signal ends the process at once, which is as safe as a crash.
     await heal(config, host, "quorate heal was called", new AbortController().signal);
     logger.info({}, "start the member as usual");
@@ -148,6 +149,7 @@ async function runMember(
     await exit(ending);
   };
   const host = await createNodeHost(config, log, createProcessMetrics(), () => configAgain(words) ?? config);
+  host.watchMemory();
   const endExtension = serviceManager.extendStart();
   const onOpened: Host["onOpened"] = async (data) => {
     endExtension();

@@ -29,6 +29,10 @@ export type Bucket =
 export interface Backend {
   /** Synchronous. */
   get(bucket: Bucket, key: string): Uint8Array | undefined;
+  /** The length of a value of the bucket `key`, without a read of the disk. */
+  lengthOf?(key: string): number | undefined;
+  /** With false, the store empties its cache, and keeps it empty. */
+  keepCache?(isKept: boolean): void;
   /**
    * Returns the values of many keys, in their order. Blocks the event loop for a few milliseconds at most, even if
    * the disk is slow. The values are those at the time of the call. The caller limits the number of keys.

@@ -51,7 +51,7 @@ export async function bundleProgram(folder, { inputs, define }) {
     "local.js": await bundleOf(undefined, { ...asFunction, stdin }, define),
     "serve.js": { ...serve, text: withModules(serve.text) },
     "console.js": await bundleConsole(),
-    "engine-flags.js": await bundleOf("src/platform/process/print-engine-flags"),
+    "engine-flags.js": await bundleOf("src/config/print-engine-flags"),
   };
   mkdirSync(folder, { recursive: true });
   for (const [name, { text }] of Object.entries(files)) writeFileSync(join(folder, name), text);

@@ -1,3 +1,4 @@
+import type { MemoryPressure } from "../platform/memory/pressure.ts";
 import type { AnyHandler, RpcServer } from "../api/rpc.ts";
 import { type Config, requestTimeoutMs } from "../config/config.ts";
 import { minLeaseTtlSeconds } from "../datadir/restored-machine.ts";
@@ -29,6 +30,7 @@ export interface ClientPortOptions {
   readonly logger: Logger;
   readonly tls: TlsFiles | undefined;
   readonly observer: Observer;
+  readonly pressure: MemoryPressure;
   readonly processMetrics: ReadMetrics;
   readonly onSentAway: Http2Options["onSentAway"];
 }
@@ -62,6 +64,8 @@ export function clientServers(
     maxTxnOps: config.maxTxnOps,
     progressNotifyMs: config.progressNotifyMs,
     minTtlSeconds: minLeaseTtlSeconds(config),
+    shares: limits,
+    pressure: options.pressure,
     slowestClient: { bytes: limits.databasePaceBytes, waitMs: limits.databasePaceMs },
   });
   const metrics = createMetrics(server, observer, processMetrics);
@@ -133,6 +137,14 @@ function serversOf(
   const grpcServer = (methods: readonly AnyHandler[], more: Partial<typeof plainHttp>): RpcServer =>
     new Http2Server(methods, {
       ...http2Defaults,
+      limits: {
+        ...http2Defaults.limits,
+        memberStreams: limits.memberStreams,
+        connectionReceivingBytes: limits.connectionReceivingBytes,
+        memberReceivingBytes: limits.memberReceivingBytes,
+      },
+      connectionQueueBytes: limits.connectionQueueBytes,
+      memberQueueBytes: limits.memberQueueBytes,
       maxReceiveBytes,
       maxConcurrentStreams: config.maxConcurrentStreams,
       keepaliveMinTimeMs: config.keepaliveMinTimeMs,

@@ -1,9 +1,10 @@
 import { readFileSync, statSync } from "node:fs";
+import { memoryOfMachine } from "../platform/process/machine-memory.ts";
 import { decodeText } from "../platform/text-encoding.ts";
 import { ETCD_API_VERSION, QUORATE_COMMIT, QUORATE_VERSION } from "../platform/version.ts";
-import { type Config, configFileOf, parseConfig } from "./config.ts";
+import { type Config, parseConfig } from "./config.ts";
 import { ConfigError } from "./flag-values.ts";
-import { readCommandLine } from "./sources.ts";
+import { configFileOf, readCommandLine } from "./sources.ts";
 
 /**
  * Returns the configuration of this process's member. If the flags ask for help or the version, or are wrong, prints the
@@ -11,7 +12,7 @@ import { readCommandLine } from "./sources.ts";
  */
 export function configOf(words: readonly string[], readFile: (path: string) => Buffer): Config | undefined {
   try {
-    const parsed = parseConfig(words, process.env, (path) => decodeText(readFile(path)));
+    const parsed = parseConfig(words, process.env, (path) => decodeText(readFile(path)), undefined, memoryOfMachine());
     if (parsed.kind !== "help" && parsed.kind !== "version") return parsed.config;
     process.stdout.write(parsed.kind === "help" ? `${parsed.text}\n` : versionText());
   } catch (error) {

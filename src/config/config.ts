@@ -1,5 +1,6 @@
 import { win32 } from "node:path";
 import { ETCD_RELEASES } from "../api/versions.ts";
+import { sharesOf } from "../platform/memory/shares.ts";
 import { isSamePlace, isSecureUrl } from "../platform/network/address.ts";
 import { defaultRouteAddress } from "../platform/network/default-route.ts";
 import { canSharePorts } from "../platform/network/shared-ports.ts";
@@ -16,18 +17,18 @@ import {
   type PeerSpec,
   parseAutoCompaction,
   parseBool,
-  parseBytes,
   parseInitialCluster,
   parseOrigins,
 } from "./flag-values.ts";
 import { joinConfig } from "./join.ts";
-import { DEFAULT_LIMITS } from "./limits.ts";
+import { DEFAULT_LIMITS, type Limits } from "./limits.ts";
 import { auditSettings, logSettings } from "./logging.ts";
+import { memoryBytesOf } from "./memory.ts";
 import { checkOtherFlags } from "./other-values.ts";
 import { ownAddressOf } from "./own-address.ts";
 import { rootPasswordOf } from "./root-password.ts";
 import { labelOf, type Settings, valueError, withPresentNames } from "./settings.ts";
-import { type Environment, readCommandLine, readEnvironment } from "./sources.ts";
+import { configFileOf, type Environment, readCommandLine, readEnvironment } from "./sources.ts";
 import { clientTlsConfig, peerTlsConfig, withPeerHosts } from "./tls.ts";
 import { tlsProtocols } from "./tls-protocols.ts";
 import { usage } from "./usage.ts";
@@ -47,12 +48,16 @@ export type ParsedConfig =
   | { readonly kind: "version" }
   | { readonly kind: "help"; readonly text: string };
 
-/** Reads --config-file with `readFile`. `findHost` returns the address of this machine. Throws ConfigError. */
+/**
+ * Reads --config-file with `readFile`. `findHost` returns the address of this machine, and `availableBytes` is its memory.
+ * Throws ConfigError.
+ */
 export function parseConfig(
   argv: readonly string[],
   env: Environment,
   readFile: (path: string) => string,
   findHost: () => string | undefined = defaultRouteAddress,
+  availableBytes = Number.POSITIVE_INFINITY,
 ): ParsedConfig {
   const commandLine = readCommandLine(argv);
   if (commandLine.has("help")) return { kind: "help", text: usage() };
@@ -61,17 +66,13 @@ export function parseConfig(
   const configFile = configFileOf(commandLine, env);
   const settings = withPresentNames(readSettings(commandLine, env, { configFile, readFile }, warnings));
   try {
-    const config = build(withAdvertisedHost(settings, findHost, warnings), env, warnings);
+    const config = build(withAdvertisedHost(settings, findHost, warnings), env, availableBytes, warnings);
     if (configFile === "") requireAdvertisedClientUrls(settings);
     return { kind: "run", config };
   } catch (error) {
     const wrong = error instanceof FlagValueError ? settings.get(error.flag) : undefined;
     throw wrong === undefined ? error : valueError(error as FlagValueError, wrong);
   }
-}
-
-export function configFileOf(commandLine: Settings, env: Environment): string {
-  return commandLine.get("config-file")?.value || (env["ETCD_CONFIG_FILE"] ?? "");
 }
 
 /** As in etcd, a configuration file replaces all other flags and variables. */
@@ -96,7 +97,7 @@ function readSettings(
   return readConfigFile(configFile, readFile, warnings);
 }
 
-function build(settings: Settings, env: Environment, warnings: string[]) {
+function build(settings: Settings, env: Environment, availableBytes: number, warnings: string[]) {
   checkOtherFlags(settings, warnings);
   const flags = new FlagReader(settings);
   if (flags.bool("unsafe-no-fsync")) {
@@ -106,6 +107,9 @@ function build(settings: Settings, env: Environment, warnings: string[]) {
   const addresses = addressConfig(flags, dataDir, warnings);
   const cluster = clusterConfig(flags, addresses.advertisePeerUrls);
   const gates = parseFeatureGates(flags.text("feature-gates"), warnings);
+  const maxRequestBytes = flags.int("max-request-bytes", 1, 256 << 20);
+  const memoryBytes = memoryBytesOf(flags.text("memory-limit"), availableBytes, warnings);
+  const shares = sharesOf(memoryBytes, maxRequestBytes + DEFAULT_LIMITS.grpcOverheadBytes);
   return Object.freeze({
     ...addresses,
     ...cluster,
@@ -115,8 +119,8 @@ function build(settings: Settings, env: Environment, warnings: string[]) {
     ...quotaConfig(flags, warnings),
     log: logSettings(flags),
     auditLog: auditSettings(flags),
-    /** 0 if the flag is not set. */
-    memoryLimitBytes: parseBytes({ name: "memory-limit" }, flags.text("memory-limit") || "0"),
+    /** The memory from which `limits` has its shares. Infinity if it is unknown. */
+    memoryBytes,
     /** The value of each flag, for the log. */
     settings: flags.effective(),
     dataDir,
@@ -126,7 +130,7 @@ function build(settings: Settings, env: Environment, warnings: string[]) {
     strictReconfigCheck: flags.bool("strict-reconfig-check"),
     maxLearners: flags.int("max-learners", 0, 1_000),
     maxTxnOps: flags.int("max-txn-ops", 1, 1_000_000),
-    maxRequestBytes: flags.int("max-request-bytes", 1, 256 << 20),
+    maxRequestBytes,
     maxConcurrentStreams: flags.int("max-concurrent-streams", 1, 4_294_967_295),
     /** Applied entries that stay in memory for slow followers. */
     windowEntries: flags.int("snapshot-catchup-entries", 1, 10_000_000),
@@ -171,7 +175,7 @@ function build(settings: Settings, env: Environment, warnings: string[]) {
     corruptCheckMs: flags.ms("corrupt-check-time"),
     /** 0 turns the check off. */
     compactHashCheckMs: gates.get("CompactHashCheck") === false ? 0 : flags.ms("compact-hash-check-time"),
-    limits: DEFAULT_LIMITS,
+    limits: Object.freeze<Limits>({ ...DEFAULT_LIMITS, ...shares }),
     /** Logged when the member starts. */
     warnings: warnings as readonly string[],
   });

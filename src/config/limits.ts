@@ -1,8 +1,10 @@
+import { LARGEST_SHARES, type Shares } from "../platform/memory/shares.ts";
+
 /**
  * The limits of a member that no flag sets, each with its reason. `Config` carries them, so that members in one process
- * can have different ones.
+ * can have different ones. The shares depend on the memory.
  */
-export type Limits = { readonly [Name in keyof typeof defaults]: number };
+export type Limits = Shares & { readonly [Name in keyof typeof defaults]: number };
 
 const defaults = {
   /** Entries of one MsgApp, as in etcd. A larger message would delay the other messages on a peer's stream. */
@@ -16,17 +18,8 @@ const defaults = {
   commitNewsMs: 3,
   /** Longest time that a leader collects proposals while it writes the entries before them. */
   gatherMs: 5,
-  /** Entries in flight to one follower. */
-  raftInflightBytes: 16 << 20,
   /** Committed entries that Raft returns at a time. */
   raftCommittedBytes: 1 << 20,
-  /**
-   * Entries in a leader's log that are not applied. Above this limit the leader accepts no proposals; they wait in the
-   * queue of their member, which is bounded.
-   */
-  raftUncommittedBytes: 64 << 20,
-  /** Applied entries that stay in memory for followers. Older entries are read from the log on disk. */
-  windowBytes: 64 << 20,
   /** Longest time that a member applies entries in one turn of the event loop. Heartbeats and reads wait meanwhile. */
   applyTurnMs: 10,
   /** A member may clear its own NOSPACE alarm when it uses less than this share of its quota. */
@@ -53,21 +46,6 @@ const defaults = {
   writeWindowCost: 1_088 << 10,
   /** A leader that has been behind with applying for this long lets forwarded proposals wait. */
   applyLagMs: 50,
-  /** Requests that wait for their entry to be applied. */
-  pendingProposals: 50_000,
-  /** Size of the entries of these requests. */
-  pendingProposalBytes: 128 << 20,
-  /**
-   * Proposals that this member has passed to Raft and not applied. The limit is far below the size of a peer's queue
-   * (64 MiB) and below `raftUncommittedBytes`, so that the proposals of several members fit into both.
-   */
-  submittedProposalBytes: 8 << 20,
-  /** Linearizable reads that wait for their read index. */
-  pendingReads: 50_000,
-  /** Staged changes that start a flush at once. */
-  flushAtBytes: 8 << 20,
-  /** Staged changes above which no entry is applied until a flush has ended. */
-  stagedBytes: 128 << 20,
   /** Snapshots that a leader sends at a time. Each reads the whole store. Another follower has to wait. */
   outgoingSnapshots: 2,
   /** Longest time that the log behind a sent snapshot is kept for its receiver. */
@@ -112,11 +90,6 @@ const defaults = {
   watchMergeFromResponses: 256,
   /** Size of a merged response. A larger one would make the client wait for its first event. */
   watchMergedBytes: 64 << 10,
-  /** Responses that wait on all watch streams. */
-  watchQueuedBytes: 256 << 20,
-  /** Watchers of all clients, and the size of their keys. */
-  watchers: 1_000_000,
-  watcherKeyBytes: 256 << 20,
   /** History that is read for watchers in one slice. To read a revision takes 5 to 10 us. */
   watchSliceRevisions: 256,
   /** Its size, and that of the responses for all watchers together. */
@@ -126,12 +99,8 @@ const defaults = {
   watchSliceKeyRevisions: 64,
   /** Responses larger than a request by this much are split for watches that ask for fragments. */
   watchFragmentOverheadBytes: 512 << 10,
-  /** Client connections. A process that may open only a few files accepts fewer (open-files.ts). */
-  clientConnections: 10_000,
-  /** The bodies of all JSON requests that are being received. */
-  gatewayHeldBytes: 64 << 20,
   /** Size by which a gRPC message may exceed `maxRequestBytes`, as in etcd. */
   grpcOverheadBytes: 512 << 10,
 };
 
-export const DEFAULT_LIMITS: Limits = Object.freeze(defaults);
+export const DEFAULT_LIMITS: Limits = Object.freeze({ ...defaults, ...LARGEST_SHARES });

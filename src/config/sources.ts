@@ -86,3 +86,7 @@ export function readEnvironment(env: Environment, commandLine: Settings, warning
   }
   return given;
 }
+
+export function configFileOf(commandLine: Settings, env: Environment): string {
+  return commandLine.get("config-file")?.value || (env["ETCD_CONFIG_FILE"] ?? "");
+}

@@ -28,7 +28,7 @@ export async function restoreMachine(
   const onGrown = (indexBytes: number): void => checkHeap(heapBytes, indexBytes);
   const restored = complete?.finish(backend) ?? (await restoreMvcc(backend, onProgress, onGrown));
   const rows = await rowsBesideKeys(backend);
-  return openStateMachine(backend, restored.mvcc, restored.leased, rows, config.maxLearners);
+  return openStateMachine(backend, restored.mvcc, restored.leased, rows, config.maxLearners, config.limits.answerBytes);
 }
 
 /** Checks the rows of all buckets except the keys. Throws the same errors as a start with this data. */

@@ -1,6 +1,8 @@
 import { type Config, parseConfig } from "../config/config.ts";
 import { ConfigError } from "../config/flag-values.ts";
 import { flagsByName } from "../config/flags.ts";
+import { MIN_MEMORY_BYTES } from "../platform/memory/shares.ts";
+import { memoryOfMachine } from "../platform/process/machine-memory.ts";
 import type { MemberFlags } from "./member-flags.ts";
 import { flagOfOption } from "./option-names.ts";
 import { LOG_FLAGS } from "./program-log.ts";
@@ -12,7 +14,7 @@ export function configOf(options: MemberFlags): Config {
   );
   let parsed: ReturnType<typeof parseConfig>;
   try {
-    parsed = parseConfig(words, {}, refuseFile);
+    parsed = parseConfig(words, {}, refuseFile, undefined, availableBytes(options));
   } catch (error) {
     if (!(error instanceof ConfigError)) throw error;
     // On a command line, the usage follows after an empty line.
@@ -20,6 +22,12 @@ export function configOf(options: MemberFlags): Config {
   }
   if (parsed.kind !== "run") throw new ConfigError(`a member within a program has no --${parsed.kind}`);
   return parsed.config;
+}
+
+/** Without a limit of its own, a member plans with a quarter of the memory: three of them leave a quarter to the program. */
+function availableBytes({ memoryLimit }: MemberFlags): number {
+  const bytes = memoryOfMachine() ?? Number.POSITIVE_INFINITY;
+  return memoryLimit ? bytes : Math.min(bytes, Math.max(bytes / 4, MIN_MEMORY_BYTES));
 }
 
 function textOf(flag: string, value: unknown): string {

@@ -2,7 +2,7 @@
 import { readFileSync, statSync } from "node:fs";
 import { dirname } from "node:path";
 import { setFlagsFromString } from "node:v8";
-import { sizeFlags, thisEngine, tuningFlags } from "../platform/process/engine-flags.ts";
+import { type Engine, sizeFlags, thisEngine, tuningFlags } from "../platform/process/engine-flags.ts";
 import { loadNativeModules, UnpackError } from "./native-files.ts";
 import { replaceProcess } from "./replace-process.ts";
 
@@ -13,12 +13,13 @@ export async function prepareCommand(words: readonly string[]): Promise<void> {
     (_, index) => /^--?data-dir=/.test(words[index] ?? "") || /^--?data-dir$/.test(words[index - 1] ?? ""),
   );
   await loadOrExit(async () => [...named, ".", ...values.filter((value) => value.startsWith("/")).map(dirname)]);
-  setUpEngine();
+  setUpEngine(thisEngine(process.env.NODE_OPTIONS ?? ""));
 }
 
 export async function prepareMember(words: readonly string[]): Promise<void> {
   await loadOrExit(() => dataDirectoryOf(words));
-  setUpEngine();
+  const { memberEngine } = await import("../config/member-engine.ts");
+  setUpEngine(await memberEngine(process.env.NODE_OPTIONS ?? "", words));
 }
 
 /**
@@ -26,10 +27,9 @@ export async function prepareMember(words: readonly string[]): Promise<void> {
  * replaces itself once, with the sizes in NODE_OPTIONS. The other flags may be set later, although Node warns against that in
  * general: they only choose when V8 collects garbage, and where it puts new objects.
  */
-function setUpEngine(): void {
+function setUpEngine(engine: Engine): void {
   // bin/start.sh has the reason.
   process.env.UV_THREADPOOL_SIZE ||= "16";
-  const engine = thisEngine(process.env.NODE_OPTIONS ?? "");
   const missing = sizeFlags(engine).filter((flag) => !engine.options.split(" ").includes(flag));
   if (missing.length > 0)
     replaceProcess({ ...process.env, NODE_OPTIONS: [engine.options, ...missing].join(" ").trim() });

@@ -14,9 +14,6 @@ import type { AccessControl } from "./auth/access-control.ts";
 import { type OpenHeader, Submission, type SubmissionDeps } from "./submission.ts";
 import type { Upkeep } from "./upkeep/upkeep.ts";
 
-/** Commands that wait for space are not proposals yet, so the limits for those do not count them. */
-const MAX_WAITING_BYTES = 128 << 20;
-
 /** Compactions, alarms, logins and changes of users have their own share, so they do not wait for the writes of their client. */
 const UPKEEP = Symbol("upkeep");
 const isUpkeep = ({ put, txn, deleteRange, leaseGrant, leaseRevoke }: Command): boolean =>
@@ -54,7 +51,8 @@ export class ClientWrites {
     const costs = quotaBytes(command);
     const submission = new Submission(this.#submissions, costs, waiter);
     if (this.#submitIfRoom(command, call, submission, caller)) return;
-    if (this.#waitingBytes > MAX_WAITING_BYTES) throw errors.tooManyRequests;
+    // Commands that wait for space are not proposals yet, so they are counted separately.
+    if (this.#waitingBytes > this.#replica.config.limits.pendingProposalBytes) throw errors.tooManyRequests;
     const since = this.#env.now();
     const admitted = async (): Promise<void> => {
       do await withLimits(this.#env, this.#upkeep.quota.waitForRoom(costs, since), call);

@@ -23,6 +23,7 @@ export function logStart(config: Config, log: Logger): void {
       "wal-dir": config.walDir,
       "initial-cluster": config.initialCluster.flatMap(({ name, urls }) => urls.map((url) => `${name}=${url}`)).join(),
       "quota-backend-bytes": config.reportedQuotaBytes,
+      "memory-limit": config.memoryBytes,
       "quorate-version": QUORATE_VERSION,
       "git-sha": QUORATE_COMMIT,
       "etcd-version": config.etcdVersion ?? "that of the cluster",

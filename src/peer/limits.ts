@@ -1,3 +1,4 @@
+import { LARGEST_SHARES } from "../platform/memory/shares.ts";
 import { forDistance } from "../platform/network/distance.ts";
 
 const MIB = 1024 * 1024;
@@ -18,18 +19,14 @@ export const DEFAULT_PEER_LIMITS = {
   /** Messages that wait on one stream, as in etcd. */
   streamQueueMessages: 4_096,
   /** Size of these messages. A single larger message is accepted if the queue is empty. */
-  streamQueueBytes: 64 * MIB,
+  streamQueueBytes: LARGEST_SHARES.peerQueueBytes,
   /** Size of one write. It must be possible within the write timeout. */
   writeChunkBytes: MIB,
   pipelineQueueMessages: 64,
   pipelineInFlight: 4,
   /** Size of a received message, as in etcd. Memory is allocated as data arrives, not by the announced length. */
   messageBytes: 512 * MIB,
-  /**
-   * Size of the request bodies that are being received on all connections. Snapshots do not count, because they are not
-   * kept in memory.
-   */
-  receivingBytes: 512 * MIB,
+  receivingBytes: LARGEST_SHARES.peerReceivingBytes,
   /** Size of a request body for a path outside /raft. */
   handlerBodyBytes: 64 * 1024,
   /** Size of the response to a call. */

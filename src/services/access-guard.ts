@@ -1,5 +1,6 @@
 import type { AnyHandler, CallContext, Reply } from "../api/rpc.ts";
 import type { Server } from "../member/server.ts";
+import { LARGEST_SHARES } from "../platform/memory/shares.ts";
 import { HeldRequests } from "./held-requests.ts";
 import { accessTo } from "./method-access.ts";
 import { refuseStream } from "./stream-call.ts";
@@ -8,8 +9,12 @@ import { refuseStream } from "./stream-call.ts";
  * Checks whether the caller may use the method, before its handler gets the call. A call with the token of a recent login
  * waits until this member has applied the login.
  */
-export function guardAccess({ access }: Pick<Server, "access">, handlers: readonly AnyHandler[]): AnyHandler[] {
-  const held = new HeldRequests();
+export function guardAccess(
+  { access }: Pick<Server, "access">,
+  handlers: readonly AnyHandler[],
+  { heldRequestBytes } = LARGEST_SHARES,
+): AnyHandler[] {
+  const held = new HeldRequests(heldRequestBytes);
   return handlers.map((handler): AnyHandler => {
     const { rpc } = handler;
     const accessFor = accessTo(rpc.path);

@@ -30,6 +30,6 @@ export function clientServices(server: Server, options: ServiceOptions): readonl
     ...electionService(server, options.stopping),
     ...healthService(),
   ];
-  const handlers = guardAccess(server, accounting ? withUsage(server, accounting, services) : services);
+  const handlers = guardAccess(server, accounting ? withUsage(server, accounting, services) : services, options.shares);
   return guardAudit(server, guardWithdrawal(server, guardHandlers(server, options, handlers), handlers));
 }

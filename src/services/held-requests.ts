@@ -3,8 +3,6 @@ import type { RequestReceiver, ResponseStream, Rpc } from "../api/rpc.ts";
 
 /** The limit for one stream. */
 const MAX_REQUESTS = 1_000;
-/** The limit for all streams together. */
-const MAX_BYTES = 64 << 20;
 /** The memory for a request besides its content, roughly. */
 const OVERHEAD_BYTES = 256;
 
@@ -16,7 +14,13 @@ interface Opening {
 
 /** Buffers the requests of streams that wait for a login. A client that sends too many gets an error. */
 export class HeldRequests {
+  readonly #maxBytes: number;
   #bytes = 0;
+
+  /** `maxBytes` is the limit for all streams together. */
+  constructor(maxBytes: number) {
+    this.#maxBytes = maxBytes;
+  }
 
   /** Opens a stream when `ready` resolves. */
   openLater(responses: ResponseStream<unknown>, { rpc, ready, open }: Opening): RequestReceiver<unknown> {
@@ -27,7 +31,8 @@ export class HeldRequests {
     const pass = (bytes: number, event: (receiver: RequestReceiver<unknown>) => void): void => {
       if (receiver !== undefined) event(receiver);
       else if (isClosed) return;
-      else if (held.length >= MAX_REQUESTS || this.#bytes + bytes > MAX_BYTES) responses.end(errors.tooManyRequests);
+      else if (held.length >= MAX_REQUESTS || this.#bytes + bytes > this.#maxBytes)
+        responses.end(errors.tooManyRequests);
       else {
         held.push(event);
         heldBytes += bytes;

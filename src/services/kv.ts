@@ -1,3 +1,5 @@
+import { refuseIfLarge } from "./memory-refusal.ts";
+import { LARGEST_SHARES } from "../platform/memory/shares.ts";
 import {
   type CompactionResponse,
   type RequestOp,
@@ -18,14 +20,11 @@ import { DEFAULT_SLICE } from "./read-pace.ts";
 import { SlicedReader } from "./sliced-reader.ts";
 import { stoppableStream } from "./stream-call.ts";
 
-/** The memory limit for all running range streams. It is separate, because they may wait for slow clients. */
-const STREAM_BYTES = 256 << 20;
-
 export function kvService(server: Server, options: ServiceOptions): AnyHandler[] {
   const { mvcc } = server.state;
-  const { env, slice = DEFAULT_SLICE } = options;
-  const reader = new SlicedReader(server, env, slice, options.budget ?? new ReadBudget());
-  const streamReader = new SlicedReader(server, env, slice, options.streamBudget ?? new ReadBudget(STREAM_BYTES));
+  const { env, slice = DEFAULT_SLICE, shares = LARGEST_SHARES, pressure } = options;
+  const reader = new SlicedReader(server, env, slice, options.budget ?? new ReadBudget(shares.readBytes, pressure));
+  const streamReader = new SlicedReader(server, env, slice, options.streamBudget ?? new ReadBudget(shares.rangeStreamBytes, pressure));
 
   const checkAccess = (request: TxnRequest, context: CallContext): void => {
     server.access.check(context, AS_ANYONE);
@@ -70,6 +69,7 @@ export function kvService(server: Server, options: ServiceOptions): AnyHandler[]
 
     replying(rpcs.KVPut, (request, context, reply) => {
       validatePut(request);
+      if (pressure?.isRefusing) refuseIfLarge(pressure, rpcs.KVPut.request.size(request));
       server.submit({ put: request }, context, reply);
     }),
 
@@ -80,6 +80,7 @@ export function kvService(server: Server, options: ServiceOptions): AnyHandler[]
 
     replying(rpcs.KVTxn, (request, context, reply) => {
       validateTxn(request, options.maxTxnOps);
+      if (pressure?.isRefusing) refuseIfLarge(pressure, rpcs.KVTxn.request.size(request));
       if (isReadTxn(request)) settle(readTxn(request, context), reply);
       else if (readsAtRevision(request)) submitReadable(request, context, reply).catch((error) => reply.fail(error));
       else server.submit({ txn: request }, context, reply);

@@ -1,4 +1,6 @@
 import type { Env } from "../platform/env.ts";
+import type { MemoryPressure } from "../platform/memory/pressure.ts";
+import type { Shares } from "../platform/memory/shares.ts";
 import type { Observer } from "../platform/metrics/observer.ts";
 import type { ReadBudget } from "./read-budget.ts";
 import type { ReadSlice } from "./read-pace.ts";
@@ -23,6 +25,9 @@ export interface ServiceOptions {
    * for the client for `waitMs` in total, and the client received less than `bytes` meanwhile.
    */
   readonly slowestClient: { readonly bytes: number; readonly waitMs: number };
+  /** Default: the largest. */
+  readonly shares?: Shares;
+  readonly pressure?: MemoryPressure;
   /** Tests set smaller values. */
   readonly slice?: ReadSlice;
   readonly budget?: ReadBudget;

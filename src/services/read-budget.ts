@@ -1,12 +1,7 @@
+import type { MemoryPressure } from "../platform/memory/pressure.ts";
+import { refuseIfLarge } from "./memory-refusal.ts";
 import { assert } from "../../raft/assert.ts";
 import { ApiError, Code } from "../api/errors.ts";
-
-/**
- * The memory limit for all running reads of a member, including a charge for each pair. It allows several reads of a
- * whole store of common size on a machine that etcd's documentation calls small (8 GB). The transport holds an encoded
- * copy of each response, which has its own limits (src/client-port/rpc/call-rules.ts).
- */
-const READ_BYTES = 512 << 20;
 
 const readTooLarge = (limit: number): ApiError =>
   new ApiError(
@@ -43,12 +38,14 @@ interface Waiting {
 /** Limits the memory of concurrent reads. A read that would exceed the limit fails. One read may use half of it. */
 export class ReadBudget {
   readonly #limit: number;
+  readonly #pressure: MemoryPressure | undefined;
   #held = 0;
   /** The queued reads, the oldest first. */
   readonly #queued = new Set<ReadShare>();
   #waiting: Waiting[] = [];
 
-  constructor(limitBytes: number = READ_BYTES) {
+  constructor(limitBytes: number, pressure?: MemoryPressure) {
+    this.#pressure = pressure;
     this.#limit = limitBytes;
   }
 
@@ -65,6 +62,7 @@ export class ReadBudget {
       charge: (bytes) => {
         if (own + bytes > this.#limit / 2) throw readTooLarge(this.#limit / 2);
         if (this.#held + bytes > this.#limit) throw tooManyReads(this.#limit);
+        if (this.#pressure?.isRefusing) refuseIfLarge(this.#pressure, own + bytes);
         own += bytes;
         this.#held += bytes;
       },

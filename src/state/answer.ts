@@ -1,11 +1,6 @@
 import { ApiError, Code } from "../api/errors.ts";
 
-/**
- * The largest response to one entry, including the charges below. Apply builds the response in a single turn of the
- * event loop, on the member whose client waits. When the client sent the request, it could not know how many pairs the
- * request would find. 64 MiB fit into the memory of any member and take tenths of a second, or a few seconds if the
- * pairs have only a few bytes. Transactions that write do not need larger responses.
- */
+/** The largest response to one entry, including the charges below. A member with little memory has a lower limit. */
 export const ANSWER_BYTES = 64 << 20;
 
 /** Counted for each pair in addition to its bytes: the objects that hold it. */
@@ -19,15 +14,15 @@ export const VISIT_CHARGE_BYTES = 32;
  * pairs. It still applies the entry to the state, and the client gets the error answerTooLarge.
  */
 export class AnswerBytes {
-  readonly #limit: number;
+  readonly limitBytes: number;
   #bytes = 0;
 
   constructor(limitBytes: number = ANSWER_BYTES) {
-    this.#limit = limitBytes;
+    this.limitBytes = limitBytes;
   }
 
   get isTooLarge(): boolean {
-    return this.#bytes > this.#limit;
+    return this.#bytes > this.limitBytes;
   }
 
   /** Counts visited keys, whether or not they are in the response. Returns false if the response is now too large. */
@@ -44,7 +39,8 @@ export class AnswerBytes {
 }
 
 /** The entry was applied, on this member and on all others. Only the member whose client waits returns this error. */
-export const answerTooLarge = new ApiError(
-  Code.ResourceExhausted,
-  `quorate: the request was carried out, but its answer is too large (more than ${ANSWER_BYTES} bytes)`,
-);
+export const answerTooLarge = (limitBytes: number): ApiError =>
+  new ApiError(
+    Code.ResourceExhausted,
+    `quorate: the request was carried out, but its answer is too large (more than ${limitBytes} bytes)`,
+  );

@@ -18,6 +18,8 @@ export interface State {
   readonly cluster: ClusterState;
   readonly alarms: AlarmList;
   readonly auth: AuthState;
+  /** The largest response. It differs between members, so it must not influence the state. */
+  readonly answerBytes?: number | undefined;
   /** The index of the entry that is being applied. */
   readonly index: number;
 }

@@ -19,7 +19,8 @@ export type Keyspace = Pick<State, "mvcc" | "lessor">;
  * response grew too large. The effect on the state is the same in all cases.
  */
 export function keyEffect(response: unknown, answer: AnswerBytes | undefined, events = NO_EVENTS): Effect {
-  if (answer?.isTooLarge) return { result: { kind: "error", error: answerTooLarge }, events, leases: NO_LEASES };
+  if (answer?.isTooLarge)
+    return { result: { kind: "error", error: answerTooLarge(answer.limitBytes) }, events, leases: NO_LEASES };
   return { result: response === undefined ? NO_RESULT : { kind: "response", response }, events, leases: NO_LEASES };
 }
 

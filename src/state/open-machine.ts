@@ -27,12 +27,14 @@ export function openStateMachine(
   leased: ReadonlyMap<string, bigint>,
   rows: BucketRows,
   maxLearners = 1,
+  answerBytes?: number,
 ): StateMachine {
   const of = (bucket: Bucket) => must(rows[bucket], `the rows of bucket ${bucket} were not read`);
   return new Machine(
     backend,
     {
       mvcc,
+      answerBytes,
       lessor: new Lessor(backend, of("lease"), leased),
       cluster: new ClusterState(backend, maxLearners, of("members"), of("members_removed")),
       alarms: new AlarmList(backend, of("alarm")),

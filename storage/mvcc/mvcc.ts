@@ -82,6 +82,8 @@ export interface Mvcc {
   get(key: string, revision: number): KeyVersion | undefined;
   /** Returns the encoded KeyValue of a version that `visit` or `get` returned. */
   value(version: KeyVersion): Uint8Array;
+  /** The length of `value`, which the state store knows without a read. */
+  valueBytes(version: KeyVersion): number;
 
   /** Opens the change-set currentRevision + 1. Only one may be open. A failure inside it is a bug of this member. */
   beginChange(): void;

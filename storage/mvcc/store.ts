@@ -159,6 +159,11 @@ export class Store implements Mvcc {
     return this.#backend.get("key", revisionKey(main, sub)) ?? missingRow(version);
   }
 
+  valueBytes(version: KeyVersion): number {
+    const { main, sub } = version.mod;
+    return this.#backend.lengthOf?.(revisionKey(main, sub)) ?? this.value(version).length;
+  }
+
   #checkReadable(revision: number): void {
     if (revision < this.#trimmedTo) {
       fail(

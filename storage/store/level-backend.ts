@@ -4,7 +4,6 @@ import { randomUUID } from "node:crypto";
 import { mkdtemp, readFile, rmdir } from "node:fs/promises";
 import { tmpdir } from "node:os";
 import { dirname, join } from "node:path";
-import { getHeapStatistics } from "node:v8";
 import type { Backend } from "../backend.ts";
 import type { Disk, DiskFile } from "../disk/disk.ts";
 import { nodeDiskUsage } from "../disk/disk-usage.ts";
@@ -27,11 +26,6 @@ const MARK = "CURRENT";
 const FORMAT = "quorate 5";
 const TABLE = "table";
 
-/** Lists of 10,000 objects of 2 KB, or of 100,000 small ones, fit into half of it. */
-const LIST_CACHE_BYTES = 128 << 20;
-/** Of the heap limit, which src/platform/process/engine-flags.ts derives from the memory of the machine. */
-const LIST_CACHE_SHARE = 1 / 32;
-
 export interface LevelBackendOptions extends Omit<Partial<StoreOptions>, "directory"> {
   /** Called from time to time with the number of rows while a store of format 4 is converted. */
   readonly onCopied?: (rows: number) => void;
@@ -39,10 +33,9 @@ export interface LevelBackendOptions extends Omit<Partial<StoreOptions>, "direct
 
 /** Reads and checks the whole store. Creates it if the directory has none, and converts an older one. Throws BackendError. */
 export async function openLevelBackend(directory: string, given: LevelBackendOptions = {}): Promise<Backend> {
-  const listCacheBytes = Math.min(LIST_CACHE_BYTES, getHeapStatistics().heap_size_limit * LIST_CACHE_SHARE);
   // If the file system does not say, a rewrite finds out by writing.
   const freeBytes = (): Promise<number> => nodeDiskUsage.freeBytes(directory).catch(() => Number.POSITIVE_INFINITY);
-  const options = { disk: nodeDisk, listCacheBytes, freeBytes, ...given, directory };
+  const options = { disk: nodeDisk, freeBytes, ...given, directory };
   const { disk } = options;
   try {
     const create = async (): Promise<void> => {

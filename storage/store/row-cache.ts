@@ -20,6 +20,7 @@ export class RowCache {
   #slab = Buffer.alloc(0);
   #used = 0;
   #bytes = 0;
+  #isKept = true;
   /** Defined while the cache is enlarged. */
   #timer: NodeJS.Timeout | undefined;
 
@@ -72,7 +73,8 @@ export class RowCache {
   }
 
   #trim(): void {
-    const limit = this.#timer === undefined ? this.#usualBytes : this.#enlargedBytes;
+    const size = this.#timer === undefined ? this.#usualBytes : this.#enlargedBytes;
+    const limit = this.#isKept ? size : 0;
     for (let oldest = this.#newest - this.#slabs.size + 1; this.#bytes > limit; oldest++) {
       this.#bytes -= (this.#slabs.get(oldest) as Buffer).length;
       this.#slabs.delete(oldest);
@@ -83,6 +85,12 @@ export class RowCache {
   enlarge(): void {
     if (this.#timer !== undefined) this.#timer.refresh();
     else if (this.#enlargedBytes > this.#usualBytes) this.#timer = setTimeout(() => this.shrink(), ENLARGED_MS).unref();
+  }
+
+  /** With false, the cache is empty until the next call. */
+  keep(isKept: boolean): void {
+    this.#isKept = isKept;
+    this.#trim();
   }
 
   shrink(): void {

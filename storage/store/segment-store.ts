@@ -123,6 +123,15 @@ export class SegmentStore implements Backend {
     }
   }
 
+  lengthOf(key: string): number | undefined {
+    const { segments } = this.#files;
+    return segments.find(mainOf(key), changeOf(key))?.index.length(segments.foundRow);
+  }
+
+  keepCache(isKept: boolean): void {
+    this.#cache.keep(isKept);
+  }
+
   async getMany(bucket: Bucket, keys: readonly string[]): Promise<readonly (Uint8Array | undefined)[]> {
     const { now } = this.#settings;
     const deadline = now() + BLOCKING_MS;

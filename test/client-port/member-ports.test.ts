@@ -1,5 +1,6 @@
 import { expect, onTestFinished, test } from "vitest";
 import { MemberPorts } from "../../src/client-port/member-ports.ts";
+import { MemoryPressure } from "../../src/platform/memory/pressure.ts";
 import { Observer } from "../../src/platform/metrics/observer.ts";
 import { configOf } from "../member/lone-member.ts";
 import { FakeServer } from "../services/fake-server.ts";
@@ -15,6 +16,7 @@ test("the metrics port reports readiness only while the client port serves new c
     `--listen-metrics-urls=${metrics}`,
   );
   const ports = new MemberPorts(config, {
+    pressure: new MemoryPressure(config.memoryBytes),
     env,
     logger: silent,
     tls: undefined,

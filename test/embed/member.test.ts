@@ -29,6 +29,7 @@ describe("the options of a member", () => {
       preVote: false,
       electionTimeout: 2_000,
       backendBatchInterval: 250,
+      memoryLimit: "300MiB",
       watchProgressNotifyInterval: "2m",
       walDir: undefined,
     };
@@ -40,6 +41,7 @@ describe("the options of a member", () => {
       "--election-timeout=2000",
       "--backend-batch-interval=250ms",
       "--watch-progress-notify-interval=2m",
+      "--memory-limit=300MiB",
     ];
     expect({ kind: "run", config: configOf(options) }).toEqual(parseConfig(flags, {}, noFile));
   });

@@ -19,7 +19,7 @@ import { dump, op, pairs, putRequest, Session } from "./harness.ts";
 const VALUE = "x".repeat(1 << 20);
 /** So many whole values are too much for one answer. */
 const TOO_MANY = ANSWER_BYTES / VALUE.length;
-const TOO_LARGE = { kind: "error", error: answerTooLarge };
+const TOO_LARGE = { kind: "error", error: answerTooLarge(ANSWER_BYTES) };
 
 async function store(count: number): Promise<Session> {
   const session = await Session.open();
@@ -106,6 +106,6 @@ test("the limit is exact, and counts pairs and visited keys besides their bytes"
     const request = TxnRequest.create({ success: [range, range] });
     const within = (limit: number) => applyTxn(session.keyspace, request, new AnswerBytes(limit)).result;
     expect(within(2 * bytes)).toMatchObject({ response: { succeeded: true, responses: [{}, {}] } });
-    expect(within(2 * bytes - 1)).toEqual(TOO_LARGE);
+    expect(within(2 * bytes - 1)).toEqual({ kind: "error", error: answerTooLarge(2 * bytes - 1) });
   }
 });

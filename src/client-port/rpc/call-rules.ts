@@ -1,6 +1,7 @@
 import { type Codec, DecodeError, decode } from "../../../proto/codec.ts";
 import { isError } from "../../../storage/is-error.ts";
 import { ApiError, Code } from "../../api/errors.ts";
+import { LARGEST_SHARES } from "../../platform/memory/shares.ts";
 
 export interface RpcLimits extends Readonly<typeof rpcDefaults> {
   /** A larger request is refused as soon as its length is known, before it is read (G-9). */
@@ -16,17 +17,8 @@ export const rpcDefaults = {
    * of events (256 KiB, or one response).
    */
   streamQueueBytes: 1 << 20,
-  /**
-   * A connection gets no unary responses while more than this is unread. It is more than the largest response that a
-   * client can reasonably request, and much less than the memory of a member.
-   */
-  connectionQueueBytes: 256 << 20,
-  /**
-   * The limit for all connections together, because many slow clients could use up the memory of the member. While it
-   * is exceeded, connections with more unread bytes than `streamQueueBytes` get no unary responses. Others are not
-   * affected.
-   */
-  memberQueueBytes: 1 << 30,
+  connectionQueueBytes: LARGEST_SHARES.connectionQueueBytes,
+  memberQueueBytes: LARGEST_SHARES.memberQueueBytes,
   /** How often the server pings a silent client (G-10). If this or `keepaliveTimeoutMs` is 0, it does not. */
   keepaliveIntervalMs: 2 * 60 * 60 * 1_000,
   keepaliveTimeoutMs: 20_000,

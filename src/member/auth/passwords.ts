@@ -33,13 +33,17 @@ export const MAX_WAITING = 1_000;
 /** A flood of logins leaves the other cores to the rest of the member. */
 const THREADS = Math.max(1, Math.floor(availableParallelism() / 4));
 
+export function passwordThreads(most: number): PasswordThread[] {
+  return Array.from({ length: Math.min(THREADS, most) }, () => new WorkerThread());
+}
+
 /**
  * Passwords are hashed with bcrypt, which takes a processor core for 50 ms and more. So it runs in threads of its own, with
  * a lower priority than the rest of the member. In the thread pool of Node, it would delay the writes to the disk.
  */
 export function createPasswords(
   cost: number,
-  threads: readonly PasswordThread[] = Array.from({ length: THREADS }, () => new WorkerThread()),
+  threads: readonly PasswordThread[] = passwordThreads(THREADS),
 ): OwnPasswords {
   const queue = new PasswordQueue(threads);
   return {

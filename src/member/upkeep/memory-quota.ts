@@ -48,7 +48,7 @@ export class MemoryQuota {
     return (
       `out of memory, not of disk space: keys, their history and leases take ${mib(this.#use.stateBytes())} MiB of memory, ` +
       `and a heap limit of ${mib(this.#heapBytes)} MiB allows ${mib(this.quotaBytes)} MiB; delete keys and compact, or ` +
-      "restart this member with a higher --max-old-space-size in NODE_OPTIONS"
+      "restart this member with more memory, or with a higher --max-old-space-size in NODE_OPTIONS"
     );
   }
 

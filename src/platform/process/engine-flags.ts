@@ -1,4 +1,5 @@
 /** The settings of V8 for a member. bin/quorate puts them on Node's command line; src/executable/prepare.ts has to do more. */
+import { heapShareBytes, semiSpaceBytes } from "../memory/shares.ts";
 import { memoryOfMachine } from "./machine-memory.ts";
 
 export interface Engine {
@@ -7,7 +8,7 @@ export interface Engine {
   readonly platform: string;
   /** The variable NODE_OPTIONS. */
   readonly options: string;
-  /** Of the machine or container. Undefined if the system does not say. */
+  /** Of the machine or container, or --memory-limit. Undefined if the system does not say. */
   readonly memoryBytes: number | undefined;
 }
 
@@ -21,8 +22,8 @@ export function thisEngine(options: string): Engine {
 /** The sizes of the heap. V8 reads them only when it starts. A heap limit in NODE_OPTIONS takes precedence. */
 export function sizeFlags(engine: Engine): string[] {
   const limit = engine.options.match(OWN_HEAP_LIMIT) === null ? defaultHeapMib(engine) : 0;
-  // heap-limit.ts relies on the first size.
-  return ["--max-semi-space-size=32", ...(limit > 0 ? [`--max-old-space-size=${limit}`] : [])];
+  const young = semiSpaceBytes(engine.memoryBytes ?? Number.POSITIVE_INFINITY) / MIB;
+  return [`--max-semi-space-size=${young}`, ...(limit > 0 ? [`--max-old-space-size=${limit}`] : [])];
 }
 
 /**
@@ -38,15 +39,18 @@ export function tuningFlags(engine: Engine): string[] {
   // Start a collection of the whole heap when 80 % of the free room is taken, and finish it at 95 %. V8's defaults start
   // one every few seconds in a small heap. Not below a limit of 1 GiB: there, memory outside the heap forces
   // collections that do not run in steps.
-  const own = [...engine.options.matchAll(OWN_HEAP_LIMIT)].at(-1);
-  if ((own === undefined ? defaultHeapMib(engine) : Number(own[1])) >= 928) {
+  if ((heapMibIn(engine.options) ?? defaultHeapMib(engine)) >= 928) {
     flags.push("--incremental-marking-soft-trigger=80", "--incremental-marking-hard-trigger=95");
   }
   return flags;
 }
 
-/** A quarter of the memory, or half of it up to 2 GiB. With 0, V8 applies its default. */
+/** The heap limit that these options of Node set. */
+export function heapMibIn(options: string): number | undefined {
+  return Number([...options.matchAll(OWN_HEAP_LIMIT)].at(-1)?.[1]) || undefined;
+}
+
+/** With 0, V8 applies its default. */
 function defaultHeapMib({ memoryBytes = 0 }: Engine): number {
-  const mib = memoryBytes / MIB;
-  return Math.floor(Math.max(mib / 4, Math.min(mib / 2, 2048)));
+  return Math.floor(heapShareBytes(memoryBytes) / MIB);
 }

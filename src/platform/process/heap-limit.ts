@@ -1,9 +1,7 @@
 import { getHeapStatistics } from "node:v8";
+import { heapMibIn } from "./engine-flags.ts";
 
-/**
- * V8 includes the memory for young objects in its limit. It is three times --max-semi-space-size, which bin/quorate
- * sets.
- */
+/** V8 includes the memory for young objects in its limit. This much is assumed if no option says what remains. */
 const YOUNG_BYTES = 3 * (32 << 20);
 
 /** The heap of a member without keys and clients. */
@@ -20,7 +18,9 @@ const MIB = 1024 ** 2;
 
 /** The size that long-lived objects can reach before V8 aborts the process. It is about --max-old-space-size. */
 export function heapLimitBytes(): number {
-  return getHeapStatistics().heap_size_limit - YOUNG_BYTES;
+  const all = getHeapStatistics().heap_size_limit;
+  const given = heapMibIn([process.env.NODE_OPTIONS, ...process.execArgv].join(" "));
+  return given === undefined ? all - YOUNG_BYTES : Math.min(all, given * MIB);
 }
 
 /** The part of a heap that the replicated state may take before writes are refused. */

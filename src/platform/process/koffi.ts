@@ -2,7 +2,7 @@ import { nativeModule } from "../../../storage/native-module.ts";
 
 /**
  * Loads koffi's package for this processor, which has the same functions as `koffi` itself, but no install script. Among
- * members that npm has installed, only those that have a service manager or write to the journal need it.
+ * members that npm has installed, only those need it that have a service manager, write to the journal or are short of memory.
  */
 export function loadKoffi(): Pick<typeof import("koffi"), "load" | "errno"> {
   const name = `@koromix/koffi-linux-${process.arch}`;
@@ -10,6 +10,8 @@ export function loadKoffi(): Pick<typeof import("koffi"), "load" | "errno"> {
     return nativeModule(name);
   } catch (cause) {
     const advice = "install Quorate on this machine, with its optional dependencies";
-    throw new Error(`datagrams to a Unix socket need the package ${name}: ${advice}`, { cause });
+    throw new Error(`calls of the C library, such as datagrams to a Unix socket, need the package ${name}: ${advice}`, {
+      cause,
+    });
   }
 }

@@ -21,9 +21,9 @@ const KEY_HEAP_BYTES = 128;
 
 export const keyCommands = {
   range: {
-    apply({ mvcc }, request, wanted) {
+    apply({ mvcc, answerBytes }, request, wanted) {
       if (!wanted) return effectOf(NO_RESULT);
-      const answer = new AnswerBytes();
+      const answer = new AnswerBytes(answerBytes);
       const found = rangeResponse(mvcc, request, mvcc.currentRevision, answer);
       return found instanceof ApiError ? failed(found) : keyEffect(found, answer);
     },
@@ -32,20 +32,23 @@ export const keyCommands = {
   },
 
   put: {
-    apply: (state, request, wanted) => applyPut(state, request, wanted ? new AnswerBytes() : undefined),
+    apply: (state, request, wanted) =>
+      applyPut(state, request, wanted ? new AnswerBytes(state.answerBytes) : undefined),
     accesses: ({ lessor }, request) => putAccesses(lessor, request),
     isRefusedWhenCorrupt: true,
     cost: { quotaBytes: putQuotaBytes, heapBytes: putHeapBytes },
   },
 
   deleteRange: {
-    apply: (state, request, wanted) => applyDeleteRange(state, request, wanted ? new AnswerBytes() : undefined),
+    apply: (state, request, wanted) =>
+      applyDeleteRange(state, request, wanted ? new AnswerBytes(state.answerBytes) : undefined),
     accesses: (_state, request) => deleteRangeAccesses(request),
     isRefusedWhenCorrupt: true,
   },
 
   txn: {
-    apply: (state, request, wanted) => applyTxn(state, request, wanted ? new AnswerBytes() : undefined),
+    apply: (state, request, wanted) =>
+      applyTxn(state, request, wanted ? new AnswerBytes(state.answerBytes) : undefined),
     accesses: ({ lessor }, request) => txnAccesses(lessor, request),
     isRefusedWhenCorrupt: true,
     cost: {

@@ -1,3 +1,5 @@
+import { LARGEST_SHARES } from "../../../platform/memory/shares.ts";
+
 const KIB = 1024;
 const MIB = 1024 * KIB;
 
@@ -10,7 +12,7 @@ export const DEFAULT_HTTP2_LIMITS = {
    */
   openStreams: 65_536,
   /** Open streams of all connections together. Without it, ten thousand connections could use up the memory. */
-  memberStreams: 1_000_000,
+  memberStreams: LARGEST_SHARES.memberStreams,
   /**
    * Decoded headers of one request, counted as in RFC 9113 §6.5.2. The longest usual header is a token of a few hundred
    * bytes.
@@ -42,8 +44,8 @@ export const DEFAULT_HTTP2_LIMITS = {
    * Memory for incomplete messages, and for the headers and requests of running calls, per connection and for all
    * connections together. It is more than the largest request (--max-request-bytes).
    */
-  connectionReceivingBytes: 512 * MIB,
-  memberReceivingBytes: 1024 * MIB,
+  connectionReceivingBytes: LARGEST_SHARES.connectionReceivingBytes,
+  memberReceivingBytes: LARGEST_SHARES.memberReceivingBytes,
   /**
    * Encoded output that the socket has not written. Above this, responses wait in their streams, where they are
    * counted.
