@@ -1,6 +1,7 @@
 import type { Codec } from "../../proto/codec.ts";
 import type { CallLimits } from "./call-limits.ts";
 import type { Credentials, Origin } from "./caller.ts";
+import type { ResponseRoom } from "./response-room.ts";
 import type { Waiter } from "./waiter.ts";
 
 /**
@@ -30,6 +31,13 @@ export interface CallContext extends CallLimits, Credentials, Origin {
   /** The sizes of the messages. The transport adds to them, and the accounting resets them. */
   receivedBytes?: number;
   sentBytes?: number;
+  /** Absent if the transport keeps no responses. */
+  readonly room?: ResponseRoom;
+  /**
+   * Sends whole fields from the start of a unary response of `totalBytes`. The reply must be an EncodedResponse with the
+   * rest. Resolves when the client can receive more.
+   */
+  sendPart?(part: Buffer, totalBytes: number): Promise<void>;
 }
 
 /** Receives the result of a unary call. Exactly one method is called, once, and never synchronously. Neither throws. */
@@ -68,15 +76,18 @@ export const IGNORE_REQUESTS: RequestReceiver<unknown> = {
 
 /**
  * A unary response that is already encoded, because encoding it in a single turn of the event loop would take too long.
- * The concatenated pieces are the encoded message. The pieces must not change, and none is empty.
+ * The concatenated pieces are the encoded message. The pieces must not change, and each has one or more whole fields.
  */
 export class EncodedResponse {
   readonly pieces: readonly Buffer[];
+  /** The size of the whole message, and of its start that `sendPart` has sent. */
   readonly bytes: number;
+  readonly sentBytes: number;
 
-  constructor(pieces: readonly Buffer[]) {
+  constructor(pieces: readonly Buffer[], sentBytes = 0) {
+    this.sentBytes = sentBytes;
     this.pieces = pieces;
-    this.bytes = pieces.reduce((sum, { length }) => sum + length, 0);
+    this.bytes = pieces.reduce((sum, { length }) => sum + length, sentBytes);
   }
 }
 

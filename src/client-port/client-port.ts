@@ -1,10 +1,10 @@
-import type { MemoryPressure } from "../platform/memory/pressure.ts";
 import type { AnyHandler, RpcServer } from "../api/rpc.ts";
 import { type Config, requestTimeoutMs } from "../config/config.ts";
 import { minLeaseTtlSeconds } from "../datadir/restored-machine.ts";
 import type { Server } from "../member/server.ts";
 import type { Env } from "../platform/env.ts";
 import type { Logger } from "../platform/logging/log.ts";
+import type { MemoryPressure } from "../platform/memory/pressure.ts";
 import type { Observer } from "../platform/metrics/observer.ts";
 import { type Address, formatAddress } from "../platform/network/address.ts";
 import type { TlsFiles } from "../platform/tls/tls-files.ts";
@@ -23,6 +23,7 @@ import type { ReadMetrics } from "./metrics/process-metrics.ts";
 import { createRoutes } from "./routes.ts";
 import { type Http2Options, Http2Server, http2Defaults } from "./rpc/http2/http2-server.ts";
 import type { PlainHandler } from "./rpc/plain-http.ts";
+import { UnreadResponses } from "./unread-responses.ts";
 import { acceptWebSockets } from "./websocket-upgrades.ts";
 
 export interface ClientPortOptions {
@@ -109,13 +110,16 @@ function serversOf(
   config: Config,
   handlers: readonly AnyHandler[],
   plain: PlainHandler,
-  { env, logger, observer, onSentAway }: ClientPortOptions,
+  { env, logger, observer, pressure, onSentAway }: ClientPortOptions,
   server?: Server,
 ): ClientAddresses[] {
   const { limits, allowedOrigins: cors } = config;
   const maxReceiveBytes = config.maxRequestBytes + limits.grpcOverheadBytes;
   const maxTextBytes = Math.min(JSON_LENGTH_FACTOR * maxReceiveBytes, limits.gatewayHeldBytes);
+  // Responses wait at half of the limit at which they fail.
+  const unread = new UnreadResponses(env, logger, () => pressure.allowed(limits.memberQueueBytes / 2));
   const gateway = new Gateway({
+    unread,
     env,
     logger,
     handlers: handlers.map((handler) => countedHandler(handler, observer)),
@@ -151,6 +155,7 @@ function serversOf(
       keepaliveIntervalMs: config.keepaliveIntervalMs,
       keepaliveTimeoutMs: config.keepaliveTimeoutMs,
       ...more,
+      unread,
       onSentAway,
       env,
       logger,

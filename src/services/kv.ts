@@ -1,5 +1,3 @@
-import { refuseIfLarge } from "./memory-refusal.ts";
-import { LARGEST_SHARES } from "../platform/memory/shares.ts";
 import {
   type CompactionResponse,
   type RequestOp,
@@ -10,8 +8,10 @@ import { rpcs } from "../../proto/generated/services.ts";
 import { type AnyHandler, type CallContext, type Reply, replying, settle, unary } from "../api/rpc.ts";
 import { validateDeleteRange, validatePut, validateRange, validateTxn } from "../api/validate.ts";
 import type { Server } from "../member/server.ts";
+import { LARGEST_SHARES } from "../platform/memory/shares.ts";
 import { AS_ANYONE, txnAccesses } from "../state/auth/access.ts";
 import { isReadTxn, planReadTxn, readsAtRevision, refusalOfRanges } from "../state/txn.ts";
+import { refuseIfLarge } from "./memory-refusal.ts";
 import type { ServiceOptions } from "./options.ts";
 import { createReadRange, LinearizableRange } from "./range.ts";
 import { sendRange } from "./range-stream.ts";
@@ -24,7 +24,12 @@ export function kvService(server: Server, options: ServiceOptions): AnyHandler[]
   const { mvcc } = server.state;
   const { env, slice = DEFAULT_SLICE, shares = LARGEST_SHARES, pressure } = options;
   const reader = new SlicedReader(server, env, slice, options.budget ?? new ReadBudget(shares.readBytes, pressure));
-  const streamReader = new SlicedReader(server, env, slice, options.streamBudget ?? new ReadBudget(shares.rangeStreamBytes, pressure));
+  const streamReader = new SlicedReader(
+    server,
+    env,
+    slice,
+    options.streamBudget ?? new ReadBudget(shares.rangeStreamBytes, pressure),
+  );
 
   const checkAccess = (request: TxnRequest, context: CallContext): void => {
     server.access.check(context, AS_ANYONE);
@@ -55,7 +60,7 @@ export function kvService(server: Server, options: ServiceOptions): AnyHandler[]
     server.submit({ txn: request }, context, reply);
   };
 
-  const readRange = createReadRange(server, reader);
+  const readRange = createReadRange(server, reader, options);
 
   // `server.submit` replies with the response message of the method.
   return [

@@ -5,6 +5,7 @@ import {
   type RangeStreamResponse,
 } from "../../proto/generated/etcdserverpb.ts";
 import { errors } from "../api/errors.ts";
+import { claimRoom } from "../api/response-room.ts";
 import type { RequestReceiver } from "../api/rpc.ts";
 import { validateRange } from "../api/validate.ts";
 import type { Server } from "../member/server.ts";
@@ -17,7 +18,7 @@ import type { SlicedReader } from "./sliced-reader.ts";
 import type { StreamCall } from "./stream-call.ts";
 
 /** A compaction waits for the calls that read its revisions. A call that is older than this fails instead. */
-const COMPACTION_WAITS_MS = 60_000;
+export const COMPACTION_WAITS_MS = 60_000;
 
 /**
  * Serves one KV.RangeStream call (R-12): the pairs of a range at one revision, in the order of their keys, in responses of
@@ -50,6 +51,7 @@ export function sendRange(
     const header = server.header(mvcc.currentRevision);
     await reader.streamRange(request, revision, header, context, async (rangeResponse) => {
       await pace.ready();
+      await claimRoom(context, bytesOf(rangeResponse.kvs));
       pace.signal.throwIfAborted();
       if (revision < mvcc.compactRevision && env.now() > startedAt + COMPACTION_WAITS_MS) throw errors.compacted;
       // Permissions may have changed while the values were read.

@@ -1,12 +1,12 @@
-import type { MemoryPressure } from "../platform/memory/pressure.ts";
-import { refuseIfLarge } from "./memory-refusal.ts";
 import { assert } from "../../raft/assert.ts";
 import { ApiError, Code } from "../api/errors.ts";
+import type { MemoryPressure } from "../platform/memory/pressure.ts";
+import { refuseIfLarge } from "./memory-refusal.ts";
 
 const readTooLarge = (limit: number): ApiError =>
   new ApiError(
     Code.ResourceExhausted,
-    `quorate: the result of this read is too large (more than ${limit} bytes): read it in pieces, with limits`,
+    `quorate: the result of this read is too large (more than ${limit} bytes): read it in pieces, with limits, or give this member more memory`,
   );
 const tooManyReads = (limit: number): ApiError =>
   new ApiError(
@@ -24,6 +24,8 @@ export interface ReadShare {
    */
   reserve(bytes: number, signal: () => AbortSignal): Promise<void>;
   release(bytes: number): void;
+  /** Leaves the queue, before the read waits for its client. */
+  dequeue(): void;
   /** Releases all bytes that are still counted. */
   close(): void;
 }
@@ -53,12 +55,24 @@ export class ReadBudget {
     return this.#held;
   }
 
+  /** Above this, queued reads wait. */
+  get sharedBytes(): number {
+    return (this.#pressure?.allowed(this.#limit) ?? this.#limit) / 4;
+  }
+
+  /** Small reads pass the large ones that wait, as long as the oldest keeps its half. */
+  #isSmall(bytes: number): boolean {
+    return bytes <= this.#limit / 64 && this.#held + bytes <= this.#limit / 2;
+  }
+
   /** A read that waits for its client must not be queued: all newer reads would wait for that client, too. */
   open(isQueued: boolean): ReadShare {
     let own = 0;
     const share: ReadShare = {
       reserve: (bytes, signal) =>
-        isQueued && !this.#mayAdmit(share, bytes) ? this.#wait(share, bytes, signal()) : chargeOrReject(share, bytes),
+        isQueued && !this.#isSmall(own + bytes) && !this.#mayAdmit(share, bytes)
+          ? this.#wait(share, bytes, signal())
+          : chargeOrReject(share, bytes),
       charge: (bytes) => {
         if (own + bytes > this.#limit / 2) throw readTooLarge(this.#limit / 2);
         if (this.#held + bytes > this.#limit) throw tooManyReads(this.#limit);
@@ -70,6 +84,10 @@ export class ReadBudget {
         assert(bytes <= own, "a read released more memory than it had counted");
         own -= bytes;
         this.#held -= bytes;
+        this.#wake();
+      },
+      dequeue: () => {
+        this.#queued.delete(share);
         this.#wake();
       },
       close: () => {
@@ -102,7 +120,7 @@ export class ReadBudget {
 
   #mayAdmit(share: ReadShare, bytes: number): boolean {
     const [oldest] = this.#queued;
-    return share === oldest || this.#held + bytes <= this.#limit / 4;
+    return share === oldest || this.#held + bytes <= this.sharedBytes;
   }
 
   #wake(): void {

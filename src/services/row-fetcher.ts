@@ -1,4 +1,6 @@
 import type { KeyVersion } from "../../storage/mvcc/mvcc.ts";
+import { noRoom } from "../api/response-room.ts";
+import type { CallContext } from "../api/rpc.ts";
 import type { Server } from "../member/server.ts";
 import type { ReadShare } from "./read-budget.ts";
 import type { Pace, ReadSlice } from "./read-pace.ts";
@@ -64,6 +66,23 @@ export class RowFetcher {
 
     refill();
     return { next: () => pending.shift() as Promise<Rows>, refill, settled: () => Promise.allSettled(pending) };
+  }
+
+  /**
+   * Runs a fetch of about `bytes` when the client has room for them. The room is claimed with a slot in hand, because a
+   * claim does not outlast the wait for a slow disk.
+   */
+  async whenRoom(call: CallContext, bytes: number, fetch: () => Rows | Promise<Rows>): Promise<Rows> {
+    for (;;) {
+      await this.#acquireSlot();
+      try {
+        call.signal.throwIfAborted();
+        if (call.room?.claim(bytes) !== false) return await fetch();
+      } finally {
+        this.#releaseSlot();
+      }
+      if (!(await call.room?.whenFree(bytes, call.signal))) throw noRoom;
+    }
   }
 
   async #acquireSlot(): Promise<void> {

@@ -2,12 +2,15 @@ import { decode, EMPTY, encode } from "../../proto/codec.ts";
 import { type RangeRequest, RangeResponse, ResponseHeader } from "../../proto/generated/etcdserverpb.ts";
 import { KeyValue } from "../../proto/generated/mvccpb.ts";
 import type { KeyVersion, Mvcc } from "../../storage/mvcc/mvcc.ts";
+import { ApiError, Code } from "../api/errors.ts";
+import { claimRoom, SMALL_RESPONSE_BYTES } from "../api/response-room.ts";
 import type { CallContext, EncodedResponse } from "../api/rpc.ts";
 import type { Server } from "../member/server.ts";
 import type { Env } from "../platform/env.ts";
 import { PAIR_CHARGE_BYTES } from "../state/answer.ts";
 import type { Leases } from "../state/machine.ts";
 import {
+  isKeyOrder,
   type RangeResult,
   type RangeSelection,
   rangeValue,
@@ -16,6 +19,7 @@ import {
   withoutValue,
 } from "../state/range.ts";
 import { PairSlices } from "./pair-slices.ts";
+import { type PartSource, sendInParts, type Walk, walkByKey, walkSorted } from "./range-parts.ts";
 import type { ReadBudget, ReadShare } from "./read-budget.ts";
 import { Pace, type ReadSlice, sortInSlices, Turns } from "./read-pace.ts";
 import { bytesOf, RowFetcher } from "./row-fetcher.ts";
@@ -35,6 +39,13 @@ const NO_PAIRS: readonly Uint8Array[] = [];
 /** Receives the rows of one slice, which begin at the index `at`. The read waits for a returned promise. */
 type OnSlice = (rows: readonly Uint8Array[], at: number) => void | Promise<void>;
 
+interface RangeRead {
+  readonly selection: RangeSelection;
+  readonly header: ResponseHeader;
+  readonly context: CallContext;
+  readonly send: PartSource["send"] | undefined;
+}
+
 interface Valued {
   readonly version: KeyVersion;
   readonly value: Uint8Array;
@@ -48,6 +59,7 @@ interface Valued {
  * the store at a single revision, however long the read takes. All reads share a budget, which limits their memory.
  */
 export class SlicedReader {
+  readonly #server: Server;
   readonly #mvcc: Mvcc;
   readonly #leases: Pick<Leases, "ofKey" | "knowsEveryKey">;
   readonly #slice: ReadSlice;
@@ -56,6 +68,7 @@ export class SlicedReader {
   readonly #fetcher: RowFetcher;
 
   constructor(server: Server, env: Env, slice: ReadSlice, budget: ReadBudget) {
+    this.#server = server;
     this.#mvcc = server.state.mvcc;
     this.#leases = server.state.leases;
     this.#fetcher = new RowFetcher(server, slice);
@@ -66,39 +79,100 @@ export class SlicedReader {
 
   /** Processes the first slice of a selection. Returns undefined if the selection needs more slices, which is rare. */
   selectNow(selection: RangeSelection): RangeResult | undefined {
-    return selection.advance(this.#selectedKeys);
+    const isBusy = this.#budget.heldBytes > this.#budget.sharedBytes;
+    return selection.advance(isBusy ? Math.min(FEW_KEYS, this.#selectedKeys) : this.#selectedKeys);
   }
 
   get #selectedKeys(): number {
     return this.#slice.keys * SELECTED_PER_KEY;
   }
 
-  /** Returns the response if it has at most one pair, as most responses have. Returns undefined otherwise. */
-  readNow({ request, result }: SelectedRange, header: ResponseHeader): RangeResponse | undefined {
+  /** Returns the response if it has at most one pair, as most have, and if the client has room for it. */
+  readNow(
+    { request, result }: SelectedRange,
+    header: ResponseHeader,
+    { room }: CallContext,
+  ): RangeResponse | undefined {
     const { versions, more, count, byValue } = result;
     const [version] = versions;
     if (versions.length > 1 || (byValue && version !== undefined)) return undefined;
     const kvs = version === undefined ? NO_PAIRS : [rangeValue(this.#mvcc, request, version)];
-    return { header, kvs, more, count };
+    return room?.claim(bytesOf(kvs)) === false ? undefined : { header, kvs, more, count };
   }
 
   /**
    * Reads one range. Must be called in the same turn as `selectNow`, with its result as `first`. A response of more
-   * than one slice is returned encoded.
+   * than one slice is returned encoded. One for which there is no memory is sent in parts, if there is a `send`.
    */
-  readRange(
-    selection: RangeSelection,
-    first: RangeResult | undefined,
-    header: ResponseHeader,
-    context: CallContext,
-  ): Promise<RangeResponse | EncodedResponse> {
-    return this.#pinned(selection.revision, context, async (pace, share) => {
-      const result = first ?? (await this.#select(selection, pace, share));
-      if (first !== undefined) share.charge(first.versions.length * PAIR_CHARGE_BYTES);
-      const pairs = new PairSlices();
-      const more = await this.#readOne({ request: selection.request, result }, pace, share, (kvs) => pairs.add(kvs));
-      return pairs.response({ header, more, count: result.count });
+  readRange(read: RangeRead, first: RangeResult | undefined): Promise<RangeResponse | EncodedResponse> {
+    const { selection, context, send } = read;
+    const { request, revision } = selection;
+    return this.#pinned(revision, context, async (pace, share) => {
+      if (send !== undefined && isKeyOrder(request) && !request.countOnly) {
+        try {
+          const result = await this.#select(selection, first, pace, share);
+          const whole = await this.#readIfRoom(read, result, pace, share);
+          if (whole !== undefined) return whole;
+        } catch (error) {
+          if (!(error instanceof ApiError && error.code === Code.ResourceExhausted)) throw error;
+        }
+        selection.discard();
+        share.close();
+        return await this.#sendParts(read, send, () => walkByKey(this.#mvcc, request, revision), pace);
+      }
+      const result = await this.#select(selection, first, pace, share);
+      if (send !== undefined && !result.byValue && this.#isLarge(request, result)) {
+        share.dequeue();
+        return await this.#sendParts(read, send, () => walkSorted(result), pace);
+      }
+      const { response, bytes } = await this.#readWhole(read, result, pace, share);
+      share.dequeue();
+      await claimRoom(context, bytes);
+      return response;
     });
+  }
+
+  /** Guesses from a few pairs. */
+  #isLarge({ keysOnly }: RangeRequest, { versions }: RangeResult): boolean {
+    if (keysOnly) return false;
+    const step = Math.ceil(versions.length / FEW_KEYS);
+    let bytes = 0;
+    for (let at = 0; at < versions.length; at += step)
+      bytes += step * this.#mvcc.valueBytes(versions[at] as KeyVersion);
+    return bytes > this.#budget.sharedBytes;
+  }
+
+  async #readIfRoom(read: RangeRead, result: RangeResult, pace: Pace, share: ReadShare) {
+    if (this.#isLarge(read.selection.request, result)) return undefined;
+    const { response, bytes } = await this.#readWhole(read, result, pace, share);
+    return read.context.room?.claim(bytes) === false ? undefined : response;
+  }
+
+  async #readWhole({ selection: { request }, header }: RangeRead, result: RangeResult, pace: Pace, share: ReadShare) {
+    const pairs = new PairSlices();
+    let bytes = 0;
+    const more = await this.#readOne({ request, result }, pace, share, (kvs) => {
+      bytes += bytesOf(kvs);
+      pairs.add(kvs);
+    });
+    return { response: pairs.response({ header, more, count: result.count }), bytes };
+  }
+
+  #sendParts({ selection, header, context }: RangeRead, send: PartSource["send"], walk: () => Walk, pace: Pace) {
+    const { keysOnly } = selection.request;
+    const keyOf = (version: KeyVersion): Uint8Array =>
+      this.#knownWithoutValue(version, selection.revision) ?? withoutValue(this.#mvcc.value(version));
+    const slice = { ...this.#slice, bytes: this.#slice.bytes / 2 };
+    const source: PartSource = {
+      walk,
+      send,
+      bytesOf: (version) => (keysOnly ? keyOf(version).length : this.#mvcc.valueBytes(version)),
+      read: (select) =>
+        this.#fetcher.whenRoom(context, slice.bytes, () =>
+          keysOnly ? select().map(keyOf) : this.#server.values(select()),
+        ),
+    };
+    return sendInParts(source, header, slice, pace);
   }
 
   /**
@@ -166,6 +240,11 @@ export class SlicedReader {
         const { revision, count } = range.result;
         responses.push({ header: ResponseHeader.create({ revision }), kvs, more, count });
       }
+      share.dequeue();
+      await claimRoom(
+        context,
+        responses.reduce((sum, { kvs }) => sum + bytesOf(kvs), 0),
+      );
       return responses;
     });
   }
@@ -190,18 +269,27 @@ export class SlicedReader {
     }
   }
 
-  async #select(selection: RangeSelection, pace: Pace, share: ReadShare): Promise<RangeResult> {
-    let counted = 0;
-    for (;;) {
-      share.charge((selection.selected - counted) * PAIR_CHARGE_BYTES);
-      counted = selection.selected;
+  /** Completes a selection, and counts its versions. */
+  async #select(
+    selection: RangeSelection,
+    first: RangeResult | undefined,
+    pace: Pace,
+    share: ReadShare,
+  ): Promise<RangeResult> {
+    share.charge(selection.selected * PAIR_CHARGE_BYTES);
+    let result = first;
+    while (result === undefined) {
       await pace.nextTurn();
-      const result = selection.advance(this.#selectedKeys);
-      if (result === undefined) continue;
-      share.charge((selection.selected - counted) * PAIR_CHARGE_BYTES);
+      const before = selection.selected;
+      if (!selection.isCounting) await share.reserve(this.#selectedKeys * PAIR_CHARGE_BYTES, () => pace.signal);
+      const reserved = selection.isCounting ? 0 : this.#selectedKeys;
+      result = selection.advance(this.#selectedKeys);
+      const unused = (before + reserved - selection.selected) * PAIR_CHARGE_BYTES;
+      if (unused > 0) share.release(unused);
+      else share.charge(-unused);
       pace.spent(this.#slice.keys, 0);
-      return result;
     }
+    return result;
   }
 
   /** Resolves with `more` of the response. */
@@ -278,8 +366,10 @@ export class SlicedReader {
         rows = [];
         await pace.nextTurn();
       }
+      const bytes = this.#mvcc.valueBytes(version);
+      if (bytes > SMALL_RESPONSE_BYTES) await share.reserve(bytes, () => pace.signal);
+      else share.charge(bytes);
       const row = this.#mvcc.value(version);
-      share.charge(row.length);
       pace.spent(1, row.length);
       rows.push(row);
     }

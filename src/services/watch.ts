@@ -2,6 +2,7 @@ import type { ResponseHeader, WatchRequest, WatchResponse } from "../../proto/ge
 import { rpcs } from "../../proto/generated/services.ts";
 import { unreachable } from "../../raft/assert.ts";
 import { errors } from "../api/errors.ts";
+import { SMALL_RESPONSE_BYTES } from "../api/response-room.ts";
 import type { AnyHandler, RequestReceiver } from "../api/rpc.ts";
 import type { Server } from "../member/server.ts";
 import type { Timer } from "../platform/env.ts";
@@ -46,7 +47,19 @@ function openWatch(
       pump();
     });
   };
-  const watch = server.watch.openStream(wake, watchPermission(server, context));
+  let isWaiting = false;
+  const hasRoom = (bytes: number, isTight: boolean): boolean => {
+    if (bytes <= SMALL_RESPONSE_BYTES || context.room === undefined) return true;
+    if (isWaiting || (isTight && !responses.writable)) return false;
+    if (context.room.claim(bytes)) return true;
+    isWaiting = true;
+    void context.room.whenFree(bytes, context.signal).then(() => {
+      isWaiting = false;
+      wake();
+    });
+    return false;
+  };
+  const watch = server.watch.openStream(wake, watchPermission(server, context), hasRoom);
   const count = accounting?.watching(context, watch.watchers);
   const pump = (): void => {
     let header: ResponseHeader | undefined;

@@ -102,6 +102,10 @@ export class RangeSelection {
     return this.#versions.length;
   }
 
+  get isCounting(): boolean {
+    return this.#isCounting;
+  }
+
   /** Visits about `maxEntries` more keys of the index. Returns undefined if the range has more keys. */
   advance(maxEntries: number): RangeResult | undefined {
     if (!this.#isCounting && !this.#select(maxEntries)) return undefined;
@@ -133,6 +137,7 @@ export class RangeSelection {
     );
     if (next !== undefined) {
       this.#from = next;
+      this.#dropBeyondLimit();
       return false;
     }
     if (this.#more && !this.#filtered) {
@@ -140,6 +145,20 @@ export class RangeSelection {
       this.#from = `${last}\0`;
     }
     return true;
+  }
+
+  /** A search for the newest key need not hold all keys. One more than the limit stays, for `more`. */
+  #dropBeyondLimit(): void {
+    const { limit, sortTarget } = this.request;
+    const versions = this.#versions;
+    if (limit <= 0 || versions.length <= 2 * (limit + 1) || sortTarget === RangeRequestSortTarget.VALUE) return;
+    if (sortTarget === RangeRequestSortTarget.KEY) versions.splice(0, versions.length - limit - 1);
+    else sortByNumber(this.request, versions).length = limit + 1;
+  }
+
+  /** Frees the selected versions, also those of the result. */
+  discard(): void {
+    this.#versions.length = 0;
   }
 
   #countRest(maxEntries: number): boolean {
@@ -245,7 +264,7 @@ export function hasFilter(request: RangeRequest): boolean {
   );
 }
 
-function passes(request: RangeRequest, { mod, createRevision }: KeyVersion): boolean {
+export function passes(request: RangeRequest, { mod, createRevision }: KeyVersion): boolean {
   if (request.minModRevision !== 0 && mod.main < request.minModRevision) return false;
   if (request.maxModRevision !== 0 && mod.main > request.maxModRevision) return false;
   if (request.minCreateRevision !== 0 && createRevision < request.minCreateRevision) return false;
@@ -261,7 +280,7 @@ function sortsOnlyFirstPairs({ sortOrder }: RangeRequest): boolean {
 }
 
 /** Whether the requested order is the order of the index. Unknown enum numbers mean no sorting. */
-function isKeyOrder({ sortOrder, sortTarget }: RangeRequest): boolean {
+export function isKeyOrder({ sortOrder, sortTarget }: RangeRequest): boolean {
   if (sortOrder < RangeRequestSortOrder.NONE || sortOrder > RangeRequestSortOrder.DESCEND) return true;
   if (sortTarget < RangeRequestSortTarget.KEY || sortTarget > RangeRequestSortTarget.VALUE) return true;
   return sortTarget === RangeRequestSortTarget.KEY && sortOrder !== RangeRequestSortOrder.DESCEND;

@@ -13,6 +13,12 @@ export const NO_DELETE = 1;
 export type WatchRefusal = (key: string, rangeEnd: string, isRunning: boolean) => string | undefined;
 
 /**
+ * Returns whether the client of a stream has room for events of this size. `isTight` means that all streams together hold too
+ * much. After false, the service must call `take` when there is room.
+ */
+export type WatchRoom = (bytes: number, isTight: boolean) => boolean;
+
+/**
  * One watch of one stream. Its states:
  *
  * - `synced`: all events up to the hub's current revision are queued, from `next` on. New events are queued as they are
@@ -113,6 +119,7 @@ export class StreamState {
   blocked = false;
   closed = false;
   queuedReplies = 0;
+  hasRoom: WatchRoom | undefined;
   readonly refusal: WatchRefusal;
   readonly #limits: StreamLimits;
   readonly #budget: QueueBudget;

@@ -27,6 +27,7 @@ import {
   StreamState,
   type Watcher,
   type WatchRefusal,
+  type WatchRoom,
 } from "./stream.ts";
 
 /** The part of the store that the hub needs. After a snapshot was installed, it must read the new store. */
@@ -112,8 +113,9 @@ export class WatchHub {
   }
 
   /** `wake` is called when a response is queued on an empty stream. It may schedule a call of `take`, but not make it. */
-  openStream(wake: () => void, refusal: WatchRefusal = () => undefined) {
+  openStream(wake: () => void, refusal: WatchRefusal = () => undefined, hasRoom?: WatchRoom) {
     const stream = new StreamState(this.#limits, this.#budget, wake, refusal);
+    stream.hasRoom = hasRoom;
     this.#streams.add(stream);
     this.#budget.streams = this.#streams.size;
     return {
@@ -305,7 +307,8 @@ export class WatchHub {
   /** Queues the batch. If there is no room, blocks the stream and returns false. */
   #deliver(watcher: Watcher, batch: EventBatch, header: ResponseHeader): boolean {
     const { stream } = watcher;
-    if (!stream.accepts) {
+    const { queuedBytes, maxBytes } = this.#budget;
+    if (!stream.accepts || stream.hasRoom?.(batch.bytes, queuedBytes >= maxBytes) === false) {
       stream.blocked = true;
       return false;
     }

@@ -20,4 +20,6 @@ export interface Exchange {
   /** Sends a part of the response. Resolves when the client has read enough to send more. Rejects if it has gone. */
   write(text: string): Promise<void>;
   end(): void;
+  /** Closes the connection at once. */
+  disconnect(): void;
 }

@@ -2,19 +2,24 @@ import { ApiError, Code, errors } from "../../api/errors.ts";
 import type { CallContext } from "../../api/rpc.ts";
 import type { Env, Timer } from "../../platform/env.ts";
 import { MAX_TIMER_MS, parseGrpcTimeout } from "../rpc/call-rules.ts";
+import type { ConnectionRoom } from "../unread-responses.ts";
 import type { Exchange } from "./exchange.ts";
 
 /** A request to the gateway as services see it. */
 export class GatewayContext implements CallContext {
   readonly deadline: number | undefined;
   delayMs = 0;
+  readonly room: ConnectionRoom;
+  /** Set for unary calls. */
+  sendPart?: (part: Buffer) => Promise<void>;
   readonly #exchange: Exchange;
   readonly #abort = new AbortController();
   readonly #timer: Timer | undefined;
   readonly #cancel = (): void => this.#abort.abort(errors.canceled);
 
   /** Throws an ApiError if the timeout of the client is malformed. */
-  constructor(env: Env, exchange: Exchange) {
+  constructor(env: Env, exchange: Exchange, room: ConnectionRoom) {
+    this.room = room;
     this.#exchange = exchange;
     const timeout = exchange.header("grpc-timeout") ?? "";
     const timeoutMs = parseGrpcTimeout(timeout);

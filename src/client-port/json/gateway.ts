@@ -1,23 +1,24 @@
-import { type Codec, decode } from "../../../proto/codec.ts";
+import type { Codec } from "../../../proto/codec.ts";
 import { jsonMethods } from "../../../proto/generated/json-fields.ts";
 import { must } from "../../../raft/assert.ts";
 import { ApiError, Code, messageTooLarge } from "../../api/errors.ts";
-import { type AnyHandler, EncodedResponse, type StreamHandler, type UnaryHandler } from "../../api/rpc.ts";
+import type { AnyHandler, StreamHandler, UnaryHandler } from "../../api/rpc.ts";
 import type { Server } from "../../member/server.ts";
 import type { Env } from "../../platform/env.ts";
 import type { Logger } from "../../platform/logging/log.ts";
 import { failureFields } from "../failure-fields.ts";
 import { TEXT_HEADERS } from "../rpc/plain-http.ts";
+import type { UnreadResponses } from "../unread-responses.ts";
 import type { Exchange } from "./exchange.ts";
 import { GatewayContext } from "./gateway-context.ts";
 import { rpcOf } from "./gateway-routes.ts";
 import type { Message } from "./json-fields.ts";
 import { JsonTextError } from "./json-text.ts";
 import { messageOf } from "./json-to-message.ts";
-import { jsonOf } from "./message-to-json.ts";
 import { type RequestLimits, RequestReader } from "./request-reader.ts";
 import { errorHeaders, errorText, type Headers, OK_HEADERS, respond, statusOf } from "./response-text.ts";
 import { JsonStreamCall } from "./stream-call.ts";
+import { UnaryResponse } from "./unary-response.ts";
 
 export interface GatewayOptions extends RequestLimits {
   readonly env: Env;
@@ -25,6 +26,7 @@ export interface GatewayOptions extends RequestLimits {
   /** The handlers of the gRPC methods. */
   readonly handlers: readonly AnyHandler[];
   readonly server: Pick<Server, "state"> | undefined;
+  readonly unread: UnreadResponses;
   readonly areCertificatesUsers: boolean;
   /** The size of a request in gRPC, which etcd's gateway sends to its own gRPC server. */
   readonly maxReceiveBytes: number;
@@ -54,7 +56,8 @@ export class Gateway {
     let context: GatewayContext | undefined;
     try {
       const handler = this.#handlerOf(exchange);
-      context = new GatewayContext(this.#options.env, exchange);
+      const room = this.#options.unread.open(exchange.peer, () => exchange.disconnect());
+      context = new GatewayContext(this.#options.env, exchange, room);
       if (handler.kind === "unary") await this.#unary(handler, exchange, context, cors);
       else await this.#stream(handler, exchange, context, cors);
     } catch (thrown) {
@@ -82,10 +85,17 @@ export class Gateway {
     const [requestName, responseName] = must(jsonMethods[rpc.path], rpc.path);
     const request = messageOf(requestName, (await this.#requests.first(exchange)) ?? "{}");
     this.#checkSize(handler, request);
-    const answer = await answerOf(handler, request, context);
-    const response = answer instanceof EncodedResponse ? decode(rpc.response, Buffer.concat(answer.pieces)) : answer;
-    const text = jsonOf(responseName, response as Record<string, unknown>);
-    await respond(exchange, 200, { ...cors, ...OK_HEADERS }, text);
+    const headers = { ...cors, ...OK_HEADERS };
+    const response = new UnaryResponse(responseName, rpc.response, { exchange, room: context.room, headers });
+    context.sendPart = response.sendPart;
+    try {
+      await response.finish((await answerOf(handler, request, context)) as Message);
+    } catch (thrown) {
+      if (!response.hasBegun) throw thrown;
+      const { message: error } = this.#errorOf(thrown, exchange);
+      this.#options.logger.debug({ peer: exchange.peer, error }, "broke off a JSON response");
+      exchange.disconnect();
+    }
   }
 
   async #stream(handler: StreamHandler, exchange: Exchange, context: GatewayContext, headers: Headers): Promise<void> {

@@ -63,6 +63,10 @@ export class Http1Exchange extends Http1Head implements Exchange {
     });
   }
 
+  disconnect(): void {
+    this.#response.destroy();
+  }
+
   end(): void {
     this.#response.end();
     // The rest of the body has to be read before the next request of the connection.

@@ -9,26 +9,40 @@ import { encodedMessages, fieldsOf, type Message } from "./json-fields.ts";
  * as one string.
  */
 export function* jsonOf(name: string, message: Message): Generator<string> {
-  let separator = "{";
-  for (const field of fieldsOf(name)) {
-    const value = givenValue(field, message);
-    if (isDefault(field, value)) continue;
-    yield `${separator}${JSON.stringify(field.json)}:`;
-    separator = ",";
-    if (field.repeated) yield* listOf(field, value as readonly unknown[]);
-    else yield* elementOf(field, value);
-  }
-  yield separator === "{" ? "{}" : "}";
+  const parts = new JsonParts(name);
+  yield* parts.add(message);
+  yield parts.end();
 }
 
-function* listOf(field: JsonField, values: readonly unknown[]): Generator<string> {
-  let separator = "[";
-  for (const value of values) {
-    yield separator;
-    separator = ",";
-    yield* elementOf(field, value);
+/** Like `jsonOf`, for a message whose fields come in several parts, in order. A list may continue in the next part. */
+export class JsonParts {
+  readonly #name: string;
+  #last: JsonField | undefined;
+
+  constructor(name: string) {
+    this.#name = name;
   }
-  yield "]";
+
+  *add(part: Message): Generator<string> {
+    for (const field of fieldsOf(this.#name)) {
+      const value = givenValue(field, part);
+      if (isDefault(field, value)) continue;
+      for (const element of field.repeated ? (value as readonly unknown[]) : [value]) {
+        yield field === this.#last ? "," : this.#begin(field);
+        yield* elementOf(field, element);
+      }
+    }
+  }
+
+  #begin(field: JsonField): string {
+    const before = this.#last === undefined ? "{" : this.#last.repeated ? "]," : ",";
+    this.#last = field;
+    return `${before}${JSON.stringify(field.json)}:${field.repeated ? "[" : ""}`;
+  }
+
+  end(): string {
+    return this.#last === undefined ? "{}" : this.#last.repeated ? "]}" : "}";
+  }
 }
 
 function* elementOf(field: JsonField, value: unknown): Generator<string> {

@@ -7,6 +7,7 @@ import type { GatewayContext } from "./gateway-context.ts";
 import type { Message } from "./json-fields.ts";
 import { jsonOf } from "./message-to-json.ts";
 import { chunksOf, errorHeaders, errorText, type Headers, OK_HEADERS, statusOf } from "./response-text.ts";
+import { UnreadText } from "./unread-text.ts";
 
 /** The server stops reading requests while more responses than this wait for the client. */
 const MAX_QUEUED = 64;
@@ -28,7 +29,7 @@ export class JsonStreamCall implements ResponseStream<unknown> {
   readonly #responseName: string;
   readonly #options: StreamCallOptions;
   /** The lines that wait for the client. Each is converted to text when it is sent. */
-  readonly #queue: (() => Iterable<string>)[] = [];
+  readonly #queue: { readonly text: () => Iterable<string>; readonly unread: UnreadText }[] = [];
   #receiver: RequestReceiver<unknown> | undefined;
   #hasBegun = false;
   #isSending = false;
@@ -57,7 +58,9 @@ export class JsonStreamCall implements ResponseStream<unknown> {
     if (context.aborted) abort();
     else context.signal.addEventListener("abort", abort, { once: true });
     this.#receive(requests, receiver).catch((error: unknown) => this.end(error as Error));
-    await finished;
+    await finished.finally(() => {
+      for (const { unread } of this.#queue) unread.release();
+    });
   }
 
   async #receive(requests: AsyncIterable<Message>, receiver: RequestReceiver<unknown>): Promise<void> {
@@ -73,7 +76,10 @@ export class JsonStreamCall implements ResponseStream<unknown> {
 
   send(response: unknown): void {
     if (this.#isOver) return;
-    this.#push(() => lineOf(this.#responseName, response as Readonly<Record<string, unknown>>));
+    this.#push(
+      () => lineOf(this.#responseName, response as Readonly<Record<string, unknown>>),
+      this.#handler.rpc.response.size(response),
+    );
   }
 
   get writable(): boolean {
@@ -102,9 +108,9 @@ export class JsonStreamCall implements ResponseStream<unknown> {
     this.#hasBegun = true;
   }
 
-  #push(line: () => Iterable<string>): void {
+  #push(text: () => Iterable<string>, bytes = 0): void {
     this.#begin(200, OK_HEADERS);
-    this.#queue.push(line);
+    this.#queue.push({ text, unread: new UnreadText(this.#options.context.room, bytes) });
     if (!this.#isSending) this.#sendQueued().catch(this.#failed);
   }
 
@@ -112,7 +118,8 @@ export class JsonStreamCall implements ResponseStream<unknown> {
     const { exchange } = this.#options;
     this.#isSending = true;
     for (let line = this.#queue[0]; line !== undefined && !exchange.signal.aborted; line = this.#queue[0]) {
-      for (const chunk of chunksOf(line(), LINE_CHARS)) await exchange.write(chunk);
+      for (const chunk of line.unread.track(chunksOf(line.text(), LINE_CHARS))) await exchange.write(chunk);
+      line.unread.release();
       this.#queue.shift();
       this.#wakeReader();
       // The service sends more from within this call.

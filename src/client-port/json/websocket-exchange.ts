@@ -88,6 +88,10 @@ export class WebSocketExchange extends Http1Head implements Exchange {
     if (this.#socket.bufferedAmount > WAIT_ABOVE_BYTES) await sent;
   }
 
+  disconnect(): void {
+    this.#socket.terminate();
+  }
+
   end(): void {
     if (this.#isWithinMessage) void this.#send("", true);
     this.#socket.close(1000);

@@ -4,6 +4,7 @@ import { rpcs } from "../../../proto/generated/services.ts";
 import { replying } from "../../../src/api/rpc.ts";
 import type { Exchange } from "../../../src/client-port/json/exchange.ts";
 import { Gateway } from "../../../src/client-port/json/gateway.ts";
+import { UnreadResponses } from "../../../src/client-port/unread-responses.ts";
 import { FakeServer } from "../../services/fake-server.ts";
 import { FakeEnv } from "../../support/fake-env.ts";
 import { silent } from "../../support/silent-logger.ts";
@@ -15,6 +16,7 @@ test("a certificate of a user is refused while authentication is enabled, with a
     logger: silent,
     handlers: [replying(rpcs.KVRange, () => expect.fail("the request was served"))],
     server: { ...server, state: { ...server.state, auth: { isEnabled: true } } } as never,
+    unread: new UnreadResponses(new FakeEnv(), silent, () => 1_000),
     areCertificatesUsers: true,
     maxReceiveBytes: 1_000,
     maxTextBytes: 1_000,
@@ -33,6 +35,7 @@ test("a certificate of a user is refused while authentication is enabled, with a
     signal: new AbortController().signal,
     begin: (status, headers) => void sent.push(status, headers["content-type"]),
     write: async (text) => void sent.push(text),
+    disconnect: () => undefined,
     end: () => undefined,
   };
   await gateway.serve(exchange, {});

@@ -97,8 +97,8 @@ export const serverMutants: readonly Mutant[] = [
   {
     name: "header-newer-than-its-pairs",
     file: "src/services/sliced-reader.ts",
-    from: `return pairs.response({ header, more, count: result.count });`,
-    to: `return pairs.response({ header: { ...header, revision: this.#mvcc.currentRevision }, more, count: result.count });`,
+    from: `pairs.response({ header, more,`,
+    to: `pairs.response({ header: { ...header, revision: this.#mvcc.currentRevision }, more,`,
     why: "A range that takes several turns reports a later revision than that of its pairs.",
     seenBy: ["linearizability", "serializable"],
     direct: compacting([], {

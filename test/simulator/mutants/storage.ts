@@ -307,10 +307,8 @@ export const storageMutants: readonly Mutant[] = [
   {
     name: "pinned-too-high",
     file: "src/services/sliced-reader.ts",
-    from: `#pinned(selection.revision, context, async (pace, share) => {
-      const result = first ??`,
-    to: `#pinned(this.#mvcc.currentRevision, context, async (pace, share) => {
-      const result = first ??`,
+    from: `#pinned(revision, context, async (pace, share) => {`,
+    to: `#pinned(this.#mvcc.currentRevision, context, async (pace, share) => {`,
     why: "A compaction removes the data of a read at an old revision that takes several turns.",
     seenBy: ["linearizability", "member"],
     direct: compacting([], {

@@ -5,6 +5,7 @@ import { Budget } from "../../../platform/budget.ts";
 import { hostOf, remoteOf } from "../../../platform/network/address.ts";
 import { commonNameOf } from "../../certificate-name.ts";
 import { failureFields } from "../../failure-fields.ts";
+import type { ConnectionRoom } from "../../unread-responses.ts";
 import { ConnectionError, ErrorCode } from "./protocol.ts";
 import type { ServerContext, Totals } from "./server-context.ts";
 
@@ -19,6 +20,7 @@ export class ClientAccount implements Intake {
   readonly resets: Budget;
   readonly settings: Budget;
   readonly idleFrames: Budget;
+  readonly room: ConnectionRoom;
   readonly #inflatedBytes: Budget;
   readonly #server: ServerContext;
   readonly #socket: Socket;
@@ -34,6 +36,7 @@ export class ClientAccount implements Intake {
     this.peer = remoteOf(socket);
     this.host = hostOf(this.peer);
     this.isEncrypted = socket instanceof TLSSocket;
+    this.room = server.unread.open(this.peer, () => this.disconnect());
     this.resets = new Budget(limits.resets);
     this.settings = new Budget(limits.settings);
     this.idleFrames = new Budget(limits.idleFrames);
@@ -67,6 +70,7 @@ export class ClientAccount implements Intake {
   }
 
   countUnsent(bytes: number): void {
+    this.room.count(bytes);
     this.held.unsentBytes += bytes;
     this.#server.everywhere.unsentBytes += bytes;
   }
@@ -110,6 +114,10 @@ export class ClientAccount implements Intake {
   late(code: ErrorCode, text: string): never {
     this.#server.quietLog.warn({ peer: this.peer, error: text }, "closed a client connection that was too slow");
     throw new ConnectionError(code, text);
+  }
+
+  disconnect(): void {
+    this.#socket.destroy();
   }
 
   /** Closes the connection after a bug of the server: it is unknown what the connection has sent. */

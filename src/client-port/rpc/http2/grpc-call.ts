@@ -11,6 +11,7 @@ import {
 import type { Timer } from "../../../platform/env.ts";
 import { microtask } from "../../../platform/microtask.ts";
 import { failureFields } from "../../failure-fields.ts";
+import type { ConnectionRoom } from "../../unread-responses.ts";
 import {
   decodeRequest,
   internalError,
@@ -25,7 +26,7 @@ import {
 import type { ClientAccount } from "./client-account.ts";
 import { uncompressed } from "./compression.ts";
 import { isOneMessage, MessageReader, type MessageSink, PREFIX_BYTES } from "./message-reader.ts";
-import { sendEncoded, sendMessage } from "./message-writer.ts";
+import { beginMessage, sendEncoded, sendMessage } from "./message-writer.ts";
 import type { RequestHead } from "./request-head.ts";
 import type { ServerContext } from "./server-context.ts";
 import type { Http2Stream, StreamReceiver } from "./stream.ts";
@@ -68,6 +69,8 @@ export class GrpcCall implements CallContext, StreamReceiver, MessageSink, Reply
   #heldBytes = 0;
   /** The service may be waiting for `drained`. */
   #needsDrain = false;
+  /** Defined from the first `sendPart` on. */
+  #onPartSent: (() => void) | undefined;
   #abort: AbortController | undefined;
   #timer: Timer | undefined;
   #upload: Upload | undefined;
@@ -119,13 +122,26 @@ export class GrpcCall implements CallContext, StreamReceiver, MessageSink, Reply
     return this.#client.certificateName;
   }
 
+  get room(): ConnectionRoom {
+    return this.#client.room;
+  }
+
+  sendPart(part: Buffer, totalBytes: number): Promise<void> {
+    if (!this.#isOpen) return Promise.reject(this.#error);
+    if (this.#onPartSent === undefined) {
+      beginMessage(this.#stream, totalBytes, this.#head.encoding === "gzip", this.#host.options.maxSendBytes);
+    }
+    this.#stream.queue(part);
+    return new Promise((resolve) => (this.#onPartSent = resolve));
+  }
+
   // Reply
 
   succeed(response: unknown): void {
     if (!this.#isOpen) return;
     const unsentBytes = this.#client.held.unsentBytes;
     const everywhere = this.#host.everywhere.unsentBytes;
-    if (isTooMuchUnread(this.#host.options, unsentBytes, everywhere)) {
+    if (this.#onPartSent === undefined && isTooMuchUnread(this.#host.options, unsentBytes, everywhere)) {
       this.fail(tooMuchUnread(Math.max(unsentBytes, everywhere)));
       return;
     }
@@ -206,6 +222,7 @@ export class GrpcCall implements CallContext, StreamReceiver, MessageSink, Reply
   }
 
   sent(before: number): void {
+    if (this.#onPartSent !== undefined && this.#stream.queuedBytes < this.#host.limits.outputBytes) this.#onPartSent();
     if (before >= this.#host.options.streamQueueBytes) this.#needsDrain = true;
     if (!this.#needsDrain || !this.#hasRoom || this.#receiver === undefined) return;
     this.#needsDrain = false;
@@ -347,6 +364,7 @@ export class GrpcCall implements CallContext, StreamReceiver, MessageSink, Reply
     this.release(this.#heldBytes);
     if (error !== undefined) this.#abort?.abort(error);
     if (this.#receiver !== undefined) this.#closeReceiver(this.#receiver);
+    this.#onPartSent?.();
     this.#host.over(this);
     try {
       if (error === undefined) this.#stream.succeed();

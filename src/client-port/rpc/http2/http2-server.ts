@@ -7,6 +7,7 @@ import type { Logger } from "../../../platform/logging/log.ts";
 import { QuietLog } from "../../../platform/logging/quiet-log.ts";
 import type { Observer } from "../../../platform/metrics/observer.ts";
 import type { Exchange } from "../../json/exchange.ts";
+import { UnreadResponses } from "../../unread-responses.ts";
 import { FAREWELL_MS, type RpcLimits, rpcDefaults } from "../call-rules.ts";
 import { type CountedHandler, tableOf } from "../methods.ts";
 import { type PlainHandler, STOPPED } from "../plain-http.ts";
@@ -33,6 +34,8 @@ export interface Http2Options extends RpcLimits, Pick<ServerContext, "limits" | 
   readonly serveJson?: (exchange: Exchange) => Promise<void>;
   /** Called once for a connection that ends because the member is not ready. */
   readonly onSentAway?: ((source: string | undefined, userAgent: string) => void) | undefined;
+  /** For several servers of one member. */
+  readonly unread?: UnreadResponses;
   /** Counts the calls and their messages. */
   readonly observer: Observer;
 }
@@ -46,6 +49,7 @@ export class Http2Server implements RpcServer, ConnectionHost, CallHost {
   readonly quietLog: QuietLog;
   readonly limits: Http2Limits;
   readonly options: Http2Options;
+  readonly unread: UnreadResponses;
   readonly observer: Observer;
   readonly uploads: Uploads;
   readonly pool = new BufferPool();
@@ -63,6 +67,7 @@ export class Http2Server implements RpcServer, ConnectionHost, CallHost {
     this.#handlers = tableOf(handlers, options.observer);
     this.observer = options.observer;
     this.options = options;
+    this.unread = options.unread ?? new UnreadResponses(options.env, options.logger, () => options.memberQueueBytes);
     this.env = options.env;
     this.logger = options.logger;
     this.quietLog = new QuietLog(options.env, options.logger);

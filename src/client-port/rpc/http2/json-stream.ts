@@ -128,6 +128,10 @@ export class JsonStream implements StreamReceiver, Exchange {
     await new Promise<void>((resolve) => (this.#wakeWriter = resolve));
   }
 
+  disconnect(): void {
+    this.#client.disconnect();
+  }
+
   end(): void {
     if (!this.signal.aborted) this.#stream.finishPlain();
   }

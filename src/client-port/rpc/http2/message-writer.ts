@@ -49,17 +49,22 @@ export function sendMessage<T>(
 /** Queues a response that is already encoded. Like any large message, it is sent one frame at a time. Returns its size. */
 export function sendEncoded(
   stream: Http2Stream,
-  { pieces, bytes }: EncodedResponse,
+  { pieces, bytes, sentBytes }: EncodedResponse,
   isGzip: boolean,
   maxBytes: number,
 ): number {
+  if (sentBytes === 0) beginMessage(stream, bytes, isGzip, maxBytes);
+  for (const piece of pieces) stream.queue(piece);
+  return bytes;
+}
+
+/** Queues the start of a message of this size. Throws an ApiError if it is more than `maxBytes`. */
+export function beginMessage(stream: Http2Stream, bytes: number, isGzip: boolean, maxBytes: number): void {
   checkSendSize(bytes, maxBytes);
   stream.sendHead(isGzip);
   const prefix = Buffer.allocUnsafeSlow(PREFIX_BYTES);
   writePrefix(prefix, 0, 0, bytes);
   stream.queue(prefix);
-  for (const piece of pieces) stream.queue(piece);
-  return bytes;
 }
 
 function writePrefix(out: Buffer, at: number, flag: number, size: number): void {

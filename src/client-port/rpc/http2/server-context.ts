@@ -2,6 +2,7 @@ import type { Env } from "../../../platform/env.ts";
 import type { Logger } from "../../../platform/logging/log.ts";
 import type { QuietLog } from "../../../platform/logging/quiet-log.ts";
 import type { Observer } from "../../../platform/metrics/observer.ts";
+import type { UnreadResponses } from "../../unread-responses.ts";
 import type { RpcLimits } from "../call-rules.ts";
 import type { BufferPool } from "./frame-writer.ts";
 import type { Http2Limits } from "./limits.ts";
@@ -16,6 +17,7 @@ export interface ServerContext {
   readonly options: RpcLimits;
   readonly observer: Observer;
   readonly pool: BufferPool;
+  readonly unread: UnreadResponses;
   /** The sums over all connections. */
   readonly everywhere: Totals;
 }
