@@ -22,7 +22,7 @@ extraEnv: []
 extraVolumes: []
 extraVolumeMounts: []
 
-# A member sizes its heap by the memory limit: see docs/capacity.md.
+# A member sizes its heap, caches and queues by the memory limit, which should be at least 256Mi: see docs/capacity.md.
 resources:
   requests:
     cpu: 100m
