@@ -155,6 +155,7 @@ function serversOf(
       keepaliveIntervalMs: config.keepaliveIntervalMs,
       keepaliveTimeoutMs: config.keepaliveTimeoutMs,
       ...more,
+      pressure,
       unread,
       onSentAway,
       env,

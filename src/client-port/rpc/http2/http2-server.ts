@@ -5,6 +5,7 @@ import type { AnyHandler, RpcServer } from "../../../api/rpc.ts";
 import type { Env } from "../../../platform/env.ts";
 import type { Logger } from "../../../platform/logging/log.ts";
 import { QuietLog } from "../../../platform/logging/quiet-log.ts";
+import type { MemoryPressure } from "../../../platform/memory/pressure.ts";
 import type { Observer } from "../../../platform/metrics/observer.ts";
 import type { Exchange } from "../../json/exchange.ts";
 import { UnreadResponses } from "../../unread-responses.ts";
@@ -34,6 +35,7 @@ export interface Http2Options extends RpcLimits, Pick<ServerContext, "limits" | 
   readonly serveJson?: (exchange: Exchange) => Promise<void>;
   /** Called once for a connection that ends because the member is not ready. */
   readonly onSentAway?: ((source: string | undefined, userAgent: string) => void) | undefined;
+  readonly pressure?: MemoryPressure;
   /** For several servers of one member. */
   readonly unread?: UnreadResponses;
   /** Counts the calls and their messages. */
@@ -75,6 +77,7 @@ export class Http2Server implements RpcServer, ConnectionHost, CallHost {
     this.uploads = new Uploads(
       options.env,
       Math.min(options.limits.uploadBytes, options.limits.memberReceivingBytes / 4),
+      options.pressure,
     );
   }
 

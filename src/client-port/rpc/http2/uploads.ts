@@ -1,5 +1,6 @@
 import type { Env, Timer } from "../../../platform/env.ts";
 import { type FairItem, FairQueue } from "../../../platform/fair-queue.ts";
+import type { MemoryPressure } from "../../../platform/memory/pressure.ts";
 
 export interface Upload extends FairItem<Upload> {
   readonly start: () => void;
@@ -17,11 +18,12 @@ const TURN_MS = 2_000;
 export class Uploads {
   readonly #env: Env;
   readonly #waiting = new FairQueue<Upload>();
-  #freeBytes: number;
+  readonly #limitBytes: () => number;
+  #usedBytes = 0;
 
-  constructor(env: Env, bytes: number) {
+  constructor(env: Env, bytes: number, pressure?: MemoryPressure) {
     this.#env = env;
-    this.#freeBytes = bytes;
+    this.#limitBytes = () => pressure?.allowed(bytes) ?? bytes;
   }
 
   /** Calls `start` when the client may send the rest, perhaps at once. `end` must follow when its memory is free again. */
@@ -37,15 +39,15 @@ export class Uploads {
     if (upload.timer === undefined) return;
     upload.timer.cancel();
     upload.timer = undefined;
-    this.#freeBytes += upload.cost;
+    this.#usedBytes -= upload.cost;
     this.#startSome();
   }
 
   #startSome(): void {
-    while (this.#freeBytes > 0) {
+    while (this.#usedBytes < this.#limitBytes()) {
       const upload = this.#waiting.shift();
       if (upload === undefined) return;
-      this.#freeBytes -= upload.cost;
+      this.#usedBytes += upload.cost;
       upload.timer = this.#env.setTimer(() => this.end(upload), TURN_MS);
       upload.start();
     }
