@@ -3,7 +3,7 @@ import { PutRequest } from "../../proto/generated/etcdserverpb.ts";
 import { rpcs } from "../../proto/generated/services.ts";
 import type { Rpc } from "../../src/api/rpc.ts";
 import type { Server } from "../../src/member/server.ts";
-import { Accounting, type EndedCall } from "../../src/services/usage/accounting.ts";
+import { Accounting, type UnaryCall } from "../../src/services/usage/accounting.ts";
 import { FakeEnv } from "../../test/support/fake-env.ts";
 import { median } from "../judge.ts";
 import type { Figures } from "./figure.ts";
@@ -35,9 +35,11 @@ function microsecondsPerCall(connections: number, prefixes: number, hasUsers: bo
   const peers = Array.from({ length: connections }, (_, at) => `127.0.0.1:${20_000 + at}`);
   const headers = new Map([["token", "abcdefghijklmnop.12"]]);
   const metadata = (name: string) => headers.get(name);
-  const callOf = (number: number): EndedCall => {
+  const callOf = (number: number): UnaryCall => {
     const peer = peers[number % connections] as string;
     return {
+      startedAt: 0,
+      position: 0,
       rpc: rpcs.KVPut as Rpc<unknown, unknown>,
       request: PutRequest.create({ key: Buffer.from(`/bench/${number % prefixes}/${number}`).toString("latin1") }),
       context: {
@@ -56,6 +58,7 @@ function microsecondsPerCall(connections: number, prefixes: number, hasUsers: bo
   for (let first = 0; first < CALLS; first += BATCH) {
     const calls = Array.from({ length: BATCH }, (_, at) => callOf(first + at));
     const before = process.cpuUsage();
+    for (const call of calls) counter.began(call);
     for (const call of calls) counter.ended(call, 1.5);
     const { user, system } = process.cpuUsage(before);
     microseconds += user + system;

@@ -5,6 +5,8 @@ export type Amounts = Record<(typeof AMOUNTS)[number], number>;
 
 export const CLIENT_SEPARATOR = "\n";
 export const KEY_SEPARATOR = "/";
+/** The path of ranges that begin before the first key. */
+export const ALL_KEYS = "(all keys)";
 
 export function addAmounts(sum: Amounts, part: Amounts, factor = 1): void {
   sum.requests += factor * part.requests;

@@ -17,7 +17,7 @@ export interface SlowRequestOptions {
   readonly logger: Logger;
   readonly observer: Observer;
   /** Gets every call with its duration, so that the clock is not read again. */
-  readonly accounting?: Pick<Accounting, "ended"> | undefined;
+  readonly accounting?: Pick<Accounting, "began" | "ended"> | undefined;
   /** Longer reads are logged as `apply request took too long`. */
   readonly slowApplyMs: number;
   /** Longer calls are logged as `request stats`. */
@@ -36,6 +36,7 @@ export function logSlowRequests(handlers: readonly AnyHandler[], options: SlowRe
       ...handler,
       handle: (request, context, reply) => {
         const call = new TimedReply(timer, rpc, request, context, reply);
+        options.accounting?.began(call);
         try {
           handle(request, context, call);
         } catch (error) {
@@ -57,6 +58,7 @@ class TimedReply implements Reply<unknown> {
   /** Undefined if the call has failed. */
   response: unknown;
   error: unknown;
+  position = 0;
 
   constructor(
     timer: RequestTimer,

@@ -1,4 +1,5 @@
 /** The real file of --audit-log, and the command that searches it. */
+
 import {
   appendFileSync,
   mkdtempSync,
@@ -22,6 +23,7 @@ import { AuditLog } from "../../src/platform/logging/audit-log.ts";
 import type { LogRotation } from "../../src/platform/logging/log-rotation.ts";
 import type { KeyEvent } from "../../storage/mvcc/mvcc.ts";
 import { silent } from "../support/silent-logger.ts";
+import { until } from "../support/until.ts";
 
 let folder: string;
 let path: string;
@@ -106,7 +108,7 @@ test("keys that are too many or too long for a line are found", async () => {
 test("each line is written or counted as dropped", async () => {
   const log = await open();
   for (let i = 0; i < 6_000; i++) log.write(deletion("ann", ["k".repeat(1_000)]));
-  await log.flush();
+  await until("the count is written", () => readFileSync(path).includes("DroppedLines"));
   await log.close();
   expect(log.dropped).toBeGreaterThan(0);
   expect(readFileSync(path, "utf8").match(/"ann"/g)).toHaveLength(6_000 - log.dropped);

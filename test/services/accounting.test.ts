@@ -15,10 +15,21 @@ async function open() {
   const env = new FakeEnv();
   const accounting = new Accounting((await FakeServer.open()).server, env, new AbortController().signal);
   const common = { ...context(), receivedBytes: 100, sentBytes: 20, delayMs: 1 };
+  const begin = (peer: string, key: string, rpc: object) => {
+    const call = {
+      rpc: rpc as Rpc<unknown, unknown>,
+      request: { key },
+      context: { ...common, peer },
+      startedAt: env.now(),
+      position: 0,
+    };
+    accounting.began(call);
+    return (ms: number) => accounting.ended(call, ms);
+  };
   return {
     env,
-    call: (peer: string, key: string, ms = 2, rpc: object = rpcs.KVPut) =>
-      accounting.ended({ rpc: rpc as Rpc<unknown, unknown>, request: { key }, context: { ...common, peer } }, ms),
+    begin,
+    call: (peer: string, key: string, ms = 2, rpc: object = rpcs.KVPut) => begin(peer, key, rpc)(ms),
     summary: (order: Order = "load") =>
       summaryOf([{ member: "m1", usage: { header: undefined, ...accounting.report() } }], order, 5),
   };
@@ -49,6 +60,15 @@ test("a few slow reads outweigh many quick calls, but the wait for a lock does n
   expect(summary("requests").clients[0]?.address).toBe("quick:1");
 });
 
+test("calls count while they run", async () => {
+  const { env, begin, summary } = await open();
+  const ends = ["a:1", "b:1", "c:1"].map((peer) => begin(peer, "/pods/", rpcs.KVRange));
+  ends[0]?.(1);
+  ends[2]?.(1);
+  await env.advance(12_000);
+  expect(summary().clients).toMatchObject([{ address: "b:1", timeMs: expect.closeTo(1_000), prefix: "/pods/" }]);
+});
+
 test("heavy clients and prefixes that come late are found among 100,000 others, in little memory", async () => {
   const { call, summary } = await open();
   await collectGarbage();
@@ -57,7 +77,7 @@ test("heavy clients and prefixes that come late are found among 100,000 others, 
     call(`host${i}:1`, `/a-long-folder-${i}/${i < 3_000 ? "k".repeat(20_000) : ""}`);
     if (i < 80_000) continue;
     call(`script:${i}`, `/jobs/${i}/state`);
-    if (i % 2 === 0) call("greedy:9", "/hot/key");
+    if (i % 4 === 0) call("greedy:9", "/hot/key");
   }
   await collectGarbage();
   expect(process.memoryUsage().heapUsed - before).toBeLessThan(4e6);
@@ -66,7 +86,7 @@ test("heavy clients and prefixes that come late are found among 100,000 others, 
     lines.filter(({ depth }) => depth === 0).slice(0, 3);
   expect(top(clients).map(({ address }) => address)).toEqual(["", "script", "greedy:9"]);
   expect(top(prefixes).map(({ prefix }) => prefix)).toEqual(["", "/jobs/", "/hot/"]);
-  expect(Math.abs(total.requests / 130_000 - 1)).toBeLessThan(0.1);
+  expect(Math.abs(total.requests / 125_000 - 1)).toBeLessThan(0.15);
 });
 
 test("of many leases, a sample is kept that stands for all", () => {

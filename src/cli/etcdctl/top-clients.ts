@@ -10,6 +10,8 @@ import type { Views } from "./printer.ts";
 
 export const EVERY_MS = 1_000;
 export const CLEAR = "\x1b[H\x1b[J";
+/** A narrower terminal gets no columns that have only zeros. */
+const WIDE = 120;
 const DEFAULT_ROWS = 10;
 /** The titles, the gap, the last line and the cursor. */
 const OTHER_LINES = 5;
@@ -33,20 +35,24 @@ export const topClients: Action = async ({ args, flags, session, printer, deps }
   while (!interrupted.aborted) {
     const missing = members.filter(({ usage }) => typeof usage === "string").length;
     const fitting = Math.max(3, ((process.stdout.rows || 24) - OTHER_LINES - missing) >> 1);
-    const lines = viewsOf(summaryOf(members, order as Order, limit ?? fitting)).simple();
+    const width = process.stdout.columns || WIDE;
+    const lines = viewsOf(summaryOf(members, order as Order, limit ?? fitting), width < WIDE).simple();
     // Lines that wrap would push the heaviest client off the screen.
-    const cut = lines.map((line) => line.slice(0, process.stdout.columns || undefined));
+    const cut = lines.map((line) => (line.length > width ? `${line.slice(0, width - 1)}…` : line));
     deps.out(`${CLEAR}${cut.join("\n")}\nCtrl-C ends this view.\n`);
     members = await setTimeout(EVERY_MS, undefined, { signal: interrupted }).then(read, () => []);
   }
 };
 
-function viewsOf(summary: UsageSummary): Views {
+function viewsOf(summary: UsageSummary, isNarrow = false): Views {
   const { total, clients, prefixes, missing } = summary;
-  const titles = NUMBER_COLUMNS.map(([title]) => title.toUpperCase());
+  const columns = NUMBER_COLUMNS.filter(
+    ([, cell]) => !isNarrow || [...clients, ...prefixes].some((line) => /[1-9]/.test(cell(line))),
+  );
+  const titles = columns.map(([title]) => title.toUpperCase());
   const cells = (line: UsageLine, label: string, ...more: string[]): string[] => [
     "  ".repeat(line.depth) + keyText(label),
-    ...NUMBER_COLUMNS.map(([, cell]) => cell(line)),
+    ...columns.map(([, cell]) => cell(line)),
     ...more,
   ];
   const rows = [

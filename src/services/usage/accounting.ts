@@ -16,7 +16,11 @@ const REPORTED_ROWS = 512;
 /** A report looks at the keys of about this many watches. */
 const SAMPLED_WATCHES = 4_096;
 
-export interface EndedCall {
+export interface UnaryCall {
+  /** As in env.now(). */
+  readonly startedAt: number;
+  /** Among the running calls. Only the accounting sets it. */
+  position: number;
   readonly rpc: Rpc<unknown, unknown>;
   readonly request: unknown;
   readonly context: CallContext;
@@ -37,13 +41,14 @@ interface OpenStream {
 }
 
 /**
- * Counts what the clients of this member use, by client and by key prefix. The sums of connections are exact while all of them
- * have a row. Those of prefixes come from a sample if the member is busy.
+ * Counts what the clients of this member use, by client and by key prefix. The sums of the first thousand connections are
+ * exact. Those of prefixes come from a sample if the member is busy.
  */
 export class Accounting {
   readonly #server: Pick<Server, "access" | "state">;
   readonly #env: Env;
   readonly #streams = new Map<CallContext, OpenStream>();
+  readonly #running: UnaryCall[] = [];
   readonly #leases: LeaseOwners;
   /** The amounts that are being added. One object serves all calls, and has the shape of the sums. */
   readonly #used = new Row("");
@@ -61,24 +66,38 @@ export class Accounting {
     stopping.addEventListener("abort", () => this.#timer?.cancel());
   }
 
-  /** Counts a unary call. */
-  ended({ rpc, request, context, response }: EndedCall, ms: number): void {
-    const period = this.#current;
+  began(call: UnaryCall): void {
+    call.position = this.#running.push(call) - 1;
+  }
+
+  ended(call: UnaryCall, ms: number): void {
+    if (this.#running[call.position] !== call) return;
+    const last = this.#running.pop() as UnaryCall;
+    if (last !== call) {
+      last.position = call.position;
+      this.#running[call.position] = last;
+    }
+    const { rpc, context, response } = call;
+    if (rpc === GRANT && response !== undefined) this.#granted(response as LeaseGrantResponse, context);
+    this.#count(this.#current, call, waitsForLock(call) ? 0 : ms);
+  }
+
+  #count(period: Period, { rpc, request, context }: UnaryCall, ms: number): void {
+    const { receivedBytes = 0, sentBytes = 0, delayMs = 0 } = context;
+    const weight = period.calls.weightOf(receivedBytes + sentBytes);
+    let row = period.knownRow(context);
+    const factor = row === undefined && period.isCrowded ? weight : 1;
+    if (factor === 0) return;
     const used = this.#used;
     used.requests = 1;
-    used.receivedBytes = context.receivedBytes ?? 0;
-    used.sentBytes = context.sentBytes ?? 0;
-    // The wait for a lock is no work.
-    used.timeMs = rpc === LOCK || rpc === CAMPAIGN ? 0 : ms;
-    used.delayMs = context.delayMs ?? 0;
-    if (rpc === GRANT && response !== undefined) this.#granted(response as LeaseGrantResponse, context);
-    const weight = period.weightOf(used.receivedBytes + used.sentBytes);
-    let row = period.knownRow(context);
-    const factor = row === undefined && period.clients.hasFolded ? weight : 1;
-    if (factor === 0) return;
+    used.receivedBytes = receivedBytes;
+    used.sentBytes = sentBytes;
+    used.timeMs = ms;
+    used.delayMs = delayMs;
     row ??= period.findRow(context);
     addAmounts(row, used, factor);
-    if (weight > 0) this.#addToPrefix(row, rpc.method, firstKeyOf(rpc.service, request), weight);
+    if (weight > 0) this.#addToPrefix(period, row, rpc.method, firstKeyOf(rpc.service, request), weight);
+    else if (row.method === "") row.method = rpc.method;
   }
 
   /** The caller counts the requests in the result. Bytes are collected from the context once in a period. */
@@ -101,7 +120,7 @@ export class Accounting {
     return ({ watchId, events }) => {
       let bytes = 0;
       for (const event of events) bytes += event.length;
-      const weight = this.#current.weightOf(bytes);
+      const weight = this.#current.events.weightOf(bytes);
       const key = weight === 0 ? undefined : watchers.get(watchId)?.range.start;
       if (key === undefined) return;
       const row = this.#current.prefixes.rowOf(prefixOf(key));
@@ -118,13 +137,18 @@ export class Accounting {
         for (const row of period[kind].rows.values()) sum[kind].rowOf(row.path).absorb(row);
       }
     }
+    // A client with a thousand slow reads may not have got any response yet.
+    const now = this.#env.now();
+    for (const call of this.#running) {
+      if (!waitsForLock(call)) this.#count(sum, call, now - Math.max(call.startedAt, sum.startedAt));
+    }
     this.#countWatches(sum);
     for (const [id, { client, weight }] of this.#leases.dropEnded()) {
       sum.clients.rowOf(client).leases += weight;
       const [key] = this.#server.state.leases.get(id)?.keys ?? [];
       if (key !== undefined) sum.prefixes.rowOf(prefixOf(key)).leases += weight;
     }
-    const periodMs = Math.ceil(this.#env.now() - sum.startedAt);
+    const periodMs = Math.ceil(now - sum.startedAt);
     return { periodMs, clients: reported(sum.clients), prefixes: reported(sum.prefixes) };
   }
 
@@ -149,9 +173,9 @@ export class Accounting {
     return clientPath(this.#server.access.nameOf(context), context.peer);
   }
 
-  #addToPrefix(client: Row, method: string, key: string, weight: number): void {
+  #addToPrefix(period: Period, client: Row, method: string, key: string, weight: number): void {
     const load = weight * loadOf(this.#used);
-    const row = key === "" ? undefined : this.#current.prefixes.rowOf(prefixOf(key));
+    const row = key === "" ? undefined : period.prefixes.rowOf(prefixOf(key));
     client.vote(method, row?.path ?? "", load);
     if (row === undefined) return;
     addAmounts(row, this.#used, weight);
@@ -167,7 +191,7 @@ export class Accounting {
     context.sentBytes = 0;
     const row = this.#current.clients.rowOf(stream.client);
     addAmounts(row, this.#used);
-    this.#addToPrefix(row, stream.method, stream.key, 1);
+    this.#addToPrefix(this.#current, row, stream.method, stream.key, 1);
   }
 
   readonly #nextPeriod = (): void => {
@@ -182,6 +206,9 @@ export class Accounting {
 
 const [LOCK, CAMPAIGN, GRANT]: readonly unknown[] = [rpcs.LockLock, rpcs.ElectionCampaign, rpcs.LeaseLeaseGrant];
 const NOTHING = noAmounts();
+
+/** That time is no work. */
+const waitsForLock = ({ rpc }: UnaryCall): boolean => rpc === LOCK || rpc === CAMPAIGN;
 
 function reported(tally: Tally): UsageRow[] {
   tally.shrinkTo(REPORTED_ROWS);

@@ -40,7 +40,6 @@ export class Row implements Amounts {
  */
 export class Tally {
   readonly rows = new Map<string, Row>();
-  hasFolded = false;
   readonly #separator: string;
   readonly #maxRows: number;
 
@@ -58,9 +57,10 @@ export class Tally {
   shrinkTo(count: number): void {
     // A round may add as many parents as it removes rows, but their paths are shorter.
     while (this.rows.size > count) {
-      this.hasFolded = true;
-      const sorted = [...this.rows.values()].filter(({ path }) => path !== "").sort((a, b) => loadOf(b) - loadOf(a));
-      const light = sorted.slice(Math.floor(0.75 * count));
+      const rows = [...this.rows.values()].filter(({ path }) => path !== "");
+      // Sorting numbers is much faster than sorting the rows.
+      const limit = new Float64Array(rows.map(loadOf)).sort().at(-Math.ceil(0.75 * count)) as number;
+      const light = rows.filter((row) => loadOf(row) <= limit);
       for (const row of light) {
         row.isFolded = true;
         this.rows.delete(row.path);

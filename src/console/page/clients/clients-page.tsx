@@ -1,6 +1,7 @@
 import "./clients.css";
 import type { ComponentChildren } from "preact";
 import { useState } from "preact/hooks";
+import { ALL_KEYS } from "../../../api/usage.ts";
 import { clientLabel, NUMBER_COLUMNS, OTHERS } from "../../../cli/usage/cells.ts";
 import { type ClientLine, ORDERS, type Order, type UsageLine } from "../../../cli/usage/summary.ts";
 import { Button, Select } from "../controls.tsx";
@@ -80,7 +81,8 @@ function Tables({ clients, prefixes }: { clients: readonly ClientLine[]; prefixe
       </section>
       <p class="muted">
         Time adds up the durations of calls. Delay is the part in which writes have waited for their turn. Load combines
-        time, bytes and requests. A busy member estimates the numbers of prefixes from a sample.
+        time, bytes and requests. A busy member estimates the numbers of prefixes from a sample. The connections of this
+        console are listed too.
       </p>
     </>
   );
@@ -129,7 +131,7 @@ const PREFIX_COLUMNS: readonly Column<UsageLine>[] = [
         {line.prefix === "" ? (
           OTHERS
         ) : (
-          <a href={href("keys", { prefix: line.prefix })}>
+          <a href={href("keys", line.prefix === ALL_KEYS ? {} : { prefix: line.prefix })}>
             <UserText bytes={line.prefix} plain />
           </a>
         )}
