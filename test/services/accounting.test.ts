@@ -15,11 +15,11 @@ async function open() {
   const env = new FakeEnv();
   const accounting = new Accounting((await FakeServer.open()).server, env, new AbortController().signal);
   const common = { ...context(), receivedBytes: 100, sentBytes: 20, delayMs: 1 };
-  const begin = (peer: string, key: string, rpc: object) => {
+  const begin = (peer: string, key: string, rpc: object, aborted = false) => {
     const call = {
       rpc: rpc as Rpc<unknown, unknown>,
       request: { key },
-      context: { ...common, peer },
+      context: { ...common, peer, aborted },
       startedAt: env.now(),
       position: 0,
     };
@@ -60,11 +60,12 @@ test("a few slow reads outweigh many quick calls, but the wait for a lock does n
   expect(summary("requests").clients[0]?.address).toBe("quick:1");
 });
 
-test("calls count while they run", async () => {
+test("calls count while they run, unless they were canceled", async () => {
   const { env, begin, summary } = await open();
   const ends = ["a:1", "b:1", "c:1"].map((peer) => begin(peer, "/pods/", rpcs.KVRange));
   ends[0]?.(1);
   ends[2]?.(1);
+  begin("gone:1", "a", rpcs.KVPut, true);
   await env.advance(12_000);
   expect(summary().clients).toMatchObject([{ address: "b:1", timeMs: expect.closeTo(1_000), prefix: "/pods/" }]);
 });

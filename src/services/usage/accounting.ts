@@ -197,6 +197,10 @@ export class Accounting {
   readonly #nextPeriod = (): void => {
     for (const [context, stream] of this.#streams) this.#collect(context, stream);
     this.#leases.dropEnded();
+    // A call that was canceled while it waited for a leader gets no reply.
+    for (const call of this.#running.filter(({ context }) => context.aborted)) {
+      this.ended(call, this.#env.now() - call.startedAt);
+    }
     this.#current.end();
     this.#previous = this.#current;
     this.#current = new Period(this.#server, this.#env.now());
