@@ -36,6 +36,8 @@ export interface ListenerOptions {
  * and their connections can be idle for days. So a higher number must come from a fault or an attack.
  */
 const IDLE_PER_SOURCE = 5_000;
+/** Other work does not wait for more connections of an address that has this many without a request. */
+const RUSHED_PER_SOURCE = 500;
 
 /**
  * Connections that the kernel has opened and Node has not accepted, as in etcd. Node accepts one per turn of the event
@@ -189,7 +191,7 @@ export class Listener {
 
   #accept(socket: Socket, start: Serve): void {
     const { endpoint, env, logger } = this.#options;
-    env.rush?.();
+    if (this.#idle.countFrom(socket.remoteAddress) < RUSHED_PER_SOURCE) env.rush?.();
     // A failed connection concerns only its client.
     socket.on("error", (error) => logger.debug({ error: String(error) }, `${endpoint} connection failed`));
     if (this.#closed !== undefined || !this.#makeRoomFor(socket)) {
