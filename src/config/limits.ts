@@ -44,7 +44,7 @@ const defaults = {
   initialCheckMs: 30_000,
   /** The smallest write window (src/replica/write-window.ts). It holds 400 small puts, or two of 1 MiB. */
   writeWindowCost: 1_088 << 10,
-  /** A leader that has been behind with applying for this long lets forwarded proposals wait. */
+  /** A leader that has been behind with applying for this long takes no proposals until it has caught up. */
   applyLagMs: 50,
   /** Snapshots that a leader sends at a time. Each reads the whole store. Another follower has to wait. */
   outgoingSnapshots: 2,

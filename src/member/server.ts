@@ -2,7 +2,7 @@ import type { ResponseHeader } from "../../proto/generated/etcdserverpb.ts";
 import type { SoftState } from "../../raft/types.ts";
 import type { KeyVersion } from "../../storage/mvcc/mvcc.ts";
 import type { CallLimits } from "../api/call-limits.ts";
-import type { Credentials } from "../api/caller.ts";
+import type { Credentials, Origin } from "../api/caller.ts";
 import type { Waiter } from "../api/waiter.ts";
 import type { Obstacle } from "../datadir/next-start.ts";
 import type { DatabaseFile } from "../replica/snapshots/databases.ts";
@@ -47,11 +47,11 @@ export interface Server {
    * member has applied the command. The command is then on the disks of a quorum. The limits of size, time and backlog
    * are those of G-6 to G-9 and G-14. Throws an ApiError if the command is refused at once.
    */
-  submit(command: Command, call: CallLimits & Credentials, waiter: Waiter<unknown>): void;
+  submit(command: Command, call: CallLimits & Credentials & Origin, waiter: Waiter<unknown>): void;
   /** Like `submit`, but returns a promise, which rejects with any error. */
   propose(
     command: Command,
-    call: CallLimits & Credentials,
+    call: CallLimits & Credentials & Origin,
   ): Promise<Extract<ApplyResult, { kind: "response" }>["response"]>;
 
   /**

@@ -10,6 +10,17 @@ export interface FairItem<T> {
   after: T | undefined;
 }
 
+interface Rank<T> extends Queued {
+  readonly flow: Flow<T>;
+}
+
+interface Children<T> {
+  readonly byKey: Map<unknown, Flow<T>>;
+  readonly byTurn: DueQueue<Flow<T>>;
+  /** The highest cost first. */
+  readonly byCost: DueQueue<Rank<T>>;
+}
+
 /** The items whose paths begin with the same keys. It exists only while it has items. */
 export class Flow<T> implements Queued {
   /** The virtual time of the parent from which the next item counts, and that at which it is paid for. */
@@ -24,7 +35,8 @@ export class Flow<T> implements Queued {
   /** At the end of a path, a flow has items. Other flows have children, and `first` is the next item of these. */
   first: T | undefined;
   last: T | undefined;
-  children: { readonly byKey: Map<unknown, Flow<T>>; readonly byTurn: DueQueue<Flow<T>> } | undefined;
+  children: Children<T> | undefined;
+  readonly rank: Rank<T> = { flow: this, at: 0, place: 0 };
   readonly parent: Flow<T> | undefined;
   readonly key: unknown;
 
@@ -94,26 +106,22 @@ export class FairQueue<T extends FairItem<T>> {
     count(flow, -1, -item.cost);
   }
 
-  /** The item to refuse if the queue is full: the newest of a path that has at least the average cost queued, on each level. */
+  /** The item to refuse if the queue is full: the newest of the path that has the highest cost queued, on each level. */
   surplus(): T | undefined {
-    if (this.size === 0) return undefined;
-    let flow = this.#root;
-    while (flow.children !== undefined) {
-      const { byKey } = flow.children;
-      const average = flow.cost / byKey.size;
-      for (flow of byKey.values()) if (flow.cost >= average) break;
-    }
-    return flow.last;
+    let flow: Flow<T> | undefined = this.#root;
+    while (flow?.children !== undefined) flow = flow.children.byCost.first?.flow;
+    return flow?.last;
   }
 }
 
 function childOf<T>(parent: Flow<T>, key: unknown): Flow<T> {
-  parent.children ??= { byKey: new Map(), byTurn: new DueQueue() };
+  parent.children ??= { byKey: new Map(), byTurn: new DueQueue(), byCost: new DueQueue() };
   let child = parent.children.byKey.get(key);
   if (child === undefined) {
     child = new Flow(parent, key);
     parent.children.byKey.set(key, child);
     parent.children.byTurn.add(child, Number.POSITIVE_INFINITY);
+    parent.children.byCost.add(child.rank, 0);
   }
   return child;
 }
@@ -125,8 +133,11 @@ function count<T extends FairItem<T>>(end: Flow<T>, items: number, cost: number)
     flow.cost += cost;
     if (flow.children !== undefined) flow.first = flow.children.byTurn.first?.first;
     const siblings = flow.parent?.children;
-    if (flow.first !== undefined) siblings?.byTurn.move(flow, flow.start + flow.first.cost);
-    else {
+    if (flow.first !== undefined) {
+      siblings?.byTurn.move(flow, flow.start + flow.first.cost);
+      siblings?.byCost.move(flow.rank, -flow.cost);
+    } else {
+      siblings?.byCost.remove(flow.rank);
       siblings?.byTurn.remove(flow);
       siblings?.byKey.delete(flow.key);
       // The root lives on, and its time must stay an exact number.

@@ -24,7 +24,6 @@ export type Guard = (soft: SoftState, batch: readonly Proposal[]) => ApiError | 
 interface Pending extends QueuedWrite<Pending> {
   readonly id: bigint;
   readonly proposal: Proposal;
-  readonly limits: CallLimits;
   readonly expiresAt: number;
   readonly guard: Guard | undefined;
   readonly waiter: Waiter<Applied>;
@@ -124,7 +123,7 @@ export class Proposals {
 
   /**
    * `waiter` receives the result of applying the command on this member, or an ApiError. Throws an ApiError if the
-   * command is refused at once. Commands without a `writer` are the member's own: they are few, and neither wait nor are refused.
+   * command is refused at once. Commands without a `writer` are the member's own: they are few, and are neither queued nor refused.
    */
   propose(
     command: Command,

@@ -1,10 +1,12 @@
+import type { CallLimits } from "../api/call-limits.ts";
 import type { Intake, Origin } from "../api/caller.ts";
 import type { Limits } from "../config/limits.ts";
-import { type FairItem, FairQueue } from "../platform/fair-queue.ts";
+import { type FairItem, FairQueue, type Flow } from "../platform/fair-queue.ts";
 import { hostOf } from "../platform/network/address.ts";
 import { WriteWindow } from "./write-window.ts";
 
 export interface QueuedWrite<T> extends FairItem<T> {
+  readonly limits: CallLimits;
   /** Its position in the window. 0 until it is admitted. */
   position: number;
   usesReserve: boolean;
@@ -21,8 +23,8 @@ export interface Writer {
 
 /** A share of the smallest window. Connections that have nothing queued can use it at once. */
 const RESERVE_SHARE = 1 / 32;
-/** A connection that has less than this queued is always read. */
-const MODEST_COST = 64 << 10;
+/** Other connections are always read. */
+const isGreedy = ({ size, cost }: Flow<unknown>): boolean => size > 1 && cost > 64 << 10;
 
 /** Decides when the commands of clients go to Raft: at once while the window has room, and otherwise in a fair order. */
 export class WriteQueue<T extends QueuedWrite<T>> {
@@ -30,7 +32,7 @@ export class WriteQueue<T extends QueuedWrite<T>> {
   readonly #limits: Limits;
   readonly #onAdmitted: (write: T) => void;
   readonly #queue = new FairQueue<T>();
-  readonly #paused = new Set<Intake>();
+  readonly #paused = new Map<Intake, Flow<T>>();
   #reserve: number;
 
   constructor(limits: Limits, onAdmitted: (write: T) => void) {
@@ -51,8 +53,8 @@ export class WriteQueue<T extends QueuedWrite<T>> {
       const path = [name, intake?.host ?? hostOf(peer), intake ?? peer];
       if (write.cost > this.#reserve || this.#queue.has(path)) {
         this.#queue.push(path, write);
-        if (intake !== undefined && this.#isCrowded && (write.flow?.cost ?? 0) > MODEST_COST) {
-          this.#paused.add(intake);
+        if (intake !== undefined && write.flow !== undefined && this.#isCrowded && isGreedy(write.flow)) {
+          this.#paused.set(intake, write.flow);
           intake.pause();
         }
         return false;
@@ -81,6 +83,11 @@ export class WriteQueue<T extends QueuedWrite<T>> {
   /** Called every 100 ms while writes wait, with the share of that time in which the event loop was idle. */
   adapt(idleShare: number): void {
     this.#window.resize(this.#queue.size > 0, idleShare);
+    for (const [intake, flow] of this.#paused) {
+      if (isGreedy(flow)) continue;
+      this.#paused.delete(intake);
+      intake.resume();
+    }
     // All commands in the window may be lost. Only one more can show that.
     if (this.#window.checkStalled()) this.#admitNext();
   }
@@ -88,7 +95,7 @@ export class WriteQueue<T extends QueuedWrite<T>> {
   #admitNext(): void {
     const write = this.#queue.shift();
     if (write === undefined) return;
-    write.position = this.#window.admit(write.cost);
+    write.position = this.#window.admit(write.limits.aborted ? 0 : write.cost);
     this.#onAdmitted(write);
   }
 
@@ -102,7 +109,7 @@ export class WriteQueue<T extends QueuedWrite<T>> {
     this.#queue.remove(write);
     if (write.usesReserve) this.#reserve += write.cost;
     if (this.#paused.size === 0 || this.#isCrowded) return;
-    for (const intake of this.#paused) intake.resume();
+    for (const intake of this.#paused.keys()) intake.resume();
     this.#paused.clear();
   }
 }

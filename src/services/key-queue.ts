@@ -112,10 +112,10 @@ export class KeyQueue {
   /** Deletes the candidate's key although the client is gone. Its lease would do so later. */
   async #leave({ key }: Candidate): Promise<void> {
     const credentials = { metadata: (name: string) => this.#context.metadata(name) };
-    const { certificateName, proposalListener } = this.#context;
+    const { certificateName, peer, proposalListener } = this.#context;
     const deleteRange = DeleteRangeRequest.create({ key });
     await this.#server
-      .propose({ deleteRange }, { ...PATIENT, ...credentials, certificateName, proposalListener })
+      .propose({ deleteRange }, { ...PATIENT, ...credentials, certificateName, peer, proposalListener })
       .catch((error: unknown) => {
         if (!(error instanceof ApiError)) throw error;
       });

@@ -22,7 +22,8 @@ export function workOf(state: State, { txn, deleteRange, leaseRevoke }: Command)
 function withTxn(state: State, before: number, { compare, success, failure }: TxnRequest): number {
   let work = before;
   for (const range of compare) work = withKeys(state, work + KEY_WORK, range);
-  return Math.max(withOps(state, work, success), withOps(state, work, failure));
+  // Both branches count, so that COUNTED_WORK bounds the time of this estimate.
+  return withOps(state, withOps(state, work, success), failure);
 }
 
 function withOps(state: State, before: number, ops: readonly RequestOp[]): number {
@@ -36,7 +37,6 @@ function withOps(state: State, before: number, ops: readonly RequestOp[]): numbe
 
 function withKeys({ mvcc }: State, before: number, range: { readonly key: string; readonly rangeEnd: string }): number {
   if (range.rangeEnd === "" || before >= COUNTED_WORK) return before;
-  const { count, next } = mvcc.countSlice(range.key, range.rangeEnd, mvcc.currentRevision, COUNTED_WORK / KEY_WORK);
-  // Deleted keys are not counted, but they are visited.
-  return before + (next === undefined ? count * KEY_WORK : COUNTED_WORK);
+  const { seen } = mvcc.countSlice(range.key, range.rangeEnd, mvcc.currentRevision, COUNTED_WORK / KEY_WORK);
+  return before + seen * KEY_WORK;
 }

@@ -104,7 +104,7 @@ export class KeyTree {
       if (until < end) next = leaf.keyAt(until);
       return next === undefined;
     });
-    return { count, next };
+    return { count, seen, next };
   }
 
   #visitLeaves(

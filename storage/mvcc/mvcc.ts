@@ -31,6 +31,8 @@ export interface KeyEvent {
 
 export interface CountSlice {
   readonly count: number;
+  /** The keys that were visited, including those that do not exist at the revision. */
+  readonly seen: number;
   /** The key with which to continue. Undefined at the end of the range. */
   readonly next: string | undefined;
 }

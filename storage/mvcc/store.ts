@@ -143,7 +143,7 @@ export class Store implements Mvcc {
   }
 
   countSlice(key: string, end: string, revision: number, maxEntries: number): CountSlice {
-    if (end === "") return { count: this.get(key, revision) === undefined ? 0 : 1, next: undefined };
+    if (end === "") return { count: this.get(key, revision) === undefined ? 0 : 1, seen: 1, next: undefined };
     this.#checkReadable(revision);
     return this.#tree.countVisible(key, boundOf(end), revision, maxEntries);
   }

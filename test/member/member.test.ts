@@ -278,3 +278,20 @@ test("the work of a command counts its operations, and the keys in its ranges an
   ];
   expect(commands.map((command) => workOf(member.server.state, command) >> 10)).toEqual([42, 43, 12, 12, 2, 12]);
 });
+
+test("the estimate of work visits a bounded number of keys, and counts deleted ones", async () => {
+  for (let i = 0; i < 8; i++) await propose({ put: pb.PutRequest.create({ key: `k${i}` }) });
+  const deleteRange = pb.DeleteRangeRequest.create({ key: "k", rangeEnd: "l" });
+  const { state } = member.server;
+  const before = workOf(state, { deleteRange });
+  await propose({ deleteRange });
+  expect(workOf(state, { deleteRange })).toBe(before);
+  let txn = pb.TxnRequest.create({ success: [{ request: { kind: "requestDeleteRange", value: deleteRange } }] });
+  for (let depth = 0; depth < 14; depth++) {
+    const ops = [{ request: { kind: "requestTxn" as const, value: txn } }];
+    txn = pb.TxnRequest.create({ success: ops, failure: ops });
+  }
+  const counts = vi.spyOn(state.mvcc, "countSlice");
+  workOf(state, { txn });
+  expect(counts.mock.calls.length).toBeLessThan(1_000);
+});

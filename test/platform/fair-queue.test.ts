@@ -56,9 +56,9 @@ test("an endless series of new paths does not starve an expensive item", () => {
   expect(expensive?.flow).toBeUndefined();
 });
 
-test("the surplus is the newest item of a greedy path", () => {
+test("the surplus is the newest item of the greediest path", () => {
   const queue = new FairQueue<Item>();
-  add(queue, "a1", 2);
+  add(queue, "a1", 9);
   add(queue, "b1");
   const greedy = add(queue, "b2", 10);
   add(queue, "c1");

@@ -138,3 +138,29 @@ test("the window grows while the member waits for disks or the network, and shri
   };
   expect([await sizeWhenIdleFor(10), await sizeWhenIdleFor(90), await sizeWhenIdleFor(10)]).toEqual([3, 30, 3]);
 });
+
+test("a connection is paused only for its own queue, however long another one stays", async () => {
+  const { env, connect, take, applyTaken, paused } = open({ pendingProposals: 100 });
+  connect("g")(90);
+  const modest = connect("m");
+  modest(1);
+  expect([...paused]).toEqual(["g"]);
+  modest(1);
+  expect([...paused]).toEqual(["g", "m"]);
+  take();
+  applyTaken();
+  take();
+  await env.advance(100);
+  expect([...paused]).toEqual(["g"]);
+});
+
+test("writes that are canceled in the queue take no room in the window", () => {
+  const { connect, take, applyTaken } = open();
+  const greedy = connect("g");
+  greedy(9);
+  greedy(50).aborted = true;
+  greedy(5);
+  take();
+  applyTaken();
+  expect(take()).toBe("ggg");
+});

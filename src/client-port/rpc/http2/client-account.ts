@@ -82,10 +82,9 @@ export class ClientAccount implements Intake {
   hold(bytes: number): boolean {
     const { limits, everywhere } = this.#server;
     if (this.held.receivingBytes + bytes > limits.connectionReceivingBytes) return false;
-    const reserveBytes = limits.memberReceivingBytes / 8;
-    // The connections that have used up the memory are refused first.
-    const isModest = this.held.receivingBytes + bytes <= reserveBytes / 32;
-    if (everywhere.receivingBytes + bytes > limits.memberReceivingBytes + (isModest ? reserveBytes : 0)) return false;
+    // The less a connection holds, the further it may exceed the limit. So the greedy ones are refused first.
+    const reserveBytes = Math.max(0, limits.memberReceivingBytes / 8 - this.held.receivingBytes - bytes);
+    if (everywhere.receivingBytes + bytes > limits.memberReceivingBytes + reserveBytes) return false;
     this.release(-bytes);
     return true;
   }

@@ -3,6 +3,7 @@ import { type FairItem, FairQueue } from "../../../platform/fair-queue.ts";
 import type { MemoryPressure } from "../../../platform/memory/pressure.ts";
 
 export interface Upload extends FairItem<Upload> {
+  readonly connection: unknown;
   readonly start: () => void;
   /** Defined while the upload has its turn. */
   timer: Timer | undefined;
@@ -10,6 +11,7 @@ export interface Upload extends FairItem<Upload> {
 
 /** After this time an upload goes on without counting here, so that a slow client does not keep the others waiting. */
 const TURN_MS = 2_000;
+const EXTRA_TURNS = 2;
 
 /**
  * Lets the requests that are larger than the window of a stream take turns. A client sends the frames of all its requests in
@@ -20,6 +22,8 @@ export class Uploads {
   readonly #waiting = new FairQueue<Upload>();
   readonly #limitBytes: () => number;
   #usedBytes = 0;
+  /** Beyond the limit, a few connections that have nothing queued get one turn each. So stalled uploads delay only their own client. */
+  readonly #extraTurns = new Map<unknown, Upload>();
 
   constructor(env: Env, bytes: number, pressure?: MemoryPressure) {
     this.#env = env;
@@ -28,8 +32,21 @@ export class Uploads {
 
   /** Calls `start` when the client may send the rest, perhaps at once. `end` must follow when its memory is free again. */
   add(client: readonly unknown[], bytes: number, start: () => void): Upload {
-    const upload = { cost: bytes, start, timer: undefined, flow: undefined, before: undefined, after: undefined };
-    this.#waiting.push(client, upload);
+    const connection = client.at(-1);
+    const upload = {
+      connection,
+      cost: bytes,
+      start,
+      timer: undefined,
+      flow: undefined,
+      before: undefined,
+      after: undefined,
+    };
+    const hasExtraTurn = this.#extraTurns.size < EXTRA_TURNS && !this.#extraTurns.has(connection);
+    if (this.#usedBytes >= this.#limitBytes() && hasExtraTurn && !this.#waiting.has(client)) {
+      this.#extraTurns.set(connection, upload);
+      this.#start(upload);
+    } else this.#waiting.push(client, upload);
     this.#startSome();
     return upload;
   }
@@ -39,7 +56,8 @@ export class Uploads {
     if (upload.timer === undefined) return;
     upload.timer.cancel();
     upload.timer = undefined;
-    this.#usedBytes -= upload.cost;
+    if (this.#extraTurns.get(upload.connection) === upload) this.#extraTurns.delete(upload.connection);
+    else this.#usedBytes -= upload.cost;
     this.#startSome();
   }
 
@@ -48,8 +66,12 @@ export class Uploads {
       const upload = this.#waiting.shift();
       if (upload === undefined) return;
       this.#usedBytes += upload.cost;
-      upload.timer = this.#env.setTimer(() => this.end(upload), TURN_MS);
-      upload.start();
+      this.#start(upload);
     }
+  }
+
+  #start(upload: Upload): void {
+    upload.timer = this.#env.setTimer(() => this.end(upload), TURN_MS);
+    upload.start();
   }
 }

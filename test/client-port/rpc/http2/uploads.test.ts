@@ -15,25 +15,26 @@ test("uploads take turns by client, and one that stalls loses its turn", async (
   const started: string[] = [];
   const add = (client: string, bytes: number) => uploads.add([client], bytes, () => started.push(client));
   const first = add("greedy", 500);
-  add("greedy", 500);
+  for (let i = 0; i < 2; i++) add("greedy", 500);
+  add("extra", 100);
   uploads.end(add("gone", 1));
   add("modest", 100);
-  expect(started).toEqual(["greedy"]);
+  expect(started.splice(0)).toEqual(["greedy", "greedy", "extra"]);
   uploads.end(first);
   uploads.end(first);
-  expect(started).toEqual(["greedy", "modest"]);
+  expect(started).toEqual(["modest"]);
   await env.advance(2_000);
-  expect(started).toEqual(["greedy", "modest", "greedy"]);
+  expect(started).toEqual(["modest", "greedy"]);
 });
 
 test("a large request gets the window for all its bytes in its turn, and none before", async () => {
   const { client } = await connectFrames([], { limits: { streamWindowBytes: 10_000, uploadBytes: 1 } });
   const body = message(encode(PutRequest, PutRequest.create({ key: "k", value: Buffer.alloc(50_000) })));
   const begin = (id: number) => [headers(id, requestBlock(rpcs.KVPut.path)), data(id, body.subarray(0, 10_000))];
-  client.send(...[1, 3, 5].flatMap(begin), cancel(3), cancel(1));
+  client.send(...[1, 3, 5, 7].flatMap(begin), cancel(5), cancel(1));
   const granted = (id: number) => client.of(FrameType.windowUpdate, id).map(({ payload }) => payload.readUInt32BE());
-  await client.until(() => granted(5).length > 0);
-  expect([1, 3, 5].map(granted)).toEqual([[body.length], [], [body.length]]);
+  await client.until(() => granted(7).length > 0);
+  expect([1, 5, 7].map(granted)).toEqual([[body.length], [], [body.length]]);
 });
 
 test("a paused connection gets its responses, and its next request waits while others are served", async () => {
