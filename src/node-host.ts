@@ -25,7 +25,7 @@ import { openPeerTransport } from "./peer/http-transport.ts";
 import { DEFAULT_PEER_LIMITS, timeoutsFor } from "./peer/limits.ts";
 import { NameLookup } from "./peer/name-lookup.ts";
 import type { Env } from "./platform/env.ts";
-import { AuditLog } from "./platform/logging/audit-log.ts";
+import type { AuditLog } from "./platform/logging/audit-log.ts";
 import type { Logger } from "./platform/logging/log.ts";
 import { MemoryPressure } from "./platform/memory/pressure.ts";
 import { processMemory } from "./platform/memory/process-memory.ts";
@@ -75,7 +75,9 @@ export async function createNodeHost(
   const clients = clientTls && (await openTlsFiles(clientTls, env, log));
   const room = roomForConnections(config, log);
   const signer = await openTokenSigner(config);
-  const auditLog = config.auditLog && (await AuditLog.open(config.auditLog, config.name, log));
+  const auditLog =
+    config.auditLog &&
+    (await (await import("./platform/logging/audit-log.ts")).AuditLog.open(config.auditLog, config.name, log));
   let reportAt = Number.NEGATIVE_INFINITY;
   const onCopied = (rows: number): void => {
     if (env.now() < reportAt) return;

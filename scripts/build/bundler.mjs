@@ -6,6 +6,8 @@ import { build, transform } from "esbuild";
 import { INLINED, LEFT_OUT } from "./modules.mjs";
 
 const root = fileURLToPath(new URL("../..", import.meta.url));
+const manifest = JSON.parse(readFileSync(join(root, "package.json"), "utf8"));
+const installed = Object.keys({ ...manifest.dependencies, ...manifest.peerDependencies });
 export const shared = { platform: "node", target: "node20", logLevel: "warning" };
 
 /**
@@ -66,7 +68,9 @@ export function packages(inlined) {
         if (LEFT_OUT.includes(path)) return { path, namespace: "left-out" };
         const isIncluded =
           kind === "entry-point" || (inlined?.includes(path) ?? true) || packageOf(importer) !== undefined;
-        return isIncluded || path.startsWith("node:") ? undefined : { path, external: true };
+        if (isIncluded || path.startsWith("node:")) return undefined;
+        if (installed.some((name) => `${path}/`.startsWith(`${name}/`))) return { path, external: true };
+        return { errors: [{ text: `users do not install ${path}: add it to INLINED or to the dependencies` }] };
       });
       bundler.onLoad({ filter: /./, namespace: "left-out" }, ({ path }) => ({
         contents: `module.exports = undefined; throw new Error("Quorate does not contain ${path}");`,
