@@ -69,7 +69,9 @@ describe.for(programs)("with %s", LIMIT, ([, binary]) => {
     expect(fresh).toMatchObject({ severity: "ok", problems: [], unchecked: [expect.stringMatching(/^Backups/)] });
     expect(fresh.summary).toMatch(/^The cluster is healthy: 3 members, led by m\d\.$/);
     expect(fresh.members.map(({ role }) => role).sort()).toEqual(["follower", "follower", "leader"]);
-    expect((await whileWriting(cluster, cluster.member(0), 20, () => doctor(endpoints))).problems).toEqual([]);
+    const { problems: underLoad } = await whileWriting(cluster, cluster.member(0), 20, () => doctor(endpoints));
+    // On a fast machine, the writers make the cluster busy.
+    expect(underLoad.filter(({ kind }) => kind !== "dominant-client")).toEqual([]);
 
     const leader = await cluster.leader();
     const [one, two] = (await cluster.followers()) as [MemberProcess, MemberProcess];

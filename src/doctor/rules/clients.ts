@@ -7,8 +7,8 @@ import { commandOf, type Rule } from "../evidence.ts";
 import { usageIn } from "../survey.ts";
 import { counted, listed, percent } from "../wording.ts";
 
-/** Per second. One of them makes a cluster busy. The time is that of four calls that always run. */
-const BUSY = { requests: 2_000, bytes: 10e6, timeMs: 4_000 };
+/** Per second. One of them makes a cluster busy. The time is that of 25 calls that always run; fewer may only show a slow member. */
+const BUSY = { requests: 2_000, bytes: 10e6, timeMs: 25_000 };
 const DOMINANT_SHARE = 2 / 3;
 /** A program may spread its calls over a connection to each of five members. */
 const CONNECTION_SHARE = 0.1;
