@@ -220,7 +220,7 @@ groups:
           severity: warning
         annotations:
           summary: Lines are missing in the audit log of {{ $labels.instance }}.
-          description: The disk of --audit-log is full or too slow.
+          description: The disk of --audit-log is full or too slow, or very many calls fail.
           runbook_url: docs/secure.md#find-who-changed-a-key
 
       # Fires only in clusters that were backed up in the last two weeks.

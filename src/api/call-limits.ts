@@ -17,6 +17,8 @@ export interface CallLimits {
 /** Gets the request id of each command of a call, before the command can be applied. */
 export interface ProposalListener {
   proposed(requestId: bigint): void;
+  /** The last proposal has ended outside Raft, and will never be applied. */
+  withdrawn(): void;
 }
 
 export function limitsOf(signal: AbortSignal, deadline?: number): CallLimits {

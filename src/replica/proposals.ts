@@ -135,9 +135,9 @@ export class Proposals {
   ): void {
     this.#checkOpen(callLimits);
     const id = this.nextId();
-    callLimits.proposalListener?.proposed(id);
     const data = encodeCommand(command, id, this.#options.maxRequestBytes, caller);
     if (data === undefined) throw errors.requestTooLarge;
+    callLimits.proposalListener?.proposed(id);
     const expiresAt = this.#env.now() + this.#options.requestTimeoutMs;
     this.#submit(id, { type: ENTRY_NORMAL, data }, callLimits, expiresAt, guard, waiter, heapBytes(command), writer);
   }
@@ -305,7 +305,10 @@ export class Proposals {
     this.#bytes -= pending.proposal.data.length;
     this.#heapBytes -= pending.heapBytes;
     this.#queue.ended(pending);
-    if (pending.term === 0) return;
+    if (pending.term === 0) {
+      pending.limits.proposalListener?.withdrawn();
+      return;
+    }
     this.#submittedBytes -= pending.proposal.data.length;
     if (this.heldCount > 0) this.#wake();
   }

@@ -86,6 +86,10 @@ class AuditedCall implements Reply<unknown>, ProposalListener {
     this.#audit.proposed(this.#origin, requestId);
   }
 
+  withdrawn(): void {
+    if (this.#origin !== undefined) this.#audit.forget(this.#origin);
+  }
+
   succeed(response: unknown): void {
     this.record(undefined, response as Response);
     this.#reply.succeed(response);

@@ -112,7 +112,7 @@ test("each line is written or counted as dropped", async () => {
   await log.close();
   expect(log.dropped).toBeGreaterThan(0);
   expect(readFileSync(path, "utf8").match(/"ann"/g)).toHaveLength(6_000 - log.dropped);
-  expect((await run("--key=a", path)).err).toContain(`slow or full: ${log.dropped}.`);
+  expect((await run("--key=a", path)).err).toContain(`too many calls failed: ${log.dropped}.`);
 });
 
 test("lines are chosen by client, time, outcome and number, and damaged ones are counted", async () => {
@@ -154,4 +154,19 @@ test("old files are limited unless the operator has set a limit", () => {
   expect(configOf({ "audit-log": "a" }).auditLog?.rotation).toEqual(ROTATION);
   const { auditLog } = configOf({ "audit-log": "a", "log-rotation-config-json": '{"maxage":1}' });
   expect(auditLog?.rotation).toMatchObject({ maxBackups: 0, maxAgeMs: 86_400_000 });
+});
+
+test("a flood of denials is counted, and does not push out a change", async () => {
+  const log = await open();
+  const denial = { operation: "Range", outcome: "denied", error: "denied", keys: ["k".repeat(10_000)] } as const;
+  for (let i = 0; i < 1_000; i++) log.write(denial);
+  log.write({ operation: "DeleteRange", outcome: "ok", deleted: denial.keys });
+  await log.close();
+  const lines = readFileSync(path, "utf8")
+    .trim()
+    .split("\n")
+    .map((line): AuditLine => JSON.parse(line));
+  expect(lines.at(-1)?.operation).toBe("DeleteRange");
+  expect(lines.reduce((sum, line) => sum + (line.lines ?? 1), 0)).toBe(1_001);
+  expect(log.dropped).toBeGreaterThan(500);
 });

@@ -164,3 +164,13 @@ test("writes that are canceled in the queue take no room in the window", () => {
   applyTaken();
   expect(take()).toBe("ggg");
 });
+
+test("the audit log learns which failed writes never reached Raft", async () => {
+  const { env, connect, take } = open();
+  const withdrawn = vi.fn();
+  const call = connect("g")(12);
+  take();
+  Object.assign(call, { aborted: true, proposalListener: { withdrawn } });
+  await env.advance(100);
+  expect(withdrawn).toHaveBeenCalledTimes(12 - BURST.length);
+});

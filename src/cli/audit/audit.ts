@@ -144,7 +144,8 @@ function notesOf({ lines, hasEarlier, dropped, unreadable, beginsAt }: Findings)
       `No line matches. The files ${beginsAt === undefined ? "are empty" : `begin at ${beginsAt}`}.`,
     hasEarlier && "Earlier lines match, too. Raise --limit to see them.",
     others.length > 0 && `"?": only ${others.join(", ")} can know the address, and these files lack that line.`,
-    dropped > 0 && `Lines that members have dropped, because a file was slow or full: ${dropped}.`,
+    dropped > 0 &&
+      `Lines that members have dropped, because a file was slow or full, or too many calls failed: ${dropped}.`,
     unreadable > 0 && `Lines that are damaged, or not those of an audit log: ${unreadable}.`,
   ].filter((note) => note !== false);
 }

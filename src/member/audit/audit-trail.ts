@@ -52,7 +52,7 @@ export class AuditTrail implements Part {
   }
 
   proposed(origin: AuditOrigin, requestId: bigint): void {
-    this.#forget(origin);
+    this.forget(origin);
     origin.awaited = requestId;
     this.#origins.set(keyOf(requestId), origin);
   }
@@ -62,7 +62,7 @@ export class AuditTrail implements Part {
     if (origin.awaited === undefined) return;
     const at = this.#abandonedCount++ % MAX_ABANDONED;
     const oldest = this.#abandoned[at];
-    if (oldest !== undefined) this.#forget(oldest);
+    if (oldest !== undefined) this.forget(oldest);
     this.#abandoned[at] = origin;
   }
 
@@ -71,7 +71,7 @@ export class AuditTrail implements Part {
     if (command === undefined) return;
     const origin = this.#origins.size === 0 ? undefined : this.#origins.get(keyOf(requestId));
     if (origin?.awaited === requestId) {
-      this.#forget(origin);
+      this.forget(origin);
       if (events.length === 0 && leases.length === 0) return;
       origin.isRecorded = true;
       const { user, address, operation } = origin;
@@ -115,7 +115,7 @@ export class AuditTrail implements Part {
     this.output.write(line);
   }
 
-  #forget(origin: AuditOrigin): void {
+  forget(origin: AuditOrigin): void {
     if (origin.awaited !== undefined) this.#origins.delete(keyOf(origin.awaited));
     origin.awaited = undefined;
   }

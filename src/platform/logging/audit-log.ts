@@ -1,5 +1,7 @@
 import { lstat } from "node:fs/promises";
+import { performance } from "node:perf_hooks";
 import pino from "pino";
+import { Budget } from "../budget.ts";
 import { type AuditLine, type AuditOutput, DROPPED_LINES } from "./audit-line.ts";
 import type { Logger } from "./log.ts";
 import { LogFile } from "./log-file.ts";
@@ -9,6 +11,8 @@ import { type LogReport, LogWriter } from "./log-writer.ts";
 /** A busy member ends one write in each turn of the event loop, and a turn can have thousands of changes. */
 const CHUNK_BYTES = 1 << 20;
 const BUFFERED_BYTES = 4 << 20;
+/** For calls that did not succeed. Anyone can cause those, and they must not push the changes out of the buffer or the files. */
+const FAILURE_BYTES = { burst: BUFFERED_BYTES / 2, perSecond: 32 << 10 };
 const FLUSH_MS = 2_000;
 
 export interface AuditSettings {
@@ -23,6 +27,8 @@ export class AuditLog implements AuditOutput {
   readonly #pino: pino.Logger;
   /** The dropped lines that the file mentions. */
   #noted = 0;
+  readonly #failureBytes = new Budget(FAILURE_BYTES);
+  #droppedFailures = 0;
 
   /** Rejects if the file cannot be written. */
   static async open({ path, rotation }: AuditSettings, member: string, log: Logger): Promise<AuditLog> {
@@ -48,15 +54,23 @@ export class AuditLog implements AuditOutput {
   }
 
   get dropped(): number {
-    return this.#writer.dropped;
+    return this.#writer.dropped + this.#droppedFailures;
   }
 
   write(line: AuditLine): void {
+    if (line.error !== undefined) {
+      if (!this.#failureBytes.hasAny(performance.now())) {
+        this.#droppedFailures++;
+        return;
+      }
+      this.#failureBytes.charge(JSON.stringify(line).length);
+    }
     this.#noteDropped();
     this.#pino.info(line);
   }
 
   flush(): Promise<void> {
+    this.#noteDropped();
     return this.#writer.flush(FLUSH_MS);
   }
 
@@ -67,7 +81,7 @@ export class AuditLog implements AuditOutput {
   }
 
   #noteDropped(): void {
-    const lines = this.#writer.dropped - this.#noted;
+    const lines = this.dropped - this.#noted;
     if (lines === 0 || !this.#writer.hasRoom) return;
     this.#noted += lines;
     this.#pino.info({ operation: DROPPED_LINES, lines } satisfies AuditLine);

@@ -213,6 +213,15 @@ groups:
           description: New connections will then fail. Replace the file of --{{ $labels.flag }}; no restart is needed.
           runbook_url: DOCS/secure.md#serve-clients-over-tls
 
+      - alert: QuorateAuditLinesDropped
+        expr: increase(quorate_audit_dropped_lines_total{job="@JOB@"}[15m]) > 0
+        labels:
+          severity: warning
+        annotations:
+          summary: Lines are missing in the audit log of {{ $labels.instance }}.
+          description: The disk of --audit-log is full or too slow, or very many calls fail.
+          runbook_url: DOCS/secure.md#find-who-changed-a-key
+
       # Fires only in clusters that were backed up in the last two weeks.
       - alert: QuorateOldBackup
         expr: time() - max by (job) (max_over_time(quorate_snapshot_saved_timestamp_seconds{job="@JOB@"}[14d]) > 0) > 26 * 3600
