@@ -145,7 +145,8 @@ export class UnreadResponses {
       if (this.#waiting.delete(reader)) this.#waiting.add(reader);
     }
     if (this.#isFull && this.#waiting.size > 0) {
-      this.#stallTimer ??= this.#env.setTimer(() => this.#closeStalled(), STALL_MS / 4);
+      const since = this.#env.now();
+      this.#stallTimer ??= this.#env.setTimer(() => this.#closeStalled(since), STALL_MS / 4);
     } else {
       this.#stallTimer?.cancel();
       this.#stallTimer = undefined;
@@ -153,10 +154,13 @@ export class UnreadResponses {
     this.#clearClaims();
   }
 
-  /** Closes the largest first, until the stalled connections leave half of the room. */
-  #closeStalled(): void {
+  /**
+   * Closes the largest first, until the stalled connections leave half of the room. They must have been stalled at `since`
+   * already, and had time since then: a pause of this process is not their fault.
+   */
+  #closeStalled(since: number): void {
     this.#stallTimer = undefined;
-    const stalled = [...this.#holders].filter(({ progressAt }) => this.#env.now() - progressAt >= STALL_MS);
+    const stalled = [...this.#holders].filter(({ progressAt }) => since - progressAt >= STALL_MS);
     let keptBytes = 0;
     for (const { peer, unreadBytes, close } of stalled.sort((a, b) => a.unreadBytes - b.unreadBytes)) {
       keptBytes += unreadBytes;
