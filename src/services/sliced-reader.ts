@@ -66,6 +66,8 @@ export class SlicedReader {
   readonly #budget: ReadBudget;
   readonly #turns: Turns;
   readonly #fetcher: RowFetcher;
+  /** Then `readNow` looks up the size first. Otherwise a flood of reads would copy each large value in one turn, in vain. */
+  #wasShortOfRoom = false;
 
   constructor(server: Server, env: Env, slice: ReadSlice, budget: ReadBudget) {
     this.#server = server;
@@ -96,8 +98,10 @@ export class SlicedReader {
     const { versions, more, count, byValue } = result;
     const [version] = versions;
     if (versions.length > 1 || (byValue && version !== undefined)) return undefined;
-    const kvs = version === undefined ? NO_PAIRS : [rangeValue(this.#mvcc, request, version)];
-    return room?.claim(bytesOf(kvs)) === false ? undefined : { header, kvs, more, count };
+    if (version === undefined) return { header, kvs: NO_PAIRS, more, count };
+    const known = this.#wasShortOfRoom && !request.keysOnly ? undefined : rangeValue(this.#mvcc, request, version);
+    this.#wasShortOfRoom = room?.claim(known?.length ?? this.#mvcc.valueBytes(version)) === false;
+    return this.#wasShortOfRoom ? undefined : { header, kvs: [known ?? this.#mvcc.value(version)], more, count };
   }
 
   /**

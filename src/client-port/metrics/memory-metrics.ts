@@ -16,7 +16,7 @@ export function withMemoryMetrics(ofProcess: ReadMetrics, pressure: MemoryPressu
   });
   page.fields("counter", pressure, {
     collections: ["quorate_memory_collections_total", "Garbage collections that the memory limit has forced."],
-    refusals: ["quorate_memory_refusals_total", "Requests that were refused under memory pressure."],
+    refusals: ["quorate_memory_refusals_total", "Requests that got no memory. A range is then sent in parts."],
   });
   page.gauge("quorate_memory_used_bytes", "The memory that counts against the limit.", () => residentBytes() ?? []);
   const sizes = (Object.keys(LARGEST_SHARES) as (keyof Shares)[])
