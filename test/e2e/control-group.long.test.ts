@@ -4,7 +4,7 @@ import { WatchCreateRequest } from "../../proto/generated/etcdserverpb.ts";
 import { rpcs } from "../../proto/generated/services.ts";
 import { ApiClient } from "../support/client.ts";
 import { type Cluster, createCluster } from "../support/cluster.ts";
-import { ControlGroup, parentGroup } from "../support/control-group.ts";
+import { ControlGroup } from "../support/control-group.ts";
 import { inParallel } from "../support/harness.ts";
 import { metricsOf, sumOf } from "../support/metrics.ts";
 import { putOp } from "../support/requests.ts";
@@ -14,7 +14,7 @@ const LIMIT_BYTES = 256 << 20;
 const LARGE = "x".repeat(1_000_000);
 const PATIENCE_MS = 120_000;
 
-describe.runIf(parentGroup() !== undefined)("a member in a control group of 256 MiB", { timeout: PATIENCE_MS }, () => {
+describe("a member in a control group of 256 MiB", { timeout: PATIENCE_MS }, () => {
   let group: ControlGroup;
   let cluster: Cluster;
   const connect = (): ApiClient => {
