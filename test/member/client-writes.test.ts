@@ -1,6 +1,7 @@
 import { expect, test, vi } from "vitest";
 import { PutRequest } from "../../proto/generated/etcdserverpb.ts";
 import { PATIENT } from "../../src/api/call-limits.ts";
+import { DEFAULT_LIMITS } from "../../src/config/limits.ts";
 import type { AccessControl } from "../../src/member/auth/access-control.ts";
 import { ClientWrites } from "../../src/member/client-writes.ts";
 import type { Upkeep } from "../../src/member/upkeep/upkeep.ts";
@@ -22,7 +23,7 @@ function open(env: FakeEnv, replica: object, hasRoom: () => boolean, waitForRoom
 test("N-11: of the writers that wait for the same measurement, only as many are proposed as there is room for", async () => {
   const env = new FakeEnv();
   let [room, measured] = [0, gate()];
-  const replica = { proposals: { propose: vi.fn(() => room--) } };
+  const replica = { config: { limits: DEFAULT_LIMITS }, proposals: { propose: vi.fn(() => room--) } };
   const writes = open(
     env,
     replica,
