@@ -57,6 +57,16 @@ describe("a member in a control group of 256 MiB", { timeout: PATIENCE_MS }, () 
       expect([kvs.length, Number(count)]).toEqual([4_000, 4_000]);
     }));
 
+  test("delays 100 large puts in JSON, and 100 over gRPC, and refuses none", async () => {
+    const body = JSON.stringify({ key: btoa("large"), value: btoa(LARGE) });
+    await inParallel(100, async () => {
+      const response = await fetch(`http://${cluster.member(0).endpoint}/v3/kv/put`, { method: "POST", body });
+      expect(await response.json()).toHaveProperty("header");
+    });
+    const put = { key: "large", value: Buffer.from(LARGE) };
+    await inParallel(100, async () => void (await cluster.client().unary(rpcs.KVPut, put, { timeoutMs: PATIENCE_MS })));
+  });
+
   test("serves 300 reads of 1 MB at once", async () => {
     await cluster.client().put("large", LARGE);
     await inParallel(300, async () => {

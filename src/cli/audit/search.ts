@@ -68,7 +68,7 @@ export async function search(paths: readonly string[], question: Question): Prom
       else {
         isFirst = false;
         if (beginsAt === undefined || line.time < beginsAt) beginsAt = line.time;
-        if (line.time < question.since) return;
+        if (Date.parse(line.time) < Date.parse(question.since)) return;
         if (line.operation === DROPPED_LINES) dropped += line.lines ?? 0;
         else if (matches(line, question)) {
           const id = line.id === undefined ? line : `${line.id} ${line.revision}`;

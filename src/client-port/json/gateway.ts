@@ -9,12 +9,14 @@ import type { Logger } from "../../platform/logging/log.ts";
 import { failureFields } from "../failure-fields.ts";
 import { TEXT_HEADERS } from "../rpc/plain-http.ts";
 import type { UnreadResponses } from "../unread-responses.ts";
+import { Uploads } from "../uploads.ts";
 import type { Exchange } from "./exchange.ts";
 import { GatewayContext } from "./gateway-context.ts";
 import { rpcOf } from "./gateway-routes.ts";
 import type { Message } from "./json-fields.ts";
 import { JsonTextError } from "./json-text.ts";
 import { messageOf } from "./json-to-message.ts";
+import { PacedBody } from "./paced-body.ts";
 import { type RequestLimits, RequestReader } from "./request-reader.ts";
 import { errorHeaders, errorText, type Headers, OK_HEADERS, respond, statusOf } from "./response-text.ts";
 import { JsonStreamCall } from "./stream-call.ts";
@@ -44,11 +46,13 @@ export class Gateway {
   readonly #options: GatewayOptions;
   readonly #handlers: ReadonlyMap<string, AnyHandler>;
   readonly #requests: RequestReader;
+  readonly #uploads: Uploads;
 
   constructor(options: GatewayOptions) {
     this.#options = options;
     this.#handlers = new Map(options.handlers.map((handler) => [handler.rpc.path, handler]));
     this.#requests = new RequestReader(options);
+    this.#uploads = new Uploads(options.env, options.maxHeldBytes / 4);
   }
 
   /** Answers every request. Rejects only if the connection fails. */
@@ -58,8 +62,10 @@ export class Gateway {
       const handler = this.#handlerOf(exchange);
       const room = this.#options.unread.open(exchange.peer, () => exchange.disconnect());
       context = new GatewayContext(this.#options.env, exchange, room);
-      if (handler.kind === "unary") await this.#unary(handler, exchange, context, cors);
-      else await this.#stream(handler, exchange, context, cors);
+      if (handler.kind === "unary") {
+        const body = new PacedBody(this.#options.env, this.#uploads, exchange, context);
+        await this.#unary(handler, exchange, body, context, cors).finally(() => body.close());
+      } else await this.#stream(handler, exchange, context, cors);
     } catch (thrown) {
       const error = this.#errorOf(thrown, exchange);
       // As in etcd, this error is plain text.
@@ -80,10 +86,16 @@ export class Gateway {
     return must(this.#handlers.get(rpc), rpc);
   }
 
-  async #unary(handler: UnaryHandler, exchange: Exchange, context: GatewayContext, cors: Headers): Promise<void> {
+  async #unary(
+    handler: UnaryHandler,
+    exchange: Exchange,
+    body: PacedBody,
+    context: GatewayContext,
+    cors: Headers,
+  ): Promise<void> {
     const { rpc } = handler;
     const [requestName, responseName] = must(jsonMethods[rpc.path], rpc.path);
-    const request = messageOf(requestName, (await this.#requests.first(exchange)) ?? "{}");
+    const request = messageOf(requestName, (await this.#requests.first(body)) ?? "{}");
     this.#checkSize(handler, request);
     const headers = { ...cors, ...OK_HEADERS };
     const response = new UnaryResponse(responseName, rpc.response, { exchange, room: context.room, headers });

@@ -27,7 +27,7 @@ export class RequestReader {
    * Returns the first value, or undefined if there is none. Like etcd, ignores everything after it, and reads the whole body
    * also if it is wrong: some clients treat an earlier response as a broken connection.
    */
-  async first(exchange: Exchange): Promise<string | undefined> {
+  async first(exchange: Pick<Exchange, "body" | "isEndless">): Promise<string | undefined> {
     const text = new HeldText(this.#limits, this.#held);
     let first: string | undefined;
     let failure: unknown;

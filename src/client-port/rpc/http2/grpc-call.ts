@@ -12,6 +12,7 @@ import type { Timer } from "../../../platform/env.ts";
 import { microtask } from "../../../platform/microtask.ts";
 import { failureFields } from "../../failure-fields.ts";
 import type { ConnectionRoom } from "../../unread-responses.ts";
+import type { Upload, Uploads } from "../../uploads.ts";
 import {
   decodeRequest,
   internalError,
@@ -30,7 +31,6 @@ import { beginMessage, sendEncoded, sendMessage } from "./message-writer.ts";
 import type { RequestHead } from "./request-head.ts";
 import type { ServerContext } from "./server-context.ts";
 import type { Http2Stream, StreamReceiver } from "./stream.ts";
-import type { Upload, Uploads } from "./uploads.ts";
 
 export interface CallHost extends ServerContext {
   readonly uploads: Uploads;

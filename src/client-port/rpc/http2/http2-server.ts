@@ -9,6 +9,7 @@ import type { MemoryPressure } from "../../../platform/memory/pressure.ts";
 import type { Observer } from "../../../platform/metrics/observer.ts";
 import type { Exchange } from "../../json/exchange.ts";
 import { UnreadResponses } from "../../unread-responses.ts";
+import { Uploads } from "../../uploads.ts";
 import { FAREWELL_MS, type RpcLimits, rpcDefaults } from "../call-rules.ts";
 import { type CountedHandler, tableOf } from "../methods.ts";
 import { type PlainHandler, STOPPED } from "../plain-http.ts";
@@ -23,7 +24,6 @@ import { sendPlain, servePlain } from "./plain-stream.ts";
 import { type RequestHead, readHead, type ValidHead } from "./request-head.ts";
 import type { ServerContext, Totals } from "./server-context.ts";
 import { type Http2Stream, IGNORE_STREAM, type StreamReceiver } from "./stream.ts";
-import { Uploads } from "./uploads.ts";
 
 export interface Http2Options extends RpcLimits, Pick<ServerContext, "limits" | "env" | "logger"> {
   /**

@@ -5,7 +5,7 @@ import { rpcs } from "../../../../proto/generated/services.ts";
 import type { Intake } from "../../../../src/api/caller.ts";
 import { unary } from "../../../../src/api/rpc.ts";
 import { FrameType } from "../../../../src/client-port/rpc/http2/protocol.ts";
-import { Uploads } from "../../../../src/client-port/rpc/http2/uploads.ts";
+import { Uploads } from "../../../../src/client-port/uploads.ts";
 import { FakeEnv } from "../../../support/fake-env.ts";
 import { cancel, connectFrames, data, FrameClient, headers, message, request, requestBlock } from "./frame-client.ts";
 

@@ -1,6 +1,6 @@
-import type { Env, Timer } from "../../../platform/env.ts";
-import { type FairItem, FairQueue } from "../../../platform/fair-queue.ts";
-import type { MemoryPressure } from "../../../platform/memory/pressure.ts";
+import type { Env, Timer } from "../platform/env.ts";
+import { type FairItem, FairQueue } from "../platform/fair-queue.ts";
+import type { MemoryPressure } from "../platform/memory/pressure.ts";
 
 export interface Upload extends FairItem<Upload> {
   readonly connection: unknown;
@@ -14,7 +14,7 @@ const TURN_MS = 2_000;
 const EXTRA_TURNS = 2;
 
 /**
- * Lets the requests that are larger than the window of a stream take turns. A client sends the frames of all its requests in
+ * Lets large requests take turns. A client sends the frames of all its requests in
  * rotation. Without turns, the member would hold most of each request before the first one is complete.
  */
 export class Uploads {
