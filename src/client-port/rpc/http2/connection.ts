@@ -41,6 +41,8 @@ export class Connection {
   readonly #keepalive: Keepalive;
   readonly #maxStreams: number;
   readonly #startTimer: ConnectionParts["startTimer"];
+  /** The time spent on its requests since it last gave way to other work. */
+  #readingMs = 0;
   #headersTimer: Timer | undefined;
   #lingerTimer: Timer | undefined;
   #goaway: "none" | "sent" | "confirmed" = "none";
@@ -150,6 +152,21 @@ export class Connection {
       this.#reader.push(chunk);
       this.#limitHeadersTime();
       this.#output.pauseWhileUnread();
+      this.#shareTurn();
+    });
+  }
+
+  /** Node reads up to 2 MiB of each socket in one turn. A burst of that many requests would delay heartbeats for too long. */
+  #shareTurn(): void {
+    const { env, limits } = this.#host;
+    this.#readingMs += env.now() - this.#streamFrames.receivedAtMs;
+    if (this.#readingMs < limits.readTurnMs || this.#socket.isPaused()) return;
+    this.#readingMs = 0;
+    this.#socket.pause();
+    env.nextTurn(() => {
+      if (this.client.isPaused || this.#isEnded) return;
+      this.#socket.resume();
+      this.#guarded(() => this.#output.pauseWhileUnread());
     });
   }
 

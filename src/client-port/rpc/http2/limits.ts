@@ -76,6 +76,8 @@ export const DEFAULT_HTTP2_LIMITS = {
    * (§5.1).
    */
   rememberedResets: 1_024,
+  /** After this much work on the requests of one connection, its next ones wait for the next turn of the event loop. */
+  readTurnMs: 4,
   /** The time for the client to send its SETTINGS and to acknowledge those of the server. */
   handshakeMs: 10_000,
   /** The time for the client to send the headers of a request. */

@@ -1,6 +1,6 @@
 import { expect, test } from "vitest";
 import { encode } from "../../../../proto/codec.ts";
-import { PutRequest, RangeResponse } from "../../../../proto/generated/etcdserverpb.ts";
+import { PutRequest, RangeRequest, RangeResponse } from "../../../../proto/generated/etcdserverpb.ts";
 import { rpcs } from "../../../../proto/generated/services.ts";
 import type { Intake } from "../../../../src/api/caller.ts";
 import { unary } from "../../../../src/api/rpc.ts";
@@ -52,4 +52,18 @@ test("a paused connection gets its responses, and its next request waits while o
   expect([await other.statusOf(1), intakes.length]).toEqual(["0", 2]);
   intakes[0]?.resume();
   expect(await client.statusOf(3)).toBe("0");
+});
+
+test("a burst of requests is read over many turns of the event loop", async () => {
+  let [inTurn, most] = [0, 0];
+  const counting = unary(rpcs.KVRange, async () => {
+    if (inTurn++ === 0) setImmediate(() => (inTurn = 0));
+    most = Math.max(most, inTurn);
+    return RangeResponse.create({});
+  });
+  const { client } = await connectFrames([counting], { limits: { readTurnMs: 0 } });
+  const body = message(encode(RangeRequest, RangeRequest.create({ key: "k".repeat(15_000) })));
+  client.send(...Array.from({ length: 100 }, (_, i) => request(2 * i + 1, rpcs.KVRange.path, body)));
+  expect(await client.statusOf(199)).toBe("0");
+  expect(most).toBeLessThan(20);
 });
