@@ -6,6 +6,7 @@ import type { TLSSocket } from "node:tls";
  */
 export function commonNameOf(socket: TLSSocket): string | undefined {
   if (!socket.authorized) return undefined;
-  const { subject } = socket.getPeerCertificate();
+  // A closed socket returns null.
+  const subject = socket.getPeerCertificate()?.subject;
   return subject === undefined ? undefined : ([subject.CN].flat().at(-1) ?? "");
 }

@@ -16,6 +16,8 @@ export class ClientAccount implements Intake {
   /** Too many of its writes wait for their turn. */
   isPaused = false;
   readonly isEncrypted: boolean;
+  /** The common name in the verified certificate. It is read at the start, because calls are counted after the socket has closed. */
+  readonly certificateName: string | undefined;
   readonly held: Totals = { unsentBytes: 0, receivingBytes: 0, streams: 0 };
   readonly resets: Budget;
   readonly settings: Budget;
@@ -25,7 +27,6 @@ export class ClientAccount implements Intake {
   readonly #server: ServerContext;
   readonly #socket: Socket;
   #used: (() => void) | undefined;
-  #certificateName: string | undefined;
 
   /** `used` is called when the client opens its first stream. */
   constructor(socket: Socket, server: ServerContext, used: () => void) {
@@ -37,16 +38,11 @@ export class ClientAccount implements Intake {
     this.host = hostOf(this.peer);
     this.isEncrypted = socket instanceof TLSSocket;
     this.room = server.unread.open(this.peer, () => this.disconnect());
+    this.certificateName = socket instanceof TLSSocket ? commonNameOf(socket) : undefined;
     this.resets = new Budget(limits.resets);
     this.settings = new Budget(limits.settings);
     this.idleFrames = new Budget(limits.idleFrames);
     this.#inflatedBytes = new Budget(limits.inflatedBytes);
-  }
-
-  /** The common name in the client's certificate, which the server has verified. */
-  get certificateName(): string | undefined {
-    if (this.#socket instanceof TLSSocket) this.#certificateName ??= commonNameOf(this.#socket);
-    return this.#certificateName;
   }
 
   pause(): void {
