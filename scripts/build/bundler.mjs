@@ -7,7 +7,8 @@ import { INLINED, LEFT_OUT } from "./modules.mjs";
 
 const root = fileURLToPath(new URL("../..", import.meta.url));
 const manifest = JSON.parse(readFileSync(join(root, "package.json"), "utf8"));
-const installed = Object.keys({ ...manifest.dependencies, ...manifest.peerDependencies });
+/** The package quorate-client declares those of INLINED that it does not contain. */
+const installed = [...Object.keys({ ...manifest.dependencies, ...manifest.peerDependencies }), ...INLINED];
 export const shared = { platform: "node", target: "node20", logLevel: "warning" };
 
 /**

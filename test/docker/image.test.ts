@@ -82,7 +82,7 @@ describe("the image", { concurrent: true }, () => {
     });
     expect(await inside("cat", "/proc/1/comm")).toBe("etcd");
 
-    // Half of the memory, and 96 MiB for new objects.
+    // Half of the memory, and three spaces of 16 MiB for new objects.
     const scrape = "exec 3<>/dev/tcp/127.0.0.1/4001; printf 'GET /metrics HTTP/1.0\\r\\n\\r\\n' >&3; cat <&3";
     const limit = /^quorate_heap_limit_bytes (\S+)/m.exec(await inside("bash", "-c", scrape))?.[1];
     expect(Number(limit) / MIB).toBe(256 + 3 * 16);
