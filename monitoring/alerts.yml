@@ -223,6 +223,16 @@ groups:
           description: The disk of --audit-log is full or too slow, or very many calls fail.
           runbook_url: docs/secure.md#find-who-changed-a-key
 
+      # A follower learns of an upload up to an interval later.
+      - alert: QuorateArchiveLag
+        expr: max by (job) (quorate_archive_lag_seconds{job="quorate"} - 2 * quorate_archive_interval_seconds{job="quorate"}) > 300
+        labels:
+          severity: warning
+        annotations:
+          summary: The archive is {{ $value | humanizeDuration }} behind.
+          description: The log of the leader has the cause. If all disks are lost now, these writes are gone.
+          runbook_url: docs/backup.md#if-the-archive-lags
+
       # Fires only in clusters that were backed up in the last two weeks.
       - alert: QuorateOldBackup
         expr: time() - max by (job) (max_over_time(quorate_snapshot_saved_timestamp_seconds{job="quorate"}[14d]) > 0) > 26 * 3600

@@ -32,6 +32,10 @@ async function command(run: (deps: ClientDeps) => Promise<number>): Promise<void
   });
   const code = await run({
     loadStores,
+    openPast: async (request, deps, signal) => {
+      const stores = await loadStores();
+      return await (await import("./cli/archive/open-past.ts")).openPast(request, { ...deps, ...stores }, signal);
+    },
     loadBundled: async (program) => (await import("./console/program.ts")).consoleProgram(program),
     // `performance` takes two milliseconds to load.
     now: () => process.uptime() * 1_000,

@@ -6,10 +6,12 @@ import { nodeDisk } from "../storage/disk/node-disk.ts";
 import { hasOpenFilesIn, lockHolder } from "../storage/disk/node-lock.ts";
 import { withoutSync } from "../storage/disk/unsynced-disk.ts";
 import { openLevelBackend } from "../storage/store/level-backend.ts";
+import { ThreadedArchive } from "./archive/thread/threaded-archive.ts";
 import { MemberPorts } from "./client-port/member-ports.ts";
 import { withCertificateMetrics } from "./client-port/metrics/certificate-metrics.ts";
 import { withMemoryMetrics } from "./client-port/metrics/memory-metrics.ts";
 import type { ReadMetrics } from "./client-port/metrics/process-metrics.ts";
+import { readIdentities } from "./config/archive.ts";
 import type { Config } from "./config/config.ts";
 import { ConfigError } from "./config/flag-values.ts";
 import { readJoinToken } from "./config/join.ts";
@@ -78,6 +80,7 @@ export async function createNodeHost(
   const auditLog =
     config.auditLog &&
     (await (await import("./platform/logging/audit-log.ts")).AuditLog.open(config.auditLog, config.name, log));
+  const archive = await openArchive(config);
   let reportAt = Number.NEGATIVE_INFINITY;
   const onCopied = (rows: number): void => {
     if (env.now() < reportAt) return;
@@ -141,11 +144,13 @@ export async function createNodeHost(
     },
     async close() {
       pressure.stop();
+      archive?.close();
       await Promise.all([passwords.close(), keptPorts.close(), ports.close(0)]);
       await auditLog?.close();
     },
     signer,
     auditLog,
+    archive,
     // The store is always synced: it would be damaged by a crash otherwise.
     async openBackend(path, onFailure, isForRepair) {
       const { cacheBytes, listCacheBytes, flushAtBytes: loadBytes } = limits;
@@ -211,6 +216,16 @@ export function peerAccess(config: Config, env: Env, tls: TlsFiles): Pick<Host, 
         .finally(() => client.close());
     },
   };
+}
+
+/** Rejects if a key is invalid. An archive that is away does not prevent a start. */
+async function openArchive({ archive: settings }: Config): Promise<ThreadedArchive | undefined> {
+  if (settings === undefined) return undefined;
+  const { place, recipients } = settings;
+  const identities = readIdentities("archive-identity-file", settings.identityFile);
+  const archive = new ThreadedArchive({ place, recipients, identities });
+  if (recipients.length + identities.length > 0) await archive.check();
+  return archive;
 }
 
 async function openTlsFiles(config: TlsConfig, env: Env, log: Logger): Promise<TlsFiles> {

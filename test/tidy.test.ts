@@ -48,6 +48,7 @@ const LAYERS = [
   "config",
   "datadir",
   "replica",
+  "archive",
   "member",
   "services",
   "client-port",

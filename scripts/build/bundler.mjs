@@ -101,9 +101,13 @@ export function packagesOf(files) {
 export function licensesOf(files) {
   const texts = foldersOf(files).map((folder) => {
     const { name, version } = JSON.parse(readFileSync(join(folder, "package.json"), "utf8"));
-    const notices = readdirSync(folder).filter((file) => /^(licen[cs]e|notice)/i.test(file));
+    const noticesIn = (path) =>
+      readdirSync(path).flatMap((file) => (/^(licen[cs]e|notice)/i.test(file) ? join(path, file) : []));
+    const own = noticesIn(folder);
+    // The packages of the AWS SDK come from one repository with one license, and a few lack its file.
+    const notices = own.length === 0 && name.startsWith("@aws-sdk/") ? noticesIn(join(folder, "../client-s3")) : own;
     if (notices.length === 0) throw new Error(`${name} has no license file, so it must not be in a bundle`);
-    const text = notices.map((file) => readFileSync(join(folder, file), "utf8")).join("\n");
+    const text = notices.map((file) => readFileSync(file, "utf8")).join("\n");
     return `This program contains ${name} ${version}, under this license:\n\n${text}`;
   });
   return texts.join("\n\n");

@@ -10,6 +10,7 @@ export const library = {
 /** The programs that a member runs in threads. */
 export const threads = {
   "password-thread": "src/member/auth/password-thread",
+  "archive-thread": "src/archive/thread/archive-thread",
 };
 
 /**

@@ -26,9 +26,9 @@ export async function bundleThreads(folder) {
   const sources = {};
   const inputs = [];
   for (const [name, module] of Object.entries(threads)) {
-    const thread = await bundleOf(module, { minifyWhitespace: true });
+    const thread = await bundleOf(module, { minifyWhitespace: true, mainFields: ["module", "main"] });
     writeFileSync(join(folder, `${name}.js`), thread.text);
-    sources[name] = thread.text;
+    sources[name] = gzipSync(thread.text).toString("base64");
     inputs.push(...thread.inputs);
   }
   return { inputs, define: { BUNDLED_THREADS: JSON.stringify(sources) } };

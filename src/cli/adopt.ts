@@ -5,13 +5,13 @@ import { hexId } from "../api/ids.ts";
 import type { Config } from "../config/config.ts";
 import { ReturnError, type Returned, returnToEtcd } from "../datadir/etcd/return-to-etcd.ts";
 import { memberDirOf } from "../datadir/state-files.ts";
+import { createProgress } from "../platform/logging/progress.ts";
 import { createNodeEnv } from "../platform/node-env.ts";
 import { TlsFiles } from "../platform/tls/tls-files.ts";
 import { reportAdoption } from "./adoption-report.ts";
 import { ACCESS_FLAGS, accessOf } from "./cluster-access.ts";
 import { configOf, HELP, ownCommand, TEXT } from "./command-line.ts";
 import { refuseRunning } from "./etcd-directory.ts";
-import { createProgress } from "./progress.ts";
 import type { SubcommandDeps } from "./subcommand.ts";
 
 const USAGE = `Usage: quorate adopt --check DATA-DIR [--endpoints URL[,URL]]

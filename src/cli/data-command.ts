@@ -1,7 +1,7 @@
 /** The subcommands that read the data of a stopped member, or a snapshot file, and print one result. */
 import { parseArgs } from "node:util";
+import { createProgress } from "../platform/logging/progress.ts";
 import { etcdutlCommand, HELP, TEXT, UsageError, wholeNumber } from "./command-line.ts";
-import { createProgress } from "./progress.ts";
 import type { StoppedDeps } from "./stopped-member.ts";
 import type { Run, SubcommandDeps } from "./subcommand.ts";
 import { type OutputField, outputFormatOf, written } from "./write-out.ts";

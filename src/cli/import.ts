@@ -3,12 +3,12 @@ import { BoltError } from "../../storage/bbolt/format.ts";
 import type { LogPoint, WalReplay } from "../../storage/wal/wal.ts";
 import { readWal } from "../../storage/wal/wal-look.ts";
 import type { Config } from "../config/config.ts";
+import { type Made, makeMember, RestoreError } from "../datadir/new-member.ts";
 import { restoreMachine } from "../datadir/restored-machine.ts";
 import { storedPoint } from "../state/open-machine.ts";
 import { UnknownCommandError } from "../state/unknown-command.ts";
 import { type EtcdDirectory, findEtcd, fingerprintOf, refuseRunning } from "./etcd-directory.ts";
 import { type Arguments, makerCommand, type SourceDeps } from "./make.ts";
-import { type Made, makeMember, RestoreError } from "./new-member.ts";
 import { fillFrom, warnIfRemoved } from "./restore.ts";
 
 export const importEtcd = makerCommand({
@@ -20,7 +20,7 @@ export const importEtcd = makerCommand({
     "  in etcdctl endpoint status before they are stopped.",
   ],
   noSource: "import requires exactly one argument, the data directory of an etcd",
-  ownOption: ["etcd-wal-dir", "", "etcd's --wal-dir (default: ETCD-DATA-DIR/member/wal)"],
+  ownOptions: [["etcd-wal-dir", "", "etcd's --wal-dir (default: ETCD-DATA-DIR/member/wal)"]],
   make: importDirectory,
 });
 

@@ -5,9 +5,9 @@ import type { Disk } from "../../storage/disk/disk.ts";
 import { type Config, checkInitialCluster, parseConfig } from "../config/config.ts";
 import { boolOf } from "../config/flag-values.ts";
 import { asFounder } from "../datadir/founding.ts";
+import { type Made, type MakeDeps, refuseNonEmpty, resultOf } from "../datadir/new-member.ts";
+import { createProgress } from "../platform/logging/progress.ts";
 import { configOf, etcdutlCommand, UsageError, wholeNumber } from "./command-line.ts";
-import { type Made, type MakeDeps, refuseNonEmpty, resultOf } from "./new-member.ts";
-import { createProgress } from "./progress.ts";
 import type { Run } from "./subcommand.ts";
 
 /** A flag whose default is "false" is a boolean. */
@@ -45,6 +45,8 @@ export interface Arguments {
   readonly bumpRevision: number;
   readonly skipHashCheck: boolean;
   readonly etcdWalDir: string | undefined;
+  /** The flags on the command line. */
+  readonly given: ReadonlyMap<string, string>;
 }
 
 export interface SourceDeps extends MakeDeps {
@@ -55,21 +57,21 @@ export interface SourceDeps extends MakeDeps {
 interface Maker {
   readonly usage: string;
   readonly about: readonly string[];
-  readonly ownOption: Option;
+  readonly ownOptions: readonly Option[];
   /** The error if the command line does not name exactly one source. */
   readonly noSource: string;
   readonly make: (args: Arguments, deps: SourceDeps) => Promise<Made>;
 }
 
 export function makerCommand(maker: Maker): Run {
-  const options = [...MEMBER_OPTIONS, FILE_OPTION, ...BUMP_OPTIONS, maker.ownOption];
+  const options = [...MEMBER_OPTIONS, FILE_OPTION, ...BUMP_OPTIONS, ...maker.ownOptions];
   return etcdutlCommand(async (words, deps) => {
     const parsed = parse(options, words);
     if (parsed === "help") return deps.out(usageOf(maker, options));
     const defaults = options.map(([name, fallback]) => [name, fallback] as const);
     const inFile = configInFile(parsed.values, deps.err);
     const values = new Map([...defaults, ...(inFile ? valuesOf(inFile) : []), ...parsed.values]);
-    const given = argumentsOf(values, parsed.sources, maker.noSource);
+    const given = { ...argumentsOf(values, parsed.sources, maker.noSource), given: parsed.values };
     const join = parsed.values.has("initial-cluster") ? undefined : inFile?.join;
     // Each founder would otherwise become a cluster of its own.
     const args = join ? { ...given, config: asFounder({ ...given.config, join }) } : given;
@@ -145,7 +147,11 @@ function valuesOf(config: Config): [string, string][] {
 }
 
 /** Throws UsageError and ConfigError. */
-function argumentsOf(values: ReadonlyMap<string, string>, sources: readonly string[], noSource: string): Arguments {
+function argumentsOf(
+  values: ReadonlyMap<string, string>,
+  sources: readonly string[],
+  noSource: string,
+): Omit<Arguments, "given"> {
   const value = (name: string): string => values.get(name) ?? "";
   if (value("data-dir") === "") throw new UsageError('required flag(s) "data-dir" not set');
   const [source] = sources;

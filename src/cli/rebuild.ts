@@ -3,11 +3,11 @@ import { inspectLevelBackend } from "../../storage/store/level-backend.ts";
 import { hexId } from "../api/ids.ts";
 import { refuseEtcdData } from "../datadir/etcd/etcd-refusal.ts";
 import { type Rebuilt, rebuildState, type StateSource } from "../datadir/rebuild.ts";
+import { createProgress } from "../platform/logging/progress.ts";
 import { TlsFiles } from "../platform/tls/tls-files.ts";
 import { ACCESS_FLAGS, accessOf, loginAdvice } from "./cluster-access.ts";
 import { configOf, HELP, ownCommand, TEXT } from "./command-line.ts";
 import { messageOf } from "./etcdctl/failure.ts";
-import { createProgress } from "./progress.ts";
 
 const USAGE = `Usage: quorate rebuild --data-dir DIR --endpoints URL[,URL]
 

@@ -5,25 +5,48 @@ import type { BoltFile } from "../../storage/bbolt/page-file.ts";
 import { openBolt } from "../../storage/bbolt/reader.ts";
 import { memberKey } from "../../storage/schema.ts";
 import { lookAtWal } from "../../storage/wal/wal-look.ts";
+import { restoreArchive } from "../archive/restore.ts";
+import { isArchiveUrl } from "../config/archive.ts";
+import { type Made, makeMember, RestoreError } from "../datadir/new-member.ts";
+import { withArchive } from "./archive/access.ts";
+import { MOMENT_FLAGS } from "./archive/flags.ts";
+import { momentOf, refuseMoment } from "./archive/moment.ts";
 import { type Arguments, makerCommand, type SourceDeps } from "./make.ts";
-import { type Made, makeMember, RestoreError } from "./new-member.ts";
 import { openSnapshotFile } from "./snapshot-file.ts";
 
 export const restore = makerCommand({
-  usage: "restore FILE",
+  usage: "restore FILE|URL",
   about: [
     "  Creates the data directory of a member of a new cluster from a file of `etcdctl snapshot save`. For a cluster of",
     "  several members, restore the same file for each, with the same --initial-cluster and the flags of that member. Then",
     "  start all of them.",
+    "",
+    "  The URL of an archive (file:///DIRECTORY, s3://BUCKET/PREFIX) restores its newest state, or an earlier moment. The",
+    "  revision is then raised above all archived ones and marked compacted, unless --bump-revision is given.",
   ],
   noSource: "snapshot restore requires exactly one argument",
-  ownOption: ["skip-hash-check", "false", "accept a file without a checksum, such as the db of a data directory"],
-  make: restoreFile,
+  ownOptions: [
+    ["skip-hash-check", "false", "accept a file without a checksum, such as the db of a data directory"],
+    ...MOMENT_FLAGS.map(({ name, help }) => [name, "", help] as const),
+  ],
+  make: (args, deps) => (isArchiveUrl(args.source) ? restoreUrl : restoreFile)(args, deps),
 });
+
+async function restoreUrl({ source, config, skipHashCheck, bumpRevision, given }: Arguments, deps: SourceDeps) {
+  const flag = (name: string): string => given.get(name) ?? "";
+  const request = {
+    ...momentOf(flag, Date.now()),
+    bumpRevision: given.has("bump-revision") ? bumpRevision : undefined,
+  };
+  return await withArchive(source, flag, deps.signal, (archive) =>
+    restoreArchive(request, { ...deps, archive, config, skipHashCheck, wallClock: Date.now }),
+  );
+}
 
 async function restoreFile(args: Arguments, deps: SourceDeps): Promise<Made> {
   const { source, config, skipHashCheck, bumpRevision } = args;
   const { sourceDisk, progress, signal } = deps;
+  refuseMoment(source, (name) => args.given.get(name) ?? "");
   const check = skipHashCheck ? "ignored" : "required";
   const file = await openSnapshotFile(source, check, { disk: sourceDisk, progress, signal });
   try {
@@ -58,7 +81,11 @@ export async function warnIfRemoved(backend: Backend, walDir: string, deps: Sour
 }
 
 /** Checks the whole file, and then copies all buckets that a store has. */
-export async function fillFrom(file: BoltFile, backend: Backend, { progress, signal }: SourceDeps): Promise<void> {
+export async function fillFrom(
+  file: BoltFile,
+  backend: Backend,
+  { progress, signal }: Pick<SourceDeps, "progress" | "signal">,
+): Promise<void> {
   const size = await file.size();
   progress.at("checking the pages", 0, size);
   const checked = await checkBolt(file, () => signal.throwIfAborted());

@@ -6,8 +6,8 @@ import { createHashKv } from "../../storage/mvcc/hash.ts";
 import { startRestore } from "../../storage/mvcc-walk.ts";
 import { slices } from "../../storage/row-slices.ts";
 import { mainOf, revisionKey, STORAGE_VERSION } from "../../storage/schema.ts";
+import { RestoreError } from "../datadir/new-member.ts";
 import type { KvHash } from "../member/upkeep/kv-hashes.ts";
-import { RestoreError } from "./new-member.ts";
 import type { StoppedDeps } from "./stopped-member.ts";
 
 const SLICE_ROWS = 1_000;

@@ -10,9 +10,9 @@ import { boltBytes } from "../../storage/bbolt/reader.ts";
 import type { DiskFile } from "../../storage/disk/disk.ts";
 import { nodeDiskUsage } from "../../storage/disk/disk-usage.ts";
 import { PLACEHOLDER_BYTES, PLACEHOLDER_TEXT } from "../datadir/etcd/placeholder.ts";
+import { RestoreError } from "../datadir/new-member.ts";
 import { FILE_HASH_BYTES } from "../datadir/store-file.ts";
 import { describeForeignFile, START_BYTES } from "./foreign-file.ts";
-import { RestoreError } from "./new-member.ts";
 import { processOf, type StoppedDeps } from "./stopped-member.ts";
 
 const SECTOR_BYTES = 512;

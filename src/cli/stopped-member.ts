@@ -7,11 +7,11 @@ import type { LockedFile } from "../../storage/disk/kernel-locks.ts";
 import { hasOpenFilesIn, lockHolder } from "../../storage/disk/node-lock.ts";
 import { inspectLevelBackend } from "../../storage/store/level-backend.ts";
 import { lookAtWal, readWal } from "../../storage/wal/wal-look.ts";
+import { type MakeDeps, RestoreError } from "../datadir/new-member.ts";
 import { restoreMachine } from "../datadir/restored-machine.ts";
 import { type DataDirs, stateToOpen } from "../datadir/state-files.ts";
 import { storedPoint } from "../state/open-machine.ts";
 import { configOf } from "./command-line.ts";
-import { type MakeDeps, RestoreError } from "./new-member.ts";
 
 export type StoppedDeps = Pick<MakeDeps, "disk" | "progress" | "signal">;
 

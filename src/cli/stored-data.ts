@@ -7,7 +7,7 @@ import { checkBolt } from "../../storage/bbolt/check.ts";
 import { openBolt } from "../../storage/bbolt/reader.ts";
 import { BUCKETS } from "../../storage/schema.ts";
 import { findEtcdData } from "../datadir/etcd/etcd-data.ts";
-import { withSnapshot } from "./new-member.ts";
+import { withSnapshot } from "../datadir/new-member.ts";
 import { openSnapshotFile } from "./snapshot-file.ts";
 import { readStopped, type StoppedDeps } from "./stopped-member.ts";
 

@@ -3,6 +3,7 @@ import type { Disk } from "../../storage/disk/disk.ts";
 import type { User } from "../client/login.ts";
 import type { StateSource } from "../datadir/rebuild.ts";
 import type { TlsContext } from "../platform/tls/tls-context.ts";
+import type { Past, PastRequest } from "./key-space/past.ts";
 
 /** Where a subcommand prints, and what it knows of its process. */
 export interface Terminal {
@@ -34,6 +35,8 @@ export interface SubcommandDeps extends Terminal, Stores {}
 /** Commands for running clusters seldom need the stores, which take time to load. */
 export interface ClientDeps extends Terminal {
   readonly loadStores: () => Promise<Stores>;
+  /** Opens an archive or a snapshot file. `loadStores` must come before any effect or question. */
+  readonly openPast: (request: PastRequest, deps: ClientDeps, signal: AbortSignal) => Promise<Past>;
   /** Loads the program that has `console` and `doctor`. `program` is its name in messages. */
   readonly loadBundled: (program: string) => Promise<Run<ClientDeps>>;
 }

@@ -3,6 +3,7 @@ import { type ClientDeps, type Run, withStores } from "./subcommand.ts";
 /** The subcommands for the files of members. Each is loaded only when it is used, because a member needs none of them. */
 const subcommands: ReadonlyMap<string, () => Promise<Run<ClientDeps>>> = new Map([
   ["adopt", withStores(async () => (await import("./adopt.ts")).adopt)],
+  ["archive", withStores(async () => (await import("./archive/archive-command.ts")).archiveCommand)],
   ["audit", async () => (await import("./audit/audit.ts")).audit],
   ["certs", async () => (await import("./certs/certs.ts")).certs],
   ["restore", withStores(async () => (await import("./restore.ts")).restore)],
@@ -17,7 +18,7 @@ const subcommands: ReadonlyMap<string, () => Promise<Run<ClientDeps>>> = new Map
 const CLIENT_COMMANDS: ReadonlySet<string> = new Set([
   ...["put", "get", "del", "txn", "watch", "lease", "lock", "elect", "member", "endpoint", "snapshot", "user", "role"],
   ...["auth", "alarm", "compaction", "defrag", "move-leader", "make-mirror", "edit", "diff", "top", "check"],
-  ...["backup", "console", "doctor", "downgrade", "completion", "space", "version", "help"],
+  ...["backup", "recover", "console", "doctor", "downgrade", "completion", "space", "version", "help"],
 ]);
 
 /** Their flags may stand before the name of the command. Members have no such flags, but `-wal-dir` is no `-w`. */

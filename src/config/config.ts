@@ -5,6 +5,7 @@ import { isSamePlace, isSecureUrl } from "../platform/network/address.ts";
 import { defaultRouteAddress } from "../platform/network/default-route.ts";
 import { canSharePorts } from "../platform/network/shared-ports.ts";
 import { requireAdvertisedClientUrls, withAdvertisedHost } from "./advertised.ts";
+import { archiveConfig } from "./archive.ts";
 import { parseAuthToken } from "./auth-token.ts";
 import { readConfigFile } from "./config-file.ts";
 import { discoveryConfig } from "./discovery.ts";
@@ -119,6 +120,7 @@ function build(settings: Settings, env: Environment, availableBytes: number, war
     ...quotaConfig(flags, warnings),
     log: logSettings(flags),
     auditLog: auditSettings(flags),
+    archive: archiveConfig(flags),
     /** The memory from which `limits` has its shares. Infinity if it is unknown. */
     memoryBytes,
     /** The value of each flag, for the log. */

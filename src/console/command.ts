@@ -1,4 +1,4 @@
-import { doctorFlags } from "../cli/etcdctl/bundled-commands.ts";
+import { archiveFlags, doctorFlags } from "../cli/etcdctl/bundled-commands.ts";
 import type { Action, Call } from "../cli/etcdctl/command.ts";
 import { badArguments } from "../cli/etcdctl/failure.ts";
 import { parseFlags } from "../cli/etcdctl/flags.ts";
@@ -10,7 +10,7 @@ import { doctorOptions } from "../doctor/options.ts";
 import { openBrowser } from "./browser.ts";
 import { Members } from "./cluster/members.ts";
 import { Checkups } from "./health.ts";
-import { OpenCluster } from "./open-cluster.ts";
+import { OpenCluster, type OpenPast } from "./open-cluster.ts";
 import { untilRestored } from "./restore.ts";
 import { startServer } from "./server.ts";
 
@@ -21,13 +21,14 @@ export const serveConsole: Action = async (call) => {
   const clusters: OpenCluster[] = [];
   try {
     const sessions = sessionsOf(call);
+    if (sessions.some((each) => each.flags.text("archive") !== "")) await deps.loadStores();
     for (const { name, session, flags } of sessions) {
       const [first] = await session.addresses;
       if (first === undefined) throw badArguments("--endpoints names no address");
       // The question for a password does not name its cluster.
       if (sessions.length > 1 && flags.text("user") !== "") deps.err(`Login for the cluster ${name ?? first}\n`);
       const options = doctorOptions(flags, call.program);
-      const cluster = new OpenCluster(name ?? first, session, await session.open(), options);
+      const cluster = new OpenCluster(name ?? first, session, await session.open(), options, archiveOf(flags, deps));
       const isTwice = clusters.some((other) => other.name === cluster.name);
       clusters.push(cluster);
       if (isTwice) throw badArguments(`two clusters have the name ${quotedText(cluster.name)}`);
@@ -47,6 +48,15 @@ export const serveConsole: Action = async (call) => {
   }
 };
 
+function archiveOf(flags: Call["flags"], deps: Call["deps"]): OpenPast | undefined {
+  const source = flags.text("archive");
+  if (source === "") return undefined;
+  return (time, signal) => {
+    const flag = (name: string): string => (name === "to-time" ? time : name === "to-revision" ? "" : flags.text(name));
+    return deps.openPast({ source, flag }, deps, signal);
+  };
+}
+
 /** Runs until the interruption. A restored cluster is opened again, so that nothing of its former data stays in the console. */
 async function observe(clusters: OpenCluster[], at: number, interrupted: AbortSignal): Promise<void> {
   for (;;) {
@@ -59,9 +69,9 @@ async function observe(clusters: OpenCluster[], at: number, interrupted: AbortSi
       if (interrupted.aborted) return;
       throw error;
     }
-    const { name, session, doctorOptions } = cluster;
+    const { name, session, doctorOptions, openPast } = cluster;
     cluster.close();
-    clusters[at] = new OpenCluster(name, session, await session.open(), doctorOptions, Date.now());
+    clusters[at] = new OpenCluster(name, session, await session.open(), doctorOptions, openPast, Date.now());
   }
 }
 
@@ -73,7 +83,7 @@ function sessionsOf({ args, beforeDashes = args.length, flags, session, input, l
     else groups.at(-1)?.push(word);
   }
   const further = groups.map((words) => {
-    const parsed = parseFlags([...globalFlags, ...doctorFlags], words);
+    const parsed = parseFlags([...globalFlags, ...archiveFlags, ...doctorFlags], words);
     if (parsed === undefined || !(parsed.flags.isGiven("endpoints") || parsed.flags.isGiven("discovery-srv"))) {
       throw badArguments("each cluster after -- needs its own --endpoints");
     }

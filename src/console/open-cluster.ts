@@ -1,6 +1,9 @@
 import type { Session } from "../cli/etcdctl/session.ts";
+import type { Past } from "../cli/key-space/past.ts";
 import type { Connection } from "../client/connection.ts";
 import type { DoctorOptions } from "../doctor/options.ts";
+
+export type OpenPast = (time: string, signal: AbortSignal) => Promise<Past>;
 
 /** A cluster that the console shows. It is open even while no member can be reached. */
 export class OpenCluster {
@@ -11,6 +14,8 @@ export class OpenCluster {
   readonly connection: Connection;
   /** When the console has noticed that the data was replaced. */
   readonly restoredAt: number | undefined;
+  /** Replays the archive up to a time. Undefined without --archive. */
+  readonly openPast: OpenPast | undefined;
   readonly #kept = new Map<unknown, unknown>();
 
   constructor(
@@ -18,8 +23,10 @@ export class OpenCluster {
     session: Session,
     connection: Connection,
     doctorOptions: DoctorOptions,
+    openPast?: OpenPast,
     restoredAt?: number,
   ) {
+    this.openPast = openPast;
     this.restoredAt = restoredAt;
     this.name = name;
     this.session = session;

@@ -14,6 +14,7 @@ import {
   nothingReachable,
   refusedLogin,
 } from "./rules/addresses.ts";
+import { archiveLag } from "./rules/archive.ts";
 import { dominantClient } from "./rules/clients.ts";
 import { differentHistories } from "./rules/histories.ts";
 import { frequentElections, slowMembers } from "./rules/pace.ts";
@@ -55,7 +56,7 @@ export function problemsOf(evidence: Evidence): Problem[] {
     ...(works && slow.length === 0 ? [frequentElections, promotable] : []),
     ...(works ? [evenVoters, usersOff] : []),
     ...[damagedBlocks, cannotRestart, cannotReconnect, sharedClientUrls],
-    ...[fewFiles, certificates, damagedBackup, oldBackup, versions],
+    ...[fewFiles, certificates, archiveLag, damagedBackup, oldBackup, versions],
   ];
   const problems = [...lost, ...stopped, ...slow, ...rules.flatMap(apply)];
   return problems.sort((a, b) => SEVERITIES.indexOf(a.severity) - SEVERITIES.indexOf(b.severity));

@@ -119,6 +119,11 @@ function measuredOf(metrics: Metrics) {
       heapQuota: value("quorate_state_heap_quota_bytes"),
       /** 0 if there was no backup since the start. */
       backupAt: time(metrics.get("quorate_snapshot_saved_timestamp_seconds")),
+      /** Undefined without --archive. */
+      archive: metrics.series("quorate_archive_lag_seconds").map(({ value: lag }) => ({
+        lagMs: lag * 1_000,
+        intervalMs: value("quorate_archive_interval_seconds") * 1_000,
+      }))[0],
       certificates: metrics.series("quorate_certificate_expiry_timestamp_seconds").map(({ labels, value }) => ({
         what: `the file ${labels["file"]} (--${labels["flag"]?.replace(/^-+/, "")})`,
         endsAt: value * 1_000,

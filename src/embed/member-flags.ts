@@ -174,6 +174,18 @@ export interface MemberFlags {
   readonly quotaBackendBytes?: number | undefined;
   /** Clear NOSPACE alarms when space is free again; unset: only those that members raised, false: none (not in etcd) */
   readonly autoDisarmNospace?: boolean | undefined;
+  /** Continuous backup to file:///DIRECTORY or s3://BUCKET/PREFIX (not in etcd) */
+  readonly archive?: string | undefined;
+  /** How often new writes go to the archive (not in etcd). Default: `5s` */
+  readonly archiveInterval?: string | number | undefined;
+  /** How far back the archive reaches (not in etcd). Default: `168h` */
+  readonly archiveRetention?: string | number | undefined;
+  /** Public keys of age that encrypt the archive (not in etcd) */
+  readonly archiveRecipient?: string | undefined;
+  /** With --join: empty founders restore the archive (not in etcd). Default: `false` */
+  readonly archiveRestore?: boolean | undefined;
+  /** Private keys of age for --archive-restore (not in etcd) */
+  readonly archiveIdentityFile?: string | undefined;
   /** 'periodic' or 'revision'. Default: `periodic` */
   readonly autoCompactionMode?: string | undefined;
   /** History to keep: 90m, 2 (hours) or a number of revisions; 0 is all. Default: `0` */

@@ -1,3 +1,4 @@
+import type { Shipper } from "../archive/shipper.ts";
 import type { PeerTraffic } from "../peer/transport.ts";
 import type { Replica } from "../replica/replica.ts";
 import type { HistoryKeeper } from "./history/history-keeper.ts";
@@ -13,7 +14,13 @@ export interface PeerMeasurements {
   readonly traffic: PeerTraffic;
 }
 
-export function measure(replica: Replica, { hub }: Watches, { memory }: Upkeep, history: HistoryKeeper) {
+export function measure(
+  replica: Replica,
+  { hub }: Watches,
+  { memory }: Upkeep,
+  history: HistoryKeeper,
+  shipper?: Shipper,
+) {
   const { machine, backend, wal, proposals } = replica;
   return {
     isLeader: replica.isLeader,
@@ -34,6 +41,7 @@ export function measure(replica: Replica, { hub }: Watches, { memory }: Upkeep, 
     /** The estimated heap of the keys and leases, and the limit above which writes are refused. */
     stateHeapBytes: machine.mvcc.heapBytes + machine.leases.heapBytes,
     stateHeapQuotaBytes: memory.quotaBytes,
+    ...(shipper && { archive: shipper.status }),
     peers: peersOf(replica),
     /** That of this member, and then those of the peers that have another one. */
     histories: [{ id: replica.memberId, ...history.summary }, ...history.others.list()],

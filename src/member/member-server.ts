@@ -2,6 +2,7 @@ import type { SoftState } from "../../raft/types.ts";
 import { mvccValues } from "../../storage/mvcc-values.ts";
 import { withLimits } from "../api/call-limits.ts";
 import { promised } from "../api/waiter.ts";
+import type { Shipper } from "../archive/shipper.ts";
 import type { Part } from "../replica/part.ts";
 import type { Replica } from "../replica/replica.ts";
 import type { AuditTrail } from "./audit/audit-trail.ts";
@@ -23,6 +24,7 @@ export interface MemberParts {
   readonly replica: Replica;
   readonly access: AccessControl;
   readonly audit: AuditTrail | undefined;
+  readonly shipper: Shipper | undefined;
   readonly watches: Watches;
   readonly leases: LeaseKeeper;
   readonly upkeep: Upkeep;
@@ -92,7 +94,7 @@ export function createServer(parts: MemberParts): Server {
     restartObstacles: () => parts.restart.obstacles(),
     withdrawn: replica.withdrawn,
     status: () => statusOf(replica, upkeep, cluster.resignation),
-    measure: () => measure(replica, watches, upkeep, cluster.history),
+    measure: () => measure(replica, watches, upkeep, cluster.history, parts.shipper),
     onLeaderChange: (callback) => roles.add(callback),
   };
 }

@@ -4,6 +4,8 @@ import * as raftpb from "../../proto/generated/raftpb.ts";
 import { unapplied } from "../../raft/raft.ts";
 import type { NodeId } from "../../raft/types.ts";
 import { limitsOf, PATIENT } from "../api/call-limits.ts";
+import type { Archive } from "../archive/archive.ts";
+import { Shipper } from "../archive/shipper.ts";
 import { type Config, requestTimeoutMs } from "../config/config.ts";
 import type { RootPassword } from "../config/root-password.ts";
 import { refuseSecondLife } from "../datadir/join.ts";
@@ -58,6 +60,8 @@ export interface MemberDeps extends ReplicaDeps, RestartDeps {
   readonly createTransport: (identity: PeerIdentity, callbacks: PeerCallbacks) => Promise<PeerTransport>;
   readonly passwords: Passwords;
   readonly auditLog?: AuditOutput | undefined;
+  /** That of `config.archive`. */
+  readonly archive?: Archive | undefined;
   readonly rootPassword?: RootPassword | undefined;
   /** Signs the tokens of users. Without it, logins give simple tokens. */
   readonly signer?: TokenSigner | undefined;
@@ -153,7 +157,19 @@ function createParts(
   const restart = new RestartCheck(replica, deps);
   const isWaiting = (id: bigint): boolean => replica.proposals.isWaiting(id);
   const audit = deps.auditLog && new AuditTrail({ output: deps.auditLog, cluster: machine.cluster, isWaiting });
-  const parts = { replica, restart, audit, access, watches, leases, upkeep, scrubber, cluster, roles };
+  const shipper =
+    deps.archive &&
+    config.archive &&
+    new Shipper(replica, {
+      archive: deps.archive,
+      settings: config.archive,
+      wal: data.wal,
+      databases: upkeep.databases,
+      isCorrupt: () => upkeep.corruptionAlarm.isCorrupt,
+      historyId: () => known.history?.id,
+      ready: cluster.ready,
+    });
+  const parts = { replica, restart, audit, shipper, access, watches, leases, upkeep, scrubber, cluster, roles };
   inbox.open({
     formerLife,
     log: new QuietLog(env, log),
@@ -179,6 +195,7 @@ function run(parts: MemberParts, autopilot: Autopilot | undefined): Member {
     parts.scrubber,
     new CountedChanges(replica.observer),
     ...(parts.audit ? [parts.audit] : []),
+    ...(parts.shipper ? [parts.shipper] : []),
     ...(autopilot ? [autopilot] : []),
   ]);
   const { ready: joined } = autopilot ?? cluster;
@@ -256,7 +273,7 @@ function createCopies(replica: Replica, { corruptionAlarm }: Upkeep, { disk }: M
 }
 
 function routesOf(
-  { replica, access, leases, upkeep, cluster }: MemberParts,
+  { replica, access, leases, upkeep, cluster, shipper }: MemberParts,
   copies: Copies,
   { answerJoin }: MemberDeps,
 ): PeerHttpHandler {
@@ -265,6 +282,7 @@ function routesOf(
   const donor = new Donor(replica, cluster.ready, () => upkeep.corruptionAlarm.isCorrupt);
   return createPeerRoutes({
     answerJoin,
+    shippedIndex: shipper && (() => shipper.shippedIndex),
     donate: (to, neededIndex) => donor.donate(to, neededIndex),
     copies: (path) => copies.handle(path),
     clusterId: replica.clusterId,

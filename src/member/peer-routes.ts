@@ -12,6 +12,7 @@ import { memberJson } from "../../storage/stored-json.ts";
 import type { Credentials } from "../api/caller.ts";
 import { ApiError, errors } from "../api/errors.ts";
 import { hexId } from "../api/ids.ts";
+import { ARCHIVE_PATH } from "../archive/shipper.ts";
 import { SEGMENTS_FORMAT } from "../datadir/store-file.ts";
 import { HISTORY_PATH, JOIN_PATH } from "../peer/history-claim.ts";
 import type { HttpHeaders, PeerHttpAnswer, PeerHttpHandler } from "../peer/transport.ts";
@@ -43,6 +44,8 @@ export interface PeerRouteDeps {
   readonly copies: (path: string) => Promise<PeerHttpAnswer | undefined>;
   /** Only a member with --join has this route. */
   readonly answerJoin?: ((body: Buffer) => Promise<PeerHttpAnswer>) | undefined;
+  /** Only a member with --archive has this route. */
+  readonly shippedIndex?: (() => number) | undefined;
   readonly versions: () => Versions;
 }
 
@@ -77,6 +80,8 @@ export function createPeerRoutes(deps: PeerRouteDeps): PeerHttpHandler {
         return method === "GET" ? deps.history(body) : wrongMethod("GET");
       case JOIN_PATH:
         return deps.answerJoin?.(body);
+      case ARCHIVE_PATH:
+        return deps.shippedIndex && (method === "GET" ? text(200, String(deps.shippedIndex())) : wrongMethod("GET"));
       case STRAIN_PATH:
         return method === "GET" ? text(200, deps.strain()) : wrongMethod("GET");
       case SNAPSHOT_FORMAT_PATH:

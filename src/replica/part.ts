@@ -12,6 +12,8 @@ export interface Part {
   applied?(outcome: Applied, entry: Entry): void;
   /** While this is true, no entry is applied. It must become false without further entries. */
   readonly holdsApply?: boolean;
+  /** The log keeps the entries after this index. */
+  readonly logNeededAfter?: number;
   /** Called when the leader, the term or the role of this member has changed. */
   roleChanged?(state: SoftState): void;
   /** Called once per heartbeat interval, with what keeps this member from doing the work of a leader. */

@@ -11,7 +11,7 @@ import {
 import type { RaftConfig, SoftState } from "../../raft/types.ts";
 import type { Backend } from "../../storage/backend.ts";
 import type { Disk } from "../../storage/disk/disk.ts";
-import type { Wal } from "../../storage/wal/wal.ts";
+import type { Wal, WalDamagedError } from "../../storage/wal/wal.ts";
 import { PATIENT } from "../api/call-limits.ts";
 import { ANONYMOUS } from "../api/caller.ts";
 import { DATA_LOST } from "../api/data-lost.ts";
@@ -164,7 +164,7 @@ export class Replica {
     this.#logCutter = new LogCutter({
       ...common,
       keepSegments: config.keepSegments,
-      floor: () => this.#snapshotSender.floor,
+      floor: () => Math.min(this.#snapshotSender.floor, ...this.#parts.map((part) => part.logNeededAfter ?? Infinity)),
       point: () => ({ index: machine.appliedIndex, term: machine.appliedTerm, confState: machine.confState }),
       enqueue: this.enqueue,
     });
@@ -244,6 +244,11 @@ export class Replica {
     if (listed === undefined) return;
     this.#routes.set(id, { listed: listed.join(), urls: [...new Set([...urls, ...listed])] });
     this.#setPeers();
+  }
+
+  /** Called when a part has met damage in the log. */
+  logDamaged(error: WalDamagedError): void {
+    for (const part of this.#parts) part.logDamaged?.(error);
   }
 
   /** Called when a part has removed compacted rows. */

@@ -27,6 +27,12 @@ export async function typed(words: readonly string[], changed: Changed = {}, pro
   const code = await run({
     loadBundled: async (program) => (await import("../../src/console/program.ts")).consoleProgram(program),
     loadStores: async () => ({ disk, readOnlyDisk: readOnlyNodeDisk, openBackend, openSource }),
+    openPast: async (request, deps, signal) =>
+      (await import("../../src/cli/archive/open-past.ts")).openPast(
+        request,
+        { ...deps, ...(await deps.loadStores()) },
+        signal,
+      ),
     // No time passes, so there are no progress messages.
     now: () => 0,
     wallTime: () => "2026-11-26T12:00:00.000Z",

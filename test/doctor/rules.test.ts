@@ -19,7 +19,15 @@ import { expectManual, kindsOf } from "./visit.ts";
 
 const NOW = new Date(2030, 0, 15, 4, 0).getTime();
 const IDS = ["a", "b", "c"];
-const QUORATE = { version: "1.0.0", isFit: true, heap: 0, heapQuota: 1e9, backupAt: NOW, certificates: [] };
+const QUORATE = {
+  version: "1.0.0",
+  isFit: true,
+  heap: 0,
+  heapQuota: 1e9,
+  backupAt: NOW,
+  certificates: [],
+  archive: undefined,
+};
 
 type Changes = Partial<Omit<Vitals, "measured">> & { readonly measured?: Partial<Measured> | undefined };
 
@@ -254,6 +262,17 @@ test("damaged blocks and a damaged backup are one problem each", () => {
     "damaged-data",
   ]);
   expect(kindsOf(diagnose({ backups: { isDirectory: true, damaged: "b/1.db" } }))).toEqual(["damaged-backup"]);
+});
+
+test("an archive replaces backups, unless it lags or a member lacks it", () => {
+  const withLag = (lagMs: number) => ({
+    measured: { quorate: { ...QUORATE, backupAt: 0, archive: { lagMs, intervalMs: 5_000 } } },
+  });
+  expect(kindsOf(diagnose({ all: withLag(9_000) }))).toEqual([]);
+  expect(kindsOf(diagnose({ all: withLag(90_000) }))).toEqual(["archive-lag"]);
+  expect(diagnose({ all: withLag(0), changed: { b: { vitals: vitalsOf("b", NOW) } } }).problems).toMatchObject([
+    { kind: "archive-incomplete", members: ["m2"] },
+  ]);
 });
 
 test("a client is named only if it dominates a busy cluster", () => {

@@ -9,10 +9,10 @@
 import { encode } from "../../proto/codec.ts";
 import { KeyValue } from "../../proto/generated/mvccpb.ts";
 import { clusterIdOf } from "../../src/api/ids.ts";
-import { makeMember } from "../../src/cli/new-member.ts";
-import { createProgress } from "../../src/cli/progress.ts";
 import { clusterAfter, NO_CLUSTER } from "../../src/datadir/etcd/adopted-cluster.ts";
 import { foundingOf } from "../../src/datadir/founding.ts";
+import { makeMember } from "../../src/datadir/new-member.ts";
+import { createProgress } from "../../src/platform/logging/progress.ts";
 import { MemoryDisk } from "../../storage/disk/memory-disk.ts";
 import { revisionKey } from "../../storage/schema.ts";
 import { openMemoryStore } from "../../storage/store/memory-store.ts";

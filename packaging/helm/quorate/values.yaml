@@ -57,6 +57,20 @@ tls:
   # The key of the secret with the CAs of clients and members. `quorate certs` calls it trusted-ca.crt.
   clientCaKey: ca.crt
 
+# The continuous backup of docs/backup.md. `settings` has its interval and retention.
+archive:
+  # s3://BUCKET/PREFIX, or file:///DIRECTORY on a volume that all pods share (extraVolumes).
+  url: ""
+  # A secret with AWS_ACCESS_KEY_ID, AWS_SECRET_ACCESS_KEY, and other variables such as AWS_ENDPOINT_URL.
+  existingSecret: ""
+  # After the loss of all volumes: restore the archive. If false, the members wait.
+  restore: true
+  # Public keys of age. `restore` then needs a secret whose key "identity" has a private one.
+  recipients: []
+  identitySecret: ""
+# For example one with a role for the bucket.
+serviceAccountName: ""
+
 # Used only without TLS.
 joinToken:
   # A secret with the key "token", of 16 characters or more. The default token can be guessed.

@@ -1,4 +1,5 @@
 /** Describes `console` and `doctor`, whose code is in console.js. */
+import { HISTORY_FLAG, IDENTITY_FLAG } from "../archive/flags.ts";
 import type { Description } from "./command.ts";
 import type { Flag } from "./flags.ts";
 
@@ -29,6 +30,12 @@ export const doctorDescription: Description = {
   flags: doctorFlags,
 };
 
+export const archiveFlags: readonly Flag[] = [
+  { name: "archive", kind: "text", help: "the cluster's archive, with which an undo reaches beyond the history" },
+  HISTORY_FLAG,
+  IDENTITY_FLAG,
+];
+
 export const consoleDescription: Description = {
   name: "console",
   args: "[NAME]",
@@ -41,6 +48,7 @@ export const consoleDescription: Description = {
   flags: [
     { name: "port", kind: "number", help: "port of the page (default: 2378, or any free one if that is in use)" },
     { name: "no-browser", kind: "bool", help: "only print the address" },
+    ...archiveFlags,
     ...doctorFlags,
   ],
 };

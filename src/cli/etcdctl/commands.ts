@@ -1,3 +1,4 @@
+import { MOMENT_FLAGS } from "../archive/flags.ts";
 import { withStores } from "../subcommand.ts";
 import { consoleDescription, doctorDescription } from "./bundled-commands.ts";
 import type { Action, Command, LocalCommand } from "./command.ts";
@@ -325,6 +326,22 @@ export const commands: readonly Command[] = [
     flags: [flag("keep", "how many backups of this cluster stay in DIRECTORY; 0: all", "number", "0")],
     load: async () =>
       (await import("./backup.ts")).backupWith(withStores(async () => (await import("../status.ts")).status)),
+  },
+  {
+    name: "recover",
+    args: "URL|FILE",
+    about: "bring keys back into the running cluster, from an archive or a snapshot file",
+    notes: [
+      "It shows the difference and asks. It deletes no key, and skips those that change meanwhile.",
+      "The state is built in the directory for temporary files (TMPDIR).",
+    ],
+    flags: [
+      flag("prefix", 'the keys that begin with this; "" is all', "text"),
+      ...MOMENT_FLAGS,
+      flag("without-lease", "also bring back keys whose lease has ended; they never expire"),
+      flag("yes", "do not ask"),
+    ],
+    load: async () => (await import("./recover.ts")).recover,
   },
   {
     name: "edit",

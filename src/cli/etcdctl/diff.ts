@@ -50,7 +50,8 @@ async function* changes(connection: Connection, range: WireRange, from: number, 
 }
 
 /** The key, and the lines of the value that have changed. */
-function linesOf({ key, before, after }: Changed): string[] {
+export function linesOf({ key, before, after }: Changed, width = Infinity): string[] {
+  const cut = (line: string): string => (line.length > width ? `${line.slice(0, width)}…` : line);
   const [old, present] = [textLines(before), textLines(after)];
   let start = 0;
   while (start < Math.min(old.length, present.length) && old[start] === present[start]) start++;
@@ -59,8 +60,8 @@ function linesOf({ key, before, after }: Changed): string[] {
   const what = before === undefined ? " (new)" : after === undefined ? " (deleted)" : "";
   return [
     styleText("bold", `${shownText(keyBytes(key))}${what}`),
-    ...old.slice(start, old.length - end).map((line) => styleText("red", `- ${line}`)),
-    ...present.slice(start, present.length - end).map((line) => styleText("green", `+ ${line}`)),
+    ...old.slice(start, old.length - end).map((line) => styleText("red", `- ${cut(line)}`)),
+    ...present.slice(start, present.length - end).map((line) => styleText("green", `+ ${cut(line)}`)),
   ];
 }
 

@@ -1,6 +1,6 @@
 /** Runs a command of etcdctl. */
 import { styleText } from "node:util";
-import { createProgress } from "../progress.ts";
+import { createProgress } from "../../platform/logging/progress.ts";
 import type { ClientDeps, Run } from "../subcommand.ts";
 import type { Call, Command } from "./command.ts";
 import { adviceFor, CommandFailure, Exit, isRequestError, requestMessage } from "./failure.ts";
@@ -134,10 +134,16 @@ function nameAt(words: readonly string[], from: number): number | undefined {
   return undefined;
 }
 
+/** Later commands begin with them too. */
+const RELEASED_ABBREVIATIONS: ReadonlyMap<string, string> = new Map([
+  ["do", "doctor"],
+  ["r", "role"],
+]);
+
 function named(names: readonly string[], typed: string): string | undefined {
   if (names.includes(typed)) return typed;
-  // A released abbreviation, with which `downgrade` also begins.
-  if (typed === "do" && names.includes("doctor")) return "doctor";
+  const released = RELEASED_ABBREVIATIONS.get(typed);
+  if (released !== undefined && names.includes(released)) return released;
   const matches = names.filter((name) => name.startsWith(typed));
   return matches.length === 1 ? matches[0] : undefined;
 }

@@ -30,7 +30,7 @@ export async function readPair(
 }
 
 /** Reads a range at two revisions in the order of the keys, without values. */
-export async function* sideBySide(
+export function sideBySide(
   connection: Connection,
   range: WireRange,
   [from, to]: readonly [number, number],
@@ -38,7 +38,14 @@ export async function* sideBySide(
 ): AsyncGenerator<KeyTwice> {
   const read = (revision: number) =>
     new Pages(connection, range, { ...options, revision, keysOnly: true }).items((row) => decode(KeyValue, row));
-  const [old, present] = [read(from), read(to)];
+  return paired(read(from), read(to));
+}
+
+/** Joins two lists that are in the order of their keys. */
+export async function* paired(
+  old: Iterator<KeyValue, void> | AsyncIterator<KeyValue, void>,
+  present: AsyncIterator<KeyValue, void>,
+): AsyncGenerator<KeyTwice> {
   let [before, after] = [(await old.next()).value, (await present.next()).value];
   while (before !== undefined || after !== undefined) {
     const isOld = before !== undefined && (after === undefined || before.key <= after.key);

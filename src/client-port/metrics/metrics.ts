@@ -1,5 +1,6 @@
 import type { Server } from "../../member/server.ts";
 import type { Observer } from "../../platform/metrics/observer.ts";
+import { addArchiveMetrics } from "./archive-metrics.ts";
 import { addGrpcMetrics } from "./grpc-metrics.ts";
 import { addHistoryMetrics } from "./history-metrics.ts";
 import { MetricPage } from "./metric-page.ts";
@@ -23,6 +24,7 @@ export function createMetrics(server: Server, observer: Observer, ofProcess: Rea
   addPeerMetrics(page, server);
   addHistoryMetrics(page, server);
   addSnapshotMetrics(page, observer);
+  addArchiveMetrics(page, server, observer);
   addGrpcMetrics(page, observer);
   page.counter(
     "quorate_audit_dropped_lines_total",

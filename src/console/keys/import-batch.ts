@@ -5,10 +5,10 @@ import { KeyValue } from "../../../proto/generated/mvccpb.ts";
 import { rpcs } from "../../../proto/generated/services.ts";
 import { quoted } from "../../cli/etcdctl/go-text.ts";
 import { isStillAt } from "../../cli/etcdctl/revisions.ts";
+import { commitUnchanged, isTooLarge } from "../../cli/key-space/commit.ts";
 import type { Connection } from "../../client/connection.ts";
 import { keyBytes } from "../../client/key-range.ts";
 import { RequestError } from "../../client/request-error.ts";
-import { commitUnchanged, isTooLarge } from "../values/commit.ts";
 
 export interface Put {
   readonly key: string;

@@ -1,7 +1,7 @@
 /** The past of a key, and of the keys under a prefix. */
 import type { KeyValue } from "../../../proto/generated/mvccpb.ts";
-import { rpcs } from "../../../proto/generated/services.ts";
 import { readPair } from "../../cli/etcdctl/revisions.ts";
+import { hasLeaseEnded } from "../../cli/key-space/lease-time.ts";
 import { latestRevision } from "../../cli/key-space/readable.ts";
 import { compactedRevision, isCompacted, type PastChange, type Reach, searchBack } from "../../cli/key-space/replay.ts";
 import type { Connection } from "../../client/connection.ts";
@@ -46,16 +46,6 @@ const PAGE = 30;
 const DELETES_PER_STEP = 200;
 
 const kindOf = (pair: KeyValue): ChangeKind => (pair.version === 1 ? "created" : "changed");
-
-/** Returns undefined for a lease that has ended. */
-export async function leaseTime(connection: Connection, id: bigint, signal: AbortSignal) {
-  const time = await connection.call(rpcs.LeaseLeaseTimeToLive, { ID: id }, { isRepeatable: true, signal });
-  // A lease in its last second has 0 seconds left.
-  return time.TTL < 0 ? undefined : { secondsLeft: Number(time.TTL), grantedSeconds: Number(time.grantedTTL) };
-}
-
-export const hasLeaseEnded = async (connection: Connection, { lease }: KeyValue, signal: AbortSignal) =>
-  lease !== 0n && (await leaseTime(connection, lease, signal)) === undefined;
 
 /** Reads each version at the revision before the next one. Only a deletion has to be searched for with a watch. */
 export async function keyHistory(

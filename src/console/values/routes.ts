@@ -1,16 +1,19 @@
 /** One key with its history, and the undo of changes. */
+
 import * as v from "valibot";
 import type { KeyValue } from "../../../proto/generated/mvccpb.ts";
 import { readPair } from "../../cli/etcdctl/revisions.ts";
+import { commit } from "../../cli/key-space/commit.ts";
+import { leaseTime } from "../../cli/key-space/lease-time.ts";
 import { latestRevision, readableRanges } from "../../cli/key-space/readable.ts";
+import { applyUndo, previewUndo, stepOf, type Undo } from "../../cli/key-space/undo.ts";
 import { pause } from "../../client/abortable.ts";
 import { keyBytes, type WireRange } from "../../client/key-range.ts";
 import type { OpenCluster } from "../open-cluster.ts";
 import { bytes, hexId, integer, Refusal, route, stream } from "../route.ts";
-import { commit } from "./commit.ts";
+import { ArchivedPast } from "./archived-past.ts";
 import { decoded, type Format, formatOf, yamlProblem } from "./formats.ts";
-import { deletedKeys, keyHistory, leaseTime, prefixHistory } from "./history.ts";
-import { applyUndo, previewUndo, stepOf, type Undo } from "./undo.ts";
+import { deletedKeys, keyHistory, prefixHistory } from "./history.ts";
 
 export interface Version {
   readonly value: string;
@@ -31,6 +34,8 @@ export interface KeyState {
 const FOLLOW_MS = 500;
 
 const key = v.pipe(bytes, v.minLength(1, "must not be empty"));
+const shortText = v.pipe(v.string(), v.minLength(1, "must not be empty"), v.maxLength(100));
+const archived = v.optional(v.object({ id: shortText, time: shortText }));
 const lookup = { from: integer(), isThorough: v.boolean() };
 
 /** Returns the keys of the prefix that the user may read. */
@@ -46,11 +51,28 @@ function versionOf({ key: _, value, lease, ...revisions }: KeyValue): Version {
   return { ...revisions, value: buffer.toString("latin1"), format: formatOf(buffer), lease: id };
 }
 
-async function undoOf(
+interface UndoRequest {
+  readonly prefix: string;
+  readonly to: number;
+  readonly last: number;
+  readonly archived?: { readonly id: string } | undefined;
+}
+
+async function* withUndo<T>(
   cluster: OpenCluster,
-  { prefix, to, last }: { readonly prefix: string; readonly to: number; readonly last: number },
+  request: UndoRequest,
+  time: string | undefined,
   signal: AbortSignal,
-): Promise<Undo> {
+  work: (undo: Undo) => AsyncIterable<T>,
+): AsyncGenerator<T> {
+  if (request.archived === undefined) return yield* work(await undoOf(cluster, request, signal));
+  yield* cluster.kept(ArchivedPast).use(request.archived.id, time, async function* (past) {
+    const { range, revisions } = await undoOf(cluster, { ...request, to: 1 }, signal);
+    yield* work({ range, revisions: [past.revision, revisions[1]], past });
+  });
+}
+
+async function undoOf(cluster: OpenCluster, { prefix, to, last }: UndoRequest, signal: AbortSignal): Promise<Undo> {
   const range = await rangeOf(cluster, prefix, signal);
   const now = await latestRevision(cluster.connection, [range], { signal });
   const end = last || now;
@@ -117,15 +139,24 @@ export const valueRoutes = {
       deletedKeys(cluster.connection, await rangeOf(cluster, request.prefix, signal), request, signal),
   ),
 
-  /** `last` is the last revision to undo. 0 is the current one. */
-  previewUndo: stream({ prefix: bytes, to: integer(1), last: integer() }, async function* (cluster, request, signal) {
-    yield* previewUndo(cluster.connection, await undoOf(cluster, request, signal), signal);
-  }),
+  hasArchive: route({}, async ({ openPast }) => openPast !== undefined),
+
+  /** `last` is the last revision to undo. 0 is the current one. `archived` replaces `to`. */
+  previewUndo: stream(
+    { prefix: bytes, to: integer(1), last: integer(), archived },
+    async function* (cluster, request, signal) {
+      yield* withUndo(cluster, request, request.archived?.time, signal, (undo) =>
+        previewUndo(cluster.connection, undo, signal),
+      );
+    },
+  ),
 
   undo: stream(
-    { prefix: bytes, to: integer(1), last: integer(1), withoutLease: v.boolean() },
+    { prefix: bytes, to: integer(1), last: integer(1), archived, withoutLease: v.boolean() },
     async function* (cluster, { withoutLease, ...request }, signal) {
-      yield* applyUndo(cluster.connection, { ...(await undoOf(cluster, request, signal)), withoutLease }, signal);
+      yield* withUndo(cluster, request, undefined, signal, (undo) =>
+        applyUndo(cluster.connection, { ...undo, withoutLease }, signal),
+      );
     },
   ),
 };

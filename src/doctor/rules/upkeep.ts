@@ -102,6 +102,8 @@ export const certificates: Rule = ({ survey, members, answering, ownCertificateE
 
 /** When the members last sent a backup, 0 for never. Undefined if a member cannot tell for the whole allowed age. */
 export function reportedBackup({ members, survey, options }: Evidence): number | undefined {
+  // `archiveLag` judges a continuous backup.
+  if (members.some(({ vitals }) => vitals?.measured?.quorate?.archive)) return survey.at;
   const reports = members.map(({ vitals }) => ({
     at: vitals?.measured?.quorate?.backupAt,
     since: vitals?.measured?.startedAt,

@@ -6,8 +6,8 @@ import { ApiError, Code, errors } from "../../api/errors.ts";
 import { MAX_PASSWORD_BYTES } from "../../config/root-password.ts";
 import { type FairItem, FairQueue } from "../../platform/fair-queue.ts";
 import { hostOf } from "../../platform/network/address.ts";
+import { threadProgram } from "../../platform/process/thread-program.ts";
 import type { PasswordTask } from "./password-thread.ts";
-import { threadProgram } from "./thread-program.ts";
 
 /** Hashes and checks passwords. Rejects with an ApiError if there are too many requests, or if the caller has gone. */
 export interface Passwords {

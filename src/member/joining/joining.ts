@@ -86,7 +86,7 @@ export class Joining {
     const host: Host = {
       ...this.#host,
       onEmptyDisk: () => {
-        if (admission === undefined) throw new EmptyDiskError();
+        if (admission === undefined || admission.kind === "restored") throw new EmptyDiskError();
         this.#isEmpty = admission.kind === "heal";
         if (this.#isEmpty) throw new LostDataError("it has a seat in the cluster, and no data");
         return admission.kind === "found" ? asFounder(config) : config;
@@ -194,7 +194,7 @@ export class Joining {
       const admission = await this.#lobby.wait(signal);
       if (admission.kind === "found")
         host.log.info({ founders: this.#join.founders }, "all founders are empty: founding the cluster");
-      else host.log.info({}, "the cluster has a seat for this member");
+      else if (admission.kind !== "restored") host.log.info({}, "the cluster has a seat for this member");
       return admission;
     } finally {
       this.#lobby = undefined;
@@ -209,7 +209,16 @@ export class Joining {
     // No leader is elected in term 1.
     const isFounding = view?.clusterId === this.#foundedId && view.lastTerm === 1;
     const { founders } = this.#join;
-    return { processId: this.#processId, name, urls, founders, phase: isFounding ? "empty" : phase, view, application };
+    return {
+      processId: this.#processId,
+      name,
+      urls,
+      founders,
+      phase: isFounding ? "empty" : phase,
+      view,
+      application,
+      archive: this.#lobby?.archive,
+    };
   };
 
   readonly #reply = async ({ from, applies, force }: JoinRequest): Promise<JoinReply> => {
@@ -238,7 +247,7 @@ export class Joining {
 
 /** Tells the healing, or a start with an empty log, who the members are. */
 function configFor(config: Config, admission: Admission | undefined): Config {
-  if (admission === undefined || admission.kind === "found") return config;
+  if (admission === undefined || !("seats" in admission)) return config;
   const nameOf = (seat: Seat): string => (isAt(seat, config.advertisePeerUrls) ? config.name : seat.urls.join());
   const initialCluster = admission.seats.map((seat) => ({ name: nameOf(seat), urls: seat.urls }));
   return { ...config, initialCluster, initialClusterState: "existing" };

@@ -7,8 +7,9 @@ import { NO_CLUSTER, type PeerCallbacks, SnapshotRefusedError } from "../../peer
 import { ETCD_API_VERSION } from "../../platform/version.ts";
 import { Waiting } from "../healing/waiting.ts";
 import type { Host } from "../life.ts";
+import { ArchivedCluster, decideWithArchive } from "./archived-cluster.ts";
 import { type Channel, MAX_URLS, memberUrlsOf } from "./channel.ts";
-import { type Application, type Phase, type Presence, presencesIn, type Seat } from "./messages.ts";
+import { type Application, isAt, type Phase, type Presence, presencesIn, type Seat } from "./messages.ts";
 import { decideStart, isNameInUse } from "./start-decision.ts";
 
 /** A member that is down at another address keeps its name for this many election timeouts. */
@@ -23,6 +24,8 @@ export interface Remains {
 
 export type Admission =
   | { readonly kind: "found" }
+  /** It has data now. */
+  | { readonly kind: "restored" }
   | { readonly kind: "enter"; readonly seats: readonly Seat[] }
   | { readonly kind: "heal"; readonly seats: readonly Seat[]; readonly seatId: string };
 
@@ -37,10 +40,11 @@ export interface LobbyDeps {
   readonly limit: Application["limit"];
 }
 
-/** Where a process without usable data waits. It answers other processes, and asks them until it may go on. It writes nothing. */
+/** Where a process without usable data waits. It answers other processes, and asks them until it may go on. It writes nothing but a restored archive. */
 export class Lobby {
   readonly #deps: LobbyDeps;
   readonly #openedAt: number;
+  readonly #archived: ArchivedCluster | undefined;
   /** Member URLs at which no empty process has answered since. */
   readonly #mayHaveData: Set<string>;
   /** Since the holder of its name last responded. */
@@ -49,6 +53,7 @@ export class Lobby {
   constructor(deps: LobbyDeps) {
     this.#deps = deps;
     this.#openedAt = deps.host.env.now();
+    this.#archived = deps.host.archive && new ArchivedCluster(deps.config, deps.host, deps.host.archive);
     this.#mayHaveData = new Set(deps.memberUrls);
   }
 
@@ -56,7 +61,12 @@ export class Lobby {
   get phase(): Phase {
     const { host, config, remains } = this.#deps;
     const hasListened = host.env.now() - this.#openedAt >= config.electionMs;
+    if (this.#archived?.isRestoring) return "waiting";
     return hasListened && remains === undefined && this.#mayHaveData.size === 0 ? "empty" : "waiting";
+  }
+
+  get archive(): Presence["archive"] {
+    return this.#archived?.finding;
   }
 
   get application(): Application {
@@ -84,7 +94,7 @@ export class Lobby {
     const waiting = new Waiting(config, host, signal);
     try {
       for (;;) {
-        const result = await this.#attempt();
+        const result = await this.#attempt(signal);
         signal.throwIfAborted();
         if (typeof result !== "string") return result;
         host.setWaiting?.(`${ABSENCE}: ${result}`);
@@ -97,7 +107,7 @@ export class Lobby {
   }
 
   /** A text says why it must wait. */
-  async #attempt(): Promise<Admission | string> {
+  async #attempt(signal: AbortSignal): Promise<Admission | string> {
     const { config, host, channel, own, memberUrls, remains } = this.#deps;
     const answers = await channel.surveyAll([...own().founders, ...memberUrls]);
     for (const presence of presencesIn(answers)) this.heard(presence);
@@ -113,6 +123,10 @@ export class Lobby {
       founderIds: config.advertisePeerUrls.map((url) => hexId(memberIdOf([url], config.initialClusterToken))),
       answers,
     });
+    if (this.#archived !== undefined) {
+      if (decision.kind === "found") return await this.#consultArchive(this.#archived, presencesIn(answers), signal);
+      this.#archived.finding = "unknown";
+    }
     switch (decision.kind) {
       case "refuse":
         throw new ConfigError(decision.reason);
@@ -128,6 +142,18 @@ export class Lobby {
       default:
         return decision;
     }
+  }
+
+  async #consultArchive(
+    archived: ArchivedCluster,
+    others: readonly Presence[],
+    signal: AbortSignal,
+  ): Promise<Admission | string> {
+    const { config, own } = this.#deps;
+    const founders = others.filter((other) => isAt(other, own().founders));
+    const decision = decideWithArchive(own(), founders, config.archive?.restores === true);
+    if (decision.kind === "wait") return (await archived.look(signal)) ?? decision.reason;
+    return decision.kind === "found" ? { kind: "found" } : ((await archived.restore(signal)) ?? { kind: "restored" });
   }
 }
 

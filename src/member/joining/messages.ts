@@ -45,7 +45,12 @@ export interface Presence {
   readonly heardOf?: readonly string[] | undefined;
   /** Set while it asks for a seat. */
   readonly application?: Application | undefined;
+  /** Set while it waits with --archive. */
+  readonly archive?: ArchiveFinding | undefined;
 }
+
+/** Whether the archive has a history. */
+export type ArchiveFinding = "unknown" | "empty" | "used";
 
 export interface Application {
   /** The member whose data it has. */
@@ -138,6 +143,7 @@ const presence = shape<Presence>({
   founders: list(url),
   phase: text,
   heardOf: optional(list(text)),
+  archive: optional(text),
   view: optional(
     shape<View>({
       clusterId: id,

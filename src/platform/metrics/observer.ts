@@ -73,6 +73,9 @@ export class Observer {
 
   /** When a client last got a whole backup, in milliseconds since 1970. 0 if none has. */
   backedUpAt = 0;
+  /** Failed attempts to use the archive, and the gaps that this member has left in it. */
+  archiveFailures = 0;
+  archiveGaps = 0;
 
   /** Removals of compacted revisions, and their slices, which block the member. In milliseconds. */
   readonly compactions = doubling(100, 14);

@@ -7,7 +7,7 @@ export interface LogCutterDeps {
   readonly keepSegments: number;
   /** Entries above this index are in memory. The log on disk must contain them, too. */
   readonly windowStart: () => number;
-  /** Entries above this index are needed by followers that receive a snapshot. A call releases those that have caught up. */
+  /** Entries above this index are needed by parts, or by followers that receive a snapshot. A call releases those that have caught up. */
   readonly floor: () => number;
   /** The current position of the state machine, at which a snapshot can be created. */
   readonly point: () => SnapshotMetadata;

@@ -1,6 +1,12 @@
 # Made by scripts/generate/chart-files.ts from src/config/. Do not edit.
 - adopt-etcd
 - advertise-client-urls
+- archive
+- archive-identity-file
+- archive-interval
+- archive-recipient
+- archive-restore
+- archive-retention
 - audit-log
 - auth-token
 - auth-token-ttl

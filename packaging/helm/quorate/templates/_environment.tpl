@@ -42,6 +42,18 @@ client-cert-auth: true
 {{- if .Values.auth.existingSecret }}
 root-password-file: /etc/quorate/root-password
 {{- end }}
+{{- with .Values.archive }}
+{{- if .url }}
+archive: {{ quote .url }}
+archive-restore: {{ .restore }}
+{{- with .recipients }}
+archive-recipient: {{ join "," . }}
+{{- end }}
+{{- if .identitySecret }}
+archive-identity-file: /etc/quorate/archive-identity
+{{- end }}
+{{- end }}
+{{- end }}
 {{- end -}}
 
 {{/* All settings are variables, so that the commands of `kubectl exec` have them too. */}}

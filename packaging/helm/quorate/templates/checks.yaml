@@ -11,6 +11,13 @@
 {{- if and .Values.joinToken.existingSecret (include "quorate.tlsSecret" .) }}
   {{- fail "remove joinToken.existingSecret: with TLS, members join with their certificate" }}
 {{- end }}
+{{- with .Values.archive }}
+  {{- if and (or .existingSecret .recipients .identitySecret) (not .url) }}
+    {{- fail "archive.url is missing" }}
+  {{- else if and .recipients .restore (not .identitySecret) }}
+    {{- fail "an encrypted archive needs archive.identitySecret to be restored: set that, or archive.restore=false" }}
+  {{- end }}
+{{- end }}
 {{- if eq (include "quorate.service" .) (include "quorate.headless" .) }}
   {{- fail (printf "both services would be called %s: set another service.name" (include "quorate.service" .)) }}
 {{- end }}

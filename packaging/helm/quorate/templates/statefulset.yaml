@@ -23,7 +23,7 @@ spec:
       # A member waits up to 20 s while the others need it, and then finishes its requests.
       terminationGracePeriodSeconds: 45
       securityContext: {{- toYaml .Values.podSecurityContext | nindent 8 }}
-      {{- range $key := list "imagePullSecrets" "nodeSelector" "tolerations" "priorityClassName" }}
+      {{- range $key := list "imagePullSecrets" "nodeSelector" "tolerations" "priorityClassName" "serviceAccountName" }}
       {{- with get $.Values $key }}
       {{ $key }}: {{- toYaml . | nindent 8 }}
       {{- end }}
@@ -58,6 +58,10 @@ spec:
           imagePullPolicy: {{ .Values.image.pullPolicy }}
           command: [quorate]
           env: {{- include "quorate.environment" . | nindent 12 }}
+          {{- with .Values.archive.existingSecret }}
+          envFrom:
+            - secretRef: { name: {{ quote . }} }
+          {{- end }}
           ports:
             - { name: client, containerPort: 2379 }
             - { name: peer, containerPort: 2380 }
@@ -105,6 +109,12 @@ spec:
                   name: {{ quote . }}
                   items:
                     - { key: {{ quote $.Values.auth.passwordKey }}, path: root-password }
+              {{- end }}
+              {{- with .Values.archive.identitySecret }}
+              - secret:
+                  name: {{ quote . }}
+                  items:
+                    - { key: identity, path: archive-identity }
               {{- end }}
         - { name: tmp, emptyDir: {} }
         {{- with .Values.extraVolumes }}

@@ -1,12 +1,12 @@
 import "./values.css";
 import { useEffect, useState } from "preact/hooks";
+import type { UndoProgress } from "../../../cli/key-space/undo.ts";
 import { counted } from "../../../doctor/wording.ts";
 import { visible } from "../../text.ts";
 import type { DeletedKey, PrefixChange } from "../../values/history.ts";
-import type { UndoProgress } from "../../values/undo.ts";
 import { Button, TextField } from "../controls.tsx";
 import { Await, JobStatus } from "../feedback.tsx";
-import { useDebounce, useJob } from "../hooks.ts";
+import { useCall, useDebounce, useJob } from "../hooks.ts";
 import { KeyLink } from "../key-text.tsx";
 import { keysText, numberText } from "../keys/counts.ts";
 import { place, usePlace } from "../router.ts";
@@ -15,11 +15,11 @@ import { drafts } from "./drafts.ts";
 import { TONES } from "./key-history.tsx";
 import { PastEnd, usePast } from "./past.tsx";
 import { restore } from "./restore.tsx";
-import { UndoDialog } from "./undo-dialog.tsx";
+import { UndoDialog, type UndoTarget } from "./undo-dialog.tsx";
 
 /** The deleted keys and the recent changes under a prefix, and their undo. The prefix is bytes, and empty for all keys. */
 export function PrefixUndo({ prefix }: { readonly prefix: string }) {
-  const [undoing, setUndoing] = useState(0);
+  const [undoing, setUndoing] = useState<UndoTarget>();
   const [result, setResult] = useState<UndoProgress>();
   const [round, setRound] = useState(0);
   const changes = usePast("values.changes", { prefix, from: 0, isThorough: false });
@@ -65,8 +65,33 @@ export function PrefixUndo({ prefix }: { readonly prefix: string }) {
           )}
         </Await>
       </section>
-      {undoing > 0 && <UndoDialog prefix={prefix} revision={undoing} onEnd={onEnd} onClose={() => setUndoing(0)} />}
+      <FromArchive onUndo={setUndoing} />
+      {undoing !== undefined && (
+        <UndoDialog prefix={prefix} target={undoing} onEnd={onEnd} onClose={() => setUndoing(undefined)} />
+      )}
     </>
+  );
+}
+
+function FromArchive({ onUndo }: { readonly onUndo: (target: UndoTarget) => void }) {
+  const [time, setTime] = useState("10m ago");
+  if (useCall("values.hasArchive", {}).value !== true) return null;
+  const submit = (event: Event): void => {
+    event.preventDefault();
+    if (time.trim() !== "") onUndo({ id: String(Math.random()), time });
+  };
+  return (
+    <form class="row value-section" aria-label="Archive" onSubmit={submit}>
+      <h3 class="value-hint">Older changes, from the archive</h3>
+      <TextField
+        aria-label="Time to go back to"
+        placeholder="2026-01-31T12:00:00Z"
+        maxLength={100}
+        value={time}
+        onText={setTime}
+      />
+      <Button label="Undo since then…" class="small" type="submit" />
+    </form>
   );
 }
 

@@ -1,5 +1,5 @@
 import { useState } from "preact/hooks";
-import type { Preview, StepKind, UndoProgress } from "../../values/undo.ts";
+import type { Preview, StepKind, UndoProgress } from "../../../cli/key-space/undo.ts";
 import { items } from "../api.ts";
 import { Confirm } from "../dialog.tsx";
 import { ErrorNote, Progress } from "../feedback.tsx";
@@ -15,18 +15,27 @@ const STEPS: Readonly<Record<StepKind, readonly [text: string, tone: string]>> =
   leaseGone: ["lease ended", "warning"],
 };
 
+export type UndoTarget = Props["target"];
+
 interface Props {
   readonly prefix: string;
-  readonly revision: number;
+  /** The change to undo, or a time in the archive. `id` names one replay of that time. */
+  readonly target: number | { readonly id: string; readonly time: string };
   /** Gets the last progress, also of an undo that has failed or was canceled. */
   readonly onEnd: (progress: UndoProgress) => void;
   readonly onClose: () => void;
 }
 
-export function UndoDialog({ prefix, revision, onEnd, onClose }: Props) {
+export function UndoDialog({ prefix, target, onEnd, onClose }: Props) {
+  const [revision, archived] = typeof target === "number" ? [target, undefined] : [0, target];
   const [isAlone, setAlone] = useState(true);
   const [withoutLease, setWithoutLease] = useState(false);
-  const { value, error } = useStream("values.previewUndo", { prefix, to: revision - 1, last: isAlone ? revision : 0 });
+  const { value, error } = useStream("values.previewUndo", {
+    prefix,
+    to: archived ? 1 : revision - 1,
+    last: isAlone ? revision : 0,
+    archived,
+  });
   const preview = value?.isDone ? value : undefined;
   const { restore = 0, revert = 0, remove = 0, leaseGone = 0 } = preview?.counts ?? {};
   const total = restore + revert + remove + (withoutLease ? leaseGone : 0);
@@ -34,7 +43,7 @@ export function UndoDialog({ prefix, revision, onEnd, onClose }: Props) {
     const [to, last] = (preview as Preview).revisions;
     let progress: UndoProgress | undefined;
     try {
-      for await (progress of items("values.undo", { prefix, to, last, withoutLease }, signal)) {
+      for await (progress of items("values.undo", { prefix, to, last, archived, withoutLease }, signal)) {
         const done = progress.written + progress.skipped;
         report({ label: `${numberText(done)} of ${keysText(total)}`, done, total });
       }
@@ -49,7 +58,7 @@ export function UndoDialog({ prefix, revision, onEnd, onClose }: Props) {
   );
   return (
     <Confirm
-      title={`Undo revision ${revision}`}
+      title={archived ? "Undo from the archive" : `Undo revision ${revision}`}
       action={preview ? `Undo for ${keysText(total)}` : "Undo"}
       danger={remove > 0}
       disabled={total === 0}
@@ -59,10 +68,23 @@ export function UndoDialog({ prefix, revision, onEnd, onClose }: Props) {
         For {prefix === "" ? "all keys" : "the keys that begin with "}
         {prefix !== "" && <UserText bytes={prefix} />}, undo:
       </p>
-      {scope(true, "Only this change")}
-      {scope(false, `This and all later changes, back to revision ${revision - 1}`)}
+      {archived ? (
+        <p>
+          All changes since {archived.time}
+          {preview && `, back to revision ${preview.revisions[0]}`}
+        </p>
+      ) : (
+        <>
+          {scope(true, "Only this change")}
+          {scope(false, `This and all later changes, back to revision ${revision - 1}`)}
+        </>
+      )}
       <ErrorNote error={error} />
-      {!preview && !error && <Progress label={`Comparing… ${keysText(value?.compared ?? 0)}`} />}
+      {!preview && !error && (
+        <Progress
+          label={archived && !value ? "Replaying the archive…" : `Comparing… ${keysText(value?.compared ?? 0)}`}
+        />
+      )}
       {preview && <Steps preview={preview} />}
       {leaseGone > 0 && (
         <label>

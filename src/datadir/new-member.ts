@@ -8,6 +8,7 @@
  * state. If the log contained them, a member that joins later would receive the log from its first entry on, and never
  * get the content.
  */
+
 import { posix } from "node:path";
 import type { Backend, BackendSnapshot, Bucket } from "../../storage/backend.ts";
 import type { Disk } from "../../storage/disk/disk.ts";
@@ -24,14 +25,15 @@ import {
   SCHEDULED_COMPACT_REVISION,
 } from "../../storage/schema.ts";
 import { createWal } from "../../storage/wal/wal-log.ts";
+import { segmentsIn } from "../../storage/wal/wal-segment.ts";
 import { clusterIdOf, hexId } from "../api/ids.ts";
 import type { Config } from "../config/config.ts";
-import { ensurePlaceholder } from "../datadir/etcd/placeholder.ts";
-import { foundingOf } from "../datadir/founding.ts";
-import { restoreMachine } from "../datadir/restored-machine.ts";
-import { isUndecided, memberDirOf, nameState, settleState, stateFiles } from "../datadir/state-files.ts";
+import type { Progress } from "../platform/logging/progress.ts";
 import type { StateMachine } from "../state/machine.ts";
-import type { Progress } from "./progress.ts";
+import { ensurePlaceholder } from "./etcd/placeholder.ts";
+import { foundingOf } from "./founding.ts";
+import { restoreMachine } from "./restored-machine.ts";
+import { isUndecided, memberDirOf, nameState, removeUnaccepted, settleState, stateFiles } from "./state-files.ts";
 
 /** Buckets whose rows are all content. The other buckets describe the old cluster. */
 const CONTENT: readonly Bucket[] = ["alarm", "auth", "authRoles", "authUsers", "key", "lease"];
@@ -43,6 +45,8 @@ export interface MakeDeps {
   readonly progress: Progress;
   /** If it is aborted, everything that was created is removed. */
   readonly signal: AbortSignal;
+  /** For a member that restores itself. Its directory may have certificates, or the remains of an earlier attempt. */
+  readonly mayHaveOtherFiles?: boolean;
 }
 
 export interface Made {
@@ -75,13 +79,22 @@ export async function refuseNonEmpty(config: Config, disk: Disk): Promise<void> 
   if ((await disk.list(walDir)).length > 0) throw new RestoreError(`wal-dir "${walDir}" not empty: choose another one`);
 }
 
+async function refuseMemberData(config: Config, disk: Disk): Promise<void> {
+  const hasState = (await disk.list(stateFiles(memberDirOf(config)).state)).length > 0;
+  if (!hasState && (await segmentsIn(disk, config.walDir)).length === 0) return;
+  throw new RestoreError(`${config.dataDir} or ${config.walDir} has the data of a member`);
+}
+
 /** Puts the rows into an empty store. They may include those of the old cluster. */
 type Fill = (backend: Backend) => Promise<void>;
 
+/** The amount by which the latest revision is raised, or a function of that revision. 0 leaves it unchanged. */
+type Bump = number | ((latest: number) => number);
+
 /** If a step fails, everything that was created is removed. */
-export async function makeMember(config: Config, deps: MakeDeps, bumpRevision: number, fill: Fill): Promise<Made> {
+export async function makeMember(config: Config, deps: MakeDeps, bumpRevision: Bump, fill: Fill): Promise<Made> {
   const { disk } = deps;
-  await refuseNonEmpty(config, disk);
+  await (deps.mayHaveOtherFiles ? refuseMemberData : refuseNonEmpty)(config, disk);
   const memberDir = memberDirOf(config);
   const top = await firstMissing(disk, memberDir);
   const walTop = await firstMissing(disk, config.walDir);
@@ -93,6 +106,7 @@ export async function makeMember(config: Config, deps: MakeDeps, bumpRevision: n
     isLocked = false;
   };
   try {
+    await removeUnaccepted(disk, memberDir);
     const founded = await build(config, deps, bumpRevision, fill);
     await unlock();
     return founded;
@@ -117,7 +131,7 @@ async function firstMissing(disk: Disk, path: string): Promise<string | undefine
   return (await firstMissing(disk, parent)) ?? path;
 }
 
-async function build(config: Config, deps: MakeDeps, bumpRevision: number, fill: Fill): Promise<Made> {
+async function build(config: Config, deps: MakeDeps, bumpRevision: Bump, fill: Fill): Promise<Made> {
   const { disk, openBackend, progress, signal } = deps;
   const memberDir = memberDirOf(config);
   const { memberId, memberIds, entries } = foundingOf(config);
@@ -129,7 +143,7 @@ async function build(config: Config, deps: MakeDeps, bumpRevision: number, fill:
     await fill(backend);
     signal.throwIfAborted();
     await stripCluster(backend);
-    if (bumpRevision > 0) await bump(backend, bumpRevision, progress);
+    if (bumpRevision !== 0) await bump(backend, bumpRevision, progress);
     await backend.flush();
     // The id depends on the content, before the rows of the new cluster are added.
     clusterId = clusterIdOf(memberIds, await withSnapshot(backend, (snapshot) => hashStore(snapshot, signal)));
@@ -182,12 +196,13 @@ async function stripCluster(backend: Backend): Promise<void> {
 }
 
 /** Does the same as etcdutl: adds a row without a key at the raised revision, and schedules a compaction up to it. */
-async function bump(backend: Backend, amount: number, progress: Progress): Promise<void> {
+async function bump(backend: Backend, by: Bump, progress: Progress): Promise<void> {
   const stored = [SCHEDULED_COMPACT_REVISION, FINISHED_COMPACT_REVISION].map((key) => {
     const value = backend.get("meta", key);
     return value === undefined ? 1 : decodeRevision(value);
   });
   const latest = Math.max(...stored, await withSnapshot(backend, lastRevision));
+  const amount = typeof by === "number" ? by : by(latest);
   const bumped = latest + amount;
   if (!Number.isSafeInteger(bumped)) {
     throw new RestoreError(`--bump-revision ${amount} raises revision ${latest} beyond 2^53 - 1: choose a smaller one`);

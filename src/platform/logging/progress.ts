@@ -1,4 +1,4 @@
-import type { Logger } from "../platform/logging/log.ts";
+import type { Logger } from "./log.ts";
 
 /** Progress is reported at most this often. Short commands report nothing. */
 const QUIET_MS = 2_000;

@@ -2,13 +2,12 @@
 import { DeleteRangeRequest, PutRequest, type RequestOp } from "../../../proto/generated/etcdserverpb.ts";
 import type { KeyValue } from "../../../proto/generated/mvccpb.ts";
 import { rpcs } from "../../../proto/generated/services.ts";
-import { isStillAt, readPair } from "../../cli/etcdctl/revisions.ts";
-import { latestRevision } from "../../cli/key-space/readable.ts";
-import { firstOf, isCompacted, replay } from "../../cli/key-space/replay.ts";
 import { pause } from "../../client/abortable.ts";
 import type { Connection } from "../../client/connection.ts";
 import { RequestError } from "../../client/request-error.ts";
-import { counted } from "../../doctor/wording.ts";
+import { isStillAt, readPair } from "../etcdctl/revisions.ts";
+import { latestRevision } from "./readable.ts";
+import { firstOf, isCompacted, replay } from "./replay.ts";
 
 export interface Write {
   readonly key: string;
@@ -107,7 +106,7 @@ export async function* commitUnchanged(
     yield { skipped: writes.filter((write) => !unchanged.includes(write)).map(({ key }) => key) };
     yield* commitUnchanged(connection, unchanged, signal);
   } else {
-    const message = `it is not known whether the last transaction, with ${counted(writes.length, "key")}, was written: ${outcome.reason}`;
+    const message = `it is not known whether the last transaction, with ${writes.length} ${writes.length === 1 ? "key" : "keys"}, was written: ${outcome.reason}`;
     throw new RequestError("Unavailable", message, true);
   }
 }

@@ -1,12 +1,16 @@
 /** Gives keys the values that they had at an earlier revision. The history stays: an undo is a new change. */
 
-import { hasSameValue, type KeyTwice, sideBySide, withValues } from "../../cli/etcdctl/revisions.ts";
-import { type PastChange, replay } from "../../cli/key-space/replay.ts";
-import { throttle } from "../../cli/key-space/throttle.ts";
+import { decode } from "../../../proto/codec.ts";
+import { KeyValue } from "../../../proto/generated/mvccpb.ts";
 import type { Connection } from "../../client/connection.ts";
 import type { WireRange } from "../../client/key-range.ts";
+import { Pages } from "../../client/pages.ts";
+import { hasSameValue, type KeyTwice, paired, sideBySide, withValues } from "../etcdctl/revisions.ts";
 import { commitUnchanged, type Write } from "./commit.ts";
-import { hasLeaseEnded } from "./history.ts";
+import { hasLeaseEnded } from "./lease-time.ts";
+import type { Past } from "./past.ts";
+import { type PastChange, replay } from "./replay.ts";
+import { throttle } from "./throttle.ts";
 
 /** What an undo does to a key. `leaseGone` is a deleted key whose lease has ended, such as a released lock. */
 export type StepKind = "restore" | "revert" | "remove" | "leaseGone";
@@ -15,6 +19,10 @@ export interface Undo {
   readonly range: WireRange;
   /** The undo reverts the changes after the first revision, up to the second. */
   readonly revisions: readonly [number, number];
+  /** The keys to return to, in place of those of the first revision. They may be of another cluster. */
+  readonly past?: Past | undefined;
+  /** Whether keys stay that did not exist then. */
+  readonly keepsNewKeys?: boolean;
 }
 
 export interface Preview {
@@ -37,8 +45,10 @@ export interface UndoProgress {
   readonly wasInterrupted: boolean;
 }
 
-interface Step extends Write {
+export interface Step extends Write {
   readonly kind: StepKind;
+  /** The value that the step replaces. */
+  readonly replaced: Uint8Array | undefined;
 }
 
 const LISTED = 100;
@@ -53,11 +63,18 @@ const TRANSACTION_BYTES = 1 << 20;
 export async function stepOf(connection: Connection, both: KeyTwice, signal: AbortSignal): Promise<Step | undefined> {
   const { key, before, after } = both;
   const seen = after?.modRevision ?? 0;
-  if (before === undefined) return after && { kind: "remove", key, seen, value: undefined };
+  if (before === undefined) return after && { kind: "remove", key, seen, value: undefined, replaced: after.value };
   const isLeaseGone = await hasLeaseEnded(connection, before, signal);
   if (hasSameValue(both) && (isLeaseGone || before.lease === after?.lease)) return undefined;
   const kind = after !== undefined ? "revert" : isLeaseGone ? "leaseGone" : "restore";
-  return { kind, key, seen, value: before.value, lease: isLeaseGone ? undefined : before.lease };
+  return {
+    kind,
+    key,
+    seen,
+    value: before.value,
+    replaced: after?.value,
+    lease: isLeaseGone ? undefined : before.lease,
+  };
 }
 
 /** Narrows a range, which may have millions of keys, to those from the first to the last that has changed. */
@@ -70,25 +87,43 @@ async function changedRange(changes: AsyncIterable<PastChange>, range: WireRange
   return first === "" ? { key: range.key, rangeEnd: "" } : { key: first, rangeEnd: `${last}\0` };
 }
 
+/** Yields the keys of a range in the past, with their values, next to those of a revision, without values. */
+function besidePast(connection: Connection, past: Past, range: WireRange, revision: number, signal: AbortSignal) {
+  const pages = new Pages(connection, range, { signal, pageSize: KEYS_PER_PAGE, revision, keysOnly: true });
+  return paired(
+    past.pairs(range),
+    pages.items((row) => decode(KeyValue, row)),
+  );
+}
+
 /** Yields the steps in groups, with the number of keys compared so far. */
-async function* stepsOf(
+export async function* stepsOf(
   connection: Connection,
-  { range, revisions }: Undo,
+  { range, revisions, past, keepsNewKeys }: Undo,
   signal: AbortSignal,
 ): AsyncGenerator<{ readonly compared: number; readonly steps: readonly Step[] }> {
   let compared = 0;
   const changed: KeyTwice[] = [];
   const group = async () => {
-    const read = async (found: KeyTwice) =>
-      stepOf(connection, await withValues(connection, found, revisions, signal), signal);
+    const read = async (found: KeyTwice) => {
+      const both = await withValues(connection, past ? { ...found, before: undefined } : found, revisions, signal);
+      return await stepOf(connection, past ? { ...both, before: found.before } : both, signal);
+    };
     return { compared, steps: (await Promise.all(changed.splice(0).map(read))).filter((step) => step !== undefined) };
   };
   const [to, last] = revisions;
   const keys =
-    last === to + 1 ? await changedRange(replay(connection, { range, from: last, to: last }, signal), range) : range;
-  for await (const found of sideBySide(connection, keys, revisions, { signal, pageSize: KEYS_PER_PAGE })) {
+    last === to + 1 && !past
+      ? await changedRange(replay(connection, { range, from: last, to: last }, signal), range)
+      : range;
+  const all = past
+    ? besidePast(connection, past, keys, last, signal)
+    : sideBySide(connection, keys, revisions, { signal, pageSize: KEYS_PER_PAGE });
+  for await (const found of all) {
     compared++;
-    if (found.before?.modRevision !== found.after?.modRevision) changed.push(found);
+    // Another history may have another value at the same revision.
+    const mayDiffer = past !== undefined || found.before?.modRevision !== found.after?.modRevision;
+    if (mayDiffer && !(keepsNewKeys && found.before === undefined)) changed.push(found);
     if (changed.length === PARALLEL_READS || compared % KEYS_PER_PAGE === 0) yield await group();
   }
   yield await group();

@@ -1,0 +1,255 @@
+/** Builds the state of a moment from a base and the log after it. No timer runs, so only the log ends leases. */
+import { createHash } from "node:crypto";
+import type { Entry } from "../../raft/types.ts";
+import type { Backend } from "../../storage/backend.ts";
+import { openBolt } from "../../storage/bbolt/reader.ts";
+import type { Disk, DiskFile } from "../../storage/disk/disk.ts";
+import { closing } from "../../storage/disk/files.ts";
+import type { Config } from "../config/config.ts";
+import { restoreMachine } from "../datadir/restored-machine.ts";
+import { adoptStore, FILE_HASH_BYTES, isOfFile } from "../datadir/store-file.ts";
+import type { Progress } from "../platform/logging/progress.ts";
+import type { StateMachine } from "../state/machine.ts";
+import { type Archive, BadObjectError } from "./archive.ts";
+import {
+  type Catalog,
+  CLOCK_ERROR_MS,
+  type Moment,
+  NoMomentError,
+  pointText,
+  type Route,
+  timeText,
+} from "./catalog.ts";
+import { LogReader } from "./log-object.ts";
+import { effectHash, MAX_MARK_ENTRIES, type Mark } from "./marks.ts";
+import type { Base, LogObject } from "./objects.ts";
+
+const EXACT_MS = 1_000;
+const COMPACTED_KEYS = 10_000;
+/** A rewrite of the store frees disk and memory. It is not worth its time for less. */
+const MIN_DROPPED_BYTES = 16 << 20;
+/** A day has 17,000 objects, and each download takes a round trip. */
+const OBJECTS_AHEAD = 8;
+
+export interface ReplayDeps {
+  readonly archive: Archive;
+  readonly disk: Disk;
+  readonly config: Config;
+  readonly progress: Progress;
+  readonly signal: AbortSignal;
+  readonly wallClock: () => number;
+  readonly skipHashCheck?: boolean;
+}
+
+export interface Replayed {
+  readonly machine: StateMachine;
+  /** When the cluster had this state, to a second. */
+  readonly time: number;
+  /** The entries that were applied, and those of them whose effect was compared with a hash of the cluster. */
+  readonly entries: number;
+  readonly checkedEntries: number;
+}
+
+/** Calls `attempt` again with another route while it meets bad objects. Rejects with NoMomentError if no route is left. */
+export async function byAnyRoute<T>(
+  catalog: Catalog,
+  moment: Moment,
+  progress: Progress,
+  attempt: (route: Route) => Promise<T>,
+): Promise<T> {
+  for (let route = catalog.routeTo(moment); ; ) {
+    try {
+      return await attempt(route);
+    } catch (error) {
+      if (!(error instanceof BadObjectError)) throw error;
+      catalog.exclude(error);
+      route = catalog.routeTo(moment);
+      progress.say(`warning: ${error.message}; beginning again without it`);
+    }
+  }
+}
+
+/** Fills an empty store. `part` is the path for a temporary copy of the base. Rejects with BadObjectError and NoMomentError. */
+export async function replay(
+  { base, logs }: Route,
+  moment: Moment,
+  { backend, part }: { readonly backend: Backend; readonly part: string },
+  deps: ReplayDeps,
+): Promise<Replayed> {
+  const { disk, config, progress } = deps;
+  await closing(await disk.create(part), (file) => loadBase(base, file, backend, deps)).finally(() =>
+    disk.remove(part),
+  );
+  const machine = await restoreMachine(backend, config, progress.log);
+  if (machine.appliedIndex !== base.index) throw new BadObjectError(base.path, "is damaged: it has another state");
+  const replayer = new Replayer(machine, backend, base, moment, deps);
+  await replayer.run(logs);
+  await backend.flush();
+  await backend.defragment();
+  return replayer;
+}
+
+async function loadBase({ path }: Base, file: DiskFile, backend: Backend, deps: ReplayDeps): Promise<void> {
+  const { archive, progress, signal } = deps;
+  const hash = createHash("sha256");
+  let bytes = 0;
+  let tail: Buffer = Buffer.alloc(0);
+  for await (const chunk of archive.get(path)) {
+    signal.throwIfAborted();
+    const pending = Buffer.concat([tail, chunk]);
+    const content = pending.subarray(0, -FILE_HASH_BYTES);
+    tail = pending.subarray(content.length);
+    hash.update(content);
+    await file.write(content, bytes);
+    bytes += content.length;
+    progress.at("downloading the base", bytes);
+  }
+  if (!hash.digest().equals(tail)) throw new BadObjectError(path, "is damaged: it has a wrong SHA-256");
+  try {
+    await adoptStore(await openBolt(file), backend, () => {
+      signal.throwIfAborted();
+      progress.at("copying the base", backend.inUseBytes);
+    });
+  } catch (error) {
+    throw isOfFile(error) ? new BadObjectError(path, `is damaged: ${error.message}`) : error;
+  }
+}
+
+const isNeverWanted = (): boolean => false;
+
+class Replayer implements Replayed {
+  readonly machine: StateMachine;
+  time: number;
+  checkedEntries = 0;
+  readonly #backend: Backend;
+  readonly #base: Base;
+  readonly #moment: Moment;
+  readonly #deps: ReplayDeps;
+  /** The sum of all effect hashes up to each recent index. The objects of two leaders have marks that overlap. */
+  readonly #sums = new Int32Array(2 * MAX_MARK_ENTRIES);
+  #checkedIndex: number;
+
+  constructor(machine: StateMachine, backend: Backend, base: Base, moment: Moment, deps: ReplayDeps) {
+    this.machine = machine;
+    this.time = base.time;
+    this.#backend = backend;
+    this.#base = base;
+    this.#moment = moment;
+    this.#deps = deps;
+    this.#checkedIndex = base.index;
+  }
+
+  get entries(): number {
+    return this.machine.appliedIndex - this.#base.index;
+  }
+
+  get #hasRevision(): boolean {
+    return this.#moment.kind === "revision" && this.machine.mvcc.currentRevision >= this.#moment.revision;
+  }
+
+  async run(logs: readonly LogObject[]): Promise<void> {
+    this.#compact();
+    const ahead: { readonly reader: LogReader; readonly marks: Promise<readonly Mark[]> }[] = [];
+    try {
+      for (let at = 0; at < logs.length && !this.#hasRevision; at++) {
+        for (const log of logs.slice(at + ahead.length, at + OBJECTS_AHEAD)) {
+          const reader = new LogReader(log, this.#deps.archive.get(log.path));
+          const marks = reader.marks();
+          // An error counts only if the replay gets that far.
+          marks.catch(() => undefined);
+          ahead.push({ reader, marks });
+        }
+        const { reader, marks } = ahead.shift() as (typeof ahead)[number];
+        const isAtEnd = await closing(reader, async () => this.#replayObject(reader, await marks, logs.at(-1)));
+        if (isAtEnd) return;
+      }
+    } finally {
+      await Promise.all(ahead.map(({ reader }) => reader.close()));
+    }
+  }
+
+  /** Returns whether the moment is reached. */
+  async #replayObject(reader: LogReader, all: readonly Mark[], end: LogObject | undefined): Promise<boolean> {
+    const { machine } = this;
+    const marks = all.filter(({ index }) => index > machine.appliedIndex);
+    const wanted = this.#countWanted(marks);
+    if (wanted === 0) return true;
+    let at = 0;
+    for await (const entries of reader.blocks()) {
+      for (const entry of entries) {
+        if (entry.index <= machine.appliedIndex) continue;
+        const mark = marks[at] as Mark;
+        this.#apply(entry);
+        this.time = mark.latest;
+        if (entry.index === mark.index) this.#check(marks[at++] as Mark);
+        if (at === wanted || this.#hasRevision) return at < marks.length;
+      }
+      await this.#keepSmall();
+      const fields = { revision: machine.mvcc.currentRevision, "last-revision": end?.revision };
+      this.#deps.progress.log.info({ ...fields, time: timeText(this.time) }, "replaying the log");
+    }
+    return false;
+  }
+
+  /** Returns how many of the marks are before the moment. Throws NoMomentError if the marks cannot tell. */
+  #countWanted(marks: readonly Mark[]): number {
+    if (this.#moment.kind !== "time") return marks.length;
+    const { time } = this.#moment;
+    let before = { revision: this.machine.mvcc.currentRevision, time: this.time };
+    for (const [at, { revision, earliest, latest }] of marks.entries()) {
+      const changesKeys = revision !== before.revision;
+      if (latest <= time || (!changesKeys && earliest <= time)) {
+        before = { revision, time: latest };
+        continue;
+      }
+      const isInFuture = latest > this.#deps.wallClock() + CLOCK_ERROR_MS;
+      if (!isInFuture && time - earliest <= EXACT_MS) return at;
+      const cause = isInFuture ? "a clock was wrong" : "the cluster was restarting, or its clock was set back";
+      throw new NoMomentError(
+        `the archive does not know the state of ${timeText(time)}, because ${cause}. The nearest that it knows: ` +
+          `${pointText(before)}, and ${pointText({ revision, time: latest })}. Choose with --to-revision.`,
+      );
+    }
+    return marks.length;
+  }
+
+  #apply(entry: Entry): void {
+    const { machine } = this;
+    const applied = machine.apply(entry, isNeverWanted);
+    const sum = this.#sumAt(entry.index - 1) + effectHash(applied, machine.auth.revision);
+    this.#sums[entry.index % this.#sums.length] = sum;
+    if (applied.command === "compaction") this.#compact();
+  }
+
+  #sumAt(index: number): number {
+    return this.#sums[index % this.#sums.length] as number;
+  }
+
+  #check({ after, index, revision, hash }: Mark): void {
+    if (this.#deps.skipHashCheck) return;
+    const isComparable = hash !== null && after >= this.#base.index;
+    const isSame = !isComparable || ((this.#sumAt(index) - this.#sumAt(after)) | 0) === hash;
+    if (!isSame || revision !== this.machine.mvcc.currentRevision) {
+      throw new Error(
+        `the entries up to ${index} (revision ${revision}) have another effect here than in the cluster: use the version ` +
+          "of Quorate that the cluster ran, choose an earlier moment, or accept the difference with --skip-hash-check",
+      );
+    }
+    if (isComparable) this.checkedEntries += index - Math.max(after, this.#checkedIndex);
+    this.#checkedIndex = index;
+  }
+
+  /** Ends a compaction at once, so that the rows depend only on the index. */
+  #compact(): void {
+    const { mvcc } = this.machine;
+    while (mvcc.pendingCompaction !== undefined) mvcc.compactSlice(COMPACTED_KEYS);
+  }
+
+  async #keepSmall(): Promise<void> {
+    const backend = this.#backend;
+    this.#deps.signal.throwIfAborted();
+    if (backend.stagedBytes < this.#deps.config.limits.flushAtBytes) return;
+    await backend.flush();
+    if (backend.droppedBytes > Math.max(MIN_DROPPED_BYTES, backend.inUseBytes / 2)) await backend.defragment();
+  }
+}

@@ -1,0 +1,39 @@
+import { type Made, type MakeDeps, makeMember } from "../datadir/new-member.ts";
+import { memberDirOf, stateFiles } from "../datadir/state-files.ts";
+import { type Catalog, chooseHistory, type Moment, pointText, readCatalogs } from "./catalog.ts";
+import { byAnyRoute, type ReplayDeps, type Replayed, replay } from "./replay.ts";
+
+/** More than a cluster writes while its archive is away for hours. */
+const BUMP = 1e9;
+
+export interface RestoreRequest {
+  readonly moment: Moment;
+  readonly history?: string | undefined;
+  /** Default: far above every revision in the archive. */
+  readonly bumpRevision?: number | undefined;
+}
+
+/** Creates the data directory of a member of a new cluster, which must be unused. Rejects with NoMomentError. */
+export async function restoreArchive(request: RestoreRequest, deps: ReplayDeps & MakeDeps): Promise<Made> {
+  const { archive, config, progress } = deps;
+  const { moment, bumpRevision } = request;
+  const catalogs = await readCatalogs(archive);
+  const catalog = chooseHistory(archive.url, catalogs, moment, request.history);
+  // Rounded, so that the members of one restore agree while the archive still grows.
+  const bumped = BUMP * (2 + Math.floor(Math.max(...catalogs.map(({ last }) => last.revision)) / BUMP));
+  const { part } = stateFiles(memberDirOf(config));
+  return await byAnyRoute(catalog, moment, progress, (route) =>
+    makeMember(config, deps, bumpRevision ?? ((latest) => bumped - latest), async (backend) => {
+      progress.say(replayedText(catalog, await replay(route, moment, { backend, part }, deps)));
+    }),
+  );
+}
+
+export function replayedText({ history, last }: Catalog, replayed: Replayed): string {
+  const { machine, time, entries, checkedEntries } = replayed;
+  const isNewest = machine.appliedIndex === last.index;
+  return (
+    `history ${history}, ${pointText({ revision: machine.mvcc.currentRevision, time })}` +
+    `${isNewest ? ", its newest state" : ""}: a base and ${entries} entries, ${checkedEntries} of them compared with the cluster's hashes`
+  );
+}

@@ -1,0 +1,103 @@
+/** The program of the thread that compresses, encrypts, uploads and downloads. */
+import { PassThrough } from "node:stream";
+import { parentPort, workerData } from "node:worker_threads";
+import { BadObjectError } from "../archive.ts";
+import { openDirectory } from "./directory.ts";
+import { packed } from "./packing.ts";
+import { type Call, type Calls, CHUNK_BYTES, movable, type Reply, type ThreadSettings } from "./protocol.ts";
+import { inChunksOf, type Storage } from "./storage.ts";
+
+async function open({ place, ...keys }: ThreadSettings): Promise<Storage> {
+  if (place.kind === "file") return await packed(openDirectory(place.path), keys);
+  return await packed(await (await import("./s3.ts")).openS3(place.bucket, place.prefix), keys);
+}
+
+interface Upload {
+  readonly input: PassThrough;
+  /** Resolves with the error, if there is one. */
+  readonly ended: Promise<{ readonly error: unknown } | undefined>;
+  /** Ends the wait of the current `write`. */
+  wake: () => void;
+  hasEnded: boolean;
+}
+
+function callsOf(storage: Storage): Calls {
+  const uploads = new Map<number, Upload>();
+  const downloads = new Map<number, AsyncGenerator<Buffer>>();
+
+  function beginUpload(transfer: number, path: string): Upload {
+    // `ended` has the error.
+    const input = new PassThrough().on("error", () => undefined);
+    const ended = storage.put(path, input).then(
+      () => undefined,
+      (error: unknown) => ({ error }),
+    );
+    const upload: Upload = { input, ended, wake: () => undefined, hasEnded: false };
+    void ended.then(() => {
+      upload.hasEnded = true;
+      upload.wake();
+    });
+    uploads.set(transfer, upload);
+    return upload;
+  }
+
+  return {
+    check: async () => undefined,
+    list: (folder, after) => storage.list(folder, after),
+    remove: (path) => storage.remove(path),
+    async write(transfer, path, chunk) {
+      const upload = uploads.get(transfer) ?? beginUpload(transfer, path);
+      if (chunk === undefined) upload.input.end();
+      else if (!upload.hasEnded) {
+        await new Promise<void>((resolve) => {
+          upload.wake = resolve;
+          upload.input.write(chunk, () => resolve());
+        });
+      }
+      const failure = chunk === undefined || upload.hasEnded ? await upload.ended : undefined;
+      if (failure !== undefined) throw failure.error;
+    },
+    async read(transfer, path) {
+      const chunks = downloads.get(transfer) ?? inChunksOf(CHUNK_BYTES, storage.get(path));
+      downloads.set(transfer, chunks);
+      return (await chunks.next()).value;
+    },
+    async close(transfer) {
+      const [upload, download] = [uploads.get(transfer), downloads.get(transfer)];
+      uploads.delete(transfer);
+      downloads.delete(transfer);
+      upload?.input.destroy(new Error("the upload was abandoned"));
+      await Promise.all([upload?.ended, download?.return(undefined)]);
+    },
+  };
+}
+
+/** Errors of the SDK and of connections often have their cause only in the name or the code. */
+function messageOf(error: unknown): string {
+  if (!(error instanceof Error)) return String(error);
+  const { name, message, code = "" } = error as NodeJS.ErrnoException;
+  if (name === "CredentialsProviderError") {
+    return `${message}: set AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY, or AWS_EC2_METADATA_DISABLED=false for the role of an instance`;
+  }
+  const advice = /CERT|SIGNATURE/.test(code) ? ": name the CA of the server in AWS_CA_BUNDLE" : "";
+  return `${"$fault" in error ? `${name}: ` : ""}${message || code}${advice}`;
+}
+
+let calls: Promise<Calls> | undefined;
+
+parentPort?.on("message", async ({ id, method, args }: Call) => {
+  let reply: Reply;
+  try {
+    calls ??= open(workerData).then(callsOf, (error: unknown) => {
+      calls = undefined;
+      throw error;
+    });
+    reply = { id, result: await Reflect.apply((await calls)[method], undefined, args) };
+  } catch (error) {
+    reply = {
+      id,
+      error: { message: messageOf(error), badPath: error instanceof BadObjectError ? error.path : undefined },
+    };
+  }
+  parentPort?.postMessage(reply, movable(reply.result));
+});

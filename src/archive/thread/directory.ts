@@ -1,0 +1,103 @@
+/**
+ * An archive in a directory. All calls are synchronous: asynchronous ones use the threads that also write the member's log, so a
+ * network file system that hangs would stop all writes.
+ */
+import { randomUUID } from "node:crypto";
+import fs from "node:fs";
+import { dirname, join } from "node:path";
+import { codeOf } from "../../../storage/is-error.ts";
+import { BadObjectError } from "../archive.ts";
+import { MISSING, type Storage } from "./storage.ts";
+
+const PAGE_NAMES = 20_000;
+const READ_BYTES = 256 << 10;
+/** Unfinished objects. A process that is killed leaves one behind. */
+const PARTS = ".parts";
+const ABANDONED_MS = 24 * 3_600_000;
+
+export function openDirectory(root: string): Storage {
+  return {
+    list: async (folder, after) =>
+      namesIn(join(root, folder))
+        .filter((name) => name > after)
+        .sort()
+        .slice(0, PAGE_NAMES),
+    async put(path, content) {
+      const parts = join(root, PARTS);
+      makeDirectory(parts);
+      removeAbandoned(parts);
+      const [part, target] = [join(parts, randomUUID()), join(root, path)];
+      try {
+        await write(part, content);
+        makeDirectory(dirname(target));
+        fs.renameSync(part, target);
+        syncDirectory(dirname(target));
+      } finally {
+        fs.rmSync(part, { force: true });
+      }
+    },
+    async *get(path) {
+      const file = unlessMissing(() => fs.openSync(join(root, path), "r"));
+      if (file === undefined) throw new BadObjectError(path, MISSING);
+      try {
+        for (;;) {
+          const chunk = Buffer.allocUnsafeSlow(READ_BYTES);
+          const length = fs.readSync(file, chunk);
+          if (length === 0) return;
+          yield chunk.subarray(0, length);
+        }
+      } catch (error) {
+        // File systems with checksums report damage in this way.
+        throw codeOf(error) === "EIO" ? new BadObjectError(path, "is damaged: it cannot be read") : error;
+      } finally {
+        fs.closeSync(file);
+      }
+    },
+    remove: async (path) => fs.rmSync(join(root, path), { force: true }),
+  };
+}
+
+function unlessMissing<T>(work: () => T): T | undefined {
+  try {
+    return work();
+  } catch (error) {
+    if (codeOf(error) === "ENOENT") return undefined;
+    throw error;
+  }
+}
+
+const namesIn = (directory: string): string[] => unlessMissing(() => fs.readdirSync(directory)) ?? [];
+
+async function write(path: string, content: AsyncIterable<Uint8Array>): Promise<void> {
+  const file = fs.openSync(path, "wx", 0o600);
+  try {
+    for await (const chunk of content) fs.writeFileSync(file, chunk);
+    fs.fsyncSync(file);
+  } finally {
+    fs.closeSync(file);
+  }
+}
+
+function makeDirectory(path: string): void {
+  if (fs.existsSync(path)) return;
+  makeDirectory(dirname(path));
+  fs.mkdirSync(path, { recursive: true, mode: 0o700 });
+  syncDirectory(dirname(path));
+}
+
+function syncDirectory(path: string): void {
+  if (process.platform === "win32") return;
+  const directory = fs.openSync(path, "r");
+  try {
+    fs.fsyncSync(directory);
+  } finally {
+    fs.closeSync(directory);
+  }
+}
+
+function removeAbandoned(parts: string): void {
+  for (const path of namesIn(parts).map((name) => join(parts, name))) {
+    const changedAt = fs.statSync(path, { throwIfNoEntry: false })?.mtimeMs ?? Date.now();
+    if (Date.now() - changedAt > ABANDONED_MS) fs.rmSync(path, { force: true });
+  }
+}

@@ -1,0 +1,113 @@
+/** Compresses and encrypts objects. The endings of a name say how. */
+import { type Duplex, pipeline, Readable } from "node:stream";
+import zlib from "node:zlib";
+import { BadObjectError } from "../archive.ts";
+import type { Storage } from "./storage.ts";
+
+export interface Keys {
+  readonly recipients: readonly string[];
+  readonly identities: readonly string[];
+}
+
+type Bytes = AsyncIterable<Uint8Array>;
+
+const ENCRYPTED = ".age";
+const chunkSize = 256 << 10;
+const { BROTLI_PARAM_QUALITY, BROTLI_PARAM_LGWIN } = zlib.constants;
+
+/** Every machine can unpack gzip. The log has Brotli, whose fastest level needs a fraction of the time. */
+const isGzip = (path: string): boolean => /\.gz(\.age)?$/.test(path);
+
+function through(content: Bytes, transform: Duplex): Bytes {
+  // The reader of the result gets the error.
+  return pipeline(Readable.from(content, { objectMode: false }), transform, () => undefined);
+}
+
+function asWebStream(content: Bytes): ReadableStream<Uint8Array> {
+  const chunks = content[Symbol.asyncIterator]();
+  return new ReadableStream({
+    async pull(controller) {
+      const { done, value } = await chunks.next();
+      if (done) controller.close();
+      else controller.enqueue(value);
+    },
+    cancel: async () => void (await chunks.return?.()),
+  });
+}
+
+/** Throws if a key is invalid. */
+async function openAge({ recipients, identities }: Keys) {
+  const age = await import("age-encryption");
+  const [encrypter, decrypter] = [new age.Encrypter(), new age.Decrypter()];
+  const add = (what: string, work: () => void): void => {
+    try {
+      work();
+    } catch {
+      // The library's message would quote a private key.
+      throw new Error(`${what} is no valid key of age: copy it again from the output of age-keygen`);
+    }
+  };
+  for (const recipient of recipients) add(`the recipient ${recipient}`, () => encrypter.addRecipient(recipient));
+  for (const identity of identities) add("a line of the identity file", () => decrypter.addIdentity(identity));
+  return { encrypter, decrypter };
+}
+
+class WrongKeyError extends Error {}
+
+export async function packed(storage: Storage, keys: Keys): Promise<Storage> {
+  const age = keys.recipients.length + keys.identities.length > 0 ? await openAge(keys) : undefined;
+
+  async function decrypted(path: string, content: Bytes): Promise<Bytes> {
+    if (!path.endsWith(ENCRYPTED)) return content;
+    if (age === undefined || keys.identities.length === 0) {
+      throw new WrongKeyError(
+        "the archive is encrypted: name the file with its private key in --archive-identity-file",
+      );
+    }
+    return await age.decrypter.decrypt(asWebStream(content)).catch((error: unknown) => {
+      if (!(error instanceof Error && error.message.includes("no identity matched"))) throw error;
+      throw new WrongKeyError(
+        `no key of --archive-identity-file decrypts ${path}: add the key that the cluster had then`,
+      );
+    });
+  }
+
+  return {
+    ...storage,
+    async put(path, content) {
+      const params = { [BROTLI_PARAM_QUALITY]: 0, [BROTLI_PARAM_LGWIN]: 20 };
+      const compressor = isGzip(path)
+        ? zlib.createGzip({ level: 1, chunkSize })
+        : zlib.createBrotliCompress({ params, chunkSize });
+      const compressed = through(content, compressor);
+      try {
+        if (age === undefined || keys.recipients.length === 0) await storage.put(path, compressed);
+        else await storage.put(path + ENCRYPTED, await age.encrypter.encrypt(asWebStream(compressed)));
+      } finally {
+        compressor.destroy();
+      }
+    },
+    async *get(path) {
+      const source = storage.get(path)[Symbol.asyncIterator]();
+      /** An error of the storage says nothing about the content. */
+      let failure: { readonly error: unknown } | undefined;
+      const next = () =>
+        source.next().catch((error: unknown) => {
+          failure = { error };
+          throw error;
+        });
+      try {
+        const content = await decrypted(path, { [Symbol.asyncIterator]: () => ({ next }) });
+        yield* through(
+          content,
+          isGzip(path) ? zlib.createGunzip({ chunkSize }) : zlib.createBrotliDecompress({ chunkSize }),
+        );
+      } catch (error) {
+        if (failure !== undefined || error instanceof WrongKeyError) throw failure?.error ?? error;
+        throw new BadObjectError(path, `is damaged: ${error instanceof Error ? error.message : error}`);
+      } finally {
+        await source.return?.();
+      }
+    },
+  };
+}

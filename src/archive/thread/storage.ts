@@ -1,0 +1,28 @@
+import type { Archive } from "../archive.ts";
+
+/** The objects as they are stored. `get` throws BadObjectError only for a missing object. */
+export type Storage = Omit<Archive, "url">;
+
+export const MISSING = "is missing";
+
+/** Joins small chunks. Each result has its own memory, so that it can move to another thread. */
+export async function* inChunksOf(bytes: number, input: AsyncIterable<Uint8Array>): AsyncGenerator<Buffer> {
+  let chunks: Uint8Array[] = [];
+  let length = 0;
+  const joined = (): Buffer => {
+    const all = Buffer.allocUnsafeSlow(length);
+    let at = 0;
+    for (const chunk of chunks) {
+      all.set(chunk, at);
+      at += chunk.length;
+    }
+    [chunks, length] = [[], 0];
+    return all;
+  };
+  for await (const chunk of input) {
+    chunks.push(chunk);
+    length += chunk.length;
+    if (length >= bytes) yield joined();
+  }
+  if (length > 0) yield joined();
+}

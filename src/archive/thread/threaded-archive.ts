@@ -1,0 +1,140 @@
+import { Worker } from "node:worker_threads";
+import { threadProgram } from "../../platform/process/thread-program.ts";
+import { type Archive, BadObjectError } from "../archive.ts";
+import { type Call, type Calls, CHUNK_BYTES, movable, type Reply, type ThreadSettings } from "./protocol.ts";
+import { inChunksOf } from "./storage.ts";
+
+/** Followers and idle clusters do without the memory of the thread. */
+const IDLE_MS = 60_000;
+/** A file system that hangs has no timeout of its own. A part of an upload needs this time at 30 KB/s. */
+const CALL_MS = 300_000;
+
+type Result<Method extends keyof Calls> = Awaited<ReturnType<Calls[Method]>>;
+type Caller = <Method extends keyof Calls>(
+  method: Method,
+  ...args: Parameters<Calls[Method]>
+) => Promise<Result<Method>>;
+
+/** A real archive. Its thread runs only while it is needed, and keeps the process alive only during a call. */
+export class ThreadedArchive implements Archive {
+  readonly url: string;
+  readonly #settings: ThreadSettings;
+  readonly #waiting = new Map<number, (reply: Reply) => void>();
+  #worker: Worker | undefined;
+  #idleTimer: NodeJS.Timeout | undefined;
+  #transfers = 0;
+  #lastId = 0;
+  #isClosed = false;
+
+  constructor(settings: ThreadSettings) {
+    this.url = settings.place.url;
+    this.#settings = settings;
+  }
+
+  /** Rejects if a key is invalid. Does not contact the archive. */
+  check(): Promise<void> {
+    return this.#call("check");
+  }
+
+  list(folder: string, after: string): Promise<readonly string[]> {
+    return this.#call("list", folder, after);
+  }
+
+  remove(path: string): Promise<void> {
+    return this.#call("remove", path);
+  }
+
+  async put(path: string, content: AsyncIterable<Uint8Array>): Promise<void> {
+    const transfer = this.#beginTransfer();
+    try {
+      for await (const chunk of inChunksOf(CHUNK_BYTES, content))
+        await transfer.call("write", transfer.id, path, chunk);
+      await transfer.call("write", transfer.id, path, undefined);
+    } finally {
+      await transfer.end();
+    }
+  }
+
+  async *get(path: string): AsyncGenerator<Uint8Array> {
+    const transfer = this.#beginTransfer();
+    try {
+      for (;;) {
+        const chunk = await transfer.call("read", transfer.id, path);
+        if (chunk === undefined) return;
+        yield chunk;
+      }
+    } finally {
+      await transfer.end();
+    }
+  }
+
+  /** Fails all running and later calls. */
+  close(): void {
+    this.#isClosed = true;
+    this.#endThread("the archive is closed");
+  }
+
+  /** A transfer must not continue in another thread, which would store its second half as a whole object. */
+  #beginTransfer() {
+    const id = ++this.#lastId;
+    const worker = this.#thread();
+    this.#transfers++;
+    const call: Caller = (method, ...args) =>
+      this.#worker === worker
+        ? this.#call(method, ...args)
+        : Promise.reject(new Error("the archive's thread has ended"));
+    const end = async (): Promise<void> => {
+      this.#transfers--;
+      // An ended thread has nothing to close.
+      await call("close", id).catch(() => undefined);
+    };
+    return { id, call, end };
+  }
+
+  async #call<Method extends keyof Calls>(method: Method, ...args: Parameters<Calls[Method]>): Promise<Result<Method>> {
+    const worker = this.#thread();
+    const id = ++this.#lastId;
+    // A thread that hangs in a system call cannot end, so it is kept, and the next calls queue behind it.
+    const timeout = { id, error: { message: `no answer within ${CALL_MS / 1_000} s`, badPath: undefined } };
+    const timer = setTimeout(() => this.#waiting.get(id)?.(timeout), CALL_MS);
+    const { result, error } = await new Promise<Reply>((resolve) => {
+      this.#waiting.set(id, resolve);
+      worker.postMessage({ id, method, args } satisfies Call, movable(args.at(-1)));
+    });
+    clearTimeout(timer);
+    this.#waiting.delete(id);
+    this.#idleTimer?.refresh();
+    if (error === undefined) return result as Result<Method>;
+    const { message, badPath } = error;
+    throw badPath === undefined ? new Error(message) : new BadObjectError(badPath, message.slice(badPath.length + 1));
+  }
+
+  #thread(): Worker {
+    if (this.#isClosed) throw new Error("the archive is closed");
+    if (this.#worker !== undefined) return this.#worker;
+    const worker = new Worker(threadProgram("archive-thread"), {
+      eval: true,
+      execArgv: ["--no-warnings"],
+      workerData: this.#settings,
+      // Otherwise it would get the settings of the member, which needs much more memory.
+      resourceLimits: { maxYoungGenerationSizeMb: 4, maxOldGenerationSizeMb: 256 },
+    });
+    this.#worker = worker;
+    worker.on("message", (reply: Reply) => this.#waiting.get(reply.id)?.(reply));
+    worker.on("error", (error) => {
+      if (this.#worker === worker) this.#endThread(`the archive's thread has failed: ${error.message}`);
+    });
+    worker.unref();
+    this.#idleTimer = setTimeout(() => {
+      if (this.#waiting.size + this.#transfers === 0) this.#endThread("");
+    }, IDLE_MS).unref();
+    return worker;
+  }
+
+  #endThread(message: string): void {
+    clearTimeout(this.#idleTimer);
+    void this.#worker?.terminate();
+    this.#worker = undefined;
+    for (const [id, settle] of this.#waiting) settle({ id, error: { message, badPath: undefined } });
+  }
+}

@@ -1,0 +1,94 @@
+/** Reads the flags of the continuous backup. */
+import { fileURLToPath } from "node:url";
+import type { FlagReader } from "./flag-reader.ts";
+import { ConfigError, FlagValueError } from "./flag-values.ts";
+import { readSecret } from "./secret-file.ts";
+
+export type ArchivePlace =
+  | { readonly url: string; readonly kind: "file"; readonly path: string }
+  /** The prefix is empty, or ends with a slash. */
+  | { readonly url: string; readonly kind: "s3"; readonly bucket: string; readonly prefix: string };
+
+export interface ArchiveConfig {
+  readonly place: ArchivePlace;
+  readonly intervalMs: number;
+  readonly retentionMs: number;
+  /** Public keys of age. */
+  readonly recipients: readonly string[];
+  /** Whether empty founders restore the archive, and the file with the private keys for that. */
+  readonly restores: boolean;
+  readonly identityFile: string | undefined;
+}
+
+const MIN_INTERVAL_MS = 100;
+const MAX_INTERVAL_MS = 24 * 3_600_000;
+const URL_FORMS = "neither file:///DIRECTORY nor s3://BUCKET/PREFIX";
+
+/** Returns undefined without --archive. */
+export function archiveConfig(flags: FlagReader): ArchiveConfig | undefined {
+  const recipients = flags.list("archive-recipient");
+  const restores = flags.bool("archive-restore");
+  const identityFile = flags.text("archive-identity-file") || undefined;
+  const [intervalMs, retentionMs] = [flags.ms("archive-interval"), flags.ms("archive-retention")];
+  if (recipients.some((recipient) => !/^age1[0-9a-z]+$/.test(recipient))) {
+    // The value may be a private key.
+    throw new ConfigError(
+      "--archive-recipient takes public keys, which begin with age1: `age-keygen -y FILE` prints one",
+    );
+  }
+  if (flags.text("archive") === "") {
+    if (recipients.length === 0 && !restores && identityFile === undefined) return undefined;
+    throw new ConfigError("--archive-recipient, --archive-restore and --archive-identity-file need --archive");
+  }
+  if (restores && flags.text("join") === "") {
+    throw new ConfigError("--archive-restore needs --join: without it, use `quorate restore URL`");
+  }
+  if (restores && recipients.length > 0 && identityFile === undefined) {
+    throw new ConfigError("--archive-restore needs the private key of --archive-recipient in --archive-identity-file");
+  }
+  if (intervalMs < MIN_INTERVAL_MS || intervalMs > MAX_INTERVAL_MS) {
+    throw new FlagValueError("archive-interval", flags.text("archive-interval"), "not between 100ms and 24h");
+  }
+  if (retentionMs < 2 * intervalMs) {
+    throw new FlagValueError(
+      "archive-retention",
+      flags.text("archive-retention"),
+      "less than twice --archive-interval",
+    );
+  }
+  return { place: parseArchiveUrl(flags.text("archive")), intervalMs, retentionMs, recipients, restores, identityFile };
+}
+
+/** Whether the user means an archive, and not a file. */
+export const isArchiveUrl = (text: string): boolean => /^[a-z][a-z0-9]+:\/\//i.test(text);
+
+/** Throws ConfigError. */
+export function parseArchiveUrl(url: string): ArchivePlace {
+  if (/^(?!file:).*:\/\/[^/]*[:@].*|\?/i.test(url)) {
+    // The URL may have a password.
+    throw new ConfigError("the URL of an archive has no credentials, port or options: set the AWS_* variables instead");
+  }
+  const [, bucket, prefix = ""] = /^s3:\/\/([\w.-]+)(?:\/+(.*?)\/*)?$/i.exec(url) ?? [];
+  if (bucket !== undefined && !/(^|\/)\.\.?(\/|$)|\/\//.test(prefix)) {
+    return { url, kind: "s3", bucket, prefix: prefix && `${prefix}/` };
+  }
+  try {
+    if (/^file:\/\/\/[^#]+$/i.test(url)) return { url, kind: "file", path: fileURLToPath(url) };
+  } catch (error) {
+    throw new ConfigError(`the archive ${url} has no valid path: ${error instanceof Error ? error.message : error}`);
+  }
+  throw new ConfigError(`the archive ${url} is ${URL_FORMS}`);
+}
+
+/** Returns the private keys in a file of `age-keygen`. Throws a ConfigError, which never quotes the file. */
+export function readIdentities(flag: string, path: string | undefined): string[] {
+  if (path === undefined) return [];
+  const lines = readSecret(flag, path)
+    .split(/[\r\n]+/)
+    .map((line) => line.trim());
+  const keys = lines.filter((line) => line !== "" && !line.startsWith("#"));
+  if (keys.length > 0 && keys.every((key) => /^AGE-SECRET-KEY-[0-9A-Z-]+$/.test(key))) return keys;
+  throw new ConfigError(
+    `--${flag} ${path}: the file must have lines that begin with AGE-SECRET-KEY-, as age-keygen writes`,
+  );
+}
