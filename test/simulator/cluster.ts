@@ -6,6 +6,7 @@ import { Machine } from "./machine.ts";
 import { Life, type LifeDeps } from "./member-life.ts";
 import { currentProgram, type Program } from "./program.ts";
 import { Roster } from "./roster.ts";
+import { ARCHIVE_URL } from "./sim-archive.ts";
 import { hostOf, peerUrl } from "./sim-network.ts";
 import type { Plan } from "./swarm.ts";
 
@@ -108,6 +109,11 @@ function commandLine(machine: Machine, plan: Plan, { newest }: Roster): string[]
     "initial-cluster-token": TOKEN,
     ...(isFounder ? {} : { "initial-cluster-state": "existing" }),
     ...(plan.heals ? { heal: "true", "scrub-interval": `${plan.scrubMs}ms` } : {}),
+    ...(plan.archive && {
+      archive: ARCHIVE_URL,
+      "archive-interval": `${plan.archive.intervalMs}ms`,
+      "archive-retention": `${plan.archive.retentionMs}ms`,
+    }),
     "heartbeat-interval": plan.heartbeatMs,
     "election-timeout": plan.electionMs,
     "pre-vote": String(plan.preVote),

@@ -5,6 +5,9 @@
  */
 export const EXPECTED_LOOKS: Readonly<Record<string, number>> = {
   "answers-permitted: reads": 0.5,
+  "archive: entries": 20,
+  "archive: removals": 0.5,
+  "archive: revisions restored": 0.08,
   "commit: handed out": 100,
   "commit: leaders' own": 40,
   "durability: acknowledgements": 200,
@@ -88,7 +91,7 @@ export const EXPECTED_LOOKS: Readonly<Record<string, number>> = {
   "watch: watches": 5,
 };
 
-/** The same for runs with members of the released version, which have no users. */
+/** The same for runs with members of the released version, which have no users and no archive. */
 export const EXPECTED_WITH_RELEASED: Readonly<Record<string, number>> = Object.fromEntries(
-  Object.entries(EXPECTED_LOOKS).filter(([name]) => !/permi/.test(name)),
+  Object.entries(EXPECTED_LOOKS).filter(([name]) => !/permi|archive/.test(name)),
 );

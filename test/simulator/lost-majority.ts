@@ -63,6 +63,7 @@ class SecondFounding {
         verbose: world.trace.onLine !== undefined,
         onOpened: ({ machine }, { wal }) => this.#lastIndexes.set(machine, wal.lastIndex),
         onStore: nothing,
+        archiveOf: () => undefined,
         onEnded: (life, ending) => this.#ended(life, ending),
       },
       [],

@@ -1,4 +1,5 @@
 import type { AnyHandler } from "../../src/api/rpc.ts";
+import type { Archive } from "../../src/archive/archive.ts";
 import type { Config } from "../../src/config/config.ts";
 import type { MemberData } from "../../src/datadir/member-data.ts";
 import { minLeaseTtlSeconds } from "../../src/datadir/restored-machine.ts";
@@ -45,6 +46,7 @@ export interface LifeDeps extends Simulation {
   /** Called when the member has read its disk and is about to take part. An exception ends this life. */
   readonly onOpened: (life: Life, booted: MemberData) => void;
   readonly onStore: (life: Life, activity: StoreActivity) => void;
+  readonly archiveOf: (life: Life) => Archive | undefined;
   readonly onLogged?: (life: Life, message: string) => void;
   readonly onEnded: (life: Life, ending: Ending) => void;
 }
@@ -188,6 +190,7 @@ export class Life implements Owner {
         log,
         disk,
         passwords: fakePasswords,
+        archive: this.#deps.archiveOf(this),
         observer: new Measurements(),
         openBackend: (path, onFailure, isForRepair) => this.#stores.open(path, onFailure, isForRepair),
         freeBytes: async () => (machine.diskState.full || machine.diskState.fullForStore ? 0 : 2 ** 30),

@@ -37,7 +37,7 @@ export function createRealWorldGuard(onReached: (what: string) => void): RealWor
       onReached(name);
       throw new Error(`simulated code reached the real ${name}`);
     };
-    return name === "Date" ? Object.assign(refuse, { now: refuse }) : refuse;
+    return name === "Date" ? Object.assign(refuse, { now: refuse, parse: RealDate.parse }) : refuse;
   });
   return {
     close() {

@@ -1,4 +1,5 @@
 import type { MemoryDisk } from "../../storage/disk/memory-disk.ts";
+import { ArchiveChecker } from "./checkers/archive.ts";
 import { checkAnswers, createPermissions } from "./checkers/permissions.ts";
 import { Cluster } from "./cluster.ts";
 import { Counter } from "./collections.ts";
@@ -7,7 +8,7 @@ import { History, type Operation, type RunFacts, type Violation } from "./histor
 import { attachProbeCheckers, type Checked, checkHistory } from "./judge.ts";
 import { loseMajority } from "./lost-majority.ts";
 import type { Machine } from "./machine.ts";
-import type { LifeDeps } from "./member-life.ts";
+import type { Life, LifeDeps } from "./member-life.ts";
 import { Operator } from "./operator.ts";
 import { originalPuts, prepareFounders } from "./origin.ts";
 import { observeMessage } from "./probes.ts";
@@ -69,12 +70,14 @@ const TICK_MS = 1_000;
 /** Runs one seed, from the first start to the last check. */
 export async function runPlan(drawn: Plan, options: RunOptions = {}): Promise<RunResult> {
   // The checks of repairs require more than releases can do.
-  const plan = options.released === undefined ? drawn : { ...drawn, heals: false, losesMajority: false };
+  const plan =
+    options.released === undefined ? drawn : { ...drawn, heals: false, losesMajority: false, archive: undefined };
   const before = process.cpuUsage();
   options.released?.setLimits(limitsOfPlan(plan));
   const run = new Run(plan, await prepareFounders(plan), options);
   const { world, history, counts } = run.simulation;
   await world.run();
+  if (history.violations.length === 0) await run.restoreArchive();
   if (plan.losesMajority && history.violations.length === 0) await loseMajority(run.simulation, factsOf(plan));
   const checked = run.judge();
   if (options.recorder !== undefined) options.recorder.result = { history, checked };
@@ -106,6 +109,9 @@ class Run {
   readonly #workload: Workload;
   readonly #faults: Faults;
   readonly #supervisor: Supervisor;
+  readonly #archive: ArchiveChecker | undefined;
+  /** A member that has reported that all its entries are in the archive. */
+  #archived: Life | undefined;
 
   constructor(plan: Plan, disks: readonly MemoryDisk[], { onLine, recorder, released }: RunOptions) {
     const counts = new Counter();
@@ -145,6 +151,8 @@ class Run {
     const port = new ClientPort(world, network, random.split("client port"));
     port.onLoss = () => counts.add("client connection broken");
     const parts = { plan, world, history, network, port, counts, random, onChange, fail };
+    this.#archive =
+      plan.archive && new ArchiveChecker({ ...parts, random: random.split("restores") }, this.storeCounts);
     const lifeDeps: Omit<LifeDeps, "cluster"> = {
       ...parts,
       storeCounts: this.storeCounts,
@@ -152,6 +160,7 @@ class Run {
       verbose: onLine !== undefined || recorder !== undefined,
       onOpened: (life, data) => this.#supervisor.opened(life, data),
       onLogged: (life, message) => this.#faults.repairTraps.logged(life, message),
+      archiveOf: (life) => this.#archive?.archive.seenBy(life, this.#archive.eventsOf(life)),
       onStore: (life, activity) => this.#faults.storeTraps.began(life, activity),
       onEnded: (life, ending) => this.#supervisor.ended(life, ending),
     };
@@ -186,6 +195,7 @@ class Run {
     this.#tick();
     await this.#sleep(FAULTS_FROM_MS);
     this.#faults.start();
+    if (this.#archive !== undefined) this.#archive.archive.faultShare = plan.archive?.faultShare ?? 0;
     operator?.start();
     const slowLeaders = { ...this.#withStream("slow leaders"), client: this.#workload.scripted() };
     await (plan.slowLeaders ? new SlowLeaders(slowLeaders).run(plan.slowLeaders) : this.#sleep(plan.safetyMs));
@@ -193,6 +203,7 @@ class Run {
     operator?.stop();
     userAdmin.stop();
     this.#faults.stop();
+    if (this.#archive !== undefined) this.#archive.archive.faultShare = 0;
     for (const machine of cluster.machines) {
       if (machine.lives > 0 || cluster.roster.isMember(machine.number)) cluster.start(machine);
     }
@@ -214,7 +225,26 @@ class Run {
       () => "requests get no response",
     );
     await this.#settle();
+    if (this.#archive !== undefined) await this.#awaitArchive();
     world.finish();
+  }
+
+  /** A cluster that began without a history id gets none while one of its members is down for good. */
+  async #awaitArchive(): Promise<void> {
+    const { cluster } = this.simulation;
+    const measured = () => cluster.leader()?.life?.member?.server.measure();
+    if (measured()?.histories[0]?.history === undefined) return;
+    await this.#until(
+      3 * RECOVERY_MS,
+      () => measured()?.archive?.lagMs === 0,
+      () => "the archive stays behind",
+    );
+    this.#archived = cluster.leader()?.life;
+  }
+
+  async restoreArchive(): Promise<void> {
+    const life = this.#archived;
+    if (life?.booted !== undefined) await this.#archive?.restore(life.booted.machine, life.config);
   }
 
   /** After the faults, every working member must catch up and serve writes and reads. */

@@ -17,6 +17,11 @@ export interface Clock {
   wallOffsetMs: number;
 }
 
+export const wallClockOf = (
+  { now }: Pick<World, "now">,
+  { rate, wallOffsetMs }: Pick<Clock, "rate" | "wallOffsetMs">,
+): number => Math.floor(EPOCH_MS + now * rate + wallOffsetMs);
+
 /** The environment of one life of a member. After its end, no callback is called. */
 export function createSimEnv(world: World, owner: Owner, clock: Clock, random: Random): Env {
   const startedAt = world.now;
@@ -24,7 +29,7 @@ export function createSimEnv(world: World, owner: Owner, clock: Clock, random: R
   const base = random.below(1_000_000);
   return {
     now: () => base + (world.now - startedAt) * clock.rate,
-    wallClock: () => Math.floor(EPOCH_MS + world.now * clock.rate + clock.wallOffsetMs),
+    wallClock: () => wallClockOf(world, clock),
     random: (n) => random.below(n),
     setTimer: (callback, delayMs) =>
       world.schedule(owner, Math.max(1, Math.floor(delayMs)) / clock.rate, "timer", callback),

@@ -135,6 +135,7 @@ function prolong(plan: Plan, random: Random): Plan {
     ...plan,
     membership: plan.membership && { ...plan.membership, everyMs: 20 * plan.membership.everyMs },
     users: plan.users && { everyMs: 20 * plan.users.everyMs },
+    archive: plan.archive && { ...plan.archive, intervalMs: 5_000, retentionMs: 20 * plan.archive.retentionMs },
     safetyMs: random.logReal(10, 60) * 60_000,
     faultEveryMs: random.logReal(6_000, 120_000),
     faultLastsMs: random.logReal(1_000, 120_000),
@@ -241,6 +242,7 @@ function drawCluster(seed: string) {
     workload: drawWorkload(random, clients),
     membership: drawMembership(new Random(seed).split("membership")),
     users: drawUsers(new Random(seed).split("users")),
+    archive: drawArchive(new Random(seed).split("archive")),
   };
 }
 
@@ -284,6 +286,13 @@ export function growingFrom(origin: Origin, plan: Plan): Plan {
 /** Users, roles and permissions change during the run, with this mean pause. */
 function drawUsers(random: Random) {
   return random.chance(0.25) ? { everyMs: random.logReal(30, 3_000) } : undefined;
+}
+
+/** Members run with --archive. `faultShare` is the probability that a call to it has a fault. */
+function drawArchive(random: Random) {
+  if (!random.chance(0.3)) return undefined;
+  const [intervalMs, retentionMs] = [random.pick([300, 1_000, 5_000]), random.pick([10_000, 40_000, 3_600_000])];
+  return { intervalMs, retentionMs, faultShare: random.pick([0, 0.05, 0.3]) };
 }
 
 function drawMembership(random: Random): MembershipPlan | undefined {
@@ -330,7 +339,7 @@ function drawMix(random: Random): Record<OperationKind, number> {
 
 /** Describes the plan in one readable block. */
 export function describePlan(plan: Plan): string {
-  const { workload, faults, membership, users, store, ...rest } = plan;
+  const { workload, faults, membership, users, archive, store, ...rest } = plan;
   const { mix, ...clients } = workload;
   const line = (record: object): string =>
     Object.entries(record)
@@ -343,6 +352,7 @@ export function describePlan(plan: Plan): string {
     `mix       ${line(mix)}`,
     `members   ${membership === undefined ? "stay" : line(membership)}`,
     `users     ${users === undefined ? "none" : line(users)}`,
+    `archive   ${archive === undefined ? "none" : line(archive)}`,
     `faults    ${faults.length === 0 ? "none" : faults.join(" ")}`,
   ].join("\n");
 }

@@ -29,7 +29,8 @@ const { values } = parseArgs({
   options: { twice: flag, trace: flag, page: flag, join: flag, mutant: text, released: text },
 });
 const options: RunOptions = values.released ? { released: createRequire(__filename)(values.released) } : {};
-const aim = values.join ? {} : joiningMutants.find(({ name }) => name === values.mutant)?.aim;
+const aimed = joiningMutants.find(({ name }) => name === values.mutant)?.aim;
+const aim = values.join ? {} : aimed && { archives: false, ...aimed };
 const run: typeof runPlan = aim ? ({ seed }, given) => runJoining(seed, given, aim) : runPlan;
 
 function planOf(seed: string): Plan {

@@ -1,8 +1,10 @@
 /** What happens to a cluster in its life. Each episode begins with a whole cluster, which must be whole again after it. */
+
 import { must } from "../../../raft/assert.ts";
 import { majority } from "../../../raft/quorum.ts";
 import { PATIENT } from "../../../src/api/call-limits.ts";
 import { ApiError } from "../../../src/api/errors.ts";
+import { readCatalogs } from "../../../src/archive/catalog.ts";
 import type { Config } from "../../../src/config/config.ts";
 import { ConfigError } from "../../../src/config/flag-values.ts";
 import { Channel } from "../../../src/member/joining/channel.ts";
@@ -43,6 +45,12 @@ export const EPISODES: readonly Episode[] = [
   { name: "data of another cluster", minMembers: 3, play: bringOtherData },
 ];
 
+/** The episodes of members with --archive-restore. */
+export const ARCHIVE_EPISODES: readonly Episode[] = [
+  { name: "all disks lost", minMembers: 1, play: loseAll },
+  ...EPISODES.filter(({ name }) => name === "restart of all" || name === "lost minority"),
+];
+
 /** The least number of checks per seed, see EXPECTED_LOOKS. */
 export const EXPECTED_WITH_JOIN: Readonly<Record<string, number>> = {
   "histories compared": 50,
@@ -50,7 +58,7 @@ export const EXPECTED_WITH_JOIN: Readonly<Record<string, number>> = {
   "crashes while founding": 0.1,
   "crashes while taking a seat": 0.05,
   "crashes while healing": 0.1,
-  ...Object.fromEntries(EPISODES.map(({ name }) => [`whole after: ${name}`, 0.05])),
+  ...Object.fromEntries([...EPISODES, ...ARCHIVE_EPISODES].map(({ name }) => [`whole after: ${name}`, 0.05])),
 };
 
 async function found(stage: Stage): Promise<void> {
@@ -230,6 +238,20 @@ async function removeMember(stage: Stage): Promise<void> {
   await sleep(random.real(0, 8_000));
   if (needsEmptyDisk) await emptyDisks(stage, [pod], leavesFounder(stage, [pod]));
   else pod.process?.stop();
+}
+
+async function loseAll(stage: Stage): Promise<void> {
+  const { fleet, faults, archive, ledger, random, sleep } = stage;
+  const archived = async () =>
+    (await readCatalogs(archive.stored)).find(({ history }) => ledger.history?.endsWith(history));
+  await until(stage, "the archive has this history", async () => (await archived()) !== undefined);
+  await sleep(random.real(0, 3_000));
+  ledger.keepArchived((await archived())?.last.revision ?? 0);
+  for (const pod of fleet.wanted) fleet.loseDisk(pod);
+  faults.begin();
+  archive.faultShare = 0.1;
+  await sleep(faults.leftMs);
+  archive.faultShare = 0;
 }
 
 async function move(stage: Stage): Promise<void> {

@@ -1,6 +1,7 @@
 import { type Config, parseConfig } from "../../../src/config/config.ts";
 import { MemoryDisk } from "../../../storage/disk/memory-disk.ts";
 import { Machine } from "../machine.ts";
+import { ARCHIVE_URL } from "../sim-archive.ts";
 import { peerUrl } from "../sim-network.ts";
 import { textOf } from "../supervisor.ts";
 import { Process, type ProcessEvents } from "./process.ts";
@@ -85,6 +86,7 @@ export class Fleet {
       join: this.founders(size).map((founder) => founder.url),
       "join-token-file": "/token",
       ...(setup.flags !== "plain" && { "cluster-size": size }),
+      ...(setup.archives && { archive: ARCHIVE_URL, "archive-interval": "1s", "archive-restore": true }),
       "snapshot-catchup-entries": hardware.windowEntries,
       "max-wals": hardware.keepSegments,
       "wal-segment-bytes": hardware.segmentBytes,

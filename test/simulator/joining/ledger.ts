@@ -68,6 +68,12 @@ export class Ledger {
     }
   }
 
+  /** All disks are lost. One new history may serve, with the writes up to this revision. */
+  keepArchived(revision: number): void {
+    this.history = undefined;
+    for (const [key, written] of this.#revisions) if (written > revision) this.#revisions.delete(key);
+  }
+
   #has({ state: { mvcc } }: Server, key: string): boolean {
     return mvcc.get(key, mvcc.currentRevision)?.createRevision === this.#revisions.get(key);
   }

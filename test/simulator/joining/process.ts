@@ -45,7 +45,7 @@ export class Process implements Owner {
     this.#scene = scene;
     this.#events = events;
     const onRemoved = (): void => this.#fatal(new Error("a member with --join exits after its removal"));
-    this.#runner = new MemberRunner(config, this.#host(), { onFatal: this.#fatal, onRemoved });
+    this.#runner = new MemberRunner(config, this.#host(config), { onFatal: this.#fatal, onRemoved });
     scene.world.note(this.name, "starts", `${config.advertisePeerUrls} ${JSON.stringify(config.join)}`);
     scene.world.schedule(this, 0, "start", () => void this.#runner.start().catch(this.#fatal));
   }
@@ -81,7 +81,7 @@ export class Process implements Owner {
     this.end("fatal");
   };
 
-  #host(): Host {
+  #host(config: Config): Host {
     const { world, network, counts, hardware } = this.#scene;
     const { disk, diskState: state, number, clock } = this.machine;
     const random = this.machine.random.split(this.name);
@@ -100,6 +100,7 @@ export class Process implements Owner {
       log: { debug: ignore, info: say, warn: say, error: say },
       passwords: fakePasswords,
       observer: new Observer(),
+      archive: config.archive && this.#scene.archive.seenBy(this),
       joinToken: JOIN_TOKEN,
       openBackend: (directory, onFailure = ignore, isForRepair = false) =>
         openMemoryStore({ ...hardware.store, disk, directory, now: env.now, onFailure, isForRepair }),

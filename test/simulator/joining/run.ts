@@ -2,10 +2,11 @@ import { Counter } from "../collections.ts";
 import type { Violation } from "../history.ts";
 import { Random } from "../random.ts";
 import type { RunOptions, RunResult } from "../run.ts";
+import { SimArchive } from "../sim-archive.ts";
 import { Network, NOWHERE, peerUrl } from "../sim-network.ts";
 import { textOf } from "../supervisor.ts";
 import { World } from "../world.ts";
-import { EPISODES, FOUNDING, TWIN_HOST } from "./episodes.ts";
+import { ARCHIVE_EPISODES, EPISODES, FOUNDING, TWIN_HOST } from "./episodes.ts";
 import { Faults } from "./faults.ts";
 import { Fleet } from "./fleet.ts";
 import { Ledger } from "./ledger.ts";
@@ -63,7 +64,8 @@ function createStage(seed: string, setup: Setup, world: World, fail: Scene["fail
     onSnapshot: ignore,
   });
   const sleep = (milliseconds: number): Promise<void> => world.delay(undefined, milliseconds, "wait");
-  const scene = { setup, hardware, world, network, random, counts, checked, sleep, fail };
+  const archive = new SimArchive({ world, random, counts });
+  const scene = { setup, hardware, world, network, archive, random, counts, checked, sleep, fail };
   const ledger = new Ledger(scene);
   const fleet = new Fleet(scene, {
     onReady: (process) => ledger.serves(process),
@@ -81,7 +83,7 @@ async function play(stage: Stage): Promise<void> {
   for (let number = 0; number <= setup.episodes; number++) {
     // A change in the timing of the product leaves the episodes of a seed as they are.
     const random = stage.random.split(`episode ${number}`);
-    const possible = EPISODES.filter(
+    const possible = (setup.archives ? ARCHIVE_EPISODES : EPISODES).filter(
       ({ name, minMembers }) => minMembers <= fleet.size && name === (setup.only ?? name),
     );
     const episode = number === 0 ? FOUNDING : random.pick(possible);

@@ -1,5 +1,6 @@
 import type { Counter } from "../collections.ts";
 import { Random } from "../random.ts";
+import type { SimArchive } from "../sim-archive.ts";
 import type { Network } from "../sim-network.ts";
 import { drawPlan } from "../swarm.ts";
 import type { World } from "../world.ts";
@@ -20,6 +21,8 @@ export function drawSetup(seed: string) {
     episodes: random.between(2, 5),
     /** If set, all episodes after the founding have this name. */
     only: undefined as string | undefined,
+    /** Members run with --archive-restore. */
+    archives: new Random(seed).split("archive").chance(0.2),
     faults: FAULTS.filter(() => random.chance(0.6)),
     faultEveryMs: random.logReal(400, 4_000),
   };
@@ -39,6 +42,7 @@ export interface Scene {
   readonly hardware: ReturnType<typeof drawHardware>;
   readonly world: World;
   readonly network: Network;
+  readonly archive: SimArchive;
   readonly random: Random;
   readonly counts: Counter;
   readonly checked: Counter;

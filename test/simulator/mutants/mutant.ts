@@ -21,7 +21,8 @@ export interface Mutant {
 
 /** The plan for a mutant. A forced cluster begins with one member, because each forced member would be a cluster of its own. */
 export function directed({ direct }: Mutant, drawn: Plan): Plan {
-  const plan = direct?.(drawn) ?? drawn;
+  const plain = { ...drawn, archive: undefined };
+  const plan = direct?.(plain) ?? plain;
   return plan.origin === "forced" && plan.members > 1 ? { ...plan, origin: "adopted" } : plan;
 }
 
@@ -48,6 +49,7 @@ export type Checker =
   | "permissions"
   | "answers-permitted"
   | "store"
+  | "archive"
   | "histories"
   | "second life"
   | "damaged log"

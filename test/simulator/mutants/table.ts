@@ -1,4 +1,5 @@
 import { UsageError } from "../../support/harness.ts";
+import { archiveMutants } from "./archive.ts";
 import { healingMutants } from "./healing.ts";
 import { historyMutants } from "./histories.ts";
 import { joiningMutants } from "./joining.ts";
@@ -21,6 +22,7 @@ export const mutants: readonly Mutant[] = [
   ...snapshotMutants,
   ...healingMutants,
   ...historyMutants,
+  ...archiveMutants,
   ...joiningMutants,
   ...stateMutants,
   ...serverMutants,

@@ -1,0 +1,201 @@
+/**
+ * Checks what members send to the archive, and restores it at the end of a run:
+ *
+ * - Each shipped entry is committed.
+ * - Each object continues what the archive has, except for a base that records a gap. A gap needs a log that was cut.
+ * - Pruning leaves what a moment within the retention needs.
+ * - The newest state is that of the members. Each revision has the keys of the model, and each time a state of that second.
+ */
+import { decode } from "../../../proto/codec.ts";
+import { KeyValue } from "../../../proto/generated/mvccpb.ts";
+import { type Catalog, type Moment, NEWEST, NoMomentError, readCatalogs } from "../../../src/archive/catalog.ts";
+import { LogReader } from "../../../src/archive/log-object.ts";
+import { basesOf, logsOf, type Point } from "../../../src/archive/objects.ts";
+import { replay } from "../../../src/archive/replay.ts";
+import type { Config } from "../../../src/config/config.ts";
+import { createProgress } from "../../../src/platform/logging/progress.ts";
+import type { StateMachine } from "../../../src/state/machine.ts";
+import { MemoryDisk } from "../../../storage/disk/memory-disk.ts";
+import { openMemoryStore } from "../../../storage/store/memory-store.ts";
+import type { Counter } from "../collections.ts";
+import type { Life } from "../member-life.ts";
+import { type ArchiveEvents, MemoryArchive, SimArchive } from "../sim-archive.ts";
+import { wallClockOf } from "../sim-env.ts";
+import type { Simulation } from "../simulation.ts";
+import { logEntryOf } from "../wire.ts";
+import { buildTruth } from "./truth.ts";
+
+const RESTORED_MOMENTS = 3;
+/** One second, the error of the machines' clocks, and the time that a member may need to apply an entry. */
+const TIME_ERROR_MS = 2_500;
+
+/** Under other faults, the member that ships an entry may have applied it much later than the first one. */
+const PROMPT: ReadonlySet<string> = new Set([
+  "duplicate",
+  "clientLinks",
+  "kill",
+  "stop",
+  "defragment",
+  "lastTransfer",
+  "secondFault",
+]);
+
+type Deps = Pick<Simulation, "plan" | "world" | "history" | "random" | "counts">;
+
+export class ArchiveChecker {
+  readonly archive: SimArchive;
+  readonly #deps: Deps;
+  readonly #checked: Counter;
+  /** All objects that were ever sent. */
+  readonly #sent = new MemoryArchive();
+  /** The indexes that these objects can restore. */
+  #reached = 0;
+
+  constructor(deps: Deps, checked: Counter) {
+    this.archive = new SimArchive(deps);
+    this.#deps = deps;
+    this.#checked = checked;
+  }
+
+  #report(message: string): void {
+    this.#deps.history.report("archive", message);
+  }
+
+  eventsOf(life: Life): ArchiveEvents {
+    return { onPut: (path, bytes) => this.#put(life, path, bytes), onRemove: (path) => this.#removed(life, path) };
+  }
+
+  async #put(life: Life, path: string, bytes: Buffer): Promise<void> {
+    const { history } = this.#deps;
+    const alone = new MemoryArchive();
+    alone.objects.set(path, bytes);
+    const id = path.split("/")[0] as string;
+    const [base] = await basesOf(alone, id);
+    const { value: log } = await logsOf(alone, id).next();
+    const isFirst = (await basesOf(this.archive.stored, id)).length === 0 || this.#sent.objects.size === 0;
+    this.#sent.objects.set(path, Buffer.alloc(0));
+    const point = (base ?? log) as Point;
+    const first = log ? log.first : point.index + 1;
+    if (first > this.#reached + 1 && !base?.followsGap && !(base && isFirst)) {
+      this.#report(`${life.name} sends ${path}, but the archive ends at entry ${this.#reached}`);
+    }
+    if (base?.followsGap) this.#checkGap(life, path);
+    this.#reached = Math.max(this.#reached, point.index);
+    if (!log) return;
+    const reader = new LogReader(log, alone.get(path));
+    await reader.marks();
+    for await (const entries of reader.blocks()) {
+      for (const { index, term, hash } of entries.map(logEntryOf)) {
+        const committed = history.log[index]?.entry;
+        if (committed?.term !== term || committed.hash !== hash)
+          this.#report(`${life.name} ships entry ${index}, which is not committed`);
+      }
+      this.#checked.add("archive: entries", entries.length);
+    }
+  }
+
+  #checkGap({ name, booted }: Life, path: string): void {
+    const { faults, keepSegments } = this.#deps.plan;
+    const mayLack =
+      (booted?.wal.firstIndex ?? 0) > 1 ||
+      keepSegments > 0 ||
+      faults.includes("logRot") ||
+      faults.includes("logDamage");
+    if (!mayLack) this.#report(`${name} has its whole log, and sends ${path}`);
+    this.#deps.counts.add("archive: gap");
+  }
+
+  #removed({ name, machine }: Life, path: string): void {
+    const { world, plan } = this.#deps;
+    const since = wallClockOf(world, machine.clock) - (plan.archive?.retentionMs ?? 0);
+    const fields = (each: string) => /\/(\d+)-r\d+-(....)(..)(..T..)(..)([\d.]+Z)/.exec(each)?.slice(1) ?? [];
+    const indexOf = (each: string): number => Number(fields(each)[0]);
+    const timeOf = (each: string): number => {
+      const [, year, month, hour, minute, rest] = fields(each);
+      return Date.parse(`${year}-${month}-${hour}:${minute}:${rest}`);
+    };
+    const needed = indexOf(path) + (path.includes("/base/") ? 1 : 0);
+    const replaces = (each: string): boolean =>
+      each.includes("/base/") && indexOf(each) >= needed && timeOf(each) <= since;
+    this.#checked.add("archive: removals");
+    // The clock of the member may have been set back since it decided.
+    if (plan.faults.includes("clockJump") || [...this.archive.stored.objects.keys()].some(replaces)) return;
+    this.#report(`${name} removes ${path}, which a moment within the retention needs`);
+  }
+
+  /** Called after the run. `member` has applied all entries, and reports that they are archived. */
+  async restore(member: StateMachine, config: Config): Promise<void> {
+    const { random, history, plan } = this.#deps;
+    const [catalog, ...others] = await readCatalogs(this.archive.stored);
+    if (catalog === undefined || others.length > 0) return this.#report("the archive has not exactly one history");
+    const restore = (moment: Moment) => restored(this.archive.stored, catalog, moment, config);
+    const truth = buildTruth(history);
+    try {
+      const [found, wanted] = [stateText(await restore(NEWEST)), stateText(member)];
+      if (found !== wanted) this.#report(`the newest state is\n${found}\nand the members have\n${wanted}`);
+      const spans = catalog.spans();
+      for (const { from } of spans.slice(1))
+        if (!from.followsGap) this.#report(`no gap is recorded before ${from.path}`);
+      for (let round = 0; round < RESTORED_MOMENTS; round++) {
+        const { from, to } = random.pick(spans);
+        const revision = random.between(from.revision, to.revision);
+        const found = keysText(await restore({ kind: "revision", revision }));
+        const wanted = truth.store.pairs("", "\0", revision).map(pairText).join();
+        if (found !== wanted) this.#report(`revision ${revision} is restored as\n${found}\nand was\n${wanted}`);
+        this.#checked.add("archive: revisions restored");
+        if (plan.faults.includes("clockJump")) continue;
+        const time = random.between(from.time, to.time);
+        const { mvcc } = await restore({ kind: "time", time });
+        const [early, late] = [0, 1].map(
+          (next) => truth.revisionApplied[mvcc.currentRevision + next]?.at ?? Infinity,
+        ) as [number, number];
+        const at = time - wallClockOf({ now: 0 }, { rate: 1, wallOffsetMs: 0 });
+        const slack = TIME_ERROR_MS + 1.1 * plan.drift * at;
+        const isPrompt = !plan.slowLeaders && plan.distance === 0 && plan.faults.every((fault) => PROMPT.has(fault));
+        if (at < early - slack || (isPrompt && at > late + slack))
+          this.#report(`${at} ms is restored as the state from ${early} to ${late}`);
+        this.#checked.add("archive: times restored");
+      }
+    } catch (error) {
+      // A member that has joined or restarted does not know the time of its first entries.
+      if (!(error instanceof NoMomentError && error.message.includes("does not know the state")))
+        this.#report(`a restore fails: ${error}`);
+    }
+  }
+}
+
+async function restored(
+  archive: MemoryArchive,
+  catalog: Catalog,
+  moment: Moment,
+  config: Config,
+): Promise<StateMachine> {
+  const disk = new MemoryDisk();
+  const backend = await openMemoryStore({ disk, directory: "/state" });
+  const progress = createProgress(
+    () => undefined,
+    () => 0,
+  );
+  const deps = { archive, disk, config, progress, signal: new AbortController().signal, wallClock: () => Infinity };
+  return (await replay(catalog.routeTo(moment), moment, { backend, part: "/state/base" }, deps)).machine;
+}
+
+const pairText = ({ key, modRevision, version, lease }: Omit<KeyValue, "value">): string =>
+  `${key}@${modRevision}/${version}/${lease}`;
+
+function keysText({ mvcc }: StateMachine): string {
+  const pairs: string[] = [];
+  mvcc.visit(
+    "\0",
+    "\0",
+    mvcc.currentRevision,
+    (version) => pairs.push(pairText(decode(KeyValue, mvcc.value(version)))) > 0,
+  );
+  return pairs.join();
+}
+
+function stateText(machine: StateMachine): string {
+  const { mvcc, leases, auth } = machine;
+  const revisions = [mvcc.currentRevision, mvcc.compactRevision, auth.revision];
+  return [keysText(machine), revisions, leases.ids(), auth.isEnabled, auth.userNames(), auth.roleNames()].join(" | ");
+}

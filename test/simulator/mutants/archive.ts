@@ -1,0 +1,46 @@
+import type { Plan } from "../swarm.ts";
+import type { Mutant } from "./mutant.ts";
+import { only } from "./plans.ts";
+
+const archive = (retentionMs: number): Plan["archive"] => ({ intervalMs: 300, retentionMs, faultShare: 0.1 });
+
+/** The continuous backup. */
+export const archiveMutants: readonly Mutant[] = [
+  {
+    name: "an-uncommitted-entry-is-shipped",
+    file: "src/archive/shipper.ts",
+    from: `const { index, revision, latest: time } = marks.at(-1) as Mark;`,
+    to: `const { revision, latest: time } = Object.assign(marks.at(-1) as Mark, { index: this.#replica.wal.lastIndex });
+      const { index } = marks.at(-1) as Mark;`,
+    why: "The leader ships the end of its log, which the next leader may replace.",
+    seenBy: ["archive"],
+    direct: only(["isolate"], { archive: archive(600_000), workload: { thinkMs: 60 } }),
+  },
+  {
+    name: "a-new-leader-ships-from-its-own-position",
+    file: "src/archive/shipper.ts",
+    from: `await this.#refuseOtherLog(history, end);`,
+    to: `end = { ...end, index: replica.machine.appliedIndex };`,
+    why: "The entries between the last upload of the former leader and the election are missing.",
+    seenBy: ["archive"],
+    direct: only(["kill"], { archive: archive(600_000), workload: { thinkMs: 60 } }),
+  },
+  {
+    name: "a-needed-base-is-pruned",
+    file: "src/archive/objects.ts",
+    from: `const kept = bases.findLast(({ time }) => time <= since);`,
+    to: `const kept = bases.find(({ time }) => time > since);`,
+    why: "The oldest moments of the retention need the last base before it.",
+    seenBy: ["archive"],
+    direct: only([], { archive: archive(4_000) }),
+  },
+  {
+    name: "the-archive-is-pruned-up-to-the-next-base",
+    file: "src/archive/objects.ts",
+    from: `if (index > kept.index) break;`,
+    to: `if (index > (bases.at(-1) as Base).index) break;`,
+    why: "The base that stays is useless without the log after it.",
+    seenBy: ["archive"],
+    direct: only([], { archive: archive(4_000) }),
+  },
+];

@@ -1,0 +1,106 @@
+import { type Archive, BadObjectError } from "../../src/archive/archive.ts";
+import type { Counter } from "./collections.ts";
+import type { Random } from "./random.ts";
+import type { Owner, World } from "./world.ts";
+
+const PAGE_NAMES = 50;
+
+export const ARCHIVE_URL = "file:///archive";
+
+/** An archive in memory, without delays or faults. */
+export class MemoryArchive implements Archive {
+  readonly url = ARCHIVE_URL;
+  readonly objects = new Map<string, Buffer>();
+
+  async list(folder: string, after: string): Promise<readonly string[]> {
+    const prefix = folder && `${folder}/`;
+    const paths = [...this.objects.keys()].filter((path) => path.startsWith(prefix));
+    const names = new Set(paths.map((path) => path.slice(prefix.length).split("/")[0] as string));
+    return [...names]
+      .filter((name) => name > after)
+      .sort()
+      .slice(0, PAGE_NAMES);
+  }
+
+  async put(path: string, content: AsyncIterable<Uint8Array>): Promise<void> {
+    this.objects.set(path, await bytesOf(content));
+  }
+
+  async *get(path: string): AsyncGenerator<Uint8Array> {
+    const bytes = this.objects.get(path);
+    if (bytes === undefined) throw new BadObjectError(path, "is missing");
+    yield bytes;
+  }
+
+  async remove(path: string): Promise<void> {
+    this.objects.delete(path);
+  }
+}
+
+async function bytesOf(content: AsyncIterable<Uint8Array>): Promise<Buffer> {
+  const chunks: Uint8Array[] = [];
+  for await (const chunk of content) chunks.push(chunk);
+  return Buffer.concat(chunks);
+}
+
+export interface ArchiveEvents {
+  /** A process has sent all of an object, or has asked for its removal. */
+  readonly onPut?: (path: string, bytes: Buffer) => Promise<void> | void;
+  readonly onRemove?: (path: string) => void;
+}
+
+/** The archive as processes see it. Calls take time, fail, and take effect although they have failed, also much later. */
+export class SimArchive {
+  readonly stored = new MemoryArchive();
+  /** The probability of a fault for each call. */
+  faultShare = 0;
+  readonly #world: World;
+  readonly #random: Random;
+  readonly #counts: Counter;
+  #awayUntil = 0;
+
+  constructor({ world, random, counts }: { world: World; random: Random; counts: Counter }) {
+    this.#world = world;
+    this.#random = random.split("archive");
+    this.#counts = counts;
+  }
+
+  seenBy(owner: Owner, { onPut, onRemove }: ArchiveEvents = {}): Archive {
+    const { stored } = this;
+    const call = (effect?: () => unknown) => this.#call(owner, effect);
+    return {
+      url: stored.url,
+      list: (folder, after) => call().then(() => stored.list(folder, after)),
+      async put(path, content) {
+        const bytes = await bytesOf(content);
+        await onPut?.(path, bytes);
+        await call(() => stored.objects.set(path, bytes));
+      },
+      async *get(path) {
+        await call();
+        yield* stored.get(path);
+      },
+      async remove(path) {
+        onRemove?.(path);
+        await call(() => stored.objects.delete(path));
+      },
+    };
+  }
+
+  async #call(owner: Owner, effect: (() => unknown) | undefined): Promise<void> {
+    const [world, random] = [this.#world, this.#random];
+    let fault = random.chance(this.faultShare) ? random.pick(FAULTS) : undefined;
+    if (fault === "outage") this.#awayUntil = world.now + random.logReal(500, 20_000);
+    if (world.now < this.#awayUntil && this.faultShare > 0) fault ??= "call failed";
+    if (fault !== undefined) this.#counts.add(`archive: ${fault}`);
+    const delayMs = fault === "slow call" ? random.logReal(200, 5_000) : random.logReal(1, 40);
+    // It arrives even if its process has ended meanwhile.
+    const arrive = (ms: number) => effect && world.schedule(undefined, ms, "archive", effect);
+    if (fault === undefined || fault === "slow call" || fault === "answer lost") arrive(delayMs / 2);
+    if (fault === "late arrival") arrive(random.logReal(100, 15_000));
+    await world.delay(owner, delayMs, "archive");
+    if (fault !== undefined && fault !== "slow call") throw new Error(`the archive has a fault: ${fault}`);
+  }
+}
+
+const FAULTS = ["call failed", "answer lost", "late arrival", "slow call", "outage"] as const;
