@@ -44,6 +44,7 @@ responses.
                          at once and get the load in turns of S seconds
   --audit-log            with --versus, only this side writes audit logs;
                          "--versus ." measures what they cost
+  --archive              the same for an archive in a directory
   --login                measure what a login costs: one cluster has its
                          authentication on and off in turns of S seconds
   --first-seconds        measure the puts of one client in each of the first S
@@ -84,6 +85,7 @@ async function main(words: readonly string[], signal: AbortSignal): Promise<numb
       against: { type: "string" },
       versus: { type: "string" },
       "audit-log": { type: "boolean", default: false },
+      archive: { type: "boolean", default: false },
       login: { type: "boolean", default: false },
       "first-seconds": { type: "boolean", default: false },
       target: { type: "string", default: "leader" },
@@ -131,8 +133,9 @@ async function main(words: readonly string[], signal: AbortSignal): Promise<numb
     },
     flags: { quorate: flagsOf(values["quorate-flags"]), etcd: flagsOf(values["etcd-flags"]) },
   };
-  if (values["audit-log"] && values.versus === undefined)
-    throw new Error("--audit-log needs --versus, such as --versus .");
+  for (const name of ["audit-log", "archive"] as const) {
+    if (values[name] && values.versus === undefined) throw new Error(`--${name} needs --versus, such as --versus .`);
+  }
   if (values["first-seconds"]) {
     const other = (["workload", "memory", "against", "versus", "login", "out"] as const).find((name) => values[name]);
     if (other !== undefined) throw new Error(`choose --first-seconds or --${other}`);
@@ -146,7 +149,12 @@ async function main(words: readonly string[], signal: AbortSignal): Promise<numb
     const isLoad = ({ shape }: Workload): boolean => shape.kind !== "fill";
     const loads = values.workload === undefined ? options.workloads.filter(isLoad) : options.workloads;
     const shown = progress(loads.length * options.rounds);
-    const start = { ...options.start, flags: options.flags.quorate, isAudited: values["audit-log"] };
+    const start = {
+      ...options.start,
+      flags: options.flags.quorate,
+      isAudited: values["audit-log"],
+      isArchived: values.archive,
+    };
     const against: Opponent =
       values.versus === undefined ? { kind: "no login" } : { kind: "checkout", root: resolve(values.versus) };
     const compared = await runVersus({ ...options, workloads: loads, start, against }, shown, signal);

@@ -33,6 +33,8 @@ export interface StartOptions {
   readonly flags: readonly string[];
   /** Each member writes an audit log beside its data. */
   readonly isAudited?: boolean;
+  /** The members share an archive beside their data. */
+  readonly isArchived?: boolean;
   /** The parent of the data directories. */
   readonly dataDirectory: string;
   /** Members write a CPU profile to this directory when they end. */
@@ -88,7 +90,9 @@ async function clusterOf(binary: string, options: StartOptions, cpuProfile: stri
   const initial = places.map(({ name, peer }) => `${name}=http://127.0.0.1:${peer}`).join(",");
   const members = places.map((place) => {
     const audit = options.isAudited ? [`--audit-log=${join(directory, `${place.name}.audit`)}`] : [];
-    return memberAt(directory, place, initial, [...options.flags, ...audit], binary);
+    // With a longer interval, the uploads of one turn would slow down the next.
+    const archive = options.isArchived ? [`--archive=file://${directory}/archive`, "--archive-interval=1s"] : [];
+    return memberAt(directory, place, initial, [...options.flags, ...audit, ...archive], binary);
   });
   if (cpuProfile !== undefined)
     return new Cluster(

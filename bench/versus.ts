@@ -62,7 +62,7 @@ export async function runVersus(options: VersusOptions, shown: Progress, signal:
         inTurns(ours, theirs, workload, options, shown, signal);
       if (against.kind === "checkout") {
         results.push(
-          await besideCheckout(against.root, { ...start, isAudited: false }, (theirs) =>
+          await besideCheckout(against.root, { ...start, isAudited: false, isArchived: false }, (theirs) =>
             compare({ servers }, { servers: theirs }),
           ),
         );
@@ -132,6 +132,7 @@ async function inTurns(
       faults: [
         ...pairs.flatMap(({ our, their }) => [...our.faults, ...their.faults]),
         ...(options.start.isAudited ? await droppedLines(ours.servers) : []),
+        ...(options.start.isArchived ? await archiveFaults(ours.servers) : []),
       ],
     };
   } finally {
@@ -144,6 +145,14 @@ async function droppedLines({ members }: Servers): Promise<string[]> {
   const pages = await Promise.all(members.map(metricsOf));
   const dropped = pages.reduce((sum, page) => sum + sumOf(page, "quorate_audit_dropped_lines_total"), 0);
   return dropped === 0 ? [] : [`the audit log has dropped ${dropped} lines`];
+}
+
+/** So would an archive that falls behind. */
+async function archiveFaults({ members }: Servers): Promise<string[]> {
+  const pages = await Promise.all(members.map(metricsOf));
+  const most = (name: string): number => Math.max(...pages.map((page) => sumOf(page, `quorate_archive_${name}`)));
+  const isSound = most("failures_total") + most("gaps_total") === 0 && most("lag_seconds") < 5;
+  return isSound ? [] : ["the archive has failed or fallen behind"];
 }
 
 export function ratioOf(ratios: readonly number[]): Ratio {
