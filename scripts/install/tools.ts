@@ -79,6 +79,7 @@ const TOOLS = {
   "newer etcd": (): void => {
     process.env.NEWER_ETCD_BIN ||= join(unpack("etcd", NEWER_ETCD_VERSION), "etcd");
   },
+  age: fromConda("age", ["age"], ["age", "age-keygen"]),
   chromium,
   curl: fromPackage("curl", "curl"),
   h2load: fromPackage("nghttp2-client", "h2load"),
@@ -87,6 +88,7 @@ const TOOLS = {
   jq: fromPackage("jq", "jq"),
   kubectl: fromConda("kubectl", [`kubernetes-client=${KUBERNETES_VERSION}`]),
   kubernetes,
+  minio: fromConda("minio", ["minio-server"]),
   namespaces: (): void => {
     if (spawnSync("unshare", ["--map-root-user", "--net", "--mount", "nsenter", "--version"]).status === 0) return;
     throw new Error("no network namespace can be made: that needs Linux, util-linux, and root or user namespaces");
@@ -95,6 +97,7 @@ const TOOLS = {
   openssl: fromPackage("openssl", "openssl"),
   pgrep: fromPackage("procps", "pgrep", "ps"),
   prometheus: fromPackage("prometheus", "prometheus", "promtool"),
+  seaweedfs: fromConda("seaweedfs", ["seaweedfs"], ["weed"]),
   shellcheck: fromPackage("shellcheck", "shellcheck"),
 };
 

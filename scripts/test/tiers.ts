@@ -28,6 +28,8 @@ function toolsOf(file: string): Tool[] {
   if (suiteOf(file) === "unit") return [];
   const tools: Tool[] = ["etcd", "curl", "ip", "jq", "openssl", "pgrep"];
   if (/^test\/(console|report)\//.test(file)) tools.push("chromium");
+  if (file.startsWith("test/archive/disaster.")) tools.push("age", "minio");
+  if (textOf(file).includes("seaweedPlace")) tools.push("seaweedfs");
   if (file.startsWith("test/bench/")) tools.push("h2load");
   if (file.startsWith("test/chaos/")) tools.push("nft");
   if (file.startsWith("test/kubernetes/")) tools.push("helm");

@@ -37,6 +37,38 @@ describe("rendered manifests, with client certificates and without volumes", { t
   });
 });
 
+describe("a release with an archive", { timeout: STEP_MS }, () => {
+  const space = new Namespace("restricted");
+  const release = new Release(space, "http");
+
+  test("is back without a command after all volumes were deleted", async () => {
+    const env = {
+      MINIO_ROOT_USER: "quorate-test",
+      MINIO_ROOT_PASSWORD: "a-secret-of-this-test",
+      MINIO_UPDATE: "off",
+      HOME: "/tmp",
+    };
+    await space.startPod("minio", {
+      command: ["sh", "-c", "mkdir -p /tmp/data/backups && exec /minio server /tmp/data"],
+      env: Object.entries(env).map(([name, value]) => ({ name, value })),
+      readinessProbe: { httpGet: { path: "/minio/health/ready", port: 9000 }, periodSeconds: 1 },
+    });
+    const address = await space.sh("kubectl get pod minio --output 'jsonpath={.status.podIP}'");
+    space.write(
+      "s3.env",
+      `AWS_ENDPOINT_URL=http://${address}:9000\nAWS_ACCESS_KEY_ID=${env.MINIO_ROOT_USER}\nAWS_SECRET_ACCESS_KEY=${env.MINIO_ROOT_PASSWORD}\n`,
+    );
+    await release.step("install with an archive", 3, () => space.type(block("--from-env-file")));
+    await space.sh("kubectl exec quorate-0 -- quorate put greeting hello");
+    await space.until("kubectl exec quorate-0 -- quorate archive list s3://backups/prod | grep 'to revision 2 '");
+    await release.step("all volumes lost", 3, () =>
+      space.sh("kubectl delete --grace-period 1 pvc/data-quorate-{0,1,2} pod/quorate-{0,1,2}"),
+    );
+    expect(await space.sh("kubectl exec quorate-2 -- quorate get greeting --print-value-only")).toBe("hello");
+    await space.sh("kubectl logs quorate-0 | grep 'restored the archive'");
+  });
+});
+
 describe("a StatefulSet of etcd", { timeout: STEP_MS }, () => {
   const space = new Namespace("privileged");
   const release = new Release(space, "http", "etcd", "etcd");

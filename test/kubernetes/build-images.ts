@@ -5,7 +5,7 @@ import { join } from "node:path";
 import { buildSync } from "esbuild";
 import { baseImage } from "../../scripts/test/docker.ts";
 import { QUORATE_VERSION } from "../../src/platform/version.ts";
-import { etcdBinary } from "../support/etcdctl.ts";
+import { etcdBinary, pathOf } from "../support/etcdctl.ts";
 import { REPOSITORY, TOOLS_IMAGE } from "./images.ts";
 
 const docker = (...words: string[]): void => void execFileSync("docker", words, { stdio: "inherit" });
@@ -23,6 +23,7 @@ buildSync({
   target: "node20",
 });
 copyFileSync(etcdBinary, join(folder, "etcd"));
-writeFileSync(join(folder, "Dockerfile"), `FROM ${base}\nCOPY etcd writers.cjs /\nCMD ["sleep", "infinity"]\n`);
+copyFileSync(pathOf("minio"), join(folder, "minio"));
+writeFileSync(join(folder, "Dockerfile"), `FROM ${base}\nCOPY etcd minio writers.cjs /\nCMD ["sleep", "infinity"]\n`);
 docker("build", "--quiet", `--tag=${TOOLS_IMAGE}`, folder);
 docker("save", `--output=${join(folder, "images.tar")}`, image, TOOLS_IMAGE);

@@ -9,7 +9,8 @@ import { run } from "../support/etcdctl.ts";
 
 const CHART = "packaging/helm/quorate";
 const EVERYTHING =
-  "tls.certManager.issuerRef.name=ca,tls.clientCertAuth=true,auth.existingSecret=root,serviceMonitor.enabled=true";
+  "tls.certManager.issuerRef.name=ca,tls.clientCertAuth=true,auth.existingSecret=root,serviceMonitor.enabled=true," +
+  "archive.url=s3://b/p,archive.existingSecret=s3,archive.recipients={age1x},archive.identitySecret=age";
 
 const read = (file: string): string => readFileSync(join(root, file), "utf8");
 const helm = (...words: string[]) => run("helm", ["--set=image.repository=image", ...words], { cwd: root });

@@ -17,7 +17,7 @@ try {
   if (!QUORATE_KUBECONFIG) provide(["kubernetes"]);
   else if (!existsSync(QUORATE_KUBECONFIG)) throw new Error(`QUORATE_KUBECONFIG names no file: ${QUORATE_KUBECONFIG}`);
   else if (!QUORATE_LOAD_IMAGES) throw new Error('also set QUORATE_LOAD_IMAGES, such as "kind load image-archive"');
-  provide(["etcd", "helm", "kubectl", "openssl"]);
+  provide(["etcd", "helm", "kubectl", "minio", "openssl"]);
 } catch (error) {
   console.error(`test:kubernetes: ${(error as Error).message}`);
   process.exit(1);
