@@ -8,7 +8,6 @@ import { execFileSync, spawn } from "node:child_process";
 import { once } from "node:events";
 import { readFileSync } from "node:fs";
 import { tmpdir } from "node:os";
-import { join } from "node:path";
 import { must } from "../raft/assert.ts";
 import { quorate } from "../test/support/cluster.ts";
 import { withFolder } from "../test/support/harness.ts";
@@ -73,7 +72,7 @@ async function restore(words: readonly string[]) {
 }
 
 await withFolder(async (folder) => {
-  const url = `file://${join(folder, "archive")}`;
+  const url = `file://${folder}`;
   const rounds = await writeArchive(url);
   const puts = median(rounds.map(({ perSecond }) => perSecond)) ?? 0;
   console.log(

@@ -1,5 +1,5 @@
 /** The measured servers: members of Quorate or etcd, started like by an operator, or servers that already run. */
-import { mkdtemp } from "node:fs/promises";
+import { mkdir, mkdtemp } from "node:fs/promises";
 import { join } from "node:path";
 import { setTimeout as pause } from "node:timers/promises";
 import { engineFlags } from "../scripts/cluster/engine-flags.ts";
@@ -88,6 +88,7 @@ async function clusterOf(binary: string, options: StartOptions, cpuProfile: stri
     peer: ports[2 * i + 1] as number,
   }));
   const initial = places.map(({ name, peer }) => `${name}=http://127.0.0.1:${peer}`).join(",");
+  if (options.isArchived) await mkdir(join(directory, "archive"));
   const members = places.map((place) => {
     const audit = options.isAudited ? [`--audit-log=${join(directory, `${place.name}.audit`)}`] : [];
     // With a longer interval, the uploads of one turn would slow down the next.

@@ -136,6 +136,10 @@ async function* historiesIn(archive: Archive): AsyncGenerator<string, void, unde
   for await (const name of namesIn(archive, "")) if (/^[0-9a-f]{16}$/.test(name)) yield name;
 }
 
+/** Whether the archive ends before the moment. The cluster was idle since then, or could not archive. */
+export const endsBefore = ({ last }: Catalog, moment: Moment): boolean =>
+  moment.kind === "time" && last.time < moment.time;
+
 export async function hasObjects(archive: Archive): Promise<boolean> {
   for await (const history of historiesIn(archive)) {
     if ((await basesOf(archive, history)).length > 0 || !(await logsOf(archive, history).next()).done) return true;
@@ -167,7 +171,16 @@ export function chooseHistory(url: string, catalogs: readonly Catalog[], moment:
     const { last } = catalogs[at] as Catalog;
     return first.time >= last.time - CLOCK_ERROR_MS && first.revision >= last.revision;
   });
-  if (id === undefined && isLine) return catalogs.findLast(({ first }) => compare(first, moment) <= 0) ?? oldest;
+  if (id === undefined && isLine) {
+    const found = catalogs.findLast(({ first }) => compare(first, moment) <= 0) ?? oldest;
+    const next = catalogs[catalogs.indexOf(found) + 1];
+    // The next history may have had this moment before it was pruned.
+    if (next === undefined || compare(found.last, moment) >= 0) return found;
+    throw new NoMomentError(
+      `${url} does not have ${momentText(moment)}, which is between two histories. The nearest that can be restored: ` +
+        `${pointText(found.last)}, and ${pointText(next.first)}. Choose with --to-revision.`,
+    );
+  }
   const named = catalogs.find(({ history }) => history === id);
   if (named !== undefined) return named;
   const all = catalogs.map(({ history, last }) => `${history} (up to ${pointText(last)})`).join(", ");

@@ -232,7 +232,7 @@ class Replayer implements Replayed {
     if (!isSame || revision !== this.machine.mvcc.currentRevision) {
       throw new Error(
         `the entries up to ${index} (revision ${revision}) have another effect here than in the cluster: use the version ` +
-          "of Quorate that the cluster ran, choose an earlier moment, or accept the difference with --skip-hash-check",
+          "of Quorate that the cluster ran, choose an earlier moment, or accept the difference with `quorate restore --skip-hash-check`",
       );
     }
     if (isComparable) this.checkedEntries += index - Math.max(after, this.#checkedIndex);

@@ -1,6 +1,6 @@
 import { type Made, type MakeDeps, makeMember } from "../datadir/new-member.ts";
 import { memberDirOf, stateFiles } from "../datadir/state-files.ts";
-import { type Catalog, chooseHistory, type Moment, pointText, readCatalogs } from "./catalog.ts";
+import { type Catalog, chooseHistory, endsBefore, type Moment, pointText, readCatalogs } from "./catalog.ts";
 import { byAnyRoute, type ReplayDeps, type Replayed, replay } from "./replay.ts";
 
 /** More than a cluster writes while its archive is away for hours. */
@@ -21,6 +21,11 @@ export async function restoreArchive(request: RestoreRequest, deps: ReplayDeps &
   const catalog = chooseHistory(archive.url, catalogs, moment, request.history);
   // Rounded, so that the members of one restore agree while the archive still grows.
   const bumped = BUMP * (2 + Math.floor(Math.max(...catalogs.map(({ last }) => last.revision)) / BUMP));
+  if (endsBefore(catalog, moment)) {
+    progress.say(
+      `warning: the archive ends before that time, with ${pointText(catalog.last)}; any later writes are missing`,
+    );
+  }
   const { part } = stateFiles(memberDirOf(config));
   return await byAnyRoute(catalog, moment, progress, (route) =>
     makeMember(config, deps, bumpRevision ?? ((latest) => bumped - latest), async (backend) => {

@@ -1,4 +1,5 @@
 /** Copies the committed log and bases to the archive. docs/architecture.md explains why a restore is exact. */
+
 import type { Entry, SoftState } from "../../raft/types.ts";
 import { crc32c } from "../../storage/crc32c.ts";
 import { closing } from "../../storage/disk/files.ts";
@@ -14,6 +15,7 @@ import type { DatabaseFile, Databases } from "../replica/snapshots/databases.ts"
 import { Timers } from "../replica/timers.ts";
 import type { Applied } from "../state/machine.ts";
 import type { Archive } from "./archive.ts";
+import { CLOCK_ERROR_MS, timeText } from "./catalog.ts";
 import { CommitTimes } from "./commit-times.ts";
 import { writeLog } from "./log-object.ts";
 import { effectHash, type Mark, Marks } from "./marks.ts";
@@ -54,13 +56,12 @@ interface Position {
   /** The newest base, and the end of the log that follows it. Undefined if there is no base. */
   base: Point | undefined;
   end: Point | undefined;
-  bytesSinceBase: number;
   mustPrune: boolean;
 }
 
 interface OpenBase {
   readonly point: Omit<Point, "fingerprint">;
-  readonly file: DatabaseFile;
+  readonly file: Promise<DatabaseFile>;
 }
 
 /** Only the leader ships. Every member keeps its log and its marks until they are shipped, because it may lead next. */
@@ -84,6 +85,8 @@ export class Shipper implements Part {
   #unreadableIndex = 0;
   #isElected = false;
   #hasFailed = false;
+  /** The log that this member has shipped since the base at `index`, and when it learned of that base (env.now()). */
+  #sinceBase = { index: 0, bytes: 0, at: 0 };
   #basePause = { ms: 0, until: 0 };
 
   constructor(replica: Replica, deps: ShipperDeps) {
@@ -214,12 +217,13 @@ export class Shipper implements Part {
     const position = isFresh ? known : await this.#survey(role.term);
     this.#position = position;
     if (!(await this.#canContinue(position))) return await this.#beginAgain(position);
-    const base = this.#isBaseDue(position) ? await this.#openBase(position) : undefined;
+    const base = this.#isBaseDue(position) ? this.#openBase(position) : undefined;
     try {
       // A base that arrived before its log would hide a hole from the next leader.
       await this.#ship(position, this.#marks.close());
     } catch (error) {
-      await base?.file.close();
+      // A base that could not be opened is due again in the next round.
+      await base?.file.then((file) => file.close()).catch(() => undefined);
       throw error;
     }
     if (base !== undefined) this.#inBackground(() => this.#uploadBase(position, base, false));
@@ -246,7 +250,16 @@ export class Shipper implements Part {
       await this.#refuseOtherLog(history, end);
     }
     this.#shipped(end?.index ?? 0);
-    return { history, term, surveyedAt: replica.env.now(), base, end, bytesSinceBase: 0, mustPrune: true };
+    if (base && base.index !== this.#sinceBase.index)
+      this.#sinceBase = { index: base.index, bytes: 0, at: replica.env.now() };
+    if (end !== undefined && end.time > this.#wallClock() + CLOCK_ERROR_MS) {
+      const advice = `correct the clocks; if the archive's time is wrong, move its folder ${history} away`;
+      replica.log.warn(
+        { time: timeText(end.time), advice },
+        "the archive ends in the future, so it is not pruned, and new writes have no time",
+      );
+    }
+    return { history, term, surveyedAt: replica.env.now(), base, end, mustPrune: true };
   }
 
   /** Members that were all set back to older copies of their data keep their history id, but write other entries. */
@@ -297,21 +310,21 @@ export class Shipper implements Part {
       );
       const { index, revision, latest: time } = marks.at(-1) as Mark;
       end = { index, revision, time, fingerprint: await this.#fingerprint(index) };
-      const content = writeLog({ history, first, marks }, this.#blocks(position, first, index));
+      const content = writeLog({ history, first, marks }, this.#blocks(first, index));
       await this.#deps.archive.put(logPath(history, first, end), content);
       position.end = end;
       this.#shipped(index);
     }
   }
 
-  async *#blocks(position: Position, first: number, last: number): AsyncGenerator<readonly Entry[]> {
+  async *#blocks(first: number, last: number): AsyncGenerator<readonly Entry[]> {
     for (let from = first; from <= last; ) {
       const entries = await this.#read(from, last);
       if (entries === undefined) {
         this.#unreadableIndex = from;
         throw new Error(`the log no longer has entry ${from}`);
       }
-      for (const { data } of entries) position.bytesSinceBase += data.length;
+      for (const { data } of entries) this.#sinceBase.bytes += data.length;
       from += entries.length;
       yield entries;
     }
@@ -324,7 +337,7 @@ export class Shipper implements Part {
     // The next round lists the archive first, which costs less than a base while the archive is away.
     this.#position = undefined;
     if (env.now() < this.#basePause.until) throw new Error("the last upload of a base has failed");
-    const base = await this.#openBase(position);
+    const base = this.#openBase(position);
     this.#restartIndex = base.point.index;
     await this.#uploadBase(position, base, end !== undefined).finally(() => {
       this.#restartIndex = undefined;
@@ -338,30 +351,35 @@ export class Shipper implements Part {
     log.warn(fields, "the archive has a gap, because the log of this member did not reach back to its end");
   }
 
-  #isBaseDue({ base, bytesSinceBase }: Position): boolean {
+  #isBaseDue({ base }: Position): boolean {
     const { env, machine, backend } = this.#replica;
     if (base === undefined || base.index >= machine.appliedIndex || this.#deps.isCorrupt()) return false;
-    if (this.#background !== undefined || env.now() < this.#basePause.until) return false;
-    const isOld = this.#wallClock() - base.time >= Math.min(BASE_EVERY_MS, this.#deps.settings.retentionMs / 2);
-    return isOld || bytesSinceBase >= Math.max(BASE_AFTER_BYTES, 2 * backend.inUseBytes);
+    if (this.#background !== undefined || this.#hasFailed || env.now() < this.#basePause.until) return false;
+    const { bytes, at } = this.#sinceBase;
+    const isOld =
+      Math.max(this.#wallClock() - base.time, env.now() - at) >=
+      Math.min(BASE_EVERY_MS, this.#deps.settings.retentionMs / 2);
+    return isOld || bytes >= Math.max(BASE_AFTER_BYTES, 2 * backend.inUseBytes);
   }
 
-  async #openBase({ base, end }: Position): Promise<OpenBase> {
+  #openBase({ base, end }: Position): OpenBase {
     if (this.#deps.isCorrupt()) throw new Error("the store of this member differs from the others, so it is no base");
     const time = Math.max(this.#wallClock(), base?.time ?? 0, end?.time ?? 0);
     const point = { index: this.#marks.close(), revision: this.#replica.machine.mvcc.currentRevision, time };
     // This takes its snapshot of the store before it first waits.
-    return { point, file: await this.#deps.databases.open(this.#stopping.signal) };
+    const file = this.#deps.databases.open(this.#stopping.signal);
+    // The upload reports an error.
+    file.catch(() => undefined);
+    return { point, file };
   }
 
   async #uploadBase(position: Position, { point, file }: OpenBase, followsGap: boolean): Promise<void> {
     const { env, log } = this.#replica;
     const { archive, settings } = this.#deps;
-    const before = position.bytesSinceBase;
     try {
-      await closing(file, async () => {
+      await closing(await file, async (open) => {
         const base = { ...point, fingerprint: await this.#fingerprint(point.index) };
-        await archive.put(basePath(position.history, base, followsGap), bytesOf(file));
+        await archive.put(basePath(position.history, base, followsGap), bytesOf(open));
         position.base = base;
       });
     } catch (error) {
@@ -370,7 +388,7 @@ export class Shipper implements Part {
       throw error;
     }
     this.#basePause = { ms: 0, until: 0 };
-    position.bytesSinceBase -= before;
+    this.#sinceBase = { index: point.index, bytes: 0, at: env.now() };
     position.mustPrune = true;
     log.info({ archive: archive.url, "history-id": position.history, revision: point.revision }, "archived a base");
   }

@@ -5,12 +5,14 @@ import type { BoltFile } from "../../storage/bbolt/page-file.ts";
 import { openBolt } from "../../storage/bbolt/reader.ts";
 import { memberKey } from "../../storage/schema.ts";
 import { lookAtWal } from "../../storage/wal/wal-look.ts";
+import { timeText } from "../archive/catalog.ts";
 import { restoreArchive } from "../archive/restore.ts";
 import { isArchiveUrl } from "../config/archive.ts";
 import { type Made, makeMember, RestoreError } from "../datadir/new-member.ts";
 import { withArchive } from "./archive/access.ts";
 import { MOMENT_FLAGS } from "./archive/flags.ts";
 import { momentOf, refuseMoment } from "./archive/moment.ts";
+import { UsageError } from "./command-line.ts";
 import { type Arguments, makerCommand, type SourceDeps } from "./make.ts";
 import { openSnapshotFile } from "./snapshot-file.ts";
 
@@ -34,6 +36,11 @@ export const restore = makerCommand({
 
 async function restoreUrl({ source, config, skipHashCheck, bumpRevision, given }: Arguments, deps: SourceDeps) {
   const flag = (name: string): string => given.get(name) ?? "";
+  if (config.initialCluster.length > 1 && / ago\s*$/.test(flag("to-time"))) {
+    const { moment } = momentOf(flag, Date.now());
+    const time = moment.kind === "time" ? timeText(moment.time) : "";
+    throw new UsageError(`each member would get another moment: give all of them --to-time ${time}`);
+  }
   const request = {
     ...momentOf(flag, Date.now()),
     bumpRevision: given.has("bump-revision") ? bumpRevision : undefined,

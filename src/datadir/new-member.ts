@@ -47,6 +47,8 @@ export interface MakeDeps {
   readonly signal: AbortSignal;
   /** For a member that restores itself. Its directory may have certificates, or the remains of an earlier attempt. */
   readonly mayHaveOtherFiles?: boolean;
+  /** The last chance to fail. Afterwards, a member can start with the directory. */
+  readonly confirm?: () => Promise<void>;
 }
 
 export interface Made {
@@ -98,6 +100,9 @@ export async function makeMember(config: Config, deps: MakeDeps, bumpRevision: B
   const memberDir = memberDirOf(config);
   const top = await firstMissing(disk, memberDir);
   const walTop = await firstMissing(disk, config.walDir);
+  const [walNames, memberNames] = [await disk.list(config.walDir), await disk.list(memberDir)];
+  const addedTo = async (directory: string, before: readonly string[]): Promise<string[]> =>
+    (await disk.list(directory)).filter((name) => !before.includes(name) || isUndecided([name]));
   await disk.makeDirectory(memberDir);
   const lock = await disk.lock(`${memberDir}/lock`);
   let isLocked = true;
@@ -115,8 +120,9 @@ export async function makeMember(config: Config, deps: MakeDeps, bumpRevision: B
       await unlock();
       // Remove the log first. A state without a log is never used by a member.
       if (walTop !== undefined) await disk.removeTree(walTop);
-      else for (const name of await disk.list(config.walDir)) await disk.remove(`${config.walDir}/${name}`);
-      await disk.removeTree(top ?? memberDir);
+      else for (const name of await addedTo(config.walDir, walNames)) await disk.remove(`${config.walDir}/${name}`);
+      if (top !== undefined) await disk.removeTree(top);
+      else for (const name of await addedTo(memberDir, memberNames)) await disk.removeTree(`${memberDir}/${name}`);
     } catch (cause) {
       deps.progress.say(`warning: could not remove the incomplete directory: ${cause}`);
     }
@@ -154,6 +160,7 @@ async function build(config: Config, deps: MakeDeps, bumpRevision: Bump, fill: F
   } finally {
     await backend.close();
   }
+  await deps.confirm?.();
   signal.throwIfAborted();
   const { appliedIndex: index, appliedTerm: term, mvcc } = machine;
   await nameState(disk, memberDir, { index, term });

@@ -74,6 +74,9 @@ test("a restored cluster continues its history, and one that was founded again d
     B,
     A,
   ]);
+  expect(() => chooseHistory("", restored, hour(5.5))).toThrow(
+    /between two histories.*revision 5 at.*revision 2000000000 at/,
+  );
   const founded = await readCatalogs(archiveOf(...old, basePath(B, point(6, 1), false)));
   expect(() => chooseHistory("", founded, NEWEST)).toThrow(/do not continue each other.*--history/);
   expect(chooseHistory("", founded, NEWEST, A).last.revision).toBe(5);

@@ -1,5 +1,7 @@
 /** The archive in a directory, as an operator uses it. */
-import { cpSync, readdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";
+
+import { cpSync, mkdirSync, readdirSync, readFileSync, renameSync, rmSync, writeFileSync } from "node:fs";
+import { writeFile } from "node:fs/promises";
 import { join } from "node:path";
 import { expect, onTestFinished, test } from "vitest";
 import { rpcs } from "../../proto/generated/services.ts";
@@ -40,6 +42,7 @@ test("the commands of the manual, with users", async () => {
   const withPlace = (text: string) => text.replaceAll("s3://backups/prod", `file://${terminal.path("archive")}`);
   const type = (text: string) =>
     runRecorded(text, () => terminal.type(withPlace(text).replace("10m ago", "$(cat time)")));
+  mkdirSync(terminal.path("archive"));
   const start = block("bin/quorate --archive");
   const member = await runRecorded(start, () => terminal.serve(`${withPlace(start)} ${OFTEN}`));
   await terminal.type(`bin/quorate put /config/a 1
@@ -105,6 +108,32 @@ test("recover shows the difference, asks, and skips a key that changes meanwhile
   expect(unanswered).toMatchObject({ code: 1, stderr: expect.stringContaining("--yes skips") });
   expect((await run(quorate, [...fromFile, "--yes"])).stdout).toContain("Recovered 1 key.");
   expect(await client.get("/p/lock")).toMatchObject({ lease: 0n });
+});
+
+test("recover refuses a time that a stalled archive has not reached, and restore warns", async () => {
+  const { place, cluster, put, restore } = await loneMember();
+  await put("a");
+  const stalled = scratch();
+  cpSync(place.path, stalled, { recursive: true });
+  await put("a", "later");
+  await nextSecond();
+  const words = [
+    "recover",
+    `file://${stalled}`,
+    "--prefix=a",
+    "--to-time=1s ago",
+    "--yes",
+    `--endpoints=${cluster.endpoints}`,
+  ];
+  expect((await run(quorate, [...words, ...patient])).stderr).toContain(
+    "ends before that time, at revision 2, and the cluster is at 3",
+  );
+  expect((await restore("--to-time=1s ago")).stderr).toContain("warning: the archive ends before that time");
+  const several = await restore(
+    "--to-time=1s ago",
+    "--initial-cluster=default=http://localhost:2380,b=http://localhost:2381",
+  );
+  expect(several.stderr).toMatch(/give all of them --to-time \d{4}-/);
 });
 
 test("a damaged or missing object is an error with the nearest moment, and the next leader repairs a hole", async () => {
@@ -223,6 +252,36 @@ test("empty founders do not start an empty cluster, and restore the archive each
     await loseDisk(...members);
     for (const member of members) member.start();
   }
+});
+
+test("a founder gives up its restore if the others get their disks back meanwhile", async () => {
+  const place = await directoryPlace();
+  const { cluster, startThree, expectKey } = await joinCluster();
+  const members = await startThree([`--archive=${place.url}`, OFTEN, "--archive-restore"]);
+  await archived(cluster);
+  await Promise.all(members.map((member) => member.kill()));
+  // A pipe in place of the base holds the restore until the test writes to it.
+  const folder = join(place.path, readdirSync(place.path).find((name) => !name.startsWith(".")) ?? "", "base");
+  const base = join(folder, readdirSync(folder)[0] ?? "");
+  const content = readFileSync(base);
+  rmSync(base);
+  await run("mkfifo", [base]);
+  for (const member of members) {
+    renameSync(member.dataDir, `${member.dataDir}.away`);
+    member.start();
+  }
+  const [first, ...others] = members.toSorted((a, b) => (a.peerUrl < b.peerUrl ? -1 : 1)) as [...typeof members];
+  await readiness(first, /restores the archive: /);
+  for (const member of others) {
+    await member.kill();
+    renameSync(`${member.dataDir}.away`, member.dataDir);
+    member.start();
+  }
+  await expectKey(...others);
+  await cluster.client(others[0]).put("key", "value");
+  await writeFile(base, content);
+  await expectKey(first);
+  expect(await cluster.client(first).get("key")).toMatchObject({ version: 2 });
 });
 
 testThatBlocksRan(import.meta.url);

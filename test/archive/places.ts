@@ -40,13 +40,8 @@ export async function directoryPlace(): Promise<Place & { readonly path: string 
     url: pathToFileURL(path).href,
     env: {},
     goAway() {
-      // A member creates missing directories, but not below a file.
       renameSync(mount, `${mount}.away`);
-      writeFileSync(mount, "");
-      return () => {
-        rmSync(mount);
-        renameSync(`${mount}.away`, mount);
-      };
+      return () => renameSync(`${mount}.away`, mount);
     },
     read: async (name) => (await import("node:fs/promises")).readFile(join(path, name)),
   };

@@ -252,7 +252,9 @@ describe("the command line", () => {
   test("prints the flags with --help", async () => {
     const [ofRestore, ofImport] = [await typed(["restore", "--help"]), await typed(["import", "-h"])];
     expect([ofRestore.code, ofImport.code]).toEqual([0, 0]);
-    expect(ofRestore.out).toMatch(/^Usage: quorate restore FILE --data-dir DIR \[flags\]\n[\s\S]*--skip-hash-check\n/);
+    expect(ofRestore.out).toMatch(
+      /^Usage: quorate restore FILE\|URL --data-dir DIR \[flags\]\n[\s\S]*--skip-hash-check\n/,
+    );
     expect(ofImport.out).toMatch(/^Usage: quorate import ETCD-DATA-DIR[\s\S]*--etcd-wal-dir\n/);
     expect(ofImport.out).not.toContain("--skip-hash-check");
   });

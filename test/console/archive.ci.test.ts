@@ -30,6 +30,7 @@ describeConsole("a console with --archive", (stage) => {
     await client.unary(rpcs.KVDeleteRange, { key: "/u/a" });
     for (const key of ["/u/b", "/u/c"]) await client.put(key, "new");
     await client.unary(rpcs.KVCompact, { revision: 6 });
+    await archived(cluster);
 
     const page = await stage.open("keys?prefix=/u/", {
       at: await stage.console([`--archive=${url}`], cluster.endpoints),

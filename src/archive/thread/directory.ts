@@ -16,20 +16,25 @@ const PARTS = ".parts";
 const ABANDONED_MS = 24 * 3_600_000;
 
 export function openDirectory(root: string): Storage {
+  // A share that is not mounted must not look like an empty archive.
+  const inside = (path: string): string => {
+    if (fs.statSync(root, { throwIfNoEntry: false })?.isDirectory()) return join(root, path);
+    throw new Error(`there is no directory ${root}: mount or create it`);
+  };
   return {
     list: async (folder, after) =>
-      namesIn(join(root, folder))
+      namesIn(inside(folder))
         .filter((name) => name > after)
         .sort()
         .slice(0, PAGE_NAMES),
     async put(path, content) {
-      const parts = join(root, PARTS);
+      const parts = inside(PARTS);
       makeDirectory(parts);
       removeAbandoned(parts);
       const [part, target] = [join(parts, randomUUID()), join(root, path)];
       try {
         await write(part, content);
-        makeDirectory(dirname(target));
+        makeDirectory(dirname(inside(path)));
         fs.renameSync(part, target);
         syncDirectory(dirname(target));
       } finally {

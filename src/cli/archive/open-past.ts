@@ -2,7 +2,7 @@ import { decode } from "../../../proto/codec.ts";
 import { KeyValue } from "../../../proto/generated/mvccpb.ts";
 import type { KeyVersion, Mvcc } from "../../../storage/mvcc/mvcc.ts";
 import { restoreMvcc } from "../../../storage/mvcc-walk.ts";
-import { chooseHistory, readCatalogs } from "../../archive/catalog.ts";
+import { chooseHistory, endsBefore, readCatalogs } from "../../archive/catalog.ts";
 import { byAnyRoute, replay } from "../../archive/replay.ts";
 import { replayedText } from "../../archive/restore.ts";
 import type { WireRange } from "../../client/key-range.ts";
@@ -33,7 +33,12 @@ export async function openPast(
         pastIn(deps, async (store) => {
           const replayed = await replay(route, moment, store, replayDeps);
           const { mvcc } = replayed.machine;
-          return { mvcc, revision: mvcc.currentRevision, description: replayedText(catalog, replayed) };
+          return {
+            mvcc,
+            revision: mvcc.currentRevision,
+            description: replayedText(catalog, replayed),
+            endsEarly: endsBefore(catalog, moment),
+          };
         }),
       );
     });
@@ -51,13 +56,13 @@ export async function openPast(
   }).finally(() => file.close());
 }
 
-type Filled = Pick<Past, "revision" | "description"> & { readonly mvcc: Mvcc };
+type Filled = Pick<Past, "revision" | "description" | "endsEarly"> & { readonly mvcc: Mvcc };
 
 async function pastIn(deps: SubcommandDeps, fill: (store: TemporaryStore) => Promise<Filled>): Promise<Past> {
   const store = await temporaryStore(deps);
   try {
-    const { mvcc, revision, description } = await fill(store);
-    return { revision, description, pairs: (range) => pairsOf(mvcc, revision, range), close: store.close };
+    const { mvcc, ...past } = await fill(store);
+    return { ...past, pairs: (range) => pairsOf(mvcc, past.revision, range), close: store.close };
   } catch (error) {
     await Promise.allSettled([store.close()]);
     throw error;

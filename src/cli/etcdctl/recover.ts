@@ -1,7 +1,9 @@
 /** `quorate recover`: an undo whose earlier state comes from an archive or a snapshot file. */
+
 import { abortable } from "../../client/abortable.ts";
 import type { Connection } from "../../client/connection.ts";
 import { keyBytes, wireRange } from "../../client/key-range.ts";
+import { doubtAbout } from "../key-space/past.ts";
 import { latestRevision } from "../key-space/readable.ts";
 import { isCompacted } from "../key-space/replay.ts";
 import { applyUndo, stepsOf, type Undo } from "../key-space/undo.ts";
@@ -26,13 +28,16 @@ export const recover: Action = async (call) => {
   await deps.loadStores();
   const range = wireRange({ prefix: flags.text("prefix") });
   const connection = await session.connection;
-  // A missing permission shows before the long work.
-  await latestRevision(connection, [range], {});
+  const atStart = await latestRevision(connection, [range], {});
   const signal = deps.interruption();
   const past = await deps.openPast({ source, flag: (name) => flags.text(name) }, deps, signal);
   try {
     deps.out(`Source: ${past.description}\n`);
-    const revisions = [past.revision, await latestRevision(connection, [range], { signal })] as const;
+    const doubt = doubtAbout(past, atStart);
+    if (doubt !== undefined) throw new CommandFailure(Exit.failed, doubt);
+    // Without the question, the user sees no change that is made during the replay.
+    const seen = flags.bool("yes") ? atStart : await latestRevision(connection, [range], { signal });
+    const revisions = [past.revision, seen] as const;
     const undo = { range, revisions, past, keepsNewKeys: true, withoutLease: flags.bool("without-lease") };
     const total = await showDifference(connection, undo, signal, call);
     if (total === 0) return;
@@ -40,7 +45,11 @@ export const recover: Action = async (call) => {
     await write(connection, undo, total, signal, call);
   } catch (error) {
     if (!isCompacted(error)) throw error;
-    throw new CommandFailure(Exit.failed, "the cluster was compacted since the comparison", "Run the command again.");
+    throw new CommandFailure(
+      Exit.failed,
+      "the cluster was compacted meanwhile",
+      "Run the command again, without --yes.",
+    );
   } finally {
     await past.close();
   }

@@ -13,7 +13,18 @@ export interface Past {
   readonly revision: number;
   /** Says where and when the keys are from. */
   readonly description: string;
+  /** The archive has nothing from the wanted time or later. */
+  readonly endsEarly?: boolean;
   /** In the order of the keys. */
   pairs(range: WireRange): Iterator<KeyValue, void>;
   close(): Promise<void>;
+}
+
+/** Returns why the past may be older than the time that was wanted, given the cluster's current revision. */
+export function doubtAbout(past: Past, revision: number): string | undefined {
+  if (!past.endsEarly || revision <= past.revision) return undefined;
+  return (
+    `the archive ends before that time, at revision ${past.revision}, and the cluster is at ${revision}. Try again after ` +
+    "the next upload. If the archive lags, choose a moment that `quorate archive list` shows"
+  );
 }

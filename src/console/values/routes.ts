@@ -5,6 +5,7 @@ import type { KeyValue } from "../../../proto/generated/mvccpb.ts";
 import { readPair } from "../../cli/etcdctl/revisions.ts";
 import { commit } from "../../cli/key-space/commit.ts";
 import { leaseTime } from "../../cli/key-space/lease-time.ts";
+import { doubtAbout } from "../../cli/key-space/past.ts";
 import { latestRevision, readableRanges } from "../../cli/key-space/readable.ts";
 import { applyUndo, previewUndo, stepOf, type Undo } from "../../cli/key-space/undo.ts";
 import { pause } from "../../client/abortable.ts";
@@ -68,6 +69,8 @@ async function* withUndo<T>(
   if (request.archived === undefined) return yield* work(await undoOf(cluster, request, signal));
   yield* cluster.kept(ArchivedPast).use(request.archived.id, time, async function* (past) {
     const { range, revisions } = await undoOf(cluster, { ...request, to: 1 }, signal);
+    const doubt = time === undefined ? undefined : doubtAbout(past, revisions[1]);
+    if (doubt !== undefined) throw new Refusal(doubt);
     yield* work({ range, revisions: [past.revision, revisions[1]], past });
   });
 }

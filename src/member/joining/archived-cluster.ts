@@ -62,8 +62,8 @@ export class ArchivedCluster {
     }
   }
 
-  /** Creates the data of this member. Returns the reason if that has failed. */
-  async restore(signal: AbortSignal): Promise<string | undefined> {
+  /** Creates the data of this member. Returns the reason if that has failed, or if `confirm` has rejected at its end. */
+  async restore(signal: AbortSignal, confirm: () => Promise<void>): Promise<string | undefined> {
     const { env, log, disk, openBackend, setWaiting } = this.#host;
     const archive = this.#archive;
     if (env.now() < this.#failure.until) return this.#failure.reason;
@@ -76,12 +76,24 @@ export class ArchivedCluster {
     report("all founders are empty");
     this.isRestoring = true;
     try {
-      const deps = { archive, config, disk, openBackend, signal, wallClock: env.wallClock, mayHaveOtherFiles: true };
-      const { revision, keys } = await restoreArchive(
+      const deps = {
+        archive,
+        config,
+        disk,
+        openBackend,
+        signal,
+        confirm,
+        wallClock: env.wallClock,
+        mayHaveOtherFiles: true,
+      };
+      const { revision, keys, alarms } = await restoreArchive(
         { moment: NEWEST },
         { ...deps, progress: createProgress(report, env.now) },
       );
-      log.warn({ archive: archive.url, revision, keys }, "restored the archive; the other members join this one");
+      log.warn(
+        { archive: archive.url, revision, keys, alarms },
+        "restored the archive; the other members join this one",
+      );
       return undefined;
     } catch (error) {
       const pauseMs = Math.min(LONGEST_PAUSE_MS, 2 * this.#failure.pauseMs || config.electionMs);

@@ -106,9 +106,8 @@ export class Lobby {
     }
   }
 
-  /** A text says why it must wait. */
-  async #attempt(signal: AbortSignal): Promise<Admission | string> {
-    const { config, host, channel, own, memberUrls, remains } = this.#deps;
+  async #survey(asIf: Partial<Presence> = {}) {
+    const { config, channel, own, memberUrls, remains } = this.#deps;
     const answers = await channel.surveyAll([...own().founders, ...memberUrls]);
     for (const presence of presencesIn(answers)) this.heard(presence);
     for (const [url, answer] of answers) {
@@ -118,11 +117,18 @@ export class Lobby {
     }
     if (isNameInUse(own(), answers)) this.#firstAppliedAt = Number.POSITIVE_INFINITY;
     const decision = decideStart({
-      own: own(),
+      own: { ...own(), ...asIf },
       former: { clusterId: remains?.ids && hexId(remains.ids.clusterID), historyId: remains?.historyId },
       founderIds: config.advertisePeerUrls.map((url) => hexId(memberIdOf([url], config.initialClusterToken))),
       answers,
     });
+    return { answers, decision };
+  }
+
+  /** A text says why it must wait. */
+  async #attempt(signal: AbortSignal): Promise<Admission | string> {
+    const { config, host, channel, remains } = this.#deps;
+    const { answers, decision } = await this.#survey();
     if (this.#archived !== undefined) {
       if (decision.kind === "found") return await this.#consultArchive(this.#archived, presencesIn(answers), signal);
       this.#archived.finding = "unknown";
@@ -144,6 +150,19 @@ export class Lobby {
     }
   }
 
+  /** A restore takes long, and other founders may get their disks back meanwhile. Waits for those that do not answer. */
+  async #stillEmpty(signal: AbortSignal): Promise<void> {
+    const { config, host } = this.#deps;
+    const waiting = new Waiting(config, host, signal);
+    for (;;) {
+      const { answers, decision } = await this.#survey({ phase: "empty" });
+      if (decision.kind === "found") return;
+      const member = presencesIn(answers).find(({ view, phase }) => view !== undefined && phase !== "empty");
+      if (member !== undefined) throw new Error(`${member.name} has returned with its data`);
+      await waiting.forSeat("reason" in decision ? decision.reason : decision.kind, host.env.now() - this.#openedAt);
+    }
+  }
+
   async #consultArchive(
     archived: ArchivedCluster,
     others: readonly Presence[],
@@ -153,7 +172,9 @@ export class Lobby {
     const founders = others.filter((other) => isAt(other, own().founders));
     const decision = decideWithArchive(own(), founders, config.archive?.restores === true);
     if (decision.kind === "wait") return (await archived.look(signal)) ?? decision.reason;
-    return decision.kind === "found" ? { kind: "found" } : ((await archived.restore(signal)) ?? { kind: "restored" });
+    return decision.kind === "found"
+      ? { kind: "found" }
+      : ((await archived.restore(signal, () => this.#stillEmpty(signal))) ?? { kind: "restored" });
   }
 }
 

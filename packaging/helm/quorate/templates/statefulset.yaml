@@ -58,7 +58,7 @@ spec:
           imagePullPolicy: {{ .Values.image.pullPolicy }}
           command: [quorate]
           env: {{- include "quorate.environment" . | nindent 12 }}
-          {{- with .Values.archive.existingSecret }}
+          {{- with (.Values.archive).existingSecret }}
           envFrom:
             - secretRef: { name: {{ quote . }} }
           {{- end }}
@@ -110,7 +110,7 @@ spec:
                   items:
                     - { key: {{ quote $.Values.auth.passwordKey }}, path: root-password }
               {{- end }}
-              {{- with .Values.archive.identitySecret }}
+              {{- with (.Values.archive).identitySecret }}
               - secret:
                   name: {{ quote . }}
                   items:
