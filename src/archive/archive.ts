@@ -7,8 +7,11 @@ export interface Archive {
   readonly url: string;
   /** Returns the next names in a folder that are greater than `after`, in ascending order. Empty at the end. "" is the top. */
   list(folder: string, after: string): Promise<readonly string[]>;
-  /** Resolves when the object is durable. It appears as a whole or not at all. An encrypted object gets the ending `.age`. */
-  put(path: string, content: AsyncIterable<Uint8Array>): Promise<void>;
+  /**
+   * Resolves when the object is durable. It appears as a whole or not at all. An encrypted object gets the ending `.age`.
+   * A directory rejects with BadObjectError if it lacks the object `follows`, because a mount can come and go.
+   */
+  put(path: string, content: AsyncIterable<Uint8Array>, follows?: string): Promise<void>;
   /** Throws BadObjectError if the object is missing or damaged. */
   get(path: string): AsyncIterable<Uint8Array>;
   /** Succeeds also if the object does not exist. */

@@ -14,7 +14,7 @@ import type { Replica } from "../replica/replica.ts";
 import type { DatabaseFile, Databases } from "../replica/snapshots/databases.ts";
 import { Timers } from "../replica/timers.ts";
 import type { Applied } from "../state/machine.ts";
-import type { Archive } from "./archive.ts";
+import { type Archive, BadObjectError } from "./archive.ts";
 import { CLOCK_ERROR_MS, timeText } from "./catalog.ts";
 import { CommitTimes } from "./commit-times.ts";
 import { writeLog } from "./log-object.ts";
@@ -48,14 +48,16 @@ export interface ShipperDeps {
   readonly ready: Promise<void>;
 }
 
+type Stored = Point & { readonly path: string };
+
 /** What a leader knows of the archive. It is valid for one term. */
 interface Position {
   readonly history: string;
   readonly term: number;
   readonly surveyedAt: number;
   /** The newest base, and the end of the log that follows it. Undefined if there is no base. */
-  base: Point | undefined;
-  end: Point | undefined;
+  base: Stored | undefined;
+  end: Stored | undefined;
   mustPrune: boolean;
 }
 
@@ -184,6 +186,7 @@ export class Shipper implements Part {
       return true;
     } catch (error) {
       if (signal.aborted || error === errors.stopped) return false;
+      if (error instanceof BadObjectError) this.#position = undefined;
       this.#replica.observer.archiveFailures++;
       const fields = { archive: this.#deps.archive.url, error: error instanceof Error ? error.message : String(error) };
       this.#quietLog.warn(fields, "could not archive; trying again");
@@ -244,7 +247,7 @@ export class Shipper implements Part {
       throw new Error("the cluster has no history id yet: it gets one when all members run, and none is etcd or older");
     }
     const base = (await basesOf(archive, history)).at(-1);
-    let end: Point | undefined = base;
+    let end: Stored | undefined = base;
     if (end !== undefined) {
       for await (const log of logsOf(archive, history, end.index)) if (continues(log, end.index)) end = log;
       await this.#refuseOtherLog(history, end);
@@ -300,7 +303,7 @@ export class Shipper implements Part {
 
   async #ship(position: Position, through: number): Promise<void> {
     const { history } = position;
-    for (let end = position.end as Point; end.index < through; ) {
+    for (let end = position.end as Stored; end.index < through; ) {
       const first = end.index + 1;
       const marks = this.#marks.following(
         end.index,
@@ -309,9 +312,11 @@ export class Shipper implements Part {
         OBJECT_BYTES,
       );
       const { index, revision, latest: time } = marks.at(-1) as Mark;
-      end = { index, revision, time, fingerprint: await this.#fingerprint(index) };
+      const point = { index, revision, time, fingerprint: await this.#fingerprint(index) };
+      const follows = (position.end as Stored).path;
+      end = { ...point, path: logPath(history, first, point) };
       const content = writeLog({ history, first, marks }, this.#blocks(first, index));
-      await this.#deps.archive.put(logPath(history, first, end), content);
+      await this.#deps.archive.put(end.path, content, follows);
       position.end = end;
       this.#shipped(index);
     }
@@ -342,7 +347,6 @@ export class Shipper implements Part {
     await this.#uploadBase(position, base, end !== undefined).finally(() => {
       this.#restartIndex = undefined;
     });
-    position.end = position.base;
     this.#position = position;
     this.#shipped(base.point.index);
     if (end === undefined) return;
@@ -379,8 +383,11 @@ export class Shipper implements Part {
     try {
       await closing(await file, async (open) => {
         const base = { ...point, fingerprint: await this.#fingerprint(point.index) };
-        await archive.put(basePath(position.history, base, followsGap), bytesOf(open));
-        position.base = base;
+        const path = basePath(position.history, base, followsGap);
+        await archive.put(path, bytesOf(open));
+        position.base = { ...base, path };
+        // The log before the base may be pruned.
+        if (base.index >= (position.end?.index ?? 0)) position.end = position.base;
       });
     } catch (error) {
       const ms = Math.min(LONGEST_BASE_PAUSE_MS, 2 * this.#basePause.ms || settings.intervalMs);

@@ -33,6 +33,8 @@ const BYTE_ORDER_MARKS = ["\xff\xfe", "\xfe\xff", "\xef\xbb\xbf"];
 export function describeForeignFile(start: Buffer, path: string): string | undefined {
   const bytes = start.toString("latin1");
   const begins = (marks: readonly string[]): boolean => marks.some((mark) => bytes.startsWith(mark));
+  if (begins(["age-encryption.org/"]))
+    return "is encrypted with age: decrypt it with `age -d -i KEY`, and unpack the result";
   const compression = COMPRESSIONS.find(({ starts }) => begins(starts));
   if (compression !== undefined) {
     const { name, program, ending } = compression;

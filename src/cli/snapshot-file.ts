@@ -77,7 +77,7 @@ async function fingerprintOf(path: string): Promise<string> {
   });
   if (found.isDirectory()) {
     throw new RestoreError(
-      `${path} is a directory, not a snapshot file: for the data directory of a stopped etcd, use quorate import`,
+      `${path} is a directory, not a snapshot file: for the data directory of a stopped etcd, use quorate import; for an archive, write file:///DIRECTORY`,
     );
   }
   if (!found.isFile()) {

@@ -2,7 +2,7 @@
 
 import { cpSync, mkdirSync, readdirSync, readFileSync, renameSync, rmSync, writeFileSync } from "node:fs";
 import { writeFile } from "node:fs/promises";
-import { join } from "node:path";
+import { dirname, join } from "node:path";
 import { expect, onTestFinished, test } from "vitest";
 import { rpcs } from "../../proto/generated/services.ts";
 import { joinCluster, loseDisk, readiness } from "../e2e/join-cluster.ts";
@@ -158,6 +158,18 @@ test("a damaged or missing object is an error with the nearest moment, and the n
   await cluster.restart([member]);
   await archived(cluster);
   expect((await restore()).stdout).toContain("3 keys");
+});
+
+test("a mount that is replaced by its empty mount point for a while leaves no hole", async () => {
+  const { place, put, restore } = await loneMember();
+  await put("a");
+  const comeBack = place.goAway();
+  mkdirSync(place.path, { recursive: true });
+  for (const key of "bc") await put(key);
+  rmSync(dirname(place.path), { recursive: true });
+  comeBack();
+  await put("d");
+  expect((await restore()).stdout).toContain("4 keys");
 });
 
 test("writes that were shipped after a crash have no exact time", async () => {

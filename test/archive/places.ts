@@ -1,13 +1,15 @@
 /** Real places for an archive, on loopback. Each ends with its test. */
+
 import { spawn } from "node:child_process";
 import { once } from "node:events";
-import { mkdirSync, mkdtempSync, renameSync, rmSync, writeFileSync } from "node:fs";
+import { mkdirSync, mkdtempSync, readFileSync, renameSync, rmSync, writeFileSync } from "node:fs";
 import { connect, createServer, type Socket } from "node:net";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { pathToFileURL } from "node:url";
 import { CreateBucketCommand, GetObjectCommand, PutObjectCommand, S3Client } from "@aws-sdk/client-s3";
 import { onTestFinished } from "vitest";
+import { createAuthority } from "../support/certificates.ts";
 import { freePort, freePorts } from "../support/ports.ts";
 import { until } from "../support/until.ts";
 
@@ -43,13 +45,19 @@ export async function directoryPlace(): Promise<Place & { readonly path: string 
       renameSync(mount, `${mount}.away`);
       return () => renameSync(`${mount}.away`, mount);
     },
-    read: async (name) => (await import("node:fs/promises")).readFile(join(path, name)),
+    read: async (name) => readFileSync(join(path, name)),
   };
 }
 
+/** With TLS and a private CA. */
 export async function minioPlace(): Promise<Place> {
   const [directory, port] = [scratch(), await freePort()];
   const env = { MINIO_ROOT_USER: USER, MINIO_ROOT_PASSWORD: SECRET, MINIO_BROWSER: "off", MINIO_UPDATE: "off" };
+  const authority = createAuthority();
+  const { cert, key } = authority.issue("minio", "serverAuth");
+  mkdirSync(`${directory}/certs`);
+  const files = { "certs/public.crt": cert, "certs/private.key": key, "ca.crt": authority.cert };
+  for (const [name, text] of Object.entries(files)) writeFileSync(`${directory}/${name}`, text);
   const words = [
     "server",
     "--quiet",
@@ -57,7 +65,7 @@ export async function minioPlace(): Promise<Place> {
     `--certs-dir=${directory}/certs`,
     `${directory}/data`,
   ];
-  return await bucketAt(port, "minio", words, env);
+  return await bucketAt(port, "minio", words, env, `${directory}/ca.crt`);
 }
 
 export async function seaweedPlace(): Promise<Place> {
@@ -81,7 +89,14 @@ export async function seaweedPlace(): Promise<Place> {
 }
 
 /** Clients reach the server through a proxy, which can break and refuse their connections. */
-async function bucketAt(port: number, program: string, words: readonly string[], env: object): Promise<Place> {
+async function bucketAt(
+  port: number,
+  program: string,
+  words: readonly string[],
+  env: object,
+  caFile?: string,
+): Promise<Place> {
+  const scheme = caFile ? "https" : "http";
   const server = spawn(program, words, { env: { PATH: process.env.PATH, ...env }, stdio: "ignore" });
   await once(server, "spawn");
   const exited = once(server, "exit");
@@ -103,7 +118,8 @@ async function bucketAt(port: number, program: string, words: readonly string[],
   await once(proxy.listen(proxyPort, "127.0.0.1"), "listening");
   const credentials = { accessKeyId: USER, secretAccessKey: SECRET };
   const client = new S3Client({
-    endpoint: `http://127.0.0.1:${port}`,
+    endpoint: `${scheme}://127.0.0.1:${port}`,
+    requestHandler: { httpsAgent: { ca: caFile && readFileSync(caFile) } },
     region: "us-east-1",
     forcePathStyle: true,
     credentials,
@@ -123,7 +139,12 @@ async function bucketAt(port: number, program: string, words: readonly string[],
   await until(`${program} stores`, () => client.send(other).then(Boolean, () => false));
   return {
     url: `s3://${Bucket}/prod`,
-    env: { AWS_ENDPOINT_URL: `http://127.0.0.1:${proxyPort}`, AWS_ACCESS_KEY_ID: USER, AWS_SECRET_ACCESS_KEY: SECRET },
+    env: {
+      AWS_ENDPOINT_URL: `${scheme}://127.0.0.1:${proxyPort}`,
+      ...(caFile && { AWS_CA_BUNDLE: caFile }),
+      AWS_ACCESS_KEY_ID: USER,
+      AWS_SECRET_ACCESS_KEY: SECRET,
+    },
     goAway() {
       isAway = true;
       for (const socket of sockets) socket.destroy();

@@ -72,7 +72,7 @@ test("texts are quoted, without control characters", async () => {
 test("directories and pipes", async () => {
   await mkdir(join(root, "etcd"));
   expect(await refusal("etcd")).toBe(
-    "Error: etcd is a directory, not a snapshot file: for the data directory of a stopped etcd, use quorate import\n",
+    "Error: etcd is a directory, not a snapshot file: for the data directory of a stopped etcd, use quorate import; for an archive, write file:///DIRECTORY\n",
   );
   execFileSync("mkfifo", [join(root, "pipe")]);
   expect(await refusal("pipe")).toMatch(/^Error: pipe is not a regular file: save the snapshot to a file first/);

@@ -25,10 +25,10 @@ function callsOf(storage: Storage): Calls {
   const uploads = new Map<number, Upload>();
   const downloads = new Map<number, AsyncGenerator<Buffer>>();
 
-  function beginUpload(transfer: number, path: string): Upload {
+  function beginUpload(transfer: number, path: string, follows: string | undefined): Upload {
     // `ended` has the error.
     const input = new PassThrough().on("error", () => undefined);
-    const ended = storage.put(path, input).then(
+    const ended = storage.put(path, input, follows).then(
       () => undefined,
       (error: unknown) => ({ error }),
     );
@@ -45,8 +45,8 @@ function callsOf(storage: Storage): Calls {
     check: async () => undefined,
     list: (folder, after) => storage.list(folder, after),
     remove: (path) => storage.remove(path),
-    async write(transfer, path, chunk) {
-      const upload = uploads.get(transfer) ?? beginUpload(transfer, path);
+    async write(transfer, path, follows, chunk) {
+      const upload = uploads.get(transfer) ?? beginUpload(transfer, path, follows);
       if (chunk === undefined) upload.input.end();
       else if (!upload.hasEnded) {
         await new Promise<void>((resolve) => {
@@ -77,8 +77,13 @@ function messageOf(error: unknown): string {
   if (!(error instanceof Error)) return String(error);
   const { name, message, code = "" } = error as NodeJS.ErrnoException;
   if (name === "CredentialsProviderError") {
-    return `${message}: set AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY, or AWS_EC2_METADATA_DISABLED=false for the role of an instance`;
+    return `${message}: check AWS_PROFILE, or set AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY, or AWS_EC2_METADATA_DISABLED=false for the role of an instance`;
   }
+  if (code === "EPROTO")
+    return "the server does not answer with TLS: check the scheme and the port of AWS_ENDPOINT_URL";
+  if (code === "ERR_INVALID_URL") return "the endpoint is no URL: AWS_ENDPOINT_URL must begin with http:// or https://";
+  if (name === "NoSuchBucket")
+    return `${workerData.place.url}: there is no such bucket: create it, or check AWS_ENDPOINT_URL`;
   const advice = /CERT|SIGNATURE/.test(code) ? ": name the CA of the server in AWS_CA_BUNDLE" : "";
   return `${"$fault" in error ? `${name}: ` : ""}${message || code}${advice}`;
 }

@@ -7,7 +7,7 @@ import fs from "node:fs";
 import { dirname, join } from "node:path";
 import { codeOf } from "../../../storage/is-error.ts";
 import { BadObjectError } from "../archive.ts";
-import { MISSING, type Storage } from "./storage.ts";
+import { ENCRYPTED, MISSING, type Storage } from "./storage.ts";
 
 const PAGE_NAMES = 20_000;
 const READ_BYTES = 256 << 10;
@@ -27,13 +27,16 @@ export function openDirectory(root: string): Storage {
         .filter((name) => name > after)
         .sort()
         .slice(0, PAGE_NAMES),
-    async put(path, content) {
+    async put(path, content, follows) {
       const parts = inside(PARTS);
       makeDirectory(parts);
       removeAbandoned(parts);
       const [part, target] = [join(parts, randomUUID()), join(root, path)];
       try {
         await write(part, content);
+        if (follows !== undefined && ![follows, follows + ENCRYPTED].some((name) => fs.existsSync(inside(name)))) {
+          throw new BadObjectError(follows, MISSING);
+        }
         makeDirectory(dirname(inside(path)));
         fs.renameSync(part, target);
         syncDirectory(dirname(target));

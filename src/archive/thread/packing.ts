@@ -2,7 +2,7 @@
 import { type Duplex, pipeline, Readable } from "node:stream";
 import zlib from "node:zlib";
 import { BadObjectError } from "../archive.ts";
-import type { Storage } from "./storage.ts";
+import { ENCRYPTED, type Storage } from "./storage.ts";
 
 export interface Keys {
   readonly recipients: readonly string[];
@@ -11,7 +11,6 @@ export interface Keys {
 
 type Bytes = AsyncIterable<Uint8Array>;
 
-const ENCRYPTED = ".age";
 const chunkSize = 256 << 10;
 const { BROTLI_PARAM_QUALITY, BROTLI_PARAM_LGWIN } = zlib.constants;
 
@@ -67,22 +66,22 @@ export async function packed(storage: Storage, keys: Keys): Promise<Storage> {
     return await age.decrypter.decrypt(asWebStream(content)).catch((error: unknown) => {
       if (!(error instanceof Error && error.message.includes("no identity matched"))) throw error;
       throw new WrongKeyError(
-        `no key of --archive-identity-file decrypts ${path}: add the key that the cluster had then`,
+        `no key of --archive-identity-file decrypts ${path}: add the key that the cluster had then, and start again`,
       );
     });
   }
 
   return {
     ...storage,
-    async put(path, content) {
+    async put(path, content, follows) {
       const params = { [BROTLI_PARAM_QUALITY]: 0, [BROTLI_PARAM_LGWIN]: 20 };
       const compressor = isGzip(path)
         ? zlib.createGzip({ level: 1, chunkSize })
         : zlib.createBrotliCompress({ params, chunkSize });
       const compressed = through(content, compressor);
       try {
-        if (age === undefined || keys.recipients.length === 0) await storage.put(path, compressed);
-        else await storage.put(path + ENCRYPTED, await age.encrypter.encrypt(asWebStream(compressed)));
+        if (age === undefined || keys.recipients.length === 0) await storage.put(path, compressed, follows);
+        else await storage.put(path + ENCRYPTED, await age.encrypter.encrypt(asWebStream(compressed)), follows);
       } finally {
         compressor.destroy();
       }

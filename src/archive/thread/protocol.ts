@@ -13,7 +13,7 @@ export interface Calls {
   list(folder: string, after: string): Promise<readonly string[]>;
   remove(path: string): Promise<void>;
   /** The first call begins the upload. A call without a chunk completes it. */
-  write(transfer: number, path: string, chunk: Uint8Array | undefined): Promise<void>;
+  write(transfer: number, path: string, follows: string | undefined, chunk: Uint8Array | undefined): Promise<void>;
   /** The first call begins the download. Returns undefined at the end. */
   read(transfer: number, path: string): Promise<Uint8Array | undefined>;
   /** Must end each transfer. It abandons one that is incomplete. */

@@ -39,12 +39,22 @@ async function createClient(env: NodeJS.ProcessEnv): Promise<S3Client> {
     // Other checksums than MD5 need headers and an encoding that several providers refuse.
     requestChecksumCalculation: "WHEN_REQUIRED",
     responseChecksumValidation: "WHEN_REQUIRED",
+    // The SDK would send large bodies through another agent, which has no CA bundle.
+    expectContinueHeader: false,
     requestHandler: {
       connectionTimeout: CONNECT_MS,
       socketTimeout: SILENCE_MS,
-      httpsAgent: { keepAlive: true, ...(bundle && { ca: readFileSync(bundle) }) },
+      httpsAgent: { keepAlive: true, ...(bundle && { ca: readBundle(bundle) }) },
     },
   });
+}
+
+function readBundle(path: string): Buffer {
+  try {
+    return readFileSync(path);
+  } catch (error) {
+    throw new Error(`AWS_CA_BUNDLE: ${error instanceof Error ? error.message : error}`);
+  }
 }
 
 const bodyOf = (Body: Buffer) => ({ Body, ContentMD5: createHash("md5").update(Body).digest("base64") });

@@ -3,6 +3,7 @@ import type { Archive } from "../archive.ts";
 /** The objects as they are stored. `get` throws BadObjectError only for a missing object. */
 export type Storage = Omit<Archive, "url">;
 
+export const ENCRYPTED = ".age";
 export const MISSING = "is missing";
 
 /** Joins small chunks. Each result has its own memory, so that it can move to another thread. */

@@ -44,12 +44,12 @@ export class ThreadedArchive implements Archive {
     return this.#call("remove", path);
   }
 
-  async put(path: string, content: AsyncIterable<Uint8Array>): Promise<void> {
+  async put(path: string, content: AsyncIterable<Uint8Array>, follows?: string): Promise<void> {
     const transfer = this.#beginTransfer();
     try {
       for await (const chunk of inChunksOf(CHUNK_BYTES, content))
-        await transfer.call("write", transfer.id, path, chunk);
-      await transfer.call("write", transfer.id, path, undefined);
+        await transfer.call("write", transfer.id, path, follows, chunk);
+      await transfer.call("write", transfer.id, path, follows, undefined);
     } finally {
       await transfer.end();
     }
