@@ -86,6 +86,7 @@ function FromArchive({ onUndo }: { readonly onUndo: (target: UndoTarget) => void
       <TextField
         aria-label="Time to go back to"
         placeholder="2026-01-31T12:00:00Z"
+        size={25}
         maxLength={100}
         value={time}
         onText={setTime}
