@@ -152,6 +152,11 @@ export class Supervisor {
       counts.add("joined in vain");
       return;
     }
+    // It was removed before it ever took part, and the cluster turns it away.
+    if (error instanceof ConfigError && !machine.hasJoined && !cluster.roster.isMember(machine.number)) {
+      machine.retired = true;
+      return;
+    }
     fail("member", `${life.name} ended itself: ${text}`);
   }
 
