@@ -2,7 +2,7 @@
 import { constants, openSync, readFileSync } from "node:fs";
 import { Socket } from "node:net";
 import { join } from "node:path";
-import { afterAll, beforeAll, expect, onTestFinished, test } from "vitest";
+import { afterAll, beforeAll, expect, onTestFinished, test, vi } from "vitest";
 import { DeleteRangeRequest, PutRequest } from "../../proto/generated/etcdserverpb.ts";
 import { rpcs } from "../../proto/generated/services.ts";
 import type { StoredLine } from "../../src/cli/audit/search.ts";
@@ -30,10 +30,14 @@ beforeAll(async () => {
     [quorate, quorate, etcdBinary],
   );
   files = ["m1", "m2"].map((name) => join(cluster.directory, `${name}.audit`));
-  const targetID = (await cluster.client().status()).header?.memberId ?? 0n;
-  await cluster.client(await cluster.leader()).unary(rpcs.MaintenanceMoveLeader, { targetID });
+  await letFirstLead();
 });
 afterAll(() => cluster.destroy());
+
+async function letFirstLead(): Promise<void> {
+  const targetID = (await cluster.client().status()).header?.memberId ?? 0n;
+  await cluster.client(await cluster.leader()).unary(rpcs.MaintenanceMoveLeader, { targetID });
+}
 
 function newClient(at: number): ApiClient {
   const client = new ApiClient(cluster.member(at).endpoint);
@@ -86,13 +90,17 @@ test("watches and leases are counted while they last", async () => {
   const client = newClient(1);
   const watch = startWatch(client, { key: "/watched/a", startRevision: 1 });
   const { ID } = await client.unary(rpcs.LeaseLeaseGrant, { TTL: 600 });
-  await cluster.client().put("/watched/a", "x".repeat(50_000), { lease: ID });
-  await watch.until(() => watch.events.length > 0);
-  const { clients, prefixes } = await usage("--sort=watches");
-  for (const line of [clients.find(({ member }) => member !== ""), prefixes[0]]) {
-    expect(line).toMatchObject({ watches: 1, leases: 1 });
-    expect(line?.sentBytes).toBeGreaterThan(2_000);
-  }
+  // A report may cover only five seconds, and the command can take longer on a busy machine.
+  await vi.waitFor(async () => {
+    const before = watch.events.length;
+    await cluster.client().put("/watched/a", "x".repeat(50_000), { lease: ID });
+    await watch.until(() => watch.events.length > before);
+    const { clients, prefixes } = await usage("--sort=watches");
+    for (const line of [clients.find(({ member }) => member !== ""), prefixes[0]]) {
+      expect(line).toMatchObject({ watches: 1, leases: 1 });
+      expect(line?.sentBytes).toBeGreaterThan(2_000);
+    }
+  }, PATIENT);
   watch.close();
   await client.unary(rpcs.LeaseLeaseRevoke, { ID });
   expect((await usage()).total).toMatchObject({ watches: 0, leases: 0 });
@@ -126,12 +134,13 @@ test("each way to delete a key is traced to its client", async () => {
 
 test("a deletion that is applied after its client has given up is traced too", async () => {
   const client = newClient(0);
+  await letFirstLead();
   await client.put("late", "");
   const paused = cluster.member(1);
   await cluster.member(2).kill();
   paused.signal("SIGSTOP");
   try {
-    await expect(client.unary(rpcs.KVDeleteRange, { key: "late" }, { timeoutMs: 300 })).rejects.toThrow();
+    await expect(client.unary(rpcs.KVDeleteRange, { key: "late" }, { timeoutMs: 3_000 })).rejects.toThrow();
     await isWritten({ outcome: "unknown", keys: ["late"] });
   } finally {
     paused.signal("SIGCONT");
