@@ -1,5 +1,6 @@
 import { readFileSync } from "node:fs";
 import { defineConfig } from "vitest/config";
+import { failedTests } from "./scripts/test/failed-tests.ts";
 import { projectFiles } from "./test/support/project-files.ts";
 
 // Settings in the user's shell, such as the ETCDCTL_ENDPOINTS of the README, must not change what the tests do.
@@ -28,6 +29,7 @@ export default defineConfig({
       { test: { ...patient, name: "alone", include: ["test/**/*.test.ts"], exclude: sharing } },
       { test: { ...patient, name: "shared", include: sharing, isolate: false } },
     ],
+    reporters: ["default", failedTests],
     // Most tests also wait for their members.
     maxWorkers: 4,
   },

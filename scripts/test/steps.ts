@@ -1,9 +1,12 @@
 /** Runs the steps of a tier, all of them even if one fails, and reports the result and the time of each. */
 import { spawn } from "node:child_process";
 import { once } from "node:events";
+import { mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
+import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { setImmediate } from "node:timers/promises";
 import { provide, type Tool } from "../install/tools.ts";
+import { FAILED_TESTS_FILE } from "./failed-tests.ts";
 
 export interface Step {
   readonly name: string;
@@ -50,16 +53,23 @@ export async function runSteps(
 ): Promise<string[]> {
   const [lines, failed]: [string[], string[]] = [[], []];
   const begun = performance.now();
+  const folder = mkdtempSync(join(tmpdir(), "quorate-steps-"));
+  // The steps of `npm test` within a larger tier report to that tier too.
+  const failedTests = process.env[FAILED_TESTS_FILE] ?? join(folder, "failed");
   for (const [i, step] of steps.entries()) {
     print(`\n== ${step.name} (${i + 1} of ${steps.length})`);
     const started = performance.now();
-    const failure = await failureOf(step, interrupted);
+    writeFileSync(failedTests, "");
+    const failure = await failureOf({ ...step, env: { ...step.env, [FAILED_TESTS_FILE]: failedTests } }, interrupted);
     const result = failure === undefined ? "passed" : `FAILED: ${failure}`;
     lines.push(`${clock(performance.now() - started)}  ${step.name.padEnd(12)} ${result}`);
     if (failure === undefined) continue;
     failed.push(step.name);
+    const tests = readFileSync(failedTests, "utf8").split("\n").filter(Boolean);
+    lines.push(...tests.slice(0, 10).map((test) => `          ${test}`));
     print(`== ${step.name} ${result}`);
   }
+  rmSync(folder, { recursive: true });
   print(["", ...lines, `${clock(performance.now() - begun)}  in all`].join("\n"));
   print(`steps: ${steps.length - failed.length} passed, ${failed.length} failed`);
   return failed;

@@ -1,5 +1,8 @@
-import { readFileSync } from "node:fs";
+import { mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
+import { tmpdir } from "node:os";
+import { join, resolve } from "node:path";
 import { expect, onTestFinished, test, vi } from "vitest";
+import { FAILED_TESTS_FILE } from "../../scripts/test/failed-tests.ts";
 import { runSteps, type Step } from "../../scripts/test/steps.ts";
 import { chosenTests, SUITES, TIERS } from "../../scripts/test/tiers.ts";
 import { projectFiles } from "../support/project-files.ts";
@@ -19,6 +22,23 @@ test("steps after a failed one run, and each has its time and result", async () 
   const { failed, text } = await report([exits("a", 3), exits("b", 0), { name: "c", command: ["./no-such-program"] }]);
   expect(failed).toEqual(["a", "c"]);
   expect(text).toMatch(/\d:\d\d {2}a +FAILED: exit code 3\n +\d:\d\d {2}b +passed\n +\d:\d\d {2}c +FAILED: .*ENOENT/);
+});
+
+test("the summary names the tests that have failed", async () => {
+  const root = mkdtempSync(join(tmpdir(), "quorate-tiers-"));
+  onTestFinished(() => rmSync(root, { recursive: true }));
+  onTestFinished(() => void vi.unstubAllEnvs());
+  vi.stubEnv(FAILED_TESTS_FILE, undefined);
+  const reporter = JSON.stringify(resolve("scripts/test/failed-tests.ts"));
+  writeFileSync(
+    join(root, "vitest.config.mjs"),
+    `import { failedTests } from ${reporter}; export default { test: { globals: true, reporters: [failedTests] } };`,
+  );
+  writeFileSync(join(root, "a.test.js"), 'test("good", () => {}); test("bad", () => { throw new Error("why"); });');
+  const { text } = await report([
+    { name: "a", command: [process.execPath, "node_modules/vitest/vitest.mjs", "run", "--root", root] },
+  ]);
+  expect(text).toMatch(/a +FAILED: exit code 1\n +a\.test\.js > bad: why\n +\d:\d\d {2}in all/);
 });
 
 test("steps after an interruption do not count as passed", async () => {
