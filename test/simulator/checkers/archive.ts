@@ -50,6 +50,8 @@ export class ArchiveChecker {
   readonly #sent = new MemoryArchive();
   /** The indexes that these objects can restore. */
   #reached = 0;
+  /** The latest clock of a member that pruned. Two may prune at once, and the one that is ahead decides what is retained. */
+  #prunedAt = 0;
 
   constructor(deps: Deps, checked: Counter) {
     this.archive = new SimArchive(deps);
@@ -107,7 +109,8 @@ export class ArchiveChecker {
 
   #removed({ name, machine }: Life, path: string): void {
     const { world, plan } = this.#deps;
-    const since = wallClockOf(world, machine.clock) - (plan.archive?.retentionMs ?? 0);
+    this.#prunedAt = Math.max(this.#prunedAt, wallClockOf(world, machine.clock));
+    const since = this.#prunedAt - (plan.archive?.retentionMs ?? 0);
     const fields = (each: string) => /\/(\d+)-r\d+-(....)(..)(..T..)(..)([\d.]+Z)/.exec(each)?.slice(1) ?? [];
     const indexOf = (each: string): number => Number(fields(each)[0]);
     const timeOf = (each: string): number => {
