@@ -64,12 +64,18 @@ export async function runTrial(trial: Trial) {
     const terms = statuses.flatMap((status) => (status.status === "fulfilled" ? status.value.raftTerm : []));
     if (terms.length + ended.length < groups.size) outcome.faults.push("a running member does not answer");
     const elections = Math.max(raftTerm, ...terms) - raftTerm;
+    if (elections > 0) outcome.errors.push(...[...groups.keys()].flatMap(causesOfElections));
     return { ...outcome, peakMib: Math.round(peakBytes / 2 ** 20), kills: ended.length, elections };
   } finally {
     clearInterval(sampler);
     await cluster.destroy();
     for (const group of groups.values()) group.remove();
   }
+}
+
+function causesOfElections({ name, log }: MemberProcess): string[] {
+  const lines = log.split("\n").filter((line) => /leader|election|event loop|heartbeat/.test(line));
+  return lines.slice(-8).map((line) => `${name}: ${line}`);
 }
 
 function flagsOf({ load }: Trial): string[] {
