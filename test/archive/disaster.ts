@@ -90,6 +90,7 @@ export async function surviveDisaster(place: Place, { awayMs, restores }: { away
   await loaded(5);
   await until("the end of the outage", () => Date.now() > backAt, awayMs + 60_000);
   expect(sumOf(await metricsOf(await cluster.leader()), "quorate_archive_lag_seconds")).toBeGreaterThan(0);
+  expect(sumOf(await metricsOf(await cluster.leader()), "quorate_archive_interval_seconds")).toBe(1);
   comeBack();
   const lag = async () => sumOf(await metricsOf(await cluster.leader()), "quorate_archive_lag_seconds");
   await until("the archive catches up", async () => (await lag()) < INTERVAL_MS / 1_000);

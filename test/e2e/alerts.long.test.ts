@@ -92,19 +92,16 @@ describe("Prometheus with the project's own rules", () => {
   });
 });
 
-test("a learner does not count for the majority, whether it is up or down", async () => {
+const series = (name: string, instance: string, values: string) => ({
+  series: `${name}{job="quorate",instance="${instance}"}`,
+  values,
+});
+
+/** The series have a value for each minute. The alert is silent after 20 minutes, and fires after 50. */
+async function expectLateAlert(alert: string, input_series: ReturnType<typeof series>[]): Promise<void> {
   const directory = await mkdtemp(join(tmpdir(), "quorate-alerts-"));
   onTestFinished(() => rm(directory, { recursive: true }));
-  const series = (name: string, instance: string, values: string) => ({
-    series: `${name}{job="quorate",instance="${instance}"}`,
-    values,
-  });
-  const up = { a: "1x60", b: "1x30 0x30", c: "0x60", x: "1 0x30 1x30", y: "1 0x30 1x30" };
-  const input_series = [
-    ...Object.entries(up).map(([instance, values]) => series("up", instance, values)),
-    ...["x", "y"].map((instance) => series("etcd_server_is_learner", instance, "1 stale")),
-  ];
-  const expr = 'count(ALERTS{alertname="QuorateNoMajority"})';
+  const expr = `count(ALERTS{alertname="${alert}"})`;
   const promql_expr_test = [
     { expr, eval_time: "20m", exp_samples: [] },
     { expr, eval_time: "50m", exp_samples: [{ value: 1 }] },
@@ -115,4 +112,19 @@ test("a learner does not count for the majority, whether it is up or down", asyn
     JSON.stringify({ rule_files: [alertsFile], tests: [{ interval: "1m", input_series, promql_expr_test }] }),
   );
   expect(await run("promtool", ["test", "rules", file])).toMatchObject({ code: 0, stderr: "" });
+}
+
+test("a learner does not count for the majority, whether it is up or down", async () => {
+  const up = { a: "1x60", b: "1x30 0x30", c: "0x60", x: "1 0x30 1x30", y: "1 0x30 1x30" };
+  await expectLateAlert("QuorateNoMajority", [
+    ...Object.entries(up).map(([instance, values]) => series("up", instance, values)),
+    ...["x", "y"].map((instance) => series("etcd_server_is_learner", instance, "1 stale")),
+  ]);
+});
+
+test("an archive with a long interval lags only when it misses two uploads", async () => {
+  await expectLateAlert("QuorateArchiveLag", [
+    series("quorate_archive_interval_seconds", "a", "600x60"),
+    series("quorate_archive_lag_seconds", "a", "0+60x60"),
+  ]);
 });

@@ -78,9 +78,10 @@ describe("/metrics of three members", () => {
     for (const { of, expr } of [...alertQueries(), ...dashboardQueries()]) {
       const used = usedIn(expr);
       expect([of, used.length > 0]).toEqual([of, true]);
-      // test/tls/expiry.test.ts has members with certificates, and test/doctor/restart.ci.test.ts some with obstacles.
+      // test/tls/expiry.test.ts has members with certificates, test/doctor/restart.ci.test.ts some with obstacles,
+      // and test/archive/disaster.ts some with an archive.
       for (const { name, labels } of used.filter(
-        (metric) => !/^up$|^quorate_(certificate|restart)_/.test(metric.name),
+        (metric) => !/^up$|^quorate_(archive|certificate|restart)_/.test(metric.name),
       )) {
         const found = Object.keys(metrics.get(name)?.[0]?.labels ?? {});
         const missing = labels.filter((label) => !found.includes(label));
