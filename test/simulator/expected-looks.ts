@@ -5,7 +5,8 @@
  */
 export const EXPECTED_LOOKS: Readonly<Record<string, number>> = {
   "answers-permitted: reads": 0.5,
-  "archive: entries": 20,
+  // Only some plans have an archive, so this must not count as a common check (summary.ts).
+  "archive: entries": 9,
   "archive: removals": 0.5,
   "archive: revisions restored": 0.08,
   "commit: handed out": 100,
