@@ -74,7 +74,7 @@ export async function runTrial(trial: Trial) {
 }
 
 function causesOfElections({ name, log }: MemberProcess): string[] {
-  const lines = log.split("\n").filter((line) => /leader|election|event loop|heartbeat/.test(line));
+  const lines = log.split("\n").filter((line) => /"msg":"[^"]*(leader|election|heartbeat)/.test(line));
   return lines.slice(-8).map((line) => `${name}: ${line}`);
 }
 
