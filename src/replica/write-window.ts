@@ -4,7 +4,7 @@ import type { Limits } from "../config/limits.ts";
 const IDLE_SHARE = 0.35;
 /** From the smallest size to the largest in about a second. */
 const STEP = 1.25;
-const BURST = 3;
+const BURST = 4;
 
 /**
  * Limits the cost of the commands that this member has admitted and not applied. Every later write waits for all of them, so the
@@ -30,7 +30,7 @@ export class WriteWindow {
     return this.#admitted - this.#applied < this.#size;
   }
 
-  /** While nothing is queued. Large batches are cheaper, and a thousand puts at a time hurt nobody much. */
+  /** While nothing is queued. Large batches are cheaper, and a thousand small transactions at a time hurt nobody much. */
   get hasRoomForBurst(): boolean {
     return this.#admitted - this.#applied < Math.max(this.#size, BURST * this.#limits.writeWindowCost);
   }

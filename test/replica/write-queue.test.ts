@@ -9,8 +9,8 @@ import { Observer } from "../../src/platform/metrics/observer.ts";
 import { Proposals } from "../../src/replica/proposals.ts";
 import { FakeEnv } from "../support/fake-env.ts";
 
-/** The window has room for three puts of the default work, and for nine in a burst. */
-const BURST = "g".repeat(9);
+/** The window has room for three puts of the default work, and for twelve in a burst. */
+const BURST = "g".repeat(12);
 
 function open(changes: Partial<Limits> = {}) {
   const env = new FakeEnv();
@@ -92,7 +92,7 @@ test("a window full of lost proposals does not block the writes until their time
 test("a client that cancels its writes does not get a new window each time", async () => {
   const { env, connect, take } = open();
   const greedy = connect("g");
-  const call = greedy(9);
+  const call = greedy(BURST.length);
   take();
   call.aborted = true;
   await env.advance(100);
@@ -157,7 +157,7 @@ test("a connection is paused only for its own queue, however long another one st
 test("writes that are canceled in the queue take no room in the window", () => {
   const { connect, take, applyTaken } = open();
   const greedy = connect("g");
-  greedy(9);
+  greedy(BURST.length);
   greedy(50).aborted = true;
   greedy(5);
   take();
@@ -168,9 +168,9 @@ test("writes that are canceled in the queue take no room in the window", () => {
 test("the audit log learns which failed writes never reached Raft", async () => {
   const { env, connect, take } = open();
   const withdrawn = vi.fn();
-  const call = connect("g")(12);
+  const call = connect("g")(15);
   take();
   Object.assign(call, { aborted: true, proposalListener: { withdrawn } });
   await env.advance(100);
-  expect(withdrawn).toHaveBeenCalledTimes(12 - BURST.length);
+  expect(withdrawn).toHaveBeenCalledTimes(15 - BURST.length);
 });
