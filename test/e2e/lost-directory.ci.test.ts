@@ -39,6 +39,9 @@ test.concurrent.for(Object.entries(FAULTS))("a member outlives %s, and serves a 
   await fault(member.dataDir, wal);
   await member.logged(LOGGED);
   await expect(cluster.client().put("b", "2")).rejects.toThrow(DATA_LOST.message);
+  // A backup reads like this, and must not wait for its timeout if the member withdraws meanwhile.
+  const read = await run(quorate, ["get", "a", `--endpoints=${member.endpoint}`, "--command-timeout=1h"]);
+  expect(read).toMatchObject({ code: 1, stderr: expect.stringContaining(DATA_LOST.message) });
   const probes = ["/livez", "/health?serializable=true", "/readyz", "/health"];
   expect(await Promise.all(probes.map((path) => statusOf(member, path)))).toEqual([200, 200, 503, 503]);
   expect(await command(cluster, "backup", join(cluster.directory, "saved"))).toContain(": 1 key\n");

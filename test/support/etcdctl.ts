@@ -51,7 +51,10 @@ export function run(
         ...(options.cwd === undefined ? {} : { cwd: options.cwd }),
       },
       (error, stdout, stderr) => {
-        if (error !== null && typeof error.code !== "number") reject(error);
+        if (error?.signal) {
+          const how = error.killed ? "did not end in time" : `was ended by ${error.signal}`;
+          reject(new Error(`a command ${how}: ...${args.join(" ").slice(-150)}\n${stdout}${stderr}`, { cause: error }));
+        } else if (error !== null && typeof error.code !== "number") reject(error);
         else resolve({ code: error === null ? 0 : Number(error.code), stdout, stderr });
       },
     );
