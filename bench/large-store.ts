@@ -1,6 +1,7 @@
 /**
  * Measures what depends on the size of the store, with one member of each program in turn, and prints medians. Needs Linux and
- * etcdctl. Values have 256 bytes that cannot be compressed, and the keys are not written in their order.
+ * etcdctl. Values cannot be compressed, and the keys are not written in their order. The part `large-values` has 4 GB in values of
+ * 10 KB, the others have values of 256 bytes.
  *
  * usage: node --import tsx bench/large-store.ts [--rounds 3] [--keys N] [--only quorate] [--versus DIR] [PART...]
  */
@@ -31,7 +32,9 @@ import { CALL_KEYS, VALUE_BYTES } from "./workloads.ts";
 
 const FLAGS = ["--quota-backend-bytes=17179869184", "--snapshot-count=5000"];
 const SLOW_MS = 600_000;
-const TXN_PUTS = 100;
+/** A transaction has up to this many puts and bytes. With fewer entries than --snapshot-count, etcd would read them all at its start. */
+const [TXN_PUTS, TXN_BYTES] = [100, 100_000];
+const LARGE_VALUE_BYTES = 10_000;
 /** A prime, so that its multiples reach each key once. */
 const STRIDE = 7_368_787;
 
@@ -54,17 +57,17 @@ async function newMember(
   return memberAt(directory, { name, client, peer }, initial, flags, binary);
 }
 
-async function fill({ endpoint }: MemberProcess, keys: number): Promise<void> {
+async function fill({ endpoint }: MemberProcess, keys: number, valueBytes: number): Promise<void> {
   const connection = await openRaw(endpoint);
   const put = (number: number): pb.RequestOp => {
     const index = (number * STRIDE) % keys;
-    const value = pb.PutRequest.create({ key: keyOf(index), value: valueFor(index, number, VALUE_BYTES) });
+    const value = pb.PutRequest.create({ key: keyOf(index), value: valueFor(index, number, valueBytes) });
     return { request: { kind: "requestPut", value } };
   };
   let next = 0;
   const client = async (): Promise<void> => {
     while (next < keys) {
-      const success = Array.from({ length: Math.min(TXN_PUTS, keys - next) }, () => put(next++));
+      const success = Array.from({ length: Math.min(TXN_PUTS, TXN_BYTES / valueBytes, keys - next) }, () => put(next++));
       await call(connection, rpcs.KVTxn.path, encode(pb.TxnRequest, pb.TxnRequest.create({ success })));
     }
   };
@@ -110,8 +113,8 @@ function etcdctl({ endpoint }: MemberProcess, ...words: string[]): Promise<unkno
 }
 
 const hashKv = ({ member }: Subject): Promise<unknown> => etcdctl(member, "endpoint", "hashkv");
-const backUp = ({ member, directory }: Subject): Promise<unknown> =>
-  etcdctl(member, "snapshot", "save", join(directory, "backup.db"));
+const backupOf = ({ directory }: Subject): string => join(directory, "backup.db");
+const backUp = (subject: Subject): Promise<unknown> => etcdctl(subject.member, "snapshot", "save", backupOf(subject));
 
 /** Resolves when a new learner has all keys. */
 async function addMember(
@@ -136,10 +139,15 @@ async function addMember(
   }
 }
 
-async function readAll(subject: Subject): Promise<void> {
+async function copy(subject: Subject): Promise<void> {
   await timed(subject, "hashkv", () => hashKv(subject));
   await timed(subject, "snapshot save", () => backUp(subject));
+  await rm(backupOf(subject));
   await addMember(subject, (work) => timed(subject, "a new member until it serves", work));
+}
+
+async function readAll(subject: Subject): Promise<void> {
+  await copy(subject);
   const p99 = async (what: string, work: () => Promise<unknown>): Promise<void> =>
     subject.note(
       `p99 of puts ${what}, ms`,
@@ -159,13 +167,20 @@ async function backUpUnderLoad(subject: Subject): Promise<void> {
   subject.note("puts per second meanwhile", perSecond);
 }
 
+/** Needs no privileges, and leaves the programs in the cache. */
+async function dropFromPageCache(directory: string): Promise<void> {
+  const drop = ["dd", "of={}", "oflag=nocache", "conv=notrunc,fdatasync", "count=0", "status=none"];
+  await promisify(execFile)("find", [directory, "-type", "f", "-exec", ...drop, ";"]);
+}
+
 async function restart({ member, note }: Subject): Promise<void> {
-  for (const signal of ["SIGTERM", "SIGKILL"] as const) {
-    await member.kill(signal);
+  for (const how of ["SIGKILL", "SIGTERM", "SIGKILL with a cold page cache"]) {
+    await member.kill(how === "SIGTERM" ? how : "SIGKILL");
+    if (how.includes("cold")) await dropFromPageCache(member.dataDir);
     const startedAt = performance.now();
     member.start();
     await member.ready(SLOW_MS);
-    note(`start after ${signal}, s`, (performance.now() - startedAt) / 1_000);
+    note(`start after ${how}, s`, (performance.now() - startedAt) / 1_000);
   }
   note("resident memory after a start, MiB", (residentBytes(member.pid) ?? 0) / 2 ** 20);
 }
@@ -177,12 +192,15 @@ async function read(subject: Subject): Promise<void> {
   }
 }
 
-const PARTS: Record<string, readonly [keys: number, round: (subject: Subject) => Promise<void>]> = {
-  "read-all": [1_000_000, readAll],
-  "backup-under-load": [1_000_000, backUpUnderLoad],
-  start: [5_000_000, restart],
-  reads: [10_000_000, read],
-};
+const PARTS: Record<string, readonly [keys: number, round: (subject: Subject) => Promise<void>, valueBytes?: number]> =
+  {
+    "large-values": [400_000, (subject) => restart(subject).then(() => copy(subject)), LARGE_VALUE_BYTES],
+    copies: [300_000, copy],
+    "read-all": [1_000_000, readAll],
+    "backup-under-load": [1_000_000, backUpUnderLoad],
+    start: [5_000_000, restart],
+    reads: [10_000_000, read],
+  };
 
 const text = { type: "string" } as const;
 const { values, positionals } = parseArgs({
@@ -210,11 +228,12 @@ async function runPart(name: string): Promise<void> {
         figures.get(what)?.[column]?.push(figure);
         process.stderr.write(`${program}: ${what}: ${figure.toFixed(2)}\n`);
       };
-      subjects.push({ member, directory, keys, note });
+      const subject = { member, directory, keys, note };
+      subjects.push(subject);
       member.start();
       await member.ready();
       process.stderr.write(`${program}: putting ${keys} keys\n`);
-      await fill(member, keys);
+      await timed(subject, "writing them, once", () => fill(member, keys, part[2] ?? VALUE_BYTES));
     }
     for (let round = 0; round < Number(values.rounds); round++) for (const subject of subjects) await part[1](subject);
   } finally {

@@ -154,7 +154,7 @@ export async function createNodeHost(
     // The store is always synced: it would be damaged by a crash otherwise.
     async openBackend(path, onFailure, isForRepair) {
       const { cacheBytes, listCacheBytes, flushAtBytes: loadBytes } = limits;
-      store = await openLevelBackend(path, {
+      const opened = await openLevelBackend(path, {
         disk,
         onCopied,
         onFailure,
@@ -162,8 +162,13 @@ export async function createNodeHost(
         cacheBytes,
         listCacheBytes,
         loadBytes,
+        largeBytes: isForRepair ? Number.POSITIVE_INFINITY : limits.largeStoreBytes,
+        onKeyFileError: (error) =>
+          log.warn({ error: String(error) }, "could not write a key file; the next start will take longer"),
       });
-      return store;
+      // A store that is being received has no reads.
+      if (onFailure !== undefined) store = opened;
+      return opened;
     },
     freeBytes: nodeDiskUsage.freeBytes,
     resolveHost,

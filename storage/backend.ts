@@ -38,6 +38,8 @@ export interface Backend {
    * the disk is slow. The values are those at the time of the call. The caller limits the number of keys.
    */
   getMany(bucket: Bucket, keys: readonly string[]): Promise<readonly (Uint8Array | undefined)[]>;
+  /** Defined while `get` often has to wait for the disk. */
+  readonly slowReads?: SlowReads | undefined;
   put(bucket: Bucket, key: string, value: Uint8Array): void;
   /** Stages CONSISTENT_INDEX in `meta`, faster than `put`. Called for each entry. */
   putAppliedIndex(index: number): void;
@@ -55,9 +57,12 @@ export interface Backend {
   load(source: RowSource, onSlice: OnSlice): Promise<void>;
   /**
    * Stages the StoredFiles of another store in this one, which must be new. Calls `onValue` for each row, and rejects if that throws,
-   * or with DamageError or DecodeError if the files are invalid. After any error, only `close` may be called.
+   * or with DamageError or DecodeError if the files are invalid. After an error of `input`, the store still counts as new, and
+   * has `receivedFiles`. After any other error, only `close` may be called.
    */
   loadFiles(input: ChunkReader, onValue: (value: Uint8Array) => void): Promise<void>;
+  /** What the calls of `loadFiles` have received, until one of them has succeeded. */
+  readonly receivedFiles?: readonly ReceivedFile[];
 
   /**
    * Returns a view of the staged and durable rows at the time of the call. The caller must close it. Until then, the files that it
@@ -81,6 +86,21 @@ export interface Backend {
   readonly integrity: Integrity;
 
   close(): Promise<void>;
+}
+
+/** For rows of the bucket `key`. */
+export interface SlowReads {
+  /** Whether `get` would read the disk. */
+  readonly wouldWait: (key: string) => boolean;
+  /** Brings rows into the cache without blocking. Skips damaged ones. */
+  fetch(keys: readonly string[]): Promise<void>;
+}
+
+/** The beginning of a file of another store. `id` is the checksum of its first block. */
+export interface ReceivedFile {
+  readonly id: number;
+  readonly bytes: number;
+  readonly checksum: number;
 }
 
 /**
@@ -135,6 +155,8 @@ export interface BackendSnapshot {
   range(bucket: Bucket, from: string, to: string | undefined, limit: number): Promise<Rows>;
   /** The same rows, but the values of the bucket `key` only have the right length. So it need not read from the disk. */
   readonly sizes?: RowSource;
+  /** Like `slices` for the bucket `key`, but pairs may lack their values. Only a large store has it. */
+  readonly keyRows?: ((to: string | undefined, sliceRows: number) => AsyncIterable<KeyRows>) | undefined;
   /** Undefined if no row is in a file yet. */
   readonly files?: StoredFiles | undefined;
   close(): Promise<void>;
@@ -149,7 +171,18 @@ export interface StoredFiles {
   /** The approximate size of their rows that are not deleted, without compression. */
   readonly rowBytes: number;
   chunks(): AsyncGenerator<Buffer, void, undefined>;
+  /** The same files for a store that has these `receivedFiles`. */
+  after(received: readonly ReceivedFile[]): StoredFiles;
 }
+
+/** The length and the CRC-32C of a row. */
+export interface WholeRow {
+  readonly length: number;
+  readonly checksum: number;
+}
+
+/** `whole` is given if the pair lacks its value. */
+export type KeyRows = readonly (readonly [key: string, pair: Uint8Array, whole?: WholeRow])[];
 
 /** The part of a snapshot that is needed to read all rows. A database file also implements it (bbolt/reader.ts). */
 export type RowSource = Pick<BackendSnapshot, "range">;

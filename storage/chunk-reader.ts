@@ -2,6 +2,8 @@ import { EMPTY } from "../proto/codec.ts";
 
 /** Reads a stream in pieces of the caller's sizes. Calls `onChunk` for each chunk, and rejects if that or the stream throws. */
 export class ChunkReader {
+  /** What the stream or `onChunk` has thrown. */
+  failure: unknown;
   readonly #chunks: AsyncGenerator<Uint8Array, void, undefined>;
   #unread: Uint8Array = EMPTY;
 
@@ -19,7 +21,7 @@ export class ChunkReader {
     let filled = 0;
     while (filled < into.length) {
       if (this.#unread.length === 0) {
-        const next = await this.#chunks.next();
+        const next = await this.#chunks.next().catch(this.#broke);
         if (next.done === true) break;
         this.#unread = next.value;
       }
@@ -30,6 +32,11 @@ export class ChunkReader {
     }
     return filled;
   }
+
+  readonly #broke = (error: unknown): never => {
+    this.failure = error;
+    throw error;
+  };
 
   /** Skips these bytes if they are next, and resolves with whether they were. */
   async skip(expected: Buffer): Promise<boolean> {

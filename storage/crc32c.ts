@@ -10,7 +10,11 @@ import { nativeModule } from "./native-module.ts";
 const native = loadNative();
 /** For fewer bytes, the tables are faster than a call of the native module. */
 const NATIVE_FROM_BYTES = 128;
+const POLYNOMIAL = 0x82f63b78 | 0;
+const ONE = 1 << 31;
 const TABLES = makeTables();
+/** For each of the four bytes of a length and each of its values: the factor by which so many further bytes change a checksum. */
+const SHIFTS = makeShifts();
 /** The index of the table entry with this top byte. Each top byte occurs exactly once, so a step can be reversed. */
 const BY_TOP_BYTE = makeInverse();
 
@@ -65,6 +69,34 @@ export function crc32cByTables(bytes: Uint8Array, seed = 0, length = bytes.lengt
   return ~crc >>> 0;
 }
 
+/** Returns crc32c(bytes, seed) without the bytes, from their `length` and `checksum` = crc32c(bytes). */
+export function crc32cJoined(seed: number, checksum: number, length: number): number {
+  let shifted = seed;
+  for (let table = 0, rest = length; rest > 0; table += 256, rest >>>= 8) {
+    if ((rest & 0xff) !== 0) shifted = product(shifted, SHIFTS[table | (rest & 0xff)] as number);
+  }
+  return (shifted ^ checksum) >>> 0;
+}
+
+/** Multiplies two polynomials modulo that of the checksum. The highest bit is the constant term. */
+function product(a: number, b: number): number {
+  let result = 0;
+  for (let rest = a | 0, term = b | 0; rest !== 0; rest <<= 1, term = (term >>> 1) ^ (-(term & 1) & POLYNOMIAL)) {
+    result ^= (rest >> 31) & term;
+  }
+  return result;
+}
+
+function makeShifts(): Int32Array {
+  const shifts = new Int32Array(4 * 256);
+  for (let at = 0, step = ONE >>> 8, power = ONE; at < shifts.length; at++) {
+    if (at > 0 && at % 256 === 0) [step, power] = [power, ONE];
+    shifts[at] = power;
+    power = product(power, step);
+  }
+  return shifts;
+}
+
 /**
  * Finds a single changed byte among `length` bytes that turns the checksum `expected` into `actual`. Returns its
  * distance from the end (1 is the last byte) and the value to XOR it with. By chance, such a byte also exists for about
@@ -92,7 +124,7 @@ function makeTables(): Int32Array {
   const tables = new Int32Array(16 * 256);
   for (let byte = 0; byte < 256; byte++) {
     let crc = byte;
-    for (let bit = 0; bit < 8; bit++) crc = (crc >>> 1) ^ (crc & 1 ? 0x82f63b78 : 0);
+    for (let bit = 0; bit < 8; bit++) crc = (crc >>> 1) ^ (crc & 1 ? POLYNOMIAL : 0);
     tables[byte] = crc;
   }
   for (let at = 256; at < tables.length; at++) {

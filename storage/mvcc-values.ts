@@ -13,3 +13,7 @@ export async function mvccValues(backend: Backend, versions: readonly KeyVersion
   const rows = await backend.getMany("key", keys);
   return versions.map((version, i) => rows[i] ?? missingRow(version));
 }
+
+export function wouldWait({ slowReads }: Backend, version: KeyVersion): boolean {
+  return slowReads?.wouldWait(revisionKey(version.mod.main, version.mod.sub)) ?? false;
+}

@@ -1,5 +1,5 @@
 import { EMPTY } from "../proto/codec.ts";
-import type { Backend, RowSource, Rows } from "./backend.ts";
+import type { Backend, BackendSnapshot, KeyRows, RowSource, Rows } from "./backend.ts";
 import { closing } from "./disk/files.ts";
 import { createHashKv, KvHash, RowChecksum } from "./mvcc/hash.ts";
 import type { Mvcc } from "./mvcc/mvcc.ts";
@@ -17,7 +17,12 @@ const SLICE_ROWS = 1_000;
 /** Hashing a slice takes about 0.3 ms. It is kept short, because each step of another request may wait for one. */
 const HASHED_SLICE_ROWS = 250;
 
-/** Reads all rows. Calls `onProgress` after each slice with the number of rows so far. */
+/** The rows of the bucket `key` below `to`, without their values where the store can do that. */
+function keyRows(snapshot: BackendSnapshot, to: string | undefined, sliceRows: number): AsyncIterable<KeyRows> {
+  return snapshot.keyRows?.(to, sliceRows) ?? slices(snapshot, "key", to, sliceRows);
+}
+
+/** Reads all keys. Calls `onProgress` after each slice with the number of rows so far. */
 export async function restoreMvcc(
   backend: Backend,
   onProgress?: (rows: number) => void,
@@ -26,7 +31,7 @@ export async function restoreMvcc(
   const restore = createMvccRestore(backend, onGrown);
   await closing(backend.snapshot(), async (snapshot) => {
     let count = 0;
-    for await (const rows of slices(snapshot, "key", undefined, SLICE_ROWS)) {
+    for await (const rows of keyRows(snapshot, undefined, SLICE_ROWS)) {
       for (const [key, value] of rows) restore.row(key, value);
       count += rows.length;
       onProgress?.(count);
@@ -115,8 +120,8 @@ async function hashKeys(
   const snapshot = backend.snapshot();
   const pin = mvcc.pin(Math.min(revision, compactRevision));
   try {
-    for await (const rows of slices(snapshot, "key", revisionKey(revision + 1, 0), HASHED_SLICE_ROWS)) {
-      for (const [key, value] of rows) hash.row(key, value);
+    for await (const rows of keyRows(snapshot, revisionKey(revision + 1, 0), HASHED_SLICE_ROWS)) {
+      for (const [key, value, whole] of rows) hash.row(key, value, whole);
       signal?.throwIfAborted();
     }
   } finally {

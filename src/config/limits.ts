@@ -54,6 +54,10 @@ const defaults = {
   snapshotRetryMs: 3_000,
   /** The scrub reads the default quota in 35 minutes, with about half a percent of a core. */
   scrubBytesPerSecond: 1 << 20,
+  /** The scrub of a larger store is faster, so that a pass takes this long. */
+  longestScrubMs: 3_600_000,
+  /** From this size on, a start and a hash read key files instead of values (storage/store/README.md). */
+  largeStoreBytes: 128 << 20,
   /** HashKV calls that wait. Only one hash is computed at a time. */
   pendingHashes: 64,
   /** Maintenance.Snapshot calls at a time. Each reads the whole store twice and keeps its disk space from being reclaimed. */

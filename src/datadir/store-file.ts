@@ -6,7 +6,7 @@
 import { DecodeError } from "../../proto/codec.ts";
 import { assert, must } from "../../raft/assert.ts";
 import type { SnapshotMetadata } from "../../raft/types.ts";
-import type { Backend, BackendSnapshot, RowSource, Rows, StoredFiles } from "../../storage/backend.ts";
+import type { Backend, BackendSnapshot, ReceivedFile, RowSource, Rows, StoredFiles } from "../../storage/backend.ts";
 import { BoltError } from "../../storage/bbolt/format.ts";
 import type { BoltReader } from "../../storage/bbolt/reader.ts";
 import { planBolt, writeBolt } from "../../storage/bbolt/writer.ts";
@@ -45,14 +45,15 @@ export class OutgoingStore {
    * Lays the file out, then calls `checkSendable`, which throws if the store must not be sent. Called once.
    * Resolves with the file and its size. Rejects with the errors of the store and of `checkSendable`, and with the signal's reason.
    * If a block of the store is damaged, the chunks end with an error before its rows.
-   * `takesSegments` says whether the receiver knows SEGMENTS_FORMAT.
+   * `takesSegments` says whether the receiver knows SEGMENTS_FORMAT, and `received` what it has from an earlier attempt.
    */
   async prepare(
     signal: AbortSignal,
     checkSendable: () => void = () => undefined,
     takesSegments = false,
+    received: readonly ReceivedFile[] = [],
   ): Promise<{ readonly bytes: number; readonly chunks: AsyncIterable<Buffer>; readonly hasSegments: boolean }> {
-    const files = takesSegments ? this.#files : undefined;
+    const files = takesSegments ? this.#files?.after(received) : undefined;
     const rest = (rows: RowSource): RowSource => files?.without(rows) ?? rows;
     const prepared = planBolt(rest(this.#rows.sizes ?? this.#rows), signal).then((plan) => {
       checkSendable();

@@ -1,5 +1,5 @@
 import type { SoftState } from "../../raft/types.ts";
-import { mvccValues } from "../../storage/mvcc-values.ts";
+import { mvccValues, wouldWait } from "../../storage/mvcc-values.ts";
 import { withLimits } from "../api/call-limits.ts";
 import { promised } from "../api/waiter.ts";
 import type { Shipper } from "../archive/shipper.ts";
@@ -70,6 +70,7 @@ export function createServer(parts: MemberParts): Server {
     submit: writes.submit,
     propose,
     values: (versions) => mvccValues(backend, versions),
+    wouldWait: (version) => wouldWait(backend, version),
     awaitReadBarrier: reads.wait,
     readBarrier,
     membership: cluster.membership,

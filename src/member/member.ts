@@ -299,6 +299,7 @@ function routesOf(
     hashKv: (revision, isFresh) => upkeep.hashes.ask(revision, isFresh),
     history: (question) => cluster.history.answer(question),
     strain: () => strainText(replica),
+    receivedFiles: () => replica.snapshotReceiver.receivedFiles,
     position: () => positionOf(replica.machine),
     versions: () => versionsOf(members, config.etcdVersion),
   });

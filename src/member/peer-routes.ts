@@ -8,16 +8,16 @@ import {
 } from "../../proto/generated/etcdserverpb.ts";
 import { LeaseInternalRequest, LeaseInternalResponse } from "../../proto/generated/leasepb.ts";
 import type { Entry } from "../../raft/types.ts";
+import type { ReceivedFile } from "../../storage/backend.ts";
 import { memberJson } from "../../storage/stored-json.ts";
 import type { Credentials } from "../api/caller.ts";
 import { ApiError, errors } from "../api/errors.ts";
 import { hexId } from "../api/ids.ts";
 import { ARCHIVE_PATH } from "../archive/shipper.ts";
-import { SEGMENTS_FORMAT } from "../datadir/store-file.ts";
 import { HISTORY_PATH, JOIN_PATH } from "../peer/history-claim.ts";
 import type { HttpHeaders, PeerHttpAnswer, PeerHttpHandler } from "../peer/transport.ts";
 import { withAnnounced } from "../replica/former-life.ts";
-import { SNAPSHOT_FORMAT_PATH } from "../replica/snapshots/snapshot-receiver.ts";
+import { formatAnswer, SNAPSHOT_FORMAT_PATH } from "../replica/snapshots/snapshot-format.ts";
 import type { Cluster } from "../state/machine.ts";
 import { promotionFailure } from "./cluster/membership.ts";
 import { STRAIN_PATH } from "./cluster/resignation.ts";
@@ -40,6 +40,7 @@ export interface PeerRouteDeps {
   readonly position: () => Position;
   readonly history: (question: Buffer) => Promise<PeerHttpAnswer>;
   readonly strain: () => string;
+  readonly receivedFiles: () => readonly ReceivedFile[];
   readonly donate: (to: bigint, neededIndex?: number) => Promise<Donation>;
   readonly copies: (path: string) => Promise<PeerHttpAnswer | undefined>;
   /** Only a member with --join has this route. */
@@ -85,7 +86,7 @@ export function createPeerRoutes(deps: PeerRouteDeps): PeerHttpHandler {
       case STRAIN_PATH:
         return method === "GET" ? text(200, deps.strain()) : wrongMethod("GET");
       case SNAPSHOT_FORMAT_PATH:
-        return method === "GET" ? { status: 200, body: SEGMENTS_FORMAT } : wrongMethod("GET");
+        return method === "GET" ? formatAnswer(deps.receivedFiles()) : wrongMethod("GET");
       default:
         if (path.startsWith(HEAL_PATH)) return method === "GET" ? healAnswer(deps, path) : wrongMethod("GET");
         if (!path.startsWith(PROMOTE)) return deps.copies(path);

@@ -59,6 +59,8 @@ export interface Server {
    * It blocks the event loop only for a few milliseconds, even if the disk is slow.
    */
   values(versions: readonly KeyVersion[]): Promise<readonly Uint8Array[]>;
+  /** Whether `Mvcc.value` would probably wait for the disk. */
+  wouldWait(version: KeyVersion): boolean;
 
   /**
    * Notifies `waiter` when this member has applied every write that any member acknowledged before the call. Throws an

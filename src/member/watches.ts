@@ -28,6 +28,10 @@ export class Watches implements Part {
     if (events.length > 0) this.hub.publish(revision, events);
   }
 
+  get readsPrevious(): boolean {
+    return this.hub.hasSeenPrevKv;
+  }
+
   stop(): void {
     this.#isStopped = true;
   }

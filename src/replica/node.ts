@@ -20,6 +20,7 @@ import type { Applied, StateMachine } from "../state/machine.ts";
 import { CommitNews } from "./commit-news.ts";
 import { Flusher } from "./flusher.ts";
 import type { Part } from "./part.ts";
+import { Prefetcher } from "./prefetcher.ts";
 import type { Proposals } from "./proposals.ts";
 import { createWindow } from "./window.ts";
 
@@ -98,6 +99,7 @@ export class Node {
   readonly #window: ReturnType<typeof createWindow>;
   readonly #flusher: Flusher;
   readonly #commitNews: CommitNews;
+  readonly #prefetcher: Prefetcher;
   #parts: readonly Part[] = [];
   /** The parts that can pause the apply. */
   #holders: readonly Part[] = [];
@@ -143,6 +145,14 @@ export class Node {
       onFailed: (error) => this.#fail(error),
       intervalMs: options.backendFlushMs,
       atBytes: options.limits.flushAtBytes,
+    });
+    this.#prefetcher = new Prefetcher({
+      backend: deps.backend,
+      mvcc: machine.mvcc,
+      isWaiting: this.#isWaiting,
+      wantsPrevious: () => this.#parts.some((part) => part.readsPrevious),
+      onFetched: () => this.wake(),
+      onFailed: (error) => this.#fail(error),
     });
     this.#commitNews = new CommitNews({
       env,
@@ -430,7 +440,7 @@ export class Node {
 
   /**
    * Applies committed entries, for at most `applyTurnMs`. If too many changes are staged, it stops, and the end of the
-   * flush schedules the next turn. If a part holds the apply, the next tick tries again.
+   * flush schedules the next turn, as does that of a prefetch. If a part holds the apply, the next tick tries again.
    */
   #applySome(): void {
     const { machine, raft, env, observer, proposals, onEntryApplied } = this.#deps;
@@ -441,6 +451,7 @@ export class Node {
     let now = startedAt;
     let applied = 0;
     while (this.#toApplyHead < this.#toApply.length && this.#mayApply()) {
+      if (!this.#prefetcher.isReady(this.#toApply, this.#toApplyHead)) break;
       const entry = this.#toApply[this.#toApplyHead++] as Entry;
       const outcome = machine.apply(entry, this.#isWaiting);
       applied = entry.index;
@@ -474,6 +485,7 @@ export class Node {
   }
 
   #mayApply(): boolean {
+    if (this.#prefetcher.isFetching) return false;
     return this.#deps.backend.stagedBytes < this.#limits.stagedBytes && !this.#holders.some(holdsApply);
   }
 

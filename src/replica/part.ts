@@ -12,6 +12,8 @@ export interface Part {
   applied?(outcome: Applied, entry: Entry): void;
   /** While this is true, no entry is applied. It must become false without further entries. */
   readonly holdsApply?: boolean;
+  /** Whether `applied` may read the values that an entry replaces. */
+  readonly readsPrevious?: boolean;
   /** The log keeps the entries after this index. */
   readonly logNeededAfter?: number;
   /** Called when the leader, the term or the role of this member has changed. */

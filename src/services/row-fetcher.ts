@@ -29,8 +29,7 @@ export class RowFetcher {
 
   /** Starts the first fetches. `next` returns the batches in order, and `refill` replaces the returned ones. */
   start(versions: readonly KeyVersion[], pace: Pace, share: ReadShare) {
-    // The state store keeps these rows in memory for the first fetch.
-    const sample = versions.slice(0, SAMPLE_KEYS).map((version) => this.#server.state.mvcc.value(version).length);
+    const sample = versions.slice(0, SAMPLE_KEYS).map((version) => this.#server.state.mvcc.valueBytes(version));
     let largestRowBytes = Math.max(...sample);
     const pending: Promise<Rows>[] = [];
     let requested = 0;

@@ -89,7 +89,7 @@ export class SlicedReader {
     return this.#slice.keys * SELECTED_PER_KEY;
   }
 
-  /** Returns the response if it has at most one pair, as most have, and if the client has room for it. */
+  /** Returns the response if it has at most one pair, as most have, if that is at hand, and if the client has room for it. */
   readNow(
     { request, result }: SelectedRange,
     header: ResponseHeader,
@@ -99,6 +99,7 @@ export class SlicedReader {
     const [version] = versions;
     if (versions.length > 1 || (byValue && version !== undefined)) return undefined;
     if (version === undefined) return { header, kvs: NO_PAIRS, more, count };
+    if (this.#server.wouldWait(version)) return undefined;
     const known = this.#wasShortOfRoom && !request.keysOnly ? undefined : rangeValue(this.#mvcc, request, version);
     this.#wasShortOfRoom = room?.claim(known?.length ?? this.#mvcc.valueBytes(version)) === false;
     return this.#wasShortOfRoom ? undefined : { header, kvs: [known ?? this.#mvcc.value(version)], more, count };
@@ -359,8 +360,10 @@ export class SlicedReader {
 
   /** Passes the rows of the versions to `onSlice`, in order. Their bytes stay counted until `onSlice` releases them. */
   async #eachSlice(versions: readonly KeyVersion[], pace: Pace, share: ReadShare, onSlice: OnSlice): Promise<void> {
-    if (versions.length > Math.min(FEW_KEYS, this.#slice.keys))
+    const isFew = versions.length <= Math.min(FEW_KEYS, this.#slice.keys);
+    if (!isFew || versions.some((version) => this.#server.wouldWait(version))) {
       return this.#fetchSlices(versions, pace, share, onSlice);
+    }
     let rows: Uint8Array[] = [];
     let at = 0;
     for (const version of versions) {

@@ -60,6 +60,8 @@ export type WatchStream = ReturnType<WatchHub["openStream"]>;
  * is lost or sent twice, and no revision is split, whenever a stream blocks.
  */
 export class WatchHub {
+  /** Whether a watcher has asked for previous values. */
+  hasSeenPrevKv = false;
   readonly #source: WatchSource;
   readonly #limits: WatchLimits;
   readonly #onWork: () => void;
@@ -208,6 +210,7 @@ export class WatchHub {
     }
     const { id, range } = admission;
     const { startRevision } = request;
+    this.hasSeenPrevKv ||= request.prevKv;
     const watcher: Watcher = {
       id,
       stream,

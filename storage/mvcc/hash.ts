@@ -1,5 +1,6 @@
-import { putLatin1 } from "../../proto/codec.ts";
-import { crc32c } from "../crc32c.ts";
+import { EMPTY, putLatin1 } from "../../proto/codec.ts";
+import type { WholeRow } from "../backend.ts";
+import { crc32c, crc32cJoined } from "../crc32c.ts";
 import { isTombstoneKey, mainOf, subOf } from "../schema.ts";
 import type { KeyVersion, Mvcc } from "./mvcc.ts";
 import { storedKey } from "./stored-pair.ts";
@@ -16,7 +17,13 @@ export class RowChecksum {
     this.#sum = seed;
   }
 
-  add(key: string, value: Uint8Array): void {
+  /** With `whole`, the value is not used. */
+  add(key: string, value: Uint8Array, whole?: WholeRow): void {
+    if (whole !== undefined) {
+      this.add(key, EMPTY);
+      this.#sum = crc32cJoined(this.sum(), whole.checksum, whole.length);
+      return;
+    }
     const bytes = key.length + value.length;
     if (this.#used + bytes > STAGED_BYTES) this.sum();
     if (bytes > STAGED_BYTES) {
@@ -81,23 +88,23 @@ export class KvHash {
   }
 
   /** Rows must be added in ascending order. Rows above the revision are ignored. */
-  row(rowKey: string, value: Uint8Array): void {
+  row(rowKey: string, value: Uint8Array, whole?: WholeRow): void {
     const main = mainOf(rowKey);
     if (main > this.#revision) return;
     const isTombstone = isTombstoneKey(rowKey);
     if (main > this.#compactRevision) {
       if (this.#sumIfNothingKept !== undefined) this.#noteKept(rowKey, main, isTombstone, value);
-      this.#sum.add(rowKey, value);
-      this.#sumIfNothingKept?.add(rowKey, value);
+      this.#sum.add(rowKey, value, whole);
+      this.#sumIfNothingKept?.add(rowKey, value, whole);
       return;
     }
     if (isTombstone) return;
     const key = storedKey(value);
     if (isAt(this.#mvcc.get(key, this.#revision), rowKey)) {
       this.#sumIfNothingKept = undefined;
-      this.#sum.add(rowKey, value);
+      this.#sum.add(rowKey, value, whole);
     } else if (this.#sumIfNothingKept !== undefined && isAt(this.#mvcc.get(key, this.#compactRevision), rowKey)) {
-      this.#sumIfNothingKept.add(rowKey, value);
+      this.#sumIfNothingKept.add(rowKey, value, whole);
     }
   }
 

@@ -75,6 +75,21 @@ export function indexedFields(row: Uint8Array): IndexedFields {
   return fields;
 }
 
+/** Where the value is in a row, with its tag. Empty if the row has none, or is damaged: the rest then fails like the whole row. */
+export function valueFieldOf(row: Uint8Array): { readonly from: number; readonly to: number } {
+  const reader = new Reader(row);
+  try {
+    for (let from = 0; from < reader.end; from = reader.position) {
+      const tag = reader.tag(reader.end);
+      reader.skip(tag);
+      if (tag === VALUE_TAG) return { from, to: reader.position };
+    }
+  } catch (error) {
+    if (!(error instanceof DecodeError)) throw error;
+  }
+  return { from: 0, to: 0 };
+}
+
 export function decodeRow(row: Uint8Array): KeyValue {
   try {
     return decode(KeyValue, row);

@@ -31,7 +31,7 @@ export interface LevelBackendOptions extends Omit<Partial<StoreOptions>, "direct
   readonly onCopied?: (rows: number) => void;
 }
 
-/** Reads and checks the whole store. Creates it if the directory has none, and converts an older one. Throws BackendError. */
+/** Opens the store. Creates it if the directory has none, and converts an older one. Throws BackendError. */
 export async function openLevelBackend(directory: string, given: LevelBackendOptions = {}): Promise<Backend> {
   // If the file system does not say, a rewrite finds out by writing.
   const freeBytes = (): Promise<number> => nodeDiskUsage.freeBytes(directory).catch(() => Number.POSITIVE_INFINITY);

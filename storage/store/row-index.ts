@@ -101,6 +101,15 @@ export class RowIndex {
     return this.start(row + 1) - this.start(row);
   }
 
+  /** Splits the values of the rows `from` to `to` - 1. */
+  split(values: Buffer, from: number, to: number): Buffer[] {
+    const base = this.start(from);
+    const rows: Buffer[] = [];
+    for (let row = from; row < to; row++)
+      rows.push(values.subarray(this.start(row) - base, this.start(row + 1) - base));
+    return rows;
+  }
+
   key(row: number): string {
     const change = this.change(row);
     return (change & 1) === 0 ? revisionKey(this.main(row), change >>> 1) : tombstoneKey(this.main(row), change >>> 1);

@@ -17,7 +17,8 @@ import {
   valuesOf,
 } from "./block.ts";
 import { DamageError } from "./errors.ts";
-import { entryBytesOf, IndexFile } from "./index-file.ts";
+import { entryBytesOf, IndexFile, type Outline } from "./index-file.ts";
+import { KeyFile } from "./key-file.ts";
 import { Column, type RowIndex } from "./row-index.ts";
 
 export interface FileSettings {
@@ -29,12 +30,16 @@ export interface FileSettings {
   readonly writeBytes: number;
   /** See `encodeBlock`. */
   readonly minSaving: number;
+  /** A segment whose rows have this size on average gets a key file. Default: none gets one. */
+  readonly keyFileRowBytes?: number;
+  /** Called if a key file cannot be written. The store works without it. */
+  readonly onKeyFileError?: (error: unknown) => void;
   /** Called once for each damaged block. */
   readonly onDamage?: (description: string) => void;
 }
 
-/** Called when the index has the rows of the block, from `firstRow` on. */
-export type BlockCheck = (block: Buffer, firstRow: number) => boolean;
+/** Called when the index has the rows of the block, from `firstRow` on. Returns these rows, or undefined if it is invalid. */
+export type BlockCheck = (block: Buffer, firstRow: number) => readonly Buffer[] | undefined;
 
 /** A block of another member may have this size, also uncompressed. It is in memory as a whole, and is checked in one turn. */
 export const MAX_RECEIVED_BYTES = 16 << 20;
@@ -48,6 +53,8 @@ const RESCUED_BLOCKS = 64;
 const SCRUBBED_WRITES = 4;
 /** After this many incompressible blocks, only one in this many is tried. That saves a third of the time of a write. */
 const UNCOMPRESSED_RUN = 16;
+/** A key file ends at this share of its segment. With such long keys, it would save little. */
+const KEY_FILE_SHARE = 1 / 4;
 
 /** Holds the last block that was read synchronously, because the next row is often in it too. */
 const last = { bytes: Buffer.allocUnsafeSlow(64 << 10), file: 0, block: -1, values: Buffer.alloc(0) as Buffer };
@@ -60,6 +67,7 @@ export class SegmentFile {
   checksum = 0;
   /** Describes the damaged blocks that were found, by their numbers. */
   readonly damage = new Map<number, string>();
+  readonly keyFile: KeyFile;
   /** Intact values for rows of damaged blocks. */
   readonly #copies = new Map<number, Buffer>();
   readonly #indexFile: IndexFile;
@@ -83,6 +91,7 @@ export class SegmentFile {
     this.#offsets.push(0);
     this.#entryOffsets.push(0);
     this.#indexFile = new IndexFile(settings.disk, this.#path);
+    this.keyFile = new KeyFile(settings.disk, this.#path, settings.onKeyFileError);
   }
 
   get rows(): number {
@@ -93,6 +102,19 @@ export class SegmentFile {
     return this.#offsets.last;
   }
 
+  /** The checksum of the first block. */
+  get id(): number {
+    return this.#checksums.at(0);
+  }
+
+  /** The `checksum` that the file had at this size. Undefined if no block ends there. */
+  checksumAt(bytes: number): number | undefined {
+    const blocks = this.#offsets.floor(bytes);
+    let checksum = 0;
+    for (let block = 0; block < blocks; block++) checksum = chained(checksum, this.#checksums.at(block));
+    return this.#offsets.at(blocks) === bytes ? checksum : undefined;
+  }
+
   get #path(): string {
     return `${this.#settings.directory}/${this.name}`;
   }
@@ -100,9 +122,13 @@ export class SegmentFile {
   /**
    * Checks the first `bytes` of an existing file, and adds their rows to the index. Bytes that a crash has left after them
    * are overwritten later. Rejects with DamageError if a block is damaged, and the index file does not describe it.
+   * With `usesKeyFile`, the blocks that the key file describes are not read. The error may then be that of an outdated key file.
    */
-  async open(bytes: number, checksum: number): Promise<void> {
+  async open(bytes: number, checksum: number, usesKeyFile = false): Promise<void> {
     this.#file = await this.#settings.disk.open(this.#path);
+    if (usesKeyFile && this.#file !== undefined && (await this.#file.size()) >= bytes) {
+      await this.keyFile.open(bytes, this.#addOutline);
+    }
     while (this.bytes < bytes) {
       try {
         if (this.#file === undefined) throw this.#missing();
@@ -121,15 +147,14 @@ export class SegmentFile {
     while (this.bytes < until && this.rows === this.#index.count) {
       const outline = await this.#indexFile.read(this.#entryOffsets.last);
       if (outline === undefined || this.bytes + blockBytesAt(outline.header, 0) > fileBytes) return;
-      readDirectory(outline.directory, this.#addRow);
-      this.#add(outline.header, this.#index.count);
+      this.#addOutline(outline);
       await this.#intactBlock(this.#file, this.#checksums.length - 1);
     }
   }
 
-  /** Like `open`, for a new file with the next `bytes` of `input`. It is not synced. */
+  /** Like `open`, but `input` has the blocks from the end of this file up to `bytes`. The file may be new, and is not synced. */
   async receive(input: ChunkReader, bytes: number, checksum: number, isValid: BlockCheck): Promise<void> {
-    const file = await this.#settings.disk.create(this.#path);
+    const file = this.#file ?? (await this.#settings.disk.create(this.#path));
     this.#file = file;
     const copy = async (into: Buffer, position: number): Promise<number> => {
       if (into.length > MAX_RECEIVED_BYTES) throw this.#invalid();
@@ -147,7 +172,7 @@ export class SegmentFile {
     read: (into: Buffer, position: number) => Promise<number | undefined>,
     isValid?: BlockCheck,
   ): Promise<void> {
-    let memory = Buffer.allocUnsafeSlow(Math.min(SCAN_BYTES, bytes));
+    let memory = Buffer.allocUnsafeSlow(Math.min(SCAN_BYTES, Math.max(0, bytes - this.bytes)));
     for (let kept = 0; this.bytes < bytes; ) {
       const wanted = memory.subarray(0, bytes - this.bytes);
       const added = await read(wanted.subarray(kept), this.bytes + kept);
@@ -178,7 +203,11 @@ export class SegmentFile {
       if (!isIntact(block)) throw this.#damageAt(this.bytes);
       if (isValid !== undefined && directoryBytesOf(block) > MAX_RECEIVED_DIRECTORY_BYTES) throw this.#invalid();
       readDirectory(directoryOf(block), this.#addRow);
-      if (isValid?.(block, this.rows) === false) throw this.#invalid();
+      if (isValid !== undefined) {
+        const rows = isValid(block, this.rows);
+        if (rows === undefined) throw this.#invalid();
+        if (this.#isNextOfKeyFile(this.bytes)) this.keyFile.add(block, rows);
+      }
       this.#add(block, this.#index.count);
       at += block.length;
     }
@@ -190,12 +219,17 @@ export class SegmentFile {
     this.#index.add(main, change, length);
   };
 
+  readonly #addOutline = ({ header, directory }: Outline): void => {
+    readDirectory(directory, this.#addRow);
+    this.#add(header, this.#index.count);
+  };
+
   #add(header: Buffer, endRow: number): void {
     this.#firstRows.push(endRow);
     this.#offsets.push(this.bytes + blockBytesAt(header, 0));
     this.#entryOffsets.push(this.#entryOffsets.last + entryBytesOf(header));
     this.#checksums.push(checksumOf(header));
-    this.checksum = (Math.imul(this.checksum, 31) + checksumOf(header)) >>> 0;
+    this.checksum = chained(this.checksum, checksumOf(header));
   }
 
   #missing(): DamageError {
@@ -236,6 +270,7 @@ export class SegmentFile {
         }
         const block = this.#encode(memory.subarray(used), values, from, end);
         blocks.push([block, end]);
+        if (this.#isNextOfKeyFile(this.bytes + used)) this.keyFile.add(block, index.split(values, from, end));
         used += block.length;
       }
       await this.#file.write(memory.subarray(0, used), this.bytes);
@@ -254,7 +289,39 @@ export class SegmentFile {
     return block;
   }
 
+  #isNextOfKeyFile(offset: number): boolean {
+    const { keyFile } = this;
+    const { valueBytes, count } = this.#index;
+    const hasLargeRows = valueBytes >= count * (this.#settings.keyFileRowBytes ?? Number.POSITIVE_INFINITY);
+    return (
+      keyFile.covered === offset &&
+      hasLargeRows &&
+      !keyFile.isAbandoned &&
+      keyFile.bytes <= KEY_FILE_SHARE * offset + 1_024
+    );
+  }
+
+  /** As for a segment of an earlier version, or one whose first rows were small. */
+  get isKeyFileBehind(): boolean {
+    return this.keyFile.covered < this.bytes && this.#isNextOfKeyFile(this.keyFile.covered);
+  }
+
+  /** Adds some blocks to a key file that is behind. */
+  async extendKeyFile(): Promise<void> {
+    const first = this.#offsets.floor(this.keyFile.covered);
+    const end = this.#stepEnd(first, this.bytes, SCRUBBED_WRITES * this.#settings.writeBytes);
+    const { intact } = await this.#read(this.#file, first, end);
+    for (let block = first; block < end && this.#isNextOfKeyFile(this.#offsets.at(block)); block++) {
+      const bytes = intact(block);
+      if (bytes === undefined) return;
+      const [from, to] = [this.#firstRows.at(block), this.#firstRows.at(block + 1)];
+      this.keyFile.add(bytes, this.#index.split(this.#valuesOf(block, bytes), from, to));
+    }
+    if (!this.isKeyFileBehind) this.keyFile.write();
+  }
+
   async sync(): Promise<void> {
+    this.keyFile.write();
     await must(this.#file, "a segment was synced before its first write").sync();
     await this.#indexFile.sync();
   }
@@ -297,9 +364,9 @@ export class SegmentFile {
     });
   }
 
-  /** Yields the blocks in the first `bytes` of the file, about `writeBytes` at a time. Rejects with DamageError. */
-  async *blocks(bytes: number): AsyncGenerator<Buffer, void, undefined> {
-    for (let block = 0; this.#offsets.at(block) < bytes; ) {
+  /** Yields the blocks from one offset to another, about `writeBytes` at a time. Rejects with DamageError. */
+  async *blocks(from: number, bytes: number): AsyncGenerator<Buffer, void, undefined> {
+    for (let block = this.#offsets.floor(from); this.#offsets.at(block) < bytes; ) {
       const end = this.#stepEnd(block, bytes, this.#settings.writeBytes);
       const { chunk, intact } = await this.#read(this.#file, block, end);
       for (; block < end; block++) if (intact(block) === undefined) throw this.#damageOf(block);
@@ -383,6 +450,8 @@ export class SegmentFile {
     if (this.damage.has(block)) return false;
     const { message } = this.#describe(this.#offsets.at(block), bytes, readBytes);
     this.damage.set(block, message);
+    // The next start must find the damage too.
+    this.keyFile.remove();
     this.#settings.onDamage?.(message);
     return false;
   }
@@ -410,14 +479,20 @@ export class SegmentFile {
   }
 
   async close(): Promise<void> {
+    await this.keyFile.settled;
     await this.#file?.close();
   }
 
   async remove(): Promise<void> {
+    this.keyFile.remove();
     await this.close();
     await ignoring(["ENOENT"], this.#settings.disk.remove(this.#path));
     await this.#indexFile.remove();
   }
+}
+
+function chained(checksum: number, ofNextBlock: number): number {
+  return (Math.imul(checksum, 31) + ofNextBlock) >>> 0;
 }
 
 /** A missing file reads like an empty one. Returns undefined if the disk cannot read the data. */

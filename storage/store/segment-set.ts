@@ -2,18 +2,21 @@ import { slices } from "../row-slices.ts";
 import { latin1 } from "../schema.ts";
 import { DamageError } from "./errors.ts";
 import { indexNameOf } from "./index-file.ts";
-import { rangeOf, Segment, type SegmentState, Segments } from "./segment.ts";
+import { keyNameOf } from "./key-file.ts";
+import { bytesOfRecord, rangeOf, Segment, type SegmentState, Segments } from "./segment.ts";
 import type { FileSettings } from "./segment-file.ts";
 import type { Changes, Table } from "./table.ts";
 
 export interface SegmentSettings extends FileSettings {
   /** The size at which a segment of a small store is full. */
   readonly segmentBytes: number;
+  /** A store whose files have this size uses its key files, and so leaves the check of its values to reads and the scrub. */
+  readonly largeBytes: number;
 }
 
 /** The rows of the table with the records of the segments. The name of the file follows. */
 const RECORDS = "segments/";
-const NAME = /^\d+\.(seg|idx)$/;
+const NAME = /^\d+\.(seg|idx|key)$/;
 /**
  * A segment of a large store is full at this share of the store. So 32 GiB take fewer than 100 open files, and a rewrite needs no
  * more free space than this share.
@@ -22,7 +25,7 @@ const FULL_SHARE = 1 / 16;
 /** Rows that a rewrite copies in one turn of the event loop. */
 const REWRITTEN_ROWS = 500;
 
-/** Whether this is the name of a segment, or of its index file. */
+/** Whether this is the name of a segment, or of its index or key file. */
 export function isSegmentName(name: string): boolean {
   return NAME.test(name);
 }
@@ -37,6 +40,8 @@ export interface Rewritten {
 /** The segment files of a store. Only the table says which of them count, and up to which length. */
 export class SegmentSet {
   readonly segments: Segments;
+  /** The segments of a transfer that broke off. The next transfer may continue them, and the first flush removes the others. */
+  readonly interrupted: Segment[] = [];
   readonly #settings: SegmentSettings;
   readonly #table: Table;
   #lastNumber = 0;
@@ -62,22 +67,49 @@ export class SegmentSet {
     return Math.max(this.#settings.segmentBytes, FULL_SHARE * sum(this.segments.all, ({ size }) => size));
   }
 
-  /** Reads and checks all files. Rejects with DamageError. */
+  get isLarge(): boolean {
+    return this.bytes >= this.#settings.largeBytes;
+  }
+
+  /** Reads and checks all files, except the blocks that the key files of a large store describe. Rejects with DamageError. */
   async open(): Promise<void> {
     const { disk, directory } = this.#settings;
     const names = (await disk.list(directory)).filter(isSegmentName);
     if (this.#table.isNew && names.length > 0) throw new DamageError("it has segments, but its table is empty");
     const records = new Map(await this.#table.copy().range(RECORDS, "", undefined, Number.POSITIVE_INFINITY));
     const { all } = this.segments;
+    this.bytes = sum([...records.values()], (record) => bytesOfRecord(Buffer.from(record)));
     for (const [name, record] of records) {
-      all.push(new Segment(this.#settings, name));
-      await all.at(-1)?.open(Buffer.from(record));
+      const hasKeyFile = names.includes(keyNameOf(name));
+      const open = (usesKeyFile: boolean): Promise<void> => {
+        const segment = new Segment(this.#settings, name);
+        all.push(segment);
+        segment.file.keyFile.mayExist = hasKeyFile;
+        return segment.open(Buffer.from(record), usesKeyFile);
+      };
+      try {
+        await open(hasKeyFile && this.isLarge);
+      } catch (error) {
+        // The key file may describe blocks that a crash has undone, and that later ones have replaced.
+        if (!(error instanceof DamageError && hasKeyFile && this.isLarge)) throw error;
+        await all.pop()?.file.close();
+        await open(false);
+      }
     }
     all.sort((a, b) => a.index.compare(0, b.index.main(0), b.index.change(0)));
-    const listed = new Set([...records.keys()].flatMap((name) => [name, indexNameOf(name)]));
+    const listed = new Set([...records.keys()].flatMap((name) => [name, indexNameOf(name), keyNameOf(name)]));
     this.#unlisted = names.filter((name) => !listed.has(name));
     this.#lastNumber = Math.max(0, ...names.map((name) => Number.parseInt(name, 10)));
-    this.bytes = sum(all, ({ file }) => file.bytes);
+  }
+
+  /** Completes the key files of a large store, for as long as `goesOn`. */
+  async completeKeyFiles(goesOn: () => boolean): Promise<void> {
+    while (this.isLarge && goesOn()) {
+      const segment = this.segments.all.find(({ file }) => file.isKeyFileBehind);
+      if (segment === undefined) return;
+      this.retain([segment]);
+      await segment.file.extendKeyFile().finally(() => this.release([segment]));
+    }
   }
 
   get retiredBytes(): number {
@@ -110,6 +142,7 @@ export class SegmentSet {
 
   async #removeUnlisted(): Promise<void> {
     const { disk, directory } = this.#settings;
+    for (const { file } of this.interrupted.splice(0)) await file.remove();
     for (const name of this.#unlisted.splice(0)) await disk.remove(`${directory}/${name}`);
   }
 
@@ -208,7 +241,7 @@ export class SegmentSet {
 
   /** The files of retired segments are unlisted at the next start. */
   async close(): Promise<void> {
-    const segments = [...this.segments.all, ...this.#retired];
+    const segments = [...this.segments.all, ...this.#retired, ...this.interrupted];
     this.#retired.clear();
     await Promise.all(segments.map(({ file }) => file.close()));
   }

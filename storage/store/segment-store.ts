@@ -5,16 +5,20 @@ import type {
   BackendSnapshot,
   Bucket,
   DefragmentOptions,
+  KeyRows,
   OnSlice,
+  ReceivedFile,
   RowSource,
+  SlowReads,
 } from "../backend.ts";
 import type { ChunkReader } from "../chunk-reader.ts";
 import { slices } from "../row-slices.ts";
 import { BUCKETS, CONSISTENT_INDEX, encodeUint64, isRevisionKey, mainOf } from "../schema.ts";
 import { BackendError, DamageError, isDiskFull, noRoomError, openError, operationError } from "./errors.ts";
+import { ReadDelays } from "./read-delays.ts";
 import { RowCache } from "./row-cache.ts";
 import { changeOf } from "./row-index.ts";
-import { rangeOf, type Segment, storedValues, type ValuesOf } from "./segment.ts";
+import { keyRowsOf, rangeOf, type Segment, type SegmentState, storedValues, type ValuesOf } from "./segment.ts";
 import { SegmentIntegrity } from "./segment-integrity.ts";
 import { SegmentSet, type SegmentSettings } from "./segment-set.ts";
 import { Table, type TableFile } from "./table.ts";
@@ -43,6 +47,8 @@ const DEFAULTS: Omit<StoreSettings, "disk" | "directory"> = {
   writeBytes: 256 << 10,
   minSaving: 1 / 8,
   segmentBytes: 16 << 20,
+  keyFileRowBytes: 1 << 10,
+  largeBytes: Number.POSITIVE_INFINITY,
   cacheBytes: 16 << 20,
   listCacheBytes: 0,
   loadBytes: 8 << 20,
@@ -67,6 +73,7 @@ export class SegmentStore implements Backend {
   readonly #table: Table;
   readonly #files: SegmentSet;
   readonly #cache: RowCache;
+  readonly #delays: ReadDelays;
   readonly #nextTurn: TableFile["nextTurn"];
   /** Each entry sets it, so it is only added to the table when it is needed there. */
   #appliedIndex: number | undefined;
@@ -76,6 +83,7 @@ export class SegmentStore implements Backend {
   /** The last commit that was started. Each waits for the one before it, and fails if that has failed. */
   #commit: Promise<void> = Promise.resolve();
   #defragmentation: Promise<unknown> = Promise.resolve();
+  #completingKeyFiles: Promise<unknown> | undefined;
   #snapshots = 0;
   #hasFailed = false;
   #closing: Promise<void> | undefined;
@@ -88,9 +96,10 @@ export class SegmentStore implements Backend {
     this.#files = new SegmentSet(this.#settings, this.#table);
     this.integrity = new SegmentIntegrity(this.#files);
     this.#cache = new RowCache(this.#settings.cacheBytes, this.#settings.listCacheBytes);
+    this.#delays = new ReadDelays(this.#settings.now);
   }
 
-  /** Reads and checks all files. Only writes if the store is new. Closes the table and rejects with BackendError if it fails. */
+  /** Reads and checks the files. Only writes if the store is new. Closes the table and rejects with BackendError if it fails. */
   static async open(options: StoreOptions, file: TableFile): Promise<SegmentStore> {
     let store: SegmentStore | undefined;
     try {
@@ -116,12 +125,33 @@ export class SegmentStore implements Backend {
     if (cached !== undefined) return cached;
     const { segments } = this.#files;
     const segment = segments.find(main, change);
+    if (segment === undefined) return undefined;
+    const row = segments.foundRow;
     try {
-      return segment && this.#cache.add(main, change, segment.valueNow(segments.foundRow));
+      const value = this.#files.isLarge ? this.#delays.timed(() => segment.valueNow(row)) : segment.valueNow(row);
+      return this.#cache.add(main, change, value);
     } catch (error) {
       throw this.#failed(error);
     }
   }
+
+  get slowReads(): SlowReads | undefined {
+    return this.#delays.areLong ? this.#slowReads : undefined;
+  }
+
+  readonly #slowReads: SlowReads = {
+    wouldWait: (key) => {
+      const { segments } = this.#files;
+      const segment = segments.find(mainOf(key), changeOf(key));
+      const isInFile = segment !== undefined && segments.foundRow < segment.file.rows;
+      return isInFile && this.#cache.get(mainOf(key), changeOf(key)) === undefined;
+    },
+    fetch: (keys) =>
+      this.#getSlowly(keys).then(
+        () => undefined,
+        (error: unknown) => (error instanceof DamageError ? undefined : Promise.reject(this.#failed(error))),
+      ),
+  };
 
   lengthOf(key: string): number | undefined {
     const { segments } = this.#files;
@@ -138,8 +168,8 @@ export class SegmentStore implements Backend {
     const values: (Uint8Array | undefined)[] = [];
     this.#cache.enlarge();
     for (const key of keys) {
-      if (bucket === "key" && values.length % 8 === 1 && now() > deadline) {
-        return values.concat(await this.#getSlowly(keys.slice(values.length)));
+      if (bucket === "key" && (this.#delays.areLong || (values.length % 8 === 1 && now() > deadline))) {
+        return values.concat(await this.#guarded(this.#getSlowly(keys.slice(values.length))));
       }
       values.push(this.get(bucket, key));
     }
@@ -154,7 +184,7 @@ export class SegmentStore implements Backend {
     const reads = keys.map((key) => {
       const segment = isRevisionKey(key) ? segments.find(mainOf(key), changeOf(key)) : undefined;
       const row = segments.foundRow;
-      return async () => segment && (this.#cache.get(mainOf(key), changeOf(key)) ?? (await segment.values([row]))[0]);
+      return async () => segment && (this.#cache.get(mainOf(key), changeOf(key)) ?? (await this.#fetch(segment, row)));
     });
     const started: Promise<Uint8Array | undefined>[] = [];
     while (started.length < reads.length) {
@@ -162,7 +192,14 @@ export class SegmentStore implements Backend {
       started.push(...batch);
       await Promise.allSettled(batch);
     }
-    return this.#guarded(Promise.all(started).finally(() => this.#files.release(used)));
+    return await Promise.all(started).finally(() => this.#files.release(used));
+  }
+
+  async #fetch(segment: Segment, row: number): Promise<Buffer> {
+    const [value] = (await segment.values([row])) as [Buffer];
+    const [main, change] = [segment.index.main(row), segment.index.change(row)];
+    const isCached = this.#files.isLarge && this.#files.segments.find(main, change) !== undefined;
+    return isCached ? this.#cache.add(main, change, value) : value;
   }
 
   put(bucket: Bucket, key: string, value: Uint8Array): void {
@@ -210,6 +247,12 @@ export class SegmentStore implements Backend {
     });
     await this.#flush;
     this.#flushingBytes = 0;
+    this.#completingKeyFiles ??= this.#files
+      .completeKeyFiles(() => this.#closing === undefined && !this.#hasFailed)
+      .catch((error: unknown) => this.#failed(error))
+      .finally(() => {
+        this.#completingKeyFiles = undefined;
+      });
   }
 
   /** Takes every saving, as a rewrite does, so that a copy needs no more of the quota than its original. */
@@ -243,9 +286,14 @@ export class SegmentStore implements Backend {
   }
 
   async loadFiles(input: ChunkReader, onValue: (value: Uint8Array) => void): Promise<void> {
-    await receiveFiles(input, this.#files.segments, onValue);
+    await receiveFiles(input, this.#files, onValue);
     // Makes the next flush commit the files, even if no row is staged.
     this.#stagedBytes++;
+  }
+
+  get receivedFiles(): ReceivedFile[] {
+    const files = [...this.#files.segments.all, ...this.#files.interrupted].map(({ file }) => file);
+    return files.filter(({ bytes }) => bytes > 0).map(({ id, bytes, checksum }) => ({ id, bytes, checksum }));
   }
 
   snapshot(): BackendSnapshot {
@@ -271,6 +319,7 @@ export class SegmentStore implements Backend {
     return {
       range: rangeWith(storedValues),
       sizes: { range: rangeWith(lengthsOf) },
+      keyRows: this.#files.isLarge ? (to, sliceRows) => this.#keyRows(states, to, sliceRows) : undefined,
       files: filesOf(states, (error) => this.#copyFailed(error)),
       close: async () => {
         const used = segments;
@@ -280,6 +329,14 @@ export class SegmentStore implements Backend {
         await this.#guarded(this.#files.release(used));
       },
     };
+  }
+
+  async *#keyRows(states: readonly SegmentState[], to: string | undefined, sliceRows: number): AsyncIterable<KeyRows> {
+    try {
+      for (const state of states) yield* keyRowsOf(state, to, sliceRows);
+    } catch (error) {
+      throw this.#copyFailed(error);
+    }
   }
 
   get hasSnapshots(): boolean {
@@ -387,7 +444,7 @@ export class SegmentStore implements Backend {
   async #close(): Promise<void> {
     this.#cache.shrink();
     await this.#defragmentation;
-    await Promise.allSettled([this.#commit]);
+    await Promise.allSettled([this.#commit, this.#completingKeyFiles]);
     await this.#files.close().finally(() => this.#table.close());
   }
 }

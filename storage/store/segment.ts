@@ -1,5 +1,6 @@
-import type { LostBlock, Rows } from "../backend.ts";
+import type { KeyRows, LostBlock, Rows } from "../backend.ts";
 import type { ChunkReader } from "../chunk-reader.ts";
+import { slices } from "../row-slices.ts";
 import { isRevisionKey, mainOf } from "../schema.ts";
 import { changeOf, RowIndex, RowSet } from "./row-index.ts";
 import { type BlockCheck, type FileSettings, SegmentFile } from "./segment-file.ts";
@@ -17,6 +18,10 @@ const RECORD_BYTES = 8;
 const ENTRY_BYTES = 4;
 /** A range reads about this much at a time, even if its limit allows more. */
 const RANGE_BYTES = 1 << 20;
+
+export function bytesOfRecord(record: Buffer): number {
+  return record.readUInt32LE(0);
+}
 
 /**
  * Consecutive rows of the bucket `key`. Rows are only added at the end, and keep their number and their value. A row that is
@@ -43,8 +48,8 @@ export class Segment {
   }
 
   /** Opens an existing segment with its `record`. Rejects with DamageError. */
-  async open(record: Buffer): Promise<void> {
-    await this.file.open(record.readUInt32LE(0), record.readUInt32LE(4));
+  async open(record: Buffer, usesKeyFile: boolean): Promise<void> {
+    await this.file.open(bytesOfRecord(record), record.readUInt32LE(4), usesKeyFile);
     this.#tailRow = this.index.count;
     new RowSet(record.subarray(RECORD_BYTES)).visit((row) => this.drop(row));
     this.#state = undefined;
@@ -52,7 +57,7 @@ export class Segment {
     if (this.isDamaged) this.seal();
   }
 
-  /** Fills a new segment with a file of another store. Its rows are not committed yet. Rejects with DamageError. */
+  /** Fills a segment with the rest of a file of another store. Its rows are not committed yet. Rejects with DamageError. */
   async receive(input: ChunkReader, bytes: number, checksum: number, isValid: BlockCheck): Promise<void> {
     await this.file.receive(input, bytes, checksum, isValid);
     this.#tailRow = this.index.count;
@@ -199,9 +204,8 @@ export class Segments {
   }
 
   /** Begins a new segment, which the caller must give a row. */
-  add(): Segment {
+  add(segment = this.#create()): Segment {
     this.all.at(-1)?.seal();
-    const segment = this.#create();
     this.all.push(segment);
     this.#fullSize = 0;
     return segment;
@@ -267,4 +271,27 @@ export async function rangeOf(
       return (await valuesOf(segment, rows)).map((value, i) => [index.key(rows[i] as number), value]);
   }
   return [];
+}
+
+/** Like BackendSnapshot.keyRows, for a segment in this state. The rows after its key file are whole. */
+export async function* keyRowsOf(
+  state: SegmentState,
+  to: string | undefined,
+  sliceRows: number,
+): AsyncGenerator<KeyRows, void, undefined> {
+  const { index, file } = state.segment;
+  const end = Math.min(state.rows, to === undefined ? state.rows : index.lowerBound(to));
+  if (end === 0) return;
+  let row = 0;
+  for await (const stubs of file.keyFile.stubs()) {
+    const rows: KeyRows[number][] = [];
+    for (const [pair, checksum] of stubs.slice(0, end - row)) {
+      if (!state.dropped.has(row)) rows.push([index.key(row), pair, { checksum, length: index.length(row) }]);
+      row++;
+    }
+    yield rows;
+    if (row === end) return;
+  }
+  const first = index.key(row);
+  yield* slices({ range: (_, from, __, limit) => rangeOf([state], from || first, to, limit) }, "key", to, sliceRows);
 }

@@ -1,5 +1,5 @@
 /** Sends the segment files of a store to another store as they are, so that neither encodes each row again. See README.md. */
-import type { StoredFiles } from "../backend.ts";
+import type { ReceivedFile, StoredFiles } from "../backend.ts";
 import type { ChunkReader } from "../chunk-reader.ts";
 import { crc32c } from "../crc32c.ts";
 import { successor } from "../schema.ts";
@@ -8,12 +8,16 @@ import { DamageError } from "./errors.ts";
 import { type RowIndex, RowSet } from "./row-index.ts";
 import type { Segment, SegmentState, Segments } from "./segment.ts";
 import { MAX_RECEIVED_BYTES } from "./segment-file.ts";
+import type { SegmentSet } from "./segment-set.ts";
 
 const COUNT_BYTES = 4;
 /** The size of a file, its checksum, and that of the bits of its dropped rows. */
 const HEAD_BYTES = 12;
 /** The receiver keeps each file open. A store of 32 GiB has fewer than 100, and the rows of further ones are sent as rows. */
 const MAX_FILES = 256;
+/** A file of this size is synced while the next one arrives. */
+const EARLY_SYNC_BYTES = 8 << 20;
+const SKIPPED_BYTES = 1 << 20;
 
 /**
  * Returns what is in the files of these segments now, up to the first row that is only in memory, and before the first segment
@@ -33,63 +37,120 @@ export function filesOf(states: readonly SegmentState[], onError: (error: unknow
   const last = files.at(-1);
   if (last === undefined) return undefined;
   const next = successor(last.segment.index.key(last.rows - 1));
-  return {
-    without: (rows) => ({
-      range: (bucket, from, to, limit) => rows.range(bucket, bucket === "key" && from < next ? next : from, to, limit),
-    }),
-    bytes: files.reduce((sum, { bytes, rows }) => sum + HEAD_BYTES + bytes + bitBytes(rows), COUNT_BYTES),
-    rowBytes: files.reduce((sum, { segment }) => sum + segment.size * (1 - segment.droppedShare), 0),
-    async *chunks() {
-      try {
-        yield numbers(files.length);
-        for (const { segment, dropped, rows, bytes, checksum } of files) {
-          const bits = Buffer.concat([dropped.bits], bitBytes(rows));
-          yield numbers(bytes, checksum, crc32c(bits));
-          yield* segment.file.blocks(bytes);
-          yield bits;
+  const after = (received: readonly ReceivedFile[]): StoredFiles => {
+    const sent = files.map((file) => ({ ...file, from: keptBytes(file.segment, file.bytes, received) }));
+    const sizes = sent.map(({ bytes, rows, from }) => (from > 0 ? 2 : 1) * HEAD_BYTES + bytes - from + bitBytes(rows));
+    return {
+      after,
+      without: (rows) => ({
+        range: (bucket, from, to, limit) =>
+          rows.range(bucket, bucket === "key" && from < next ? next : from, to, limit),
+      }),
+      bytes: sizes.reduce((sum, size) => sum + size, COUNT_BYTES),
+      rowBytes: files.reduce((sum, { segment }) => sum + segment.size * (1 - segment.droppedShare), 0),
+      async *chunks() {
+        try {
+          yield numbers(files.length);
+          for (const { segment, dropped, rows, bytes, checksum, from } of sent) {
+            const bits = Buffer.concat([dropped.bits], bitBytes(rows));
+            if (from > 0) yield numbers(0, segment.file.id, from);
+            yield numbers(bytes, checksum, crc32c(bits));
+            yield* segment.file.blocks(from, bytes);
+            yield bits;
+          }
+        } catch (error) {
+          throw onError(error);
         }
-      } catch (error) {
-        throw onError(error);
-      }
-    },
+      },
+    };
   };
+  return after([]);
+}
+
+/** How much of the first `bytes` of a segment the receiver has. */
+function keptBytes({ file }: Segment, bytes: number, received: readonly ReceivedFile[]): number {
+  const kept = received.find(({ id }) => id === file.id);
+  return kept !== undefined && kept.bytes <= bytes && file.checksumAt(kept.bytes) === kept.checksum ? kept.bytes : 0;
 }
 
 /**
  * Adds the files in `input` to an empty list of segments. The next commit makes them durable. Rejects with DamageError or DecodeError if
- * no store could have written them, and with the errors of `onValue`, which gets the value of each row.
+ * no store could have written them, and with the errors of `onValue`, which gets the value of each row. The segments are then
+ * `interrupted`.
  */
 export async function receiveFiles(
   input: ChunkReader,
-  segments: Segments,
+  { segments, interrupted }: Pick<SegmentSet, "segments" | "interrupted">,
   onValue: (value: Uint8Array) => void,
 ): Promise<void> {
   const count = (await exactly(input, COUNT_BYTES)).readUInt32LE(0);
   if (count > MAX_FILES) throw new DamageError(`it has ${count} segments, and the limit is ${MAX_FILES}`);
-  let before: Segment | undefined;
-  for (let number = 0; number < count; number++) {
-    const head = await exactly(input, HEAD_BYTES);
-    const segment = segments.add();
-    const { index, file } = segment;
-    await segment.receive(input, head.readUInt32LE(0), head.readUInt32LE(4), (block, from) => {
-      const values = checkedValues(block, index, from);
-      if (values === undefined) return false;
-      const base = index.start(from);
-      for (let row = from; row < index.count; row++) {
-        onValue(values.subarray(index.start(row) - base, index.start(row + 1) - base));
-      }
-      return true;
-    });
-    if (index.count === 0) throw new DamageError(`${file.name} is empty`);
-    if (before !== undefined && before.index.compare(before.index.count - 1, index.main(0), index.change(0)) >= 0) {
-      throw new DamageError(`${file.name} does not follow ${before.file.name}`);
+  const drops: [Segment, RowSet][] = [];
+  let syncing = Promise.resolve();
+  try {
+    for (let number = 0; number < count; number++) {
+      const [segment, dropped] = await receiveFile(input, segments, interrupted, onValue);
+      drops.push([segment, dropped]);
+      // No later file can continue these, and the disk may need their room.
+      for (const { file } of take(interrupted, (other) => !follows(other, segment))) await file.remove();
+      if (segment.file.bytes < EARLY_SYNC_BYTES) continue;
+      await syncing;
+      syncing = segment.file.sync();
+      // The next `await syncing` reports an error.
+      syncing.catch(() => undefined);
     }
-    const bits = await exactly(input, bitBytes(index.count));
-    if (crc32c(bits) !== head.readUInt32LE(8)) throw new DamageError(`the dropped rows of ${file.name} are damaged`);
-    // The last byte may have bits of rows that the sender had only in memory.
-    new RowSet(bits).visit((row) => row < index.count && segment.drop(row));
-    before = segment;
+  } catch (error) {
+    interrupted.push(...segments.all.splice(0));
+    // A failed sync comes first, because nothing may be continued after it.
+    await syncing;
+    throw error;
   }
+  await syncing;
+  // Only now, because the next sender may have dropped fewer. The last byte may have bits of rows that it had only in memory.
+  for (const [segment, dropped] of drops) dropped.visit((row) => row < segment.index.count && segment.drop(row));
+}
+
+async function receiveFile(
+  input: ChunkReader,
+  segments: Segments,
+  interrupted: Segment[],
+  onValue: (value: Uint8Array) => void,
+): Promise<[Segment, dropped: RowSet]> {
+  const before = segments.all.at(-1);
+  let head = await exactly(input, HEAD_BYTES);
+  const [id, from] = [head.readUInt32LE(4), head.readUInt32LE(0) === 0 ? head.readUInt32LE(8) : 0];
+  const kept = interrupted.find(({ file }) => from > 0 && file.id === id && file.bytes >= from);
+  if (from > 0 && kept === undefined) throw new DamageError("it continues a segment that this member does not have");
+  const segment = segments.add(take(interrupted, (other) => other === kept)[0]);
+  const { index, file } = segment;
+  if (from > 0) head = await exactly(input, HEAD_BYTES);
+  // These blocks arrived after the sender had asked.
+  for (let left = file.bytes - from; left > 0; left -= SKIPPED_BYTES)
+    await exactly(input, Math.min(left, SKIPPED_BYTES));
+  await segment.receive(input, head.readUInt32LE(0), head.readUInt32LE(4), (block, firstRow) => {
+    const values = checkedValues(block, index, firstRow);
+    const rows = values && index.split(values, firstRow, index.count);
+    for (const row of rows ?? []) onValue(row);
+    return rows;
+  });
+  if (index.count === 0) throw new DamageError(`${file.name} is empty`);
+  if (before !== undefined && !follows(segment, before)) {
+    throw new DamageError(`${file.name} does not follow ${before.file.name}`);
+  }
+  const bits = await exactly(input, bitBytes(index.count));
+  if (crc32c(bits) !== head.readUInt32LE(8)) throw new DamageError(`the dropped rows of ${file.name} are damaged`);
+  return [segment, new RowSet(bits)];
+}
+
+function follows({ index }: Segment, before: Segment): boolean {
+  return index.count > 0 && before.index.compare(before.index.count - 1, index.main(0), index.change(0)) < 0;
+}
+
+/** Removes the matching segments from the list, and returns them. */
+function take(list: Segment[], matches: (segment: Segment) => boolean): Segment[] {
+  const taken = list.filter(matches);
+  for (const segment of taken) list.splice(list.indexOf(segment), 1);
+  return taken;
 }
 
 /** Returns the values of the last block of `index`, which begins with the row `from`. Undefined if the block is invalid. */

@@ -10,7 +10,7 @@ import type { MemberStatus } from "../../src/member/status.ts";
 import type { Command } from "../../src/state/command.ts";
 import type { ClusterMember, StateMachine } from "../../src/state/machine.ts";
 import type { WatchHub } from "../../src/watch/watch-hub.ts";
-import { mvccValues } from "../../storage/mvcc-values.ts";
+import { mvccValues, wouldWait } from "../../storage/mvcc-values.ts";
 import { Session } from "../state/harness.ts";
 import { answerOf } from "../support/answer-of.ts";
 import { noUsers } from "./no-users.ts";
@@ -88,6 +88,7 @@ export class FakeServer {
         return { ...response, header: this.server.header(response.header.revision) };
       },
       values: (versions) => mvccValues(session.backend, versions),
+      wouldWait: (version) => wouldWait(session.backend, version),
       awaitReadBarrier: (limits, waiter) => settle(this.server.readBarrier(limits), waiter),
       readBarrier: async (limits) => {
         this.asked.push("readBarrier");

@@ -20,7 +20,7 @@ import {
   type PeerTransport,
 } from "../../src/peer/transport.ts";
 import type { Env } from "../../src/platform/env.ts";
-import { SNAPSHOT_FORMAT_PATH } from "../../src/replica/snapshots/snapshot-receiver.ts";
+import { SNAPSHOT_FORMAT_PATH } from "../../src/replica/snapshots/snapshot-format.ts";
 import { append, type Counter } from "./collections.ts";
 import type { Random } from "./random.ts";
 import { Transfer } from "./sim-transfer.ts";

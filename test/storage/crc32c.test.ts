@@ -1,5 +1,5 @@
 import { expect, test } from "vitest";
-import { crc32c, crc32cByTables, oneByteApart } from "../../storage/crc32c.ts";
+import { crc32c, crc32cByTables, crc32cJoined, oneByteApart } from "../../storage/crc32c.ts";
 import { chooser } from "./wal-fixtures.ts";
 
 /** The definition of CRC-32C, bit by bit. */
@@ -18,6 +18,11 @@ test("returns the values of RFC 3720 and that of an empty key bucket", () => {
   expect(crc32c(Buffer.alloc(32, 0xff))).toBe(0x62a8ab43);
   expect(crc32c(Uint8Array.from({ length: 32 }, (_, i) => i))).toBe(0x46dd794e);
   expect(crc32c(Buffer.from("key"))).toBe(1084519789);
+});
+
+test.each([0, 1, 255, 256, 10_000, 65_536, 16_777_217])("joins the checksum of %i further bytes", (length) => {
+  const bytes = Buffer.alloc(length, "some text");
+  for (const seed of [0, 1, 0xfedcba98]) expect(crc32cJoined(seed, crc32c(bytes), length)).toBe(crc32c(bytes, seed));
 });
 
 test.each([crc32c, crc32cByTables])("$name matches the definition for every length and alignment", (checksum) => {

@@ -11,7 +11,7 @@ import type { StoreOptions } from "../../storage/store/segment-store.ts";
 import { agree } from "../support/agree.ts";
 import { createRandom, type Random } from "../support/random.ts";
 import { contentOf, linesOf, noise, readAndClose, TINY } from "./store-fixtures.ts";
-import { slowDisk, Workload } from "./store-workload.ts";
+import { segmentsOn, slowDisk, Workload } from "./store-workload.ts";
 
 function openOn(disk: MemoryDisk, options: Partial<StoreOptions> = {}): Promise<Backend> {
   return openMemoryStore({ disk, directory: "/state", ...TINY, ...options });
@@ -69,6 +69,66 @@ test.each([1, 2, 3, 4, 5, 6])(
     await Promise.all(running);
   },
 );
+
+async function* brokenAfter(bytes: Buffer): AsyncGenerator<Buffer> {
+  yield bytes;
+  throw new Error("broken");
+}
+
+test.each([1, 2, 3, 4, 5, 6])(
+  "broken transfers are continued, although the sender writes and rewrites meanwhile (seed %i)",
+  async (seed) => {
+    const random = createRandom(seed);
+    const work = new Workload(await openOn(new MemoryDisk()), random);
+    const disk = new MemoryDisk();
+    const receiver = await openOn(disk);
+    let offered = receiver.receivedFiles ?? [];
+    let saved = 0;
+    for (let attempt = 0; attempt < 8; attempt++) {
+      for (let step = attempt === 0 ? 300 : 10; step > 0; step--) work.change();
+      await (random.chance(0.3) ? work.defragment(0.5).then(() => work.flush()) : work.flush());
+      const snapshot = work.store.snapshot();
+      const all = snapshot.files as StoredFiles;
+      const files = all.after(offered);
+      const bytes = await bytesOf(files);
+      expect(bytes.length).toBe(files.bytes);
+      saved += all.bytes - files.bytes;
+      if (attempt < 7) {
+        const input = new ChunkReader(brokenAfter(bytes.subarray(0, random.below(bytes.length))));
+        await expect(receiver.loadFiles(input, () => undefined)).rejects.toThrow("broken");
+        offered = receiver.receivedFiles ?? [];
+      } else {
+        await receiver.loadFiles(inputOf(bytes, random), () => undefined);
+        await receiver.load(files.without(snapshot), () => undefined);
+      }
+      await snapshot.close();
+    }
+    expect(saved).toBeGreaterThan(work.store.inUseBytes / 2);
+    const restarted = disk.crash(() => 0);
+    const opened = new Set<string>();
+    restarted.before = ({ kind, path }) => void (kind === "open" && path.endsWith(".seg") && opened.add(path));
+    agree(await readAndClose(openOn(restarted)), await contentOf(work.model));
+    expect([...opened].sort()).toEqual(segmentsOn(disk));
+  },
+);
+
+test("blocks that arrive after the sender has asked are skipped", async () => {
+  const sender = await openOn(new MemoryDisk(), { segmentBytes: 1 << 20 });
+  for (let main = 1; main <= 30; main++) sender.put("key", revisionKey(main, 0), noise(createRandom(main), 100));
+  await sender.flush();
+  const files = sender.snapshot().files as StoredFiles;
+  const whole = await bytesOf(files);
+  // The header of the first block follows the number of files and the head of this one.
+  const id = whole.readUInt32LE(16);
+  const late = await openOn(new MemoryDisk());
+  await expect(late.loadFiles(new ChunkReader(brokenAfter(whole.subarray(0, -1))), () => undefined)).rejects.toThrow(
+    "broken",
+  );
+  const rest = await bytesOf(files.after([{ id, bytes: whole.readUInt32LE(20), checksum: id }]));
+  expect(rest.length).toBeLessThan(whole.length);
+  await late.loadFiles(inputOf(rest), () => undefined);
+  agree(await contentOf(late), await contentOf(sender));
+});
 
 test.each([
   [8 << 20, 300 - 256],
@@ -134,6 +194,7 @@ describe("files that no store has written", () => {
   test.each<[string, Buffer[], string]>([
     ["too many", [words(257)], "it has 257 segments, and the limit is 256"],
     ["an empty one", [words(1, 0, 0, 0)], "000001.seg is empty"],
+    ["a continuation of nothing", [words(1, 0, 7, 20)], "continues a segment that this member does not have"],
     ["in the wrong order", [words(2), VALID, VALID], "000002.seg does not follow 000001.seg"],
     ["a block without rows", [words(1), fileOf([])], "invalid block"],
     ["a revision twice", [words(1), fileOf([1, 2], [2, 0, 1], [0, 0, 1])], "invalid block"],

@@ -1,14 +1,10 @@
 import { must } from "../../../raft/assert.ts";
 import type { LogPoint } from "../../../storage/wal/wal.ts";
 import type { Repair } from "../../datadir/repair.ts";
-import { SEGMENTS_FORMAT } from "../../datadir/store-file.ts";
 import { JOIN_PATH } from "../../peer/history-claim.ts";
 import { type PeerCallbacks, type SnapshotMessage, SnapshotRefusedError } from "../../peer/transport.ts";
-import {
-  SNAPSHOT_FORMAT_PATH,
-  SnapshotReceiver,
-  type SnapshotReceiverDeps,
-} from "../../replica/snapshots/snapshot-receiver.ts";
+import { formatAnswer, SNAPSHOT_FORMAT_PATH } from "../../replica/snapshots/snapshot-format.ts";
+import { SnapshotReceiver, type SnapshotReceiverDeps } from "../../replica/snapshots/snapshot-receiver.ts";
 import type { PeerRouteDeps } from "../peer-routes.ts";
 import type { Copies } from "./copies.ts";
 
@@ -101,7 +97,7 @@ export class Intake implements PeerCallbacks {
 
   readonly absence = "the member is healing";
   readonly handle: PeerCallbacks["handle"] = async (_method, path, body) => {
-    if (path === SNAPSHOT_FORMAT_PATH) return { status: 200, body: SEGMENTS_FORMAT };
+    if (path === SNAPSHOT_FORMAT_PATH) return formatAnswer(this.#receiver.receivedFiles);
     if (path === JOIN_PATH) return await this.#deps.answerJoin?.(body);
     return (await this.#deps.copies.handle(path)) ?? { status: 503, body: `${this.absence}\n` };
   };

@@ -82,12 +82,13 @@ export class Scrubber implements Part {
   async #scrub(): Promise<void> {
     const { config, backend, observer } = this.#replica;
     const total = backend.inUseBytes + this.#deps.wal.segmentCount * config.walSegmentBytes;
+    const msPerByte = Math.min(1_000 / config.limits.scrubBytesPerSecond, config.limits.longestScrubMs / total);
     let done = 0;
     for (const steps of [backend.integrity.scrub(this.#warn), this.#scrubLog()]) {
       for await (const bytes of steps) {
         done += bytes;
         observer.scrubProgress = Math.min(done / total, 0.99);
-        if (!(await this.#pause((1_000 * bytes) / config.limits.scrubBytesPerSecond))) return;
+        if (!(await this.#pause(bytes * msPerByte))) return;
       }
     }
     observer.scrubProgress = 1;

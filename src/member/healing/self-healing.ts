@@ -76,7 +76,7 @@ export class SelfHealing {
   /** Replaces `onFatal`. A member that has only lost data goes on in this process. After other damage, the next start heals. */
   readonly onFatal = (error: unknown): void => {
     const fail = (): void => this.#events.onFatal(error);
-    // Damage of the store needs no mark, because each start checks all of it. It may have interrupted the apply of an entry.
+    // Damage of the store needs no mark, because the next start checks that segment. It may have interrupted the apply of an entry.
     if (!isDamage(error) || (this.#isOpen && isStoreDamage(error))) fail();
     // While the data is opened, `bootstrap` rejects with the same error.
     else if (this.#isOpen)

@@ -1,5 +1,5 @@
 import type { SnapshotMetadata } from "../../../raft/types.ts";
-import type { Backend, RowSource } from "../../../storage/backend.ts";
+import type { Backend, ReceivedFile, RowSource } from "../../../storage/backend.ts";
 import { openBolt } from "../../../storage/bbolt/reader.ts";
 import { ChunkReader } from "../../../storage/chunk-reader.ts";
 import type { Disk, DiskFile } from "../../../storage/disk/disk.ts";
@@ -10,12 +10,13 @@ import { correctMembers } from "../../datadir/etcd/adopted-cluster.ts";
 import { nameState, removeUnaccepted, stateFiles } from "../../datadir/state-files.ts";
 import { adoptStore, isOfFile, pointOfFile, StoreFileError, saveStore } from "../../datadir/store-file.ts";
 import { type SnapshotMessage, SnapshotRefusedError } from "../../peer/transport.ts";
-import type { Env } from "../../platform/env.ts";
+import type { Env, Timer } from "../../platform/env.ts";
 import type { Logger } from "../../platform/logging/log.ts";
 import type { Observer } from "../../platform/metrics/observer.ts";
 
-/** A member answers this with SEGMENTS_FORMAT. Members of etcd and of Quorate 0.1 do not have it. */
-export const SNAPSHOT_FORMAT_PATH = "/quorate/snapshot-format";
+/** The segments of a broken transfer wait this long for the next one, if they have this size. */
+const KEPT_MS = 600_000;
+const KEPT_FROM_BYTES = 1 << 20;
 
 /** The status with which a member refuses a snapshot for which it has no room. */
 export const DISK_FULL = 507;
@@ -44,6 +45,9 @@ export interface SnapshotReceiverDeps {
 export class SnapshotReceiver {
   readonly #deps: SnapshotReceiverDeps;
   #receiving: Promise<void> | undefined;
+  /** The new store, during a transfer and after one that broke off. */
+  #building: Backend | undefined;
+  #giveUpTimer: Timer | undefined;
   /** The saved state is the one from which this member will restart. It must not be changed any more. */
   #isAccepted = false;
   #stopped = false;
@@ -96,10 +100,17 @@ export class SnapshotReceiver {
     }
   }
 
+  /** The segments that a sender need not send again. */
+  get receivedFiles(): readonly ReceivedFile[] {
+    return this.#building?.receivedFiles ?? [];
+  }
+
   /** Resolves when all disk access has ended. */
   async stop(): Promise<void> {
     this.#stopped = true;
+    this.#giveUpTimer?.cancel();
     await this.#receiving;
+    await this.#closeBuilding();
   }
 
   readonly #throwIfStopped = (): void => {
@@ -107,24 +118,56 @@ export class SnapshotReceiver {
   };
 
   async #save(message: SnapshotMessage, chunks: AsyncIterable<Uint8Array>): Promise<void> {
-    const { disk, log, memberDir, openBackend, onReceived } = this.#deps;
-    const { part, building } = stateFiles(memberDir);
-    await removeUnaccepted(disk, memberDir);
+    const { disk, log, memberDir, onReceived } = this.#deps;
+    const { part } = stateFiles(memberDir);
+    this.#giveUpTimer?.cancel();
+    await (this.#building === undefined ? removeUnaccepted(disk, memberDir) : disk.removeTree(part));
     try {
-      const metadata = await closing(await disk.create(part), async (file) =>
-        closing(await openBackend(building), async (backend) => {
-          await this.#store(new ChunkReader(chunks, this.#throwIfStopped), backend, file);
-          return await this.#build(message, file, backend);
-        }),
-      );
+      const metadata = await closing(await disk.create(part), (file) => this.#fill(message, chunks, file));
       await nameState(disk, memberDir, metadata);
       this.#throwIfStopped();
       log.info({ "snapshot-index": metadata.index }, "received and saved database snapshot");
       this.#isAccepted = await onReceived({ ...message, snapshot: { metadata, data: new Uint8Array(0) } });
     } finally {
       // A stopping member keeps the files: its log may already refer to them, and the next start decides.
-      if (!this.#isAccepted && !this.#stopped) await removeUnaccepted(disk, memberDir);
+      if (!this.#isAccepted && !this.#stopped && this.#building === undefined) await removeUnaccepted(disk, memberDir);
     }
+  }
+
+  /** Closes the new store, unless the transfer broke off within its segments and is worth continuing. */
+  async #fill(message: SnapshotMessage, chunks: AsyncIterable<Uint8Array>, file: DiskFile): Promise<SnapshotMetadata> {
+    const { env, memberDir, openBackend } = this.#deps;
+    const backend = this.#building ?? (await openBackend(stateFiles(memberDir).building));
+    this.#building = backend;
+    const input = new ChunkReader(chunks, this.#throwIfStopped);
+    let isKept = false;
+    try {
+      await this.#store(input, backend, file);
+      return await this.#build(message, file, backend);
+    } catch (error) {
+      const bytes = this.receivedFiles.reduce((sum, received) => sum + received.bytes, 0);
+      isKept = error === input.failure && backend.stagedBytes === 0 && bytes >= KEPT_FROM_BYTES && !this.#stopped;
+      throw error;
+    } finally {
+      if (isKept) this.#giveUpTimer = env.setTimer(() => this.#giveUp(), KEPT_MS);
+      else await this.#closeBuilding();
+    }
+  }
+
+  async #closeBuilding(): Promise<void> {
+    const backend = this.#building;
+    this.#building = undefined;
+    await backend?.close();
+  }
+
+  #giveUp(): void {
+    const { disk, log, memberDir } = this.#deps;
+    this.#receiving = this.#closeBuilding()
+      .then(() => removeUnaccepted(disk, memberDir))
+      .catch((error: unknown) => log.warn({ error: String(error) }, "could not remove an incomplete snapshot"))
+      .finally(() => {
+        this.#receiving = undefined;
+      });
   }
 
   async #store(input: ChunkReader, backend: Backend, file: DiskFile): Promise<void> {

@@ -1,5 +1,5 @@
 import type { NodeId } from "../../../raft/types.ts";
-import type { Backend } from "../../../storage/backend.ts";
+import type { Backend, ReceivedFile } from "../../../storage/backend.ts";
 import { hexId } from "../../api/ids.ts";
 import type { Limits } from "../../config/limits.ts";
 import { v2StoreJson } from "../../datadir/etcd/v2-store.ts";
@@ -10,7 +10,7 @@ import type { Logger } from "../../platform/logging/log.ts";
 import type { Observer } from "../../platform/metrics/observer.ts";
 import type { StateMachine } from "../../state/machine.ts";
 import { Timers } from "../timers.ts";
-import { SNAPSHOT_FORMAT_PATH } from "./snapshot-receiver.ts";
+import { receivedIn, SNAPSHOT_FORMAT_PATH } from "./snapshot-format.ts";
 
 export interface SnapshotSenderDeps {
   readonly env: Env;
@@ -41,7 +41,7 @@ export interface SnapshotSenderDeps {
  * limited time. An acknowledged snapshot is not enough: under heavy load, the log can be cut while the receiver restarts,
  * and it would need one snapshot after another.
  *
- * A failure is reported to Raft with a delay, because the next attempt reads the whole store again.
+ * A failure is reported to Raft with a delay, because the next attempt may read the whole store again.
  */
 export class SnapshotSender {
   readonly #deps: SnapshotSenderDeps;
@@ -100,8 +100,9 @@ export class SnapshotSender {
       const checkSendable = (): void => {
         if (isCorrupt()) throw new Error("the store of this member is corrupt");
       };
-      const takesSegments = await this.#takesSegments(to);
-      const { bytes, chunks: file, hasSegments } = await store.prepare(signal, checkSendable, takesSegments);
+      const received = await this.#segmentsAt(to);
+      const prepared = await store.prepare(signal, checkSendable, received !== undefined, received);
+      const { bytes, chunks: file, hasSegments } = prepared;
       log.info({ ...about, bytes, format: hasSegments ? "segments" : "bbolt" }, "sending database snapshot");
       const message: SnapshotMessage = { type: "MsgSnap", from, to, term, snapshot: { metadata, data } };
       await transport.sendSnapshot(to, { message, file, hasSegments }, signal);
@@ -129,15 +130,18 @@ export class SnapshotSender {
     else this.#failed(to);
   }
 
-  /** Every member takes a bbolt file, so that is sent to one that does not answer in time. */
-  async #takesSegments(to: NodeId): Promise<boolean> {
+  /**
+   * Returns what the member has from an earlier attempt, or undefined if it takes no segments. Every member takes a bbolt file, so that
+   * is sent to one that does not answer in time.
+   */
+  async #segmentsAt(to: NodeId): Promise<ReceivedFile[] | undefined> {
     const { transport, electionMs } = this.#deps;
     const request = { method: "GET", path: SNAPSHOT_FORMAT_PATH, timeoutMs: electionMs, signal: this.#stopping.signal };
     try {
-      const { status, body } = await transport.request(to, request);
-      return status === 200 && body.toString("latin1") === SEGMENTS_FORMAT;
+      const { status, headers, body } = await transport.request(to, request);
+      return status === 200 && body.toString("latin1") === SEGMENTS_FORMAT ? receivedIn(headers) : undefined;
     } catch (error) {
-      if (error instanceof PeerCallError) return false;
+      if (error instanceof PeerCallError) return undefined;
       throw error;
     }
   }

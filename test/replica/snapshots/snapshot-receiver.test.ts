@@ -5,8 +5,9 @@ import { stateFiles } from "../../../src/datadir/state-files.ts";
 import { OutgoingStore } from "../../../src/datadir/store-file.ts";
 import type { SnapshotMessage } from "../../../src/peer/transport.ts";
 import { Observer } from "../../../src/platform/metrics/observer.ts";
+import { formatAnswer, receivedIn } from "../../../src/replica/snapshots/snapshot-format.ts";
 import { SnapshotReceiver } from "../../../src/replica/snapshots/snapshot-receiver.ts";
-import type { Bucket } from "../../../storage/backend.ts";
+import type { Backend, Bucket } from "../../../storage/backend.ts";
 import { openBolt } from "../../../storage/bbolt/reader.ts";
 import { MemoryDisk } from "../../../storage/disk/memory-disk.ts";
 import {
@@ -29,6 +30,7 @@ import { silent } from "../../support/silent-logger.ts";
 const DIR = "/a/member";
 const confState = { voters: [1n, 2n], learners: [] };
 
+let env: FakeEnv;
 let disk: MemoryDisk;
 let observer: Observer;
 let receiver: SnapshotReceiver;
@@ -36,13 +38,14 @@ let received: SnapshotMessage[];
 let decided: boolean;
 
 beforeEach(async () => {
+  env = new FakeEnv();
   disk = new MemoryDisk();
   await disk.makeDirectory(DIR);
   observer = new Observer();
   received = [];
   decided = true;
   receiver = new SnapshotReceiver({
-    env: new FakeEnv(),
+    env,
     observer,
     disk,
     log: silent,
@@ -186,6 +189,66 @@ describe("a snapshot with segment files", () => {
     const saved = await disk.create("/saved");
     await saved.write(file, 0);
     await expect(openBolt(saved)).rejects.toThrow("is not a bbolt database");
+  });
+});
+
+describe("after a transfer of segments that broke off", () => {
+  const named = `${DIR}/state-0000000000000003-0000000000000019`;
+  let sender: Backend;
+
+  async function attempt(share: number): Promise<number> {
+    const offered = receivedIn(formatAnswer(receiver.receivedFiles).headers ?? {});
+    const { bytes, chunks } = await new OutgoingStore(sender).prepare(
+      new AbortController().signal,
+      undefined,
+      true,
+      offered,
+    );
+    async function* cut(): AsyncGenerator<Buffer> {
+      let left = share * bytes;
+      for await (const chunk of chunks) {
+        left -= chunk.length;
+        if (left < 0) throw new Error("the connection broke off");
+        yield chunk;
+      }
+    }
+    await receiver.receive(snapshotAt(20, 3), cut());
+    return bytes;
+  }
+
+  beforeEach(async () => {
+    sender = await openMemoryStore({ disk: new MemoryDisk(), directory: "/s", minSaving: 1, segmentBytes: 2 << 20 });
+    const key = Array.from({ length: 60 }, (_, i): Row => {
+      const pair = KeyValue.create({
+        key: `k${i}`,
+        value: Buffer.alloc(100_000, i),
+        createRevision: i + 2,
+        version: 1,
+      });
+      return [revisionKey(i + 2, 0), encode(KeyValue, pair)];
+    });
+    await sender.load(sourceOf({ ...rowsOf(), key }), () => undefined);
+    await expect(attempt(0.7)).rejects.toMatchObject({ status: 500 });
+  });
+
+  test("the next one sends only the rest", async () => {
+    expect(await attempt(1)).toBeLessThan(sender.inUseBytes / 2);
+    const copy = openMemoryStore({ disk: disk.crash(() => 0), directory: named });
+    expect(await readAndClose(copy)).toEqual(await contentOf(sender));
+  });
+
+  test("a bbolt file replaces the segments", async () => {
+    expect(await receive(rowsOf())).toBeUndefined();
+    expect(left().filter((path) => path.endsWith(".seg"))).toHaveLength(1);
+    const rows = await readAndClose(openMemoryStore({ disk, directory: named }));
+    expect(rows?.filter((line) => line.startsWith("key "))).toHaveLength(1);
+  });
+
+  test("they are removed if no other follows", async () => {
+    expect(left()).not.toEqual([]);
+    await env.advance(600_000);
+    await receiver.stop();
+    expect([left(), receiver.receivedFiles]).toEqual([[], []]);
   });
 });
 

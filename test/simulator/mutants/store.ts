@@ -171,7 +171,7 @@ export const storeMutants: readonly Mutant[] = [
   {
     name: "dropped-rows-return-at-the-receiver",
     file: "storage/store/transfer.ts",
-    from: `row < index.count && segment.drop(row)`,
+    from: `row < segment.index.count && segment.drop(row)`,
     to: `row < 0 && segment.drop(row)`,
     why: "The receiver has revisions that a compaction has dropped.",
     seenBy: ["store"],

@@ -1,0 +1,25 @@
+/** The route at which a sender asks what its receiver takes and has. storage/store/README.md describes it. */
+import type { ReceivedFile } from "../../../storage/backend.ts";
+import { SEGMENTS_FORMAT } from "../../datadir/store-file.ts";
+import type { HttpHeaders, PeerHttpAnswer } from "../../peer/transport.ts";
+
+/** Members of etcd and of Quorate 0.1 do not have it. */
+export const SNAPSHOT_FORMAT_PATH = "/quorate/snapshot-format";
+
+const RECEIVED_HEADER = "x-quorate-received";
+/** So many fit into a header. */
+const MOST_FILES = 256;
+
+export function formatAnswer(received: readonly ReceivedFile[]): PeerHttpAnswer {
+  const files = received.slice(0, MOST_FILES).map(({ id, bytes, checksum }) => `${id}:${bytes}:${checksum}`);
+  return {
+    status: 200,
+    body: SEGMENTS_FORMAT,
+    ...(files.length > 0 && { headers: { [RECEIVED_HEADER]: files.join() } }),
+  };
+}
+
+export function receivedIn(headers: HttpHeaders): ReceivedFile[] {
+  const files = [...String(headers[RECEIVED_HEADER]).matchAll(/(\d+):(\d+):(\d+)/g)];
+  return files.map(([, id, bytes, checksum]) => ({ id: Number(id), bytes: Number(bytes), checksum: Number(checksum) }));
+}

@@ -1,0 +1,209 @@
+/**
+ * The key file of a segment describes its first blocks without their values. A start and a hash of a large store read it instead of
+ * these blocks. It is never synced, because the segment has all that it lacks. README.md describes the format.
+ */
+import { Reader, writeUint } from "../../proto/codec.ts";
+import { ChunkReader } from "../chunk-reader.ts";
+import { crc32c } from "../crc32c.ts";
+import type { Disk, ReadableFile } from "../disk/disk.ts";
+import { closing } from "../disk/files.ts";
+import { readIfReadable } from "../disk/unreadable.ts";
+import { ignoring } from "../is-error.ts";
+import { valueFieldOf } from "../mvcc/stored-pair.ts";
+import { directoryBytesOf, directoryOf, HEADER_BYTES } from "./block.ts";
+import type { Outline } from "./index-file.ts";
+
+/** A checksum, the size of the part, and the offsets at which its blocks begin and end. */
+const PART_HEAD_BYTES = 16;
+/** The rows of this many bytes are indexed or hashed in one turn of the event loop. */
+const PART_BYTES = 32 << 10;
+const NUMBER_BYTES = 4;
+const MAX_VARINT_BYTES = 5;
+
+/** A row without its value, and the CRC-32C of the whole row. */
+export type Stub = readonly [pair: Buffer, checksum: number];
+
+export function keyNameOf(segmentName: string): string {
+  return segmentName.replace(/\.seg$/, ".key");
+}
+
+export class KeyFile {
+  /** Whether the disk may have the file. */
+  mayExist = false;
+  /** After an error or damage, no more blocks are added. */
+  isAbandoned = false;
+  /** The offset in the segment of the next block to add. */
+  covered = 0;
+  readonly #disk: Disk;
+  readonly #path: string;
+  readonly #onError: ((error: unknown) => void) | undefined;
+  /** The size of the parts that are written or being written, and the end of their blocks. */
+  #written = { bytes: 0, covered: 0 };
+  #pending: Buffer[] = [];
+  #pendingBytes = 0;
+  /** Each change waits for the one before it. Never rejects. */
+  #last = Promise.resolve();
+
+  constructor(disk: Disk, segmentPath: string, onError: ((error: unknown) => void) | undefined) {
+    this.#disk = disk;
+    this.#path = keyNameOf(segmentPath);
+    this.#onError = onError;
+  }
+
+  get bytes(): number {
+    return this.#written.bytes + this.#pendingBytes;
+  }
+
+  /** Resolves when all writes have ended. */
+  get settled(): Promise<void> {
+    return this.#last;
+  }
+
+  /** Calls `onBlock` for the blocks of the intact parts that end within `segmentBytes`. New blocks are added after them. */
+  async open(segmentBytes: number, onBlock: (outline: Outline) => void): Promise<void> {
+    for await (const part of this.#parts(Number.POSITIVE_INFINITY)) {
+      if (endOf(part) > segmentBytes) return;
+      visitEntries(part, onBlock);
+      this.#continueAfter(this.#written.bytes + part.length, endOf(part));
+    }
+  }
+
+  /** Yields the stubs of the first rows, in their order. The file continues anew at a damaged part. */
+  async *stubs(): AsyncGenerator<Stub[], void, undefined> {
+    const { bytes } = this.#written;
+    if (bytes === 0 || this.isAbandoned) return;
+    await this.#last;
+    let [read, covered] = [0, 0];
+    for await (const part of this.#parts(bytes)) {
+      const stubs: Stub[] = [];
+      visitEntries(part, (_, rows) => readStubs(rows, stubs));
+      yield stubs;
+      [read, covered] = [read + part.length, endOf(part)];
+    }
+    if (read < Math.min(bytes, this.#written.bytes)) this.#continueAfter(read, covered);
+  }
+
+  #continueAfter(bytes: number, covered: number): void {
+    this.#written = { bytes, covered };
+    this.covered = covered;
+    this.#pending = [];
+    this.#pendingBytes = 0;
+  }
+
+  async *#parts(maxBytes: number): AsyncGenerator<Buffer, void, undefined> {
+    const file = await this.#disk.open(this.#path);
+    if (file === undefined) return;
+    try {
+      let left = Math.min(maxBytes, await file.size());
+      const input = new ChunkReader(chunksOf(file));
+      const head = Buffer.alloc(PART_HEAD_BYTES);
+      for (let covered = 0; (await input.read(head)) === head.length; covered = endOf(head)) {
+        const bytes = head.readUInt32LE(4);
+        if (bytes <= head.length || bytes > left || head.readUInt32LE(8) !== covered) return;
+        const part = Buffer.allocUnsafe(bytes);
+        const read = await input.read(part.subarray(head.copy(part)));
+        if (head.length + read < bytes || crc32c(part.subarray(4)) !== part.readUInt32LE(0)) return;
+        yield part;
+        left -= bytes;
+      }
+    } finally {
+      await file.close();
+    }
+  }
+
+  /** Adds the intact block at the offset `covered`, which has these rows. */
+  add(block: Buffer, rows: readonly Buffer[]): void {
+    const entry = entryOf(block, rows);
+    this.#pending.push(entry);
+    this.#pendingBytes += entry.length;
+    this.covered += block.length;
+    if (this.#pendingBytes >= PART_BYTES) this.write();
+  }
+
+  /** Starts to write the added blocks as one part. */
+  write(): void {
+    if (this.#pending.length === 0) return;
+    const { bytes: at, covered: from } = this.#written;
+    const part = Buffer.concat([Buffer.alloc(PART_HEAD_BYTES), ...this.#pending]);
+    for (const [i, number] of [part.length, from, this.covered].entries()) part.writeUInt32LE(number, 4 + 4 * i);
+    part.writeUInt32LE(crc32c(part.subarray(4)), 0);
+    this.#continueAfter(at + part.length, this.covered);
+    this.mayExist = true;
+    this.#inTurn(async () => {
+      if (this.isAbandoned) return;
+      const file = (await this.#disk.open(this.#path)) ?? (await this.#disk.create(this.#path));
+      await closing(file, () => file.write(part, at));
+    });
+  }
+
+  /** Starts to remove the file for good. */
+  remove(): void {
+    this.isAbandoned = true;
+    if (this.mayExist) this.#inTurn(() => ignoring(["ENOENT"], this.#disk.remove(this.#path)));
+    this.mayExist = false;
+  }
+
+  #inTurn(change: () => Promise<void>): void {
+    this.#last = this.#last.then(change).catch((error: unknown) => {
+      this.isAbandoned = true;
+      this.#onError?.(error);
+    });
+  }
+}
+
+function endOf(part: Buffer): number {
+  return part.readUInt32LE(12);
+}
+
+/** Ends at the first unreadable sector. */
+async function* chunksOf(file: ReadableFile): AsyncGenerator<Buffer, void, undefined> {
+  for (let at = 0; ; at += PART_BYTES) {
+    const chunk = Buffer.allocUnsafeSlow(PART_BYTES);
+    const read = await readIfReadable(file, chunk, at);
+    if (!read) return;
+    yield chunk.subarray(0, read);
+    if (read < PART_BYTES) return;
+  }
+}
+
+function entryOf(block: Buffer, rows: readonly Buffer[]): Buffer {
+  const directory = directoryOf(block);
+  const values = rows.map(valueFieldOf);
+  let most = HEADER_BYTES + directory.length + NUMBER_BYTES;
+  for (const [i, { from, to }] of values.entries()) {
+    most += NUMBER_BYTES + MAX_VARINT_BYTES + (rows[i] as Buffer).length - (to - from);
+  }
+  const entry = Buffer.allocUnsafe(most);
+  block.copy(entry, 0, 0, HEADER_BYTES);
+  const first = HEADER_BYTES + directory.copy(entry, HEADER_BYTES) + NUMBER_BYTES;
+  let at = first;
+  for (const [i, { from, to }] of values.entries()) {
+    const row = rows[i] as Buffer;
+    at = writeUint(row.length - (to - from), entry, entry.writeUInt32LE(crc32c(row), at));
+    at += row.copy(entry, at, 0, from);
+    if (to < row.length) at += row.copy(entry, at, to);
+  }
+  entry.writeUInt32LE(at - first, first - NUMBER_BYTES);
+  return entry.subarray(0, at);
+}
+
+function visitEntries(part: Buffer, onEntry: (outline: Outline, rows: Buffer) => void): void {
+  for (let at = PART_HEAD_BYTES; at < part.length; ) {
+    const header = part.subarray(at, at + HEADER_BYTES);
+    const end = at + HEADER_BYTES + directoryBytesOf(header);
+    const directory = part.subarray(at + HEADER_BYTES, end);
+    at = end + NUMBER_BYTES + part.readUInt32LE(end);
+    onEntry({ header, directory }, part.subarray(end + NUMBER_BYTES, at));
+  }
+}
+
+function readStubs(rows: Buffer, stubs: Stub[]): void {
+  const reader = new Reader(rows);
+  while (reader.position < reader.end) {
+    const checksum = rows.readUInt32LE(reader.position);
+    reader.position += NUMBER_BYTES;
+    const end = reader.limit();
+    stubs.push([rows.subarray(reader.position, end), checksum]);
+    reader.position = end;
+  }
+}
