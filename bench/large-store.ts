@@ -31,7 +31,7 @@ import { keyOf, valueFor } from "./values.ts";
 import { CALL_KEYS, VALUE_BYTES } from "./workloads.ts";
 
 const FLAGS = ["--quota-backend-bytes=17179869184", "--snapshot-count=5000"];
-const SLOW_MS = 600_000;
+const SLOW_MS = 180_000;
 /** A transaction has up to this many puts and bytes. With fewer entries than --snapshot-count, etcd would read them all at its start. */
 const [TXN_PUTS, TXN_BYTES] = [100, 100_000];
 const LARGE_VALUE_BYTES = 10_000;

@@ -29,6 +29,7 @@ import { NameLookup } from "./peer/name-lookup.ts";
 import type { Env } from "./platform/env.ts";
 import type { AuditLog } from "./platform/logging/audit-log.ts";
 import type { Logger } from "./platform/logging/log.ts";
+import { heapRoomKeeper } from "./platform/memory/heap-room.ts";
 import { MemoryPressure } from "./platform/memory/pressure.ts";
 import { processMemory } from "./platform/memory/process-memory.ts";
 import { Observer } from "./platform/metrics/observer.ts";
@@ -140,7 +141,12 @@ export async function createNodeHost(
       }),
     watchMemory() {
       const memory = processMemory(log);
-      if (memory !== undefined) pressure.watch(memory, env, log, (areKept) => store?.keepCache?.(areKept));
+      if (memory === undefined) return;
+      const keepHeapRoom = heapRoomKeeper(pressure.limitBytes);
+      pressure.watch(memory, env, log, (areKept) => {
+        store?.keepCache?.(areKept);
+        keepHeapRoom();
+      });
     },
     async close() {
       pressure.stop();

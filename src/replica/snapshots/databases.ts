@@ -124,22 +124,21 @@ async function* piecesOf(
 ): AsyncGenerator<DatabasePiece, void, undefined> {
   const hash = createHash("sha256");
   let remainingBytes = fileBytes;
-  let piece = Buffer.allocUnsafeSlow(PIECE_BYTES);
+  let parts: Buffer[] = [];
   let filled = 0;
   for await (const chunk of chunks) {
     signal.throwIfAborted();
     for (let at = 0; at < chunk.length; ) {
-      const copied = chunk.copy(piece, filled, at);
-      at += copied;
-      filled += copied;
+      const part = chunk.subarray(at, at + PIECE_BYTES - filled);
+      parts.push(part);
+      at += part.length;
+      filled += part.length;
       if (filled < PIECE_BYTES && filled < remainingBytes) continue;
-      const bytes = piece.subarray(0, filled);
+      const bytes = parts.length === 1 ? part : Buffer.concat(parts);
       hash.update(bytes);
       remainingBytes -= filled;
       yield { bytes, remainingBytes };
-      // The caller owns the previous buffer now.
-      piece = Buffer.allocUnsafeSlow(PIECE_BYTES);
-      filled = 0;
+      [parts, filled] = [[], 0];
     }
   }
   yield { bytes: hash.digest(), remainingBytes };
