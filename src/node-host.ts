@@ -170,7 +170,7 @@ export async function createNodeHost(
         loadBytes,
         largeBytes: isForRepair ? Number.POSITIVE_INFINITY : limits.largeStoreBytes,
         onKeyFileError: (error) =>
-          log.warn({ error: String(error) }, "could not write a key file; the next start will take longer"),
+          log.warn({ error: String(error) }, "could not use a key file; starts and hashes take longer"),
       });
       // A store that is being received has no reads.
       if (onFailure !== undefined) store = opened;

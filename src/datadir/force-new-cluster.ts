@@ -27,7 +27,9 @@
 import { encode } from "../../proto/codec.ts";
 import { ConfChange, ConfChangeType } from "../../proto/generated/raftpb.ts";
 import { ENTRY_CONF_CHANGE, type Entry, type HardState } from "../../raft/types.ts";
+import { closing } from "../../storage/disk/files.ts";
 import { isError } from "../../storage/is-error.ts";
+import { hashStore } from "../../storage/mvcc-walk.ts";
 import type { LogPoint } from "../../storage/wal/wal.ts";
 import { hexId } from "../api/ids.ts";
 import type { Config } from "../config/config.ts";
@@ -64,6 +66,8 @@ export async function forceNewCluster(config: Config, deps: JoinDeps & HistoryDe
   const memberships = membershipsOf(machine.cluster, restored.entries, config.maxLearners);
   const possible = notOutdated(memberships, restored.hardState.commit).map((membership) => membership.cluster);
   await refuseWithQuorum(deps, clusterId, memberId, possible);
+  // The start of a large store has skipped its values. No other member could repair them after this.
+  await closing(opened.backend.snapshot(), async (rows) => rows.keyRows && (await hashStore(rows)));
 
   const term = restored.hardState.term + TERM_LEAP;
   const changes = [...(own.isLearner ? [promotionOf(own.id)] : []), ...others.map(({ id }) => removalOf(id))];

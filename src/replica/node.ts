@@ -60,7 +60,7 @@ export interface NodeDeps {
   readonly onEntryApplied?: (entry: Entry, outcome: Applied, ms: number) => void;
   /**
    * Called once per heartbeat interval, by a timer that was `lateMs` late. `writingSince` is the start of the oldest
-   * unfinished write for which this member waits.
+   * unfinished write, or prefetch, for which this member waits.
    */
   readonly onTick?: (lateMs: number, writingSince: number | undefined) => void;
   readonly onReads: (points: readonly ReadPoint[]) => void;
@@ -147,12 +147,14 @@ export class Node {
       atBytes: options.limits.flushAtBytes,
     });
     this.#prefetcher = new Prefetcher({
+      env,
       backend: deps.backend,
       mvcc: machine.mvcc,
       isWaiting: this.#isWaiting,
       wantsPrevious: () => this.#parts.some((part) => part.readsPrevious),
       onFetched: () => this.wake(),
-      onFailed: (error) => this.#fail(error),
+      // The store may have been closed meanwhile.
+      onFailed: (error) => this.#hasTurns && this.#fail(error),
     });
     this.#commitNews = new CommitNews({
       env,
@@ -251,7 +253,9 @@ export class Node {
     this.#tickTimer = env.setTimer(() => {
       // A flush delays the apply only when too many changes are staged.
       const flushingSince = backend.stagedBytes < this.#limits.stagedBytes ? undefined : this.#flusher.flushingSince;
-      const starts = [this.#appendsSince[0], flushingSince].filter((since) => since !== undefined);
+      const starts = [this.#appendsSince[0], flushingSince, this.#prefetcher.fetchingSince].filter(
+        (since) => since !== undefined,
+      );
       onTick?.(env.now() - dueAt, starts.length === 0 ? undefined : Math.min(...starts));
       this.enqueue({ kind: "tick" });
       if (this.#state === "running") this.#tick();
@@ -279,11 +283,11 @@ export class Node {
     this.#inputs = [];
     const isLagging = this.#isLagging();
     for (const input of inputs) {
-      if (isLagging && input.kind === "message" && input.message.type === "MsgProp") this.enqueue(input);
+      if (isLagging && input.kind === "message" && input.message.type === "MsgProp") this.#inputs.push(input);
       else step(raft, input);
     }
     this.#drainReady();
-    if (isLagging) this.wake();
+    if (isLagging) this.#wakeUnlessFetching();
     else this.#submitProposals();
     this.#applySome();
     this.#settleTurned();
@@ -479,13 +483,16 @@ export class Node {
       this.#behindSince = undefined;
     } else if (this.#mayApply()) {
       this.#behindSince ??= startedAt;
-      this.wake();
+      this.#wakeUnlessFetching();
     }
     this.#flusher.schedule();
   }
 
+  #wakeUnlessFetching(): void {
+    if (this.#prefetcher.fetchingSince === undefined) this.wake();
+  }
+
   #mayApply(): boolean {
-    if (this.#prefetcher.isFetching) return false;
     return this.#deps.backend.stagedBytes < this.#limits.stagedBytes && !this.#holders.some(holdsApply);
   }
 

@@ -2,9 +2,11 @@ import type { Entry } from "../../raft/types.ts";
 import type { Backend } from "../../storage/backend.ts";
 import type { Mvcc } from "../../storage/mvcc/mvcc.ts";
 import { revisionKey } from "../../storage/schema.ts";
+import type { Env } from "../platform/env.ts";
 import { type Readers, visitValuesRead } from "../state/values-read.ts";
 
 export interface PrefetcherDeps extends Readers {
+  readonly env: Pick<Env, "now">;
   readonly backend: Backend;
   readonly mvcc: Mvcc;
   /** The apply can continue. */
@@ -22,7 +24,8 @@ const MOST_BYTES = 1 << 20;
  * its cache, so that the event loop goes on meanwhile.
  */
 export class Prefetcher {
-  isFetching = false;
+  /** The start of the fetch that is running, if any. */
+  fetchingSince: number | undefined;
   readonly #deps: PrefetcherDeps;
   #fetchedIndex = 0;
 
@@ -30,16 +33,17 @@ export class Prefetcher {
     this.#deps = deps;
   }
 
-  /** Whether the entry at this position can be applied now. Otherwise a fetch has begun. */
+  /** Whether the entry at this position can be applied now. Otherwise a fetch is running. */
   isReady(entries: readonly Entry[], at: number): boolean {
-    const { backend, onFetched, onFailed } = this.#deps;
+    const { env, backend, onFetched, onFailed } = this.#deps;
+    if (this.fetchingSince !== undefined) return false;
     const { slowReads } = backend;
     if (slowReads === undefined || (entries[at] as Entry).index <= this.#fetchedIndex) return true;
     const keys = this.#keysOf(entries.slice(at, at + MOST_ENTRIES)).filter(slowReads.wouldWait);
     if (keys.length === 0) return true;
-    this.isFetching = true;
+    this.fetchingSince = env.now();
     slowReads.fetch(keys).then(() => {
-      this.isFetching = false;
+      this.fetchingSince = undefined;
       onFetched();
     }, onFailed);
     return false;

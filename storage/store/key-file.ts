@@ -17,6 +17,7 @@ import type { Outline } from "./index-file.ts";
 const PART_HEAD_BYTES = 16;
 /** The rows of this many bytes are indexed or hashed in one turn of the event loop. */
 const PART_BYTES = 32 << 10;
+const QUEUED_BYTES = 1 << 20;
 const NUMBER_BYTES = 4;
 const MAX_VARINT_BYTES = 5;
 
@@ -41,6 +42,7 @@ export class KeyFile {
   #written = { bytes: 0, covered: 0 };
   #pending: Buffer[] = [];
   #pendingBytes = 0;
+  #queuedBytes = 0;
   /** Each change waits for the one before it. Never rejects. */
   #last = Promise.resolve();
 
@@ -52,6 +54,11 @@ export class KeyFile {
 
   get bytes(): number {
     return this.#written.bytes + this.#pendingBytes;
+  }
+
+  /** The caller should then wait for `settled`. */
+  get isCongested(): boolean {
+    return this.#queuedBytes > QUEUED_BYTES;
   }
 
   /** Resolves when all writes have ended. */
@@ -71,7 +78,7 @@ export class KeyFile {
   /** Yields the stubs of the first rows, in their order. The file continues anew at a damaged part. */
   async *stubs(): AsyncGenerator<Stub[], void, undefined> {
     const { bytes } = this.#written;
-    if (bytes === 0 || this.isAbandoned) return;
+    if (bytes === 0) return;
     await this.#last;
     let [read, covered] = [0, 0];
     for await (const part of this.#parts(bytes)) {
@@ -90,10 +97,12 @@ export class KeyFile {
     this.#pendingBytes = 0;
   }
 
+  /** Ends at the first part that is damaged or cannot be read. */
   async *#parts(maxBytes: number): AsyncGenerator<Buffer, void, undefined> {
-    const file = await this.#disk.open(this.#path);
-    if (file === undefined) return;
+    let file: ReadableFile | undefined;
     try {
+      file = this.isAbandoned ? undefined : await this.#disk.open(this.#path);
+      if (file === undefined) return;
       let left = Math.min(maxBytes, await file.size());
       const input = new ChunkReader(chunksOf(file));
       const head = Buffer.alloc(PART_HEAD_BYTES);
@@ -106,8 +115,11 @@ export class KeyFile {
         yield part;
         left -= bytes;
       }
+    } catch (error) {
+      // The caller reads the segment instead.
+      this.#onError?.(error);
     } finally {
-      await file.close();
+      await file?.close();
     }
   }
 
@@ -129,24 +141,35 @@ export class KeyFile {
     part.writeUInt32LE(crc32c(part.subarray(4)), 0);
     this.#continueAfter(at + part.length, this.covered);
     this.mayExist = true;
+    this.#queuedBytes += part.length;
     this.#inTurn(async () => {
       if (this.isAbandoned) return;
       const file = (await this.#disk.open(this.#path)) ?? (await this.#disk.create(this.#path));
-      await closing(file, () => file.write(part, at));
+      await closing(file, async () => (this.isAbandoned ? undefined : await file.write(part, at)));
+      this.#queuedBytes -= part.length;
     });
   }
 
-  /** Starts to remove the file for good. */
+  /** Starts to remove the file for good. It does not wait for a write, because the process may be about to exit. */
   remove(): void {
     this.isAbandoned = true;
-    if (this.mayExist) this.#inTurn(() => ignoring(["ENOENT"], this.#disk.remove(this.#path)));
+    if (!this.mayExist) return;
     this.mayExist = false;
+    const atOnce = Promise.allSettled([this.#unlink()]);
+    // A write may still create it. This also reports an error.
+    this.#inTurn(() => atOnce.then(() => this.#unlink()));
+  }
+
+  async #unlink(): Promise<void> {
+    await ignoring(["ENOENT"], this.#disk.remove(this.#path));
   }
 
   #inTurn(change: () => Promise<void>): void {
-    this.#last = this.#last.then(change).catch((error: unknown) => {
+    this.#last = this.#last.then(change).catch(async (error: unknown) => {
       this.isAbandoned = true;
       this.#onError?.(error);
+      // A full disk needs the room.
+      await Promise.allSettled([this.#unlink()]);
     });
   }
 }

@@ -32,7 +32,7 @@ export interface FileSettings {
   readonly minSaving: number;
   /** A segment whose rows have this size on average gets a key file. Default: none gets one. */
   readonly keyFileRowBytes?: number;
-  /** Called if a key file cannot be written. The store works without it. */
+  /** Called if a key file cannot be read or written. The store works without it. */
   readonly onKeyFileError?: (error: unknown) => void;
   /** Called once for each damaged block. */
   readonly onDamage?: (description: string) => void;
@@ -182,6 +182,7 @@ export class SegmentFile {
       const entryOffset = this.#entryOffsets.last;
       const scanned = this.#scan(wanted, isValid);
       if (isValid !== undefined) await this.#indexFile.append(wanted.subarray(0, scanned), entryOffset);
+      if (this.keyFile.isCongested) await this.keyFile.settled;
       if (scanned === 0) {
         const blockBytes = wanted.length < HEADER_BYTES ? Number.POSITIVE_INFINITY : blockBytesAt(wanted, 0);
         if (blockBytes > bytes - this.bytes) throw this.#damageAt(this.bytes);
@@ -275,6 +276,7 @@ export class SegmentFile {
       }
       await this.#file.write(memory.subarray(0, used), this.bytes);
       await this.#indexFile.append(memory.subarray(0, used), this.#entryOffsets.last);
+      if (this.keyFile.isCongested) await this.keyFile.settled;
       // Only now may these rows be read from the file.
       for (const [block, endRow] of blocks) this.#add(block, endRow);
     }
@@ -318,6 +320,7 @@ export class SegmentFile {
       this.keyFile.add(bytes, this.#index.split(this.#valuesOf(block, bytes), from, to));
     }
     if (!this.isKeyFileBehind) this.keyFile.write();
+    await this.keyFile.settled;
   }
 
   async sync(): Promise<void> {

@@ -103,9 +103,10 @@ export class SegmentSet {
   }
 
   /** Completes the key files of a large store, for as long as `goesOn`. */
-  async completeKeyFiles(goesOn: () => boolean): Promise<void> {
-    while (this.isLarge && goesOn()) {
-      const segment = this.segments.all.find(({ file }) => file.isKeyFileBehind);
+  async completeKeyFiles(goesOn: () => Promise<boolean>): Promise<void> {
+    const next = () => this.segments.all.find(({ file }) => file.isKeyFileBehind);
+    while (this.isLarge && next() !== undefined && (await goesOn())) {
+      const segment = next();
       if (segment === undefined) return;
       this.retain([segment]);
       await segment.file.extendKeyFile().finally(() => this.release([segment]));

@@ -58,8 +58,8 @@ const DEFAULTS: Omit<StoreSettings, "disk" | "directory"> = {
 const LOADED_ROWS = 1_000;
 /** A rewrite leaves this much of the disk for flushes, because a failed flush stops the member. */
 const SPARE_BYTES = 16 << 20;
-/** While a snapshot keeps the originals, a rewrite frees nothing. It must then leave all the room that the log may need. */
-const SPARE_BYTES_WITH_SNAPSHOT = 512 << 20;
+/** What frees nothing must leave all the room that the log may need: key files, and a rewrite whose originals a snapshot keeps. */
+const LOG_ROOM_BYTES = 512 << 20;
 /** Synchronous reads are fastest for blocks in the page cache. `getMany` reads asynchronously after this time. */
 const BLOCKING_MS = 4;
 /** The number of its asynchronous reads at a time. Each takes a thread of the pool that also writes the log. */
@@ -248,11 +248,15 @@ export class SegmentStore implements Backend {
     await this.#flush;
     this.#flushingBytes = 0;
     this.#completingKeyFiles ??= this.#files
-      .completeKeyFiles(() => this.#closing === undefined && !this.#hasFailed)
+      .completeKeyFiles(async () => (await this.#freeBytes()) > LOG_ROOM_BYTES && !this.#closing && !this.#hasFailed)
       .catch((error: unknown) => this.#failed(error))
       .finally(() => {
         this.#completingKeyFiles = undefined;
       });
+  }
+
+  async #freeBytes(): Promise<number> {
+    return (await this.#settings.freeBytes?.()) ?? Number.POSITIVE_INFINITY;
   }
 
   /** Takes every saving, as a rewrite does, so that a copy needs no more of the quota than its original. */
@@ -403,9 +407,12 @@ export class SegmentStore implements Backend {
 
   /** Whether the disk has room for a copy of the rows that these segments keep. */
   #fits(group: readonly Segment[], freeBytes: number): boolean {
-    const keptBytes = group.reduce((sum, { file, droppedShare }) => sum + file.bytes * (1 - droppedShare), 0);
+    const keptBytes = group.reduce(
+      (sum, { file, droppedShare }) => sum + (file.bytes + file.keyFile.bytes) * (1 - droppedShare),
+      0,
+    );
     const isRetained = this.hasSnapshots && group.some(({ users }) => users > 1);
-    return keptBytes === 0 || keptBytes + (isRetained ? SPARE_BYTES_WITH_SNAPSHOT : SPARE_BYTES) <= freeBytes;
+    return keptBytes === 0 || keptBytes + (isRetained ? LOG_ROOM_BYTES : SPARE_BYTES) <= freeBytes;
   }
 
   #guarded<T>(work: Promise<T>): Promise<T> {

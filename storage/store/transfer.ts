@@ -14,7 +14,7 @@ const COUNT_BYTES = 4;
 /** The size of a file, its checksum, and that of the bits of its dropped rows. */
 const HEAD_BYTES = 12;
 /** The receiver keeps each file open. A store of 32 GiB has fewer than 100, and the rows of further ones are sent as rows. */
-const MAX_FILES = 256;
+export const MAX_FILES = 256;
 /** A file of this size is synced while the next one arrives. */
 const EARLY_SYNC_BYTES = 8 << 20;
 const SKIPPED_BYTES = 1 << 20;
@@ -85,6 +85,13 @@ export async function receiveFiles(
 ): Promise<void> {
   const count = (await exactly(input, COUNT_BYTES)).readUInt32LE(0);
   if (count > MAX_FILES) throw new DamageError(`it has ${count} segments, and the limit is ${MAX_FILES}`);
+  // Attempts that continue nothing must not pile up files.
+  const longest = interrupted.toSorted((a, b) => b.file.bytes - a.file.bytes);
+  const useful = longest.filter(
+    ({ file }, i) => file.bytes > 0 && longest.findIndex((other) => other.file.id === file.id) === i,
+  );
+  useful.splice(MAX_FILES);
+  for (const { file } of take(interrupted, (segment) => !useful.includes(segment))) await file.remove();
   const drops: [Segment, RowSet][] = [];
   let syncing = Promise.resolve();
   try {

@@ -4,6 +4,8 @@ import { open } from "node:fs/promises";
 import { afterAll, beforeAll, expect, test } from "vitest";
 import { PutRequest } from "../../proto/generated/etcdserverpb.ts";
 import { rpcs } from "../../proto/generated/services.ts";
+import { textOf } from "../storage/store-fixtures.ts";
+import type { ApiClient } from "../support/client.ts";
 import { type Cluster, quorate, startCluster } from "../support/cluster.ts";
 import { etcdBinary, run } from "../support/etcdctl.ts";
 import { startWatch } from "../support/watching.ts";
@@ -47,9 +49,9 @@ test("the hash is etcd's, also after a compaction and a crash", async () => {
 
 test("when reads of the disk are slow, requests and watchers no longer make them on the main thread", async () => {
   const client = ours.client();
-  const expected = async (key: string) => (await theirs.client().get(key))?.value;
+  const hashAt = async (at: ApiClient, key: string) => textOf((await at.get(key))?.value);
   const before = blockingReads();
-  for (let i = 100; i < 200; i++) expect((await client.get(`k${i}`))?.value.equals(await expected(`k${i}`))).toBe(true);
+  for (let i = 100; i < 200; i++) expect(await hashAt(client, `k${i}`)).toBe(await hashAt(theirs.client(), `k${i}`));
   for (let i = 300; i < 400; i++)
     expect((await client.put(`k${i}`, "", { prevKv: true })).prevKv.length).toBeGreaterThan(50_000);
   const watch = startWatch(client, { key: "k", rangeEnd: "l", prevKv: true });
@@ -62,10 +64,18 @@ test("when reads of the disk are slow, requests and watchers no longer make them
   expect(blockingReads() - before).toBeLessThan(60);
 });
 
+test("a member that is stopped while it fetches values for entries exits in order", async () => {
+  const client = ours.client();
+  const puts = Array.from({ length: 400 }, (_, i) => client.put(`k${500 + i}`, "", { prevKv: true }));
+  const settled = Promise.allSettled(puts);
+  await puts[50];
+  expect(await ours.member(0).kill("SIGTERM")).toMatchObject({ signal: "SIGTERM" });
+  await settled;
+});
+
 test("a start does not read a damaged value. After a read has met it, the next start does", async () => {
   const member = ours.member(0);
-  await member.kill("SIGTERM");
-  await using segment = await open((await filesIn(stateOf(member), /\.seg$/))[2] as string, "r+");
+  await using segment = await open((await filesIn(stateOf(member), /\.seg$/))[4] as string, "r+");
   await segment.write("damage", 1_000_000);
   expect((await run(quorate, ["inspect", member.dataDir])).stdout).toContain("wrong checksum");
   await ours.start();

@@ -165,6 +165,28 @@ test("a key file that cannot be written is reported, and fails no flush", async 
   expect(await viewOn(disk, LARGE)).toEqual(await viewOn(disk, WITHOUT));
 });
 
+test("a key file that cannot be opened fails neither a start nor a hash", async () => {
+  const disk = new MemoryDisk();
+  const store = await filled(disk, LARGE);
+  const expected = await viewOf(store);
+  disk.before = ({ kind, path }) => {
+    if (kind === "open" && path.endsWith(".key")) throw new Error("EACCES");
+  };
+  expect([await viewOf(store), await viewOn(disk, LARGE)]).toEqual([expected, expected]);
+});
+
+test("a nearly full disk gets no key files for earlier segments", async () => {
+  const disk = new MemoryDisk();
+  await (await filled(disk, WITHOUT)).close();
+  const freeBytes = vi.fn(async () => 100 << 20);
+  const store = await openOn(disk, { ...LARGE, freeBytes });
+  store.putAppliedIndex(1);
+  await store.flush();
+  await viewOf(store);
+  await store.close();
+  expect([freeBytes.mock.calls.length, keyFilesOn(disk)]).toEqual([1, []]);
+});
+
 test("damage that a start has not seen is found by a read, and then by the next start", async () => {
   const disk = new MemoryDisk();
   await (await filled(disk, LARGE)).close();

@@ -112,6 +112,19 @@ test.each([1, 2, 3, 4, 5, 6])(
   },
 );
 
+test("attempts of a sender that never continues do not pile up files", async () => {
+  const sender = await openOn(new MemoryDisk(), { segmentBytes: 1 << 20 });
+  for (let main = 1; main <= 30; main++) sender.put("key", revisionKey(main, 0), noise(createRandom(main), 100));
+  await sender.flush();
+  const [whole, disk] = [await bytesOf(sender.snapshot().files), new MemoryDisk()];
+  const receiver = await openOn(disk);
+  for (const end of [-1, 20, -1, 20, -1, -1]) {
+    const input = new ChunkReader(brokenAfter(whole.subarray(0, end)));
+    await expect(receiver.loadFiles(input, () => undefined)).rejects.toThrow("broken");
+  }
+  expect(segmentsOn(disk)).toHaveLength(2);
+});
+
 test("blocks that arrive after the sender has asked are skipped", async () => {
   const sender = await openOn(new MemoryDisk(), { segmentBytes: 1 << 20 });
   for (let main = 1; main <= 30; main++) sender.put("key", revisionKey(main, 0), noise(createRandom(main), 100));

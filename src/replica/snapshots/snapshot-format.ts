@@ -1,5 +1,6 @@
 /** The route at which a sender asks what its receiver takes and has. storage/store/README.md describes it. */
 import type { ReceivedFile } from "../../../storage/backend.ts";
+import { MAX_FILES } from "../../../storage/store/transfer.ts";
 import { SEGMENTS_FORMAT } from "../../datadir/store-file.ts";
 import type { HttpHeaders, PeerHttpAnswer } from "../../peer/transport.ts";
 
@@ -7,11 +8,9 @@ import type { HttpHeaders, PeerHttpAnswer } from "../../peer/transport.ts";
 export const SNAPSHOT_FORMAT_PATH = "/quorate/snapshot-format";
 
 const RECEIVED_HEADER = "x-quorate-received";
-/** So many fit into a header. */
-const MOST_FILES = 256;
 
 export function formatAnswer(received: readonly ReceivedFile[]): PeerHttpAnswer {
-  const files = received.slice(0, MOST_FILES).map(({ id, bytes, checksum }) => `${id}:${bytes}:${checksum}`);
+  const files = received.slice(0, MAX_FILES).map(({ id, bytes, checksum }) => `${id}:${bytes}:${checksum}`);
   return {
     status: 200,
     body: SEGMENTS_FORMAT,

@@ -120,7 +120,6 @@ export class SnapshotReceiver {
   async #save(message: SnapshotMessage, chunks: AsyncIterable<Uint8Array>): Promise<void> {
     const { disk, log, memberDir, onReceived } = this.#deps;
     const { part } = stateFiles(memberDir);
-    this.#giveUpTimer?.cancel();
     await (this.#building === undefined ? removeUnaccepted(disk, memberDir) : disk.removeTree(part));
     try {
       const metadata = await closing(await disk.create(part), (file) => this.#fill(message, chunks, file));
@@ -136,9 +135,10 @@ export class SnapshotReceiver {
 
   /** Closes the new store, unless the transfer broke off within its segments and is worth continuing. */
   async #fill(message: SnapshotMessage, chunks: AsyncIterable<Uint8Array>, file: DiskFile): Promise<SnapshotMetadata> {
-    const { env, memberDir, openBackend } = this.#deps;
+    const { memberDir, openBackend } = this.#deps;
     const backend = this.#building ?? (await openBackend(stateFiles(memberDir).building));
     this.#building = backend;
+    this.#giveUpTimer?.cancel();
     const input = new ChunkReader(chunks, this.#throwIfStopped);
     let isKept = false;
     try {
@@ -149,7 +149,7 @@ export class SnapshotReceiver {
       isKept = error === input.failure && backend.stagedBytes === 0 && bytes >= KEPT_FROM_BYTES && !this.#stopped;
       throw error;
     } finally {
-      if (isKept) this.#giveUpTimer = env.setTimer(() => this.#giveUp(), KEPT_MS);
+      if (isKept) this.#giveUpLater();
       else await this.#closeBuilding();
     }
   }
@@ -158,6 +158,11 @@ export class SnapshotReceiver {
     const backend = this.#building;
     this.#building = undefined;
     await backend?.close();
+  }
+
+  #giveUpLater(): void {
+    const giveUp = (): void => (this.#receiving === undefined ? this.#giveUp() : this.#giveUpLater());
+    this.#giveUpTimer = this.#deps.env.setTimer(giveUp, KEPT_MS);
   }
 
   #giveUp(): void {
