@@ -67,7 +67,9 @@ async function fill({ endpoint }: MemberProcess, keys: number, valueBytes: numbe
   let next = 0;
   const client = async (): Promise<void> => {
     while (next < keys) {
-      const success = Array.from({ length: Math.min(TXN_PUTS, TXN_BYTES / valueBytes, keys - next) }, () => put(next++));
+      const success = Array.from({ length: Math.min(TXN_PUTS, TXN_BYTES / valueBytes, keys - next) }, () =>
+        put(next++),
+      );
       await call(connection, rpcs.KVTxn.path, encode(pb.TxnRequest, pb.TxnRequest.create({ success })));
     }
   };

@@ -253,9 +253,8 @@ export class Node {
     this.#tickTimer = env.setTimer(() => {
       // A flush delays the apply only when too many changes are staged.
       const flushingSince = backend.stagedBytes < this.#limits.stagedBytes ? undefined : this.#flusher.flushingSince;
-      const starts = [this.#appendsSince[0], flushingSince, this.#prefetcher.fetchingSince].filter(
-        (since) => since !== undefined,
-      );
+      const { fetchingSince } = this.#prefetcher;
+      const starts = [this.#appendsSince[0], flushingSince, fetchingSince].filter((since) => since !== undefined);
       onTick?.(env.now() - dueAt, starts.length === 0 ? undefined : Math.min(...starts));
       this.enqueue({ kind: "tick" });
       if (this.#state === "running") this.#tick();

@@ -71,8 +71,8 @@ export function foreignValuesOf(block: Buffer, valueBytes: number): Buffer | und
   }
 }
 
-export function directoryBytesOf(header: Buffer): number {
-  return blockBytesAt(header, 0) - HEADER_BYTES - header.readUInt32LE(8);
+export function directoryBytesOf(header: Buffer, at = 0): number {
+  return blockBytesAt(header, at) - HEADER_BYTES - header.readUInt32LE(at + 8);
 }
 
 export function directoryOf(block: Buffer): Buffer {

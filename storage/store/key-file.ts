@@ -70,7 +70,9 @@ export class KeyFile {
   async open(segmentBytes: number, onBlock: (outline: Outline) => void): Promise<void> {
     for await (const part of this.#parts(Number.POSITIVE_INFINITY)) {
       if (endOf(part) > segmentBytes) return;
-      visitEntries(part, onBlock);
+      visitEntries(part, (at, end) => {
+        onBlock({ header: part.subarray(at, at + HEADER_BYTES), directory: part.subarray(at + HEADER_BYTES, end) });
+      });
       this.#continueAfter(this.#written.bytes + part.length, endOf(part));
     }
   }
@@ -82,9 +84,7 @@ export class KeyFile {
     await this.#last;
     let [read, covered] = [0, 0];
     for await (const part of this.#parts(bytes)) {
-      const stubs: Stub[] = [];
-      visitEntries(part, (_, rows) => readStubs(rows, stubs));
-      yield stubs;
+      yield stubsOf(part);
       [read, covered] = [read + part.length, endOf(part)];
     }
     if (read < Math.min(bytes, this.#written.bytes)) this.#continueAfter(read, covered);
@@ -210,23 +210,26 @@ function entryOf(block: Buffer, rows: readonly Buffer[]): Buffer {
   return entry.subarray(0, at);
 }
 
-function visitEntries(part: Buffer, onEntry: (outline: Outline, rows: Buffer) => void): void {
+/** Calls `onEntry` with the positions of each block's header, of the end of its directory, and of the end of its stubs. */
+function visitEntries(part: Buffer, onEntry: (at: number, directoryEnd: number, end: number) => void): void {
   for (let at = PART_HEAD_BYTES; at < part.length; ) {
-    const header = part.subarray(at, at + HEADER_BYTES);
-    const end = at + HEADER_BYTES + directoryBytesOf(header);
-    const directory = part.subarray(at + HEADER_BYTES, end);
-    at = end + NUMBER_BYTES + part.readUInt32LE(end);
-    onEntry({ header, directory }, part.subarray(end + NUMBER_BYTES, at));
+    const directoryEnd = at + HEADER_BYTES + directoryBytesOf(part, at);
+    const end = directoryEnd + NUMBER_BYTES + part.readUInt32LE(directoryEnd);
+    onEntry(at, directoryEnd, end);
+    at = end;
   }
 }
 
-function readStubs(rows: Buffer, stubs: Stub[]): void {
-  const reader = new Reader(rows);
-  while (reader.position < reader.end) {
-    const checksum = rows.readUInt32LE(reader.position);
-    reader.position += NUMBER_BYTES;
-    const end = reader.limit();
-    stubs.push([rows.subarray(reader.position, end), checksum]);
-    reader.position = end;
-  }
+function stubsOf(part: Buffer): Stub[] {
+  const stubs: Stub[] = [];
+  const reader = new Reader(part);
+  visitEntries(part, (_, directoryEnd, end) => {
+    for (let at = directoryEnd + NUMBER_BYTES; at < end; ) {
+      const checksum = part.readUInt32LE(at);
+      reader.position = at + NUMBER_BYTES;
+      at = reader.limit();
+      stubs.push([part.subarray(reader.position, at), checksum]);
+    }
+  });
+  return stubs;
 }

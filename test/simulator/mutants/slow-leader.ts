@@ -7,8 +7,8 @@ export const slowLeaderMutants: readonly Mutant[] = [
   {
     name: "no-resignation-for-the-log",
     file: "src/replica/node.ts",
-    from: "const starts = [this.#appendsSince[0], flushingSince]",
-    to: "const starts = [flushingSince]",
+    from: "const starts = [this.#appendsSince[0], flushingSince,",
+    to: "const starts = [flushingSince,",
     why: "A leader whose log hangs stays in office, and applies nothing.",
     seenBy: ["slow leader"],
     direct: playing(3, "log is slow", "log hangs"),
@@ -16,8 +16,8 @@ export const slowLeaderMutants: readonly Mutant[] = [
   {
     name: "no-resignation-for-the-store",
     file: "src/replica/node.ts",
-    from: "const starts = [this.#appendsSince[0], flushingSince]",
-    to: "const starts = [this.#appendsSince[0]]",
+    from: "const starts = [this.#appendsSince[0], flushingSince,",
+    to: "const starts = [this.#appendsSince[0],",
     why: "A leader whose store hangs stays in office, although its stage is full and it applies nothing.",
     seenBy: ["slow leader"],
     direct: playing(3, "store hangs"),
