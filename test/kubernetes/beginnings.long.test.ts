@@ -62,7 +62,7 @@ describe("a release with an archive", { timeout: STEP_MS }, () => {
     await space.sh("kubectl exec quorate-0 -- quorate put greeting hello");
     await space.until("kubectl exec quorate-0 -- quorate archive list s3://backups/prod | grep 'to revision 2 '");
     await release.step("all volumes lost", 3, () =>
-      space.sh("kubectl delete --grace-period 1 pvc/data-quorate-{0,1,2} pod/quorate-{0,1,2}"),
+      space.replace("pvc/data-quorate-{0,1,2} pod/quorate-{0,1,2}", "--grace-period 1"),
     );
     expect(await space.sh("kubectl exec quorate-2 -- quorate get greeting --print-value-only")).toBe("hello");
     await space.sh("kubectl logs quorate-0 | grep 'restored the archive'");

@@ -54,9 +54,9 @@ describe("a release of the chart", { timeout: STEP_MS }, () => {
   });
 
   test("returns after all pods were deleted", async () => {
-    await step("all pods deleted", 3, "kubectl delete pod quorate-{0,1,2}");
+    await release.step("all pods deleted", 3, () => space.replace("pod/quorate-{0,1,2}"));
     // Without their grace period, the members cannot stop in turn.
-    await step("all pods deleted at once", 3, "kubectl delete pod quorate-{0,1,2} --grace-period 1");
+    await release.step("all pods deleted at once", 3, () => space.replace("pod/quorate-{0,1,2}", "--grace-period 1"));
   });
 
   test("grows, shrinks, and grows with the old volumes", async () => {
@@ -108,7 +108,7 @@ describe("a release of the chart", { timeout: STEP_MS }, () => {
   });
 
   test("serves no empty store when two volumes are lost, and continues with one command", async () => {
-    await space.sh("kubectl delete --grace-period 1 pvc/data-quorate-{0,1} pod/quorate-{0,1}");
+    await space.replace("pvc/data-quorate-{0,1} pod/quorate-{0,1}", "--grace-period 1");
     await expectNoService("quorate-0", "quorate-1");
     await release.step("two volumes lost", 3, () =>
       space.type(block("kubectl exec quorate-0 -- quorate force-new-cluster")),

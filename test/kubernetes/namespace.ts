@@ -74,6 +74,15 @@ export class Namespace {
     return until(script, async () => (await this.try(script)).code === 0 || sleep(1_000, false), WAIT_MS);
   }
 
+  /** Deletes objects that a StatefulSet creates again. kubectl's own wait can mistake the new object for the old one, and never end. */
+  async replace(objects: string, flags = ""): Promise<void> {
+    const ids = await this.sh(`kubectl get ${objects} --output 'jsonpath={..metadata.uid}'`);
+    await this.sh(`kubectl delete --wait=false ${flags} ${objects}`);
+    await this.until(`
+      kubectl get --ignore-not-found ${objects} --output 'jsonpath={..metadata.uid}' >ids
+      ! grep -E '${ids.replaceAll(" ", "|")}' ids`);
+  }
+
   write(file: string, text: string): void {
     writeFileSync(join(this.#folder, file), text);
   }
