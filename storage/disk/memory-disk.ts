@@ -110,6 +110,11 @@ export class MemoryDisk implements Disk {
       const next = found ?? directory();
       at.names.set(name, next);
       at.durable.set(name, next);
+      // A crash must not repeat the removal of an earlier directory with this name.
+      at.unsynced = at.unsynced.map(({ removed, set }) => ({
+        removed: removed === name ? undefined : removed,
+        set: set?.[0] === name ? undefined : set,
+      }));
       at = next;
     }
   }
