@@ -1,6 +1,6 @@
 /** Decides which seat an applicant gets, and which members leave. Pure. */
 import { majority } from "../../../raft/quorum.ts";
-import { type Application, hasUrls, isAt, labelOf, type Phase, type Presence, type Seat } from "./messages.ts";
+import { type Application, hasUrls, isAt, labelOf, type Phase, type Presence, type Seat, SILENT } from "./messages.ts";
 
 export type Seating =
   | { readonly kind: "add" }
@@ -61,15 +61,20 @@ export function surplusOf(seats: readonly Seat[], founders: readonly string[], s
     .reverse();
 }
 
-/** A member is `silent` at first, and `down` when that has lasted. */
-export type Condition = Phase | "silent" | "down";
+/** A `slow` member is connected, but has not said whether it stops. Another is `silent` at first, and `down` when that has lasted. */
+export type Condition = Phase | "slow" | "silent" | "down";
 export type ConditionOf = (seat: Seat) => Condition;
 
-const isUp = (condition: Condition): boolean => condition === "running" || condition === "stopping";
+const isUp = (condition: Condition): boolean => ["running", "stopping", "slow"].includes(condition);
 
 function hasMajority(seats: readonly Seat[], counts: (seat: Seat) => boolean): boolean {
   const voters = seats.filter(({ isLearner }) => !isLearner);
   return voters.filter(counts).length >= majority(voters.length);
+}
+
+/** The condition of a connected member that gave these texts instead of a presence. One without --join says so at once. */
+export function conditionOfConnected(refusals: readonly (Presence | string | undefined)[]): Condition {
+  return refusals.every((each) => typeof each === "string" && each.startsWith(SILENT)) ? "slow" : "running";
 }
 
 /** Another member that runs is never removed: it may have been started with a newer, larger size. */

@@ -3,7 +3,7 @@ import type { Replica } from "../../replica/replica.ts";
 import type { Membership } from "../cluster/membership.ts";
 import type { Channel } from "./channel.ts";
 import { idOf, isAt, isSameCluster, presencesIn, type Seat, type View } from "./messages.ts";
-import { type Condition, isNeeded, nextToRemove, surplusOf } from "./seating.ts";
+import { type Condition, conditionOfConnected, isNeeded, nextToRemove, surplusOf } from "./seating.ts";
 import { timely } from "./sponsor.ts";
 
 /** A member is down after this many election timeouts without an answer. */
@@ -69,8 +69,9 @@ export class Shrinking {
     const conditions = new Map<string, Condition>([[view.memberId, "running"]]);
     for (const seat of others) {
       const presence = presences.find((each) => (each.view ? each.view.memberId === seat.id : isAt(seat, each.urls)));
-      // A member without --join shows only in its connection.
-      const phase = presence?.phase ?? (transport.activeSince(idOf(seat.id)) === undefined ? undefined : "running");
+      const isConnected = transport.activeSince(idOf(seat.id)) !== undefined;
+      const phase =
+        presence?.phase ?? (isConnected ? conditionOfConnected(seat.urls.map((url) => answers.get(url))) : undefined);
       const since = this.#silentSince.get(seat.id) ?? askedAt;
       if (phase === undefined) this.#silentSince.set(seat.id, since);
       else this.#silentSince.delete(seat.id);

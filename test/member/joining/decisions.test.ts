@@ -5,11 +5,19 @@ import {
   isJoinReply,
   type Presence,
   type Seat,
+  SILENT,
   shortened,
   type View,
 } from "../../../src/member/joining/messages.ts";
 import { chooseSurvivor } from "../../../src/member/joining/recovery.ts";
-import { type Condition, decideSeat, isNeeded, nextToRemove, surplusOf } from "../../../src/member/joining/seating.ts";
+import {
+  type Condition,
+  conditionOfConnected,
+  decideSeat,
+  isNeeded,
+  nextToRemove,
+  surplusOf,
+} from "../../../src/member/joining/seating.ts";
 import { decideStart, isNameInUse, type StartFacts } from "../../../src/member/joining/start-decision.ts";
 
 const url = (n: number) => `http://m${n}:2380`;
@@ -124,7 +132,7 @@ test("a member with very many URLs does not make a view invalid", () => {
   expect(isJoinReply({ from: { ...from, view: shortened(from.view as View) } })).toBe(true);
 });
 
-const CONDITIONS: Record<string, Condition> = { r: "running", s: "stopping", d: "down", "?": "silent" };
+const CONDITIONS: Record<string, Condition> = { r: "running", s: "stopping", l: "slow", d: "down", "?": "silent" };
 /** One letter for each member, from m1 on. */
 const conditions =
   (letters: string) =>
@@ -142,6 +150,7 @@ test.for<[string, number, string | undefined]>([
   ["rddss", 3, undefined],
   ["r?s", 1, undefined],
   ["rds", 1, "m2"],
+  ["rrrl", 3, undefined],
 ])("of %s with the size %i, m1 removes %s", ([letters, size, name]) => {
   const all = seats(letters.length);
   expect(nextToRemove(all, { memberId: "1", size, surplus: surplusOf(all, [], size) }, conditions(letters))?.name).toBe(
@@ -159,10 +168,17 @@ test.for([
   ["ss", "m2"],
   ["ds", "m2"],
   ["sd", ""],
+  ["lls", "m3"],
+  ["rls", "m3"],
 ] as const)("of %s, these wait before they stop: %s", ([letters, names]) => {
   const [all, conditionOf] = [seats(letters.length), conditions(letters)];
   const waiting = all.filter((own) => conditionOf(own) === "stopping" && isNeeded(all, own, false, conditionOf));
   expect(waiting.map(({ name }) => name).join()).toBe(names);
+});
+
+test("a connected member that does not answer in time may be stopping, unlike one without --join", () => {
+  expect(conditionOfConnected([`${SILENT}timed out)`])).toBe("slow");
+  expect(conditionOfConnected([`${SILENT}refused)`, "runs without --join, or is no peer URL"])).toBe("running");
 });
 
 test("a recovery prefers the later term to the longer log, and refuses while a majority has its data", () => {
