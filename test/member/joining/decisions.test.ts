@@ -5,7 +5,6 @@ import {
   isJoinReply,
   type Presence,
   type Seat,
-  SILENT,
   shortened,
   type View,
 } from "../../../src/member/joining/messages.ts";
@@ -52,7 +51,7 @@ const member = (n: number, more: Partial<View> = {}): Presence =>
     },
   });
 const answersOf = (...all: (Presence | string)[]) => new Map(all.map((answer, place) => [url(place + 1), answer]));
-const SILENT = "does not answer";
+const SILENT = "does not answer (refused)";
 
 describe("an empty m1", () => {
   const decide = (others: (Presence | string)[], more: Partial<StartFacts> = {}) =>
@@ -177,8 +176,8 @@ test.for([
 });
 
 test("a connected member that does not answer in time may be stopping, unlike one without --join", () => {
-  expect(conditionOfConnected([`${SILENT}timed out)`])).toBe("slow");
-  expect(conditionOfConnected([`${SILENT}refused)`, "runs without --join, or is no peer URL"])).toBe("running");
+  expect(conditionOfConnected([SILENT])).toBe("slow");
+  expect(conditionOfConnected([SILENT, "runs without --join, or is no peer URL"])).toBe("running");
 });
 
 test("a recovery prefers the later term to the longer log, and refuses while a majority has its data", () => {
