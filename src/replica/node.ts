@@ -1,28 +1,17 @@
 import { assert } from "../../raft/assert.ts";
-import {
-  bindsProposals,
-  canPropose,
-  isCommitUntold,
-  type Raft,
-  step,
-  takeReady,
-  windowStart,
-} from "../../raft/raft.ts";
-import type { Entry, Input, LogRead, Message, Persist, ReadPoint, Ready, SoftState } from "../../raft/types.ts";
-import type { Backend } from "../../storage/backend.ts";
+import { bindsProposals, canPropose, isCommitUntold, step, takeReady, windowStart } from "../../raft/raft.ts";
+import type { Input, LogRead, Message, Persist, ReadPoint, Ready, SoftState } from "../../raft/types.ts";
 import { type Wal, WalDamagedError } from "../../storage/wal/wal.ts";
 import { errors } from "../api/errors.ts";
 import type { Config } from "../config/config.ts";
 import type { Limits } from "../config/limits.ts";
-import type { Env, Timer } from "../platform/env.ts";
+import type { Timer } from "../platform/env.ts";
 import type { Observer } from "../platform/metrics/observer.ts";
-import type { Applied, StateMachine } from "../state/machine.ts";
+import { Applier, type ApplierDeps } from "./applier.ts";
 import { CommitNews } from "./commit-news.ts";
 import { Flusher } from "./flusher.ts";
 import type { Part } from "./part.ts";
-import { Prefetcher } from "./prefetcher.ts";
 import type { Proposals } from "./proposals.ts";
-import { createWindow } from "./window.ts";
 
 /**
  * A member gets entries only if it has the state from which they continue. So a member with an empty log always gets a
@@ -40,24 +29,13 @@ const FIRST_SENT = 2;
 type NodeConfig = Pick<Config, "heartbeatMs" | "backendFlushMs" | "windowEntries" | "limits">;
 
 /** What the node drives. Callbacks must not throw, and may call the node only through `enqueue`. */
-export interface NodeDeps {
-  readonly raft: Raft;
+export interface NodeDeps extends ApplierDeps {
   readonly wal: Wal;
-  readonly machine: StateMachine;
-  readonly backend: Backend;
-  readonly env: Env;
   readonly observer: Pick<Observer, "flushes" | "steps">;
-  readonly proposals: Pick<
-    Proposals,
-    "heldCount" | "waitingCount" | "isWaiting" | "takeHeld" | "leaderEntryApplied" | "takeCaller"
-  >;
+  readonly proposals: ApplierDeps["proposals"] & Pick<Proposals, "heldCount" | "takeHeld">;
   readonly send: (messages: readonly Message[]) => void;
-  /** A membership change was applied. Called before the parts are notified of it. */
-  readonly onMembersChanged: () => void;
   /** The state machine has applied everything up to this index. Called once per batch, after the parts were notified. */
   readonly onAppliedIndex: (index: number) => void;
-  /** Applying the entry took `ms`. */
-  readonly onEntryApplied?: (entry: Entry, outcome: Applied, ms: number) => void;
   /**
    * Called once per heartbeat interval, by a timer that was `lateMs` late. `writingSince` is the start of the oldest
    * unfinished write, or prefetch, for which this member waits.
@@ -96,24 +74,14 @@ export class Node {
   readonly #deps: NodeDeps;
   readonly #options: NodeConfig;
   readonly #limits: Limits;
-  readonly #window: ReturnType<typeof createWindow>;
   readonly #flusher: Flusher;
   readonly #commitNews: CommitNews;
-  readonly #prefetcher: Prefetcher;
-  #parts: readonly Part[] = [];
-  /** The parts that can pause the apply. */
-  #holders: readonly Part[] = [];
+  readonly #applier: Applier;
   #inputs: Input[] = [];
-  #toApply: Entry[] = [];
-  #toApplyHead = 0;
-  /** Since when each turn has left committed entries unapplied (env.now()). */
-  #behindSince: number | undefined;
   #scheduled = false;
   #soft: SoftState = { role: "follower", term: 0, leader: 0n };
   #tickTimer: Timer | undefined;
   #gatherTimer: Timer | undefined;
-  /** Start of the wait for the next commit (env.now()). Undefined if no proposal waits for one. */
-  #uncommittedSince: number | undefined;
   /** Start times of the appends in flight (env.now()), oldest first. They end in this order unless the node fails. */
   readonly #appendsSince: number[] = [];
   /** Called when no append is in flight any more. */
@@ -125,14 +93,10 @@ export class Node {
   #turned: ((isInstalling: boolean) => void)[] = [];
   #state: "new" | "running" | "stopping" | "stopped" | "replaced" | "failed" = "new";
 
-  readonly #isWaiting: (requestId: bigint) => boolean;
-
   constructor(deps: NodeDeps, options: NodeConfig) {
     this.#deps = deps;
-    this.#isWaiting = (id) => deps.proposals.isWaiting(id);
     this.#options = options;
     this.#limits = options.limits;
-    this.#window = createWindow(options.windowEntries, options.limits.windowBytes);
     const { env, machine, onFlushed } = deps;
     this.#flusher = new Flusher({
       ...deps,
@@ -146,15 +110,15 @@ export class Node {
       intervalMs: options.backendFlushMs,
       atBytes: options.limits.flushAtBytes,
     });
-    this.#prefetcher = new Prefetcher({
-      env,
-      backend: deps.backend,
-      mvcc: machine.mvcc,
-      isWaiting: this.#isWaiting,
-      wantsPrevious: () => this.#parts.some((part) => part.readsPrevious),
-      onFetched: () => this.wake(),
+    this.#applier = new Applier(deps, options, {
+      wake: () => this.wake(),
+      applied: (index) => {
+        this.#hideFirstEntry();
+        deps.onAppliedIndex(index);
+        this.#drainReady();
+      },
       // The store may have been closed meanwhile.
-      onFailed: (error) => this.#hasTurns && this.#fail(error),
+      failed: (error) => this.#hasTurns && this.#fail(error),
     });
     this.#commitNews = new CommitNews({
       env,
@@ -170,8 +134,7 @@ export class Node {
   /** Notifies `parts` of each applied entry, in this order. */
   start(parts: readonly Part[]): void {
     assert(this.#state === "new", "a node starts once");
-    this.#parts = parts;
-    this.#holders = parts.filter((part) => "holdsApply" in part);
+    this.#applier.parts = parts;
     this.#state = "running";
     this.#hideFirstEntry();
     this.#tick();
@@ -253,7 +216,7 @@ export class Node {
     this.#tickTimer = env.setTimer(() => {
       // A flush delays the apply only when too many changes are staged.
       const flushingSince = backend.stagedBytes < this.#limits.stagedBytes ? undefined : this.#flusher.flushingSince;
-      const { fetchingSince } = this.#prefetcher;
+      const { fetchingSince } = this.#applier;
       const starts = [this.#appendsSince[0], flushingSince, fetchingSince].filter((since) => since !== undefined);
       onTick?.(env.now() - dueAt, starts.length === 0 ? undefined : Math.min(...starts));
       this.enqueue({ kind: "tick" });
@@ -280,26 +243,22 @@ export class Node {
     const { raft } = this.#deps;
     const inputs = this.#inputs;
     this.#inputs = [];
-    const isLagging = this.#isLagging();
+    // Such a leader takes no proposals. The write window of a follower opens when the follower has applied, so a faster follower
+    // would leave the leader ever further behind, and the leases with it.
+    const isLagging = this.#soft.role === "leader" && this.#applier.isLagging;
     for (const input of inputs) {
       if (isLagging && input.kind === "message" && input.message.type === "MsgProp") this.#inputs.push(input);
       else step(raft, input);
     }
     this.#drainReady();
-    if (isLagging) this.#wakeUnlessFetching();
+    if (isLagging) this.#applier.wakeUnlessFetching();
     else this.#submitProposals();
-    this.#applySome();
+    if (this.#applier.hasEntries) {
+      this.#applier.applySome();
+      this.#flusher.schedule();
+    }
     this.#settleTurned();
     this.#commitNews.update(isCommitUntold(raft));
-  }
-
-  /**
-   * Whether this member leads, and must catch up with applying before it takes proposals. The write window of a follower opens
-   * when the follower has applied, so a faster follower would leave the leader ever further behind, and the leases with it.
-   */
-  #isLagging(): boolean {
-    if (this.#behindSince === undefined || this.#soft.role !== "leader" || !this.#mayApply()) return false;
-    return this.#deps.env.now() - this.#behindSince > this.#limits.applyLagMs;
   }
 
   /** Called at the end of a turn, and when no further turn will come. */
@@ -322,7 +281,7 @@ export class Node {
       proposed = true;
     }
     if (!proposed) return;
-    this.#uncommittedSince ??= this.#deps.env.now();
+    this.#applier.proposed();
     this.#drainReady();
   }
 
@@ -356,7 +315,7 @@ export class Node {
     }
     this.#send(ready.messages);
     if (ready.persist !== undefined) this.#persist(ready.persist);
-    for (const entry of ready.committed) this.#toApply.push(entry);
+    this.#applier.add(ready.committed);
     if (ready.reads.length > 0) this.#deps.onReads(ready.reads);
     for (const request of ready.logReads) this.#readLog(request);
   }
@@ -427,7 +386,7 @@ export class Node {
       .catch((error: unknown) => {
         if (!(error instanceof WalDamagedError)) throw error;
         // The store has these entries, so the follower can get a snapshot. The majority may need both members.
-        for (const part of this.#parts) part.logDamaged?.(error);
+        for (const part of this.#applier.parts) part.logDamaged?.(error);
         return undefined;
       })
       .then((found) => {
@@ -441,69 +400,6 @@ export class Node {
     this.#logReads.set(key, reading);
   }
 
-  /**
-   * Applies committed entries, for at most `applyTurnMs`. If too many changes are staged, it stops, and the end of the
-   * flush schedules the next turn, as does that of a prefetch. If a part holds the apply, the next tick tries again.
-   */
-  #applySome(): void {
-    const { machine, raft, env, observer, proposals, onEntryApplied } = this.#deps;
-    if (this.#toApplyHead === this.#toApply.length) return;
-    const { applyTurnMs } = this.#limits;
-    const startedAt = env.now();
-    if (this.#uncommittedSince !== undefined) observer.steps.add("commit", this.#uncommittedSince, startedAt);
-    let now = startedAt;
-    let applied = 0;
-    while (this.#toApplyHead < this.#toApply.length && this.#mayApply()) {
-      if (!this.#prefetcher.isReady(this.#toApply, this.#toApplyHead)) break;
-      const entry = this.#toApply[this.#toApplyHead++] as Entry;
-      const outcome = machine.apply(entry, this.#isWaiting);
-      applied = entry.index;
-      this.#window.applied(entry.index, entry.data.length);
-      if (outcome.confChange !== undefined) step(raft, { kind: "confChange", change: outcome.confChange });
-      this.#report(outcome, entry);
-      const before = now;
-      now = env.now();
-      onEntryApplied?.(entry, outcome, now - before);
-      if (now >= startedAt + applyTurnMs) break;
-    }
-    observer.steps.add("apply", startedAt, now);
-    this.#uncommittedSince = proposals.waitingCount > 0 ? now : undefined;
-    if (applied > 0) {
-      step(raft, { kind: "applied", index: applied });
-      const trim = this.#window.trimTo();
-      if (trim !== undefined) step(raft, { kind: "trim", index: trim });
-      this.#hideFirstEntry();
-      this.#deps.onAppliedIndex(applied);
-      this.#drainReady();
-    }
-    if (this.#toApplyHead === this.#toApply.length) {
-      this.#toApply = [];
-      this.#toApplyHead = 0;
-      this.#behindSince = undefined;
-    } else if (this.#mayApply()) {
-      this.#behindSince ??= startedAt;
-      this.#wakeUnlessFetching();
-    }
-    this.#flusher.schedule();
-  }
-
-  #wakeUnlessFetching(): void {
-    if (this.#prefetcher.fetchingSince === undefined) this.wake();
-  }
-
-  #mayApply(): boolean {
-    return this.#deps.backend.stagedBytes < this.#limits.stagedBytes && !this.#holders.some(holdsApply);
-  }
-
-  /** Reports the result of an entry to the parts, and then to the caller, if it is a caller of this member. */
-  #report(outcome: Applied, entry: Entry): void {
-    const { proposals, onMembersChanged } = this.#deps;
-    if (outcome.leaderEntry) proposals.leaderEntryApplied(entry.term);
-    if (outcome.confChange !== undefined) onMembersChanged();
-    for (const part of this.#parts) part.applied?.(outcome, entry);
-    proposals.takeCaller(outcome.requestId)?.succeed(outcome);
-  }
-
   /** Resolves when all changes that are staged now are on disk. Rejects if the disk failed. */
   async flushed(): Promise<void> {
     await this.#flusher.flushed();
@@ -514,8 +410,4 @@ export class Node {
   staged(): void {
     this.#flusher.schedule();
   }
-}
-
-function holdsApply(part: Part): boolean {
-  return part.holdsApply === true;
 }
