@@ -8,11 +8,14 @@ import { PeerCallError } from "../../src/peer/transport.ts";
 import { Admission } from "../../src/replica/admission.ts";
 import type { ClusterMember } from "../../src/state/machine.ts";
 import { MemoryDisk } from "../../storage/disk/memory-disk.ts";
+import { openMemoryStore } from "../../storage/store/memory-store.ts";
 import { type MemberRecord, memberJson } from "../../storage/stored-json.ts";
 import type { WalBatch } from "../../storage/wal/wal.ts";
+import { noise } from "../storage/store-fixtures.ts";
 import { batch, entries, indexesOf, range, state } from "../storage/wal-fixtures.ts";
 import { effort } from "../support/effort.ts";
 import { createMemoryBackend, type MemoryBackend } from "../support/memory-backend.ts";
+import { createRandom } from "../support/random.ts";
 import { silent } from "../support/silent-logger.ts";
 import { addition, member, removal } from "./etcd-directory.ts";
 import { configWith, Machine } from "./machine.ts";
@@ -303,4 +306,20 @@ test("a missing state store and a cut log cause an error that says what to do", 
   await expect(start()).rejects.toThrow(
     /the state store is missing or new\..*quorate rebuild --data-dir DATA-DIR --endpoints/,
   );
+});
+
+test("a damaged value that the start of a large store skips is found before the other members are removed", async () => {
+  const large = { openBackend: (directory: string) => openMemoryStore({ disk, directory, largeBytes: 0 }) };
+  const booted = await start([], large);
+  for (const entry of booted.restored.entries) booted.machine.apply(entry, () => false);
+  booted.machine.mvcc.beginChange();
+  booted.machine.mvcc.put("k", noise(createRandom(1), 50_000), 0n);
+  booted.machine.mvcc.endChange();
+  await booted.backend.flush();
+  await release(booted);
+  const segment = await disk.open(disk.paths().find((path) => path.endsWith(".seg")) as string);
+  await segment?.write(Buffer.alloc(8), 10_000);
+  await segment?.close();
+  await release(await start([], large));
+  await expect(start(["--force-new-cluster"], large)).rejects.toThrow("wrong checksum");
 });

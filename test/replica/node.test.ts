@@ -1,11 +1,15 @@
 import { beforeEach, expect, test } from "vitest";
+import { PutRequest } from "../../proto/generated/etcdserverpb.ts";
 import type { Entry, Message, Restored } from "../../raft/types.ts";
+import { ANONYMOUS } from "../../src/api/caller.ts";
 import { errors } from "../../src/api/errors.ts";
 import { DEFAULT_LIMITS } from "../../src/config/limits.ts";
 import { Observer } from "../../src/platform/metrics/observer.ts";
 import { Node } from "../../src/replica/node.ts";
+import { encodeCommand } from "../../src/state/entry.ts";
 import type { Applied, StateMachine } from "../../src/state/machine.ts";
 import type { Backend } from "../../storage/backend.ts";
+import type { KeyVersion, Mvcc } from "../../storage/mvcc/mvcc.ts";
 import type { Wal, WalBatch, WalEntries } from "../../storage/wal/wal.ts";
 import { appliedWith, gate, snapshotAt, track } from "../member/fakes.ts";
 import { newRaft } from "../raft/setup.ts";
@@ -31,6 +35,9 @@ let held: Uint8Array[];
 let beforeDurable: () => Promise<void>;
 let onEntriesGone: () => void;
 let readLog: Wal["read"];
+let waitingSince: number | undefined;
+
+const ANY_VERSION = { mod: { main: 2, sub: 0 } } as KeyVersion;
 
 beforeEach(() => begin({ confState: { voters: [1n], learners: [] } }));
 
@@ -67,6 +74,7 @@ async function begin(restored: Partial<Restored>): Promise<void> {
     get appliedIndex() {
       return applied.at(-1) ?? restored.applied ?? 0;
     },
+    mvcc: { visit: (...[, , , onVersion]: Parameters<Mvcc["visit"]>) => onVersion(ANY_VERSION), valueBytes: () => 1 },
     apply: (entry: Entry): Applied => {
       applyEntry(entry);
       return appliedWith({ index: entry.index });
@@ -93,6 +101,7 @@ async function begin(restored: Partial<Restored>): Promise<void> {
       send: (messages) => sent.push(...messages),
       onMembersChanged: () => undefined,
       onAppliedIndex: () => undefined,
+      onTick: (_, since) => (waitingSince = since),
       onReads: () => undefined,
       onSoftState: () => undefined,
       onFlushed: (index) => flushed.push(index),
@@ -433,4 +442,20 @@ test("a leader that applies slowly lets forwarded proposals wait, and does not f
   for (await env.settle(); appends.length > 0; await env.settle()) sync();
   expect(applied).toHaveLength(201);
   expect(longestLag).toBeLessThan(20);
+});
+
+test("an entry waits for a value that the disk is slow to read, and the ticks report that wait", async () => {
+  const fetched = gate();
+  Object.defineProperty(backend, "slowReads", { value: { wouldWait: () => true, fetch: () => fetched } });
+  const put = PutRequest.create({ key: "k", ignoreValue: true });
+  held.push(encodeCommand({ put }, 7n, 1_000, ANONYMOUS) as Uint8Array);
+  node.wake();
+  await syncAll();
+  const since = env.now();
+  await env.advance(1_000);
+  expect([applied, waitingSince]).toEqual([[1], since]);
+  fetched.open();
+  await syncAll();
+  await env.advance(1_000);
+  expect([applied, waitingSince]).toEqual([[1, 2], undefined]);
 });

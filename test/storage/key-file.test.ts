@@ -1,3 +1,4 @@
+import { setImmediate } from "node:timers/promises";
 import { expect, test, vi } from "vitest";
 import type { Backend } from "../../storage/backend.ts";
 import { crc32c } from "../../storage/crc32c.ts";
@@ -7,6 +8,7 @@ import { hashCompaction, hashKv, restoreMvcc } from "../../storage/mvcc-walk.ts"
 import { slices } from "../../storage/row-slices.ts";
 import { openMemoryStore } from "../../storage/store/memory-store.ts";
 import type { StoreOptions } from "../../storage/store/segment-store.ts";
+import { gate } from "../member/fakes.ts";
 import { createRandom, type Random } from "../support/random.ts";
 import { noise } from "./store-fixtures.ts";
 import { segmentsOn, slowDisk } from "./store-workload.ts";
@@ -163,6 +165,29 @@ test("a key file that cannot be written is reported, and fails no flush", async 
   await (await filled(disk, { ...LARGE, onKeyFileError: (error) => errors.push(error) })).close();
   expect(errors).toHaveLength(segmentsOn(disk).length);
   expect(await viewOn(disk, LARGE)).toEqual(await viewOn(disk, WITHOUT));
+});
+
+test("a flush waits for a key file that falls behind, so that its parts do not pile up in memory", async () => {
+  const disk = new MemoryDisk();
+  const store = await openOn(disk, { ...LARGE, segmentBytes: 64 << 20, writeBytes: 256 << 10, minSaving: 1 });
+  const { mvcc } = await restoreMvcc(store);
+  const value = Buffer.alloc(4_000);
+  mvcc.beginChange();
+  for (let i = 0; i < 5_000; i++) mvcc.put(`${i}`.padEnd(500), value, 0n);
+  mvcc.endChange();
+  const held = gate();
+  let segmentWrites = 0;
+  disk.before = ({ kind, path }) => {
+    if (kind === "write" && path.endsWith(".seg")) segmentWrites++;
+    return kind === "write" && path.endsWith(".key") ? held : undefined;
+  };
+  const flush = store.flush();
+  for (let turn = 0; turn < 1_000; turn++) await setImmediate();
+  const writesWhileHeld = segmentWrites;
+  held.open();
+  await flush;
+  expect(writesWhileHeld).toBeGreaterThan(0);
+  expect(writesWhileHeld).toBeLessThan(segmentWrites / 2);
 });
 
 test("a key file that cannot be opened fails neither a start nor a hash", async () => {

@@ -21,7 +21,7 @@ import {
 } from "../../../storage/schema.ts";
 import { openMemoryStore } from "../../../storage/store/memory-store.ts";
 import { confStateJson, memberJson } from "../../../storage/stored-json.ts";
-import { memberOf, snapshotAt } from "../../member/fakes.ts";
+import { gate, memberOf, snapshotAt } from "../../member/fakes.ts";
 import { contentOf, readAndClose } from "../../storage/store-fixtures.ts";
 import { type Row, sourceOf, writtenFile } from "../../support/bolt-files.ts";
 import { FakeEnv } from "../../support/fake-env.ts";
@@ -249,6 +249,24 @@ describe("after a transfer of segments that broke off", () => {
     await env.advance(600_000);
     await receiver.stop();
     expect([left(), receiver.receivedFiles]).toEqual([[], []]);
+  });
+
+  test("they are removed too if their time ends while another transfer begins, which then fails", async () => {
+    const [arrived, held] = [gate(), gate()];
+    disk.before = ({ kind }) => {
+      if (kind !== "create") return;
+      arrived.open();
+      return held.then(() => Promise.reject(new Error("EMFILE")));
+    };
+    const failing = expect(attempt(1)).rejects.toMatchObject({ status: 500 });
+    await arrived;
+    await env.advance(600_000);
+    held.open();
+    await failing;
+    expect(left()).not.toEqual([]);
+    await env.advance(600_000);
+    await receiver.stop();
+    expect(left()).toEqual([]);
   });
 });
 
