@@ -9,8 +9,6 @@ const HOST_NAME = /^\w[\w-]*(\.\w[\w-]*)*$/;
 /** The certificate that the other side of a connection has shown. Its signatures and dates are already checked. */
 export class ShownCertificate {
   readonly #certificate: X509Certificate;
-  /** If there are several, the last one, as in etcd. */
-  readonly commonName: string;
   /** The IP addresses and host names for which the certificate is valid. */
   readonly addresses: readonly string[];
   readonly hostnames: readonly string[];
@@ -19,12 +17,15 @@ export class ShownCertificate {
 
   constructor(own: X509Certificate, all: readonly X509Certificate[]) {
     this.#certificate = own;
-    const name = own.toLegacyObject().subject?.CN ?? "";
-    this.commonName = Array.isArray(name) ? (name.at(-1) ?? "") : name;
     const alternatives = alternativesIn(this.#certificate.subjectAltName ?? "");
     this.addresses = alternatives.filter(({ kind }) => kind === "IP Address").map(({ value }) => value);
     this.hostnames = alternatives.filter(({ kind }) => kind === "DNS").map(({ value }) => value);
     this.#serials = all.map(({ serialNumber }) => serialOf(serialNumber));
+  }
+
+  /** If there are several, the last one, as in etcd. Node is slow to find it, and most connections do not ask. */
+  get commonName(): string {
+    return [this.#certificate.toLegacyObject().subject?.CN].flat().at(-1) ?? "";
   }
 
   /**
