@@ -1,5 +1,7 @@
 /** The longest time that other work waits for a series of urgent events. */
-const LONGEST_RUSH_MS = 10;
+const LONGEST_RUSH_MS = 30;
+/** The time of a rush, as a multiple of the work before it. The TLS handshakes of accepted connections take most of it. */
+const RUSH_SHARE = 3;
 
 /**
  * Runs callbacks in the next turn of the event loop, unless it is in a rush. Node accepts one connection per turn. If each turn
@@ -30,9 +32,9 @@ export class Turns {
     this.#postponed = [];
     const since = this.#now();
     this.#setImmediate(() => {
-      // The rush gets as much time as the work that was scheduled before it has just taken. A short turn needs no rush.
+      // A short turn needs no rush.
       const workMs = this.#now() - since;
-      this.#rushEndsAt = workMs < 1 ? 0 : this.#now() + Math.min(LONGEST_RUSH_MS, workMs);
+      this.#rushEndsAt = workMs < 1 ? 0 : this.#now() + Math.min(LONGEST_RUSH_MS, RUSH_SHARE * workMs);
       this.#endOfTurn();
     });
   };

@@ -26,8 +26,8 @@ function accept(connections: number, workMs: number): number[] {
 
 test("connections and other work share the time of a busy event loop", () => {
   const workedAt = accept(2_000, 10);
-  expect(workedAt.at(-1)).toBeLessThan(600);
-  expect(Math.max(...workedAt.map((at, i) => at - (workedAt[i - 1] ?? 0)))).toBeLessThan(21);
+  expect(workedAt.at(-1)).toBeLessThan(400);
+  expect(Math.max(...workedAt.map((at, i) => at - (workedAt[i - 1] ?? 0)))).toBeLessThan(41);
 });
 
 test("the work goes on when no more connections come, and is not postponed if it is short", () => {
