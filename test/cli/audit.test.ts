@@ -170,3 +170,26 @@ test("a flood of denials is counted, and does not push out a change", async () =
   expect(lines.reduce((sum, line) => sum + (line.lines ?? 1), 0)).toBe(1_001);
   expect(log.dropped).toBeGreaterThan(500);
 });
+
+test("the line of a single put is the one that pino would write", async () => {
+  const log = await open();
+  const calls = [
+    { user: "", address: "10.0.0.7:5", operation: "Put" },
+    { user: 'ä"\\x0a', address: "10.0.0.7:5", operation: "Put" },
+    { user: 'ä"\\x0a', address: "[::1]:5", operation: "Put" },
+    { user: 'ä"\\x0a', address: "[::1]:5", operation: "Txn" },
+  ];
+  for (const call of calls) {
+    for (const key of ["/a", keyText('"\n\\\xff'), "😀"]) {
+      log.writePut(call, 2 ** 40, key);
+      log.write({ ...call, outcome: "ok", revision: 2 ** 40, put: [key] });
+    }
+  }
+  await log.close();
+  const lines = readFileSync(path, "utf8")
+    .replace(/\d\d[^"]*Z"/g, 'T"')
+    .trimEnd()
+    .split("\n");
+  expect(lines).toHaveLength(24);
+  expect(lines.filter((_, i) => i % 2 === 0)).toEqual(lines.filter((_, i) => i % 2 === 1));
+});

@@ -1,8 +1,8 @@
 import type { Entry } from "../../../raft/types.ts";
 import { hexId } from "../../api/ids.ts";
-import { nameText } from "../../api/key-text.ts";
+import { keyText, nameText } from "../../api/key-text.ts";
 import { IntegerTable } from "../../platform/integer-table.ts";
-import type { AuditLine, AuditOutput } from "../../platform/logging/audit-line.ts";
+import type { AuditCall, AuditLine, AuditOutput } from "../../platform/logging/audit-line.ts";
 import type { Part } from "../../replica/part.ts";
 import { keyOf } from "../../replica/proposals.ts";
 import { decodeCommand } from "../../state/entry.ts";
@@ -15,10 +15,7 @@ const MAX_ABANDONED = 8_192;
 const OWN_COMMANDS = /^(leaseRevoke|compaction|alarm|auth[A-Z].*|put|txn|deleteRange)$/;
 
 /** The call of a client that has proposed a command. */
-export interface AuditOrigin {
-  readonly user: string;
-  readonly address: string;
-  readonly operation: string;
+export interface AuditOrigin extends AuditCall {
   /** The id of its proposal, until that is applied. */
   awaited: bigint | undefined;
   /** A line has its change. */
@@ -75,7 +72,9 @@ export class AuditTrail implements Part {
       if (events.length === 0 && leases.length === 0) return;
       origin.isRecorded = true;
       const { user, address, operation } = origin;
-      this.#write({ user, address, operation, outcome: "ok", revision }, outcome);
+      const only = events.length === 1 && leases.length === 0 ? events[0] : undefined;
+      if (only?.type === "put") this.output.writePut(origin, revision, keyText(only.key));
+      else this.#write({ user, address, operation, outcome: "ok", revision }, outcome);
     } else if (this.#deps.isWaiting(requestId)) {
       if (result.kind !== "error" && OWN_COMMANDS.test(command)) this.#writeOwn(command, outcome, entry);
     } else if (command !== "put" && events.some(({ type }) => type === "delete")) {

@@ -15,11 +15,6 @@ const CHARS_PER_KEY = 3;
 export const idText = (id: bigint): string => BigInt.asUintN(64, id).toString(16).padStart(16, "0");
 
 export function addChanges(line: AuditLine, events: readonly KeyEvent[]): void {
-  const [only] = events;
-  if (events.length === 1 && only?.type === "put") {
-    line.put = [keyText(only.key)];
-    return;
-  }
   const [put, morePut] = keysOf(events, "put");
   const [deleted, moreDeleted] = keysOf(events, "delete");
   if (put.length > 0) line.put = put;

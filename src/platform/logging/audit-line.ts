@@ -26,6 +26,12 @@ export interface AuditLine {
   lines?: number;
 }
 
+export interface AuditCall {
+  readonly user: string;
+  readonly address: string;
+  readonly operation: string;
+}
+
 export const DROPPED_LINES = "DroppedLines";
 
 export interface AuditOutput {
@@ -33,4 +39,6 @@ export interface AuditOutput {
   readonly dropped: number;
   /** Never blocks and never throws. */
   write(line: AuditLine): void;
+  /** The same for the most frequent line: a successful call that has put one key. */
+  writePut(call: AuditCall, revision: number, key: string): void;
 }

@@ -2,7 +2,7 @@ import { lstat } from "node:fs/promises";
 import { performance } from "node:perf_hooks";
 import pino from "pino";
 import { Budget } from "../budget.ts";
-import { type AuditLine, type AuditOutput, DROPPED_LINES } from "./audit-line.ts";
+import { type AuditCall, type AuditLine, type AuditOutput, DROPPED_LINES } from "./audit-line.ts";
 import type { Logger } from "./log.ts";
 import { LogFile } from "./log-file.ts";
 import type { LogRotation } from "./log-rotation.ts";
@@ -25,6 +25,10 @@ export class AuditLog implements AuditOutput {
   readonly #file: LogFile;
   readonly #writer: LogWriter;
   readonly #pino: pino.Logger;
+  readonly #time = timeField();
+  readonly #member: string;
+  /** The calls of a connection come in runs. */
+  #last = { user: "", address: "", operation: "", fields: "" };
   /** The dropped lines that the file mentions. */
   #noted = 0;
   readonly #failureBytes = new Budget(FAILURE_BYTES);
@@ -45,12 +49,13 @@ export class AuditLog implements AuditOutput {
 
   private constructor(file: LogFile, member: string, report: LogReport) {
     this.#file = file;
+    this.#member = member;
     const reportInBoth: LogReport = (fields, msg) => {
       report(fields, msg);
       this.#noteDropped();
     };
     this.#writer = new LogWriter(file, reportInBoth, WRITING);
-    this.#pino = pino({ base: { member }, timestamp: timeField(), formatters: { level: () => ({}) } }, this.#writer);
+    this.#pino = pino({ base: { member }, timestamp: this.#time, formatters: { level: () => ({}) } }, this.#writer);
   }
 
   get dropped(): number {
@@ -67,6 +72,19 @@ export class AuditLog implements AuditOutput {
     }
     this.#noteDropped();
     this.#pino.info(line);
+  }
+
+  /** Has the result of `write` in less than half of its time. */
+  writePut({ user, address, operation }: AuditCall, revision: number, key: string): void {
+    const last = this.#last;
+    if (address !== last.address || user !== last.user || operation !== last.operation) {
+      const fields = JSON.stringify({ member: this.#member, user, address, operation, outcome: "ok" }).slice(1, -1);
+      this.#last = { user, address, operation, fields };
+    }
+    this.#noteDropped();
+    this.#writer.write(
+      `{${this.#time()},${this.#last.fields},"revision":${revision},"put":[${JSON.stringify(key)}]}\n`,
+    );
   }
 
   flush(): Promise<void> {
