@@ -8,9 +8,9 @@ import { LogFile } from "./log-file.ts";
 import type { LogRotation } from "./log-rotation.ts";
 import { type LogReport, LogWriter } from "./log-writer.ts";
 
+/** A busy member ends one write in each turn of the event loop, and a turn can have thousands of changes. */
+const CHUNK_BYTES = 1 << 20;
 const BUFFERED_BYTES = 4 << 20;
-/** A busy member ends at most one write in each turn of the event loop, and a turn can have thousands of changes. */
-const WRITING = { maxBufferedBytes: BUFFERED_BYTES, chunkBytes: 1 << 20, pauseMs: 20 };
 /** For calls that did not succeed. Anyone can cause those, and they must not push the changes out of the buffer or the files. */
 const FAILURE_BYTES = { burst: BUFFERED_BYTES / 2, perSecond: 32 << 10 };
 const FLUSH_MS = 2_000;
@@ -54,7 +54,7 @@ export class AuditLog implements AuditOutput {
       report(fields, msg);
       this.#noteDropped();
     };
-    this.#writer = new LogWriter(file, reportInBoth, WRITING);
+    this.#writer = new LogWriter(file, reportInBoth, BUFFERED_BYTES, CHUNK_BYTES);
     this.#pino = pino({ base: { member }, timestamp: this.#time, formatters: { level: () => ({}) } }, this.#writer);
   }
 

@@ -38,13 +38,6 @@ export function descriptorTarget(name: string, fd: number): LogTarget {
   };
 }
 
-export interface LogWriterOptions {
-  readonly maxBufferedBytes?: number | undefined;
-  readonly chunkBytes?: number;
-  /** After a write, lines are collected for this long, unless a whole chunk waits. A write costs as much as dozens of lines. */
-  readonly pauseMs?: number;
-}
-
 /**
  * Writes lines in order, without blocking the event loop. The buffer is bounded. A line that does not fit is dropped and
  * counted. After an error, for example because the disk is full, the waiting lines are dropped, and later lines are tried
@@ -55,7 +48,6 @@ export class LogWriter implements LogOutput {
   readonly #report: LogReport;
   readonly #maxBufferedBytes: number;
   readonly #chunkBytes: number;
-  readonly #pauseMs: number;
   readonly #onExit = (): void => this.#flushAtExit();
   #lines: string[] = [];
   #bufferedBytes = 0;
@@ -70,9 +62,12 @@ export class LogWriter implements LogOutput {
   #waiters: (() => void)[] = [];
   dropped = 0;
 
-  constructor(target: LogTarget, report: LogReport, options: LogWriterOptions = {}) {
-    const { maxBufferedBytes = DEFAULT_MAX_BUFFERED_BYTES, chunkBytes = CHUNK_BYTES, pauseMs = 0 } = options;
-    this.#pauseMs = pauseMs;
+  constructor(
+    target: LogTarget,
+    report: LogReport,
+    maxBufferedBytes = DEFAULT_MAX_BUFFERED_BYTES,
+    chunkBytes = CHUNK_BYTES,
+  ) {
     this.#target = target;
     this.#report = report;
     this.#maxBufferedBytes = maxBufferedBytes;
@@ -125,9 +120,7 @@ export class LogWriter implements LogOutput {
       if (error === null) {
         this.#error = undefined;
         this.#rest = written < chunk.length ? chunk.subarray(written) : undefined;
-        const pauses = this.#pauseMs > 0 && this.#rest === undefined && this.#bufferedBytes < this.#chunkBytes;
-        if (pauses) setTimeout(() => this.#writeNext(), this.#pauseMs).unref();
-        else this.#writeNext();
+        this.#writeNext();
       } else if (error.code === "EAGAIN") {
         setTimeout(() => this.#writeNext(), RETRY_MS).unref();
       } else {

@@ -31,7 +31,7 @@ function openPipe(): number {
 function logTo(fd: number, maxBufferedBytes?: number): PinoLog & { readonly writer: LogWriter } {
   const outputs: LogOutput[] = [];
   const log = createPinoLog({ level: "info" }, outputs);
-  const writer = new LogWriter(descriptorTarget("test", fd), log.logger.warn, { maxBufferedBytes });
+  const writer = new LogWriter(descriptorTarget("test", fd), log.logger.warn, maxBufferedBytes);
   outputs.push(writer);
   return { ...log, writer };
 }
