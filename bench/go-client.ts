@@ -38,7 +38,8 @@ async function measure(program: string, maker: (typeof MAKERS)[number], load: (t
     const cpuBefore = cpuMs();
     const timesMs = (await run(load.request, load.clients, seconds)).sort((a, b) => a - b);
     const { length } = timesMs;
-    return [length / seconds, timesMs[Math.ceil(0.99 * length) - 1] ?? 0, (cpuMs() - cpuBefore) / length];
+    const busySeconds = timesMs.reduce((sum, ms) => sum + ms, 0) / 1_000 / load.clients;
+    return [length / busySeconds, timesMs[Math.ceil(0.99 * length) - 1] ?? 0, (cpuMs() - cpuBefore) / length];
   } finally {
     await servers.end();
   }
@@ -58,8 +59,12 @@ await runProgram(USAGE, async (interrupted) => {
       const runs = { quorate: [] as number[][], etcd: [] as number[][] };
       for (let round = 0; round < rounds; round++) {
         for (const maker of MAKERS) {
+          // Ctrl-C also ends the client.
+          const figures = await measure(program, maker, load, seconds).catch((error: unknown) =>
+            interrupted.aborted ? [] : Promise.reject(error),
+          );
           if (interrupted.aborted) return;
-          runs[maker].push(await measure(program, maker, load, seconds));
+          runs[maker].push(figures);
         }
       }
       for (const maker of MAKERS) {

@@ -62,6 +62,8 @@ func main() {
 		var err error
 		connections[i], err = etcd.New(etcd.Config{Endpoints: []string{*endpoint}, Logger: zap.NewNop()})
 		check(err)
+		_, err = connections[i].Get(context.Background(), "connected")
+		check(err)
 	}
 	end := time.Now().Add(*duration)
 	timesMs := make([][]float64, *clients)
