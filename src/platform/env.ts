@@ -12,7 +12,7 @@ export interface Env {
   nextTurn(callback: () => void): void;
   /** How long the event loop has waited for events so far. */
   idleMs?(): number;
-  /** Postpones the callbacks of `nextTurn` for as long as it is called in every turn, up to a few milliseconds. */
+  /** Postpones the callbacks of `nextTurn` for as long as it is called in every turn, up to 30 ms. */
   rush?(): void;
 }
 

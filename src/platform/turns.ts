@@ -1,6 +1,6 @@
 /** The longest time that other work waits for a series of urgent events. */
 const LONGEST_RUSH_MS = 30;
-/** The time of a rush, as a multiple of the work before it. The TLS handshakes of accepted connections take most of it. */
+/** The time of a rush, as a multiple of the work before it. TLS handshakes that have begun go on meanwhile, and take most of it. */
 const RUSH_SHARE = 3;
 
 /**

@@ -24,7 +24,7 @@ export interface ApplierDeps {
   readonly onEntryApplied?: (entry: Entry, outcome: Applied, ms: number) => void;
 }
 
-/** The one who calls `applySome`. */
+/** The caller of `applySome`. */
 interface Driver {
   wake(): void;
   /** Called once per batch, after the parts and Raft were notified. */

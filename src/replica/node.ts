@@ -243,8 +243,8 @@ export class Node {
     const { raft } = this.#deps;
     const inputs = this.#inputs;
     this.#inputs = [];
-    // Such a leader takes no proposals. The write window of a follower opens when the follower has applied, so a faster follower
-    // would leave the leader ever further behind, and the leases with it.
+    // A leader that lags in applying takes no proposals. The write window of a follower opens when the follower has applied, so a
+    // faster follower would leave the leader ever further behind, and the leases with it.
     const isLagging = this.#soft.role === "leader" && this.#applier.isLagging;
     for (const input of inputs) {
       if (isLagging && input.kind === "message" && input.message.type === "MsgProp") this.#inputs.push(input);

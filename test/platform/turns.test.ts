@@ -30,6 +30,10 @@ test("connections and other work share the time of a busy event loop", () => {
   expect(Math.max(...workedAt.map((at, i) => at - (workedAt[i - 1] ?? 0)))).toBeLessThan(41);
 });
 
+test("long work does not make the rush longer", () => {
+  expect(accept(2_000, 50)[1]).toBeLessThan(81);
+});
+
 test("the work goes on when no more connections come, and is not postponed if it is short", () => {
   expect(accept(1, 10)).toEqual([0.125, 10.375]);
   expect(accept(100, 0.25)).toHaveLength(102);

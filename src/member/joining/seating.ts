@@ -61,7 +61,7 @@ export function surplusOf(seats: readonly Seat[], founders: readonly string[], s
     .reverse();
 }
 
-/** A `slow` member is connected, but has not said whether it stops. Another is `silent` at first, and `down` when that has lasted. */
+/** A `slow` member is connected, but has not said whether it stops. One without a connection is `silent` at first, and then `down`. */
 export type Condition = Phase | "slow" | "silent" | "down";
 export type ConditionOf = (seat: Seat) => Condition;
 
@@ -72,9 +72,9 @@ function hasMajority(seats: readonly Seat[], counts: (seat: Seat) => boolean): b
   return voters.filter(counts).length >= majority(voters.length);
 }
 
-/** The condition of a connected member that gave these texts instead of a presence. One without --join says so at once. */
-export function conditionOfConnected(refusals: readonly (Presence | string | undefined)[]): Condition {
-  return refusals.every((each) => typeof each === "string" && each.startsWith(SILENT)) ? "slow" : "running";
+/** The condition of a connected member without a presence. A member without --join answers 404 at once. */
+export function conditionOfConnected(answers: readonly (Presence | string | undefined)[]): Condition {
+  return answers.every((each) => typeof each === "string" && each.startsWith(SILENT)) ? "slow" : "running";
 }
 
 /** Another member that runs is never removed: it may have been started with a newer, larger size. */

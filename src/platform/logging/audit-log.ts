@@ -27,7 +27,7 @@ export class AuditLog implements AuditOutput {
   readonly #pino: pino.Logger;
   readonly #time = timeField();
   readonly #member: string;
-  /** The calls of a connection come in runs. */
+  /** The formatted fields of the last caller. The calls of a busy connection come in runs. */
   #last = { user: "", address: "", operation: "", fields: "" };
   /** The dropped lines that the file mentions. */
   #noted = 0;
@@ -74,7 +74,7 @@ export class AuditLog implements AuditOutput {
     this.#pino.info(line);
   }
 
-  /** Has the result of `write` in less than half of its time. */
+  /** Writes the same line as `write`, without the cost of pino. */
   writePut({ user, address, operation }: AuditCall, revision: number, key: string): void {
     const last = this.#last;
     if (address !== last.address || user !== last.user || operation !== last.operation) {

@@ -9,14 +9,8 @@ import {
   type View,
 } from "../../../src/member/joining/messages.ts";
 import { chooseSurvivor } from "../../../src/member/joining/recovery.ts";
-import {
-  type Condition,
-  conditionOfConnected,
-  decideSeat,
-  isNeeded,
-  nextToRemove,
-  surplusOf,
-} from "../../../src/member/joining/seating.ts";
+import { type Condition, decideSeat, isNeeded, nextToRemove, surplusOf } from "../../../src/member/joining/seating.ts";
+import { Shrinking } from "../../../src/member/joining/shrinking.ts";
 import { decideStart, isNameInUse, type StartFacts } from "../../../src/member/joining/start-decision.ts";
 
 const url = (n: number) => `http://m${n}:2380`;
@@ -149,7 +143,7 @@ test.for<[string, number, string | undefined]>([
   ["rddss", 3, undefined],
   ["r?s", 1, undefined],
   ["rds", 1, "m2"],
-  ["rrrl", 3, undefined],
+  ["rlld", 3, undefined],
 ])("of %s with the size %i, m1 removes %s", ([letters, size, name]) => {
   const all = seats(letters.length);
   expect(nextToRemove(all, { memberId: "1", size, surplus: surplusOf(all, [], size) }, conditions(letters))?.name).toBe(
@@ -175,9 +169,14 @@ test.for([
   expect(waiting.map(({ name }) => name).join()).toBe(names);
 });
 
-test("a connected member that does not answer in time may be stopping, unlike one without --join", () => {
-  expect(conditionOfConnected([SILENT])).toBe("slow");
-  expect(conditionOfConnected([SILENT, "runs without --join, or is no peer URL"])).toBe("running");
+test.for([
+  [SILENT, true],
+  ["runs without --join, or is no peer URL", false],
+] as const)("if each connected peer %s, a stopping member waits: %s", async ([answer, waits]) => {
+  const replica = { env: { now: () => 0 }, config: { electionMs: 1_000 }, transport: { activeSince: () => 0 } };
+  const channel = { survey: async () => answersOf(answer, answer) };
+  const shrinking = new Shrinking(replica as never, channel as never, () => member(3).view as View, [], 3);
+  expect(await shrinking.isNeeded()).toBe(waits);
 });
 
 test("a recovery prefers the later term to the longer log, and refuses while a majority has its data", () => {
