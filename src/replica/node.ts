@@ -82,6 +82,8 @@ export class Node {
   #soft: SoftState = { role: "follower", term: 0, leader: 0n };
   #tickTimer: Timer | undefined;
   #gatherTimer: Timer | undefined;
+  /** The last tick at which more changes could be staged. */
+  #hadRoomAt = 0;
   /** Start times of the appends in flight (env.now()), oldest first. They end in this order unless the node fails. */
   readonly #appendsSince: number[] = [];
   /** Called when no append is in flight any more. */
@@ -214,8 +216,10 @@ export class Node {
     const { env, backend, onTick } = this.#deps;
     const dueAt = env.now() + this.#options.heartbeatMs;
     this.#tickTimer = env.setTimer(() => {
-      // A flush delays the apply only when too many changes are staged.
-      const flushingSince = backend.stagedBytes < this.#limits.stagedBytes ? undefined : this.#flusher.flushingSince;
+      // A flush delays the apply only from when too many changes are staged. Until then, it yields to the apply and takes long.
+      if (backend.stagedBytes < this.#limits.stagedBytes) this.#hadRoomAt = dueAt;
+      const began = this.#hadRoomAt === dueAt ? undefined : this.#flusher.flushingSince;
+      const flushingSince = began === undefined ? undefined : Math.max(began, this.#hadRoomAt);
       const { fetchingSince } = this.#applier;
       const starts = [this.#appendsSince[0], flushingSince, fetchingSince].filter((since) => since !== undefined);
       onTick?.(env.now() - dueAt, starts.length === 0 ? undefined : Math.min(...starts));

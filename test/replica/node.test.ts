@@ -459,3 +459,17 @@ test("an entry waits for a value that the disk is slow to read, and the ticks re
   await env.advance(1_000);
   expect([applied, waitingSince]).toEqual([[1, 2], undefined]);
 });
+
+test("a long flush counts as a wait for the disk only from when it stops the apply", async () => {
+  const durable = gate();
+  beforeDurable = () => durable;
+  await commit("a");
+  await env.advance(1_000);
+  await syncAll();
+  await env.advance(1_000);
+  expect([flushes, waitingSince]).toEqual([1, undefined]);
+  const fullAt = env.now();
+  Object.defineProperty(backend, "stagedBytes", { value: DEFAULT_LIMITS.stagedBytes });
+  await env.advance(500);
+  expect(waitingSince).toBe(fullAt);
+});
