@@ -78,6 +78,16 @@ export function crc32cJoined(seed: number, checksum: number, length: number): nu
   return (shifted ^ checksum) >>> 0;
 }
 
+/** Returns crc32c of the bytes from `from` to `to` - 1 without reading them, from `checksum` = crc32c(bytes). */
+export function crc32cOfPart(bytes: Uint8Array, checksum: number, from: number, to: number): number {
+  let crc = ~checksum;
+  for (let at = bytes.length - 1; at >= to; at--) {
+    const low = BY_TOP_BYTE[crc >>> 24] as number;
+    crc = ((crc ^ (TABLES[low] as number)) << 8) | (low ^ (bytes[at] as number));
+  }
+  return crc32cJoined(crc32cByTables(bytes, 0, from), ~crc, to - from);
+}
+
 /** Multiplies two polynomials modulo that of the checksum. The highest bit is the constant term. */
 function product(a: number, b: number): number {
   let result = 0;

@@ -1,7 +1,7 @@
 /** The blocks of which a segment file consists. README.md describes the format. */
 
 import { Reader, writeUint } from "../../proto/codec.ts";
-import { crc32c } from "../crc32c.ts";
+import { crc32c, crc32cOfPart } from "../crc32c.ts";
 import { compress, uncompress } from "../snappy.ts";
 import type { RowIndex } from "./row-index.ts";
 
@@ -58,6 +58,12 @@ export function isIntact(block: Buffer): boolean {
 export function valuesOf(block: Buffer, valueBytes: number): Buffer {
   const body = bodyOf(block);
   return body.length === valueBytes ? body : uncompress(body);
+}
+
+/** The CRC-32C of one of the rows of an intact block. If the row is its whole body, that takes no second pass. */
+export function checksumOfRow(block: Buffer, row: Buffer, rows: number): number {
+  if (rows > 1 || block.readUInt32LE(8) !== row.length) return crc32c(row);
+  return crc32cOfPart(block.subarray(4), checksumOf(block), HEADER_BYTES - 4, HEADER_BYTES - 4 + row.length);
 }
 
 /** Like `valuesOf`, for a block of another member. Returns undefined if it is invalid in spite of its checksum. */

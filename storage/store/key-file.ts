@@ -10,7 +10,7 @@ import { closing } from "../disk/files.ts";
 import { readIfReadable } from "../disk/unreadable.ts";
 import { ignoring } from "../is-error.ts";
 import { valueFieldOf } from "../mvcc/stored-pair.ts";
-import { directoryBytesOf, directoryOf, HEADER_BYTES } from "./block.ts";
+import { checksumOfRow, directoryBytesOf, directoryOf, HEADER_BYTES } from "./block.ts";
 import type { Outline } from "./index-file.ts";
 
 /** A checksum, the size of the part, and the offsets at which its blocks begin and end. */
@@ -202,7 +202,7 @@ function entryOf(block: Buffer, rows: readonly Buffer[]): Buffer {
   let at = first;
   for (const [i, { from, to }] of values.entries()) {
     const row = rows[i] as Buffer;
-    at = writeUint(row.length - (to - from), entry, entry.writeUInt32LE(crc32c(row), at));
+    at = writeUint(row.length - (to - from), entry, entry.writeUInt32LE(checksumOfRow(block, row, rows.length), at));
     at += row.copy(entry, at, 0, from);
     if (to < row.length) at += row.copy(entry, at, to);
   }

@@ -1,5 +1,5 @@
 import { expect, test } from "vitest";
-import { crc32c, crc32cByTables, crc32cJoined, oneByteApart } from "../../storage/crc32c.ts";
+import { crc32c, crc32cByTables, crc32cJoined, crc32cOfPart, oneByteApart } from "../../storage/crc32c.ts";
 import { chooser } from "./wal-fixtures.ts";
 
 /** The definition of CRC-32C, bit by bit. */
@@ -23,6 +23,16 @@ test("returns the values of RFC 3720 and that of an empty key bucket", () => {
 test.each([0, 1, 255, 256, 10_000, 65_536, 16_777_217])("joins the checksum of %i further bytes", (length) => {
   const bytes = Buffer.alloc(length, "some text");
   for (const seed of [0, 1, 0xfedcba98]) expect(crc32cJoined(seed, crc32c(bytes), length)).toBe(crc32c(bytes, seed));
+});
+
+test("derives the checksum of each part from that of the whole", () => {
+  const choose = chooser(2);
+  const bytes = Uint8Array.from({ length: 40 }, () => choose(255));
+  for (let from = 0; from <= bytes.length; from++) {
+    for (let to = from; to <= bytes.length; to++) {
+      expect(crc32cOfPart(bytes, slow(bytes), from, to)).toBe(slow(bytes.subarray(from, to)));
+    }
+  }
 });
 
 test.each([crc32c, crc32cByTables])("$name matches the definition for every length and alignment", (checksum) => {
