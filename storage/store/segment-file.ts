@@ -9,17 +9,18 @@ import {
   directoryBytesOf,
   directoryOf,
   encodeBlock,
-  HEADER_BYTES,
   isIntact,
   maxBlockBytes,
   mayHaveChecksum,
   readDirectory,
   valuesOf,
 } from "./block.ts";
+import { BlockIndex } from "./block-index.ts";
+import { checksumError, invalidError, missingError, SCAN_BYTES, scanBlocks, unreadableError } from "./block-scan.ts";
 import { DamageError } from "./errors.ts";
-import { entryBytesOf, IndexFile, type Outline } from "./index-file.ts";
+import { IndexFile, type Outline } from "./index-file.ts";
 import { KeyFile } from "./key-file.ts";
-import { Column, type RowIndex } from "./row-index.ts";
+import type { RowIndex } from "./row-index.ts";
 
 export interface FileSettings {
   readonly disk: Disk;
@@ -46,11 +47,10 @@ export const MAX_RECEIVED_BYTES = 16 << 20;
 /** Enough for a block of 4 KiB whose rows have one byte each. */
 const MAX_RECEIVED_DIRECTORY_BYTES = 128 << 10;
 
-const SCAN_BYTES = 1 << 20;
 /** The scrub copies up to this many damaged blocks of a file from the page cache into memory. */
 const RESCUED_BLOCKS = 64;
-/** A step of the scrub has the size of this many writes, because opening its files costs more than checking one. */
-const SCRUBBED_WRITES = 4;
+/** A step of the scrub or of a transfer has the size of this many writes, because its system calls cost more than checking one. */
+const STEP_WRITES = 4;
 /** After this many incompressible blocks, only one in this many is tried. That saves a third of the time of a write. */
 const UNCOMPRESSED_RUN = 16;
 /** A key file ends at this share of its segment. With such long keys, it would save little. */
@@ -63,8 +63,6 @@ let files = 0;
 /** The file of a segment, and where its blocks are. It has the values of the first `rows` rows of the index. */
 export class SegmentFile {
   readonly name: string;
-  /** Depends on all blocks, so that a file of another store or of another time is not mistaken for this one. */
-  checksum = 0;
   /** Describes the damaged blocks that were found, by their numbers. */
   readonly damage = new Map<number, string>();
   readonly keyFile: KeyFile;
@@ -74,11 +72,7 @@ export class SegmentFile {
   readonly #id = ++files;
   readonly #settings: FileSettings;
   readonly #index: RowIndex;
-  /** The first row and the offset of each block, and of its entry in the index file. All have one more element, for the next block. */
-  readonly #firstRows = new Column();
-  readonly #offsets = new Column();
-  readonly #entryOffsets = new Column();
-  readonly #checksums = new Column();
+  readonly #blocks = new BlockIndex();
   /** Undefined until the first write of a new segment, and if the file is missing. */
   #file: DiskFile | undefined;
   #uncompressed = 0;
@@ -87,32 +81,29 @@ export class SegmentFile {
     this.#settings = settings;
     this.name = name;
     this.#index = index;
-    this.#firstRows.push(0);
-    this.#offsets.push(0);
-    this.#entryOffsets.push(0);
     this.#indexFile = new IndexFile(settings.disk, this.#path);
     this.keyFile = new KeyFile(settings.disk, this.#path, settings.onKeyFileError);
   }
 
   get rows(): number {
-    return this.#firstRows.last;
+    return this.#blocks.rows;
   }
 
   get bytes(): number {
-    return this.#offsets.last;
+    return this.#blocks.bytes;
+  }
+
+  get checksum(): number {
+    return this.#blocks.checksum;
   }
 
   /** The checksum of the first block. */
   get id(): number {
-    return this.#checksums.at(0);
+    return this.#blocks.checksumOf(0);
   }
 
-  /** The `checksum` that the file had at this size. Undefined if no block ends there. */
   checksumAt(bytes: number): number | undefined {
-    const blocks = this.#offsets.floor(bytes);
-    let checksum = 0;
-    for (let block = 0; block < blocks; block++) checksum = chained(checksum, this.#checksums.at(block));
-    return this.#offsets.at(blocks) === bytes ? checksum : undefined;
+    return this.#blocks.checksumAt(bytes);
   }
 
   get #path(): string {
@@ -131,8 +122,9 @@ export class SegmentFile {
     }
     while (this.bytes < bytes) {
       try {
-        if (this.#file === undefined) throw this.#missing();
-        await this.#scanAll(bytes, (into, position) => readFrom(this.#file, into, position));
+        if (this.#file === undefined) throw missingError(this.name);
+        const read = (into: Buffer, position: number) => readFrom(this.#file, into, position);
+        await scanBlocks({ name: this.name, read, onBlock: this.#addScanned }, this.bytes, bytes);
       } catch (error) {
         const from = this.bytes;
         if (error instanceof DamageError) await this.#scanByIndexFile(Math.min(bytes, from + SCAN_BYTES), bytes);
@@ -145,10 +137,10 @@ export class SegmentFile {
   /** Adds blocks one by one, also damaged ones, up to about the offset `until`. Ends early if the index file lacks one. */
   async #scanByIndexFile(until: number, fileBytes: number): Promise<void> {
     while (this.bytes < until && this.rows === this.#index.count) {
-      const outline = await this.#indexFile.read(this.#entryOffsets.last);
+      const outline = await this.#indexFile.read(this.#blocks.entryOffset(this.#blocks.count));
       if (outline === undefined || this.bytes + blockBytesAt(outline.header, 0) > fileBytes) return;
       this.#addOutline(outline);
-      await this.#intactBlock(this.#file, this.#checksums.length - 1);
+      await this.#intactBlock(this.#file, this.#blocks.count - 1);
     }
   }
 
@@ -156,98 +148,51 @@ export class SegmentFile {
   async receive(input: ChunkReader, bytes: number, checksum: number, isValid: BlockCheck): Promise<void> {
     const file = this.#file ?? (await this.#settings.disk.create(this.#path));
     this.#file = file;
-    const copy = async (into: Buffer, position: number): Promise<number> => {
-      if (into.length > MAX_RECEIVED_BYTES) throw this.#invalid();
-      const read = await input.read(into);
-      await file.write(into.subarray(0, read), position);
-      return read;
+    let writing = Promise.resolve();
+    const read = async (into: Buffer, position: number): Promise<number> => {
+      if (into.length > MAX_RECEIVED_BYTES) throw invalidError(this.name, this.bytes);
+      const size = await input.read(into);
+      await writing;
+      // These bytes are checked, and the next ones arrive, meanwhile. The next `await writing` reports an error.
+      writing = file.write(into.subarray(0, size), position);
+      writing.catch(() => undefined);
+      return size;
     };
-    await this.#scanAll(bytes, copy, isValid);
+    const onBlock = (block: Buffer): void => {
+      if (directoryBytesOf(block) > MAX_RECEIVED_DIRECTORY_BYTES) throw invalidError(this.name, this.bytes);
+      readDirectory(directoryOf(block), this.#addRow);
+      const rows = isValid(block, this.rows);
+      if (rows === undefined) throw invalidError(this.name, this.bytes);
+      if (this.#isNextOfKeyFile(this.bytes)) this.keyFile.add(block, rows);
+      this.#blocks.add(block, this.#index.count);
+    };
+    const onBlocks = (blocks: Buffer): Promise<void> => this.#addToIndexFile(blocks, this.bytes - blocks.length);
+    // A failed write comes before an error of the input, because nothing may be continued after it.
+    await scanBlocks({ name: this.name, read, onBlock, onBlocks }, this.bytes, bytes).finally(() => writing);
     this.#checkIdentity(checksum);
   }
 
-  /** Gets each byte once from `read`, in their order. */
-  async #scanAll(
-    bytes: number,
-    read: (into: Buffer, position: number) => Promise<number | undefined>,
-    isValid?: BlockCheck,
-  ): Promise<void> {
-    let memory = Buffer.allocUnsafeSlow(Math.min(SCAN_BYTES, Math.max(0, bytes - this.bytes)));
-    for (let kept = 0; this.bytes < bytes; ) {
-      const wanted = memory.subarray(0, bytes - this.bytes);
-      const added = await read(wanted.subarray(kept), this.bytes + kept);
-      if (added === undefined) throw this.#unreadableAt(this.bytes);
-      const end = this.bytes + kept + added;
-      if (end < this.bytes + wanted.length) throw new DamageError(`${this.name} ends at offset ${end}, not ${bytes}`);
-      const entryOffset = this.#entryOffsets.last;
-      const scanned = this.#scan(wanted, isValid);
-      if (isValid !== undefined) await this.#indexFile.append(wanted.subarray(0, scanned), entryOffset);
-      if (this.keyFile.isCongested) await this.keyFile.settled;
-      if (scanned === 0) {
-        const blockBytes = wanted.length < HEADER_BYTES ? Number.POSITIVE_INFINITY : blockBytesAt(wanted, 0);
-        if (blockBytes > bytes - this.bytes) throw this.#damageAt(this.bytes);
-        memory = Buffer.allocUnsafeSlow(blockBytes);
-      }
-      kept = wanted.copy(memory, 0, scanned);
-    }
+  /** Adds the blocks at this offset to the index file. */
+  async #addToIndexFile(blocks: Buffer, offset: number): Promise<void> {
+    await this.#indexFile.append(blocks, this.#blocks.entryOffset(this.#blocks.withOffset(offset)));
+    if (this.keyFile.isCongested) await this.keyFile.settled;
   }
 
   #checkIdentity(checksum: number): void {
     if (this.checksum !== checksum) throw new DamageError(`${this.name} is not the file that this store has written`);
   }
 
-  /** Adds the whole blocks at the start of `bytes`, and returns their size. */
-  #scan(bytes: Buffer, isValid: BlockCheck | undefined): number {
-    let at = 0;
-    while (at + HEADER_BYTES <= bytes.length && at + blockBytesAt(bytes, at) <= bytes.length) {
-      const block = bytes.subarray(at, at + blockBytesAt(bytes, at));
-      if (!isIntact(block)) throw this.#damageAt(this.bytes);
-      if (isValid !== undefined && directoryBytesOf(block) > MAX_RECEIVED_DIRECTORY_BYTES) throw this.#invalid();
-      readDirectory(directoryOf(block), this.#addRow);
-      if (isValid !== undefined) {
-        const rows = isValid(block, this.rows);
-        if (rows === undefined) throw this.#invalid();
-        if (this.#isNextOfKeyFile(this.bytes)) this.keyFile.add(block, rows);
-      }
-      this.#add(block, this.#index.count);
-      at += block.length;
-    }
-    return at;
-  }
-
   readonly #addRow = (main: number, change: number, length: number): void => {
-    if (!this.#index.fits(main, length)) throw this.#invalid();
+    if (!this.#index.fits(main, length)) throw invalidError(this.name, this.bytes);
     this.#index.add(main, change, length);
   };
 
   readonly #addOutline = ({ header, directory }: Outline): void => {
     readDirectory(directory, this.#addRow);
-    this.#add(header, this.#index.count);
+    this.#blocks.add(header, this.#index.count);
   };
 
-  #add(header: Buffer, endRow: number): void {
-    this.#firstRows.push(endRow);
-    this.#offsets.push(this.bytes + blockBytesAt(header, 0));
-    this.#entryOffsets.push(this.#entryOffsets.last + entryBytesOf(header));
-    this.#checksums.push(checksumOf(header));
-    this.checksum = chained(this.checksum, checksumOf(header));
-  }
-
-  #missing(): DamageError {
-    return new DamageError(`${this.name}: the file is missing`);
-  }
-
-  #invalid(): DamageError {
-    return new DamageError(`${this.name} has an invalid block at offset ${this.bytes}`);
-  }
-
-  #unreadableAt(offset: number): DamageError {
-    return new DamageError(`${this.name} cannot be read at offset ${offset}: the disk reports an I/O error`);
-  }
-
-  #damageAt(offset: number): DamageError {
-    return new DamageError(`${this.name} has a wrong checksum at offset ${offset}`);
-  }
+  readonly #addScanned = (block: Buffer): void => this.#addOutline({ header: block, directory: directoryOf(block) });
 
   /** Writes the rows up to `to` - 1. `between` returns the values of the rows `from` to `to` - 1. */
   async append(to: number, between: (from: number, to: number) => Buffer): Promise<void> {
@@ -275,10 +220,9 @@ export class SegmentFile {
         used += block.length;
       }
       await this.#file.write(memory.subarray(0, used), this.bytes);
-      await this.#indexFile.append(memory.subarray(0, used), this.#entryOffsets.last);
-      if (this.keyFile.isCongested) await this.keyFile.settled;
+      await this.#addToIndexFile(memory.subarray(0, used), this.bytes);
       // Only now may these rows be read from the file.
-      for (const [block, endRow] of blocks) this.#add(block, endRow);
+      for (const [block, endRow] of blocks) this.#blocks.add(block, endRow);
     }
   }
 
@@ -310,13 +254,13 @@ export class SegmentFile {
 
   /** Adds some blocks to a key file that is behind. */
   async extendKeyFile(): Promise<void> {
-    const first = this.#offsets.floor(this.keyFile.covered);
-    const end = this.#stepEnd(first, this.bytes, SCRUBBED_WRITES * this.#settings.writeBytes);
+    const first = this.#blocks.withOffset(this.keyFile.covered);
+    const end = this.#blocks.stepEnd(first, STEP_WRITES * this.#settings.writeBytes);
     const { intact } = await this.#read(this.#file, first, end);
-    for (let block = first; block < end && this.#isNextOfKeyFile(this.#offsets.at(block)); block++) {
+    for (let block = first; block < end && this.#isNextOfKeyFile(this.#blocks.offset(block)); block++) {
       const bytes = intact(block);
       if (bytes === undefined) return;
-      const [from, to] = [this.#firstRows.at(block), this.#firstRows.at(block + 1)];
+      const [from, to] = [this.#blocks.firstRow(block), this.#blocks.firstRow(block + 1)];
       this.keyFile.add(bytes, this.#index.split(this.#valuesOf(block, bytes), from, to));
     }
     if (!this.isKeyFileBehind) this.keyFile.write();
@@ -331,13 +275,13 @@ export class SegmentFile {
 
   /** Blocks the event loop. The result is only valid until the next call for any file. Throws DamageError. */
   valueNow(row: number): Buffer {
-    const firstRows = this.#firstRows;
-    if (last.file !== this.#id || row < firstRows.at(last.block) || row >= firstRows.at(last.block + 1)) {
+    const blocks = this.#blocks;
+    if (last.file !== this.#id || row < blocks.firstRow(last.block) || row >= blocks.firstRow(last.block + 1)) {
       const copy = this.#copies.get(row);
       if (copy !== undefined) return copy;
-      const block = firstRows.floor(row);
-      const offset = this.#offsets.at(block);
-      const length = this.#offsets.at(block + 1) - offset;
+      const block = blocks.withRow(row);
+      const offset = this.#blocks.offset(block);
+      const length = this.#blocks.offset(block + 1) - offset;
       const bytes = length > last.bytes.length ? Buffer.allocUnsafeSlow(length) : last.bytes.subarray(0, length);
       last.file = 0;
       if (!this.#check(block, bytes, readNowFrom(this.#file, bytes, offset))) throw this.#damageOf(block);
@@ -350,12 +294,12 @@ export class SegmentFile {
 
   /** Returns the values of these rows, which must ascend. Also reads the rows between them. Rejects with DamageError. */
   async values(rows: readonly number[]): Promise<Buffer[]> {
-    const firstRows = this.#firstRows;
-    let block = firstRows.floor(rows[0] as number);
-    const { intact } = await this.#read(this.#file, block, firstRows.floor(rows.at(-1) as number) + 1);
+    const blocks = this.#blocks;
+    let block = blocks.withRow(rows[0] as number);
+    const { intact } = await this.#read(this.#file, block, blocks.withRow(rows.at(-1) as number) + 1);
     let values: Buffer | undefined;
     return rows.map((row) => {
-      for (; row >= firstRows.at(block + 1); block++) values = undefined;
+      for (; row >= blocks.firstRow(block + 1); block++) values = undefined;
       if (values === undefined) {
         const copy = this.#copies.get(row);
         if (copy !== undefined) return copy;
@@ -367,25 +311,20 @@ export class SegmentFile {
     });
   }
 
-  /** Yields the blocks from one offset to another, about `writeBytes` at a time. Rejects with DamageError. */
+  /** Yields the blocks from one offset to another, some writes at a time. Rejects with DamageError. */
   async *blocks(from: number, bytes: number): AsyncGenerator<Buffer, void, undefined> {
-    for (let block = this.#offsets.floor(from); this.#offsets.at(block) < bytes; ) {
-      const end = this.#stepEnd(block, bytes, this.#settings.writeBytes);
+    for (let block = this.#blocks.withOffset(from); this.#blocks.offset(block) < bytes; ) {
+      const end = this.#blocks.stepEnd(block, STEP_WRITES * this.#settings.writeBytes, bytes);
       const { chunk, intact } = await this.#read(this.#file, block, end);
       for (; block < end; block++) if (intact(block) === undefined) throw this.#damageOf(block);
       yield chunk;
     }
   }
 
-  #stepEnd(block: number, bytes: number, stepBytes: number): number {
-    const offsets = this.#offsets;
-    return Math.max(block + 1, offsets.floor(Math.min(bytes, offsets.at(block) + stepBytes)));
-  }
-
   /** Checks some blocks on the disk from the one at this offset on, and completes the index file. Returns their size. */
   async scrub(offset: number): Promise<number> {
-    const first = this.#offsets.floor(offset);
-    const end = this.#stepEnd(first, this.bytes, SCRUBBED_WRITES * this.#settings.writeBytes);
+    const first = this.#blocks.withOffset(offset);
+    const end = this.#blocks.stepEnd(first, STEP_WRITES * this.#settings.writeBytes);
     const file = await this.#settings.disk.openUncached(this.#path);
     const { chunk, intact } = await this.#read(file ?? this.#file, first, end).finally(() => file?.close());
     let isWhole = true;
@@ -397,23 +336,23 @@ export class SegmentFile {
       const values = cached && this.#valuesOf(block, cached);
       if (values) for (const row of this.lostRows(block)) this.#copies.set(row, this.#valueIn(values, block, row));
     }
-    if (isWhole && file !== undefined) await this.#indexFile.restore(chunk, this.#entryOffsets.at(first));
+    if (isWhole && file !== undefined) await this.#indexFile.restore(chunk, this.#blocks.entryOffset(first));
     return chunk.length;
   }
 
   /** The rows of a damaged block of which there is no copy. */
   lostRows(block: number): number[] {
-    const from = this.#firstRows.at(block);
-    const rows = Array.from({ length: this.#firstRows.at(block + 1) - from }, (_, i) => from + i);
+    const from = this.#blocks.firstRow(block);
+    const rows = Array.from({ length: this.#blocks.firstRow(block + 1) - from }, (_, i) => from + i);
     return rows.filter((row) => !this.#copies.has(row));
   }
 
   /** See LostBlock.supply. The checksum can only be compared if the values are those of the whole block. */
   supply(block: number, rows: readonly number[], values: readonly Uint8Array[]): boolean {
     const index = this.#index;
-    const [from, to] = [this.#firstRows.at(block), this.#firstRows.at(block + 1)];
+    const [from, to] = [this.#blocks.firstRow(block), this.#blocks.firstRow(block + 1)];
     if (rows.some((row, i) => index.length(row) !== values[i]?.length)) return false;
-    const checksum = this.#checksums.at(block);
+    const checksum = this.#blocks.checksumOf(block);
     if (rows.length === to - from && !mayHaveChecksum(checksum, Buffer.concat(values), index, from, to)) return false;
     for (const [i, row] of rows.entries()) this.#copies.set(row, Buffer.from(values[i] as Uint8Array));
     return true;
@@ -425,8 +364,8 @@ export class SegmentFile {
     first: number,
     end: number,
   ): Promise<{ readonly chunk: Buffer; readonly intact: (block: number) => Buffer | undefined }> {
-    const start = this.#offsets.at(first);
-    const at = (block: number): number => this.#offsets.at(block) - start;
+    const start = this.#blocks.offset(first);
+    const at = (block: number): number => this.#blocks.offset(block) - start;
     const chunk = Buffer.allocUnsafeSlow(at(end));
     const read = await readFrom(file, chunk, start);
     // An unreadable sector must not cost the blocks around it.
@@ -449,9 +388,9 @@ export class SegmentFile {
   /** Returns whether the block is intact, and notes it if not. `readBytes` is undefined if the disk could not read it. */
   #check(block: number, bytes: Buffer, readBytes: number | undefined): boolean {
     const isRead = readBytes !== undefined && readBytes >= bytes.length;
-    if (isRead && isIntact(bytes) && checksumOf(bytes) === this.#checksums.at(block)) return true;
+    if (isRead && isIntact(bytes) && checksumOf(bytes) === this.#blocks.checksumOf(block)) return true;
     if (this.damage.has(block)) return false;
-    const { message } = this.#describe(this.#offsets.at(block), bytes, readBytes);
+    const { message } = this.#describe(this.#blocks.offset(block), bytes, readBytes);
     this.damage.set(block, message);
     // The next start must find the damage too.
     this.keyFile.remove();
@@ -460,9 +399,9 @@ export class SegmentFile {
   }
 
   #describe(offset: number, bytes: Buffer, readBytes: number | undefined): DamageError {
-    if (this.#file === undefined) return this.#missing();
-    if (readBytes === undefined) return this.#unreadableAt(offset);
-    if (readBytes >= bytes.length) return this.#damageAt(offset);
+    if (this.#file === undefined) return missingError(this.name);
+    if (readBytes === undefined) return unreadableError(this.name, offset);
+    if (readBytes >= bytes.length) return checksumError(this.name, offset);
     return new DamageError(`${this.name} ends at offset ${offset + readBytes}, within or before a block`);
   }
 
@@ -472,12 +411,12 @@ export class SegmentFile {
 
   #valuesOf(block: number, bytes: Buffer): Buffer {
     const index = this.#index;
-    return valuesOf(bytes, index.start(this.#firstRows.at(block + 1)) - index.start(this.#firstRows.at(block)));
+    return valuesOf(bytes, index.start(this.#blocks.firstRow(block + 1)) - index.start(this.#blocks.firstRow(block)));
   }
 
   #valueIn(values: Buffer, block: number, row: number): Buffer {
     const index = this.#index;
-    const base = index.start(this.#firstRows.at(block));
+    const base = index.start(this.#blocks.firstRow(block));
     return values.subarray(index.start(row) - base, index.start(row + 1) - base);
   }
 
@@ -492,10 +431,6 @@ export class SegmentFile {
     await ignoring(["ENOENT"], this.#settings.disk.remove(this.#path));
     await this.#indexFile.remove();
   }
-}
-
-function chained(checksum: number, ofNextBlock: number): number {
-  return (Math.imul(checksum, 31) + ofNextBlock) >>> 0;
 }
 
 /** A missing file reads like an empty one. Returns undefined if the disk cannot read the data. */

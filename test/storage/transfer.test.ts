@@ -112,6 +112,38 @@ test.each([1, 2, 3, 4, 5, 6])(
   },
 );
 
+/** One segment that takes several reads, with a block that is larger than one. */
+async function largeSender(): Promise<Backend> {
+  const random = createRandom(1);
+  const sender = await openOn(new MemoryDisk(), { segmentBytes: 16 << 20, minSaving: 1 });
+  for (let main = 1; main <= 30; main++) {
+    sender.put("key", revisionKey(main, 0), noise(random, main === 20 ? 1_500_000 : 200_000));
+  }
+  await sender.flush();
+  return sender;
+}
+
+test("blocks stay unchanged until a slow disk has written them", async () => {
+  const [sender, disk] = [await largeSender(), new MemoryDisk()];
+  disk.before = ({ kind }) => (kind === "write" ? setImmediate() : undefined);
+  const receiver = await openOn(disk);
+  await receiver.loadFiles(inputOf(await bytesOf(sender.snapshot().files)), () => undefined);
+  await receiver.flush();
+  agree(await readAndClose(openOn(disk.crash(() => 0))), await contentOf(sender));
+});
+
+test("a write that fails after the input has broken is reported instead, so the transfer is not continued", async () => {
+  const [sender, disk] = [await largeSender(), new MemoryDisk()];
+  const receiver = await openOn(disk);
+  disk.before = async ({ kind }) => {
+    await setImmediate();
+    if (kind === "write") throw new Error("the disk has failed");
+  };
+  const input = new ChunkReader(brokenAfter((await bytesOf(sender.snapshot().files)).subarray(0, 1_500_000)));
+  await expect(receiver.loadFiles(input, () => undefined)).rejects.toThrow("the disk has failed");
+  expect(input.failure).toEqual(new Error("broken"));
+});
+
 test("attempts of a sender that never continues do not pile up files", async () => {
   const sender = await openOn(new MemoryDisk(), { segmentBytes: 1 << 20 });
   for (let main = 1; main <= 30; main++) sender.put("key", revisionKey(main, 0), noise(createRandom(main), 100));
