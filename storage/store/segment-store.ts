@@ -462,6 +462,12 @@ function rowOf(bucket: Bucket, key: string): string {
 
 const ZEROS = new ArrayBuffer(64 << 10);
 
+/** By their length. Creating them would take a third of the time that a backup of small rows needs before its first byte. */
+const SHORT_ZEROS: Uint8Array[] = new Array(1 << 10);
+
 function zeros(length: number): Uint8Array {
-  return length > ZEROS.byteLength ? new Uint8Array(length) : new Uint8Array(ZEROS, 0, length);
+  if (length >= SHORT_ZEROS.length)
+    return length > ZEROS.byteLength ? new Uint8Array(length) : new Uint8Array(ZEROS, 0, length);
+  SHORT_ZEROS[length] ??= new Uint8Array(ZEROS, 0, length);
+  return SHORT_ZEROS[length];
 }
