@@ -154,7 +154,8 @@ type AttachedKind = "readAttached" | "writeAttached";
 
 /** Throws an ApiError unless the caller may do this with every key of the lease. */
 function checkLease(server: Server, context: CallContext, kind: AttachedKind, id: bigint): void {
-  checkKeys(server, context, kind, server.state.leases.get(id)?.keys ?? []);
+  const { auth, leases } = server.state;
+  checkKeys(server, context, kind, (auth.isEnabled ? leases.get(id)?.keys : undefined) ?? []);
 }
 
 function checkKeys(server: Server, context: CallContext, kind: AttachedKind, keys: Iterable<string>): void {

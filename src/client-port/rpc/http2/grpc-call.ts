@@ -346,9 +346,10 @@ export class GrpcCall implements CallContext, StreamReceiver, MessageSink, Reply
   }
 
   get #hasRoom(): boolean {
+    const { queuedBytes } = this.#stream;
+    if (queuedBytes === 0) return true;
     const { options, everywhere } = this.#host;
-    const roomBytes = streamRoomBytes(options, this.#client.held.unsentBytes, everywhere.unsentBytes);
-    return this.#stream.queuedBytes < roomBytes;
+    return queuedBytes < streamRoomBytes(options, this.#client.held.unsentBytes, everywhere.unsentBytes);
   }
 
   /** Releases what the call holds, and sends its status unless the stream is gone. The call must be open. */
