@@ -34,6 +34,8 @@ const FLAGS = ["--quota-backend-bytes=17179869184", "--snapshot-count=5000"];
 const SLOW_MS = 180_000;
 /** A transaction has up to this many puts and bytes. With fewer entries than --snapshot-count, etcd would read them all at its start. */
 const [TXN_PUTS, TXN_BYTES] = [100, 100_000];
+/** The members are filled in turns, because the speed of a machine changes within a minute. */
+const FILL_TURNS = 10;
 const LARGE_VALUE_BYTES = 10_000;
 /** A prime, so that its multiples reach each key once. */
 const STRIDE = 7_368_787;
@@ -57,19 +59,19 @@ async function newMember(
   return memberAt(directory, { name, client, peer }, initial, flags, binary);
 }
 
-async function fill({ endpoint }: MemberProcess, keys: number, valueBytes: number): Promise<void> {
+/** Puts one of FILL_TURNS parts of the keys. */
+async function fill({ member: { endpoint }, keys }: Subject, turn: number, valueBytes: number): Promise<void> {
   const connection = await openRaw(endpoint);
   const put = (number: number): pb.RequestOp => {
     const index = (number * STRIDE) % keys;
     const value = pb.PutRequest.create({ key: keyOf(index), value: valueFor(index, number, valueBytes) });
     return { request: { kind: "requestPut", value } };
   };
-  let next = 0;
+  let next = Math.floor((keys * turn) / FILL_TURNS);
+  const end = Math.floor((keys * (turn + 1)) / FILL_TURNS);
   const client = async (): Promise<void> => {
-    while (next < keys) {
-      const success = Array.from({ length: Math.min(TXN_PUTS, TXN_BYTES / valueBytes, keys - next) }, () =>
-        put(next++),
-      );
+    while (next < end) {
+      const success = Array.from({ length: Math.min(TXN_PUTS, TXN_BYTES / valueBytes, end - next) }, () => put(next++));
       await call(connection, rpcs.KVTxn.path, encode(pb.TxnRequest, pb.TxnRequest.create({ success })));
     }
   };
@@ -108,6 +110,19 @@ async function timed(subject: Subject, what: string, work: () => Promise<unknown
   await work();
   subject.note(`${what}, s`, (performance.now() - startedAt) / 1_000);
   subject.note(`${what}, s of the member's processor`, cpu() - cpuBefore);
+}
+
+async function fillAll(subjects: readonly Subject[], valueBytes: number): Promise<void> {
+  const totalMs = new Map<Subject, number>();
+  for (let turn = 0; turn < FILL_TURNS; turn++) {
+    process.stderr.write(`putting the keys, part ${turn + 1} of ${FILL_TURNS}\n`);
+    for (const subject of subjects) {
+      const startedAt = performance.now();
+      await fill(subject, turn, valueBytes);
+      totalMs.set(subject, (totalMs.get(subject) ?? 0) + performance.now() - startedAt);
+    }
+  }
+  for (const [subject, ms] of totalMs) subject.note("writing them, once, s", ms / 1_000);
 }
 
 function etcdctl({ endpoint }: MemberProcess, ...words: string[]): Promise<unknown> {
@@ -234,9 +249,8 @@ async function runPart(name: string): Promise<void> {
       subjects.push(subject);
       member.start();
       await member.ready();
-      process.stderr.write(`${program}: putting ${keys} keys\n`);
-      await timed(subject, "writing them, once", () => fill(member, keys, part[2] ?? VALUE_BYTES));
     }
+    await fillAll(subjects, part[2] ?? VALUE_BYTES);
     for (let round = 0; round < Number(values.rounds); round++) for (const subject of subjects) await part[1](subject);
   } finally {
     for (const { member, directory } of subjects) await member.kill().then(() => rm(directory, { recursive: true }));
