@@ -1,11 +1,16 @@
+import type { Backend } from "../../storage/backend.ts";
 import type { Mvcc } from "../../storage/mvcc/mvcc.ts";
 import type { Env } from "../platform/env.ts";
 import type { Part } from "../replica/part.ts";
 import type { Applied } from "../state/machine.ts";
 import { WatchHub, type WatchLimits } from "../watch/watch-hub.ts";
 
+/** The time of a turn for history, while reads wait for the disk. What is in the page cache is then still read faster than clients write. */
+const SLOW_TURN_MS = 20;
+
 export interface WatchesDeps {
   readonly env: Env;
+  readonly backend: Pick<Backend, "slowReads">;
   readonly mvcc: Mvcc;
   readonly limits: WatchLimits;
   readonly onFatal: (error: unknown) => void;
@@ -39,12 +44,15 @@ export class Watches implements Part {
   #catchUp(): void {
     if (this.#isCatchingUp || this.#isStopped) return;
     this.#isCatchingUp = true;
-    this.#deps.env.nextTurn(() => {
+    const { env, backend, onFatal } = this.#deps;
+    env.nextTurn(() => {
       this.#isCatchingUp = false;
+      const lateAt = env.now() + SLOW_TURN_MS;
+      const isLate = (): boolean => env.now() >= lateAt && backend.slowReads !== undefined;
       try {
-        if (!this.#isStopped && this.hub.catchUp()) this.#catchUp();
+        if (!this.#isStopped && this.hub.catchUp(isLate)) this.#catchUp();
       } catch (error) {
-        this.#deps.onFatal(error);
+        onFatal(error);
       }
     });
   }

@@ -38,8 +38,9 @@ interface SliceBudget {
   revisions: number;
   bytes: number;
   watchers: number;
-  /** The events that were served, if the limit of bytes has ended the slice. */
+  /** The events that were served, if the limit of bytes or of time has ended the slice. */
   cutAfter?: number;
+  readonly isLate: () => boolean;
 }
 
 /** The unsynced watchers whose streams had room at the last check. Decides which slice of history is read next, and for whom. */
@@ -86,13 +87,13 @@ export class Backlogs {
 
   /**
    * Serves one slice of history. If clients write faster than that, further slices follow, until they have twice the events
-   * that were added since the last call.
+   * that were added since the last call. Once `isLate`, it only finishes the revision that it is reading.
    */
-  serve(addedEvents: number): void {
+  serve(addedEvents: number, isLate: () => boolean): void {
     let owed = 2 * addedEvents;
     let slices = 0;
-    do owed -= this.#serveNext();
-    while (owed > 0 && !this.isEmpty && ++slices < MAX_SLICES);
+    do owed -= this.#serveNext(isLate);
+    while (owed > 0 && !this.isEmpty && ++slices < MAX_SLICES && !isLate());
   }
 
   /**
@@ -110,12 +111,12 @@ export class Backlogs {
   }
 
   /** Returns the number of events that the slice counts for. */
-  #serveNext(): number {
+  #serveNext(isLate: () => boolean): number {
     const { sliceRevisions, sliceKeyRevisions, sliceBytes, sliceWatchers } = this.#limits;
     this.#servesKeys = !this.#servesKeys;
     const isOfKeys = this.#keyBacklogs.size > 0 && (this.#servesKeys || this.#rangeBacklog.watchers.size === 0);
     const revisions = isOfKeys ? Math.min(sliceRevisions, sliceKeyRevisions) : sliceRevisions;
-    const budget: SliceBudget = { revisions, bytes: sliceBytes, watchers: sliceWatchers };
+    const budget: SliceBudget = { revisions, bytes: sliceBytes, watchers: sliceWatchers, isLate };
     if (isOfKeys) this.#serveKeys(budget);
     else this.#serveBacklog(this.#rangeBacklog, budget);
     return budget.cutAfter ?? revisions;
@@ -127,7 +128,7 @@ export class Backlogs {
       this.#serveBacklog(backlog, budget);
       // The other keys are next.
       if (this.#keyBacklogs.delete(key)) this.#keyBacklogs.set(key, backlog);
-      if (budget.revisions <= 0 || budget.bytes <= 0 || budget.watchers <= 0) return;
+      if (budget.revisions <= 0 || budget.bytes <= 0 || budget.watchers <= 0 || budget.isLate()) return;
     }
   }
 
@@ -159,11 +160,12 @@ export class Backlogs {
   /** Reads one slice of history from the lead's position, and serves all watchers whose position lies in it. */
   #serveSlice(lead: Watcher, backlog: Backlog, budget: SliceBudget): void {
     const { key, watchers } = backlog;
+    const { revisions, bytes, isLate } = budget;
     const current = this.#hub.current();
     const slice =
       key === undefined
-        ? this.#source.history(lead.next, current, budget.revisions, budget.bytes)
-        : this.#source.historyOf(key, lead.next, current, budget.revisions, budget.bytes);
+        ? this.#source.history(lead.next, current, revisions, bytes, isLate)
+        : this.#source.historyOf(key, lead.next, current, revisions, bytes, isLate);
     assert(slice.next > lead.next, `history from ${lead.next} made no step`);
     const group = [lead];
     let candidates = 0;
@@ -173,7 +175,9 @@ export class Backlogs {
     }
     const set = new RangeSet<Watcher>();
     for (const watcher of group) set.add(watcher);
-    const { batches, givenBytes, stoppedBefore } = collect(this.#source, slice.events, set, budget.bytes);
+    const readsMore = group.some(({ prevKv }) => prevKv);
+    const isEnough = (given: number): boolean => given >= bytes || (readsMore && isLate());
+    const { batches, givenBytes, stoppedBefore } = collect(this.#source, slice.events, set, isEnough);
     const end = stoppedBefore ?? slice.next;
     const header = headerOf(current);
     for (const watcher of group) this.#hub.advance(watcher, batches.get(watcher), end, header);

@@ -25,7 +25,7 @@ export interface Collected<Watcher> {
   /** The size of all batches together. */
   readonly givenBytes: number;
   /**
-   * The revision before which collecting stopped because the batches were large enough. Undefined if all events were processed.
+   * The revision before which collecting stopped. Undefined if all events were processed.
    */
   readonly stoppedBefore: number | undefined;
 }
@@ -35,7 +35,7 @@ export interface Collected<Watcher> {
  * drops.
  *
  * An event is encoded when the first watcher needs it, at most once with and once without the previous pair. All
- * watchers share the bytes. Collecting stops between two revisions when all batches together have `maxBytes`. The limit on
+ * watchers share the bytes. Collecting stops between two revisions when the size of all batches `isEnough`. The limit on
  * the history that is read is not enough: a previous pair can be a thousand times larger than its event, and each event may
  * be sent to hundreds of watchers.
  */
@@ -43,7 +43,7 @@ export function collect<Watcher extends Selection>(
   source: Pick<Mvcc, "previous">,
   events: readonly KeyEvent[],
   watchers: RangeSet<Watcher>,
-  maxBytes: number,
+  isEnough: (givenBytes: number) => boolean,
 ): Collected<Watcher> {
   const batches = new Map<Watcher, { events: Uint8Array[]; bytes: number }>();
   let givenBytes = 0;
@@ -64,7 +64,7 @@ export function collect<Watcher extends Selection>(
   for (const event of events) {
     if (event.revision.main !== revision) {
       revision = event.revision.main;
-      if (givenBytes >= maxBytes) return { batches, givenBytes, stoppedBefore: revision };
+      if (isEnough(givenBytes)) return { batches, givenBytes, stoppedBefore: revision };
     }
     shared = new SharedEvent(source, event);
     watchers.visit(event.key, give);

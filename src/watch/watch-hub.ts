@@ -43,6 +43,8 @@ export interface WatchLimits extends StreamLimits, SliceLimits {
   readonly fragmentBytes: number;
 }
 
+const never = (): boolean => false;
+
 export type WatchStream = ReturnType<WatchHub["openStream"]>;
 
 /**
@@ -161,18 +163,18 @@ export class WatchHub {
     const [only] = events;
     if (events.length === 1 && only !== undefined) collectOne(this.#source, only, this.#synced, give);
     else {
-      const { batches } = collect(this.#source, events, this.#synced, Number.POSITIVE_INFINITY);
+      const { batches } = collect(this.#source, events, this.#synced, never);
       for (const [watcher, batch] of batches) give(watcher, batch);
     }
     for (const watcher of behind) this.#fallBehind(watcher, revision);
     this.#arm();
   }
 
-  /** Serves unsynced watchers from a bounded part of the history. Returns whether there is more to do. */
-  catchUp(): boolean {
+  /** Serves unsynced watchers from a bounded part of the history. Returns whether there is more to do. See Backlogs.serve. */
+  catchUp(isLate = never): boolean {
     const added = this.#addedEvents;
     this.#addedEvents = 0;
-    this.#backlogs.serve(added);
+    this.#backlogs.serve(added, isLate);
     this.#armed = !this.#backlogs.isEmpty;
     return this.#armed;
   }

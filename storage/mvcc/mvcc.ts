@@ -98,15 +98,23 @@ export interface Mvcc {
 
   /**
    * Returns the events of the revisions `from` to `through`, where compactRevision <= from and through <=
-   * currentRevision. Returns whole revisions: at least one, at most maxRevisions, and about maxBytes.
+   * currentRevision. Returns whole revisions: at least one, at most maxRevisions, and about maxBytes. No further
+   * one is read once `isLate`.
    */
-  history(from: number, through: number, maxRevisions: number, maxBytes: number): HistorySlice;
+  history(from: number, through: number, maxRevisions: number, maxBytes: number, isLate?: () => boolean): HistorySlice;
   /**
    * The same for the events of one key, which are found in the index. So the cost does not depend on the number of
    * revisions in between. Only the revisions that changed the key count. `from` must be above the compact revision,
    * because a compaction removes a key from the index that was deleted at exactly that revision.
    */
-  historyOf(key: string, from: number, through: number, maxRevisions: number, maxBytes: number): HistorySlice;
+  historyOf(
+    key: string,
+    from: number,
+    through: number,
+    maxRevisions: number,
+    maxBytes: number,
+    isLate?: () => boolean,
+  ): HistorySlice;
   /**
    * Returns the pair before the event, as of revision.main - 1. Returns undefined if there was none, if it was
    * compacted, or if the same change deleted the key first and the event creates it again.

@@ -240,13 +240,13 @@ export class Store implements Mvcc {
     return must(this.#change, "the store was written to outside a change");
   }
 
-  history(from: number, through: number, maxRevisions: number, maxBytes: number): HistorySlice {
+  history(from: number, through: number, maxRevisions: number, maxBytes: number, isLate?: () => boolean): HistorySlice {
     this.#checkHistory(from, through);
     const events: KeyEvent[] = [];
     let next = from;
     let bytes = 0;
     for (let revisions = 0; next <= through; revisions++) {
-      if (revisions > 0 && (revisions >= maxRevisions || bytes >= maxBytes)) break;
+      if (revisions > 0 && (revisions >= maxRevisions || bytes >= maxBytes || isLate?.())) break;
       const gap = this.#gaps.find(({ after, before }) => after < next && next < before);
       if (gap !== undefined) {
         next = Math.min(gap.before, through + 1);
@@ -264,7 +264,14 @@ export class Store implements Mvcc {
     if (through > this.currentRevision) fail(`history through ${through} is beyond ${this.currentRevision}`);
   }
 
-  historyOf(key: string, from: number, through: number, maxRevisions: number, maxBytes: number): HistorySlice {
+  historyOf(
+    key: string,
+    from: number,
+    through: number,
+    maxRevisions: number,
+    maxBytes: number,
+    isLate?: () => boolean,
+  ): HistorySlice {
     this.#checkHistory(from, through);
     assert(from > this.compactRevision, "the index may lack a delete at the compact revision");
     const events: KeyEvent[] = [];
@@ -277,7 +284,7 @@ export class Store implements Mvcc {
     visitRevisions(index, from, (main, sub, isTombstone) => {
       if (main > through) return false;
       if (main !== last) {
-        if (revisions > 0 && (revisions >= maxRevisions || bytes >= maxBytes)) {
+        if (revisions > 0 && (revisions >= maxRevisions || bytes >= maxBytes || isLate?.())) {
           next = main;
           return false;
         }

@@ -74,7 +74,13 @@ export class Member {
     const onFatal = (error: unknown): never => {
       throw error;
     };
-    this.#watches = new Watches({ env, mvcc: machine.mvcc, limits: watchLimits(DEFAULT_LIMITS, 1_572_864), onFatal });
+    this.#watches = new Watches({
+      env,
+      backend: {},
+      mvcc: machine.mvcc,
+      limits: watchLimits(DEFAULT_LIMITS, 1_572_864),
+      onFatal,
+    });
     const handlers = clientServices(this.#server(fake.server, env), {
       env,
       electionMs: 1_000,
