@@ -78,7 +78,7 @@ export function crc32cJoined(seed: number, checksum: number, length: number): nu
   return (shifted ^ checksum) >>> 0;
 }
 
-/** Returns crc32c of the bytes from `from` to `to` - 1 without reading them, from `checksum` = crc32c(bytes). */
+/** Returns crc32c of the bytes from `from` to `to` - 1 from `checksum` = crc32c(bytes). It reads only the others, which should be few. */
 export function crc32cOfPart(bytes: Uint8Array, checksum: number, from: number, to: number): number {
   let crc = ~checksum;
   for (let at = bytes.length - 1; at >= to; at--) {

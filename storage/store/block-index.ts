@@ -63,7 +63,7 @@ export class BlockIndex {
     return this.#offsets.floor(offset);
   }
 
-  /** The end of about `stepBytes` of blocks from this one on. There is at least one, and no other ends after the offset `bytes`. */
+  /** The block after a step of about `stepBytes` from this one. A step has at least one block, and does not pass the offset `bytes`. */
   stepEnd(block: number, stepBytes: number, bytes = this.bytes): number {
     return Math.max(block + 1, this.withOffset(Math.min(bytes, this.offset(block) + stepBytes)));
   }

@@ -6,7 +6,7 @@ export const SCAN_BYTES = 1 << 20;
 
 export interface BlockScan {
   readonly name: string;
-  /** Gets each byte once, in their order. `into` stays unchanged until the next call has returned. Undefined if the disk cannot read it. */
+  /** Gets each byte once, in their order. `into` stays unchanged until the next call has returned. Resolves with undefined after an I/O error. */
   readonly read: (into: Buffer, position: number) => Promise<number | undefined>;
   readonly onBlock: (block: Buffer) => void;
   /** Called after `onBlock` with all blocks of one read. */
@@ -24,7 +24,7 @@ export const unreadableError = (name: string, offset: number): DamageError =>
 export const checksumError = (name: string, offset: number): DamageError =>
   new DamageError(`${name} has a wrong checksum at offset ${offset}`);
 
-/** Visits the blocks from one offset to another, and then reuses their memory. Rejects with DamageError at the first that is not intact. */
+/** Visits the blocks from one offset to another. Each is valid only during the callbacks. Rejects with DamageError at the first that is not intact. */
 export async function scanBlocks(
   { name, read, onBlock, onBlocks }: BlockScan,
   from: number,

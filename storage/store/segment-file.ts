@@ -49,7 +49,7 @@ const MAX_RECEIVED_DIRECTORY_BYTES = 128 << 10;
 
 /** The scrub copies up to this many damaged blocks of a file from the page cache into memory. */
 const RESCUED_BLOCKS = 64;
-/** A step of the scrub or of a transfer has the size of this many writes, because its system calls cost more than checking one. */
+/** A step through the whole file has the size of this many writes, because its system calls cost more than checking one. */
 const STEP_WRITES = 4;
 /** After this many incompressible blocks, only one in this many is tried. That saves a third of the time of a write. */
 const UNCOMPRESSED_RUN = 16;
@@ -153,7 +153,7 @@ export class SegmentFile {
       if (into.length > MAX_RECEIVED_BYTES) throw invalidError(this.name, this.bytes);
       const size = await input.read(into);
       await writing;
-      // These bytes are checked, and the next ones arrive, meanwhile. The next `await writing` reports an error.
+      // During this write, its bytes are checked and the next ones arrive. The next `await writing` reports an error.
       writing = file.write(into.subarray(0, size), position);
       writing.catch(() => undefined);
       return size;
@@ -172,7 +172,7 @@ export class SegmentFile {
     this.#checkIdentity(checksum);
   }
 
-  /** Adds the blocks at this offset to the index file. */
+  /** Adds the blocks at this offset to the index file, and waits if the key file lags. */
   async #addToIndexFile(blocks: Buffer, offset: number): Promise<void> {
     await this.#indexFile.append(blocks, this.#blocks.entryOffset(this.#blocks.withOffset(offset)));
     if (this.keyFile.isCongested) await this.keyFile.settled;

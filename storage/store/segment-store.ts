@@ -462,7 +462,7 @@ function rowOf(bucket: Bucket, key: string): string {
 
 const ZEROS = new ArrayBuffer(64 << 10);
 
-/** By their length. Creating them would take a third of the time that a backup of small rows needs before its first byte. */
+/** Shared views of ZEROS, by their length. Creating them would take a third of the time that a backup of small rows needs before its first byte. */
 const SHORT_ZEROS: Uint8Array[] = new Array(1 << 10);
 
 function zeros(length: number): Uint8Array {
