@@ -12,7 +12,7 @@ import { machine } from "./machine.ts";
 import { svgOf } from "./plot.ts";
 import { progress } from "./progress.ts";
 import { markdownOf, type Setting, terminalText } from "./report.ts";
-import { withComparison } from "./results-page.ts";
+import { withSection } from "./results-page.ts";
 import { type BenchOptions, runBench, stepsOf } from "./run-bench.ts";
 import { MIN_VALUE_BYTES } from "./values.ts";
 import { type Opponent, runVersus, versusText } from "./versus.ts";
@@ -250,7 +250,7 @@ function write(directory: string, setting: Setting, results: readonly Result[], 
   mkdirSync(directory, { recursive: true });
   const path = join(directory, RESULTS);
   const page = existsSync(path) ? readFileSync(path, "utf8") : undefined;
-  writeFileSync(path, withComparison(page, markdownOf(setting, results, isComparison ? PLOT : undefined)));
+  writeFileSync(path, withSection(page, "comparison", markdownOf(setting, results, isComparison ? PLOT : undefined)));
   if (isComparison) writeFileSync(join(directory, PLOT), svgOf(results));
   process.stderr.write(`written: ${path}${isComparison ? ` and ${PLOT}` : ""}\n`);
 }

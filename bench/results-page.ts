@@ -1,14 +1,16 @@
-/** bench/results.md: one section is written by `npm run bench`, the others are edited by hand. */
+/** bench/results.md: programs write what is between the marks of a section, and the rest is edited by hand. */
 
-const START = "<!-- comparison: written by npm run bench -->\n";
-const END = "<!-- end of comparison -->\n";
-const NEW_PAGE = `# Measured results\n\n## Comparison with etcd\n\n${START}${END}`;
+const marksOf = (section: string): [string, string] => [
+  `<!-- ${section}: generated -->\n`,
+  `<!-- end of ${section} -->\n`,
+];
 
-/** Returns the page with a new comparison. `page` is undefined if there is no file yet. */
-export function withComparison(page: string | undefined, comparison: string): string {
-  const text = page ?? NEW_PAGE;
-  const from = text.indexOf(START) + START.length;
-  const to = text.indexOf(END);
-  if (from < START.length || to < from) throw new Error("results.md has no marks for the comparison with etcd");
-  return `${text.slice(0, from)}\n${comparison}\n${text.slice(to)}`;
+/** Returns the page with new figures in a section. `page` is undefined if there is no file yet. */
+export function withSection(page: string | undefined, section: string, figures: string): string {
+  const [start, end] = marksOf(section);
+  const text = page ?? `# Measured results\n\n${start}${end}`;
+  const from = text.indexOf(start) + start.length;
+  const to = text.indexOf(end);
+  if (from < start.length || to < from) throw new Error(`results.md has no marks for the section ${section}`);
+  return `${text.slice(0, from)}\n${figures}\n${text.slice(to)}`;
 }
