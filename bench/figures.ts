@@ -24,18 +24,17 @@ const SECTIONS: Readonly<Record<string, string>> = {
 const USAGE = `usage: node --import tsx bench/figures.ts [SECTION...]
 
 Measures all of bench/results.md again, next to the etcd in ETCD_BIN or on the PATH, in about 50 minutes. Needs Linux, Go, etcdctl,
-\`npm run build\`, 25 GB of disk and an idle machine. Exits with 1 if a program has failed. Its section then stays as it was.
+\`npm run build\`, 25 GB of disk and an idle machine. Exits with 1 if a program fails or misses its target, and its section says so.
 The sections are: ${Object.keys(SECTIONS).join(", ")}.`;
 
 const PAGE = join(root, "bench", "results.md");
 
-/** Returns undefined if the program has failed. */
-async function outputOf(words: readonly string[], interrupted: AbortSignal): Promise<string | undefined> {
+async function run(words: readonly string[], interrupted: AbortSignal): Promise<{ output: string; code: unknown }> {
   const child = spawn(process.execPath, words, { cwd: root, stdio: ["ignore", "pipe", "inherit"] });
   interrupted.onabort = () => child.kill("SIGINT");
   const [output, [code]] = await Promise.all([text(child.stdout), once(child, "close")]);
   console.log(output);
-  return code === 0 ? output.trim() : undefined;
+  return { output: output.trim(), code };
 }
 
 await runProgram(USAGE, async (interrupted) => {
@@ -47,11 +46,11 @@ await runProgram(USAGE, async (interrupted) => {
   for (const name of positionals.length > 0 ? positionals : Object.keys(SECTIONS)) {
     console.log(`== ${name}`);
     const command = `--import tsx bench/${SECTIONS[name]}`;
-    const output = await outputOf(command.split(" "), interrupted);
+    const { output, code } = await run(command.split(" "), interrupted);
     if (interrupted.aborted) break;
-    if (output === undefined) failed.push(name);
-    else if (name !== "comparison") {
-      const figures = `\`node ${command}\` at ${commit}:\n${output}\n`;
+    if (code !== 0) failed.push(name);
+    if (name !== "comparison") {
+      const figures = `\`node ${command}\` at ${commit}${code === 0 ? "" : `, exit code ${code}`}:\n${output}\n`;
       await writeFile(PAGE, withSection(await readFile(PAGE, "utf8"), name, figures));
     }
   }
