@@ -462,12 +462,6 @@ function rowOf(bucket: Bucket, key: string): string {
 
 const ZEROS = new ArrayBuffer(64 << 10);
 
-/** Shared views of ZEROS, by their length. Creating them would take a third of the time that a backup of small rows needs before its first byte. */
-const SHORT_ZEROS: Uint8Array[] = new Array(1 << 10);
-
 function zeros(length: number): Uint8Array {
-  if (length >= SHORT_ZEROS.length)
-    return length > ZEROS.byteLength ? new Uint8Array(length) : new Uint8Array(ZEROS, 0, length);
-  SHORT_ZEROS[length] ??= new Uint8Array(ZEROS, 0, length);
-  return SHORT_ZEROS[length];
+  return length > ZEROS.byteLength ? new Uint8Array(length) : new Uint8Array(ZEROS, 0, length);
 }
