@@ -69,10 +69,13 @@ test("the first member tells its status while it is alone, and a put waits for t
   for (const path of ["/readyz", "/health", "/version", "/v3/kv/range", "/v3/maintenance/snapshot"]) {
     expect(await ask(first.clientPort, path), path).toMatch(/^503 /);
   }
-  const puts = ["etcdctl", quorate].map((program, i) =>
-    run(program, [i === 0 ? "put" : "del", "k", "v", `--endpoints=${first.endpoint}`, ...patient]),
-  );
-  for (const method of ["Put", "DeleteRange"]) {
+  const puts = [];
+  // One after the other: the member would take a new connection from this address for that of the etcdctl that it has sent away.
+  for (const [program, command, method] of [
+    [quorate, "del", "DeleteRange"],
+    ["etcdctl", "put", "Put"],
+  ] as const) {
+    puts.push(run(program, [command, "k", "v", `--endpoints=${first.endpoint}`, ...patient]));
     await until(
       `${method} was refused`,
       async () => sumOf(await metricsOf(first), "grpc_server_handled_total", { grpc_method: method }) > 0,
