@@ -90,9 +90,9 @@ export class Reader {
   position = 0;
   readonly end: number;
 
-  constructor(input: Uint8Array) {
+  constructor(input: Uint8Array, end = input.byteLength) {
     this.#buffer = Buffer.isBuffer(input) ? input : Buffer.from(input.buffer, input.byteOffset, input.byteLength);
-    this.end = input.byteLength;
+    this.end = end;
   }
 
   /** Reads the next tag before `end`. Throws if it has no valid field number. */

@@ -153,8 +153,8 @@ export interface BackendSnapshot {
    * hashes and backups.
    */
   range(bucket: Bucket, from: string, to: string | undefined, limit: number): Promise<Rows>;
-  /** The same rows, but the values of the bucket `key` only have the right length. So it need not read from the disk. */
-  readonly sizes?: RowSource;
+  /** The sizes of the key and of the value of each row of the bucket `key` from `from` on, in slices. It does not read the disk. */
+  readonly keySizes?: ((from: string) => AsyncIterable<readonly number[]>) | undefined;
   /** Like `slices` for the bucket `key`, but pairs may lack their values. Only a large store has it. */
   readonly keyRows?: ((to: string | undefined, sliceRows: number) => AsyncIterable<KeyRows>) | undefined;
   /** Undefined if no row is in a file yet. */
@@ -164,7 +164,7 @@ export interface BackendSnapshot {
 
 /** The first rows of the bucket `key` as they are on the disk, for `loadFiles`. */
 export interface StoredFiles {
-  /** Returns the rows of the snapshot, or of its `sizes`, that are not in the files. */
+  /** Returns the rows of the snapshot that are not in the files. */
   without(rows: RowSource): RowSource;
   /** The size of all chunks. */
   readonly bytes: number;
@@ -181,11 +181,20 @@ export interface WholeRow {
   readonly checksum: number;
 }
 
-/** `whole` is given if the pair lacks its value. */
-export type KeyRows = readonly (readonly [key: string, pair: Uint8Array, whole?: WholeRow])[];
+/** A row of the bucket `key` without its value. The rest of its pair is in `bytes`, from `from` to `to` - 1. */
+export interface Stub extends WholeRow {
+  readonly main: number;
+  readonly sub: number;
+  readonly isTombstone: boolean;
+  readonly bytes: Uint8Array;
+  readonly from: number;
+  readonly to: number;
+}
+
+export type KeyRows = Rows | readonly Stub[];
 
 /** The part of a snapshot that is needed to read all rows. A database file also implements it (bbolt/reader.ts). */
-export type RowSource = Pick<BackendSnapshot, "range">;
+export type RowSource = Pick<BackendSnapshot, "range" | "keySizes">;
 
 export type OnSlice = (rows: Rows, bucket: Bucket) => void;
 

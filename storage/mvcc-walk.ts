@@ -22,6 +22,13 @@ function keyRows(snapshot: BackendSnapshot, to: string | undefined, sliceRows: n
   return snapshot.keyRows?.(to, sliceRows) ?? slices(snapshot, "key", to, sliceRows);
 }
 
+function addAll(rows: KeyRows, target: MvccRestore | KvHash): void {
+  for (const row of rows) {
+    if ("main" in row) target.stub(row);
+    else target.row(row[0], row[1]);
+  }
+}
+
 /** Reads all keys. Calls `onProgress` after each slice with the number of rows so far. */
 export async function restoreMvcc(
   backend: Backend,
@@ -32,7 +39,7 @@ export async function restoreMvcc(
   await closing(backend.snapshot(), async (snapshot) => {
     let count = 0;
     for await (const rows of keyRows(snapshot, undefined, SLICE_ROWS)) {
-      for (const [key, value] of rows) restore.row(key, value);
+      addAll(rows, restore);
       count += rows.length;
       onProgress?.(count);
     }
@@ -121,7 +128,7 @@ async function hashKeys(
   const pin = mvcc.pin(Math.min(revision, compactRevision));
   try {
     for await (const rows of keyRows(snapshot, revisionKey(revision + 1, 0), HASHED_SLICE_ROWS)) {
-      for (const [key, value, whole] of rows) hash.row(key, value, whole);
+      addAll(rows, hash);
       signal?.throwIfAborted();
     }
   } finally {

@@ -50,7 +50,7 @@ export const AUTH_REVISION = "authRevision";
 
 // key: main (8 bytes, big endian) `_` sub (8 bytes), followed by `t` for a tombstone
 
-const REVISION_KEY_BYTES = 17;
+export const REVISION_KEY_BYTES = 17;
 const TOMBSTONE_MARK = "t";
 const TWO_32 = 0x1_0000_0000;
 

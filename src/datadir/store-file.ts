@@ -6,7 +6,7 @@
 import { DecodeError } from "../../proto/codec.ts";
 import { assert, must } from "../../raft/assert.ts";
 import type { SnapshotMetadata } from "../../raft/types.ts";
-import type { Backend, BackendSnapshot, ReceivedFile, RowSource, Rows, StoredFiles } from "../../storage/backend.ts";
+import type { Backend, BackendSnapshot, ReceivedFile, Rows, StoredFiles } from "../../storage/backend.ts";
 import { BoltError } from "../../storage/bbolt/format.ts";
 import type { BoltReader } from "../../storage/bbolt/reader.ts";
 import { planBolt, writeBolt } from "../../storage/bbolt/writer.ts";
@@ -54,10 +54,10 @@ export class OutgoingStore {
     received: readonly ReceivedFile[] = [],
   ): Promise<{ readonly bytes: number; readonly chunks: AsyncIterable<Buffer>; readonly hasSegments: boolean }> {
     const files = takesSegments ? this.#files?.after(received) : undefined;
-    const rest = (rows: RowSource): RowSource => files?.without(rows) ?? rows;
-    const prepared = planBolt(rest(this.#rows.sizes ?? this.#rows), signal).then((plan) => {
+    const rest = files?.without(this.#rows) ?? this.#rows;
+    const prepared = planBolt(rest, signal).then((plan) => {
       checkSendable();
-      const bolt = writeBolt(plan, rest(this.#rows));
+      const bolt = writeBolt(plan, rest);
       this.#chunks = files === undefined ? bolt : withSegments(files, bolt);
       const bytes = plan.bytes + (files === undefined ? 0 : SEGMENTS_FORMAT.length + files.bytes);
       return { bytes, chunks: this.#chunks, hasSegments: files !== undefined };

@@ -1,4 +1,5 @@
-import { assert } from "../../raft/assert.ts";
+import { assert, fail } from "../../raft/assert.ts";
+import type { Rows } from "../backend.ts";
 import { BoltError, ELEMENT_BYTES, HEADER_BYTES, MAX_KEY_BYTES, MAX_VALUE_BYTES } from "./format.ts";
 import type { Branch, KeyedPage } from "./node.ts";
 
@@ -33,15 +34,15 @@ const SPARE = 1 / 8;
 const MIN_CHILDREN = 2;
 
 /**
- * Assigns the rows of a bucket to pages. The rows are added in ascending order. A page is emitted with its number as
- * soon as later rows cannot change it. Children are emitted before their parent, so only one leaf and one branch per
- * level are kept in memory. The result only depends on the sizes of keys and values.
+ * Assigns the rows of a bucket to pages. The rows are added in ascending order. A page is complete, and gets its number, as
+ * soon as later rows cannot change it. Children come before their parent, so only one leaf and one branch per
+ * level are open. The result only depends on the sizes of keys and values.
  *
  * A leaf gets overflow pages if too much space would be wasted otherwise. This happens with large rows.
  */
 export class TreeLayout {
   readonly #bucket: string;
-  readonly #emit: (page: TreePage) => void;
+  readonly #pages: TreePage[] = [];
   #leaf: OpenLeaf = openLeaf();
   /** The first element contains the parents of leaves. */
   readonly #branches: OpenBranch[] = [];
@@ -52,25 +53,42 @@ export class TreeLayout {
   #sizesHash = 0;
 
   /** The tree gets the pages from `start` on. */
-  constructor(bucket: string, start: number, emit: (page: TreePage) => void = () => undefined) {
+  constructor(bucket: string, start: number) {
     this.#bucket = bucket;
     this.#end = start;
-    this.#emit = emit;
   }
 
-  /** Keys must ascend. Throws BoltError if bbolt does not support the size of the key or value. */
-  add(key: string, value: Uint8Array): void {
-    checkSizes(this.#bucket, key, value);
-    assert(key > this.#lastKey, `the rows of bucket ${this.#bucket} do not ascend`);
-    this.#lastKey = key;
-    const bytes = ELEMENT_BYTES + key.length + value.length;
+  /** Keys must ascend. Throws BoltError if bbolt does not support the size of a key or value. */
+  add(rows: Rows): void {
+    for (let i = 0; i < rows.length; i++) {
+      const row = rows[i] as Rows[number];
+      const key = row[0];
+      this.#place(key.length, row[1].length);
+      if (key <= this.#lastKey) fail(`the rows of bucket ${this.#bucket} do not ascend`);
+      this.#lastKey = key;
+      this.#leaf.keys.push(key);
+      this.#leaf.values.push(row[1]);
+    }
+  }
+
+  /** Takes the size of the key and of the value of each row. It leads to the same plan as `add`, but the pages lack their rows. */
+  addSizes(sizes: readonly number[]): void {
+    for (let i = 0; i < sizes.length; i += 2) this.#place(sizes[i] as number, sizes[i + 1] as number);
+  }
+
+  /** Removes and returns the complete pages, in their order. */
+  takePages(): TreePage[] {
+    return this.#pages.splice(0);
+  }
+
+  #place(keyBytes: number, valueBytes: number): void {
+    checkSizes(this.#bucket, keyBytes, valueBytes);
+    const bytes = ELEMENT_BYTES + keyBytes + valueBytes;
     if (isFull(this.#leaf, bytes)) this.#closeLeaf();
-    const leaf = this.#leaf;
-    leaf.keys.push(key);
-    leaf.values.push(value);
-    leaf.bytes += bytes;
+    this.#leaf.firstKeyBytes ||= keyBytes;
+    this.#leaf.bytes += bytes;
     this.#rows++;
-    this.#sizesHash = Math.imul(Math.imul(this.#sizesHash ^ key.length, FNV_PRIME) ^ value.length, FNV_PRIME);
+    this.#sizesHash = Math.imul(Math.imul(this.#sizesHash ^ keyBytes, FNV_PRIME) ^ valueBytes, FNV_PRIME);
   }
 
   finish(): TreePlan {
@@ -80,7 +98,7 @@ export class TreeLayout {
 
   /** Returns the root page, or 0 if there were no rows. */
   #closeAll(): number {
-    if (this.#leaf.keys.length > 0) this.#closeLeaf();
+    if (this.#leaf.firstKeyBytes > 0) this.#closeLeaf();
     for (let level = 0; level < this.#branches.length; level++) {
       const branch = this.#branches[level] as OpenBranch;
       if (level === this.#branches.length - 1) {
@@ -92,13 +110,13 @@ export class TreeLayout {
   }
 
   #closeLeaf(): void {
-    const { keys, values, bytes } = this.#leaf;
+    const { keys, values, firstKeyBytes, bytes } = this.#leaf;
     this.#leaf = openLeaf();
     const pages = pagesOf(bytes);
     const id = this.#end;
     this.#end += pages;
-    this.#emit({ kind: "leaf", id, pages, keys, values });
-    this.#addChild(0, keys[0] as string, id);
+    this.#pages.push({ kind: "leaf", id, pages, keys, values });
+    this.#addChild(0, keys[0] ?? " ".repeat(firstKeyBytes), id);
   }
 
   #addChild(level: number, key: string, child: number): void {
@@ -128,7 +146,7 @@ export class TreeLayout {
     const pages = pagesOf(bytes);
     const id = this.#end;
     this.#end += pages;
-    this.#emit({ kind: "branch", id, pages, keys, children });
+    this.#pages.push({ kind: "branch", id, pages, keys, children });
     return id;
   }
 }
@@ -136,6 +154,8 @@ export class TreeLayout {
 interface OpenLeaf {
   readonly keys: string[];
   readonly values: Uint8Array[];
+  /** 0 while it has no row. */
+  firstKeyBytes: number;
   bytes: number;
 }
 
@@ -146,11 +166,11 @@ interface OpenBranch {
 }
 
 function openLeaf(): OpenLeaf {
-  return { keys: [], values: [], bytes: HEADER_BYTES };
+  return { keys: [], values: [], firstKeyBytes: 0, bytes: HEADER_BYTES };
 }
 
 function isFull(leaf: OpenLeaf, moreBytes: number): boolean {
-  if (leaf.keys.length === 0) return false;
+  if (leaf.firstKeyBytes === 0) return false;
   const available = pagesOf(leaf.bytes) * PAGE_BYTES;
   return leaf.bytes + moreBytes > available && available - leaf.bytes <= available * SPARE;
 }
@@ -159,15 +179,15 @@ function pagesOf(bytes: number): number {
   return Math.ceil(bytes / PAGE_BYTES);
 }
 
-function checkSizes(bucket: string, key: string, value: Uint8Array): void {
-  if (key.length === 0 || key.length > MAX_KEY_BYTES) {
+function checkSizes(bucket: string, keyBytes: number, valueBytes: number): void {
+  if (keyBytes === 0 || keyBytes > MAX_KEY_BYTES) {
     throw new BoltError(
-      `bucket ${bucket} has a key of ${key.length} bytes, and a bbolt file takes 1 to ${MAX_KEY_BYTES}: delete it first`,
+      `bucket ${bucket} has a key of ${keyBytes} bytes, and a bbolt file takes 1 to ${MAX_KEY_BYTES}: delete it first`,
     );
   }
-  if (value.length > MAX_VALUE_BYTES) {
+  if (valueBytes > MAX_VALUE_BYTES) {
     throw new BoltError(
-      `bucket ${bucket} has a value of ${value.length} bytes, and a bbolt file takes ${MAX_VALUE_BYTES}: delete it first`,
+      `bucket ${bucket} has a value of ${valueBytes} bytes, and a bbolt file takes ${MAX_VALUE_BYTES}: delete it first`,
     );
   }
 }

@@ -38,9 +38,18 @@ export async function planBolt(source: RowSource, signal?: AbortSignal): Promise
   let end = FIRST_TREE_ID;
   for (const name of BUCKETS) {
     const tree = new TreeLayout(name, end);
-    for await (const rows of slices(source, name, undefined, SLICE_ROWS)) {
-      signal?.throwIfAborted();
-      for (const [key, value] of rows) tree.add(key, value);
+    if (name === "key" && source.keySizes !== undefined) {
+      for await (const sizes of source.keySizes("")) {
+        signal?.throwIfAborted();
+        tree.addSizes(sizes);
+        tree.takePages();
+      }
+    } else {
+      for await (const rows of slices(source, name, undefined, SLICE_ROWS)) {
+        signal?.throwIfAborted();
+        tree.add(rows);
+        tree.takePages();
+      }
     }
     const plan = tree.finish();
     buckets.push({ name, ...plan });
@@ -60,15 +69,20 @@ export async function* writeBolt(plan: BoltPlan, source: RowSource): AsyncGenera
   let start = FIRST_TREE_ID;
   for (const { name, ...planned } of plan.buckets) {
     const changed = `the rows of bucket ${name} changed between planning and writing`;
-    const tree = new TreeLayout(name, start, (page) => {
-      assert(page.id + page.pages <= planned.end, changed);
-      writer.page(page);
-    });
+    const tree = new TreeLayout(name, start);
+    const writePages = (): void => {
+      for (const page of tree.takePages()) {
+        assert(page.id + page.pages <= planned.end, changed);
+        writer.page(page);
+      }
+    };
     for await (const rows of slices(source, name, undefined, SLICE_ROWS)) {
-      for (const [key, value] of rows) tree.add(key, value);
+      tree.add(rows);
+      writePages();
       yield* writer.takeChunks(false);
     }
     assert(isDeepStrictEqual(tree.finish(), planned), changed);
+    writePages();
     start = planned.end;
   }
   yield* writer.takeChunks(true);

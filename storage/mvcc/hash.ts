@@ -1,7 +1,7 @@
 import { EMPTY, putLatin1 } from "../../proto/codec.ts";
-import type { WholeRow } from "../backend.ts";
+import type { Stub, WholeRow } from "../backend.ts";
 import { crc32c, crc32cJoined } from "../crc32c.ts";
-import { isTombstoneKey, mainOf, subOf } from "../schema.ts";
+import { isTombstoneKey, mainOf, revisionKey, subOf, tombstoneKey } from "../schema.ts";
 import type { KeyVersion, Mvcc } from "./mvcc.ts";
 import { storedKey } from "./stored-pair.ts";
 
@@ -106,6 +106,11 @@ export class KvHash {
     } else if (this.#sumIfNothingKept !== undefined && isAt(this.#mvcc.get(key, this.#compactRevision), rowKey)) {
       this.#sumIfNothingKept.add(rowKey, value, whole);
     }
+  }
+
+  stub(stub: Stub): void {
+    const { main, sub, isTombstone, bytes, from, to } = stub;
+    this.row(isTombstone ? tombstoneKey(main, sub) : revisionKey(main, sub), bytes.subarray(from, to), stub);
   }
 
   #noteKept(rowKey: string, main: number, isTombstone: boolean, value: Uint8Array): void {

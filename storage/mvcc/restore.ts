@@ -1,6 +1,6 @@
 /** Restores a multi-version store from its rows. */
 import { assert, fail } from "../../raft/assert.ts";
-import type { Backend } from "../backend.ts";
+import type { Backend, Stub } from "../backend.ts";
 import {
   decodeRevision,
   FINISHED_COMPACT_REVISION,
@@ -47,7 +47,7 @@ export class MvccRestore {
   readonly #leased = new Map<string, bigint>();
   readonly #batch = new RowBatch();
   readonly #onGrown: OnGrown | undefined;
-  #lastKey = "";
+  readonly #lastRow = { main: -1, change: 0 };
   #highestKey = "";
   #lastMain = 1;
   #liveCount = 0;
@@ -65,14 +65,23 @@ export class MvccRestore {
   }
 
   row(rowKey: string, value: Uint8Array): void {
-    assert(!this.#isFinished, "a row came after the restore was finished");
     if (!isRevisionKey(rowKey)) fail(`a stored row has no revision for a key: ${JSON.stringify(rowKey)}`);
-    assert(rowKey > this.#lastKey, "restored rows do not ascend");
-    this.#lastKey = rowKey;
-    const main = mainOf(rowKey);
-    const sub = subOf(rowKey);
+    this.#collect(mainOf(rowKey), subOf(rowKey), isTombstoneKey(rowKey), value, 0, value.length);
+  }
+
+  stub({ main, sub, isTombstone, bytes, from, to }: Stub): void {
+    this.#collect(main, sub, isTombstone, bytes, from, to);
+  }
+
+  #collect(main: number, sub: number, isTombstone: boolean, bytes: Uint8Array, from: number, to: number): void {
+    assert(!this.#isFinished, "a row came after the restore was finished");
+    const last = this.#lastRow;
+    const change = 2 * sub + Number(isTombstone);
+    assert(main > last.main || (main === last.main && change > last.change), "restored rows do not ascend");
+    last.main = main;
+    last.change = change;
     this.#noteRevision(main, sub);
-    this.#batch.add(main, sub, isTombstoneKey(rowKey), value);
+    this.#batch.add(main, sub, isTombstone, bytes, from, to);
     if (this.#batch.isFull) this.index();
   }
 

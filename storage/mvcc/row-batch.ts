@@ -37,9 +37,9 @@ export class RowBatch {
     return this.#end >= FULL_BYTES;
   }
 
-  /** Throws if the pair is damaged. */
-  add(main: number, sub: number, isTombstone: boolean, pair: Uint8Array): void {
-    const { keyAt, keyEnd, createRevision, version, lease } = indexedFields(pair);
+  /** The pair is from `from` to `to` - 1. Throws if it is damaged. */
+  add(main: number, sub: number, isTombstone: boolean, pair: Uint8Array, from: number, to: number): void {
+    const { keyAt, keyEnd, createRevision, version, lease } = indexedFields(pair, from, to);
     this.#reserve(keyEnd - keyAt + MAX_NUMBER_BYTES);
     const bytes = this.#bytes;
     let at = writeUint(keyEnd - keyAt, bytes, this.#end);

@@ -53,9 +53,10 @@ export interface IndexedFields {
 }
 
 /** Checks as much as `decodeRow`, in a third of the time, because it creates neither the key nor the value. */
-export function indexedFields(row: Uint8Array): IndexedFields {
+export function indexedFields(row: Uint8Array, from = 0, to = row.length): IndexedFields {
   const fields = { keyAt: 0, keyEnd: 0, createRevision: 0, version: 0, lease: 0n };
-  const reader = new Reader(row);
+  const reader = new Reader(row, to);
+  reader.position = from;
   try {
     while (reader.position < reader.end) {
       const tag = reader.tag(reader.end);

@@ -29,13 +29,13 @@ export class BlockIndex {
     return this.#offsets.last;
   }
 
-  /** Adds the block with this header, whose rows end before `endRow`. */
-  add(header: Buffer, endRow: number): void {
+  /** Adds the block with the header at the position `at`. Its rows end before `endRow`. */
+  add(header: Buffer, endRow: number, at = 0): void {
     this.#firstRows.push(endRow);
-    this.#offsets.push(this.bytes + blockBytesAt(header, 0));
-    this.#entryOffsets.push(this.#entryOffsets.last + entryBytesOf(header));
-    this.#checksums.push(checksumOf(header));
-    this.checksum = chained(this.checksum, checksumOf(header));
+    this.#offsets.push(this.bytes + blockBytesAt(header, at));
+    this.#entryOffsets.push(this.#entryOffsets.last + entryBytesOf(header, at));
+    this.#checksums.push(checksumOf(header, at));
+    this.checksum = chained(this.checksum, this.#checksums.last);
   }
 
   firstRow(block: number): number {

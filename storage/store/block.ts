@@ -46,8 +46,8 @@ export function blockBytesAt(bytes: Buffer, at: number): number {
   return bytes.readUInt32LE(at + 4);
 }
 
-export function checksumOf(block: Buffer): number {
-  return block.readUInt32LE(0);
+export function checksumOf(block: Buffer, at = 0): number {
+  return block.readUInt32LE(at);
 }
 
 export function isIntact(block: Buffer): boolean {
@@ -96,9 +96,15 @@ function bodyOf(block: Buffer): Buffer {
   return block.subarray(HEADER_BYTES, HEADER_BYTES + block.readUInt32LE(8));
 }
 
-/** Calls `onRow` for each row in the directory of an intact block. */
-export function readDirectory(directory: Buffer, onRow: (main: number, change: number, length: number) => void): void {
-  const reader = new Reader(directory);
+/** Calls `onRow` for each row in the directory of an intact block, which is in `bytes` from `from` to `to` - 1. */
+export function readDirectory(
+  bytes: Buffer,
+  onRow: (main: number, change: number, length: number) => void,
+  from = 0,
+  to = bytes.length,
+): void {
+  const reader = new Reader(bytes, to);
+  reader.position = from;
   for (let main = 0; reader.position < reader.end; ) {
     main += reader.uint64();
     onRow(main, reader.uint32(), reader.uint32());

@@ -14,19 +14,13 @@ const HEAD_BYTES = CRC_BYTES + HEADER_BYTES;
 /** Entries of new blocks wait in memory for the next sync, up to this size. */
 const PENDING_BYTES = 1 << 20;
 
-/** A block without its body. */
-export interface Outline {
-  readonly header: Buffer;
-  readonly directory: Buffer;
-}
-
 export function indexNameOf(segmentName: string): string {
   return segmentName.replace(/\.seg$/, ".idx");
 }
 
-/** The size of the entry for the block with this header. */
-export function entryBytesOf(header: Buffer): number {
-  return HEAD_BYTES + directoryBytesOf(header);
+/** The size of the entry for the block with the header at this position. */
+export function entryBytesOf(header: Buffer, at = 0): number {
+  return HEAD_BYTES + directoryBytesOf(header, at);
 }
 
 export class IndexFile {
@@ -71,8 +65,8 @@ export class IndexFile {
     if (!found.equals(entries)) await this.#write(entries, at);
   }
 
-  /** Returns undefined if the entry at this offset is missing or damaged. */
-  async read(at: number): Promise<Outline | undefined> {
+  /** Returns the header and the directory in the entry at this offset, or undefined if it is missing or damaged. */
+  async read(at: number): Promise<Buffer | undefined> {
     const file = await this.#disk.open(this.#path);
     return file && (await closing(file, () => readEntry(file, at)));
   }
@@ -113,13 +107,13 @@ function entriesOf(bytes: Buffer): Buffer {
   return entries;
 }
 
-async function readEntry(file: ReadableFile, at: number): Promise<Outline | undefined> {
+async function readEntry(file: ReadableFile, at: number): Promise<Buffer | undefined> {
   const head = Buffer.alloc(HEAD_BYTES);
   if ((await readIfReadable(file, head, at)) !== HEAD_BYTES) return undefined;
-  const bytes = entryBytesOf(head.subarray(CRC_BYTES));
+  const bytes = entryBytesOf(head, CRC_BYTES);
   if (bytes <= HEAD_BYTES || at + bytes > (await file.size())) return undefined;
   const entry = Buffer.alloc(bytes);
   if ((await readIfReadable(file, entry, at)) !== bytes) return undefined;
-  if (entry.readUInt32LE(0) !== crc32c(entry.subarray(CRC_BYTES))) return undefined;
-  return { header: entry.subarray(CRC_BYTES, HEAD_BYTES), directory: entry.subarray(HEAD_BYTES) };
+  const outline = entry.subarray(CRC_BYTES);
+  return entry.readUInt32LE(0) === crc32c(outline) ? outline : undefined;
 }

@@ -11,18 +11,15 @@ import { readIfReadable } from "../disk/unreadable.ts";
 import { ignoring } from "../is-error.ts";
 import { valueFieldOf } from "../mvcc/stored-pair.ts";
 import { checksumOfRow, directoryBytesOf, directoryOf, HEADER_BYTES } from "./block.ts";
-import type { Outline } from "./index-file.ts";
 
 /** A checksum, the size of the part, and the offsets at which its blocks begin and end. */
 const PART_HEAD_BYTES = 16;
 /** The rows of this many bytes are indexed or hashed in one turn of the event loop. */
 const PART_BYTES = 32 << 10;
+const READ_BYTES = 256 << 10;
 const QUEUED_BYTES = 1 << 20;
 const NUMBER_BYTES = 4;
 const MAX_VARINT_BYTES = 5;
-
-/** A row without its value, and the CRC-32C of the whole row. */
-export type Stub = readonly [pair: Buffer, checksum: number];
 
 export function keyNameOf(segmentName: string): string {
   return segmentName.replace(/\.seg$/, ".key");
@@ -66,25 +63,26 @@ export class KeyFile {
     return this.#last;
   }
 
-  /** Calls `onBlock` for the blocks of the intact parts that end within `segmentBytes`. New blocks are added after them. */
-  async open(segmentBytes: number, onBlock: (outline: Outline) => void): Promise<void> {
+  /**
+   * Calls `onBlock` for the blocks of the intact parts that end within `segmentBytes`, with the position of each header, which its
+   * directory follows. New blocks are added after them.
+   */
+  async open(segmentBytes: number, onBlock: (bytes: Buffer, at: number) => void): Promise<void> {
     for await (const part of this.#parts(Number.POSITIVE_INFINITY)) {
       if (endOf(part) > segmentBytes) return;
-      visitEntries(part, (at, end) => {
-        onBlock({ header: part.subarray(at, at + HEADER_BYTES), directory: part.subarray(at + HEADER_BYTES, end) });
-      });
+      visitEntries(part, (at) => onBlock(part, at));
       this.#continueAfter(this.#written.bytes + part.length, endOf(part));
     }
   }
 
-  /** Yields the stubs of the first rows, in their order. The file continues anew at a damaged part. */
-  async *stubs(): AsyncGenerator<Stub[], void, undefined> {
+  /** Yields the parts with the first rows, for `visitStubs`. The file continues anew at a damaged part. */
+  async *parts(): AsyncGenerator<Buffer, void, undefined> {
     const { bytes } = this.#written;
     if (bytes === 0) return;
     await this.#last;
     let [read, covered] = [0, 0];
     for await (const part of this.#parts(bytes)) {
-      yield stubsOf(part);
+      yield part;
       [read, covered] = [read + part.length, endOf(part)];
     }
     if (read < Math.min(bytes, this.#written.bytes)) this.#continueAfter(read, covered);
@@ -180,12 +178,12 @@ function endOf(part: Buffer): number {
 
 /** Ends at the first unreadable sector. */
 async function* chunksOf(file: ReadableFile): AsyncGenerator<Buffer, void, undefined> {
-  for (let at = 0; ; at += PART_BYTES) {
-    const chunk = Buffer.allocUnsafeSlow(PART_BYTES);
+  for (let at = 0; ; at += READ_BYTES) {
+    const chunk = Buffer.allocUnsafeSlow(READ_BYTES);
     const read = await readIfReadable(file, chunk, at);
     if (!read) return;
     yield chunk.subarray(0, read);
-    if (read < PART_BYTES) return;
+    if (read < READ_BYTES) return;
   }
 }
 
@@ -220,16 +218,15 @@ function visitEntries(part: Buffer, onEntry: (at: number, directoryEnd: number, 
   }
 }
 
-function stubsOf(part: Buffer): Stub[] {
-  const stubs: Stub[] = [];
+/** Calls `onStub` for each row of a part: with where its pair without the value is, and with the CRC-32C of the whole row. */
+export function visitStubs(part: Buffer, onStub: (from: number, to: number, checksum: number) => void): void {
   const reader = new Reader(part);
   visitEntries(part, (_, directoryEnd, end) => {
     for (let at = directoryEnd + NUMBER_BYTES; at < end; ) {
       const checksum = part.readUInt32LE(at);
       reader.position = at + NUMBER_BYTES;
       at = reader.limit();
-      stubs.push([part.subarray(reader.position, at), checksum]);
+      onStub(reader.position, at, checksum);
     }
   });
-  return stubs;
 }

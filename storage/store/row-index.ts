@@ -1,4 +1,4 @@
-import { isTombstoneKey, revisionKey, subOf, tombstoneKey } from "../schema.ts";
+import { isTombstoneKey, REVISION_KEY_BYTES, revisionKey, subOf, tombstoneKey } from "../schema.ts";
 
 const UINT32_LIMIT = 2 ** 32;
 
@@ -113,6 +113,10 @@ export class RowIndex {
   key(row: number): string {
     const change = this.change(row);
     return (change & 1) === 0 ? revisionKey(this.main(row), change >>> 1) : tombstoneKey(this.main(row), change >>> 1);
+  }
+
+  keyLength(row: number): number {
+    return REVISION_KEY_BYTES + (this.change(row) & 1);
   }
 
   /** Negative if the row is before this revision, 0 if it is at it. */

@@ -9,6 +9,7 @@ import {
   directoryBytesOf,
   directoryOf,
   encodeBlock,
+  HEADER_BYTES,
   isIntact,
   maxBlockBytes,
   mayHaveChecksum,
@@ -18,7 +19,7 @@ import {
 import { BlockIndex } from "./block-index.ts";
 import { checksumError, invalidError, missingError, SCAN_BYTES, scanBlocks, unreadableError } from "./block-scan.ts";
 import { DamageError } from "./errors.ts";
-import { IndexFile, type Outline } from "./index-file.ts";
+import { IndexFile } from "./index-file.ts";
 import { KeyFile } from "./key-file.ts";
 import type { RowIndex } from "./row-index.ts";
 
@@ -138,8 +139,8 @@ export class SegmentFile {
   async #scanByIndexFile(until: number, fileBytes: number): Promise<void> {
     while (this.bytes < until && this.rows === this.#index.count) {
       const outline = await this.#indexFile.read(this.#blocks.entryOffset(this.#blocks.count));
-      if (outline === undefined || this.bytes + blockBytesAt(outline.header, 0) > fileBytes) return;
-      this.#addOutline(outline);
+      if (outline === undefined || this.bytes + blockBytesAt(outline, 0) > fileBytes) return;
+      this.#addOutline(outline, 0);
       await this.#intactBlock(this.#file, this.#blocks.count - 1);
     }
   }
@@ -187,12 +188,13 @@ export class SegmentFile {
     this.#index.add(main, change, length);
   };
 
-  readonly #addOutline = ({ header, directory }: Outline): void => {
-    readDirectory(directory, this.#addRow);
-    this.#blocks.add(header, this.#index.count);
+  /** Adds a block from its header at the position `at`, and its directory. */
+  readonly #addOutline = (bytes: Buffer, at: number, directoryAt = at + HEADER_BYTES): void => {
+    readDirectory(bytes, this.#addRow, directoryAt, directoryAt + directoryBytesOf(bytes, at));
+    this.#blocks.add(bytes, this.#index.count, at);
   };
 
-  readonly #addScanned = (block: Buffer): void => this.#addOutline({ header: block, directory: directoryOf(block) });
+  readonly #addScanned = (block: Buffer): void => this.#addOutline(block, 0, block.length - directoryBytesOf(block));
 
   /** Writes the rows up to `to` - 1. `between` returns the values of the rows `from` to `to` - 1. */
   async append(to: number, between: (from: number, to: number) => Buffer): Promise<void> {

@@ -3,8 +3,9 @@ import { latin1 } from "../schema.ts";
 import { DamageError } from "./errors.ts";
 import { indexNameOf } from "./index-file.ts";
 import { keyNameOf } from "./key-file.ts";
-import { bytesOfRecord, rangeOf, Segment, type SegmentState, Segments } from "./segment.ts";
+import { bytesOfRecord, Segment, type SegmentState, Segments } from "./segment.ts";
 import type { FileSettings } from "./segment-file.ts";
+import { rangeOf } from "./segment-walk.ts";
 import type { Changes, Table } from "./table.ts";
 
 export interface SegmentSettings extends FileSettings {

@@ -18,9 +18,10 @@ import { BackendError, DamageError, isDiskFull, noRoomError, openError, operatio
 import { ReadDelays } from "./read-delays.ts";
 import { RowCache } from "./row-cache.ts";
 import { changeOf } from "./row-index.ts";
-import { keyRowsOf, rangeOf, type Segment, type SegmentState, storedValues, type ValuesOf } from "./segment.ts";
+import type { Segment, SegmentState } from "./segment.ts";
 import { SegmentIntegrity } from "./segment-integrity.ts";
 import { SegmentSet, type SegmentSettings } from "./segment-set.ts";
+import { keyRowsOf, rangeOf, sizesOf } from "./segment-walk.ts";
 import { Table, type TableFile } from "./table.ts";
 import { filesOf, receiveFiles } from "./transfer.ts";
 
@@ -306,23 +307,16 @@ export class SegmentStore implements Backend {
     const states = segments.map(({ state }) => state);
     this.#files.retain(segments);
     this.#snapshots++;
-    const rangeWith =
-      (valuesOf: ValuesOf): RowSource["range"] =>
-      async (bucket, from, to, limit) => {
+    return {
+      range: async (bucket, from, to, limit) => {
         assert(segments !== undefined, "a closed snapshot was read");
         assert(limit > 0, "a range of no rows was asked for");
         if (bucket !== "key") return table.range(rowOf(bucket, ""), from, to, limit);
-        return await rangeOf(states, from, to, limit, valuesOf).catch((error: unknown) => {
+        return await rangeOf(states, from, to, limit).catch((error: unknown) => {
           throw this.#copyFailed(error);
         });
-      };
-    const lengthsOf: ValuesOf = async ({ index }, rows) => {
-      await this.#nextTurn?.();
-      return rows.map((row) => zeros(index.length(row)));
-    };
-    return {
-      range: rangeWith(storedValues),
-      sizes: { range: rangeWith(lengthsOf) },
+      },
+      keySizes: (from) => sizesOf(states, from, this.#nextTurn),
       keyRows: this.#files.isLarge ? (to, sliceRows) => this.#keyRows(states, to, sliceRows) : undefined,
       files: filesOf(states, (error) => this.#copyFailed(error)),
       close: async () => {
@@ -458,10 +452,4 @@ export class SegmentStore implements Backend {
 
 function rowOf(bucket: Bucket, key: string): string {
   return `${bucket}/${key}`;
-}
-
-const ZEROS = new ArrayBuffer(64 << 10);
-
-function zeros(length: number): Uint8Array {
-  return length > ZEROS.byteLength ? new Uint8Array(length) : new Uint8Array(ZEROS, 0, length);
 }

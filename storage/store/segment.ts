@@ -1,6 +1,5 @@
-import type { KeyRows, LostBlock, Rows } from "../backend.ts";
+import type { LostBlock } from "../backend.ts";
 import type { ChunkReader } from "../chunk-reader.ts";
-import { slices } from "../row-slices.ts";
 import { isRevisionKey, mainOf } from "../schema.ts";
 import { changeOf, RowIndex, RowSet } from "./row-index.ts";
 import { type BlockCheck, type FileSettings, SegmentFile } from "./segment-file.ts";
@@ -16,8 +15,6 @@ export interface SegmentState {
 const RECORD_BYTES = 8;
 /** The usual size of a row besides its value, in the directory of its block. */
 const ENTRY_BYTES = 4;
-/** A range reads about this much at a time, even if its limit allows more. */
-const RANGE_BYTES = 1 << 20;
 
 export function bytesOfRecord(record: Buffer): number {
   return record.readUInt32LE(0);
@@ -243,55 +240,4 @@ export class Segments {
 
 function hexOf(key: string): string {
   return Buffer.from(key, "latin1").toString("hex");
-}
-
-export type ValuesOf = (segment: Segment, rows: readonly number[]) => Promise<Uint8Array[]>;
-export const storedValues: ValuesOf = (segment, rows) => segment.values(rows);
-
-/** Like BackendSnapshot.range, for segments in these states. */
-export async function rangeOf(
-  states: readonly SegmentState[],
-  from: string,
-  to: string | undefined,
-  limit: number,
-  valuesOf = storedValues,
-): Promise<Rows> {
-  for (const state of states) {
-    const { segment } = state;
-    const { index } = segment;
-    if (index.key(state.rows - 1) < from) continue;
-    const end = Math.min(state.rows, to === undefined ? state.rows : index.lowerBound(to));
-    const rows: number[] = [];
-    for (let row = index.lowerBound(from); row < end && rows.length < limit; row++) {
-      if (state.dropped.has(row)) continue;
-      if (index.start(row) - index.start(rows[0] ?? row) >= RANGE_BYTES) break;
-      rows.push(row);
-    }
-    if (rows.length > 0)
-      return (await valuesOf(segment, rows)).map((value, i) => [index.key(rows[i] as number), value]);
-  }
-  return [];
-}
-
-/** Like BackendSnapshot.keyRows, for a segment in this state. The rows after its key file are whole. */
-export async function* keyRowsOf(
-  state: SegmentState,
-  to: string | undefined,
-  sliceRows: number,
-): AsyncGenerator<KeyRows, void, undefined> {
-  const { index, file } = state.segment;
-  const end = Math.min(state.rows, to === undefined ? state.rows : index.lowerBound(to));
-  if (end === 0) return;
-  let row = 0;
-  for await (const stubs of file.keyFile.stubs()) {
-    const rows: KeyRows[number][] = [];
-    for (const [pair, checksum] of stubs.slice(0, end - row)) {
-      if (!state.dropped.has(row)) rows.push([index.key(row), pair, { checksum, length: index.length(row) }]);
-      row++;
-    }
-    yield rows;
-    if (row === end) return;
-  }
-  const first = index.key(row);
-  yield* slices({ range: (_, from, __, limit) => rangeOf([state], from || first, to, limit) }, "key", to, sliceRows);
 }

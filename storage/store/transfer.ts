@@ -1,5 +1,5 @@
 /** Sends the segment files of a store to another store as they are, so that neither encodes each row again. See README.md. */
-import type { ReceivedFile, StoredFiles } from "../backend.ts";
+import type { ReceivedFile, RowSource, StoredFiles } from "../backend.ts";
 import type { ChunkReader } from "../chunk-reader.ts";
 import { crc32c } from "../crc32c.ts";
 import { successor } from "../schema.ts";
@@ -42,10 +42,7 @@ export function filesOf(states: readonly SegmentState[], onError: (error: unknow
     const sizes = sent.map(({ bytes, rows, from }) => (from > 0 ? 2 : 1) * HEAD_BYTES + bytes - from + bitBytes(rows));
     return {
       after,
-      without: (rows) => ({
-        range: (bucket, from, to, limit) =>
-          rows.range(bucket, bucket === "key" && from < next ? next : from, to, limit),
-      }),
+      without: (rows) => keysFrom(rows, next),
       bytes: sizes.reduce((sum, size) => sum + size, COUNT_BYTES),
       rowBytes: files.reduce((sum, { segment }) => sum + segment.size * (1 - segment.droppedShare), 0),
       async *chunks() {
@@ -65,6 +62,16 @@ export function filesOf(states: readonly SegmentState[], onError: (error: unknow
     };
   };
   return after([]);
+}
+
+/** The same rows, except those of the bucket `key` below `first`. */
+function keysFrom(rows: RowSource, first: string): RowSource {
+  const { keySizes } = rows;
+  const atLeastFirst = (from: string): string => (from < first ? first : from);
+  return {
+    range: (bucket, from, to, limit) => rows.range(bucket, bucket === "key" ? atLeastFirst(from) : from, to, limit),
+    keySizes: keySizes && ((from) => keySizes(atLeastFirst(from))),
+  };
 }
 
 /** How much of the first `bytes` of a segment the receiver has. */

@@ -1,11 +1,14 @@
 import { setImmediate } from "node:timers/promises";
 import { expect, test, vi } from "vitest";
-import type { Backend } from "../../storage/backend.ts";
+import { must } from "../../raft/assert.ts";
+import type { Backend, Stub } from "../../storage/backend.ts";
+import { planBolt } from "../../storage/bbolt/writer.ts";
 import { crc32c } from "../../storage/crc32c.ts";
 import { MemoryDisk } from "../../storage/disk/memory-disk.ts";
 import type { Mvcc } from "../../storage/mvcc/mvcc.ts";
 import { hashCompaction, hashKv, restoreMvcc } from "../../storage/mvcc-walk.ts";
 import { slices } from "../../storage/row-slices.ts";
+import { revisionKey, tombstoneKey } from "../../storage/schema.ts";
 import { openMemoryStore } from "../../storage/store/memory-store.ts";
 import type { StoreOptions } from "../../storage/store/segment-store.ts";
 import { gate } from "../member/fakes.ts";
@@ -229,10 +232,25 @@ test("a snapshot has the length and checksum of its rows, and no later ones", as
   change((await restoreMvcc(store)).mvcc, createRandom(2), 10);
   await store.flush();
   const [found, expected] = [[] as unknown[], [] as unknown[]];
-  for await (const rows of snapshot.keyRows?.(undefined, 10) ?? [])
-    found.push(...rows.map(([key, , whole]) => [key, whole]));
+  for await (const rows of snapshot.keyRows?.(undefined, 10) ?? []) {
+    for (const { main, sub, isTombstone, length, checksum } of rows as Stub[]) {
+      found.push([(isTombstone ? tombstoneKey : revisionKey)(main, sub), { length, checksum }]);
+    }
+  }
   for await (const rows of slices(snapshot, "key", undefined, 10)) {
     expected.push(...rows.map(([key, row]) => [key, { length: row.length, checksum: crc32c(row) }]));
   }
   expect(found).toEqual(expected);
+});
+
+test("the sizes of a snapshot give the same database file as its rows, also after the rows of its files", async () => {
+  const store = await filled(new MemoryDisk(), LARGE);
+  const { mvcc } = await restoreMvcc(store);
+  change(mvcc, createRandom(2), 400);
+  for (let main = 3; main < mvcc.currentRevision; main += 7) store.delete("key", revisionKey(main, 0));
+  const snapshot = store.snapshot();
+  for (const source of [snapshot, must(snapshot.files, "no files").without(snapshot)]) {
+    expect(source.keySizes).toBeDefined();
+    expect(await planBolt(source)).toEqual(await planBolt({ range: source.range }));
+  }
 });
