@@ -35,8 +35,8 @@ export interface TlsOptions {
 
 const TIMEOUT_MS = 10_000;
 /**
- * The client detects a hung member after the sum of both, so that another member can answer within the timeout. etcd
- * closes connections that ping more often than every 5 s.
+ * The client detects a hung member after the sum of both, so that another member can answer within the timeout. If it hangs
+ * after its GOAWAY, that takes one more interval. etcd closes connections that ping more often than every 5 s.
  */
 const KEEPALIVE_MS = 6_000;
 const KEEPALIVE_TIMEOUT_MS = 2_000;

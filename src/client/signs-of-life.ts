@@ -2,8 +2,9 @@ import type { Socket } from "node:net";
 import { clearInterval, setInterval } from "./timers.ts";
 
 interface Session {
-  /** A GOAWAY has arrived. */
+  /** It opens no more streams, as after a GOAWAY. */
   readonly closed: boolean;
+  readonly destroyed: boolean;
   ping(done: (error: Error | null) => void): boolean;
 }
 
@@ -28,7 +29,6 @@ export function countBytesAsSignsOfLife(carrier: Socket, tcp: Socket, timeoutMs:
   let isUnacknowledged = false;
   let answer: ((error: Error | null) => void) | undefined;
   let readAtAnswer = 0;
-  carrier.once("close", () => answer?.(new Error("the connection was closed")));
   session.ping = (done) => {
     if (!session.closed) {
       // Node limits the number of unacknowledged pings.
@@ -39,7 +39,11 @@ export function countBytesAsSignsOfLife(carrier: Socket, tcp: Socket, timeoutMs:
       if (!isUnacknowledged) return false;
     }
     const before = session.closed ? readAtAnswer : tcp.bytesRead;
-    const checks = setInterval(() => tcp.bytesRead > before && answer?.(null), timeoutMs / CHECKS_PER_TIMEOUT).unref();
+    const check = (): void => {
+      if (session.destroyed) answer?.(new Error("the connection has ended"));
+      else if (tcp.bytesRead > before) answer?.(null);
+    };
+    const checks = setInterval(check, timeoutMs / CHECKS_PER_TIMEOUT).unref();
     answer = (error) => {
       answer = undefined;
       readAtAnswer = tcp.bytesRead;

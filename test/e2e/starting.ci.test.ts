@@ -70,7 +70,7 @@ test("the first member tells its status while it is alone, and a put waits for t
     expect(await ask(first.clientPort, path), path).toMatch(/^503 /);
   }
   const puts = [];
-  // One after the other: the member would take a new connection from this address for that of the etcdctl that it has sent away.
+  // Start them in turn. The member identifies a refused client only by its address.
   for (const [program, command, method] of [
     [quorate, "del", "DeleteRange"],
     ["etcdctl", "put", "Put"],
