@@ -27,9 +27,10 @@ export class TlsContext {
     this.#own = withSecurityLevel(own);
     this.#revoked = revoked;
     this.#ca = ca;
-    if (ca !== undefined) this.#secureContext = createSecureContext(this.options);
-    // The first context of a process takes 20 ms, which a member without TLS need not spend.
-    else if ((own.cert ?? own.key ?? own.ciphers) !== undefined) createSecureContext({ ...this.#own, ca: [] });
+    // Without settings there is nothing to check, and the first context of a process takes 20 ms.
+    if (!ca?.length && (own.cert ?? own.key ?? own.ciphers) === undefined) return;
+    if (ca === undefined) createSecureContext({ ...this.#own, ca: [] });
+    else this.#secureContext = createSecureContext(this.options);
   }
 
   /** An authority is trusted even if it is not self-signed and its issuer is unknown, as in etcd. */
