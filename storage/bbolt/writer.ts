@@ -13,8 +13,8 @@ import { PAGE_BYTES, TreeLayout, type TreePlan } from "./tree-layout.ts";
  *
  *   0, 1: metas   2: freelist (empty)   3: the buckets   4...: the tree of each bucket, in the order of BUCKETS
  *
- * The first pages contain the roots and the length of the file, so the rows are read twice. `planBolt` computes the
- * layout and only keeps a few numbers per bucket. `writeBolt` computes the same layout again and writes the pages. The
+ * The first pages contain the roots and the length of the file, so there are two passes. `planBolt` computes the
+ * layout from the sizes of the rows, and only keeps a few numbers per bucket. `writeBolt` computes the same layout again and writes the pages. The
  * source must not change in between.
  */
 const FREELIST_ID = 2;

@@ -218,7 +218,7 @@ function visitEntries(part: Buffer, onEntry: (at: number, directoryEnd: number, 
   }
 }
 
-/** Calls `onStub` for each row of a part: with where its pair without the value is, and with the CRC-32C of the whole row. */
+/** Calls `onStub` for each row of a part: with the position of its pair, which lacks the value, and the CRC-32C of the whole row. */
 export function visitStubs(part: Buffer, onStub: (from: number, to: number, checksum: number) => void): void {
   const reader = new Reader(part);
   visitEntries(part, (_, directoryEnd, end) => {

@@ -331,7 +331,7 @@ export class SegmentStore implements Backend {
 
   async *#keyRows(states: readonly SegmentState[], to: string | undefined, sliceRows: number): AsyncIterable<KeyRows> {
     try {
-      for (const state of states) yield* keyRowsOf(state, to, sliceRows);
+      for (const state of states) yield* keyRowsOf(state, to, sliceRows, this.#nextTurn);
     } catch (error) {
       throw this.#copyFailed(error);
     }

@@ -3,6 +3,7 @@ import type { KeyRows, Rows, Stub } from "../backend.ts";
 import { slices } from "../row-slices.ts";
 import { visitStubs } from "./key-file.ts";
 import type { SegmentState } from "./segment.ts";
+import type { TableFile } from "./table.ts";
 
 /** A range reads about this much at a time, even if its limit allows more. */
 const RANGE_BYTES = 1 << 20;
@@ -36,7 +37,7 @@ export async function rangeOf(
 export async function* sizesOf(
   states: readonly SegmentState[],
   from: string,
-  nextTurn: (() => Promise<void>) | undefined,
+  nextTurn: TableFile["nextTurn"],
 ): AsyncGenerator<number[], void, undefined> {
   for (const state of states) {
     for (let row = state.segment.index.lowerBound(from); row < state.rows; row += SIZED_ROWS) {
@@ -57,6 +58,7 @@ export async function* keyRowsOf(
   state: SegmentState,
   to: string | undefined,
   sliceRows: number,
+  nextTurn: TableFile["nextTurn"],
 ): AsyncGenerator<KeyRows, void, undefined> {
   const { index, file } = state.segment;
   const end = Math.min(state.rows, to === undefined ? state.rows : index.lowerBound(to));
@@ -74,6 +76,8 @@ export async function* keyRowsOf(
     });
     yield stubs;
     if (row >= end) return;
+    // One read has several parts.
+    await nextTurn?.();
   }
   const first = index.key(row);
   yield* slices({ range: (_, from, __, limit) => rangeOf([state], from || first, to, limit) }, "key", to, sliceRows);
