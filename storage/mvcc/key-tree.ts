@@ -56,12 +56,17 @@ export class KeyTree {
     return index;
   }
 
-  /** Adds a key that is above all others, and above all that were deleted. This needs no search. */
-  append(key: string, index: KeyIndex): void {
-    let node = this.#root;
-    while (!(node instanceof PackedLeaf)) node = node.children[node.children.length - 1] as Node;
-    if (node.isFull) this.#insertWithSplit(key, index);
-    else node.insert(node.count, key, index);
+  /** Adds up to MAX_KEYS ascending keys that are above all others. No key may have been deleted. If they can, they get a new leaf. */
+  append(keys: readonly string[], indexes: readonly KeyIndex[]): void {
+    const right = keys.length < 2 * MIN ? undefined : PackedLeaf.of(keys, indexes);
+    if (right === undefined) {
+      for (const [i, key] of keys.entries()) this.update(key, () => indexes[i] as KeyIndex);
+    } else if (entries(this.#root) === 0) {
+      this.#root = right;
+    } else {
+      const split = appendLeaf(this.#root, right);
+      if (split !== undefined) this.#root = parentOf(this.#root, split);
+    }
   }
 
   #insertWithSplit(key: string, index: KeyIndex): void {
@@ -178,7 +183,21 @@ function insert(node: Node, key: string, index: KeyIndex): Split | undefined {
   }
   const at = childFor(node.keys, key);
   const split = insert(node.children[at] as Node, key, index);
-  if (split === undefined) return undefined;
+  return split && addChild(node, at, split);
+}
+
+function appendLeaf(node: Node, right: PackedLeaf): Split | undefined {
+  if (node instanceof PackedLeaf) {
+    node.next = right;
+    return { key: keyBetween(node, right), right };
+  }
+  const at = node.children.length - 1;
+  const split = appendLeaf(node.children[at] as Node, right);
+  return split && addChild(node, at, split);
+}
+
+/** The child `at` was split. */
+function addChild(node: Inner, at: number, split: Split): Split | undefined {
   node.keys.insert(at, split.key, UNUSED);
   node.children.splice(at + 1, 0, split.right);
   return node.children.length > MAX_KEYS ? splitInner(node) : undefined;

@@ -54,6 +54,19 @@ export class PackedLeaf {
   /** No packed index has a higher revision. */
   #newest = 0;
 
+  /** The keys must ascend. Returns undefined if they are too long for one leaf. */
+  static of(keys: readonly string[], indexes: readonly KeyIndex[]): PackedLeaf | undefined {
+    if (keys.reduce((sum, key) => sum + key.length, 0) > MAX_BYTES / 2) return undefined;
+    const leaf = new PackedLeaf();
+    const first = keys[0] as string;
+    leaf.#prefixBytes = commonBytes(first, keys.at(-1) as string);
+    leaf.#bytes = scratch;
+    leaf.#end = putLatin1(first.slice(0, leaf.#prefixBytes), scratch, TABLE_BYTES);
+    for (let at = 0; at < keys.length; at++) leaf.#addEntry(at, keys[at] as string, indexes[at] as KeyIndex);
+    leaf.#moveToNewBlock(0);
+    return leaf;
+  }
+
   /**
    * Returns the position of the key. If it does not exist, returns -1 - p, where p is the position it would get. All keys of
    * the leaf are known to begin with the first `known` bytes of the key, so they are not compared.
@@ -138,12 +151,17 @@ export class PackedLeaf {
       const last = at === this.count ? key : this.keyAt(this.count - 1);
       this.#rebuild([{ leaf: this, from: 0, to: this.count }], first.slice(0, commonBytes(first, last)), neededBytes);
     }
+    this.#bytes.copyWithin(SLOT_BYTES * (at + 1), SLOT_BYTES * at, SLOT_BYTES * this.count);
+    this.#addEntry(at, key, index);
+  }
+
+  /** The slot `at` must be free, and the block must have room. */
+  #addEntry(at: number, key: string, index: KeyIndex): void {
     const bytes = this.#bytes;
     const start = this.#end;
     const prefixBytes = this.#prefixBytes;
     const rest = prefixBytes === 0 ? key : key.slice(prefixBytes);
     const kindAt = putLatin1(rest, bytes, writeUint(rest.length, bytes, start));
-    bytes.copyWithin(SLOT_BYTES * (at + 1), SLOT_BYTES * at, SLOT_BYTES * this.count);
     this.count++;
     putUint32LE(start, bytes, SLOT_BYTES * at);
     putUint32LE(headOf(key, prefixBytes), bytes, SLOT_BYTES * at + HEAD_BYTES);

@@ -13,10 +13,10 @@ import {
 import type { LoneTombstones } from "./compaction.ts";
 import type { Gap } from "./history.ts";
 import { addedHeapBytes, isLive, type KeyIndex, restorePut, restoreTombstone } from "./key-index.ts";
-import { KeyTree } from "./key-tree.ts";
 import type { Mvcc } from "./mvcc.ts";
 import { type BatchedRow, RowBatch } from "./row-batch.ts";
 import { Store } from "./store.ts";
+import { TreeFiller } from "./tree-filler.ts";
 
 /** Called regularly, and at the end, with the heap size of the index. If it throws, the restore fails. */
 export type OnGrown = (heapBytes: number) => void;
@@ -41,14 +41,13 @@ export class MvccRestore {
   readonly #compactRevision: number;
   readonly #finished: number;
   readonly #pendingCompaction: number | undefined;
-  readonly #tree = new KeyTree();
+  readonly #filler = new TreeFiller();
   readonly #gaps: Gap[] = [];
   readonly #tombstones: LoneTombstones[] = [];
   readonly #leased = new Map<string, bigint>();
   readonly #batch = new RowBatch();
   readonly #onGrown: OnGrown | undefined;
   readonly #lastRow = { main: -1, change: 0 };
-  #highestKey = "";
   #lastMain = 1;
   #liveCount = 0;
   #highestSubAtCompactRevision = -1;
@@ -96,7 +95,7 @@ export class MvccRestore {
   }
 
   #add({ key, main, sub, isTombstone, createRevision, version, lease }: BatchedRow): void {
-    if (isTombstone && main === this.#finished && this.#tree.get(key) === undefined) {
+    if (isTombstone && main === this.#finished && this.#filler.tree.get(key) === undefined) {
       this.#tombstones[0] = { main, lastSub: Math.max(sub, this.#tombstones[0]?.lastSub ?? 0) };
       return;
     }
@@ -108,10 +107,7 @@ export class MvccRestore {
       this.#heapBytes += addedHeapBytes(key, before, after);
       return after;
     };
-    if (key > this.#highestKey) {
-      this.#highestKey = key;
-      this.#tree.append(key, restored(undefined));
-    } else this.#tree.update(key, restored);
+    this.#filler.update(key, restored);
     if (!isTombstone) this.#liveCount++;
     if (lease !== 0n && !isTombstone) this.#leased.set(key, lease);
     else if (this.#leased.size > 0) this.#leased.delete(key);
@@ -130,7 +126,7 @@ export class MvccRestore {
     this.#isFinished = true;
     this.index();
     const mvcc = new Store(backend, {
-      tree: this.#tree,
+      tree: this.#filler.tree,
       gaps: this.#gaps,
       tombstones: this.#tombstones,
       liveCount: this.#liveCount,

@@ -2,6 +2,7 @@ import { describe, expect, test } from "vitest";
 import type { KeyIndex } from "../../storage/mvcc/key-index.ts";
 import { KeyTree } from "../../storage/mvcc/key-tree.ts";
 import { lowerBound } from "../../storage/mvcc/lower-bound.ts";
+import { TreeFiller } from "../../storage/mvcc/tree-filler.ts";
 import { effort } from "../support/effort.ts";
 import { createRandom, type Random } from "../support/random.ts";
 
@@ -10,10 +11,14 @@ const BYTES = ["\0", "\x01", "a", "b", "\x7f", "\x80", "\xfe", "\xff"];
 
 /** A tree, and the same pairs in a sorted array. */
 class Compared {
-  readonly tree = new KeyTree();
+  readonly #filler = new TreeFiller();
   readonly keys: string[] = [];
   readonly #values = new Map<string, number>();
   #last = 0;
+
+  get tree(): KeyTree {
+    return this.#filler.tree;
+  }
 
   put(key: string): void {
     const value = ++this.#last;
@@ -27,9 +32,13 @@ class Compared {
     this.#values.set(key, value);
   }
 
-  append(key: string): void {
-    this.tree.append(key, indexOf(++this.#last));
-    this.keys.push(key);
+  fill(key: string): void {
+    const before = this.#values.get(key);
+    this.#filler.update(key, (found) => {
+      agree(key, numberOf(found), before);
+      return indexOf(++this.#last);
+    });
+    if (before === undefined) this.keys.splice(lowerBound(this.keys, key), 0, key);
     this.#values.set(key, this.#last);
   }
 
@@ -122,15 +131,22 @@ describe("key tree", () => {
     compared.check([]);
   });
 
-  test("appended keys are found like the others, which are put between them", () => {
+  test.each([0, 0.02, 1])("a filled tree is like any other, with a share of %d of keys out of order", (share) => {
     const random = createRandom(1);
     const compared = new Compared();
     const stem = bytes(random, 20);
     const keys = new Set(Array.from({ length: effort(5_000, 20_000) }, () => keyNear(stem, random.below(21), random)));
     for (const key of [...keys].sort()) {
-      compared.append(key);
+      compared.fill(key);
+      if (random.chance(0.2)) compared.fill(key);
+      if (random.chance(0.002)) compared.fill(key + "\0".repeat(70_000));
       const other = keyNear(stem, random.below(21), random);
-      if (other < key) compared.put(other);
+      if (other < key && random.chance(share)) compared.fill(other);
+    }
+    compared.check(someKeys(stem, random));
+    for (const key of [...compared.keys]) {
+      if (random.chance(0.9)) compared.delete(key);
+      else compared.put(`${key}x`);
     }
     compared.check(someKeys(stem, random));
   });
