@@ -56,7 +56,7 @@ export class WaitingRoom {
   /**
    * gRPC repeats a refused call only once, so the client's next connection must not get in. Go's client of etcd uses all
    * members in turn, and its calls wait for a connection: that connection waits. Other clients try their next address when it
-   * is closed.
+   * is closed. A client is only known by its address, so if another one connects from there first, its call fails as unavailable.
    */
   readonly sentAway = (source: string | undefined, userAgent: string): void => {
     this.#sentAway.push({ source, until: this.#env.now() + RETURN_MS, waits: userAgent.includes("grpc-go") });
