@@ -18,6 +18,8 @@ export interface ChannelSettings {
   /** The time between pings during a call, and the time after a ping in which any byte must arrive. */
   readonly keepaliveMs: number;
   readonly keepaliveTimeoutMs: number;
+  /** The time in which a member must begin to answer on a new connection. Default: 20 s. */
+  readonly openingMs?: number;
   /** The longest time between two attempts to connect. Default: two minutes. */
   readonly reconnectMs?: number;
 }

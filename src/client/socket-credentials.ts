@@ -5,6 +5,7 @@ import type { Address } from "../platform/network/address.ts";
 import { connectSecurely } from "../platform/tls/secure-connection.ts";
 import { TlsContext } from "../platform/tls/tls-context.ts";
 import type { ChannelSettings } from "./channel.ts";
+import { limitOpening } from "./opening-limit.ts";
 import { countBytesAsSignsOfLife } from "./signs-of-life.ts";
 import { setImmediate } from "./timers.ts";
 import { explainFailure } from "./tls-causes.ts";
@@ -47,6 +48,7 @@ export class SocketCredentials extends ChannelCredentials {
     const options = { socket: tcp, ALPNProtocols: ["h2"] };
     const socket = tls === undefined ? tcp : connectSecurely(options, tls.address, tls.context, { verifiesServer });
     explainFailure(socket, this.#settings);
+    limitOpening(socket, this.#settings);
     if (tls !== undefined) await once(socket, "secureConnect");
     // grpc-js creates the session in this turn.
     setImmediate(() => countBytesAsSignsOfLife(socket, tcp, keepaliveTimeoutMs));

@@ -11,6 +11,7 @@ import type {
   StreamCall,
   UnaryRpc,
 } from "../../../client/channel.ts";
+import { limitOpening } from "../../../client/opening-limit.ts";
 import { explainFailure } from "../../../client/tls-causes.ts";
 import { parseAddress, type SocketPlace } from "../../../platform/network/address.ts";
 import { messageOf } from "../failure.ts";
@@ -167,6 +168,7 @@ export class CommandChannel implements Channel {
     for (const place of places) {
       if (winner !== undefined || this.#state === "closed") break;
       const opened = (socket: Socket): void => {
+        limitOpening(socket, this.#settings);
         rivals.set(socket, place);
         this.#sockets.add(socket.once("close", () => this.#sockets.delete(socket)));
       };

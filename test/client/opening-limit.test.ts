@@ -1,0 +1,45 @@
+import { once } from "node:events";
+import { createSecureServer, createServer } from "node:http2";
+import { createServer as createTcpServer, type Socket } from "node:net";
+import { createServer as createTlsServer } from "node:tls";
+import { afterAll, describe, expect, onTestFinished, test } from "vitest";
+import { CommandChannel } from "../../src/cli/etcdctl/channel/command-channel.ts";
+import { Endpoint } from "../../src/client/endpoint.ts";
+import { GrpcJsChannel } from "../../src/client/grpc-js-channel.ts";
+import { TlsContext } from "../../src/platform/tls/tls-context.ts";
+import { freePort } from "../support/ports.ts";
+import { Certificates } from "../support/secure-cluster.ts";
+import { until } from "../support/until.ts";
+
+const certificates = new Certificates();
+afterAll(() => certificates.files.remove());
+const tls = { cert: certificates.client.cert, key: certificates.client.key, ALPNProtocols: ["h2"] };
+
+describe.for([CommandChannel, GrpcJsChannel])("channel %#", (Channel) => {
+  test.for([
+    { scheme: "http", silence: "before its settings" },
+    { scheme: "https", silence: "before the handshake" },
+    { scheme: "https", silence: "after the handshake" },
+  ])("connects again if a member with $scheme is silent $silence", async ({ scheme, silence }) => {
+    const member = scheme === "http" ? createServer() : createSecureServer(tls);
+    const silent = silence === "after the handshake" ? createTlsServer(tls) : createTcpServer();
+    const sockets: Socket[] = [];
+    const server = createTcpServer((socket) => {
+      socket.on("error", () => undefined);
+      (sockets.push(socket) === 1 ? silent : member).emit("connection", socket);
+    });
+    const port = await freePort();
+    await once(server.listen(port, "127.0.0.1"), "listening");
+    const url = `${scheme}://127.0.0.1:${port}`;
+    const settings = { keepaliveMs: 60_000, keepaliveTimeoutMs: 60_000, reconnectMs: 50, openingMs: 300 };
+    const secure = { secureContext: new TlsContext({}, Buffer.alloc(0)), verifiesServer: false };
+    const endpoint = new Endpoint(url, new Channel(url, { ...settings, ...secure }));
+    onTestFinished(() => {
+      endpoint.close();
+      server.close();
+      for (const socket of sockets) socket.destroy();
+    });
+    await until("the channel is connected", () => endpoint.isConnected());
+    expect(sockets.length).toBeGreaterThan(1);
+  });
+});
