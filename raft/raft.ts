@@ -148,6 +148,13 @@ export function matchOf(raft: Raft, id: NodeId): number | undefined {
   return raft.leadership && progressOf(raft.leadership, id)?.match;
 }
 
+/** The index up to which this member has nothing to send: on a leader, the last one that all other members have. */
+export function replicatedIndex(raft: Raft): number {
+  let index = raft.log.commit;
+  for (const pr of raft.leadership?.progress ?? []) if (pr.id !== raft.id) index = Math.min(index, pr.match);
+  return index;
+}
+
 /** The last index before the entries in memory. */
 export function windowStart(raft: Raft): number {
   return raft.log.before.index;

@@ -1,4 +1,4 @@
-import { type Raft, step } from "../../raft/raft.ts";
+import { type Raft, replicatedIndex, step } from "../../raft/raft.ts";
 import type { Entry } from "../../raft/types.ts";
 import type { Backend } from "../../storage/backend.ts";
 import type { Config } from "../config/config.ts";
@@ -126,7 +126,7 @@ export class Applier {
     this.#uncommittedSince = proposals.waitingCount > 0 ? now : undefined;
     if (applied > 0) {
       step(raft, { kind: "applied", index: applied });
-      const trim = this.#window.trimTo();
+      const trim = this.#window.trimTo(replicatedIndex(raft));
       if (trim !== undefined) step(raft, { kind: "trim", index: trim });
       this.#driver.applied(applied);
     }
