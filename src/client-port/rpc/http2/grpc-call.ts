@@ -211,7 +211,10 @@ export class GrpcCall implements CallContext, StreamReceiver, MessageSink, Reply
     if (bytes <= this.#host.limits.streamWindowBytes || this.#upload !== undefined || !this.isUnary) return;
     this.#stream.isWithheld = true;
     const client = [this.certificateName, this.#client.host, this.#client];
-    this.#upload = this.#host.uploads.add(client, bytes, () => this.#stream.grant(bytes));
+    this.#upload = this.#host.uploads.add(client, bytes, () => {
+      this.#reader?.growFaster();
+      this.#stream.grant(bytes);
+    });
   }
 
   requestEnded(): void {

@@ -33,6 +33,7 @@ export class MessageReader {
    */
   #held: Buffer = NONE;
   #heldBytes = 0;
+  #growth = 2;
 
   constructor(maxBytes: number) {
     this.#maxBytes = maxBytes;
@@ -45,6 +46,11 @@ export class MessageReader {
   /** The size of the incomplete message with its prefix. 0 if it is not known. */
   get announcedBytes(): number {
     return this.#heldBytes < PREFIX_BYTES ? 0 : PREFIX_BYTES + this.#held.readUInt32BE(1);
+  }
+
+  /** The message has its turn among the uploads, which bound the memory. From now on, it is copied less often. */
+  growFaster(): void {
+    this.#growth = 16;
   }
 
   push(buffer: Buffer, start: number, end: number, sink: MessageSink): void {
@@ -102,7 +108,7 @@ export class MessageReader {
     const needed = this.#heldBytes + end - start;
     if (needed > this.#held.length) {
       const most = this.announcedBytes || FIRST_HELD_BYTES;
-      const capacity = Math.max(needed, Math.min(most, Math.max(FIRST_HELD_BYTES, 2 * needed)));
+      const capacity = Math.max(needed, Math.min(most, Math.max(FIRST_HELD_BYTES, this.#growth * needed)));
       if (!sink.hold(capacity - this.#held.length)) return false;
       const grown = Buffer.allocUnsafeSlow(capacity);
       this.#held.copy(grown, 0, 0, this.#heldBytes);
