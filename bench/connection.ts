@@ -74,7 +74,7 @@ export class Connection {
   readonly #token: string | undefined;
   readonly #answerHeaders = new AnswerHeadersReader();
   readonly #streams = new OpenStreams<Stream>();
-  readonly #blocked: Blocked[] = [];
+  #blocked: Blocked[] = [];
   readonly #out = new Outgoing();
   #headers: RequestHeaders;
   #onReady: ((failure?: Error) => void) | undefined;
@@ -220,23 +220,28 @@ export class Connection {
     this.#flushSoon();
   }
 
-  /** In the order of the requests, so that no call starves. */
+  /** In the order of the requests, so that no call starves. A call whose own window is empty holds up no other. */
   #sendBlocked(): void {
-    for (let first = this.#blocked[0]; first !== undefined; first = this.#blocked[0]) {
-      const { stream, bytes, endsStream } = first;
-      while (first.at < bytes.length && this.#streams.get(stream.id) === stream) {
-        const left = bytes.length - first.at;
-        const length = Math.min(left, this.#sendWindow, stream.sendWindow, this.#serverFrameBytes);
-        if (length <= 0) return;
-        this.#sendWindow -= length;
-        stream.sendWindow -= length;
-        this.#out.frame(length, frame.data, endsStream && length === left ? flag.endStream : 0, stream.id);
-        this.#out.copy(bytes.subarray(first.at, first.at + length));
-        first.at += length;
-        this.#flushSoon();
-      }
-      this.#blocked.shift();
+    const waiting = this.#blocked;
+    this.#blocked = [];
+    for (const one of waiting) if (!this.#sendPart(one)) this.#blocked.push(one);
+  }
+
+  /** Returns false if a window is empty before the end. It is then empty for the later messages of the call as well. */
+  #sendPart(blocked: Blocked): boolean {
+    const { stream, bytes, endsStream } = blocked;
+    while (blocked.at < bytes.length && this.#streams.get(stream.id) === stream) {
+      const left = bytes.length - blocked.at;
+      const length = Math.min(left, this.#sendWindow, stream.sendWindow, this.#serverFrameBytes);
+      if (length <= 0) return false;
+      this.#sendWindow -= length;
+      stream.sendWindow -= length;
+      this.#out.frame(length, frame.data, endsStream && length === left ? flag.endStream : 0, stream.id);
+      this.#out.copy(bytes.subarray(blocked.at, blocked.at + length));
+      blocked.at += length;
+      this.#flushSoon();
     }
+    return true;
   }
 
   /** The messages of this turn may cause further requests. All of them are sent together. */

@@ -114,6 +114,16 @@ describe("against Node's HTTP/2 server", () => {
     expect(second.messages).toEqual([bytesOf(10)]);
   });
 
+  test("a call that the server does not read holds up no other", async () => {
+    const { connection, session } = await connectTo((stream, path) => {
+      if (path !== "/unread") echo(stream, path);
+    });
+    session.setLocalWindowSize(8 << 20);
+    void call(connection, bytesOf(1_000_000), "/unread");
+    const large = bytesOf(300_000);
+    expect((await call(connection, large)).messages[0]?.equals(large)).toBe(true);
+  });
+
   test("answers of more than the windows that we give, again and again", async () => {
     const body = framed(bytesOf(30 << 20));
     const { connection } = await connectTo((stream) => answer(stream, body));
