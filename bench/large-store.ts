@@ -34,7 +34,7 @@ const FLAGS = ["--quota-backend-bytes=17179869184", "--snapshot-count=5000"];
 const SLOW_MS = 180_000;
 /** A transaction has up to this many puts and bytes. With fewer entries than --snapshot-count, etcd would read them all at its start. */
 const [TXN_PUTS, TXN_BYTES] = [100, 100_000];
-/** The members are filled in turns, because the speed of a machine changes within a minute. */
+/** The members are filled in turns of alternating order, because the speed of a machine changes within a minute. */
 const FILL_TURNS = 10;
 const LARGE_VALUE_BYTES = 10_000;
 /** A prime, so that its multiples reach each key once. */
@@ -116,7 +116,7 @@ async function fillAll(subjects: readonly Subject[], valueBytes: number): Promis
   const totalMs = new Map<Subject, number>();
   for (let turn = 0; turn < FILL_TURNS; turn++) {
     process.stderr.write(`putting the keys, part ${turn + 1} of ${FILL_TURNS}\n`);
-    for (const subject of subjects) {
+    for (const subject of turn % 2 === 0 ? subjects : subjects.toReversed()) {
       const startedAt = performance.now();
       await fill(subject, turn, valueBytes);
       totalMs.set(subject, (totalMs.get(subject) ?? 0) + performance.now() - startedAt);
