@@ -1,4 +1,5 @@
 import type { ChunkReader } from "./chunk-reader.ts";
+import type { PackedRows } from "./packed-rows.ts";
 
 /**
  * The state store: etcd's buckets, which are ordered maps of bytes to bytes.
@@ -155,8 +156,10 @@ export interface BackendSnapshot {
   range(bucket: Bucket, from: string, to: string | undefined, limit: number): Promise<Rows>;
   /** The sizes of the key and of the value of each row of the bucket `key` from `from` on, in slices. It does not read the disk. */
   readonly keySizes?: ((from: string) => AsyncIterable<readonly number[]>) | undefined;
-  /** Like `slices` for the bucket `key`, but pairs may lack their values. Only a large store has it. */
-  readonly keyRows?: ((to: string | undefined, sliceRows: number) => AsyncIterable<KeyRows>) | undefined;
+  /** Like `slices` for the bucket `key`. Small rows above the revision `packedAbove` may come packed, in longer slices. */
+  readonly wholeRows?: KeyWalk<WholeRows> | undefined;
+  /** The same, but pairs may lack their values. Only a large store has it. */
+  readonly keyRows?: KeyWalk<KeyRows> | undefined;
   /** Undefined if no row is in a file yet. */
   readonly files?: StoredFiles | undefined;
   close(): Promise<void>;
@@ -191,10 +194,14 @@ export interface Stub extends WholeRow {
   readonly to: number;
 }
 
-export type KeyRows = Rows | readonly Stub[];
+export type WholeRows = Rows | PackedRows;
+
+export type KeyRows = WholeRows | readonly Stub[];
+
+export type KeyWalk<Slice> = (to: string | undefined, sliceRows: number, packedAbove?: number) => AsyncIterable<Slice>;
 
 /** The part of a snapshot that is needed to read all rows. A database file also implements it (bbolt/reader.ts). */
-export type RowSource = Pick<BackendSnapshot, "range" | "keySizes">;
+export type RowSource = Pick<BackendSnapshot, "range" | "keySizes" | "wholeRows">;
 
 export type OnSlice = (rows: Rows, bucket: Bucket) => void;
 

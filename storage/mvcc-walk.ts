@@ -4,6 +4,7 @@ import { closing } from "./disk/files.ts";
 import { createHashKv, KvHash, RowChecksum } from "./mvcc/hash.ts";
 import type { Mvcc } from "./mvcc/mvcc.ts";
 import { createMvccRestore, type MvccRestore, type OnGrown } from "./mvcc/restore.ts";
+import { PackedRows } from "./packed-rows.ts";
 import { slices } from "./row-slices.ts";
 import { BUCKETS, CONSISTENT_INDEX, revisionKey, STORAGE_VERSION, TERM, VERSION_LOWERED } from "./schema.ts";
 import { scratchStore } from "./store/memory-store.ts";
@@ -18,8 +19,14 @@ const SLICE_ROWS = 1_000;
 const HASHED_SLICE_ROWS = 250;
 
 /** The rows of the bucket `key` below `to`, without their values where the store can do that. */
-function keyRows(snapshot: BackendSnapshot, to: string | undefined, sliceRows: number): AsyncIterable<KeyRows> {
-  return snapshot.keyRows?.(to, sliceRows) ?? slices(snapshot, "key", to, sliceRows);
+function keyRows(
+  snapshot: BackendSnapshot,
+  to: string | undefined,
+  sliceRows: number,
+  packedAbove?: number,
+): AsyncIterable<KeyRows> {
+  const walk = snapshot.keyRows ?? snapshot.wholeRows;
+  return walk?.(to, sliceRows, packedAbove) ?? slices(snapshot, "key", to, sliceRows);
 }
 
 function addAll(rows: KeyRows, target: MvccRestore | KvHash): void {
@@ -127,8 +134,9 @@ async function hashKeys(
   const snapshot = backend.snapshot();
   const pin = mvcc.pin(Math.min(revision, compactRevision));
   try {
-    for await (const rows of keyRows(snapshot, revisionKey(revision + 1, 0), HASHED_SLICE_ROWS)) {
-      addAll(rows, hash);
+    for await (const rows of keyRows(snapshot, revisionKey(revision + 1, 0), HASHED_SLICE_ROWS, compactRevision)) {
+      if (rows instanceof PackedRows) hash.packed(rows);
+      else addAll(rows, hash);
       signal?.throwIfAborted();
     }
   } finally {

@@ -5,22 +5,31 @@ import { successor } from "./schema.ts";
  * Yields all rows of the bucket below `to`, or up to its end if `to` is undefined. A slice has from 1 to `sliceRows`
  * rows. The next slice is read while the caller uses the current one.
  */
-export async function* slices(
+export function slices(
   source: RowSource,
   bucket: Bucket,
   to: string | undefined,
   sliceRows: number,
 ): AsyncGenerator<Rows, void, undefined> {
-  let next = source.range(bucket, "", to, sliceRows);
+  return readAhead((before?: Rows) => {
+    const last = before?.at(-1);
+    return source.range(bucket, last === undefined ? "" : successor(last[0]), to, sliceRows);
+  });
+}
+
+/** Yields the results of `read` until one is empty. The next read runs while the caller uses the result before it. */
+export async function* readAhead<Slice extends { readonly length: number }>(
+  read: (before?: Slice) => Promise<Slice>,
+): AsyncGenerator<Slice, void, undefined> {
+  let next = read();
   try {
     for (;;) {
-      const rows = await next;
-      const last = rows.at(-1);
-      if (last === undefined) return;
-      next = source.range(bucket, successor(last[0]), to, sliceRows);
+      const slice = await next;
+      if (slice.length === 0) return;
+      next = read(slice);
       // The next `await` reports an error.
       next.catch(() => undefined);
-      yield rows;
+      yield slice;
     }
   } finally {
     // The caller may close the source.

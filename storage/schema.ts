@@ -79,6 +79,18 @@ export function revisionKey(main: number, sub: number): string {
   );
 }
 
+/** Writes `revisionKey` or `tombstoneKey`, and returns the position after it. `sub` has at most 32 bits. */
+export function putRevisionKey(main: number, sub: number, isTombstone: boolean, out: DataView, at: number): number {
+  out.setUint32(at, Math.floor(main / TWO_32));
+  out.setUint32(at + 4, main >>> 0);
+  out.setUint8(at + 8, 0x5f);
+  out.setUint32(at + 9, 0);
+  out.setUint32(at + 13, sub);
+  if (!isTombstone) return at + REVISION_KEY_BYTES;
+  out.setUint8(at + REVISION_KEY_BYTES, TOMBSTONE_MARK.charCodeAt(0));
+  return at + REVISION_KEY_BYTES + 1;
+}
+
 export function tombstoneKey(main: number, sub: number): string {
   return revisionKey(main, sub) + TOMBSTONE_MARK;
 }

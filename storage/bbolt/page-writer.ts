@@ -33,19 +33,16 @@ export class PageWriter {
 
   /** Writes the leaf page with all buckets. Their names must ascend. The root of a bucket without rows is 0. */
   buckets(id: number, buckets: readonly { readonly name: string; readonly root: number }[]): void {
-    const values = buckets.map(({ root }) => bucketValue(root));
-    const bytes = buckets.reduce(
-      (sum, { name }, i) => sum + ELEMENT_BYTES + name.length + (values[i] as Buffer).length,
-      HEADER_BYTES,
-    );
+    const pieces = buckets.flatMap(({ name, root }) => [name, bucketValue(root)]);
+    const sizes = pieces.map(({ length }) => length);
+    const bytes = sizes.reduce((sum, size) => sum + size, HEADER_BYTES + buckets.length * ELEMENT_BYTES);
     assert(bytes <= PAGE_BYTES, "the names of the buckets do not fit a page");
-    this.#leaf({ kind: "leaf", id, pages: 1, keys: buckets.map(({ name }) => name), values }, BUCKET_ELEMENT);
+    this.#leaf({ kind: "leaf", id, pages: 1, sizes, pieces }, BUCKET_ELEMENT);
   }
 
-  /** Writes complete pages. */
-  bytes(bytes: Buffer): void {
+  bytes(bytes: Uint8Array): void {
     const at = this.#reserve(bytes.length);
-    bytes.copy(this.#chunk, at);
+    this.#chunk.set(bytes, at);
   }
 
   /** Removes and returns all full chunks, and with `isEnd` also the last one. */
@@ -56,8 +53,8 @@ export class PageWriter {
     return ready;
   }
 
-  #leaf({ id, pages, keys, values }: LeafPage, flags = 0): void {
-    const count = keys.length;
+  #leaf({ id, pages, sizes, pieces }: LeafPage, flags = 0): void {
+    const count = sizes.length / 2;
     const tableBytes = HEADER_BYTES + count * ELEMENT_BYTES;
     let at = this.#reserve(tableBytes);
     const table = this.#chunk;
@@ -65,8 +62,8 @@ export class PageWriter {
     at += HEADER_BYTES;
     let written = tableBytes;
     for (let i = 0; i < count; i++) {
-      const keyBytes = (keys[i] as string).length;
-      const valueBytes = (values[i] as Uint8Array).length;
+      const keyBytes = sizes[2 * i] as number;
+      const valueBytes = sizes[2 * i + 1] as number;
       putUint32LE(flags, table, at);
       putUint32LE(written - (HEADER_BYTES + i * ELEMENT_BYTES), table, at + 4);
       putUint32LE(keyBytes, table, at + 8);
@@ -74,16 +71,10 @@ export class PageWriter {
       at += ELEMENT_BYTES;
       written += keyBytes + valueBytes;
     }
-    for (let i = 0; i < count; i++) {
-      const key = keys[i] as string;
-      const value = values[i] as Uint8Array;
-      if (value.length >= UNCOPIED_BYTES) {
-        this.#key(key);
-        this.#addUncopied(value);
-      } else {
-        at = this.#reserve(key.length + value.length);
-        this.#chunk.set(value, putLatin1(key, this.#chunk, at));
-      }
+    for (const piece of pieces) {
+      if (typeof piece === "string") this.#key(piece);
+      else if (piece.length >= UNCOPIED_BYTES) this.#addUncopied(piece);
+      else this.bytes(piece);
     }
     this.#fill(pages * PAGE_BYTES - written);
   }
@@ -110,7 +101,7 @@ export class PageWriter {
 
   #key(key: string): void {
     const at = this.#reserve(key.length);
-    this.#chunk.write(key, at, "latin1");
+    putLatin1(key, this.#chunk, at);
   }
 
   #fill(zeros: number): void {

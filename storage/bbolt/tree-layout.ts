@@ -1,5 +1,6 @@
 import { assert, fail } from "../../raft/assert.ts";
 import type { Rows } from "../backend.ts";
+import type { PackedRows } from "../packed-rows.ts";
 import { BoltError, ELEMENT_BYTES, HEADER_BYTES, MAX_KEY_BYTES, MAX_VALUE_BYTES } from "./format.ts";
 import type { Branch, KeyedPage } from "./node.ts";
 
@@ -8,9 +9,12 @@ export const PAGE_BYTES = 4096;
 
 export type TreePage = LeafPage | Branch;
 
-export interface LeafPage extends KeyedPage {
+export interface LeafPage extends Omit<KeyedPage, "keys"> {
   readonly kind: "leaf";
-  readonly values: readonly Uint8Array[];
+  /** The size of the key and of the value of each row. */
+  readonly sizes: readonly number[];
+  /** Together, they are each key followed by its value. */
+  readonly pieces: readonly (string | Uint8Array)[];
 }
 
 export interface TreePlan {
@@ -66,9 +70,31 @@ export class TreeLayout {
       this.#place(key.length, row[1].length);
       if (key <= this.#lastKey) fail(`the rows of bucket ${this.#bucket} do not ascend`);
       this.#lastKey = key;
-      this.#leaf.keys.push(key);
-      this.#leaf.values.push(row[1]);
+      this.#leaf.firstKey ??= key;
+      this.#leaf.sizes.push(key.length, row[1].length);
+      this.#leaf.pieces.push(key, row[1]);
     }
+  }
+
+  /** Like `add`. A leaf gets one piece for all its rows. */
+  addPacked({ bytes, sizes, firstKey, lastKey }: PackedRows): void {
+    if (firstKey <= this.#lastKey) fail(`the rows of bucket ${this.#bucket} do not ascend`);
+    this.#lastKey = lastKey;
+    let start = 0;
+    for (let i = 0, at = 0; i < sizes.length; i += 2) {
+      const keyBytes = sizes[i] as number;
+      const valueBytes = sizes[i + 1] as number;
+      const before = this.#leaf;
+      this.#place(keyBytes, valueBytes);
+      if (this.#leaf !== before) {
+        before.pieces.push(bytes.subarray(start, at));
+        start = at;
+      }
+      this.#leaf.firstKey ??= bytes.toString("latin1", at, at + keyBytes);
+      this.#leaf.sizes.push(keyBytes, valueBytes);
+      at += keyBytes + valueBytes;
+    }
+    this.#leaf.pieces.push(bytes.subarray(start));
   }
 
   /** Takes the size of the key and of the value of each row. It leads to the same plan as `add`, but the pages lack their rows. */
@@ -110,13 +136,13 @@ export class TreeLayout {
   }
 
   #closeLeaf(): void {
-    const { keys, values, firstKeyBytes, bytes } = this.#leaf;
+    const { sizes, pieces, firstKey, firstKeyBytes, bytes } = this.#leaf;
     this.#leaf = openLeaf();
     const pages = pagesOf(bytes);
     const id = this.#end;
     this.#end += pages;
-    this.#pages.push({ kind: "leaf", id, pages, keys, values });
-    this.#addChild(0, keys[0] ?? " ".repeat(firstKeyBytes), id);
+    this.#pages.push({ kind: "leaf", id, pages, sizes, pieces });
+    this.#addChild(0, firstKey ?? " ".repeat(firstKeyBytes), id);
   }
 
   #addChild(level: number, key: string, child: number): void {
@@ -152,8 +178,9 @@ export class TreeLayout {
 }
 
 interface OpenLeaf {
-  readonly keys: string[];
-  readonly values: Uint8Array[];
+  readonly sizes: number[];
+  readonly pieces: (string | Uint8Array)[];
+  firstKey: string | undefined;
   /** 0 while it has no row. */
   firstKeyBytes: number;
   bytes: number;
@@ -166,7 +193,7 @@ interface OpenBranch {
 }
 
 function openLeaf(): OpenLeaf {
-  return { keys: [], values: [], firstKeyBytes: 0, bytes: HEADER_BYTES };
+  return { sizes: [], pieces: [], firstKey: undefined, firstKeyBytes: 0, bytes: HEADER_BYTES };
 }
 
 function isFull(leaf: OpenLeaf, moreBytes: number): boolean {

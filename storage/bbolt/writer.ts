@@ -1,6 +1,7 @@
 import { isDeepStrictEqual } from "node:util";
 import { assert } from "../../raft/assert.ts";
 import type { Bucket, RowSource } from "../backend.ts";
+import { PackedRows } from "../packed-rows.ts";
 import { slices } from "../row-slices.ts";
 import { BUCKETS } from "../schema.ts";
 import { FREELIST_PAGE, metaPage, writeHeader } from "./format.ts";
@@ -76,8 +77,10 @@ export async function* writeBolt(plan: BoltPlan, source: RowSource): AsyncGenera
         writer.page(page);
       }
     };
-    for await (const rows of slices(source, name, undefined, SLICE_ROWS)) {
-      tree.add(rows);
+    const walk = name === "key" ? source.wholeRows : undefined;
+    for await (const rows of walk?.(undefined, SLICE_ROWS, 0) ?? slices(source, name, undefined, SLICE_ROWS)) {
+      if (rows instanceof PackedRows) tree.addPacked(rows);
+      else tree.add(rows);
       writePages();
       yield* writer.takeChunks(false);
     }

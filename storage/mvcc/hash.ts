@@ -1,6 +1,7 @@
 import { EMPTY, putLatin1 } from "../../proto/codec.ts";
 import type { Stub, WholeRow } from "../backend.ts";
 import { crc32c, crc32cJoined } from "../crc32c.ts";
+import type { PackedRows } from "../packed-rows.ts";
 import { isTombstoneKey, mainOf, revisionKey, subOf, tombstoneKey } from "../schema.ts";
 import type { KeyVersion, Mvcc } from "./mvcc.ts";
 import { storedKey } from "./stored-pair.ts";
@@ -106,6 +107,12 @@ export class KvHash {
     } else if (this.#sumIfNothingKept !== undefined && isAt(this.#mvcc.get(key, this.#compactRevision), rowKey)) {
       this.#sumIfNothingKept.add(rowKey, value, whole);
     }
+  }
+
+  packed(rows: PackedRows): void {
+    const doAllCount = mainOf(rows.firstKey) > this.#compactRevision && mainOf(rows.lastKey) <= this.#revision;
+    if (doAllCount && this.#sumIfNothingKept === undefined) this.#sum.add("", rows.bytes);
+    else for (const [key, value] of rows) this.row(key, value);
   }
 
   stub(stub: Stub): void {

@@ -313,6 +313,24 @@ export class SegmentFile {
     });
   }
 
+  /**
+   * Returns the values of all blocks with the rows `first` to `last`, after `room` free bytes. The values of `first` begin at
+   * `start`. Undefined if one of the blocks is damaged.
+   */
+  async span(first: number, last: number, room: number): Promise<{ bytes: Buffer; start: number } | undefined> {
+    const blocks = this.#blocks;
+    const [from, end] = [blocks.withRow(first), blocks.withRow(last) + 1];
+    const { intact } = await this.#read(this.#file, from, end);
+    const base = this.#index.start(blocks.firstRow(from)) - room;
+    const bytes = Buffer.allocUnsafeSlow(this.#index.start(blocks.firstRow(end)) - base);
+    for (let block = from; block < end; block++) {
+      const checked = intact(block);
+      if (checked === undefined) return undefined;
+      bytes.set(this.#valuesOf(block, checked), this.#index.start(blocks.firstRow(block)) - base);
+    }
+    return { bytes, start: this.#index.start(first) - base };
+  }
+
   /** Yields the blocks from one offset to another, some writes at a time. Rejects with DamageError. */
   async *blocks(from: number, bytes: number): AsyncGenerator<Buffer, void, undefined> {
     for (let block = this.#blocks.withOffset(from); this.#blocks.offset(block) < bytes; ) {

@@ -5,7 +5,6 @@ import type {
   BackendSnapshot,
   Bucket,
   DefragmentOptions,
-  KeyRows,
   OnSlice,
   ReceivedFile,
   RowSource,
@@ -21,7 +20,7 @@ import { changeOf } from "./row-index.ts";
 import type { Segment, SegmentState } from "./segment.ts";
 import { SegmentIntegrity } from "./segment-integrity.ts";
 import { SegmentSet, type SegmentSettings } from "./segment-set.ts";
-import { keyRowsOf, rangeOf, sizesOf } from "./segment-walk.ts";
+import { keyRowsOf, rangeOf, sizesOf, wholeRowsOf } from "./segment-walk.ts";
 import { Table, type TableFile } from "./table.ts";
 import { filesOf, receiveFiles } from "./transfer.ts";
 
@@ -317,7 +316,10 @@ export class SegmentStore implements Backend {
         });
       },
       keySizes: (from) => sizesOf(states, from, this.#nextTurn),
-      keyRows: this.#files.isLarge ? (to, sliceRows) => this.#keyRows(states, to, sliceRows) : undefined,
+      wholeRows: (...walk) => this.#walk(states, (state) => wholeRowsOf(state, ...walk)),
+      keyRows: this.#files.isLarge
+        ? (to, rows, above) => this.#walk(states, (state) => keyRowsOf(state, to, rows, above, this.#nextTurn))
+        : undefined,
       files: filesOf(states, (error) => this.#copyFailed(error)),
       close: async () => {
         const used = segments;
@@ -329,9 +331,9 @@ export class SegmentStore implements Backend {
     };
   }
 
-  async *#keyRows(states: readonly SegmentState[], to: string | undefined, sliceRows: number): AsyncIterable<KeyRows> {
+  async *#walk<T>(states: readonly SegmentState[], of: (state: SegmentState) => AsyncIterable<T>): AsyncIterable<T> {
     try {
-      for (const state of states) yield* keyRowsOf(state, to, sliceRows, this.#nextTurn);
+      for (const state of states) yield* of(state);
     } catch (error) {
       throw this.#copyFailed(error);
     }
