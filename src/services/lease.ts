@@ -72,8 +72,11 @@ class KeepAlive implements RequestReceiver<LeaseKeepAliveRequest> {
       this.#call.end(errors.tooManyRequests);
       return;
     }
-    this.#waiting.push(ID);
-    this.#start();
+    if (this.#waiting.length === 0 && this.#mayStart) this.#renew(ID);
+    else {
+      this.#waiting.push(ID);
+      this.#start();
+    }
   }
 
   halfClosed(): void {
@@ -94,7 +97,7 @@ class KeepAlive implements RequestReceiver<LeaseKeepAliveRequest> {
   /** Called when a renewal has an outcome. Sends the outcomes that are next in order. */
   settled(): void {
     for (;;) {
-      const [first] = this.#renewals;
+      const first = this.#renewals[0];
       if (this.#isOver || first?.outcome === undefined) break;
       this.#renewals.shift();
       if (typeof first.outcome === "number") {
@@ -105,19 +108,23 @@ class KeepAlive implements RequestReceiver<LeaseKeepAliveRequest> {
     this.#endIfDone();
   }
 
+  get #mayStart(): boolean {
+    return !this.#isOver && this.#call.responses.writable && this.#renewals.length < RENEWALS_IN_FLIGHT;
+  }
+
   #start(): void {
-    while (!this.#isOver && this.#call.responses.writable && this.#renewals.length < RENEWALS_IN_FLIGHT) {
-      const id = this.#waiting.shift();
-      if (id === undefined) return;
-      // The header is created before the renewal. So the lease still exists at the revision in the header (H-5).
-      const renewal = new Renewal(this, id, currentHeader(this.#server));
-      this.#renewals.push(renewal);
-      try {
-        checkLease(this.#server, this.#call.context, "writeAttached", id);
-        this.#server.leaseKeepAlive(id, this.#call.context, renewal);
-      } catch (error) {
-        renewal.fail(error);
-      }
+    while (this.#waiting.length > 0 && this.#mayStart) this.#renew(this.#waiting.shift() as bigint);
+  }
+
+  #renew(id: bigint): void {
+    // The header is created before the renewal. So the lease still exists at the revision in the header (H-5).
+    const renewal = new Renewal(this, id, currentHeader(this.#server));
+    this.#renewals.push(renewal);
+    try {
+      checkLease(this.#server, this.#call.context, "writeAttached", id);
+      this.#server.leaseKeepAlive(id, this.#call.context, renewal);
+    } catch (error) {
+      renewal.fail(error);
     }
   }
 

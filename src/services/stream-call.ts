@@ -52,9 +52,9 @@ export function refuseStream(responses: ResponseStream<never>, error: Error): Re
  * A streaming call that can be ended by the client, by the service, or by `end`, for example when the member stops.
  * Whatever ends it first, the service's receiver gets `closed` exactly once, and no call after that.
  */
-export class StreamLife {
+export class StreamLife implements RequestReceiver<unknown> {
   readonly #onEnd: () => void;
-  #receiver: RequestReceiver<never> | undefined;
+  #receiver: RequestReceiver<unknown> | undefined;
   #isOver = false;
 
   /** `onEnd` is called once when the call ends, before `closed`. */
@@ -70,18 +70,23 @@ export class StreamLife {
   wrap<Request>(receiver: RequestReceiver<Request>): RequestReceiver<Request> {
     this.#receiver = receiver;
     if (this.#isOver) receiver.closed();
-    return {
-      request: (message) => {
-        if (!this.#isOver) receiver.request(message);
-      },
-      halfClosed: () => {
-        if (!this.#isOver) receiver.halfClosed();
-      },
-      drained: () => {
-        if (!this.#isOver) receiver.drained();
-      },
-      closed: () => this.end(),
-    };
+    return this;
+  }
+
+  request(message: unknown): void {
+    if (!this.#isOver) this.#receiver?.request(message);
+  }
+
+  halfClosed(): void {
+    if (!this.#isOver) this.#receiver?.halfClosed();
+  }
+
+  drained(): void {
+    if (!this.#isOver) this.#receiver?.drained();
+  }
+
+  closed(): void {
+    this.end();
   }
 
   end(): void {

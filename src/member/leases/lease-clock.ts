@@ -32,6 +32,8 @@ export interface LeaseClockDeps {
 
 interface Deadline extends Queued {
   readonly id: bigint;
+  /** The time-to-live after a renewal. */
+  readonly ttlMs: number;
   /** env.now() milliseconds. */
   expiresAt: number;
   /** The lease is not revoked before this time, because a revoke is in flight or waits for its retry (env.now()). */
@@ -164,13 +166,14 @@ export class LeaseClock {
     if (lease === undefined) return undefined;
     const seconds = lease.remainingSeconds > 0 ? lease.remainingSeconds : this.ttlSeconds(lease);
     const expiresAt = start.electedAt + seconds * 1000 + this.#deps.electionMs;
-    return this.#set(id, start.spread?.delayed(expiresAt) ?? expiresAt);
+    return this.#set(id, lease, start.spread?.delayed(expiresAt) ?? expiresAt);
   }
 
-  #set(id: bigint, expiresAt: number): Deadline {
+  #set(id: bigint, lease: Pick<Lease, "ttlSeconds">, expiresAt: number): Deadline {
     const before = this.#deadlines?.get(id);
     if (before !== undefined) this.#queue.remove(before);
-    const deadline: Deadline = { id, expiresAt, retryAt: 0, renewals: 0, checkpoint: 0, at: 0, place: 0 };
+    const ttlMs = this.ttlSeconds(lease) * 1000;
+    const deadline: Deadline = { id, ttlMs, expiresAt, retryAt: 0, renewals: 0, checkpoint: 0, at: 0, place: 0 };
     this.#deadlines?.set(id, deadline);
     this.#queue.add(deadline, expiresAt);
     return deadline;
@@ -195,7 +198,7 @@ export class LeaseClock {
     if (deadlines === undefined) return;
     // Checkpoints are only for later leaders. They come from the deadlines of this one, which renewals may have extended (L-10).
     for (const fact of facts) {
-      if (fact.kind === "granted") this.#set(fact.id, this.#deps.env.now() + this.ttlSeconds(fact) * 1000);
+      if (fact.kind === "granted") this.#set(fact.id, fact, this.#deps.env.now() + this.ttlSeconds(fact) * 1000);
       if (fact.kind !== "revoked") continue;
       const deadline = deadlines.get(fact.id);
       deadlines.delete(fact.id);
@@ -257,8 +260,7 @@ export class LeaseClock {
   }
 
   #restart(deadline: Deadline, now: number): void {
-    const lease = this.#deps.leases.get(deadline.id);
-    if (lease !== undefined) deadline.expiresAt = Math.max(deadline.expiresAt, now + this.ttlSeconds(lease) * 1000);
+    deadline.expiresAt = Math.max(deadline.expiresAt, now + deadline.ttlMs);
   }
 
   /** Subscribes only once to the promise that many renewals share. */
