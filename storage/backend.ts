@@ -194,6 +194,8 @@ export interface Stub extends WholeRow {
   readonly to: number;
 }
 
+export type { PackedRows };
+
 export type WholeRows = Rows | PackedRows;
 
 export type KeyRows = WholeRows | readonly Stub[];

@@ -1,7 +1,6 @@
 import { EMPTY, putLatin1 } from "../../proto/codec.ts";
-import type { Stub, WholeRow } from "../backend.ts";
+import type { PackedRows, Stub, WholeRow } from "../backend.ts";
 import { crc32c, crc32cJoined } from "../crc32c.ts";
-import type { PackedRows } from "../packed-rows.ts";
 import { isTombstoneKey, mainOf, revisionKey, subOf, tombstoneKey } from "../schema.ts";
 import type { KeyVersion, Mvcc } from "./mvcc.ts";
 import { storedKey } from "./stored-pair.ts";
