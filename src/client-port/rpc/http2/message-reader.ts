@@ -48,9 +48,9 @@ export class MessageReader {
     return this.#heldBytes < PREFIX_BYTES ? 0 : PREFIX_BYTES + this.#held.readUInt32BE(1);
   }
 
-  /** The message has its turn among the uploads, which bound the memory. From now on, it is copied less often. */
+  /** The rest of the message is on its way, so it is copied less often. The sink still limits the memory. */
   growFaster(): void {
-    this.#growth = 16;
+    this.#growth = 4;
   }
 
   push(buffer: Buffer, start: number, end: number, sink: MessageSink): void {

@@ -78,14 +78,14 @@ describe("MessageReader", () => {
     expect(held.bytes).toBe(0);
   });
 
-  it("takes the whole size in one step when a large message has its turn", () => {
+  it("takes up to four times the received bytes when a large message has its turn", () => {
     const body = message(Buffer.alloc(100_000));
     const { held, seen, taker } = recorder();
     const reader = new MessageReader(1 << 20);
     reader.push(body, 0, 5_000, taker);
     reader.growFaster();
     reader.push(body, 5_000, 10_000, taker);
-    expect(held.bytes).toBe(body.length);
+    expect(held.bytes).toBe(40_000);
     reader.push(body, 10_000, body.length, taker);
     expect([seen.length, held.bytes, held.most]).toEqual([1, 0, body.length]);
   });
