@@ -148,10 +148,11 @@ export function matchOf(raft: Raft, id: NodeId): number | undefined {
   return raft.leadership && progressOf(raft.leadership, id)?.match;
 }
 
-/** The index up to which this member has nothing to send: on a leader, the last one that all other members have. */
+/** The last committed index that all other members are known to have. Only a leader knows one above 0. */
 export function replicatedIndex(raft: Raft): number {
+  if (raft.leadership === undefined) return 0;
   let index = raft.log.commit;
-  for (const pr of raft.leadership?.progress ?? []) if (pr.id !== raft.id) index = Math.min(index, pr.match);
+  for (const pr of raft.leadership.progress) if (pr.id !== raft.id) index = Math.min(index, pr.match);
   return index;
 }
 

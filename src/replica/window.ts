@@ -2,8 +2,8 @@
 const GROUP_ENTRIES = 256;
 const GROUP_BYTES = 256 << 10;
 /**
- * More than this stays only while a follower lacks it. Large entries that outlive the young generation cause a full
- * garbage collection every few dozen megabytes.
+ * Above this size, a trim drops the entries that all members have. Large entries that outlive the young generation cause
+ * a full garbage collection every few dozen megabytes.
  */
 const SPARE_BYTES = 1 << 20;
 
@@ -31,8 +31,8 @@ export function createWindow(maxEntries: number, maxBytes: number) {
       totalEntries++;
     },
     /**
-     * Returns the index up to which Raft may drop entries from memory. Undefined if there is nothing new to drop. No
-     * follower waits for the entries up to `replicated`.
+     * Returns the index up to which Raft may drop entries from memory. Undefined if there is nothing new to drop. All
+     * members have the entries up to `replicated`.
      */
     trimTo(replicated: number): number | undefined {
       let trim: number | undefined;
