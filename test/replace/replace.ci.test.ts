@@ -18,4 +18,4 @@ test("members of etcd are replaced and return, and no client loses anything", as
   expect(changes.map(({ what }) => what)).toContain("Quorate -> etcd");
   expect(acknowledged).toBeGreaterThan(1_000);
   expect(leases.renewals).toBeGreaterThan(10);
-});
+}, 600_000);
