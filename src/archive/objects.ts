@@ -87,7 +87,8 @@ export async function prune(archive: Archive, history: string, since: number, si
     return archive.remove(path);
   };
   // Bases go first. Otherwise an interruption would leave one whose log is missing.
-  for (const { index, path } of bases) if (index < kept.index) await remove(path);
+  // Two bases can have the same index, for example if the answer to an upload was lost.
+  for (const { path } of bases.slice(0, bases.indexOf(kept))) await remove(path);
   for await (const { index, path } of logsOf(archive, history)) {
     if (index > kept.index) break;
     await remove(path);

@@ -215,7 +215,9 @@ export class Shipper implements Part {
     const { env, role } = this.#replica;
     const { retentionMs } = this.#deps.settings;
     const known = this.#position;
-    const isFresh = known?.term === role.term && env.now() - known.surveyedAt < Math.min(SURVEY_EVERY_MS, retentionMs);
+    // A survey would miss a base that is on its way, which would then be due a second time.
+    const validMs = this.#background === undefined ? Math.min(SURVEY_EVERY_MS, retentionMs) : Infinity;
+    const isFresh = known?.term === role.term && env.now() - known.surveyedAt < validMs;
     if (!isFresh) this.#position = undefined;
     const position = isFresh ? known : await this.#survey(role.term);
     this.#position = position;

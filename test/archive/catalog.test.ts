@@ -92,6 +92,16 @@ test("pruning keeps the base before the retention, the newest state, and other h
   expect([...archive.objects.keys()]).toEqual([other, base(8), log(9, 9)]);
 });
 
+test("of two bases with the same index, the later one stays", async () => {
+  const again = basePath(A, { ...point(4), time: 6 * HOUR }, false);
+  const archive = archiveOf(base(4), again);
+  const { signal } = new AbortController();
+  await prune(archive, A, 5 * HOUR, signal);
+  expect([...archive.objects.keys()]).toEqual([base(4), again]);
+  await prune(archive, A, 6 * HOUR, signal);
+  expect([...archive.objects.keys()]).toEqual([again]);
+});
+
 test("marks end with each second, and their times never decrease", () => {
   const marks = new Marks(1, 1, 0, 0);
   for (const [at, time] of [5_100, 5_900, 6_100, 2_000].entries()) {

@@ -117,9 +117,8 @@ export class ArchiveChecker {
       const [, year, month, hour, minute, rest] = fields(each);
       return Date.parse(`${year}-${month}-${hour}:${minute}:${rest}`);
     };
-    const needed = indexOf(path) + (path.includes("/base/") ? 1 : 0);
-    const replaces = (each: string): boolean =>
-      each.includes("/base/") && indexOf(each) >= needed && timeOf(each) <= since;
+    const isLater = (base: string): boolean => (path.includes("/base/") ? base > path : indexOf(base) >= indexOf(path));
+    const replaces = (each: string): boolean => each.includes("/base/") && isLater(each) && timeOf(each) <= since;
     this.#checked.add("archive: removals");
     // The clock of the member may have been set back since it decided.
     if (plan.faults.includes("clockJump") || [...this.archive.stored.objects.keys()].some(replaces)) return;
