@@ -177,7 +177,8 @@ export class Peer {
   #sendFailed(channel: string, reason: string): void {
     if (this.#closed) return;
     this.#counts.sentFailures++;
-    this.reachability.failed(channel, reason);
+    // A POST can fail after the streams have opened. Nothing would then make the peer active again.
+    if (this.#writers.size < STREAM_TYPES.length) this.reachability.failed(channel, reason);
     this.#context.lost(this.#id);
   }
 

@@ -49,7 +49,7 @@ export async function finds(
   let diagnosis = await doctor(endpoints, ...flags);
   for (let again = 0; again < 8 && kindsOf(diagnosis).join() !== kind; again++)
     diagnosis = await doctor(endpoints, ...flags);
-  expect(kindsOf(diagnosis), JSON.stringify(diagnosis, undefined, 1)).toEqual([kind]);
+  expect(kindsOf(diagnosis), `${diagnosis.summary}\n${JSON.stringify(diagnosis, undefined, 1)}`).toEqual([kind]);
   return { ...(diagnosis.problems[0] as Problem), unchecked: diagnosis.unchecked };
 }
 

@@ -15,7 +15,7 @@ import {
   sleep,
   until,
 } from "./harness.ts";
-import { serveHttp, serveTcp } from "./sockets.ts";
+import { connect, serveHttp, serveTcp } from "./sockets.ts";
 
 afterEach(closeMembers);
 
@@ -144,6 +144,26 @@ describe("two members", () => {
     b.transport.send([heartbeat(2n, 1n, 2)]);
     await until(() => a.received.length === 1, "an answer by pipeline");
     expect(a.unreachable).toEqual([]);
+  });
+
+  it("stay active if a POST fails after the streams have opened", async () => {
+    const [a, b] = [await openMember(1n), await openMember(2n)];
+    let refuse: (() => void) | undefined;
+    const proxy = await serveTcp((socket) =>
+      socket.once("data", (first) => {
+        if (first.toString().startsWith("POST")) refuse = () => socket.destroy();
+        else socket.pipe(connect(b.port, first.toString()).socket).pipe(socket);
+      }),
+    );
+    a.transport.setPeers([{ id: 2n, urls: [proxy] }]);
+    a.transport.send([heartbeat(1n, 2n, 1)]);
+    await until(() => refuse !== undefined, "the POST waits");
+    b.transport.setPeers([{ id: 1n, urls: [a.url] }]);
+    await connected(a, b);
+    refuse?.();
+    await until(() => a.unreachable.length > 0, "the loss is reported");
+    expect(a.transport.traffic(2n)?.sentFailures).toBe(1);
+    expect(a.transport.activeSince(2n)).toBeDefined();
   });
 
   it("try the other URLs of a member", async () => {
