@@ -46,9 +46,12 @@ test("etcdutl fails on it", async () => {
     ["snapshot", "restore", copy, "--skip-hash-check", `--data-dir=${at("of-etcd")}`],
     ["defrag", `--data-dir=${member.dataDir}`],
   ]) {
-    const { code, stderr } = await run("etcdutl", words);
-    expect([code === 0, stderr]).toEqual([false, expect.stringContaining("freelist")]);
+    // etcdutl panics in a second goroutine. In about one of 150 runs, its main one ends the process before the message.
+    await expect
+      .poll(() => run("etcdutl", words))
+      .toMatchObject({ code: 2, stderr: expect.stringContaining("freelist") });
   }
+  expect(await readFile(databaseOf(member))).toEqual(content);
 });
 
 test("etcd exits at it, with and without a log", async () => {
