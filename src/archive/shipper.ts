@@ -33,7 +33,7 @@ const BLOCK_BYTES = 256 << 10;
 const BASE_AFTER_BYTES = 512 << 20;
 const BASE_EVERY_MS = 24 * 3_600_000;
 const LONGEST_BASE_PAUSE_MS = 60_000;
-/** The leader lists the archive this often, to prune it and to notice lost objects. */
+/** The leader lists the archive this often, to prune it and to notice lost objects. Work in the background delays that. */
 const SURVEY_EVERY_MS = 3_600_000;
 const LAST_UPLOAD_MS = 2_000;
 

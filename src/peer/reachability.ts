@@ -1,7 +1,7 @@
 import type { Env } from "../platform/env.ts";
 import type { Logger } from "../platform/logging/log.ts";
 
-/** Whether a member is reachable. Every success and failure on any connection counts. */
+/** Whether a member is reachable. The last success or failure of a stream decides, or of a POST in its place. */
 export class Reachability {
   readonly #env: Env;
   readonly #logger: Logger;
