@@ -9,11 +9,12 @@ import { Load } from "../support/load.ts";
 import { freePort } from "../support/ports.ts";
 import { enableAuth } from "../support/requests.ts";
 import { createSecured } from "../support/secured.ts";
+import { until } from "../support/until.ts";
 import type { Flood, FloodDesk } from "./flooder.ts";
 
 const ROUNDS = 7;
 const MEASURED_MS = 3_000;
-/** The time in which the flood reaches its size, and in which the member closes its connections afterwards. */
+/** The least time for the flood to reach its size, and in which the member closes its connections afterwards. */
 const SETTLE_MS = 3_000;
 const WRITERS = 20;
 const CONNECTIONS = Math.min(10_000, openFilesLimit() - 500);
@@ -63,8 +64,9 @@ describe("the p99 latency of puts at most doubles", () => {
     const ratios: number[] = [];
     for (let round = 0; round < ROUNDS; round++) {
       const calm = await p99();
+      const hasItsSize = async () => flood.kind === "logins" || (await flooder.ask("state")).opened >= flood.count;
       await flooder.ask("start", flood);
-      await load.atFullSpeed(pause(SETTLE_MS));
+      await load.atFullSpeed(pause(SETTLE_MS).then(() => until("the flood has its size", hasItsSize)));
       const before = await flooder.ask("state");
       const flooded = await p99();
       const { open, opened } = await flooder.ask("state");
