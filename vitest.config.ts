@@ -10,13 +10,13 @@ for (const name of Object.keys(process.env)) {
 
 /**
  * A new process and its imports cost more than most files of unit tests. So these share processes, except those that replace
- * modules or timers, measure the heap, or rely on a hook in an imported module, which only its first importer would get.
+ * modules, timers or globals, measure the heap, or rely on a hook in an imported module, which only its first importer gets.
  */
 const sharing = projectFiles(
-  /^test\/(api|bench|client-port|config|datadir|member|peer|proto|raft|replica|services|state|storage|watch)\/[^.]*\.test\.ts$/,
+  /^test\/(api|bench|cli|client-port|config|console|datadir|member|peer|platform|proto|raft|replica|services|simulator\/checkers|state|storage|watch)\/[^.]*\.test\.ts$/,
 ).filter(
   (file) =>
-    !/vi\.(mock|doMock|useFakeTimers)|garbage\.ts|mvcc-fixtures\.ts/.test(
+    !/vi\.(mock|doMock|useFakeTimers|stub)|garbage\.ts|mvcc-fixtures\.ts/.test(
       readFileSync(new URL(file, import.meta.url), "utf8"),
     ),
 );
