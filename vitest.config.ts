@@ -16,7 +16,7 @@ const sharing = projectFiles(
   /^test\/(api|bench|cli|client-port|config|console|datadir|member|peer|platform|proto|raft|replica|services|simulator\/checkers|state|storage|watch)\/[^.]*\.test\.ts$/,
 ).filter(
   (file) =>
-    !/vi\.(mock|doMock|useFakeTimers|stub)|garbage\.ts|mvcc-fixtures\.ts/.test(
+    !/vi\.(mock|doMock|useFakeTimers|stub)|garbage\.ts|process-memory\.ts|mvcc-fixtures\.ts/.test(
       readFileSync(new URL(file, import.meta.url), "utf8"),
     ),
 );

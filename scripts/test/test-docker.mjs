@@ -17,9 +17,7 @@ if (missing === undefined) {
   process.env.BASE_IMAGE = baseImage();
   runToItsEnd(join(root, "node_modules", ".bin", "vitest"), [
     "run",
-    ...(words.some((word) => word.includes("test/docker"))
-      ? []
-      : (await load("scripts/test/tiers.ts")).filesOf("containers")),
+    ...(words.some((word) => word.includes("test/docker")) ? [] : ["test/docker/"]),
     ...words,
     "--no-file-parallelism",
     "--disable-console-intercept=true",

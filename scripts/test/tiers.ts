@@ -15,6 +15,7 @@ export const SUITES = {
   long: /\.long\.test\.ts$/,
   browser: /^test\/(console|report)\/.*\.ci\.test\.ts$/,
   clusters: /\.ci\.test\.ts$/,
+  tools: /^test\/(bench|chaos|cli|client|console|datadir|doctor|embed|oracle|patroni|scripts|simulator\/\w+|stress)\//,
   unit: /./,
 };
 type Suite = keyof typeof SUITES;
@@ -25,7 +26,7 @@ export const filesOf = (suite: Suite): string[] => TEST_FILES.filter((file) => s
 const textOf = (file: string): string => readFileSync(new URL(`../../${file}`, import.meta.url), "utf8");
 
 function toolsOf(file: string): Tool[] {
-  if (suiteOf(file) === "unit") return [];
+  if (suiteOf(file) === "unit" || suiteOf(file) === "tools") return [];
   const tools: Tool[] = ["etcd", "curl", "ip", "jq", "openssl", "pgrep"];
   if (/^test\/(console|report)\//.test(file)) tools.push("chromium");
   if (file.startsWith("test/archive/disaster.")) tools.push("age", "minio");
@@ -50,6 +51,10 @@ function script(name: string, line: string, ...tools: Tool[]): Step {
   return { name, tools, command: ["npm", "run", "--silent", scriptName, "--", ...words] };
 }
 
+function withEngine(name: Suite): Step {
+  return { name, command: ["scripts/with-engine.sh", "npm", "run", "--silent", "test:docker", "--", ...filesOf(name)] };
+}
+
 /** bin/quorate is also JavaScript, and bin/container.sh reads a variable through `eval`. */
 const shellScripts = (): string[] =>
   projectFiles(/\.sh$|(^|\/)[^./]+$/).filter(
@@ -61,10 +66,11 @@ export const TIERS = {
   ci: (): Step[] => [
     { name: "quick", command: ["npm", "test"] },
     { name: "shell", tools: ["shellcheck"], command: ["shellcheck", "-x", "--severity=warning", ...shellScripts()] },
+    suite("tools"),
     suite("clusters"),
     suite("browser"),
     script("chaos", "chaos --seed 1 --members 3 --seconds 45", "ip", "nft", "namespaces"),
-    { name: "containers", command: ["scripts/with-engine.sh", "npm", "run", "--silent", "test:docker"] },
+    withEngine("containers"),
   ],
   all: (): Step[] => [
     suite("floods", "--no-file-parallelism"),
@@ -83,10 +89,7 @@ export const TIERS = {
       ),
       env: { THOROUGH: "1" },
     },
-    {
-      name: "long-containers",
-      command: ["scripts/with-engine.sh", "npm", "run", "--silent", "test:docker", "--", ...filesOf("long-containers")],
-    },
+    withEngine("long-containers"),
     script("kubernetes", `test:kubernetes ${filesOf("kubernetes").join(" ")}`),
     script("mutants", "simulate --mutants"),
     script("seeds", "simulate --minutes 2"),

@@ -78,7 +78,7 @@ describe("/metrics of three members", () => {
     for (const { of, expr } of [...alertQueries(), ...dashboardQueries()]) {
       const used = usedIn(expr);
       expect([of, used.length > 0]).toEqual([of, true]);
-      // test/tls/expiry.test.ts has members with certificates, test/doctor/restart.ci.test.ts some with obstacles,
+      // test/tls/expiry.test.ts has members with certificates, test/doctor/restart.long.test.ts some with obstacles,
       // and test/archive/disaster.ts some with an archive.
       for (const { name, labels } of used.filter(
         (metric) => !/^up$|^quorate_(archive|certificate|restart)_/.test(metric.name),

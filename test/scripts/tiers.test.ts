@@ -60,8 +60,8 @@ test("every test file belongs to one tier", () => {
   const steps = Object.values(TIERS).flatMap((tier) => tier().filter(({ name }) => name in SUITES));
   expect(steps.map(({ name }) => name).sort()).toEqual(Object.keys(SUITES).sort());
   const named = steps.flatMap(({ command }) => command.filter((word) => word.startsWith("test/")));
-  // Their scripts run the whole folder.
-  const others = projectFiles(/^test\/(docker(?!.*\.long\.)|release)\/.*\.test\.ts$/);
+  // Its script runs the whole folder.
+  const others = projectFiles(/^test\/release\/.*\.test\.ts$/);
   expect([...named, ...others].sort()).toEqual(projectFiles(/^(?!examples\/).*\.test\.\w+$/));
 });
 
