@@ -1,6 +1,10 @@
 /** Starts the load of a workload by its name. */
+import { encode } from "../proto/codec.ts";
+import { RangeRequest } from "../proto/generated/etcdserverpb.ts";
+import { rpcs } from "../proto/generated/services.ts";
 import { startBigRange } from "./big-range-load.ts";
 import { startBulk } from "./bulk-load.ts";
+import { call } from "./call.ts";
 import { fill, startLoop } from "./closed-loop.ts";
 import type { Connection } from "./connection.ts";
 import { startKeepAlive } from "./keep-alive-load.ts";
@@ -8,6 +12,7 @@ import { fillObjects, startKubernetes } from "./kubernetes-load.ts";
 import { type ClientKind, type Lane, openLane, openRaw } from "./lane.ts";
 import type { Load } from "./load.ts";
 import { questionsOf } from "./questions.ts";
+import { keyOf } from "./values.ts";
 import { startWatch } from "./watch-load.ts";
 import type { Shape } from "./workloads.ts";
 
@@ -49,6 +54,9 @@ export async function fillFirst(order: Order, keys: number): Promise<void> {
   const lanes = await openAll(FILL_CONNECTIONS, order, openRaw);
   try {
     await fill(lanes, keys, order.valueBytes);
+    // A follower may still lack the last keys, and serializable reads would miss them. A linearizable one waits for them.
+    const read = encode(RangeRequest, RangeRequest.create({ key: keyOf(0) }));
+    await Promise.all(lanes.map((lane) => call(lane, rpcs.KVRange.path, read)));
   } finally {
     closeAll(lanes);
   }
