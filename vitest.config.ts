@@ -21,12 +21,15 @@ const sharing = projectFiles(
     ),
 );
 
+const LONG = "test/**/*.long.test.ts";
 const patient = { testTimeout: 120_000, hookTimeout: 120_000, expect: { poll: { timeout: 60_000 } } };
 
 export default defineConfig({
   test: {
     projects: [
-      { test: { ...patient, name: "alone", include: ["test/**/*.test.ts"], exclude: sharing } },
+      { test: { ...patient, name: "alone", include: ["test/**/*.test.ts"], exclude: [...sharing, LONG] } },
+      // These run next to installations and builds, which can take most of the machine.
+      { test: { ...patient, name: "long", include: [LONG], testTimeout: 600_000, hookTimeout: 600_000 } },
       { test: { ...patient, name: "shared", include: sharing, isolate: false } },
     ],
     reporters: ["default", failedTests],

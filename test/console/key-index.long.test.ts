@@ -45,7 +45,7 @@ describePrograms("the keys", (binary) => {
     const puts = Array.from({ length: 6_000 }, (_, at) => putOf(`many/${at % 3}/${at}`));
     for (let at = 0; at < puts.length; at += 120) await writePuts(connection, puts.slice(at, at + 120), signal);
     await client.put("zebra/a", "1");
-  }, 120_000);
+  });
 
   test("the index has all keys although others change them while it loads", async () => {
     const index = indexOf("root");
@@ -97,7 +97,7 @@ describePrograms("the keys", (binary) => {
       problem: undefined,
       listings: [{ entries: [{ key: "zebra/b" }, { key: "zebra/c" }] }],
     });
-  }, 90_000);
+  });
 
   test("an import checks without writing, and leaves keys that changed after the check", async () => {
     const puts = [putOf("zebra/b", "1"), putOf("zebra/c", "2"), putOf("zebra/d"), putOf("zebra/e")];
@@ -181,5 +181,5 @@ describePrograms("the keys", (binary) => {
     await expect(checkPuts(ann, puts, signal)).rejects.toThrow(/"zebra\/a" is refused.*permission denied/);
     await access.allow("ann", { level: "read", range: { prefix: "logs/" } });
     await top.toMatchObject({ listings: [{ entries: [{ key: "logs/" }, ...entries] }] });
-  }, 90_000);
+  });
 });

@@ -136,4 +136,4 @@ test("a damaged or missing state store is reported, and `rebuild` repairs it, al
   await expectSameKeys(cluster);
   await expectAcknowledged(cluster, load);
   expect((await rebuild(other.endpoint)).stderr).toContain(`process ${member.pid} holds the lock`);
-}, 600_000);
+});

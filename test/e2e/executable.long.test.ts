@@ -50,7 +50,7 @@ describe.runIf(process.platform === "linux")("the program", () => {
     expect(await run(process.execPath, [join(root, "scripts", "build", "executable.mjs"), built])).toMatchObject({
       code: 0,
     });
-  }, 180_000);
+  });
 
   test.each(Object.entries(installations))(
     "%s: after its files are deleted, first logins, backups, a follower's snapshot and a new life work",
@@ -87,7 +87,6 @@ describe.runIf(process.platform === "linux")("the program", () => {
       await behind.logged('"caller":"member/');
       expect(behind.log).not.toContain('"caller":"program/');
     },
-    240_000,
   );
 
   test("the executable has the settings of the clone, keeps inherited pipes, and survives a hang-up", async () => {

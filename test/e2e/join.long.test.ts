@@ -40,7 +40,7 @@ test("5 to 3 to 5 to 1, with members that are told to stop together, as in a Sta
   await Promise.all(all.map((member) => member.exited()));
   await expectKey(last);
   expect(await voters(last)).toBe("m1");
-}, 240_000);
+});
 
 test("members tell the cluster their new addresses: one, all at once, and one without its data", async () => {
   const { places, start, startThree, expectKey, list, voters } = await joinCluster();

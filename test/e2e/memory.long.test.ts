@@ -70,7 +70,7 @@ describe("keys that would exhaust a member's memory", () => {
     };
     await until("writes are accepted", isWritable, 60_000);
     expect(cluster.member(0).running).toBe(true);
-  }, 120_000);
+  });
 });
 
 test("a learner replays more keys than fit into its memory, if they were compacted", async () => {
@@ -95,4 +95,4 @@ test("a learner replays more keys than fit into its memory, if they were compact
   await learner.ready(120_000);
   await client.put("a", "1");
   expect(learner.log).not.toContain("raising the alarm");
-}, 240_000);
+});
