@@ -5,12 +5,12 @@
  *
  * Other checkers miss a deleted row that returns, because no client can read it.
  */
-import type { Backend, BackendSnapshot } from "../../../storage/backend.ts";
+import type { Backend, BackendSnapshot, KeyRows, KeyWalk } from "../../../storage/backend.ts";
 import { crc32c } from "../../../storage/crc32c.ts";
 import { closing } from "../../../storage/disk/files.ts";
 import { lowerBound } from "../../../storage/mvcc/lower-bound.ts";
 import { slices } from "../../../storage/row-slices.ts";
-import { CONSISTENT_INDEX, decodeUint64 } from "../../../storage/schema.ts";
+import { CONSISTENT_INDEX, decodeUint64, revisionKey, tombstoneKey } from "../../../storage/schema.ts";
 import { hashText } from "../trace.ts";
 
 /** Summaries of what a store may contain after a crash. */
@@ -138,13 +138,14 @@ function checkReads(store: Backend, model: Model, deps: StoreRowsDeps): void {
   const { get, getMany, snapshot } = store;
   store.get = (bucket, key) => {
     const value = get.call(store, bucket, key);
-    if (bucket === "key") compare(key, value, model.rows.get(key), deps);
+    if (bucket === "key") compare(key, value && crc32c(value), model.rows.get(key), deps);
     return value;
   };
   store.getMany = async (bucket, keys) => {
     const expected = keys.map((key) => model.rows.get(key));
     const values = await getMany.call(store, bucket, keys);
-    if (bucket === "key") for (const [i, key] of keys.entries()) compare(key, values[i], expected[i], deps);
+    if (bucket !== "key") return values;
+    for (const [i, key] of keys.entries()) compare(key, values[i] && crc32c(values[i]), expected[i], deps);
     return values;
   };
   store.snapshot = () => checkRanges(snapshot.call(store), model, deps);
@@ -154,27 +155,45 @@ function checkRanges(snapshot: BackendSnapshot, model: Model, deps: StoreRowsDep
   const keys = [...model.rows.keys()];
   const checksums = [...model.rows.values()];
   deps.snapshots.add(model.summary);
-  const { range } = snapshot;
+  const endOf = (to: string | undefined): number => (to === undefined ? keys.length : lowerBound(keys, to));
+  const checkRow = (at: number, end: number, key: string, checksum: number): void => {
+    const expected = at < end ? keys[at] : undefined;
+    if (key === expected) compare(key, checksum, checksums[at], deps);
+    else deps.report(`a snapshot has the row ${hexOf(key)} in the place of ${hexOf(expected)}`);
+  };
+  const checkEnd = (at: number, end: number): void => {
+    if (at < end) deps.report(`a snapshot lacks the row ${hexOf(keys[at])}`);
+  };
+  const { range, wholeRows, keyRows } = snapshot;
   snapshot.range = async (bucket, from, to, limit) => {
     const rows = await range.call(snapshot, bucket, from, to, limit);
     if (bucket !== "key") return rows;
-    const first = lowerBound(keys, from);
-    const end = to === undefined ? keys.length : lowerBound(keys, to);
-    if (rows.length === 0 && first < end) deps.report(`a snapshot lacks the row ${hexOf(keys[first])}`);
-    for (const [i, [key, value]] of rows.entries()) {
-      const expected = first + i < end ? keys[first + i] : undefined;
-      if (key === expected) compare(key, value, checksums[first + i], deps);
-      else deps.report(`a snapshot has the row ${hexOf(key)} in the place of ${hexOf(expected)}`);
-    }
+    const [first, end] = [lowerBound(keys, from), endOf(to)];
+    if (rows.length === 0) checkEnd(first, end);
+    for (const [i, [key, value]] of rows.entries()) checkRow(first + i, end, key, crc32c(value));
     return rows;
   };
-  return snapshot;
+  const checked = <Slice extends KeyRows>(walk: KeyWalk<Slice>): KeyWalk<Slice> =>
+    async function* (to, ...settings) {
+      const end = endOf(to);
+      let at = 0;
+      for await (const slice of walk(to, ...settings)) {
+        for (const row of slice as KeyRows) {
+          if (!("main" in row)) checkRow(at++, end, row[0], crc32c(row[1]));
+          else checkRow(at++, end, (row.isTombstone ? tombstoneKey : revisionKey)(row.main, row.sub), row.checksum);
+        }
+        yield slice;
+      }
+      checkEnd(at, end);
+    };
+  return Object.assign(snapshot, { wholeRows: wholeRows && checked(wholeRows), keyRows: keyRows && checked(keyRows) });
 }
 
-function compare(key: string, value: Uint8Array | undefined, expected: number | undefined, deps: StoreRowsDeps): void {
+function compare(key: string, checksum: number | undefined, expected: number | undefined, deps: StoreRowsDeps): void {
   deps.count("rows read");
-  if ((value && crc32c(value)) === expected) return;
-  const what = value === undefined ? "is missing" : expected === undefined ? "should not exist" : "has another value";
+  if (checksum === expected) return;
+  const what =
+    checksum === undefined ? "is missing" : expected === undefined ? "should not exist" : "has another value";
   deps.report(`the row ${hexOf(key)} ${what}`);
 }
 
