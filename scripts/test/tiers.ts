@@ -12,6 +12,8 @@ export const SUITES = {
   kubernetes: /^test\/kubernetes\/.*\.long\.test\.ts$/,
   release: /^test\/release\//,
   floods: /^test\/timing\//,
+  // Browsers take most of two cores, so they do not run next to the other long tests.
+  "long-browser": /^test\/(console|report)\/.*\.long\.test\.ts$/,
   long: /\.long\.test\.ts$/,
   browser: /^test\/(console|report)\/.*\.ci\.test\.ts$/,
   clusters: /\.ci\.test\.ts$/,
@@ -82,6 +84,7 @@ export const TIERS = {
     script("release", "test:release"),
     script("patroni", "test:patroni --minutes 1"),
     suite("long"),
+    suite("long-browser"),
     {
       ...vitest(
         "thorough",
