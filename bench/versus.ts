@@ -165,9 +165,11 @@ export function ratioOf(ratios: readonly number[]): Ratio {
 export function versusText(results: readonly Versus[]): string {
   const cell = ({ median: middle, quartiles: [low, high] }: Ratio): string =>
     `${middle.toFixed(2)} (${low.toFixed(2)}-${high.toFixed(2)})`.padEnd(18);
+  const width = Math.max(...["workload", ...results.map(({ workload }) => workload)].map((name) => name.length + 2));
   const lines = results.map(({ workload, throughput, p99, cpu }) =>
-    `${workload.padEnd(12)}${cell(throughput)}${cell(p99)}${cell(cpu)}`.trimEnd(),
+    `${workload.padEnd(width)}${cell(throughput)}${cell(p99)}${cell(cpu)}`.trimEnd(),
   );
   const faults = results.flatMap(({ workload, faults: all }) => all.map((fault) => `NOT VALID: ${workload}: ${fault}`));
-  return ["workload    throughput        p99               CPU per operation", ...lines, ...faults, ""].join("\n");
+  const head = `${"workload".padEnd(width)}throughput        p99               CPU per operation`;
+  return [head, ...lines, ...faults, ""].join("\n");
 }
