@@ -78,14 +78,19 @@ export function crc32cJoined(seed: number, checksum: number, length: number): nu
   return (shifted ^ checksum) >>> 0;
 }
 
-/** Returns crc32c of the bytes from `from` to `to` - 1 from `checksum` = crc32c(bytes). It reads only the others, which should be few. */
-export function crc32cOfPart(bytes: Uint8Array, checksum: number, from: number, to: number): number {
+/**
+ * Returns crc32c of the bytes from `from` to `to` - 1, given the `checksum` of all bytes from `start` on. It reads only the others,
+ * which should be few.
+ */
+export function crc32cOfPart(bytes: Uint8Array, checksum: number, from: number, to: number, start = 0): number {
   let crc = ~checksum;
   for (let at = bytes.length - 1; at >= to; at--) {
     const low = BY_TOP_BYTE[crc >>> 24] as number;
     crc = ((crc ^ (TABLES[low] as number)) << 8) | (low ^ (bytes[at] as number));
   }
-  return crc32cJoined(crc32cByTables(bytes, 0, from), ~crc, to - from);
+  let head = ~0;
+  for (let at = start; at < from; at++) head = (TABLES[(head ^ (bytes[at] as number)) & 0xff] as number) ^ (head >>> 8);
+  return crc32cJoined(~head, ~crc, to - from);
 }
 
 /** Multiplies two polynomials modulo that of the checksum. The highest bit is the constant term. */

@@ -84,7 +84,7 @@ describe("import rules (docs/architecture.md)", () => {
     expect(
       violations(
         /^storage\/mvcc\//,
-        /^storage\/(mvcc\/|backend\.ts|schema\.ts|crc32c\.ts)|^raft\/(types|assert)\.ts$|^proto\//,
+        /^storage\/(mvcc\/|backend\.ts|schema\.ts|crc32c\.ts|short-copy\.ts)|^raft\/(types|assert)\.ts$|^proto\//,
       ),
     ).toEqual([]);
     expect(

@@ -1,5 +1,6 @@
 /** How keys are stored in the block of a PackedLeaf. */
 
+import { copy } from "../short-copy.ts";
 import type { KeyVersion, Revision } from "./mvcc.ts";
 
 /** A leaf has one more key between an insert and its split. */
@@ -12,9 +13,6 @@ export const MAX_KEYS = 64;
 export const SLOT_BYTES = 8;
 export const HEAD_BYTES = 4;
 export const TABLE_BYTES = SLOT_BYTES * (MAX_KEYS + 1);
-
-/** For more bytes, a native function is faster than a loop. */
-export const LOOPED_BYTES = 128;
 
 /** `keyIn` assembles keys here. */
 let keyBuffer: Buffer = Buffer.allocUnsafeSlow(1 << 10);
@@ -121,13 +119,6 @@ function readLongUint(bytes: Buffer, at: number): number {
     result += (byte & 0x7f) * factor;
     if (byte < 0x80) return result;
   }
-}
-
-/** Returns the position after the copy. Most keys are short, so a loop is faster than Buffer.copy. */
-export function copy(from: Buffer, start: number, count: number, to: Buffer, at: number): number {
-  if (count > LOOPED_BYTES) return at + from.copy(to, at, start, start + count);
-  for (let i = 0; i < count; i++) to[at + i] = from[start + i] as number;
-  return at + count;
 }
 
 export function commonBytes(a: string, b: string): number {

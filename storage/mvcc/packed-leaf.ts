@@ -1,13 +1,12 @@
 import { EMPTY, putLatin1, putUint32LE, sizeUint, writeUint } from "../../proto/codec.ts";
+import { copy, LOOPED_BYTES } from "../short-copy.ts";
 import { isVisible, type KeyIndex, type OnlyVersion, versionAt } from "./key-index.ts";
 import {
   commonBytes,
-  copy,
   HEAD_BYTES,
   headIn,
   headOf,
   keyIn,
-  LOOPED_BYTES,
   MAX_KEYS,
   readInt32,
   readUint,

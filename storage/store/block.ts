@@ -2,6 +2,7 @@
 
 import { Reader, writeUint } from "../../proto/codec.ts";
 import { crc32c, crc32cOfPart } from "../crc32c.ts";
+import { copy } from "../short-copy.ts";
 import { compress, uncompress } from "../snappy.ts";
 import type { RowIndex } from "./row-index.ts";
 
@@ -63,7 +64,7 @@ export function valuesOf(block: Buffer, valueBytes: number): Buffer {
 /** The CRC-32C of one of the rows of an intact block. If the row is its whole body, that takes no second pass. */
 export function checksumOfRow(block: Buffer, row: Buffer, rows: number): number {
   if (rows > 1 || block.readUInt32LE(8) !== row.length) return crc32c(row);
-  return crc32cOfPart(block.subarray(4), checksumOf(block), HEADER_BYTES - 4, HEADER_BYTES - 4 + row.length);
+  return crc32cOfPart(block, checksumOf(block), HEADER_BYTES, HEADER_BYTES + row.length, 4);
 }
 
 /** Like `valuesOf`, for a block of another member. Returns undefined if it is invalid in spite of its checksum. */
@@ -81,8 +82,16 @@ export function directoryBytesOf(header: Buffer, at = 0): number {
   return blockBytesAt(header, at) - HEADER_BYTES - header.readUInt32LE(at + 8);
 }
 
-export function directoryOf(block: Buffer): Buffer {
-  return block.subarray(HEADER_BYTES + block.readUInt32LE(8));
+/** Where the directory begins in a block. It ends with the block. */
+export function directoryAt(block: Buffer): number {
+  return HEADER_BYTES + block.readUInt32LE(8);
+}
+
+/** Copies the header and the directory of the block at the position `from`. Returns the position after the copy. */
+export function copyOutline(blocks: Buffer, from: number, to: Buffer, at: number): number {
+  const count = directoryBytesOf(blocks, from);
+  const end = from + blockBytesAt(blocks, from);
+  return copy(blocks, end - count, count, to, copy(blocks, from, HEADER_BYTES, to, at));
 }
 
 /** Whether these values give a block with this checksum. Without compression, that cannot be ruled out. */
@@ -93,7 +102,7 @@ export function mayHaveChecksum(checksum: number, values: Buffer, rows: RowIndex
 }
 
 function bodyOf(block: Buffer): Buffer {
-  return block.subarray(HEADER_BYTES, HEADER_BYTES + block.readUInt32LE(8));
+  return block.subarray(HEADER_BYTES, directoryAt(block));
 }
 
 /** Calls `onRow` for each row in the directory of an intact block, which is in `bytes` from `from` to `to` - 1. */

@@ -7,7 +7,7 @@ import type { Disk, ReadableFile } from "../disk/disk.ts";
 import { closing } from "../disk/files.ts";
 import { isUnreadable, readIfReadable } from "../disk/unreadable.ts";
 import { ignoring } from "../is-error.ts";
-import { blockBytesAt, directoryBytesOf, directoryOf, HEADER_BYTES } from "./block.ts";
+import { blockBytesAt, copyOutline, directoryBytesOf, HEADER_BYTES } from "./block.ts";
 
 const CRC_BYTES = 4;
 const HEAD_BYTES = CRC_BYTES + HEADER_BYTES;
@@ -91,16 +91,12 @@ export class IndexFile {
   }
 }
 
-function entriesOf(bytes: Buffer): Buffer {
-  const blocks: Buffer[] = [];
-  for (let at = 0; at < bytes.length; at += blockBytesAt(bytes, at)) {
-    blocks.push(bytes.subarray(at, at + blockBytesAt(bytes, at)));
-  }
-  const entries = Buffer.allocUnsafeSlow(blocks.reduce((sum, block) => sum + entryBytesOf(block), 0));
-  let at = 0;
-  for (const block of blocks) {
-    block.copy(entries, at + CRC_BYTES, 0, HEADER_BYTES);
-    const end = at + HEAD_BYTES + directoryOf(block).copy(entries, at + HEAD_BYTES);
+function entriesOf(blocks: Buffer): Buffer {
+  let size = 0;
+  for (let block = 0; block < blocks.length; block += blockBytesAt(blocks, block)) size += entryBytesOf(blocks, block);
+  const entries = Buffer.allocUnsafeSlow(size);
+  for (let block = 0, at = 0; block < blocks.length; block += blockBytesAt(blocks, block)) {
+    const end = copyOutline(blocks, block, entries, at + CRC_BYTES);
     entries.writeUInt32LE(crc32c(entries.subarray(at + CRC_BYTES, end)), at);
     at = end;
   }

@@ -2,7 +2,7 @@
  * The key file of a segment describes its first blocks without their values. A start and a hash of a large store read it instead of
  * these blocks. It is never synced, because the segment has all that it lacks. README.md describes the format.
  */
-import { Reader, writeUint } from "../../proto/codec.ts";
+import { Reader, sizeUint, writeUint } from "../../proto/codec.ts";
 import { ChunkReader } from "../chunk-reader.ts";
 import { crc32c } from "../crc32c.ts";
 import type { Disk, ReadableFile } from "../disk/disk.ts";
@@ -10,7 +10,8 @@ import { closing } from "../disk/files.ts";
 import { readIfReadable } from "../disk/unreadable.ts";
 import { ignoring } from "../is-error.ts";
 import { valueFieldOf } from "../mvcc/stored-pair.ts";
-import { checksumOfRow, directoryBytesOf, directoryOf, HEADER_BYTES } from "./block.ts";
+import { copy } from "../short-copy.ts";
+import { checksumOfRow, copyOutline, directoryBytesOf, HEADER_BYTES } from "./block.ts";
 
 /** A checksum, the size of the part, and the offsets at which its blocks begin and end. */
 const PART_HEAD_BYTES = 16;
@@ -19,7 +20,6 @@ const PART_BYTES = 32 << 10;
 const READ_BYTES = 256 << 10;
 const QUEUED_BYTES = 1 << 20;
 const NUMBER_BYTES = 4;
-const MAX_VARINT_BYTES = 5;
 
 export function keyNameOf(segmentName: string): string {
   return segmentName.replace(/\.seg$/, ".key");
@@ -188,24 +188,21 @@ async function* chunksOf(file: ReadableFile): AsyncGenerator<Buffer, void, undef
 }
 
 function entryOf(block: Buffer, rows: readonly Buffer[]): Buffer {
-  const directory = directoryOf(block);
   const values = rows.map(valueFieldOf);
-  let most = HEADER_BYTES + directory.length + NUMBER_BYTES;
+  let size = HEADER_BYTES + directoryBytesOf(block) + NUMBER_BYTES;
   for (const [i, { from, to }] of values.entries()) {
-    most += NUMBER_BYTES + MAX_VARINT_BYTES + (rows[i] as Buffer).length - (to - from);
+    const stubBytes = (rows[i] as Buffer).length - (to - from);
+    size += NUMBER_BYTES + sizeUint(stubBytes) + stubBytes;
   }
-  const entry = Buffer.allocUnsafe(most);
-  block.copy(entry, 0, 0, HEADER_BYTES);
-  const first = HEADER_BYTES + directory.copy(entry, HEADER_BYTES) + NUMBER_BYTES;
-  let at = first;
+  const entry = Buffer.allocUnsafe(size);
+  const first = copyOutline(block, 0, entry, 0) + NUMBER_BYTES;
+  let at = entry.writeUInt32LE(size - first, first - NUMBER_BYTES);
   for (const [i, { from, to }] of values.entries()) {
     const row = rows[i] as Buffer;
     at = writeUint(row.length - (to - from), entry, entry.writeUInt32LE(checksumOfRow(block, row, rows.length), at));
-    at += row.copy(entry, at, 0, from);
-    if (to < row.length) at += row.copy(entry, at, to);
+    at = copy(row, to, row.length - to, entry, copy(row, 0, from, entry, at));
   }
-  entry.writeUInt32LE(at - first, first - NUMBER_BYTES);
-  return entry.subarray(0, at);
+  return entry;
 }
 
 /** Calls `onEntry` with the positions of each block's header, of the end of its directory, and of the end of its stubs. */

@@ -103,6 +103,7 @@ export class RowIndex {
 
   /** Splits the values of the rows `from` to `to` - 1. */
   split(values: Buffer, from: number, to: number): Buffer[] {
+    if (to === from + 1 && values.length === this.length(from)) return [values];
     const base = this.start(from);
     const rows: Buffer[] = [];
     for (let row = from; row < to; row++)

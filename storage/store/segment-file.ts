@@ -6,8 +6,8 @@ import { ignoring } from "../is-error.ts";
 import {
   blockBytesAt,
   checksumOf,
+  directoryAt,
   directoryBytesOf,
-  directoryOf,
   encodeBlock,
   HEADER_BYTES,
   isIntact,
@@ -161,7 +161,7 @@ export class SegmentFile {
     };
     const onBlock = (block: Buffer): void => {
       if (directoryBytesOf(block) > MAX_RECEIVED_DIRECTORY_BYTES) throw invalidError(this.name, this.bytes);
-      readDirectory(directoryOf(block), this.#addRow);
+      readDirectory(block, this.#addRow, directoryAt(block));
       const rows = isValid(block, this.rows);
       if (rows === undefined) throw invalidError(this.name, this.bytes);
       if (this.#isNextOfKeyFile(this.bytes)) this.keyFile.add(block, rows);
@@ -189,12 +189,12 @@ export class SegmentFile {
   };
 
   /** Adds a block from its header at the position `at`, and its directory. */
-  readonly #addOutline = (bytes: Buffer, at: number, directoryAt = at + HEADER_BYTES): void => {
-    readDirectory(bytes, this.#addRow, directoryAt, directoryAt + directoryBytesOf(bytes, at));
+  readonly #addOutline = (bytes: Buffer, at: number, directory = at + HEADER_BYTES): void => {
+    readDirectory(bytes, this.#addRow, directory, directory + directoryBytesOf(bytes, at));
     this.#blocks.add(bytes, this.#index.count, at);
   };
 
-  readonly #addScanned = (block: Buffer): void => this.#addOutline(block, 0, block.length - directoryBytesOf(block));
+  readonly #addScanned = (block: Buffer): void => this.#addOutline(block, 0, directoryAt(block));
 
   /** Writes the rows up to `to` - 1. `between` returns the values of the rows `from` to `to` - 1. */
   async append(to: number, between: (from: number, to: number) => Buffer): Promise<void> {

@@ -31,6 +31,8 @@ test("derives the checksum of each part from that of the whole", () => {
   for (let from = 0; from <= bytes.length; from++) {
     for (let to = from; to <= bytes.length; to++) {
       expect(crc32cOfPart(bytes, slow(bytes), from, to)).toBe(slow(bytes.subarray(from, to)));
+      const start = choose(255) % (from + 1);
+      expect(crc32cOfPart(bytes, slow(bytes.subarray(start)), from, to, start)).toBe(slow(bytes.subarray(from, to)));
     }
   }
 });

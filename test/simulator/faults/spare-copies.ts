@@ -1,6 +1,6 @@
 /** Chooses damage beyond a minority, but only in data of which another member has an intact copy. */
 import { deserialize } from "node:v8";
-import { blockBytesAt, directoryOf, HEADER_BYTES, isIntact, readDirectory } from "../../../storage/store/block.ts";
+import { blockBytesAt, directoryAt, HEADER_BYTES, isIntact, readDirectory } from "../../../storage/store/block.ts";
 import type { Machine } from "../machine.ts";
 import type { Random } from "../random.ts";
 
@@ -36,7 +36,7 @@ function blocksOf({ disk }: Machine): Block[] {
       const block = file.subarray(at, at + blockBytesAt(file, at));
       if (!isIntact(block)) break;
       const rows: string[] = [];
-      readDirectory(directoryOf(block), (main, change) => rows.push(`${main}.${change}`));
+      readDirectory(block, (main, change) => rows.push(`${main}.${change}`), directoryAt(block));
       blocks.push({ path, at, bytes: block.length, rows, isIndexed: index.includes(block.subarray(0, HEADER_BYTES)) });
     }
   }
