@@ -52,7 +52,8 @@ export function checksumOf(block: Buffer, at = 0): number {
 }
 
 export function isIntact(block: Buffer): boolean {
-  return block.length >= HEADER_BYTES && crc32c(block.subarray(4)) === checksumOf(block);
+  const hasItsBody = block.length >= HEADER_BYTES && directoryAt(block) <= block.length;
+  return hasItsBody && crc32c(block.subarray(4)) === checksumOf(block);
 }
 
 /** Returns the values of an intact block, which have `valueBytes` together. They may be a view of the block. */
