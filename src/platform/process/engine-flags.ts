@@ -39,9 +39,14 @@ export function tuningFlags(engine: Engine): string[] {
   // Start a collection of the whole heap when 80 % of the free room is taken, and finish it at 95 %. V8's defaults start
   // one every few seconds in a small heap. Not below a limit of 1 GiB: there, memory outside the heap forces
   // collections that do not run in steps.
-  if ((heapMibIn(engine.options) ?? defaultHeapMib(engine)) >= 928) {
+  const heapMib = heapMibIn(engine.options) ?? defaultHeapMib(engine);
+  if (heapMib >= 928) {
     flags.push("--incremental-marking-soft-trigger=80", "--incremental-marking-hard-trigger=95");
   }
+
+  // Node 24 collects the whole heap several times a second while large values pass. With this flag, young collections free
+  // them. That takes up to twice the memory, so it is only for members with 3 GiB or more.
+  if (engine.version.startsWith("v24.") && heapMib >= 1_536) flags.push("--external-memory-accounted-in-global-limit");
   return flags;
 }
 
