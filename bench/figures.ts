@@ -23,7 +23,7 @@ const SECTIONS: Readonly<Record<string, string>> = {
 
 const USAGE = `usage: node --import tsx bench/figures.ts [SECTION...]
 
-Measures all of bench/results.md again, next to the etcd in ETCD_BIN or on the PATH, in about 50 minutes. Needs Linux, Go, etcdctl,
+Measures all of bench/results.md again, next to the etcd in ETCD_BIN or on the PATH, in about an hour. Needs Linux, Go, etcdctl,
 \`npm run build\`, 25 GB of disk and an idle machine. Exits with 1 if a program fails or misses its target, and its section says so.
 The sections are: ${Object.keys(SECTIONS).join(", ")}.`;
 
