@@ -42,8 +42,7 @@ export function putAccesses(leases: Leases, { key, lease, prevKv }: PutRequest):
   const accesses: Access[] = [{ kind: "write", key, rangeEnd: "" }];
   if (prevKv) accesses.push({ kind: "read", key, rangeEnd: "" });
   // A user who may not revoke the lease must not attach a key to it either.
-  if (lease !== 0n) accesses.push(...leaseAccesses(leases, "writeAttached", lease));
-  return accesses;
+  return lease === 0n ? accesses : accesses.concat(leaseAccesses(leases, "writeAttached", lease));
 }
 
 export function deleteRangeAccesses({ key, rangeEnd, prevKv }: DeleteRangeRequest): Access[] {

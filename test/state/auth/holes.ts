@@ -28,8 +28,8 @@ export const holes: readonly Hole[] = [
   {
     name: "lease-attach",
     file: "src/state/auth/access.ts",
-    from: `  if (lease !== 0n) accesses.push(...leaseAccesses(leases, "writeAttached", lease));\n`,
-    to: "",
+    from: `return lease === 0n ? accesses :`,
+    to: "return true ? accesses :",
     why: "A user attaches a key to a lease whose other keys the user may not change.",
   },
   {
