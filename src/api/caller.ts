@@ -1,3 +1,5 @@
+import type { ApiError } from "./errors.ts";
+
 /** The user who made a request. */
 export interface Caller {
   /** "" if the request names no user. */
@@ -17,6 +19,13 @@ export interface Credentials {
   metadata?(name: string): string | undefined;
   /** The common name in the verified certificate of the client. Undefined without such a certificate. */
   readonly certificateName?: string | undefined;
+  denialListener?: DenialListener | undefined;
+}
+
+/** The code that decides about access reports each denial here, whatever the client gets afterwards. */
+export interface DenialListener {
+  /** A stream may name the denied `request`, and the `user` that it has found earlier. */
+  denied(error: ApiError, request?: object, user?: string): void;
 }
 
 /** Where a call comes from. Calls of the member itself have no origin. */

@@ -1,6 +1,6 @@
-import { ResponseHeader, type TxnResponse } from "../../proto/generated/etcdserverpb.ts";
+import { ResponseHeader, sizeInternalRaftRequest, type TxnResponse } from "../../proto/generated/etcdserverpb.ts";
 import { type CallLimits, withLimits } from "../api/call-limits.ts";
-import { ANONYMOUS, type Caller, type Credentials, type Origin } from "../api/caller.ts";
+import type { Caller, Credentials, Origin } from "../api/caller.ts";
 import { errors } from "../api/errors.ts";
 import type { Waiter } from "../api/waiter.ts";
 import type { Env } from "../platform/env.ts";
@@ -46,8 +46,11 @@ export class ClientWrites {
       this.submit({ txn: withOuterPut(command.txn) }, call, unwrapping(waiter));
       return;
     }
-    // A login has no user yet.
-    const caller = command.authenticate === undefined ? this.#access.callerOf(call) : ANONYMOUS;
+    const caller = this.#access.proposerOf(command, call);
+    if (caller === undefined) {
+      this.#submitWithoutLogin(command, call, waiter);
+      return;
+    }
     const costs = quotaBytes(command);
     const submission = new Submission(this.#submissions, costs, waiter);
     if (this.#submitIfRoom(command, call, submission, caller)) return;
@@ -65,6 +68,26 @@ export class ClientWrites {
       })
       .catch((error: unknown) => waiter.fail(error));
   };
+
+  /** Appends no entry, unless this member was behind and authentication has been disabled. */
+  #submitWithoutLogin(command: Command, call: CallLimits & Credentials & Origin, waiter: Waiter<unknown>): void {
+    const { config, reads, machine } = this.#replica;
+    const bytes = sizeInternalRaftRequest(command);
+    if (bytes > config.maxRequestBytes) throw errors.requestTooLarge;
+    if (this.#waitingBytes > config.limits.pendingProposalBytes) throw errors.tooManyRequests;
+    this.#waitingBytes += bytes;
+    reads
+      .barrier(call)
+      .finally(() => {
+        this.#waitingBytes -= bytes;
+      })
+      .then(() => {
+        if (this.#access.proposerOf(command, call) !== undefined) return this.submit(command, call, waiter);
+        const response = this.#access.answerWithoutLog(command, call);
+        waiter.succeed({ ...response, header: this.header(machine.mvcc.currentRevision) });
+      })
+      .catch((error: unknown) => waiter.fail(error));
+  }
 
   /**
    * Checks the quota and proposes the command in one synchronous step, so that the check of the next command counts this one.

@@ -1,6 +1,8 @@
 import { expect, test, vi } from "vitest";
 import { PutRequest } from "../../proto/generated/etcdserverpb.ts";
 import { PATIENT } from "../../src/api/call-limits.ts";
+import { ANONYMOUS } from "../../src/api/caller.ts";
+import { errors } from "../../src/api/errors.ts";
 import { DEFAULT_LIMITS } from "../../src/config/limits.ts";
 import type { AccessControl } from "../../src/member/auth/access-control.ts";
 import { ClientWrites } from "../../src/member/client-writes.ts";
@@ -11,13 +13,21 @@ import { FakeEnv } from "../support/fake-env.ts";
 import { silent } from "../support/silent-logger.ts";
 import { gate } from "./fakes.ts";
 
-function put(writes: ClientWrites): void {
-  writes.submit({ put: PutRequest.create({ key: "k" }) }, PATIENT, { succeed: vi.fn(), fail: vi.fn() });
+function put(writes: ClientWrites) {
+  const waiter = { succeed: vi.fn(), fail: vi.fn() };
+  writes.submit({ put: PutRequest.create({ key: "k" }) }, PATIENT, waiter);
+  return waiter;
 }
 
 function open(env: FakeEnv, replica: object, hasRoom: () => boolean, waitForRoom: () => Promise<void>) {
   const upkeep = { hasRoom, quota: { waitForRoom } } as unknown as Upkeep;
-  return new ClientWrites(env, silent, replica as Replica, noUsers as AccessControl, upkeep);
+  return new ClientWrites(
+    env,
+    silent,
+    replica as Replica,
+    { proposerOf: noUsers.callerOf } as unknown as AccessControl,
+    upkeep,
+  );
 }
 
 test("N-11: of the writers that wait for the same measurement, only as many are proposed as there is room for", async () => {
@@ -37,4 +47,37 @@ test("N-11: of the writers that wait for the same measurement, only as many are 
     await env.settle();
     expect(replica.proposals.propose).toHaveBeenCalledTimes(total);
   }
+});
+
+test("a caller without a login is refused only after the member has caught up, and its waiting bytes are limited", async () => {
+  const env = new FakeEnv();
+  let [isEnabled, caughtUp] = [true, gate()];
+  const replica = {
+    config: { maxRequestBytes: 100, limits: { pendingProposalBytes: 1 } },
+    proposals: { propose: vi.fn() },
+    reads: { barrier: () => caughtUp },
+  };
+  const access = {
+    proposerOf: () => (isEnabled ? undefined : ANONYMOUS),
+    answerWithoutLog() {
+      throw errors.userEmpty;
+    },
+  } as unknown as AccessControl;
+  const upkeep = { hasRoom: () => true } as unknown as Upkeep;
+  const writes = new ClientWrites(env, silent, replica as unknown as Replica, access, upkeep);
+  const refused = put(writes);
+  expect(() => put(writes)).toThrow(errors.tooManyRequests);
+  caughtUp.open();
+  await env.settle();
+  expect(refused.fail).toHaveBeenCalledWith(errors.userEmpty);
+  expect(replica.proposals.propose).not.toHaveBeenCalled();
+
+  caughtUp = gate();
+  const served = put(writes);
+  await env.settle();
+  isEnabled = false;
+  caughtUp.open();
+  await env.settle();
+  expect(served.fail).not.toHaveBeenCalled();
+  expect(replica.proposals.propose).toHaveBeenCalledOnce();
 });

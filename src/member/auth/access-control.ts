@@ -1,4 +1,4 @@
-import type { AuthenticateRequest, AuthenticateResponse } from "../../../proto/generated/etcdserverpb.ts";
+import type { AuthenticateRequest, AuthenticateResponse, TxnResponse } from "../../../proto/generated/etcdserverpb.ts";
 import { type CallLimits, withLimits } from "../../api/call-limits.ts";
 import { ANONYMOUS, type Caller, type Credentials } from "../../api/caller.ts";
 import { DATA_LOST } from "../../api/data-lost.ts";
@@ -12,6 +12,7 @@ import type { Command } from "../../state/command.ts";
 import type { Applied, StateMachine } from "../../state/machine.ts";
 import type { Passwords } from "./passwords.ts";
 import { SimpleTokens } from "./simple-tokens.ts";
+import { needsLogin, refusalOf, responseWithoutKeys } from "./without-login.ts";
 
 export interface AccessControlOptions {
   readonly env: Env;
@@ -46,7 +47,7 @@ const SIMPLE_TOKEN = /^[^.]*\.(\d{1,15})$/;
 const LETTERS = "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ";
 const PREFIX_LETTERS = 16;
 
-/** Finds out who makes a call, and checks what the caller may do. */
+/** Finds out who makes a call, and checks what the caller may do. Reports each denial to the listener of the call. */
 export class AccessControl implements Part {
   readonly #options: AccessControlOptions;
   readonly #tokens: SimpleTokens;
@@ -93,13 +94,48 @@ export class AccessControl implements Part {
   /** Returns why the caller may not do this, or undefined if it is allowed. Throws if the token is not valid. */
   refusal(credentials: Credentials, access: Access): ApiError | undefined {
     const { machine, rootSetup } = this.#options;
-    if (machine.auth.isEnabled) return machine.auth.refusal(this.callerOf(credentials), access);
+    if (machine.auth.isEnabled) {
+      const refusal = machine.auth.refusal(this.#validCallerOf(credentials), access);
+      return refusal && denial(credentials, refusal);
+    }
     // A starting member answers a few requests, such as Status. Clients repeat them after this error.
     return rootSetup?.isPending ? new NotReady(errors.noLeader.code, errors.noLeader.message) : undefined;
   }
 
-  /** Throws an ApiError if the token is not valid. A token takes precedence over a certificate. */
+  /**
+   * Returns the caller in whose name the command gets into the log. Returns undefined if the command needs a login that the
+   * caller lacks. Throws an ApiError if the token is not valid.
+   */
+  proposerOf(command: Command, credentials: Credentials): Caller | undefined {
+    const { auth } = this.#options.machine;
+    // A login has no user yet, and is proposed only after its password was checked.
+    if (!auth.isEnabled || command.authenticate !== undefined) return ANONYMOUS;
+    const caller = this.#validCallerOf(credentials);
+    return caller.revision < auth.revision && needsLogin(caller, command) ? undefined : caller;
+  }
+
+  /** For a command that has no proposer. Throws the ApiError, or returns the response, that the state machine would give. */
+  answerWithoutLog(command: Command, credentials: Credentials): TxnResponse {
+    const response = command.txn && responseWithoutKeys(command.txn);
+    if (response === undefined) throw denial(credentials, refusalOf(this.#validCallerOf(credentials), command));
+    return response;
+  }
+
+  /** Throws an ApiError if the token is not valid. Does not report that as a denial. */
   callerOf(credentials: Credentials): Caller {
+    const caller = this.#find(credentials);
+    if (caller === undefined) throw errors.invalidAuthToken;
+    return caller;
+  }
+
+  #validCallerOf(credentials: Credentials): Caller {
+    const caller = this.#find(credentials);
+    if (caller === undefined) throw denial(credentials, errors.invalidAuthToken);
+    return caller;
+  }
+
+  /** Returns undefined if the token is not valid. A token takes precedence over a certificate. */
+  #find(credentials: Credentials): Caller | undefined {
     const { machine, signer, areCertificatesUsers } = this.#options;
     const { isEnabled, revision } = machine.auth;
     if (!isEnabled) return ANONYMOUS;
@@ -111,19 +147,12 @@ export class AccessControl implements Part {
     const caller = signer === undefined ? this.#simple(token, revision) : signed(signer, token);
     if (caller !== undefined) return caller;
     const user = this.#localTokens.userOf(token);
-    if (user === undefined) throw errors.invalidAuthToken;
-    return { user, revision };
+    return user === undefined ? undefined : { user, revision };
   }
 
   /** The name under which a client is queued and counted: its user, or else that of its certificate, or else "". */
   nameOf(credentials: Credentials): string {
-    let user = "";
-    try {
-      user = this.callerOf(credentials).user;
-    } catch (error) {
-      if (error !== errors.invalidAuthToken) throw error;
-    }
-    return user || (credentials.certificateName ?? "");
+    return this.#find(credentials)?.user || (credentials.certificateName ?? "");
   }
 
   #simple(token: string, revision: number): Caller | undefined {
@@ -160,21 +189,20 @@ export class AccessControl implements Part {
   /** Checks the password and creates a token. The password does not get into the log. */
   async login(
     { name, password }: AuthenticateRequest,
-    call: CallLimits,
+    call: CallLimits & Credentials,
     steps: LoginSteps,
   ): Promise<AuthenticateResponse> {
-    const { machine, passwords, signer, log } = this.#options;
+    const { machine, signer } = this.#options;
     await steps.readBarrier();
     for (;;) {
       const { revision } = machine.auth;
-      const hash = this.#passwordHashOf(name);
-      if (!(await passwords.matches(password, hash, call))) {
-        log.warn({ user: name }, "invalid authentication was requested");
-        throw errors.authFailed;
-      }
+      await this.#checkPassword(name, password, call);
       const simpleToken = signer === undefined ? this.#newPrefix() : "";
       const command = { authenticate: { name, password: "", simpleToken } };
-      const response = (await steps.propose(command)) as AuthenticateResponse;
+      const response = (await steps.propose(command).catch((error: unknown) => {
+        // The user may have been deleted meanwhile.
+        throw error === errors.authFailed ? denial(call, errors.authFailed) : error;
+      })) as AuthenticateResponse;
       // The password may have changed while it was checked.
       if (machine.auth.revision === revision)
         return signer === undefined ? response : sign(signer, response, name, revision);
@@ -185,26 +213,27 @@ export class AccessControl implements Part {
    * Returns a token without the log, for the backup of a member that has withdrawn. The password may have changed since then,
    * so no other member accepts the token. Users without the role root must log in at another member.
    */
-  async loginLocally({ name, password }: AuthenticateRequest, call: CallLimits): Promise<string> {
-    const { machine, passwords, log } = this.#options;
-    const { auth } = machine;
-    if (auth.isEnabled && auth.refusal({ user: name, revision: auth.revision }, AS_ROOT) !== undefined) throw DATA_LOST;
-    if (!(await passwords.matches(password, this.#passwordHashOf(name), call))) {
-      log.warn({ user: name }, "invalid authentication was requested");
-      throw errors.authFailed;
+  async loginLocally({ name, password }: AuthenticateRequest, call: CallLimits & Credentials): Promise<string> {
+    const { auth } = this.#options.machine;
+    if (auth.isEnabled && auth.refusal({ user: name, revision: auth.revision }, AS_ROOT) !== undefined) {
+      throw denial(call, DATA_LOST);
     }
+    await this.#checkPassword(name, password, call);
     const token = `${this.#newPrefix()}.0`;
     this.#localTokens.add(token, name);
     return token;
   }
 
-  #passwordHashOf(name: string): string {
-    const { auth } = this.#options.machine;
+  async #checkPassword(name: string, password: string, call: CallLimits & Credentials): Promise<void> {
+    const { machine, passwords, log } = this.#options;
+    const { auth } = machine;
     if (!auth.isEnabled) throw errors.authNotEnabled;
     const user = auth.user(name);
-    if (user === undefined) throw errors.authFailed;
-    if (user.options?.noPassword === true) throw errors.noPasswordUser;
-    return Buffer.from(user.password).toString("latin1");
+    if (user === undefined) throw denial(call, errors.authFailed);
+    if (user.options?.noPassword === true) throw denial(call, errors.noPasswordUser);
+    if (await passwords.matches(password, Buffer.from(user.password).toString("latin1"), call)) return;
+    log.warn({ user: name }, "invalid authentication was requested");
+    throw denial(call, errors.authFailed);
   }
 
   #newPrefix(): string {
@@ -216,6 +245,12 @@ export class AccessControl implements Part {
   async hash(password: string, call: CallLimits): Promise<string> {
     return Buffer.from(await this.#options.passwords.hash(password, call), "latin1").toString("base64");
   }
+}
+
+/** Reports the denial, and returns its error. */
+function denial({ denialListener }: Credentials, error: ApiError): ApiError {
+  denialListener?.denied(error);
+  return error;
 }
 
 function signed(signer: TokenSigner, token: string): Caller | undefined {

@@ -1,5 +1,5 @@
 import { beforeEach, describe, expect, test } from "vitest";
-import { AuthUserAddRequest } from "../../../proto/generated/etcdserverpb.ts";
+import { AuthUserAddRequest, PutRequest } from "../../../proto/generated/etcdserverpb.ts";
 import { limitsOf, PATIENT } from "../../../src/api/call-limits.ts";
 import type { Credentials } from "../../../src/api/caller.ts";
 import { errors } from "../../../src/api/errors.ts";
@@ -240,6 +240,10 @@ describe("who makes a call", () => {
     apply({ authRoleAdd: { name: "other" } }, member, other);
     expect(other.refusal(tokenIs(token), { kind: "read", key: "a", rangeEnd: "" })).toBe(errors.oldAuthRevision);
     expect(other.refusal(tokenIs(token), AS_ROOT)).toBeUndefined();
+    const put = { put: PutRequest.create({ key: "a" }) };
+    expect(other.proposerOf(put, tokenIs(token))).toBeUndefined();
+    expect(() => other.answerWithoutLog(put, tokenIs(token))).toThrow(errors.oldAuthRevision);
+    expect(other.proposerOf({ authUserList: {} }, tokenIs(token))).toEqual({ user: "root", revision });
     const verifier = open({ signer: { ...signer, sign: undefined } });
     await expect(login("root", "secret", verifier)).rejects.toBe(errors.verifyOnly);
     expect(verifier.callerOf(tokenIs(token)).user).toBe("root");

@@ -54,6 +54,7 @@ export class GrpcCall implements CallContext, StreamReceiver, MessageSink, Reply
   receivedBytes = 0;
   sentBytes = 0;
   proposalListener: CallContext["proposalListener"];
+  denialListener: CallContext["denialListener"];
   readonly #stream: Http2Stream;
   readonly #head: CallHead;
   readonly #client: ClientAccount;
