@@ -5,8 +5,8 @@ import type { PackedRows } from "./packed-rows.ts";
  * The state store: etcd's buckets, which are ordered maps of bytes to bytes.
  *
  * Writes are staged in memory and visible to all reads at once. `flush` makes everything durable that was staged when
- * it was called. It writes a single atomic batch, without blocking the event loop. It is only called between entries.
- * So the disk always has the state after a complete entry, and the consistent index in the same batch says which one.
+ * it was called. It writes a single atomic batch, without blocking the event loop. It is called between entries, or
+ * with `unfinishedRevision`. So the disk always has the state after a complete entry, and the consistent index in the same batch says which one.
  * The log has all entries that are not flushed yet.
  *
  * A row of the bucket `key` is put once, after all others, and never changes. Its key is a revision (schema.ts).
@@ -45,6 +45,11 @@ export interface Backend {
   /** Stages CONSISTENT_INDEX in `meta`, faster than `put`. Called for each entry. */
   putAppliedIndex(index: number): void;
   delete(bucket: Bucket, key: string): void;
+  /**
+   * Set between the slices of an entry, which may stage nothing but rows of this revision. Snapshots do not have these rows.
+   * A flush writes them to the disk to free their memory, but they only count after a flush that follows the end of the entry.
+   */
+  unfinishedRevision: number | undefined;
 
   /** The size of the changes that are staged and not durable yet. The caller flushes before it exceeds a limit. */
   readonly stagedBytes: number;

@@ -37,11 +37,15 @@ export class KeyIntervals {
 
   /** Whether the set contains every key of a range that is not empty. Adjacent ranges of the set count as one. */
   covers(key: string, end: string): boolean {
+    return toOf(key, end) <= this.firstMissingFrom(key);
+  }
+
+  /** The first key from `key` on that the set does not contain. If there is none, the result is greater than every key. */
+  firstMissingFrom(key: string): string {
     while (this.#runs.length > 1) this.#runs.push(merge(this.#runs.pop() as Run, this.#runs.pop() as Run));
     const [run] = this.#runs;
-    if (run === undefined) return false;
-    const at = indexOfStart(run, key);
-    return at >= 0 && toOf(key, end) <= (run.ends[at] as string);
+    const end = run?.ends[indexOfStart(run, key)];
+    return end !== undefined && end > key ? end : key;
   }
 
   #push(run: Run): void {

@@ -1,5 +1,6 @@
 /** The map from time to index, and the hashes with which a replay is checked. */
 import { crc32c } from "../../storage/crc32c.ts";
+import type { KeyEvent } from "../../storage/mvcc/mvcc.ts";
 import type { Applied } from "../state/machine.ts";
 
 /** The entries after `after`, up to `index`. A member has applied them within one second of its clock. */
@@ -11,7 +12,7 @@ export interface Mark {
   /** The entries were committed between these times. They are far apart if the member was catching up. */
   readonly earliest: number;
   readonly latest: number;
-  /** The sum of `effectHash` over the entries. Null if the member has applied them before its start. */
+  /** The sum of the hashes of the entries (`EffectHasher`). Null if the member has applied them before its start. */
   readonly hash: number | null;
 }
 
@@ -20,20 +21,38 @@ const MAX_MARK_BYTES = 4 << 20;
 /** More than a day. The times of older entries are then unknown. */
 const MAX_MARKS = 100_000;
 
-/** A hash of all that an entry has changed in keys, leases and permissions. `authRevision` is that after the entry. */
-export function effectHash({ revision, events, leases }: Applied, authRevision: number): number {
-  let hash = mixed(mixed(0, revision), authRevision);
-  for (const event of events) {
-    if (event.type === "put") {
-      hash = crc32c(event.kv, hash >>> 0);
-      continue;
-    }
-    // The pair of a delete is encoded only when it is read.
-    const { key } = event;
-    for (let at = 0; at < key.length; at++) hash = mixed(hash, key.charCodeAt(at));
+/** Hashes all that each entry has changed in keys, leases and permissions. The result does not depend on its slices. */
+export class EffectHasher {
+  /** The hash of the events that slices of the unfinished entry have returned. */
+  #earlier: number | undefined;
+
+  /** An entry that changes keys leaves `authRevision` as it is. */
+  add(events: readonly KeyEvent[], authRevision: number): void {
+    const [first] = events;
+    if (first !== undefined) this.#earlier = this.#withEvents(first.revision.main, authRevision, events);
   }
-  for (const { id } of leases) hash = mixed(hash, Number(BigInt.asIntN(32, id)));
-  return hash | 0;
+
+  /** `authRevision` is that after the entry. */
+  finish({ revision, events, leases }: Applied, authRevision: number): number {
+    let hash = this.#withEvents(revision, authRevision, events);
+    this.#earlier = undefined;
+    for (const { id } of leases) hash = mixed(hash, Number(BigInt.asIntN(32, id)));
+    return hash | 0;
+  }
+
+  #withEvents(revision: number, authRevision: number, events: readonly KeyEvent[]): number {
+    let hash = this.#earlier ?? mixed(mixed(0, revision), authRevision);
+    for (const event of events) {
+      if (event.type === "put") {
+        hash = crc32c(event.kv, hash >>> 0);
+        continue;
+      }
+      // The pair of a delete is encoded only when it is read.
+      const { key } = event;
+      for (let at = 0; at < key.length; at++) hash = mixed(hash, key.charCodeAt(at));
+    }
+    return hash;
+  }
 }
 
 const mixed = (hash: number, value: number): number => Math.imul(hash ^ value, 0x01000193);

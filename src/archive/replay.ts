@@ -1,4 +1,5 @@
 /** Builds the state of a moment from a base and the log after it. No timer runs, so only the log ends leases. */
+
 import { createHash } from "node:crypto";
 import type { Entry } from "../../raft/types.ts";
 import type { Backend } from "../../storage/backend.ts";
@@ -6,6 +7,7 @@ import { openBolt } from "../../storage/bbolt/reader.ts";
 import type { Disk, DiskFile } from "../../storage/disk/disk.ts";
 import { closing } from "../../storage/disk/files.ts";
 import type { Config } from "../config/config.ts";
+import { applyWhole } from "../datadir/apply-whole.ts";
 import { restoreMachine } from "../datadir/restored-machine.ts";
 import { adoptStore, FILE_HASH_BYTES, isOfFile } from "../datadir/store-file.ts";
 import type { Progress } from "../platform/logging/progress.ts";
@@ -21,7 +23,7 @@ import {
   timeText,
 } from "./catalog.ts";
 import { LogReader } from "./log-object.ts";
-import { effectHash, MAX_MARK_ENTRIES, type Mark } from "./marks.ts";
+import { EffectHasher, MAX_MARK_ENTRIES, type Mark } from "./marks.ts";
 import type { Base, LogObject } from "./objects.ts";
 
 const EXACT_MS = 1_000;
@@ -115,8 +117,6 @@ async function loadBase({ path }: Base, file: DiskFile, backend: Backend, deps: 
   }
 }
 
-const isNeverWanted = (): boolean => false;
-
 class Replayer implements Replayed {
   readonly machine: StateMachine;
   time: number;
@@ -179,7 +179,7 @@ class Replayer implements Replayed {
       for (const entry of entries) {
         if (entry.index <= machine.appliedIndex) continue;
         const mark = marks[at] as Mark;
-        this.#apply(entry);
+        await this.#apply(entry);
         this.time = mark.latest;
         if (entry.index === mark.index) this.#check(marks[at++] as Mark);
         if (at === wanted || this.#hasRevision) return at < marks.length;
@@ -213,10 +213,13 @@ class Replayer implements Replayed {
     return marks.length;
   }
 
-  #apply(entry: Entry): void {
+  async #apply(entry: Entry): Promise<void> {
     const { machine } = this;
-    const applied = machine.apply(entry, isNeverWanted);
-    const sum = this.#sumAt(entry.index - 1) + effectHash(applied, machine.auth.revision);
+    const hasher = new EffectHasher();
+    const applied = await applyWhole({ machine, backend: this.#backend }, entry, this.#deps.config.limits, (events) =>
+      hasher.add(events, machine.auth.revision),
+    );
+    const sum = this.#sumAt(entry.index - 1) + hasher.finish(applied, machine.auth.revision);
     this.#sums[entry.index % this.#sums.length] = sum;
     if (applied.command === "compaction") this.#compact();
   }
@@ -248,8 +251,6 @@ class Replayer implements Replayed {
   async #keepSmall(): Promise<void> {
     const backend = this.#backend;
     this.#deps.signal.throwIfAborted();
-    if (backend.stagedBytes < this.#deps.config.limits.flushAtBytes) return;
-    await backend.flush();
     if (backend.droppedBytes > Math.max(MIN_DROPPED_BYTES, backend.inUseBytes / 2)) await backend.defragment();
   }
 }

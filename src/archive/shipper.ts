@@ -3,6 +3,7 @@
 import type { Entry, SoftState } from "../../raft/types.ts";
 import { crc32c } from "../../storage/crc32c.ts";
 import { closing } from "../../storage/disk/files.ts";
+import type { KeyEvent } from "../../storage/mvcc/mvcc.ts";
 import { type Wal, WalDamagedError } from "../../storage/wal/wal.ts";
 import { PATIENT } from "../api/call-limits.ts";
 import { errors } from "../api/errors.ts";
@@ -18,7 +19,7 @@ import { type Archive, BadObjectError } from "./archive.ts";
 import { CLOCK_ERROR_MS, timeText } from "./catalog.ts";
 import { CommitTimes } from "./commit-times.ts";
 import { writeLog } from "./log-object.ts";
-import { effectHash, type Mark, Marks } from "./marks.ts";
+import { EffectHasher, type Mark, Marks } from "./marks.ts";
 import { basePath, basesOf, continues, logPath, logsOf, type Point, prune } from "./objects.ts";
 
 /** A peer's answer is the index up to which it knows that the archive is complete. */
@@ -75,6 +76,7 @@ export class Shipper implements Part {
   readonly #timers: Timers;
   readonly #quietLog: QuietLog;
   readonly #marks: Marks;
+  readonly #hasher = new EffectHasher();
   readonly #times: CommitTimes;
   readonly #stopping = new AbortController();
   #position: Position | undefined;
@@ -129,11 +131,15 @@ export class Shipper implements Part {
     );
   }
 
+  appliedInPart(events: readonly KeyEvent[]): void {
+    this.#hasher.add(events, this.#replica.machine.auth.revision);
+  }
+
   applied(outcome: Applied, entry: Entry): void {
     const { env, machine } = this.#replica;
     const now = env.now();
     const time = this.#wallClock();
-    const hash = effectHash(outcome, machine.auth.revision);
+    const hash = this.#hasher.finish(outcome, machine.auth.revision);
     this.#marks.add(outcome, hash, entry.data.length, this.#times.earliest(time, now), time, now);
   }
 

@@ -3,6 +3,7 @@ import { BoltError } from "../../storage/bbolt/format.ts";
 import type { LogPoint, WalReplay } from "../../storage/wal/wal.ts";
 import { readWal } from "../../storage/wal/wal-look.ts";
 import type { Config } from "../config/config.ts";
+import { applyWhole } from "../datadir/apply-whole.ts";
 import { type Made, makeMember, RestoreError } from "../datadir/new-member.ts";
 import { restoreMachine } from "../datadir/restored-machine.ts";
 import { storedPoint } from "../state/open-machine.ts";
@@ -69,11 +70,10 @@ async function applyLog(etcd: EtcdDirectory, backend: Backend, config: Config, d
   }
   if (log.entries.length === 0) return;
   const machine = await restoreMachine(backend, config, progress.log);
-  const { flushAtBytes } = config.limits;
   for (const entry of log.entries) {
     signal.throwIfAborted();
     try {
-      machine.apply(entry, () => false);
+      await applyWhole({ machine, backend }, entry, config.limits);
     } catch (error) {
       if (!(error instanceof UnknownCommandError)) throw error;
       throw new RestoreError(
@@ -81,7 +81,6 @@ async function applyLog(etcd: EtcdDirectory, backend: Backend, config: Config, d
           `${entry.index} (it holds ${error.what}): ${adviceWithoutLog(etcd)}`,
       );
     }
-    if (backend.stagedBytes >= flushAtBytes) await backend.flush();
   }
   const unknown = log.entries.filter(({ index }) => index > log.hardState.commit).length;
   progress.say(

@@ -1,4 +1,5 @@
 import { LARGEST_SHARES, type Shares } from "../platform/memory/shares.ts";
+import { SLICE_WORK } from "../state/slices.ts";
 
 /**
  * The limits of a member that no flag sets, each with its reason. `Config` carries them, so that members in one process
@@ -22,6 +23,8 @@ const defaults = {
   raftCommittedBytes: 1 << 20,
   /** Longest time that a member applies entries in one turn of the event loop. Heartbeats and reads wait meanwhile. */
   applyTurnMs: 10,
+  /** The work after which a large entry can be interrupted (src/state/slices.ts). */
+  applySliceWork: SLICE_WORK,
   /** A member may clear its own NOSPACE alarm when it uses less than this share of its quota. */
   disarmShare: 0.9,
   /** Interval at which a member checks its quota again while it is exceeded, or while there is a NOSPACE alarm. */

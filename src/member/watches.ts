@@ -28,8 +28,9 @@ export class Watches implements Part {
     this.hub = new WatchHub(deps.mvcc, deps.limits, () => this.#catchUp());
   }
 
-  applied({ events, revision, auth }: Applied): void {
+  applied({ events: last, earlierEvents, revision, auth }: Applied): void {
     if (auth !== undefined) this.hub.recheck();
+    const events = earlierEvents === 0 ? last : this.#deps.mvcc.history(revision, revision, 1, 1).events;
     if (events.length > 0) this.hub.publish(revision, events);
   }
 

@@ -43,8 +43,12 @@ export class Applier {
   #parts: readonly Part[] = [];
   /** The parts that can pause the apply. */
   #holders: readonly Part[] = [];
+  /** The parts that want to know of an entry before it is applied. */
+  #forewarned: readonly Part[] = [];
   #entries: Entry[] = [];
   #next = 0;
+  /** The time of the slices of the unfinished entry. */
+  #entryMs = 0;
   /** Since when each turn has left committed entries unapplied (env.now()). */
   #behindSince: number | undefined;
   /** Start of the wait for the next commit (env.now()). Undefined if no proposal waits for one. */
@@ -74,6 +78,7 @@ export class Applier {
   set parts(parts: readonly Part[]) {
     this.#parts = parts;
     this.#holders = parts.filter((part) => "holdsApply" in part);
+    this.#forewarned = parts.filter((part) => "applying" in part);
   }
 
   /** The start of the read of the disk for which the next entry waits. */
@@ -100,26 +105,36 @@ export class Applier {
   }
 
   /**
-   * Applies entries for at most `applyTurnMs`. If too many changes are staged, it stops, and the end of the flush schedules the next
+   * Applies entries for about `applyTurnMs`, a large one in slices. If too many changes are staged, it stops, and the end of the flush schedules the next
    * turn, as does that of a prefetch. If a part holds the apply, the next tick tries again.
    */
   applySome(): void {
     const { machine, raft, env, observer, proposals, onEntryApplied } = this.#deps;
-    const { applyTurnMs } = this.#limits;
+    const { applyTurnMs, applySliceWork } = this.#limits;
     const startedAt = env.now();
     if (this.#uncommittedSince !== undefined) observer.steps.add("commit", this.#uncommittedSince, startedAt);
     let now = startedAt;
     let applied = 0;
     while (this.hasEntries && this.#mayApply() && this.#prefetcher.isReady(this.#entries, this.#next)) {
-      const entry = this.#entries[this.#next++] as Entry;
-      const outcome = machine.apply(entry, this.#isWaiting);
-      applied = entry.index;
-      this.#window.applied(entry.index, entry.data.length);
-      if (outcome.confChange !== undefined) step(raft, { kind: "confChange", change: outcome.confChange });
-      this.#report(outcome, entry);
+      const entry = this.#entries[this.#next] as Entry;
+      if (!machine.isInEntry) for (const part of this.#forewarned) part.applying?.(entry);
+      const outcome = machine.apply(entry, this.#isWaiting, applySliceWork);
+      if (outcome.result === undefined) {
+        for (const part of this.#parts) part.appliedInPart?.(outcome.events, entry);
+      } else {
+        this.#next++;
+        applied = entry.index;
+        this.#window.applied(entry.index, entry.data.length);
+        if (outcome.confChange !== undefined) step(raft, { kind: "confChange", change: outcome.confChange });
+        this.#report(outcome, entry);
+      }
       const before = now;
       now = env.now();
-      onEntryApplied?.(entry, outcome, now - before);
+      this.#entryMs += now - before;
+      if (outcome.result !== undefined) {
+        onEntryApplied?.(entry, outcome, this.#entryMs);
+        this.#entryMs = 0;
+      }
       if (now >= startedAt + applyTurnMs) break;
     }
     observer.steps.add("apply", startedAt, now);

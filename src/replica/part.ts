@@ -1,4 +1,5 @@
 import type { Entry, SoftState } from "../../raft/types.ts";
+import type { KeyEvent } from "../../storage/mvcc/mvcc.ts";
 import type { WalDamagedError } from "../../storage/wal/wal.ts";
 import type { Applied } from "../state/machine.ts";
 import type { Trouble } from "./strain.ts";
@@ -9,6 +10,10 @@ import type { Trouble } from "./strain.ts";
  */
 export interface Part {
   start?(): void;
+  /** Called before the state machine begins with an entry. */
+  applying?(entry: Entry): void;
+  /** Called after each slice that does not finish its entry, with `AppliedInPart.events`. */
+  appliedInPart?(events: readonly KeyEvent[], entry: Entry): void;
   applied?(outcome: Applied, entry: Entry): void;
   /** While this is true, no entry is applied. It must become false without further entries. */
   readonly holdsApply?: boolean;

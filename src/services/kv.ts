@@ -10,7 +10,7 @@ import { validateDeleteRange, validatePut, validateRange, validateTxn } from "..
 import type { Server } from "../member/server.ts";
 import { LARGEST_SHARES } from "../platform/memory/shares.ts";
 import { AS_ANYONE, txnAccesses } from "../state/auth/access.ts";
-import { isReadTxn, planReadTxn, readsAtRevision, refusalOfRanges } from "../state/txn.ts";
+import { isReadTxn, planReadTxn, readsAtRevision, refusalOfRanges } from "../state/read-txn.ts";
 import { refuseIfLarge } from "./memory-refusal.ts";
 import type { ServiceOptions } from "./options.ts";
 import { createReadRange, LinearizableRange } from "./range.ts";

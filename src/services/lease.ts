@@ -8,7 +8,8 @@ import { errors } from "../api/errors.ts";
 import { type AnyHandler, type CallContext, type RequestReceiver, replying, unary } from "../api/rpc.ts";
 import type { Waiter } from "../api/waiter.ts";
 import type { Server } from "../member/server.ts";
-import { AS_ANY_USER } from "../state/auth/access.ts";
+import { type Access, AS_ANY_USER, leaseAccess } from "../state/auth/access.ts";
+import { seekerOf } from "../state/sorted-keys.ts";
 import type { ServiceOptions } from "./options.ts";
 import { type StreamCall, stoppableStream } from "./stream-call.ts";
 
@@ -36,7 +37,7 @@ export function leaseService(server: Server, options: ServiceOptions): AnyHandle
       if (withKeys) checkLease(server, context, "readAttached", ID);
       const lease = await server.leaseTimeToLive(ID, withKeys, context);
       // The leader may know of keys that this member has not applied yet.
-      if (lease !== undefined) checkKeys(server, context, "readAttached", lease.keys);
+      if (lease !== undefined) checkKeys(server, context, { kind: "readAttached", keys: seekerOf(lease.keys) });
       const header = currentHeader(server);
       if (lease === undefined) return { header, ID, TTL: -1, grantedTTL: 0, keys: [] };
       return { header, ID, TTL: lease.remainingSeconds, grantedTTL: lease.grantedSeconds, keys: lease.keys };
@@ -157,17 +158,14 @@ class Renewal implements Waiter<number> {
   }
 }
 
-type AttachedKind = "readAttached" | "writeAttached";
-
 /** Throws an ApiError unless the caller may do this with every key of the lease. */
-function checkLease(server: Server, context: CallContext, kind: AttachedKind, id: bigint): void {
-  const { auth, leases } = server.state;
-  checkKeys(server, context, kind, (auth.isEnabled ? leases.get(id)?.keys : undefined) ?? []);
+function checkLease(server: Server, context: CallContext, kind: "readAttached" | "writeAttached", id: bigint): void {
+  checkKeys(server, context, leaseAccess(server.state.leases, kind, id));
 }
 
-function checkKeys(server: Server, context: CallContext, kind: AttachedKind, keys: Iterable<string>): void {
+function checkKeys(server: Server, context: CallContext, access: Access): void {
   server.access.check(context, AS_ANY_USER);
-  for (const key of keys) server.access.check(context, { kind, key });
+  server.access.check(context, access);
 }
 
 function currentHeader(server: Server): ResponseHeader {

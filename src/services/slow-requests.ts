@@ -6,7 +6,7 @@ import type { Env } from "../platform/env.ts";
 import type { Logger } from "../platform/logging/log.ts";
 import type { Observer } from "../platform/metrics/observer.ts";
 import { durationText } from "../platform/metrics/slow-steps.ts";
-import { isReadTxn } from "../state/txn.ts";
+import { isReadTxn } from "../state/read-txn.ts";
 import type { Accounting } from "./usage/accounting.ts";
 
 /** In an overload every request is slow. Logging them all would make it worse. */

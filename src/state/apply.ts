@@ -18,14 +18,36 @@ import { type ApiError, errors } from "../api/errors.ts";
 import type { AlarmList } from "./alarms.ts";
 import type { AuthState } from "./auth/auth-state.ts";
 import type { ClusterState, MemberChange } from "./cluster.ts";
-import { type CommandDefinition, done, type Effect, effectOf, failed, NO_RESULT, type State } from "./command.ts";
+import {
+  type CommandDefinition,
+  done,
+  type Effect,
+  effectOf,
+  failed,
+  NO_EVENTS,
+  NO_RESULT,
+  type State,
+} from "./command.ts";
 import { decodeCommand, decodeConfChange, type EntryCommand } from "./entry.ts";
 import type { Lessor } from "./lessor.ts";
-import type { Applied, StateMachine } from "./machine.ts";
+import type { Applied, AppliedInPart, StateMachine } from "./machine.ts";
+import { Meter, type Sliced } from "./slices.ts";
 import { UnknownCommandError } from "./unknown-command.ts";
 
 const NO_CHANGE: ConfChange = { kind: "none" };
 const NO_EFFECT = effectOf(NO_RESULT);
+/** Events are returned after this many slices. An entry with fewer has all its events in its result, which is faster for watchers. */
+const EVENT_SLICES = 4;
+
+/** A command that is being applied in slices. */
+interface Unfinished {
+  readonly requestId: bigint;
+  readonly command: string;
+  readonly slices: Sliced<Effect>;
+  /** The slices so far in which it has had events. */
+  slicesWithEvents: number;
+  earlierEvents: number;
+}
 
 /**
  * Applies entries to the replicated state. entry.ts reads them. `apply` throws UnknownCommandError before any change if
@@ -40,10 +62,11 @@ export class Machine implements StateMachine {
   readonly auth: AuthState;
   readonly #state: { -readonly [Name in keyof State]: State[Name] };
   #point: SnapshotMetadata;
+  #unfinished: Unfinished | undefined;
 
-  constructor(backend: Backend, state: Omit<State, "index">, point: SnapshotMetadata) {
+  constructor(backend: Backend, state: Omit<State, "index" | "meter">, point: SnapshotMetadata) {
     this.#backend = backend;
-    this.#state = { ...state, index: point.index };
+    this.#state = { ...state, index: point.index, meter: new Meter() };
     this.mvcc = state.mvcc;
     this.leases = state.lessor;
     this.cluster = state.cluster;
@@ -64,11 +87,17 @@ export class Machine implements StateMachine {
     return this.#point.confState;
   }
 
+  get isInEntry(): boolean {
+    return this.#unfinished !== undefined;
+  }
+
   /**
    * An entry at or below appliedIndex has no effect, so the driver may replay entries that were applied. An entry that
    * leaves a gap is a bug of this member.
    */
-  apply(entry: Entry, wanted: (requestId: bigint) => boolean): Applied {
+  apply(entry: Entry, wanted: (requestId: bigint) => boolean, sliceWork: number): Applied | AppliedInPart;
+  apply(entry: Entry, wanted: (requestId: bigint) => boolean): Applied;
+  apply(entry: Entry, wanted: (requestId: bigint) => boolean, sliceWork = Number.POSITIVE_INFINITY) {
     if (entry.index <= this.#point.index) {
       return this.#applied(entry, 0n, NO_EFFECT, undefined, entry.type === ENTRY_NORMAL ? undefined : NO_CHANGE);
     }
@@ -76,7 +105,9 @@ export class Machine implements StateMachine {
       fail(`entry ${entry.index} was applied on top of entry ${this.#point.index}`);
     }
     this.#state.index = entry.index;
-    const applied = this.#applyNext(entry, wanted);
+    this.#state.meter.refill(sliceWork);
+    const applied = this.#unfinished ? this.#applySlice(entry, this.#unfinished) : this.#applyNext(entry, wanted);
+    if (applied.result === undefined) return applied;
     const { term, confState } = this.#point;
     this.#point = { index: entry.index, term: entry.term, confState };
     this.#backend.putAppliedIndex(entry.index);
@@ -84,7 +115,7 @@ export class Machine implements StateMachine {
     return applied;
   }
 
-  #applyNext(entry: Entry, wanted: (requestId: bigint) => boolean): Applied {
+  #applyNext(entry: Entry, wanted: (requestId: bigint) => boolean): Applied | AppliedInPart {
     try {
       return entry.type === ENTRY_NORMAL ? this.#applyNormal(entry, wanted) : this.#applyConf(entry, wanted);
     } catch (error) {
@@ -98,20 +129,59 @@ export class Machine implements StateMachine {
     { result, events, leases, auth }: Effect,
     command?: string,
     confChange?: ConfChange,
+    earlierEvents = 0,
   ): Applied {
     const revision = this.mvcc.currentRevision;
-    return { index, command, requestId, result, revision, events, confChange, leaderEntry: false, leases, auth };
+    return {
+      index,
+      command,
+      requestId,
+      result,
+      revision,
+      events,
+      earlierEvents,
+      confChange,
+      leaderEntry: false,
+      leases,
+      auth,
+    };
   }
 
-  #applyNormal(entry: Entry, wanted: (requestId: bigint) => boolean): Applied {
+  #applyNormal(entry: Entry, wanted: (requestId: bigint) => boolean): Applied | AppliedInPart {
     const decoded = decodeCommand(entry.data);
     if (decoded.kind === "unknown") throw new UnknownCommandError(decoded.what);
     if (decoded.kind === "empty") return { ...this.#applied(entry, 0n, NO_EFFECT), leaderEntry: true };
     const { requestId, command } = decoded;
-    return this.#applied(entry, requestId, this.#execute(decoded, wanted(requestId)), command.name);
+    const effect = this.#execute(decoded, wanted(requestId));
+    if ("result" in effect) return this.#applied(entry, requestId, effect, command.name);
+    this.leases.beginDrafts();
+    this.#unfinished = { requestId, command: command.name, slices: effect, slicesWithEvents: 0, earlierEvents: 0 };
+    return this.#applySlice(entry, this.#unfinished);
   }
 
-  #execute({ request, command }: Extract<EntryCommand, { kind: "command" }>, wanted: boolean): Effect {
+  #applySlice(entry: Entry, unfinished: Unfinished): Applied | AppliedInPart {
+    const { done, value: effect } = unfinished.slices.next();
+    if (done) {
+      this.#unfinished = undefined;
+      this.#backend.unfinishedRevision = undefined;
+      this.leases.endDrafts();
+      return this.#applied(
+        entry,
+        unfinished.requestId,
+        effect,
+        unfinished.command,
+        undefined,
+        unfinished.earlierEvents,
+      );
+    }
+    this.#backend.unfinishedRevision = this.mvcc.currentRevision + 1;
+    if (!this.mvcc.hasEvents || ++unfinished.slicesWithEvents % EVENT_SLICES !== 0) return { events: NO_EVENTS };
+    const events = this.mvcc.takeEvents();
+    unfinished.earlierEvents += events.length;
+    return { events };
+  }
+
+  #execute({ request, command }: Extract<EntryCommand, { kind: "command" }>, wanted: boolean): Effect | Sliced<Effect> {
     const { name, definition } = command;
     const payload = request[name];
     const refusal = this.#permissionRefusal(definition, request, payload) ?? this.#alarmRefusal(definition, payload);

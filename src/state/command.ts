@@ -7,6 +7,7 @@ import type { AuthState } from "./auth/auth-state.ts";
 import type { ClusterState } from "./cluster.ts";
 import type { Lessor } from "./lessor.ts";
 import type { ApplyResult, AuthFact, LeaseFact } from "./machine.ts";
+import type { Meter, Sliced } from "./slices.ts";
 
 /** One request for the log. Exactly one field is set. */
 export type Command = Partial<Omit<InternalRaftRequest, "header" | "ID" | "v2">>;
@@ -22,6 +23,7 @@ export interface State {
   readonly answerBytes?: number | undefined;
   /** The index of the entry that is being applied. */
   readonly index: number;
+  readonly meter: Meter;
 }
 
 /**
@@ -32,8 +34,11 @@ export interface CommandDefinition<Request> {
   /**
    * Applies the command. `wanted` is true on the member whose client waits for the response. It must not influence the
    * state, because the other members apply the same command with `wanted` false.
+   *
+   * A command whose work depends on the state is a generator (slices.ts). Before its last slice, it may only change keys,
+   * inside an open change, and attach or detach them. Readers see neither until the entry ends.
    */
-  apply(state: State, request: Request, wanted: boolean): Effect;
+  apply(state: State, request: Request, wanted: boolean): Effect | Sliced<Effect>;
   /**
    * Everything in the request that needs a permission. Absent if the command needs none, because only members propose it,
    * or because the member that received the request has checked it.

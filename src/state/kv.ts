@@ -7,12 +7,14 @@ import {
   ResponseHeader,
 } from "../../proto/generated/etcdserverpb.ts";
 import { KeyValue } from "../../proto/generated/mvccpb.ts";
+import type { KeyVersion } from "../../storage/mvcc/mvcc.ts";
 import { errors } from "../api/errors.ts";
 import { type AnswerBytes, answerTooLarge } from "./answer.ts";
 import { type Effect, failed, NO_EVENTS, NO_LEASES, NO_RESULT, type State } from "./command.ts";
+import { readValue, type Sliced, visitSlice } from "./slices.ts";
 
 /** The state that commands on keys read and change: the keys, and the leases that they are attached to. */
-export type Keyspace = Pick<State, "mvcc" | "lessor">;
+export type Keyspace = Pick<State, "mvcc" | "lessor" | "meter">;
 
 /**
  * The effect of a command on keys. `response` is undefined if there is no `answer` because no client waits, or if the
@@ -35,13 +37,13 @@ export function applyPut(keyspace: Keyspace, request: PutRequest, answer: Answer
   return keyEffect(response, answer, mvcc.endChange().events);
 }
 
-export function applyDeleteRange(
+export function* applyDeleteRange(
   keyspace: Keyspace,
   request: DeleteRangeRequest,
   answer: AnswerBytes | undefined,
-): Effect {
+): Sliced<Effect> {
   keyspace.mvcc.beginChange();
-  const response = deleteRangeInChange(keyspace, request, answer, false);
+  const response = yield* deleteRangeInChange(keyspace, request, answer, false);
   return keyEffect(response, answer, keyspace.mvcc.endChange().events);
 }
 
@@ -61,7 +63,7 @@ export function putInChange(
   request: PutRequest,
   answer: AnswerBytes | undefined,
 ): PutResponse | undefined {
-  const { mvcc, lessor } = keyspace;
+  const { mvcc, lessor, meter } = keyspace;
   const { key } = request;
   let { value, lease } = request;
   let prevKv: Uint8Array | undefined;
@@ -69,7 +71,7 @@ export function putInChange(
     mvcc.operations.ranges++;
     const before = mvcc.get(key, mvcc.currentRevision + 1);
     if (before !== undefined) {
-      prevKv = mvcc.value(before);
+      prevKv = readValue(mvcc, before, meter);
       if (needsPrevious(request)) {
         const previous = decode(KeyValue, prevKv);
         if (request.ignoreValue) value = previous.value;
@@ -79,6 +81,7 @@ export function putInChange(
   }
   mvcc.put(key, value, lease);
   lessor.attach(key, lease);
+  meter.changed(key.length + value.length);
   if (!isWanted(answer)) return undefined;
   if (request.prevKv && prevKv !== undefined && !answer.addPair(prevKv)) return undefined;
   const header = ResponseHeader.create({ revision: mvcc.currentRevision + 1 });
@@ -86,27 +89,35 @@ export function putInChange(
 }
 
 /** `changed`: whether the open change has already written something. The revision in the header depends on it. */
-export function deleteRangeInChange(
-  keyspace: Keyspace,
-  request: DeleteRangeRequest,
+export function* deleteRangeInChange(
+  { mvcc, lessor, meter }: Keyspace,
+  { key, rangeEnd, prevKv }: DeleteRangeRequest,
   answer: AnswerBytes | undefined,
   changed: boolean,
-): DeleteRangeResponse | undefined {
-  const { mvcc, lessor } = keyspace;
-  const { key, rangeEnd } = request;
+): Sliced<DeleteRangeResponse | undefined> {
   const prevKvs: Uint8Array[] = [];
-  if (request.prevKv && isWanted(answer)) {
-    mvcc.operations.ranges++;
-    mvcc.visit(key, rangeEnd, mvcc.currentRevision + 1, (version) => {
-      const prevKv = mvcc.value(version);
-      prevKvs.push(prevKv);
-      return answer.addPair(prevKv);
-    });
+  if (prevKv && isWanted(answer)) mvcc.operations.ranges++;
+  const beforeDelete = (version: KeyVersion): boolean => {
+    meter.changed(version.key.length);
+    if (!prevKv || !isWanted(answer)) return true;
+    const kv = readValue(mvcc, version, meter);
+    if (answer.addPair(kv)) prevKvs.push(kv);
+    return true;
+  };
+  let deleted = 0;
+  for (let from = key; ; ) {
+    const next = visitSlice(mvcc, from, rangeEnd, mvcc.currentRevision + 1, meter, beforeDelete);
+    // As an end, "\0" would mean all keys. Only the empty key is below it.
+    const keys = mvcc.deleteRange(from, next === "\0" ? "" : (next ?? rangeEnd));
+    for (const each of keys) lessor.detach(each);
+    deleted += keys.length;
+    if (next === undefined) break;
+    from = next;
+    // All slices count as one operation.
+    mvcc.operations.deletes--;
+    yield;
   }
-  const keys = mvcc.deleteRange(key, rangeEnd);
-  for (const deleted of keys) lessor.detach(deleted);
   if (!isWanted(answer)) return undefined;
-  const revision = mvcc.currentRevision + (changed || keys.length > 0 ? 1 : 0);
-  const header = ResponseHeader.create({ revision });
-  return DeleteRangeResponse.create({ header, deleted: keys.length, prevKvs });
+  const revision = mvcc.currentRevision + (changed || deleted > 0 ? 1 : 0);
+  return DeleteRangeResponse.create({ header: ResponseHeader.create({ revision }), deleted, prevKvs });
 }

@@ -5,6 +5,7 @@ import type { Backend } from "../../storage/backend.ts";
 import { leaseKey, parseLeaseKey } from "../../storage/schema.ts";
 import { type ApiError, errors } from "../api/errors.ts";
 import type { Lease, Leases } from "./machine.ts";
+import { SortedKeys } from "./sorted-keys.ts";
 
 const MAX_TTL_SECONDS = 9_000_000_000;
 /** V8 heap that a lease takes, including its row in the store and the deadline that a leader keeps for it. */
@@ -14,7 +15,7 @@ const ATTACHED_KEY_HEAP_BYTES = 96;
 
 interface LeaseRecord extends Lease {
   remainingSeconds: number;
-  readonly keys: Set<string>;
+  keys: SortedKeys;
 }
 
 /**
@@ -26,7 +27,10 @@ export class Lessor implements Leases {
   readonly #leases = new Map<bigint, LeaseRecord>();
   readonly #leaseOfKey = new Map<string, LeaseRecord>();
   #ids: readonly bigint[] | undefined;
-  knowsEveryKey = true;
+  #hasUnknownLease = false;
+  #isDrafting = false;
+  /** The keys that these leases have when the unfinished entry ends. */
+  readonly #drafts = new Map<LeaseRecord, SortedKeys>();
 
   constructor(
     backend: Backend,
@@ -37,13 +41,17 @@ export class Lessor implements Leases {
     for (const [key, value] of rows) {
       const id = parseLeaseKey(key);
       const { TTL, remainingTTL } = decode(leasepb.Lease, value);
-      this.#leases.set(id, { id, ttlSeconds: TTL, remainingSeconds: remainingTTL, keys: new Set() });
+      this.#leases.set(id, { id, ttlSeconds: TTL, remainingSeconds: remainingTTL, keys: new SortedKeys() });
     }
     for (const [key, id] of leased) this.attach(key, id);
   }
 
   get size(): number {
     return this.#leases.size;
+  }
+
+  get knowsEveryKey(): boolean {
+    return !this.#hasUnknownLease && this.#drafts.size === 0;
   }
 
   get heapBytes(): number {
@@ -80,7 +88,7 @@ export class Lessor implements Leases {
   /** The caller has checked with `refusal` that the grant is allowed. */
   grant(id: bigint, ttlSeconds: number): Lease {
     assert(this.refusal(id, ttlSeconds) === undefined, `lease ${id} was granted although it must be refused`);
-    const record: LeaseRecord = { id, ttlSeconds, remainingSeconds: 0, keys: new Set() };
+    const record: LeaseRecord = { id, ttlSeconds, remainingSeconds: 0, keys: new SortedKeys() };
     this.#leases.set(id, record);
     this.#ids = undefined;
     this.#store(record);
@@ -90,7 +98,7 @@ export class Lessor implements Leases {
   /** The caller has deleted and detached all keys of the lease. */
   remove(id: bigint): void {
     const record = this.#leases.get(id);
-    assert(record !== undefined && record.keys.size === 0, `lease ${id} was removed with attached keys`);
+    assert(record !== undefined && this.#keysOf(record).size === 0, `lease ${id} was removed with attached keys`);
     this.#leases.delete(id);
     this.#ids = undefined;
     this.#backend.delete("lease", leaseKey(id));
@@ -116,19 +124,40 @@ export class Lessor implements Leases {
     if (id === 0n && this.#leaseOfKey.size === 0) return;
     const before = this.#leaseOfKey.get(key);
     if (before?.id === id) return;
-    before?.keys.delete(key);
+    if (before !== undefined) this.#keysOf(before).delete(key);
     const record = this.#leases.get(id);
     if (record === undefined) {
-      if (id !== 0n) this.knowsEveryKey = false;
+      if (id !== 0n) this.#hasUnknownLease = true;
       if (before !== undefined) this.#leaseOfKey.delete(key);
       return;
     }
-    record.keys.add(key);
+    this.#keysOf(record).add(key);
     this.#leaseOfKey.set(key, record);
   }
 
   detach(key: string): void {
     this.attach(key, 0n);
+  }
+
+  /** Until `endDrafts`, `attach` and `detach` do not change the keys that readers of a lease see. */
+  beginDrafts(): void {
+    this.#isDrafting = true;
+  }
+
+  endDrafts(): void {
+    this.#isDrafting = false;
+    if (this.#drafts.size === 0) return;
+    for (const [record, draft] of this.#drafts) record.keys = draft;
+    this.#drafts.clear();
+  }
+
+  #keysOf(record: LeaseRecord): SortedKeys {
+    if (!this.#isDrafting) return record.keys;
+    const known = this.#drafts.get(record);
+    if (known !== undefined) return known;
+    const draft = record.keys.copy();
+    this.#drafts.set(record, draft);
+    return draft;
   }
 
   #store({ id, ttlSeconds, remainingSeconds }: LeaseRecord): void {

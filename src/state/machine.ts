@@ -6,11 +6,12 @@ import type { MemberRecord } from "../../storage/stored-json.ts";
 import type { Caller } from "../api/caller.ts";
 import type { ApiError } from "../api/errors.ts";
 import type { Access } from "./auth/access.ts";
+import type { ReadonlySortedKeys } from "./sorted-keys.ts";
 
 /**
  * The replicated state machine. All members apply the same entries in the same order, and so have the same state.
  *
- * `apply` is synchronous and calls no other part of the member. The state is the content of the backend plus indexes
+ * Each method is synchronous and calls no other part of the member. The state is the content of the backend plus indexes
  * that are derived from it. The index and term of an entry are staged in the same batch as its effect, so that an entry
  * with index <= appliedIndex has no effect when it is replayed. A user's error is returned, and is decided before the
  * first change. An exception is a fault of this member, which must then stop.
@@ -25,12 +26,26 @@ export interface StateMachine {
   readonly cluster: Cluster;
   readonly alarms: Alarms;
   readonly auth: Auth;
+  /** Whether the last call of `apply` has left its entry unfinished. */
+  readonly isInEntry: boolean;
 
   /**
+   * Applies the entry, or one slice of it if it takes more than `sliceWork` (slices.ts). The caller must then call `apply`
+   * with the same entry until it is finished. Meanwhile, all reads, snapshots and flushes find the state before the entry.
+   *
    * `wanted` returns whether a client of this member waits for the request with that id. If not, `apply` builds no
-   * response and skips reads. The state does not depend on it.
+   * response and skips reads. The state depends neither on `wanted` nor on `sliceWork`.
    */
+  apply(entry: Entry, wanted: (requestId: bigint) => boolean, sliceWork: number): Applied | AppliedInPart;
+  /** Applies the whole entry at once. Its changes must fit into memory. */
   apply(entry: Entry, wanted: (requestId: bigint) => boolean): Applied;
+}
+
+/** The result of a slice that has not finished its entry. */
+export interface AppliedInPart {
+  readonly result?: undefined;
+  /** The next events of the entry, if any. The state machine does not keep them, and clients must not see them yet. */
+  readonly events: readonly KeyEvent[];
 }
 
 export interface Applied {
@@ -42,7 +57,9 @@ export interface Applied {
   readonly result: ApplyResult;
   /** The revision after the entry. */
   readonly revision: number;
+  /** The events of the entry, except the first `earlierEvents`, which slices have returned. The history has all of them. */
   readonly events: readonly KeyEvent[];
+  readonly earlierEvents: number;
   /** The change that the caller must pass to raft. Defined for every ConfChange entry. */
   readonly confChange: ConfChange | undefined;
   /** Whether this is the empty entry with which a new leader starts its term. */
@@ -91,7 +108,10 @@ export interface Leases {
   unsortedIds(): IterableIterator<bigint>;
   /** The lease that the key is attached to, or 0n. */
   ofKey(key: string): bigint;
-  /** False if the pair of a key names a lease that does not exist, as in some restored stores. `ofKey` is 0n then. */
+  /**
+   * Whether `ofKey` agrees with the pairs at the current revision. It does not while an unfinished entry has attached or
+   * detached keys, or if a pair names a lease that does not exist, as in some restored stores.
+   */
   readonly knowsEveryKey: boolean;
 }
 
@@ -101,7 +121,8 @@ export interface Lease {
   readonly ttlSeconds: number;
   /** 0 if no checkpoint was made. */
   readonly remainingSeconds: number;
-  readonly keys: ReadonlySet<string>;
+  /** As of the last finished entry. */
+  readonly keys: ReadonlySortedKeys;
 }
 
 /** The replicated member list and the cluster version. */

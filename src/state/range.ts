@@ -11,6 +11,7 @@ import { must } from "../../raft/assert.ts";
 import type { KeyVersion, Mvcc } from "../../storage/mvcc/mvcc.ts";
 import { type ApiError, errors } from "../api/errors.ts";
 import type { AnswerBytes } from "./answer.ts";
+import type { Meter, Sliced } from "./slices.ts";
 
 /** The pairs that a range selected. No value has been read yet, so the caller can read the values in chunks. */
 export interface RangeResult {
@@ -184,12 +185,13 @@ export class RangeSelection {
 }
 
 /** Builds the whole response of a range. Returns undefined if it grew too large. */
-export function rangeResponse(
+export function* rangeResponse(
   mvcc: Mvcc,
   request: RangeRequest,
   currentRevision: number,
   answer: AnswerBytes,
-): RangeResponse | ApiError | undefined {
+  meter: Meter,
+): Sliced<RangeResponse | ApiError | undefined> {
   const outcome = rangeVersions(mvcc, request, currentRevision);
   if (outcome.kind === "error") return outcome.error;
   const { count, revision } = outcome;
@@ -201,6 +203,8 @@ export function rangeResponse(
     const kv = rangeValue(mvcc, request, version);
     if (!answer.addPair(kv)) return undefined;
     kvs.push(kv);
+    meter.read(kv.length);
+    if (meter.isSpent) yield;
   }
   const header = ResponseHeader.create({ revision });
   return RangeResponse.create({ header, kvs, more: found.more, count });

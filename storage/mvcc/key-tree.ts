@@ -94,6 +94,25 @@ export class KeyTree {
     });
   }
 
+  /** The same in descending order. */
+  visitBackwards(from: string, to: string | undefined, visitor: (entry: TreeEntry) => boolean): void {
+    const entry = new TreeEntry();
+    const descend = (node: Node): boolean => {
+      if (node instanceof PackedLeaf) {
+        const first = node.lowerBound(from);
+        entry.leaf = node;
+        entry.at = to === undefined ? node.count : node.lowerBound(to);
+        while (--entry.at >= first) if (!visitor(entry)) return false;
+        return true;
+      }
+      const first = childFor(node.keys, from);
+      let at = to === undefined ? node.children.length - 1 : childFor(node.keys, to);
+      for (; at >= first; at--) if (!descend(node.children[at] as Node)) return false;
+      return true;
+    };
+    descend(this.#root);
+  }
+
   /**
    * Counts the keys with from <= key < to that exist at the revision, among the first `maxKeys` ones. Also returns the key
    * with which to continue.

@@ -78,6 +78,19 @@ export interface Mvcc {
     visitor: (version: KeyVersion) => boolean,
     maxEntries?: number,
   ): string | undefined;
+  /**
+   * The same in descending order, for the keys with from <= key < before. `before` undefined means no upper bound. Returns the
+   * `before` with which to continue.
+   */
+  visitBackwards(
+    from: string,
+    before: string | undefined,
+    revision: number,
+    visitor: (version: KeyVersion) => boolean,
+    maxEntries: number,
+  ): string | undefined;
+  /** The keys of the index that all visits and counts of ranges have looked at so far. */
+  readonly visitedKeys: number;
   count(key: string, end: string, revision: number): number;
   /** Counts keys in slices, like `visit`. */
   countSlice(key: string, end: string, revision: number, maxEntries: number): CountSlice;
@@ -87,13 +100,20 @@ export interface Mvcc {
   /** The length of `value`, which the state store knows without a read. */
   valueBytes(version: KeyVersion): number;
 
-  /** Opens the change-set currentRevision + 1. Only one may be open. A failure inside it is a bug of this member. */
+  /**
+   * Opens the change-set currentRevision + 1. Only one may be open. Reads of earlier revisions and slices of a compaction may
+   * run meanwhile. A failure inside it is a bug of this member.
+   */
   beginChange(): void;
   /** Returns the stored KeyValue. */
   put(key: string, value: Uint8Array, lease: bigint): Uint8Array;
   /** Deletes the existing keys of the range in ascending order, and returns them. */
   deleteRange(key: string, end: string): readonly string[];
-  /** Closes the change-set. If nothing was written, there is no new revision and there are no events. */
+  /** Whether an open change has events that were not taken. */
+  readonly hasEvents: boolean;
+  /** Returns the events of the open change so far, so that a large change need not keep them. */
+  takeEvents(): readonly KeyEvent[];
+  /** Closes the change-set, and returns the events that were not taken. If nothing was written, there is no new revision. */
   endChange(): { readonly revision: number; readonly events: readonly KeyEvent[] };
 
   /**
@@ -144,6 +164,7 @@ export interface Mvcc {
   readonly oldestPin: number | undefined;
 
   readonly operations: Operations;
+  /** As of currentRevision. */
   readonly keyCount: number;
   /** The estimated heap size of keys and their revisions, without values (key-index.ts). */
   readonly heapBytes: number;

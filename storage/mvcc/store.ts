@@ -46,6 +46,9 @@ function boundOf(end: string): string | undefined {
 interface Change {
   readonly main: number;
   readonly operationsBefore: number;
+  /** The next sub-revision. */
+  sub: number;
+  addedKeys: number;
   events: KeyEvent[];
 }
 
@@ -53,6 +56,7 @@ interface Change {
 const NO_EVENTS = Object.freeze<KeyEvent[]>([]) as KeyEvent[];
 
 function addEvent(change: Change, event: KeyEvent): void {
+  change.sub++;
   if (change.events === NO_EVENTS) change.events = [event];
   else change.events.push(event);
 }
@@ -83,6 +87,7 @@ export class Store implements Mvcc {
   readonly #gaps: readonly Gap[];
   readonly #tombstones: LoneTombstones[];
   keyCount: number;
+  visitedKeys = 0;
   heapBytes: number;
   currentRevision: number;
   compactRevision: number;
@@ -135,6 +140,28 @@ export class Store implements Mvcc {
       const version = entry.versionAt(revision);
       return version === undefined || visitor(version);
     });
+    this.visitedKeys += seen;
+    return next;
+  }
+
+  visitBackwards(
+    from: string,
+    before: string | undefined,
+    revision: number,
+    visitor: (version: KeyVersion) => boolean,
+    maxEntries: number,
+  ): string | undefined {
+    this.#checkReadable(revision);
+    let seen = 0;
+    let next: string | undefined;
+    this.#tree.visitBackwards(from, before, (entry) => {
+      const version = entry.versionAt(revision);
+      seen++;
+      if (version !== undefined && !visitor(version)) return false;
+      if (seen >= maxEntries) next = entry.key;
+      return next === undefined;
+    });
+    this.visitedKeys += seen;
     return next;
   }
 
@@ -145,7 +172,9 @@ export class Store implements Mvcc {
   countSlice(key: string, end: string, revision: number, maxEntries: number): CountSlice {
     if (end === "") return { count: this.get(key, revision) === undefined ? 0 : 1, seen: 1, next: undefined };
     this.#checkReadable(revision);
-    return this.#tree.countVisible(key, boundOf(end), revision, maxEntries);
+    const slice = this.#tree.countVisible(key, boundOf(end), revision, maxEntries);
+    this.visitedKeys += slice.seen;
+    return slice;
   }
 
   get(key: string, revision: number): KeyVersion | undefined {
@@ -174,22 +203,22 @@ export class Store implements Mvcc {
 
   beginChange(): void {
     assert(this.#change === undefined, "a change was begun inside another one");
-    this.#change = { main: this.currentRevision + 1, operationsBefore: sumOf(this.operations), events: NO_EVENTS };
+    const operationsBefore = sumOf(this.operations);
+    this.#change = { main: this.currentRevision + 1, operationsBefore, sub: 0, addedKeys: 0, events: NO_EVENTS };
   }
 
   put(key: string, value: Uint8Array, lease: bigint): Uint8Array {
     const change = this.#openChange();
     this.operations.puts++;
     this.operations.putBytes += key.length + value.length;
-    const { main } = change;
-    const sub = change.events.length;
+    const { main, sub } = change;
     const step = this.#putStep;
     step.main = main;
     step.sub = sub;
     step.key = key;
     const index = this.#tree.update(key, step.update);
     this.heapBytes += step.addedHeapBytes;
-    if (!step.wasLive) this.keyCount++;
+    if (!step.wasLive) change.addedKeys++;
     const { createRevision, version } = latest(index);
     const kv = encode(KeyValue, { key, createRevision, modRevision: main, version, value, lease }, this.#pairSlabs);
     this.#backend.put("key", revisionKey(main, sub), kv);
@@ -215,24 +244,35 @@ export class Store implements Mvcc {
   }
 
   #delete(key: string, change: Change): void {
-    const { main } = change;
-    const sub = change.events.length;
+    const { main, sub } = change;
     this.#tree.update(key, (before) => {
       const after = tombstone(before, main, sub);
       this.heapBytes += addedHeapBytes(key, before, after);
       return after;
     });
-    this.keyCount--;
+    change.addedKeys--;
     const row = encode(KeyValue, KeyValue.create({ key }), this.#pairSlabs);
     this.#backend.put("key", tombstoneKey(main, sub), row);
     addEvent(change, new DeleteEvent(key, main, sub));
   }
 
+  get hasEvents(): boolean {
+    return this.#change !== undefined && this.#change.events.length > 0;
+  }
+
+  takeEvents(): readonly KeyEvent[] {
+    const change = this.#openChange();
+    const { events } = change;
+    change.events = NO_EVENTS;
+    return events;
+  }
+
   endChange(): { readonly revision: number; readonly events: readonly KeyEvent[] } {
-    const { main, events, operationsBefore } = this.#openChange();
+    const { main, sub, addedKeys, events, operationsBefore } = this.#openChange();
     if (sumOf(this.operations) > operationsBefore + 1) this.operations.txns++;
     this.#change = undefined;
-    if (events.length > 0) this.currentRevision = main;
+    this.keyCount += addedKeys;
+    if (sub > 0) this.currentRevision = main;
     return { revision: this.currentRevision, events };
   }
 
@@ -321,7 +361,6 @@ export class Store implements Mvcc {
   }
 
   compactSlice(maxKeys: number, target = this.pendingCompaction): boolean {
-    assert(this.#change === undefined, "a compaction ran inside a change");
     assert(maxKeys > 0, "a compaction slice of no keys was asked for");
     if (target === undefined) return true;
     assert(target >= this.#trimmedTo && target <= this.compactRevision, "a compaction ran out of its order");

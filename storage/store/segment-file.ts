@@ -1,4 +1,4 @@
-import { must } from "../../raft/assert.ts";
+import { assert, must } from "../../raft/assert.ts";
 import type { ChunkReader } from "../chunk-reader.ts";
 import type { Disk, DiskFile, ReadableFile } from "../disk/disk.ts";
 import { isUnreadable, readIfReadable } from "../disk/unreadable.ts";
@@ -105,6 +105,15 @@ export class SegmentFile {
 
   checksumAt(bytes: number): number | undefined {
     return this.#blocks.checksumAt(bytes);
+  }
+
+  /** The size and the checksum that the file had with this many rows. */
+  extentOf(rows: number): { readonly bytes: number; readonly checksum: number } {
+    if (rows === this.rows) return { bytes: this.bytes, checksum: this.checksum };
+    const block = this.#blocks.withRow(rows);
+    assert(this.#blocks.firstRow(block) === rows, "no block ends with the last row of a state");
+    const bytes = this.#blocks.offset(block);
+    return { bytes, checksum: this.checksumAt(bytes) as number };
   }
 
   get #path(): string {

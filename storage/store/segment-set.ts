@@ -125,10 +125,18 @@ export class SegmentSet {
   /**
    * A flush: makes the rows of these states durable, and then commits them with `changes`. After a crash in between, the table
    * has the old lengths. The bytes after them are ignored, and the Raft log has their entries.
+   *
+   * `written` may have further rows, of an unfinished entry. They go into blocks of their own, after the committed lengths.
    */
-  async commit(states: readonly SegmentState[], changes: Changes): Promise<void> {
+  async commit(states: readonly SegmentState[], changes: Changes, written = states): Promise<void> {
     await this.#writeAndSync(states);
     await this.#commitLengths(states, changes);
+    for (const { segment, rows } of written) {
+      if (rows === segment.file.rows) continue;
+      await segment.write(rows);
+      // Pages that are not synced count against the memory limit of a container.
+      await segment.file.sync();
+    }
   }
 
   async #writeAndSync(states: readonly SegmentState[]): Promise<void> {

@@ -17,7 +17,7 @@ import { BackendError, DamageError, isDiskFull, noRoomError, openError, operatio
 import { ReadDelays } from "./read-delays.ts";
 import { RowCache } from "./row-cache.ts";
 import { changeOf } from "./row-index.ts";
-import type { Segment, SegmentState } from "./segment.ts";
+import { before, type Segment, type SegmentState } from "./segment.ts";
 import { SegmentIntegrity } from "./segment-integrity.ts";
 import { SegmentSet, type SegmentSettings } from "./segment-set.ts";
 import { keyRowsOf, rangeOf, sizesOf, wholeRowsOf } from "./segment-walk.ts";
@@ -69,6 +69,7 @@ const INDEX_ROW = rowOf("meta", CONSISTENT_INDEX);
 /** The state store: the bucket `key` in segments, and all others in a table. README.md describes it. */
 export class SegmentStore implements Backend {
   readonly integrity: SegmentIntegrity;
+  unfinishedRevision: number | undefined;
   readonly #settings: StoreSettings & { minSaving: number };
   readonly #table: Table;
   readonly #files: SegmentSet;
@@ -238,10 +239,11 @@ export class SegmentStore implements Backend {
     if (this.stagedBytes === 0) return;
     if (this.#closing !== undefined) throw this.#failed(undefined);
     const changes = this.#currentTable().beginFlush();
-    const states = this.#files.segments.changes();
+    const written = this.#files.segments.changes();
+    const committed = before(this.unfinishedRevision, written);
     this.#flushingBytes += this.#stagedBytes;
     this.#stagedBytes = 0;
-    this.#commit = this.#guarded(this.#commit.then(() => this.#files.commit(states, changes)));
+    this.#commit = this.#guarded(this.#commit.then(() => this.#files.commit(committed, changes, written)));
     this.#flush = this.#commit.finally(() => {
       this.#flush = undefined;
     });
@@ -303,7 +305,10 @@ export class SegmentStore implements Backend {
   snapshot(): BackendSnapshot {
     const table = this.#currentTable().copy();
     let segments: readonly Segment[] | undefined = [...this.#files.segments.all];
-    const states = segments.map(({ state }) => state);
+    const states = before(
+      this.unfinishedRevision,
+      segments.map(({ state }) => state),
+    );
     this.#files.retain(segments);
     this.#snapshots++;
     return {

@@ -1,6 +1,6 @@
 import type { LostBlock } from "../backend.ts";
 import type { ChunkReader } from "../chunk-reader.ts";
-import { isRevisionKey, mainOf } from "../schema.ts";
+import { isRevisionKey, mainOf, revisionKey } from "../schema.ts";
 import { changeOf, RowIndex, RowSet } from "./row-index.ts";
 import { type BlockCheck, type FileSettings, SegmentFile } from "./segment-file.ts";
 
@@ -9,6 +9,16 @@ export interface SegmentState {
   readonly segment: Segment;
   readonly rows: number;
   readonly dropped: RowSet;
+}
+
+/** The same states without the rows from this revision on. Undefined means all rows. */
+export function before(main: number | undefined, states: readonly SegmentState[]): readonly SegmentState[] {
+  if (main === undefined) return states;
+  const first = revisionKey(main, 0);
+  return states.flatMap((state) => {
+    const rows = state.segment.index.lowerBound(first);
+    return rows === 0 ? [] : rows < state.rows ? { ...state, rows } : state;
+  });
 }
 
 /** A record begins with the size of the file and its checksum. */
@@ -61,11 +71,12 @@ export class Segment {
     this.#state = undefined;
   }
 
-  /** Encodes the row of the table for the segment in this state. The file must have exactly its rows. */
-  record({ dropped }: SegmentState): Buffer {
+  /** Encodes the row of the table for the segment in this state. A block of the file must end with its last row. */
+  record({ rows, dropped }: SegmentState): Buffer {
+    const { bytes, checksum } = this.file.extentOf(rows);
     const record = Buffer.concat([Buffer.alloc(RECORD_BYTES), dropped.bits]);
-    record.writeUInt32LE(this.file.bytes, 0);
-    record.writeUInt32LE(this.file.checksum, 4);
+    record.writeUInt32LE(bytes, 0);
+    record.writeUInt32LE(checksum, 4);
     return record;
   }
 

@@ -30,9 +30,10 @@ export function filesOf(states: readonly SegmentState[], onError: (error: unknow
   const files = states
     .slice(0, Math.min(MAX_FILES, unwritten < 0 ? MAX_FILES : unwritten + 1, unfit < 0 ? MAX_FILES : unfit))
     .filter(({ segment }) => segment.file.rows > 0)
-    .map(({ segment, dropped }) => {
-      const { rows, bytes, checksum } = segment.file;
-      return { segment, dropped, rows, bytes, checksum };
+    .map(({ segment, dropped, rows: inState }) => {
+      // The file may have further rows, of an unfinished entry.
+      const rows = Math.min(inState, segment.file.rows);
+      return { segment, dropped, rows, ...segment.file.extentOf(rows) };
     });
   const last = files.at(-1);
   if (last === undefined) return undefined;

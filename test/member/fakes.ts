@@ -26,7 +26,16 @@ export function clusterOf(members: () => readonly ClusterMember[]): Cluster {
 /** The outcome of an entry that changes nothing, except for `fields`. */
 export function appliedWith(fields: Partial<Applied>): Applied {
   const nothing = { result: { kind: "none" }, events: [], leases: [], confChange: undefined, auth: undefined } as const;
-  return { index: 1, revision: 1, requestId: 0n, command: undefined, leaderEntry: false, ...nothing, ...fields };
+  return {
+    index: 1,
+    revision: 1,
+    requestId: 0n,
+    command: undefined,
+    leaderEntry: false,
+    earlierEvents: 0,
+    ...nothing,
+    ...fields,
+  };
 }
 
 /** From member 2 to member 1, which are the only voters. */

@@ -60,6 +60,7 @@ function applied(data: Uint8Array, index: number): Applied {
     result,
     revision: 1,
     events: [],
+    earlierEvents: 0,
     confChange: undefined,
     command: undefined,
     leaderEntry: false,

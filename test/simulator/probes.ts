@@ -1,7 +1,8 @@
 /** Observes a member from outside: its log, its state machine and its messages. */
 
-import type { Message } from "../../raft/types.ts";
+import type { Entry, Message } from "../../raft/types.ts";
 import type { Applied, StateMachine } from "../../src/state/machine.ts";
+import type { KeyEvent } from "../../storage/mvcc/mvcc.ts";
 import { memberJson } from "../../storage/stored-json.ts";
 import type { Wal, WalBatch } from "../../storage/wal/wal.ts";
 import { minTtlSeconds } from "./checkers/model.ts";
@@ -44,24 +45,38 @@ export function observeWal(wal: Wal, observer: Observer, onDurable: (batch: WalB
 export function observeMachine(machine: StateMachine, observer: Observer): void {
   const { history, member, life, roster } = observer;
   const apply = machine.apply.bind(machine);
-  machine.apply = (entry, wanted) => {
+  let earlierEvents: KeyEvent[] = [];
+  const observed = (entry: Entry, wanted: (id: bigint) => boolean, sliceWork = Number.POSITIVE_INFINITY) => {
     const mark = logEntryOf(entry);
-    history.probe({ member, life, kind: "committed", entry: mark });
+    if (!machine.isInEntry) history.probe({ member, life, kind: "committed", entry: mark });
     roster.appliedIndex = Math.max(roster.appliedIndex, entry.index);
     const before = machine.appliedIndex;
     const members = machine.cluster.members();
-    const applied = apply(entry, wanted);
+    const applied = apply(entry, wanted, sliceWork);
+    if (applied.result === undefined) {
+      earlierEvents = earlierEvents.concat(applied.events);
+      return applied;
+    }
+    const events = earlierEvents.splice(0).concat(applied.events);
     if (entry.index <= before) return applied;
     const { index, revision, result } = applied;
     const refusal = result.kind === "error" ? result.error.message : "";
     if (entry.type === 0) history.probe({ member, life, kind: "decided", index, data: entry.data, refusal });
     const command = PERMISSION_REFUSALS.has(refusal) ? undefined : withValidTtl(commandOf(entry), history);
     history.probe({ member, life, kind: "applied", entry: mark, command, revision });
-    history.probe({ member, life, kind: "state", appliedIndex: index, what: "effect", hash: effectHash(applied) });
+    history.probe({
+      member,
+      life,
+      kind: "state",
+      appliedIndex: index,
+      what: "effect",
+      hash: effectHash({ ...applied, events }),
+    });
     if (machine.cluster.members() !== members) tellMembers(machine, observer);
     if (index % LOOK_EVERY === 0) lookAt(machine, observer);
     return applied;
   };
+  machine.apply = observed as StateMachine["apply"];
 }
 
 /**

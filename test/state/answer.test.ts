@@ -13,6 +13,7 @@ import {
   VISIT_CHARGE_BYTES,
 } from "../../src/state/answer.ts";
 import type { Command } from "../../src/state/command.ts";
+import { unsliced } from "../../src/state/slices.ts";
 import { applyTxn } from "../../src/state/txn.ts";
 import { dump, op, pairs, putRequest, Session } from "./harness.ts";
 
@@ -104,7 +105,8 @@ test("the limit is exact, and counts pairs and visited keys besides their bytes"
     [op.range("k", { rangeEnd: "l", countOnly: true }), 100 * VISIT_CHARGE_BYTES],
   ] as const) {
     const request = TxnRequest.create({ success: [range, range] });
-    const within = (limit: number) => applyTxn(session.keyspace, request, new AnswerBytes(limit)).result;
+    const within = (limit: number) =>
+      unsliced((meter) => applyTxn({ ...session.keyspace, meter }, request, new AnswerBytes(limit))).result;
     expect(within(2 * bytes)).toMatchObject({ response: { succeeded: true, responses: [{}, {}] } });
     expect(within(2 * bytes - 1)).toEqual({ kind: "error", error: answerTooLarge(2 * bytes - 1) });
   }

@@ -50,7 +50,15 @@ beforeEach(async () => {
 });
 
 const encoded = (request: pb.InternalRaftRequest): Buffer => encode(pb.InternalRaftRequest, request);
-const NO_EFFECT = { index: 1, requestId: 0n, result: { kind: "none" }, events: [], confChange: undefined, leases: [] };
+const NO_EFFECT = {
+  index: 1,
+  requestId: 0n,
+  result: { kind: "none" },
+  events: [],
+  earlierEvents: 0,
+  confChange: undefined,
+  leases: [],
+};
 
 function addMember(id: bigint): void {
   const context = Buffer.from(`{"id":${id},"peerURLs":["http://m${id}:1"]}`);

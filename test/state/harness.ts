@@ -25,6 +25,7 @@ import type { Keyspace } from "../../src/state/kv.ts";
 import type { Applied, StateMachine } from "../../src/state/machine.ts";
 import { type BucketRows, openStateMachine } from "../../src/state/open-machine.ts";
 import { rangeResponse } from "../../src/state/range.ts";
+import { Meter, unsliced } from "../../src/state/slices.ts";
 import { UnknownCommandError } from "../../src/state/unknown-command.ts";
 import type { Backend, Bucket } from "../../storage/backend.ts";
 import { restoreMvcc } from "../../storage/mvcc-walk.ts";
@@ -95,7 +96,8 @@ export class Session {
   }
 
   get keyspace(): Keyspace {
-    return { mvcc: this.machine.mvcc, lessor: this.machine.leases as Keyspace["lessor"] };
+    const meter = new Meter(Number.POSITIVE_INFINITY);
+    return { mvcc: this.machine.mvcc, lessor: this.machine.leases as Keyspace["lessor"], meter };
   }
 
   entry(data: Uint8Array, type: Entry["type"] = ENTRY_NORMAL): Entry {
@@ -154,7 +156,9 @@ export class Session {
 
   range(key: string, options: Partial<RangeRequest> = {}): RangeResponse {
     const request = RangeRequest.create({ key, ...options });
-    const response = rangeResponse(this.machine.mvcc, request, this.revision, new AnswerBytes());
+    const response = unsliced((meter) =>
+      rangeResponse(this.machine.mvcc, request, this.revision, new AnswerBytes(), meter),
+    );
     if (response === undefined || response instanceof ApiError) throw response ?? new Error("the answer is too large");
     return response;
   }

@@ -13,7 +13,9 @@ import { type ApiError, errors } from "../../src/api/errors.ts";
 import { validateTxn } from "../../src/api/validate.ts";
 import { AnswerBytes } from "../../src/state/answer.ts";
 import { rangeValue } from "../../src/state/range.ts";
-import { applyTxn, isReadTxn, planReadTxn } from "../../src/state/txn.ts";
+import { isReadTxn, planReadTxn } from "../../src/state/read-txn.ts";
+import { unsliced } from "../../src/state/slices.ts";
+import { applyTxn } from "../../src/state/txn.ts";
 import { UnknownCommandError } from "../../src/state/unknown-command.ts";
 import { compare, eventsOf, op, pairs, Session } from "./harness.ts";
 
@@ -125,7 +127,7 @@ describe("answers", () => {
     const request = TxnRequest.create({ success: [op.range("a"), op.range("x")] });
     // Opening a second change would fail an assertion.
     session.machine.mvcc.beginChange();
-    const effect = applyTxn(session.keyspace, request, new AnswerBytes());
+    const effect = unsliced((meter) => applyTxn({ ...session.keyspace, meter }, request, new AnswerBytes()));
     session.machine.mvcc.endChange();
     expect(effect).toMatchObject({ events: [], result: { response: { header: { revision: 2 } } } });
     expect(session.revision).toBe(2);

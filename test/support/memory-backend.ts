@@ -2,7 +2,7 @@ import { assert } from "../../raft/assert.ts";
 import type { Backend, BackendSize, BackendSnapshot, Bucket, OnSlice, RowSource } from "../../storage/backend.ts";
 import { lowerBound } from "../../storage/mvcc/lower-bound.ts";
 import { slices } from "../../storage/row-slices.ts";
-import { BUCKETS, CONSISTENT_INDEX, encodeUint64 } from "../../storage/schema.ts";
+import { BUCKETS, CONSISTENT_INDEX, encodeUint64, revisionKey } from "../../storage/schema.ts";
 import { scratchStore } from "../../storage/store/memory-store.ts";
 
 export interface MemoryBackendOptions {
@@ -40,6 +40,7 @@ export class MemoryBackend implements Backend {
   #state: "open" | "crashed" | "closed" = "open";
   #flush: Promise<void> | undefined;
   #snapshots = 0;
+  unfinishedRevision: number | undefined;
   stagedBytes = 0;
   inUseBytes = 0;
   /** Deleted rows take no space. */
@@ -85,9 +86,15 @@ export class MemoryBackend implements Backend {
     this.#checkOpen();
     assert(this.#flush === undefined, "a flush was started while another one runs, or after one has failed");
     if (this.stagedBytes === 0) return;
-    this.#flush = this.#write(this.#staged.splice(0), this.stagedBytes);
+    const finished = this.#staged.filter(([bucket, key]) => !this.#isUnfinished(bucket, key));
+    this.#staged = this.#staged.filter(([bucket, key]) => this.#isUnfinished(bucket, key));
+    this.#flush = this.#write(finished, this.stagedBytes);
     await this.#flush;
     this.#flush = undefined;
+  }
+
+  #isUnfinished(bucket: Bucket, key: string): boolean {
+    return bucket === "key" && this.unfinishedRevision !== undefined && key >= revisionKey(this.unfinishedRevision, 0);
   }
 
   async #write(changes: readonly Change[], bytes: number): Promise<void> {
@@ -119,6 +126,7 @@ export class MemoryBackend implements Backend {
   snapshot(): BackendSnapshot {
     this.#checkOpen();
     let rows: Buckets | undefined = copyOf(this.#rows);
+    for (const key of rows.key.keys()) if (this.#isUnfinished("key", key)) rows.key.delete(key);
     const sorted: Partial<Record<Bucket, string[]>> = {};
     this.#snapshots++;
     return {

@@ -14,6 +14,7 @@
  * After a crash between 4 and 5, etcd may have run on the directory. Then its database is ahead of `state`, and only step 5
  * remains.
  */
+
 import type { SnapshotMetadata } from "../../../raft/types.ts";
 import type { Disk } from "../../../storage/disk/disk.ts";
 import { closing, withLocks, writeNewFile } from "../../../storage/disk/files.ts";
@@ -24,6 +25,7 @@ import type { Config } from "../../config/config.ts";
 import { PeerCallError } from "../../peer/transport.ts";
 import { storedPoint } from "../../state/open-machine.ts";
 import { UnknownCommandError } from "../../state/unknown-command.ts";
+import { applyWhole } from "../apply-whole.ts";
 import { type BootDeps, bootstrap } from "../bootstrap.ts";
 import type { MemberData } from "../member-data.ts";
 import { isUndecided, memberDirOf, stateFiles } from "../state-files.ts";
@@ -188,12 +190,11 @@ async function applyCommitted(config: Config, data: MemberData, signal: AbortSig
     if (entry.index > restored.hardState.commit) break;
     signal.throwIfAborted();
     try {
-      machine.apply(entry, () => false);
+      await applyWhole(data, entry, config.limits);
     } catch (error) {
       if (!(error instanceof UnknownCommandError) || machine.appliedIndex === 0) throw error;
       break;
     }
-    if (backend.stagedBytes >= config.limits.flushAtBytes) await backend.flush();
   }
   await backend.flush();
 }

@@ -35,6 +35,7 @@ export interface LeaseRequestsDeps {
 export interface LeaseTime {
   readonly remainingSeconds: number;
   readonly grantedSeconds: number;
+  /** In ascending order. */
   readonly keys: readonly string[];
 }
 
@@ -98,7 +99,8 @@ export class LeaseRequests {
         if (answer.status !== 200) throw errors.notLeader;
         const found = decode(LeaseInternalResponse, answer.body).leaseTimeToLiveResponse;
         if (found === undefined) throw errors.notLeader;
-        return { remainingSeconds: found.TTL, grantedSeconds: found.grantedTTL, keys: found.keys };
+        // A leader of etcd sends the keys in any order.
+        return { remainingSeconds: found.TTL, grantedSeconds: found.grantedTTL, keys: found.keys.toSorted() };
       },
     );
   }
@@ -149,7 +151,7 @@ export class LeaseRequests {
     if (lease === undefined) return undefined;
     const remainingSeconds = clock.remainingSeconds(id);
     if (remainingSeconds === undefined) throw errors.notLeader;
-    const keys = withKeys ? [...lease.keys].sort() : [];
+    const keys = withKeys ? lease.keys.toArray() : [];
     return { remainingSeconds, grantedSeconds: clock.ttlSeconds(lease), keys };
   }
 

@@ -6,6 +6,7 @@ import type {
   TxnRequest,
 } from "../../../proto/generated/etcdserverpb.ts";
 import { unreachable } from "../../../raft/assert.ts";
+import type { KeySeeker } from "../sorted-keys.ts";
 
 /**
  * Something that a request does and that needs a permission. A request is expanded into all of its accesses first, and
@@ -14,8 +15,8 @@ import { unreachable } from "../../../raft/assert.ts";
 export type Access =
   /** `rangeEnd` has the meaning of the API: "" is the single key, "\0" has no upper bound. */
   | { readonly kind: "read" | "write"; readonly key: string; readonly rangeEnd: string }
-  /** One key of a lease. The role root may use it even with a token that is older than the last change of permissions. */
-  | { readonly kind: "readAttached" | "writeAttached"; readonly key: string }
+  /** All keys of a lease. The role root may use them even with a token that is older than the last change of permissions. */
+  | { readonly kind: "readAttached" | "writeAttached"; readonly keys: KeySeeker }
   /** Allowed without a user, but not with a token that is invalid or too old. */
   | typeof AS_ANYONE
   | typeof AS_ANY_USER
@@ -27,8 +28,10 @@ export type Access =
 
 /** The part of the leases that permissions depend on. */
 interface Leases {
-  get(id: bigint): { readonly keys: Iterable<string> } | undefined;
+  get(id: bigint): { readonly keys: KeySeeker } | undefined;
 }
+
+const NO_KEYS: KeySeeker = { firstFrom: () => undefined };
 
 export const AS_ANYONE = { kind: "anyone" } as const;
 export const AS_ANY_USER = { kind: "anyUser" } as const;
@@ -42,7 +45,8 @@ export function putAccesses(leases: Leases, { key, lease, prevKv }: PutRequest):
   const accesses: Access[] = [{ kind: "write", key, rangeEnd: "" }];
   if (prevKv) accesses.push({ kind: "read", key, rangeEnd: "" });
   // A user who may not revoke the lease must not attach a key to it either.
-  return lease === 0n ? accesses : accesses.concat(leaseAccesses(leases, "writeAttached", lease));
+  if (lease !== 0n) accesses.push(leaseAccess(leases, "writeAttached", lease));
+  return accesses;
 }
 
 export function deleteRangeAccesses({ key, rangeEnd, prevKv }: DeleteRangeRequest): Access[] {
@@ -51,33 +55,48 @@ export function deleteRangeAccesses({ key, rangeEnd, prevKv }: DeleteRangeReques
   return accesses;
 }
 
-/** Includes both branches, because the comparisons are evaluated only after the check, and all nested transactions. */
-export function txnAccesses(leases: Leases, { compare, success, failure }: TxnRequest): Access[] {
-  const accesses: Access[] = compare.map(rangeAccess);
-  for (const branch of [success, failure]) {
-    for (const op of branch) for (const access of opAccesses(leases, op)) accesses.push(access);
-  }
+/**
+ * Includes both branches, because the comparisons are evaluated only after the check, and all nested transactions. Each
+ * lease is included once.
+ */
+export function txnAccesses(leases: Leases, request: TxnRequest): Access[] {
+  const accesses: Access[] = [];
+  const seen = new Set<KeySeeker>();
+  visitTxn(leases, request, (access) => {
+    if (access.kind === "writeAttached" && seen.size === seen.add(access.keys).size) return;
+    accesses.push(access);
+  });
   return accesses;
 }
 
-function opAccesses(leases: Leases, { request }: RequestOp): readonly Access[] {
+function visitTxn(leases: Leases, { compare, success, failure }: TxnRequest, visitor: (access: Access) => void): void {
+  for (const each of compare) visitor(rangeAccess(each));
+  for (const op of success) visitOp(leases, op, visitor);
+  for (const op of failure) visitOp(leases, op, visitor);
+}
+
+function visitOp(leases: Leases, { request }: RequestOp, visitor: (access: Access) => void): void {
   switch (request?.kind) {
     case "requestRange":
-      return [rangeAccess(request.value)];
+      visitor(rangeAccess(request.value));
+      break;
     case "requestPut":
-      return putAccesses(leases, request.value);
+      putAccesses(leases, request.value).forEach(visitor);
+      break;
     case "requestDeleteRange":
-      return deleteRangeAccesses(request.value);
+      deleteRangeAccesses(request.value).forEach(visitor);
+      break;
     case "requestTxn":
-      return txnAccesses(leases, request.value);
+      visitTxn(leases, request.value, visitor);
+      break;
     case undefined:
-      return [];
+      break;
     default:
-      return unreachable(request);
+      unreachable(request);
   }
 }
 
 /** The keys that are attached to the lease. None if the lease does not exist. */
-export function leaseAccesses(leases: Leases, kind: "readAttached" | "writeAttached", id: bigint): Access[] {
-  return Array.from(leases.get(id)?.keys ?? [], (key) => ({ kind, key }));
+export function leaseAccess(leases: Leases, kind: "readAttached" | "writeAttached", id: bigint): Access {
+  return { kind, keys: leases.get(id)?.keys ?? NO_KEYS };
 }

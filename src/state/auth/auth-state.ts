@@ -14,6 +14,7 @@ import { AUTH_ENABLED, AUTH_REVISION, decodeUint64, encodeUint64, roleKey, userK
 import type { Caller } from "../../api/caller.ts";
 import { type ApiError, errors } from "../../api/errors.ts";
 import type { Auth } from "../machine.ts";
+import type { KeySeeker } from "../sorted-keys.ts";
 import type { Access } from "./access.ts";
 import { goSort } from "./go-sort.ts";
 import { KeyPermissions } from "./key-permissions.ts";
@@ -91,10 +92,8 @@ export class AuthState implements Auth {
       case "write":
         return this.#keyRefusal(caller, access.kind, access.key, access.rangeEnd);
       case "readAttached":
-      case "writeAttached": {
-        const kind = access.kind === "readAttached" ? "read" : "write";
-        return this.#hasRole(caller.user, ROOT) ? undefined : this.#keyRefusal(caller, kind, access.key, "");
-      }
+      case "writeAttached":
+        return this.#leaseRefusal(caller, access.kind === "readAttached" ? "read" : "write", access.keys);
       default:
         return unreachable(access);
     }
@@ -117,6 +116,15 @@ export class AuthState implements Auth {
     if (refusal !== undefined) return refusal;
     const permissions = this.#keyPermissions(caller.user);
     return permissions === "all" || permissions.allows(kind, key, rangeEnd) ? undefined : errors.permissionDenied;
+  }
+
+  #leaseRefusal(caller: Caller, kind: "read" | "write", keys: KeySeeker): ApiError | undefined {
+    const first = keys.firstFrom("");
+    if (first === undefined || this.#hasRole(caller.user, ROOT)) return undefined;
+    const refusal = this.#keyRefusal(caller, kind, first, "");
+    if (refusal !== undefined) return refusal;
+    const permissions = this.#keyPermissions(caller.user);
+    return permissions === "all" || permissions.allowsAll(kind, keys) ? undefined : errors.permissionDenied;
   }
 
   #hasRole(user: string, role: string): boolean {

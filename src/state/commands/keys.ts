@@ -21,10 +21,10 @@ const KEY_HEAP_BYTES = 128;
 
 export const keyCommands = {
   range: {
-    apply({ mvcc, answerBytes }, request, wanted) {
+    *apply({ mvcc, answerBytes, meter }, request, wanted) {
       if (!wanted) return effectOf(NO_RESULT);
       const answer = new AnswerBytes(answerBytes);
-      const found = rangeResponse(mvcc, request, mvcc.currentRevision, answer);
+      const found = yield* rangeResponse(mvcc, request, mvcc.currentRevision, answer, meter);
       return found instanceof ApiError ? failed(found) : keyEffect(found, answer);
     },
     accesses: (_state, request) => [rangeAccess(request)],

@@ -4,9 +4,9 @@ import {
   LeaseRevokeResponse,
   ResponseHeader,
 } from "../../../proto/generated/etcdserverpb.ts";
-import { assert } from "../../../raft/assert.ts";
+import { fail } from "../../../raft/assert.ts";
 import { errors } from "../../api/errors.ts";
-import { leaseAccesses } from "../auth/access.ts";
+import { leaseAccess } from "../auth/access.ts";
 import { type CommandDefinitions, done, failed } from "../command.ts";
 import { LEASE_HEAP_BYTES } from "../lessor.ts";
 import type { LeaseFact } from "../machine.ts";
@@ -30,15 +30,16 @@ export const leaseCommands = {
 
   // Deletes all keys of the lease in one revision, in the order of the keys.
   leaseRevoke: {
-    apply({ mvcc, lessor }, { ID: id }, wanted) {
+    *apply({ mvcc, lessor, meter }, { ID: id }, wanted) {
       const lease = lessor.get(id);
       if (lease === undefined) return failed(errors.leaseNotFound);
-      const keys = [...lease.keys].sort();
       mvcc.beginChange();
-      for (const key of keys) {
+      for (const key of lease.keys) {
+        if (meter.isSpent) yield;
         const deleted = mvcc.deleteRange(key, "");
-        assert(deleted.length === 1, `lease ${id} held the key ${JSON.stringify(key)}, which is not there`);
+        if (deleted.length !== 1) fail(`lease ${id} held the key ${JSON.stringify(key)}, which is not there`);
         lessor.detach(key);
+        meter.changed(key.length);
       }
       lessor.remove(id);
       const { events } = mvcc.endChange();
@@ -46,7 +47,7 @@ export const leaseCommands = {
       return { ...done(LeaseRevokeResponse.create({ header }), wanted), events, leases: [{ kind: "revoked", id }] };
     },
     // A lease without keys needs no permission here. The member that received the request has checked that a user asks.
-    accesses: ({ lessor }, { ID }) => leaseAccesses(lessor, "writeAttached", ID),
+    accesses: ({ lessor }, { ID }) => [leaseAccess(lessor, "writeAttached", ID)],
     isRefusedWhenCorrupt: true,
   },
 

@@ -2,6 +2,7 @@ import { DEFAULT_LIMITS } from "../../../src/config/limits.ts";
 import { LeaseClock, type LeaseClockDeps } from "../../../src/member/leases/lease-clock.ts";
 import { Observer } from "../../../src/platform/metrics/observer.ts";
 import type { Lease, Leases } from "../../../src/state/machine.ts";
+import { SortedKeys } from "../../../src/state/sorted-keys.ts";
 
 /** The lease records of a member, which the test sets. */
 export class FakeLeases implements Leases {
@@ -24,7 +25,9 @@ export class FakeLeases implements Leases {
     return 0n;
   }
   grant(id: bigint, ttlSeconds: number, remainingSeconds = 0, keys: readonly string[] = []): void {
-    this.records.set(id, { id, ttlSeconds, remainingSeconds, keys: new Set(keys) });
+    const sorted = new SortedKeys();
+    for (const key of keys) sorted.add(key);
+    this.records.set(id, { id, ttlSeconds, remainingSeconds, keys: sorted });
   }
 }
 

@@ -7,8 +7,8 @@ export const holes: readonly Hole[] = [
   {
     name: "nested-transaction",
     file: "src/state/auth/access.ts",
-    from: `      return txnAccesses(leases, request.value);\n`,
-    to: `      return [];\n`,
+    from: `      visitTxn(leases, request.value, visitor);\n`,
+    to: "",
     why: "A transaction inside a transaction may do anything.",
   },
   {
@@ -28,14 +28,14 @@ export const holes: readonly Hole[] = [
   {
     name: "lease-attach",
     file: "src/state/auth/access.ts",
-    from: `return lease === 0n ? accesses :`,
-    to: "return true ? accesses :",
+    from: `  if (lease !== 0n) accesses.push(leaseAccess(leases, "writeAttached", lease));\n`,
+    to: "",
     why: "A user attaches a key to a lease whose other keys the user may not change.",
   },
   {
     name: "lease-revoke",
     file: "src/state/commands/leases.ts",
-    from: `accesses: ({ lessor }, { ID }) => leaseAccesses(lessor, "writeAttached", ID),`,
+    from: `accesses: ({ lessor }, { ID }) => [leaseAccess(lessor, "writeAttached", ID)],`,
     to: `accesses: () => [],`,
     why: "A user deletes keys that the user may not change, by revoking their lease.",
   },
@@ -56,8 +56,8 @@ export const holes: readonly Hole[] = [
   {
     name: "open-end-as-a-small-key",
     file: "src/api/key-intervals.ts",
-    from: `toOf(key, end) <= (run.ends[at] as string)`,
-    to: `end <= (run.ends[at] as string)`,
+    from: `toOf(key, end) <= this.firstMissingFrom(key)`,
+    to: `end <= this.firstMissingFrom(key)`,
     why: "The range end of one zero byte means no upper bound, but compares like a key that is smaller than all ends.",
   },
   {

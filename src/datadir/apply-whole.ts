@@ -1,0 +1,25 @@
+import type { Entry } from "../../raft/types.ts";
+import type { Backend } from "../../storage/backend.ts";
+import type { KeyEvent } from "../../storage/mvcc/mvcc.ts";
+import type { Limits } from "../config/limits.ts";
+import type { Applied, StateMachine } from "../state/machine.ts";
+
+const isNeverWanted = (): boolean => false;
+
+/**
+ * Applies an entry outside a running member, and flushes the store whenever enough is staged. `onEvents` gets the events
+ * that the result does not have.
+ */
+export async function applyWhole(
+  { machine, backend }: { readonly machine: StateMachine; readonly backend: Backend },
+  entry: Entry,
+  { applySliceWork, flushAtBytes }: Limits,
+  onEvents?: (events: readonly KeyEvent[]) => void,
+): Promise<Applied> {
+  for (;;) {
+    const outcome = machine.apply(entry, isNeverWanted, applySliceWork);
+    if (backend.stagedBytes >= flushAtBytes) await backend.flush();
+    if (outcome.result !== undefined) return outcome;
+    onEvents?.(outcome.events);
+  }
+}

@@ -1,0 +1,90 @@
+/** Evaluates the comparisons of a transaction. */
+import { decode, EMPTY } from "../../proto/codec.ts";
+import {
+  type Compare,
+  CompareCompareResult,
+  CompareCompareTarget,
+  type RequestOp,
+  type TxnRequest,
+} from "../../proto/generated/etcdserverpb.ts";
+import { KeyValue } from "../../proto/generated/mvccpb.ts";
+import type { KeyVersion, Mvcc } from "../../storage/mvcc/mvcc.ts";
+import { type Meter, readValue, type Sliced, visitSlice } from "./slices.ts";
+
+/** A transaction with its chosen branch, and with those of the transactions inside that branch. */
+export interface Chosen {
+  readonly succeeded: boolean;
+  readonly ops: readonly RequestOp[];
+  /** One for each requestTxn operation, in order. */
+  readonly inner: readonly Chosen[];
+}
+
+/**
+ * Chooses the branches as of `revision`, which a caller outside the state machine must pin. A comparison holds if it holds
+ * for every key in its range. An empty range compares like one key whose numbers are all 0.
+ */
+export function* choose(mvcc: Mvcc, request: TxnRequest, revision: number, meter: Meter): Sliced<Chosen> {
+  let succeeded = true;
+  for (const compare of request.compare) {
+    mvcc.operations.ranges++;
+    let isEmpty = true;
+    const visitor = (version: KeyVersion): boolean => {
+      isEmpty = false;
+      succeeded = holdsFor(mvcc, compare, version, meter);
+      return succeeded;
+    };
+    for (let from: string | undefined = compare.key; from !== undefined; ) {
+      if (meter.isSpent) yield;
+      from = visitSlice(mvcc, from, compare.rangeEnd, revision, meter, visitor);
+    }
+    if (isEmpty) succeeded = holdsFor(mvcc, compare, undefined, meter);
+    if (!succeeded) break;
+  }
+  const ops = succeeded ? request.success : request.failure;
+  const inner: Chosen[] = [];
+  for (const { request: op } of ops) {
+    if (op?.kind === "requestTxn") inner.push(yield* choose(mvcc, op.value, revision, meter));
+  }
+  return { succeeded, ops, inner };
+}
+
+/** `version` is undefined for a missing key. */
+function holdsFor(mvcc: Mvcc, compare: Compare, version: KeyVersion | undefined, meter: Meter): boolean {
+  const { target, targetUnion: union } = compare;
+  switch (target) {
+    case CompareCompareTarget.VERSION:
+      return resultIs(compare, (version?.version ?? 0) - (union?.kind === "version" ? union.value : 0));
+    case CompareCompareTarget.CREATE:
+      return resultIs(compare, (version?.createRevision ?? 0) - (union?.kind === "createRevision" ? union.value : 0));
+    case CompareCompareTarget.MOD:
+      return resultIs(compare, (version?.mod.main ?? 0) - (union?.kind === "modRevision" ? union.value : 0));
+    case CompareCompareTarget.VALUE: {
+      // A comparison with the value of a missing key never holds, not even NOT_EQUAL.
+      if (version === undefined) return false;
+      const { value } = decode(KeyValue, readValue(mvcc, version, meter));
+      return resultIs(compare, Buffer.compare(value, union?.kind === "value" ? union.value : EMPTY));
+    }
+    case CompareCompareTarget.LEASE: {
+      const lease = version === undefined ? 0n : decode(KeyValue, readValue(mvcc, version, meter)).lease;
+      return resultIs(compare, Number(lease - (union?.kind === "lease" ? union.value : 0n)));
+    }
+    default:
+      return resultIs(compare, 0);
+  }
+}
+
+/** An unknown comparison operator always holds, as in etcd. */
+function resultIs({ result }: Compare, compared: number): boolean {
+  switch (result) {
+    case CompareCompareResult.EQUAL:
+      return compared === 0;
+    case CompareCompareResult.NOT_EQUAL:
+      return compared !== 0;
+    case CompareCompareResult.GREATER:
+      return compared > 0;
+    case CompareCompareResult.LESS:
+      return compared < 0;
+    default:
+      return true;
+  }
+}
