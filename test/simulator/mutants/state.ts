@@ -5,17 +5,17 @@ import { restartsWithLeases } from "./plans.ts";
 export const stateMutants: readonly Mutant[] = [
   {
     name: "transaction-satisfied-by-any-compare",
-    file: "src/state/txn.ts",
-    from: `const succeeded = request.compare.every((compare) => holds(mvcc, compare));`,
-    to: `const succeeded = request.compare.length === 0 || request.compare.some((compare) => holds(mvcc, compare));`,
+    file: "src/state/compare.ts",
+    from: `if (!succeeded) break;`,
+    to: `if (succeeded) break;`,
     why: "One true comparison of several is enough.",
     seenBy: ["linearizability", "revisions"],
   },
   {
     name: "transaction-does-not-see-itself",
     file: "src/state/txn.ts",
-    from: `mvcc.currentRevision + (progress.changed ? 1 : 0), answer);`,
-    to: `mvcc.currentRevision, answer);`,
+    from: `mvcc.currentRevision + (progress.changed ? 1 : 0);`,
+    to: `mvcc.currentRevision;`,
     why: "A range after a put in the same transaction returns the old pair.",
     seenBy: ["linearizability", "revisions"],
   },
@@ -30,8 +30,8 @@ export const stateMutants: readonly Mutant[] = [
   {
     name: "nested-transaction-needs-no-permission",
     file: "src/state/auth/access.ts",
-    from: `      return txnAccesses(leases, request.value);`,
-    to: `      return [];`,
+    from: `      visitTxn(leases, request.value, visitor);\n`,
+    to: "",
     why: "Users can access every key with a nested transaction.",
     seenBy: ["permissions", "answers-permitted"],
   },
@@ -71,7 +71,7 @@ export const stateMutants: readonly Mutant[] = [
   {
     name: "key-stays-on-its-old-lease",
     file: "src/state/lessor.ts",
-    from: `    before?.keys.delete(key);\n`,
+    from: `    if (before !== undefined) this.#keysOf(before).delete(key);\n`,
     to: "",
     why: "A key that was put again without a lease, or with another one, is deleted with its old lease.",
     seenBy: ["leases", "linearizability", "member", "revisions"],
@@ -114,14 +114,12 @@ export const stateMutants: readonly Mutant[] = [
     direct: restartsWithLeases,
   },
   {
-    name: "revoke-in-the-order-of-attaching",
+    name: "revoke-in-descending-order",
     file: "src/state/commands/leases.ts",
-    from: `const keys = [...lease.keys].sort();`,
-    to: `const keys = [...lease.keys];`,
-    why:
-      "After a restart, the order in which keys were attached is different, and so are the sub-revisions of the " +
-      "deletes.",
-    seenBy: ["state-hash", "watch", "hash-kv"],
+    from: `for (const key of lease.keys) {`,
+    to: `for (const key of lease.keys.toArray().reverse()) {`,
+    why: "The deletes of a revoke have other sub-revisions than on members of etcd.",
+    seenBy: ["watch", "hash-kv"],
     direct: restartsWithLeases,
   },
   {
