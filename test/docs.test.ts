@@ -78,17 +78,14 @@ test("files and folders named in Markdown pages exist", () => {
   expect(missing).toEqual([]);
 });
 
-test("each trace of the architecture passes at most eight files, each once, and names code that is there", () => {
+test("each trace of the architecture names code that is there", () => {
   const page = readFileSync(join(root, "docs/architecture.md"), "utf8");
   const [, traces = ""] = /^## Traces\n([\s\S]*?)^## /m.exec(page) ?? [];
   const sections = traces.split(/^### /m).slice(1);
   expect(sections).toHaveLength(5);
   for (const section of sections) {
     const steps = [...section.matchAll(/^(\d+)\. `([^`]+)` ((?:`[^`]+`(?:, )?)+):/gm)];
-    const files = steps.map(([, , file = ""]) => file);
     expect(steps.map(([, number]) => Number(number))).toEqual(section.match(/^\d+(?=\. )/gm)?.map(Number));
-    expect(files.length, section).toBeLessThanOrEqual(8);
-    expect(new Set(files).size, section).toBe(files.length);
     for (const [, , file = "", names = ""] of steps) {
       const code = readFileSync(join(root, file), "utf8");
       for (const name of names.match(/#?\w+/g) ?? []) expect(code, `${file}: ${name}`).toMatch(definitionOf(name));

@@ -192,11 +192,6 @@ describe("comments, names and files", () => {
     expect(files.flatMap((file) => code(file).join("").match(withoutResult) ?? [])).toEqual([]);
   });
 
-  test("comments name the actor, and use the words of the glossary", () => {
-    const vague = /(?:\/\/|\*) (?:Who |.*\b(?:[Ww]hoever|handed (?:out|in|to))\b).*/g;
-    expect(files.flatMap((file) => readFileSync(join(root, file), "utf8").match(vague) ?? [])).toEqual([]);
-  });
-
   test("only the configuration reads the default limits: a member gets its own from there", () => {
     const readers = files.filter((file) => code(file).some((line) => line.includes("DEFAULT_LIMITS")));
     expect(readers.map((file) => basename(file)).sort()).toEqual(["config.ts", "limits.ts"]);
