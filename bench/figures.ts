@@ -15,6 +15,7 @@ const SECTIONS: Readonly<Record<string, string>> = {
   comparison: "main.ts --seconds 3 --warm-up 5",
   "go-client": "go-client.ts",
   "large-store": "large-store.ts large-values copies",
+  "large-requests": "large-requests.ts",
   greedy: "crowd.ts --programs quorate,etcd puts txns big",
   arrivals: "crowd.ts --programs quorate,etcd --at leader arrive arrive-tls",
   outages: "outages.ts --rounds 9",
