@@ -1,0 +1,90 @@
+/** What a seed decides about its round: the shapes, authentication, and the order of the methods. */
+import { METHOD_NAMES, type MethodName } from "../support/every-method.ts";
+import { createRandom, type Random } from "../support/random.ts";
+import { CROWD_SHAPES } from "./crowd.ts";
+import { STORED_SHAPES } from "./stored-shapes.ts";
+
+export type ShapeName = keyof typeof STORED_SHAPES | keyof typeof CROWD_SHAPES;
+export const SHAPE_NAMES = Object.keys({ ...STORED_SHAPES, ...CROWD_SHAPES }) as ShapeName[];
+const KEY_SHAPES: readonly ShapeName[] = ["keys", "large-lease", "history", "values"];
+
+export interface Step {
+  readonly method: MethodName;
+  readonly destroys: boolean;
+  /** Decides the request, its caller and its member. */
+  readonly seed: number;
+}
+
+export interface Plan {
+  readonly seed: number;
+  readonly shapes: readonly ShapeName[];
+  readonly hasAuth: boolean;
+  readonly steps: readonly Step[];
+}
+
+/** The later methods of a sequence use what the earlier ones have created, and remove it. */
+const SEQUENCES: readonly (readonly MethodName[])[] = [
+  ["LeaseLeaseGrant", "LeaseLeaseRevoke"],
+  ["ClusterMemberAdd", "ClusterMemberUpdate", "ClusterMemberPromote", "ClusterMemberRemove"],
+  ["AuthUserAdd", "AuthUserChangePassword", "AuthUserDelete"],
+  ["AuthRoleAdd", "AuthUserGrantRole", "AuthUserRevokeRole", "AuthRoleDelete"],
+  ["AuthRoleGrantPermission", "AuthRoleRevokePermission"],
+  ["ElectionCampaign", "ElectionProclaim", "ElectionResign"],
+  ["LockLock", "LockUnlock"],
+];
+/** Methods with many options are drawn several times. */
+const TIMES: Partial<Record<MethodName, number>> = {
+  KVRange: 10,
+  KVTxn: 10,
+  KVPut: 4,
+  KVRangeStream: 2,
+  WatchWatch: 3,
+  LeaseLeaseTimeToLive: 2,
+};
+const KEY_REMOVALS: readonly MethodName[] = ["KVDeleteRange", "KVTxn"];
+const ACCESS_REMOVALS: readonly MethodName[] = [
+  "AuthRoleRevokePermission",
+  "AuthUserRevokeRole",
+  "AuthRoleDelete",
+  "AuthUserChangePassword",
+  "AuthUserDelete",
+];
+/** These would end the watches of a crowd, or disable methods. */
+const LAST: readonly MethodName[] = ["AuthAuthDisable", "AuthAuthEnable", "MaintenanceDowngrade"];
+
+function shuffled<T>(random: Random, items: readonly T[]): T[] {
+  const left = [...items];
+  return items.flatMap(() => left.splice(random.below(left.length), 1));
+}
+
+function drawSteps(random: Random): Step[] {
+  const placed = new Set([...SEQUENCES.flat(), ...LAST]);
+  const singles = METHOD_NAMES.filter((name) => !placed.has(name)).flatMap((name) =>
+    Array.from({ length: TIMES[name] ?? 1 }, () => [name]),
+  );
+  const keeping = shuffled(random, [...SEQUENCES, ...singles]).flat();
+  // Only the first removal meets the whole state. A revoke removes little in most shapes, so it often comes first.
+  const removals = shuffled(random, KEY_REMOVALS);
+  removals.splice(random.chance(0.7) ? 0 : 1, 0, "LeaseLeaseRevoke");
+  const destroying: MethodName[] = [
+    ...removals.flatMap((name): MethodName[] => [name, "WatchWatch", "KVRange"]),
+    "KVCompact",
+    "MaintenanceDefragment",
+    ...shuffled(random, ACCESS_REMOVALS),
+    ...LAST,
+  ];
+  return [...keeping, ...destroying].map((method, i) => ({
+    method,
+    destroys: i >= keeping.length,
+    seed: random.below(2 ** 32),
+  }));
+}
+
+/** Consecutive seeds take turns with the first shape and with authentication. Each round has one shape with keys. */
+export function drawPlan(seed: number): Plan {
+  const random = createRandom(seed);
+  const first = SHAPE_NAMES[seed % SHAPE_NAMES.length] as ShapeName;
+  const shapes = KEY_SHAPES.includes(first) ? [first] : [first, random.pick(KEY_SHAPES)];
+  if (!(first in CROWD_SHAPES) && random.chance(0.3)) shapes.push(random.pick(["watchers", "streams"]));
+  return { seed, shapes, hasAuth: seed % 2 === 1, steps: drawSteps(random) };
+}
