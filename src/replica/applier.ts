@@ -17,7 +17,7 @@ export interface ApplierDeps {
   readonly backend: Backend;
   readonly env: Env;
   readonly observer: Pick<Observer, "steps">;
-  readonly proposals: Pick<Proposals, "waitingCount" | "isWaiting" | "leaderEntryApplied" | "takeCaller">;
+  readonly proposals: Pick<Proposals, "waitingCount" | "isWaiting" | "appliedInPart" | "leaderEntryApplied" | "takeCaller">;
   /** A membership change was applied. Called before the parts are notified of it. */
   readonly onMembersChanged: () => void;
   /** Applying the entry took `ms`. */
@@ -120,6 +120,7 @@ export class Applier {
       if (!machine.isInEntry) for (const part of this.#forewarned) part.applying?.(entry);
       const outcome = machine.apply(entry, this.#isWaiting, applySliceWork);
       if (outcome.result === undefined) {
+        proposals.appliedInPart(outcome.requestId);
         for (const part of this.#parts) part.appliedInPart?.(outcome.events, entry);
       } else {
         this.#next++;

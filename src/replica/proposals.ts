@@ -24,7 +24,7 @@ export type Guard = (soft: SoftState, batch: readonly Proposal[]) => ApiError | 
 interface Pending extends QueuedWrite<Pending> {
   readonly id: bigint;
   readonly proposal: Proposal;
-  readonly expiresAt: number;
+  expiresAt: number;
   readonly guard: Guard | undefined;
   readonly waiter: Waiter<Applied>;
   /** Heap that the command may take when it is applied. */
@@ -245,6 +245,12 @@ export class Proposals {
     }
     this.#held = taken === this.#held.length ? [] : this.#held.slice(taken);
     return batch;
+  }
+
+  /** A request does not time out while the apply of its own entry makes progress. */
+  appliedInPart(requestId: bigint): void {
+    const pending = this.#find(requestId);
+    if (pending !== undefined) pending.expiresAt = this.#env.now() + this.#options.requestTimeoutMs;
   }
 
   /** Ends the request with this id, whose entry was applied, and returns its caller. Undefined if no caller waits. */

@@ -17,6 +17,8 @@ export interface ReadOptions {
 }
 
 const ID_BYTES = 8;
+/** Marks the reader that does not wait for the apply. */
+const ONLY_CONFIRMED: CallLimits = { ...PATIENT };
 
 interface Reader {
   readonly limits: CallLimits;
@@ -65,8 +67,8 @@ export class Reads {
   #confirmed: ConfirmedRound[] = [];
   #count = 0;
   #startScheduled = false;
-  /** The promise that callers of `sharedBarrier` get until the next round starts. */
-  #shared: Promise<void> | undefined;
+  /** The promises that callers of `sharedBarrier` and `sharedConfirmation` get until the next round starts. */
+  #shared: Map<CallLimits, Promise<void>> | undefined;
   #timer: Timer | undefined;
   #stopped: ApiError | undefined;
 
@@ -82,7 +84,8 @@ export class Reads {
   /** Notifies `waiter` when a local read is linearizable. Throws an ApiError if the read is refused at once. */
   readonly wait = (callLimits: CallLimits, waiter: Waiter<void>): void => {
     if (this.#stopped) throw this.#stopped;
-    if (this.#count >= this.#options.limits.pendingReads) throw errors.tooManyRequests;
+    const isFull = this.#count >= this.#options.limits.pendingReads;
+    if (isFull && callLimits !== ONLY_CONFIRMED) throw errors.tooManyRequests;
     this.#count++;
     const expiresAt = this.#env.now() + this.#options.requestTimeoutMs;
     this.#waiting.push({ limits: callLimits, expiresAt, waiter });
@@ -95,14 +98,24 @@ export class Reads {
 
   /** Like `barrier`, but without deadline. All callers that join the same round get the same promise. */
   sharedBarrier(): Promise<void> {
-    if (this.#shared !== undefined) return this.#shared;
-    const shared = this.barrier(PATIENT);
-    this.#shared = shared;
+    return this.#join(PATIENT);
+  }
+
+  /** Like `sharedBarrier`, but resolves as soon as a quorum has confirmed the leader. The state may still be stale then. */
+  sharedConfirmation(): Promise<void> {
+    return this.#join(ONLY_CONFIRMED);
+  }
+
+  #join(kind: CallLimits): Promise<void> {
+    this.#shared ??= new Map();
+    const shared = this.#shared;
+    const known = shared.get(kind);
+    if (known !== undefined) return known;
+    const round = this.barrier(kind);
+    shared.set(kind, round);
     // Later callers must not join a round that failed.
-    shared.catch(() => {
-      if (this.#shared === shared) this.#shared = undefined;
-    });
-    return shared;
+    round.catch(() => shared.delete(kind));
+    return round;
   }
 
   /** Receives read indexes from Raft. */
@@ -118,9 +131,16 @@ export class Reads {
       this.#answerMs = now - round.startedAt;
       this.#options.observer.steps.add("confirm the leader", round.startedAt, now);
       if (point.index <= this.#appliedIndex()) this.#resolve(round.readers);
-      else this.#confirmed.push({ index: point.index, readers: round.readers });
+      else this.#awaitApply(point.index, round.readers);
       if (this.#waiting.length > 0) this.#scheduleStart();
     }
+  }
+
+  #awaitApply(index: number, readers: readonly Reader[]): void {
+    const confirmation = readers.find(({ limits }) => limits === ONLY_CONFIRMED);
+    if (confirmation !== undefined) this.#resolve([confirmation]);
+    const others = confirmation === undefined ? readers : readers.filter((reader) => reader !== confirmation);
+    if (others.length > 0) this.#confirmed.push({ index, readers: others });
   }
 
   applied(index: number): void {

@@ -218,11 +218,14 @@ export class Replica {
     if (result.kind === "error") throw result.error;
   }
 
-  /** Resolves when a quorum has confirmed, after this call, that this member leads. Rejects with notLeader otherwise. */
+  /**
+   * Resolves when a quorum has confirmed, after this call, that this member leads. Rejects with notLeader otherwise. Does not wait
+   * until committed entries are applied.
+   */
   confirmLeadership(): Promise<void> {
     const { role, term } = this.role;
     if (role !== "leader") return Promise.reject(errors.notLeader);
-    const round = this.reads.sharedBarrier();
+    const round = this.reads.sharedConfirmation();
     if (this.#confirming?.round !== round || this.#confirming.term !== term) {
       const done = round.then(() => {
         if (!this.isLeader || this.role.term !== term) throw errors.notLeader;

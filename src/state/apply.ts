@@ -175,10 +175,10 @@ export class Machine implements StateMachine {
       );
     }
     this.#backend.unfinishedRevision = this.mvcc.currentRevision + 1;
-    if (!this.mvcc.hasEvents || ++unfinished.slicesWithEvents % EVENT_SLICES !== 0) return { events: NO_EVENTS };
-    const events = this.mvcc.takeEvents();
+    const isDue = this.mvcc.hasEvents && ++unfinished.slicesWithEvents % EVENT_SLICES === 0;
+    const events = isDue ? this.mvcc.takeEvents() : NO_EVENTS;
     unfinished.earlierEvents += events.length;
-    return { events };
+    return { requestId: unfinished.requestId, events };
   }
 
   #execute({ request, command }: Extract<EntryCommand, { kind: "command" }>, wanted: boolean): Effect | Sliced<Effect> {

@@ -44,6 +44,7 @@ export interface StateMachine {
 /** The result of a slice that has not finished its entry. */
 export interface AppliedInPart {
   readonly result?: undefined;
+  readonly requestId: bigint;
   /** The next events of the entry, if any. The state machine does not keep them, and clients must not see them yet. */
   readonly events: readonly KeyEvent[];
 }

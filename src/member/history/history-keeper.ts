@@ -84,7 +84,7 @@ export class HistoryKeeper implements Part {
       this.#known.history === undefined &&
       (this.#known.claim === NEW ? isFirst() : machine.cluster.members().length === 1);
     const { term } = this.#replica.role;
-    if (mayName()) await this.#replica.confirmLeadership();
+    if (mayName()) await Promise.all([this.#replica.confirmLeadership(), this.#replica.reads.sharedBarrier()]);
     if (mayName()) return await this.#name(term);
     this.#accept(undefined);
     if (!(await this.#known.save()) && !this.#hasRun) throw new Error("the history is not on disk");

@@ -11,6 +11,7 @@ import { LeaseCheckpoints } from "./lease-checkpoints.ts";
 import { LeaseClock } from "./lease-clock.ts";
 import { leaseGuard } from "./lease-guard.ts";
 import { LeaseRequests } from "./lease-requests.ts";
+import { UnappliedChanges } from "./unapplied-changes.ts";
 import { WorkingTime } from "./working-time.ts";
 
 /**
@@ -54,6 +55,7 @@ export class LeaseKeeper implements Part {
     });
     this.#checkpoints = new LeaseCheckpoints(replica, this.clock, clock);
     if (config.leaseCheckpoints) this.#checkpoints.start();
+    const changes = new UnappliedChanges(raft, () => machine.appliedIndex);
     this.requests = new LeaseRequests({
       env,
       clock: this.clock,
@@ -64,6 +66,7 @@ export class LeaseKeeper implements Part {
       memberId: replica.memberId,
       isConfirmedBy: (follower, term) => isConfirmedBy(raft, follower, term),
       commitIndex: () => commitIndex(raft),
+      changeIndex: (id) => changes.indexOf(id),
       appliedIndex: () => machine.appliedIndex,
       requestTimeoutMs: requestTimeoutMs(config),
     });
@@ -79,7 +82,7 @@ export class LeaseKeeper implements Part {
   }
 
   /**
-   * Renewals wait until committed entries are applied. Further ones wait behind them on their streams, where the leader does
+   * A renewal may have to wait until an entry is applied. Further ones wait behind it on its stream, where the leader does
    * not see them. So the clock stands still while the apply does.
    */
   ticked(): void {

@@ -28,6 +28,8 @@ export interface LeaseRequestsDeps {
   /** See raft/read-index.ts. */
   readonly isConfirmedBy: (follower: bigint, term: number) => boolean;
   readonly commitIndex: () => number;
+  /** See unapplied-changes.ts. */
+  readonly changeIndex: (id: bigint) => number;
   readonly appliedIndex: () => number;
   readonly requestTimeoutMs: number;
 }
@@ -63,9 +65,9 @@ export class LeaseRequests {
 
   /** `waiter` receives the time-to-live in seconds, or 0 if the lease is unknown or has expired. */
   keepAlive(id: bigint, limits: CallLimits, waiter: Waiter<number>): void {
-    const { softState, clock, commitIndex, appliedIndex } = this.#deps;
+    const { softState, clock, changeIndex, appliedIndex } = this.#deps;
     const end = this.#endOf(limits);
-    if (softState().role === "leader" && clock.leading && commitIndex() <= appliedIndex()) {
+    if (softState().role === "leader" && clock.leading && changeIndex(id) <= appliedIndex()) {
       clock.renew(id, new FirstAttempt(waiter, () => this.#keepAlive(id, limits, end)));
     } else tell(waiter, this.#keepAlive(id, limits, end));
   }
@@ -135,17 +137,17 @@ export class LeaseRequests {
 
   /** Renews a lease if this member leads. Rejects with errors.notLeader otherwise. `headers`: of a forwarded request. */
   async renewHere(id: bigint, headers: HttpHeaders = {}): Promise<number> {
-    const { clock } = this.#deps;
+    const { clock, changeIndex } = this.#deps;
     const isConfirmed = this.#confirms(headers);
-    await clock.keptDuring(id, this.#ready());
+    await clock.keptDuring(id, this.#ready(changeIndex(id)));
     return await promised((waiter) => (isConfirmed ? clock.renewConfirmed(id, waiter) : clock.renew(id, waiter)));
   }
 
   /** Gets the remaining time if this member leads. Rejects with errors.notLeader otherwise. */
   async timeToLiveHere(id: bigint, withKeys: boolean, headers: HttpHeaders = {}): Promise<LeaseTime | undefined> {
-    const { clock, leases } = this.#deps;
+    const { clock, leases, commitIndex, changeIndex } = this.#deps;
     const isConfirmed = this.#confirms(headers);
-    await this.#ready();
+    await this.#ready(withKeys ? commitIndex() : changeIndex(id));
     if (!isConfirmed) await this.#deps.confirmLeadership();
     const lease = leases.get(id);
     if (lease === undefined) return undefined;
@@ -155,14 +157,11 @@ export class LeaseRequests {
     return { remainingSeconds, grantedSeconds: clock.ttlSeconds(lease), keys };
   }
 
-  /**
-   * Waits until this leader has applied the committed entries, which may grant the lease. Rejects soon if it cannot
-   * (L-13).
-   */
-  async #ready(): Promise<void> {
-    const { clock, env, commitIndex, appliedIndex } = this.#deps;
+  /** Waits until this leader has applied the entry. Rejects soon if it cannot (L-13). */
+  async #ready(index: number): Promise<void> {
+    const { clock, env, appliedIndex } = this.#deps;
     if (!clock.leading) throw errors.notLeader;
-    await waitUntilApplied(env, commitIndex(), appliedIndex);
+    await waitUntilApplied(env, index, appliedIndex);
   }
 
   #endOf(limits: CallLimits): number {
