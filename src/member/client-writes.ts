@@ -9,7 +9,7 @@ import type { Replica } from "../replica/replica.ts";
 import type { Command } from "../state/command.ts";
 import { quotaBytes } from "../state/commands/lookup.ts";
 import { hasOnlyNestedPuts, withOuterPut } from "../state/nested-puts.ts";
-import { workOf } from "../state/work.ts";
+import { copiedBytes, workOf } from "../state/work.ts";
 import type { AccessControl } from "./auth/access-control.ts";
 import { type OpenHeader, Submission, type SubmissionDeps } from "./submission.ts";
 import type { Upkeep } from "./upkeep/upkeep.ts";
@@ -102,7 +102,7 @@ export class ClientWrites {
     if (!this.#upkeep.hasRoom(submission.costs)) return false;
     const { machine, proposals } = this.#replica;
     const name = isUpkeep(command) ? UPKEEP : caller.user || (call.certificateName ?? "");
-    const writer = { name, origin: call, work: workOf(machine, command) };
+    const writer = { name, origin: call, work: workOf(machine, command), copiedBytes: copiedBytes(machine, command) };
     proposals.propose(command, call, submission, undefined, caller, writer);
     return true;
   }

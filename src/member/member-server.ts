@@ -81,7 +81,7 @@ export function createServer(parts: MemberParts): Server {
         if (id !== 0n && machine.leases.get(id) === undefined) return id;
       }
     },
-    leaseIds: () => leases.clock.idsByExpiry() ?? machine.leases.ids(),
+    leaseIds: (meter) => leases.ids(meter),
     leaseKeepAlive: (id, limits, waiter) => leases.requests.keepAlive(id, limits, waiter),
     leaseTimeToLive: (id, withKeys, limits) => leases.requests.timeToLive(id, withKeys, limits),
     hashKv: (revision, limits) => withLimits(env, upkeep.hashes.ask(revision), limits),

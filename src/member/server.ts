@@ -8,6 +8,7 @@ import type { Obstacle } from "../datadir/next-start.ts";
 import type { DatabaseFile } from "../replica/snapshots/databases.ts";
 import type { Command } from "../state/command.ts";
 import type { ApplyResult, StateMachine } from "../state/machine.ts";
+import type { Meter, Sliced } from "../state/slices.ts";
 import type { WatchHub } from "../watch/watch-hub.ts";
 import type { AuditTrail } from "./audit/audit-trail.ts";
 import type { AccessControl } from "./auth/access-control.ts";
@@ -81,7 +82,7 @@ export interface Server {
   /** Returns an id that no lease has. It has 52 random bits, so that readers of JSON get the exact number. */
   nextLeaseId(): bigint;
   /** The ids of all leases. The leader sorts them by expiry, and other members by id (L-7). */
-  leaseIds(): readonly bigint[];
+  leaseIds(meter: Meter): Sliced<readonly bigint[]>;
   /**
    * Renews a lease at the leader. `waiter` receives the time-to-live in seconds, or 0 if the lease is unknown or has
    * expired (L-4).

@@ -29,6 +29,7 @@ interface Pending extends QueuedWrite<Pending> {
   readonly waiter: Waiter<Applied>;
   /** Heap that the command may take when it is applied. */
   readonly heapBytes: number;
+  readonly copiedBytes: number;
   /** The term in which it was passed to Raft; 0 while it is held. */
   term: number;
   /** Only the leader of `term` can append it, and only in that term. */
@@ -68,6 +69,7 @@ export class Proposals {
   #held: Pending[] = [];
   #bytes = 0;
   #heapBytes = 0;
+  #copiedBytes = 0;
   /** Size of the proposals that were passed to Raft and are not applied. */
   #submittedBytes = 0;
   /** The term of all these proposals. */
@@ -109,6 +111,11 @@ export class Proposals {
   /** Size of the entries of all waiting requests. */
   get bytes(): number {
     return this.#bytes;
+  }
+
+  /** Size of the stored values that all waiting requests write again. */
+  get copiedBytes(): number {
+    return this.#copiedBytes;
   }
 
   /** Heap that all waiting requests may take when they are applied. */
@@ -168,6 +175,7 @@ export class Proposals {
     writer?: Writer,
   ): void {
     const size = proposal.data.length;
+    const copiedBytes = writer?.copiedBytes ?? 0;
     // Created for every request. Listing the fields is much faster than spreading another object.
     const pending: Pending = {
       id,
@@ -177,10 +185,11 @@ export class Proposals {
       guard,
       waiter,
       heapBytes,
+      copiedBytes,
       term: 0,
       isBound: false,
       isOver: false,
-      cost: size + (writer?.work ?? 0),
+      cost: size + Math.min(copiedBytes, this.#options.maxRequestBytes) + (writer?.work ?? 0),
       position: 0,
       usesReserve: false,
       flow: undefined,
@@ -190,6 +199,7 @@ export class Proposals {
     this.#pending.set(keyOf(id), pending);
     this.#bytes += size;
     this.#heapBytes += heapBytes;
+    this.#copiedBytes += copiedBytes;
     const isAdmitted = writer === undefined || this.#queue.add(pending, writer);
     if (writer !== undefined) this.#makeRoomFor(pending);
     if (isAdmitted) this.#held.push(pending);
@@ -310,6 +320,7 @@ export class Proposals {
     this.#pending.delete(keyOf(pending.id));
     this.#bytes -= pending.proposal.data.length;
     this.#heapBytes -= pending.heapBytes;
+    this.#copiedBytes -= pending.copiedBytes;
     this.#queue.ended(pending);
     if (pending.term === 0) {
       pending.limits.proposalListener?.withdrawn();

@@ -19,6 +19,8 @@ export interface Writer {
   readonly origin: Origin;
   /** See `workOf`. */
   readonly work: number;
+  /** The size of the stored values that the command writes again. Default: 0. */
+  readonly copiedBytes?: number;
 }
 
 /** A share of the smallest window. Connections that have nothing queued can use it at once. */

@@ -26,8 +26,8 @@ export function clientServices(server: Server, options: ServiceOptions): readonl
     ...clusterService(server),
     ...maintenanceService(server, options),
     ...authService(server),
-    ...lockService(server, options.stopping),
-    ...electionService(server, options.stopping),
+    ...lockService(server, options),
+    ...electionService(server, options),
     ...healthService(),
   ];
   const handlers = guardAccess(server, accounting ? withUsage(server, accounting, services) : services, options.shares);

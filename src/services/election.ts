@@ -15,7 +15,7 @@ import { ApiError, Code, errors } from "../api/errors.ts";
 import { type AnyHandler, type CallContext, IGNORE_REQUESTS, type RequestReceiver } from "../api/rpc.ts";
 import type { Server } from "../member/server.ts";
 import { microtask } from "../platform/microtask.ts";
-import { KeyQueue, leaseFor, WATCH_BATCH_BYTES } from "./key-queue.ts";
+import { KeyQueue, leaseFor, type QueueDeps, type QueueOptions, queueDeps, WATCH_BATCH_BYTES } from "./key-queue.ts";
 import { asUnknown, recipe } from "./recipe.ts";
 import { type StreamCall, stoppableStream } from "./stream-call.ts";
 import { watchPermission } from "./watch-permission.ts";
@@ -25,7 +25,8 @@ const notLeader = new ApiError(Code.Unknown, "election: not leader");
 const noLeaderField = new ApiError(Code.Unknown, '"leader" field must be provided');
 
 /** Elections as a service. The leader is the first candidate in the queue. Its key holds the proclaimed value. */
-export function electionService(server: Server, stopping: AbortSignal): AnyHandler[] {
+export function electionService(server: Server, options: QueueOptions): AnyHandler[] {
+  const deps = queueDeps(server, options);
   /** Proposes a transaction that runs the operation only if the leader's key still exists. */
   const asLeader = async ({ key, rev }: LeaderKey, op: RequestOp, context: CallContext): Promise<TxnResponse> => {
     if (key === "") throw errors.emptyKey;
@@ -47,7 +48,7 @@ export function electionService(server: Server, stopping: AbortSignal): AnyHandl
 
   return [
     recipe(rpcs.ElectionCampaign, async ({ name, lease: wanted, value }, context) => {
-      const queue = new KeyQueue(server, name, context, stopping);
+      const queue = new KeyQueue(deps, name, context);
       const candidate = await queue.enter(wanted, value);
       const { key, lease, createRevision: rev } = candidate;
       const leader = { name, key, rev, lease };
@@ -71,37 +72,38 @@ export function electionService(server: Server, stopping: AbortSignal): AnyHandl
     }),
 
     recipe(rpcs.ElectionLeader, async ({ name }, context) => {
-      const queue = new KeyQueue(server, name, context, stopping);
+      const queue = new KeyQueue(deps, name, context);
       await server.readBarrier(context);
-      const response = leaderOf(server, queue);
+      const response = await leaderOf(server, queue);
       if (response === undefined) throw noLeader;
       return response;
     }),
 
-    stoppableStream(rpcs.ElectionObserve, stopping, (call) => observe(server, call, stopping)),
+    stoppableStream(rpcs.ElectionObserve, options.stopping, (call) => observe(deps, call)),
   ];
 }
 
-function leaderOf(server: Server, queue: KeyQueue): LeaderResponse | undefined {
-  const { mvcc } = server.state;
-  const key = queue.first();
-  const version = key === undefined ? undefined : mvcc.get(key, mvcc.currentRevision);
-  return version && { header: server.header(mvcc.currentRevision), kv: decode(KeyValue, mvcc.value(version)) };
+async function leaderOf(server: Server, queue: KeyQueue): Promise<LeaderResponse | undefined> {
+  const header = server.header(server.state.mvcc.currentRevision);
+  const kv = await queue.first();
+  return kv && { header, kv: decode(KeyValue, kv) };
 }
 
 /** Sends the leader, and then each new leader and each new value of the leader. */
 function observe(
-  server: Server,
+  deps: QueueDeps,
   { context, responses, end }: StreamCall<LeaderResponse>,
-  stopping: AbortSignal,
 ): RequestReceiver<{ readonly name: string }> {
+  const { server } = deps;
   const watch = server.watch.openStream(() => microtask(onChange), watchPermission(server, context));
   let queue: KeyQueue | undefined;
   let sentRevision = 0;
   let isOver = false;
+  let isSearching = false;
+  let hasChanged = false;
 
   async function begin(name: string): Promise<void> {
-    const requested = new KeyQueue(server, name, context, stopping);
+    const requested = new KeyQueue(deps, name, context);
     await server.readBarrier(context);
     if (isOver) return;
     queue = requested;
@@ -124,12 +126,21 @@ function observe(
 
   /** Sends the current leader, unless the client has it. A client that does not read misses the values in between. */
   function sendLeader(): void {
-    if (isOver || queue === undefined || !responses.writable) return;
-    const response = leaderOf(server, queue);
+    hasChanged = true;
+    if (isOver || isSearching || queue === undefined || !responses.writable) return;
+    isSearching = true;
+    hasChanged = false;
+    leaderOf(server, queue).then(found).catch(end);
+  }
+
+  function found(response: LeaderResponse | undefined): void {
+    isSearching = false;
     const revision = response?.kv?.modRevision ?? 0;
-    if (response === undefined || revision === sentRevision) return;
-    sentRevision = revision;
-    responses.send(response);
+    if (!isOver && response !== undefined && revision !== sentRevision) {
+      sentRevision = revision;
+      responses.send(response);
+    }
+    if (hasChanged) sendLeader();
   }
 
   return {

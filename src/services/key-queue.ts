@@ -20,7 +20,10 @@ import type { CallContext } from "../api/rpc.ts";
 import type { Server } from "../member/server.ts";
 import { microtask } from "../platform/microtask.ts";
 import { AS_ANY_USER } from "../state/auth/access.ts";
+import { type Meter, readValue, type Sliced, visitSlice } from "../state/slices.ts";
 import { NO_PUT } from "../watch/stream.ts";
+import type { ServiceOptions } from "./options.ts";
+import { type RunSliced, slicedRunner } from "./read-pace.ts";
 
 /** A candidate's key, as it is stored. */
 export interface Candidate {
@@ -30,6 +33,19 @@ export interface Candidate {
   readonly value: Uint8Array;
   /** The header of the transaction that created or found the key. */
   readonly header: ResponseHeader | undefined;
+}
+
+/** What all queues of a service share. */
+export interface QueueDeps {
+  readonly server: Server;
+  readonly stopping: AbortSignal;
+  readonly runSliced: RunSliced;
+}
+
+export type QueueOptions = Pick<ServiceOptions, "stopping" | "env" | "slice">;
+
+export function queueDeps(server: Server, { stopping, env, slice }: QueueOptions): QueueDeps {
+  return { server, stopping, runSliced: slicedRunner(server.state.mvcc, env, slice) };
 }
 
 const DEFAULT_LEASE_SECONDS = 60;
@@ -53,10 +69,12 @@ export class KeyQueue {
   readonly #server: Server;
   readonly #context: CallContext;
   readonly #stopping: AbortSignal;
+  readonly #runSliced: RunSliced;
   readonly #prefix: string;
   readonly #end: string;
 
-  constructor(server: Server, name: string, context: CallContext, stopping: AbortSignal) {
+  constructor({ server, stopping, runSliced }: QueueDeps, name: string, context: CallContext) {
+    this.#runSliced = runSliced;
     this.#server = server;
     this.#context = context;
     this.#stopping = stopping;
@@ -97,9 +115,12 @@ export class KeyQueue {
   async #awaitTurn({ key, createRevision }: Candidate): Promise<ResponseHeader> {
     const { mvcc } = this.#server.state;
     for (;;) {
-      const before = this.#pick(createRevision, (other, chosen) => other > chosen);
+      const before = await this.#runSliced(this.#context, (meter) =>
+        this.#pick(createRevision, (other, chosen) => other > chosen, meter),
+      );
       if (before !== undefined) {
-        await this.#deleted(before);
+        const isStillThere = mvcc.get(before.key, mvcc.currentRevision)?.createRevision === before.createRevision;
+        if (isStillThere) await this.#deleted(before.key);
         continue;
       }
       // This member may lag: elsewhere the lease has expired, and the next candidate is already first.
@@ -144,7 +165,7 @@ export class KeyQueue {
       const stream = watch.openStream(() => microtask(onEvents));
       signal.addEventListener("abort", canceled);
       this.#stopping.addEventListener("abort", stopped);
-      // The keys were read in this turn, so the watch misses no delete.
+      // The key was read in this turn, so the watch misses no delete.
       const startRevision = state.mvcc.currentRevision + 1;
       stream.create(WatchCreateRequest.create({ key, startRevision, filters: [NO_PUT] }));
       if (signal.aborted) canceled();
@@ -152,21 +173,37 @@ export class KeyQueue {
     });
   }
 
-  first(): string | undefined {
-    return this.#pick(Number.POSITIVE_INFINITY, (createRevision, chosen) => createRevision < chosen);
+  /** The encoded pair of the first candidate, as of the current revision. */
+  first(): Promise<Uint8Array | undefined> {
+    const { mvcc } = this.#server.state;
+    const pick = (meter: Meter) => this.#pick(Number.POSITIVE_INFINITY, (other, chosen) => other < chosen, meter);
+    return this.#runSliced(this.#context, function* (meter) {
+      const version = yield* pick(meter);
+      if (meter.isSpent) yield;
+      return version && readValue(mvcc, version, meter);
+    });
   }
 
-  /** Returns the best of the keys that were created before the revision `below`. */
-  #pick(below: number, isBetter: (createRevision: number, chosen: number) => boolean): string | undefined {
+  /** Returns the best of the keys that were created before the revision `below`. Any prefix can be named as a queue. */
+  *#pick(
+    below: number,
+    isBetter: (createRevision: number, chosen: number) => boolean,
+    meter: Meter,
+  ): Sliced<KeyVersion | undefined> {
     const { mvcc } = this.#server.state;
+    const revision = mvcc.currentRevision;
     let chosen: KeyVersion | undefined;
-    mvcc.visit(this.#prefix, this.#end, mvcc.currentRevision, (version) => {
+    const visitor = (version: KeyVersion): boolean => {
       const { createRevision } = version;
       if (createRevision < below && (chosen === undefined || isBetter(createRevision, chosen.createRevision))) {
         chosen = version;
       }
       return true;
-    });
-    return chosen?.key;
+    };
+    for (let from: string | undefined = this.#prefix; from !== undefined; ) {
+      if (meter.isSpent) yield;
+      from = visitSlice(mvcc, from, this.#end, revision, meter, visitor);
+    }
+    return chosen;
   }
 }

@@ -5,18 +5,20 @@ import {
   TxnResponse,
 } from "../../proto/generated/etcdserverpb.ts";
 import { rpcs } from "../../proto/generated/services.ts";
+import { ApiError } from "../api/errors.ts";
 import { type AnyHandler, type CallContext, type Reply, replying, settle, unary } from "../api/rpc.ts";
 import { validateDeleteRange, validatePut, validateRange, validateTxn } from "../api/validate.ts";
 import type { Server } from "../member/server.ts";
 import { LARGEST_SHARES } from "../platform/memory/shares.ts";
 import { AS_ANYONE, txnAccesses } from "../state/auth/access.ts";
-import { isReadTxn, planReadTxn, readsAtRevision, refusalOfRanges } from "../state/read-txn.ts";
+import { isReadTxn, oldestRevisionOf, planReadTxn } from "../state/read-txn.ts";
+import { needsTrial, refusalOf } from "../state/txn-trial.ts";
 import { refuseIfLarge } from "./memory-refusal.ts";
 import type { ServiceOptions } from "./options.ts";
 import { createReadRange, LinearizableRange } from "./range.ts";
 import { sendRange } from "./range-stream.ts";
 import { ReadBudget } from "./read-budget.ts";
-import { DEFAULT_SLICE } from "./read-pace.ts";
+import { DEFAULT_SLICE, slicedRunner } from "./read-pace.ts";
 import { SlicedReader } from "./sliced-reader.ts";
 import { stoppableStream } from "./stream-call.ts";
 
@@ -30,6 +32,7 @@ export function kvService(server: Server, options: ServiceOptions): AnyHandler[]
     slice,
     options.streamBudget ?? new ReadBudget(shares.rangeStreamBytes, pressure),
   );
+  const runSliced = slicedRunner(mvcc, env, slice);
 
   const checkAccess = (request: TxnRequest, context: CallContext): void => {
     server.access.check(context, AS_ANYONE);
@@ -39,24 +42,27 @@ export function kvService(server: Server, options: ServiceOptions): AnyHandler[]
   const readTxn = async (request: TxnRequest, context: CallContext): Promise<TxnResponse> => {
     if (!isSerializable(request)) await server.readBarrier(context);
     checkAccess(request, context);
-    const plan = planReadTxn(mvcc, request);
-    if (plan.kind === "error") throw plan.error;
-    const header = server.header(plan.revision);
-    const ranges = await reader.read(plan.ranges, context);
-    // Permissions may have changed while the values were read.
-    checkAccess(request, context);
-    const responses = ranges.map((value) => ({ response: { kind: "responseRange" as const, value } }));
-    return TxnResponse.create({ header, succeeded: plan.succeeded, responses });
+    const header = server.header(mvcc.currentRevision);
+    const oldest = oldestRevisionOf(mvcc, request);
+    const pin = mvcc.pin(oldest);
+    try {
+      const plan = await runSliced(context, (meter) => planReadTxn(mvcc, request, meter));
+      if (plan instanceof ApiError) throw plan;
+      const ranges = await reader.read(plan.selections, oldest, context);
+      // Permissions may have changed while the values were read.
+      checkAccess(request, context);
+      const responses = ranges.map((value) => ({ response: { kind: "responseRange" as const, value } }));
+      return TxnResponse.create({ header, succeeded: plan.succeeded, responses });
+    } finally {
+      pin.release();
+    }
   };
 
-  /** Refuses a transaction whose ranges cannot be read, before it gets into the log. */
-  const submitReadable = async (request: TxnRequest, context: CallContext, reply: Reply<TxnResponse>) => {
+  const submitAfterTrial = async (request: TxnRequest, context: CallContext, reply: Reply<TxnResponse>) => {
     await server.readBarrier(context);
-    const refusal = refusalOfRanges(mvcc, server.state.leases, request);
-    if (refusal !== undefined) {
-      checkAccess(request, context);
-      throw refusal;
-    }
+    checkAccess(request, context);
+    const refusal = await runSliced(context, (meter) => refusalOf(server.state, request, meter));
+    if (refusal !== undefined) throw refusal;
     server.submit({ txn: request }, context, reply);
   };
 
@@ -87,7 +93,8 @@ export function kvService(server: Server, options: ServiceOptions): AnyHandler[]
       validateTxn(request, options.maxTxnOps);
       if (pressure?.isRefusing) refuseIfLarge(pressure, rpcs.KVTxn.request.size(request));
       if (isReadTxn(request)) settle(readTxn(request, context), reply);
-      else if (readsAtRevision(request)) submitReadable(request, context, reply).catch((error) => reply.fail(error));
+      else if (needsTrial(server.state, request))
+        submitAfterTrial(request, context, reply).catch((error) => reply.fail(error));
       else server.submit({ txn: request }, context, reply);
     }),
 

@@ -10,6 +10,7 @@ import type { Waiter } from "../api/waiter.ts";
 import type { Server } from "../member/server.ts";
 import { type Access, AS_ANY_USER, leaseAccess } from "../state/auth/access.ts";
 import { seekerOf } from "../state/sorted-keys.ts";
+import { LongLists, withItems } from "./long-lists.ts";
 import type { ServiceOptions } from "./options.ts";
 import { type StreamCall, stoppableStream } from "./stream-call.ts";
 
@@ -21,6 +22,8 @@ const MAX_UNANSWERED = 16_384;
 const RENEWALS_IN_FLIGHT = 16;
 
 export function leaseService(server: Server, options: ServiceOptions): AnyHandler[] {
+  const { leases } = server.state;
+  const lists = new LongLists(options.env);
   return [
     // `server.submit` replies with the response message of the method.
     replying(rpcs.LeaseLeaseGrant, (request, context, reply) => {
@@ -35,18 +38,29 @@ export function leaseService(server: Server, options: ServiceOptions): AnyHandle
 
     unary(rpcs.LeaseLeaseTimeToLive, async ({ ID, keys: withKeys }, context) => {
       if (withKeys) checkLease(server, context, "readAttached", ID);
-      const lease = await server.leaseTimeToLive(ID, withKeys, context);
-      // The leader may know of keys that this member has not applied yet.
-      if (lease !== undefined) checkKeys(server, context, { kind: "readAttached", keys: seekerOf(lease.keys) });
-      const header = currentHeader(server);
-      if (lease === undefined) return { header, ID, TTL: -1, grantedTTL: 0, keys: [] };
-      return { header, ID, TTL: lease.remainingSeconds, grantedTTL: lease.grantedSeconds, keys: lease.keys };
+      const expected = withKeys ? (leases.get(ID)?.keys.size ?? 0) : 0;
+      return await lists.build(expected, context, async (pace) => {
+        const lease = await server.leaseTimeToLive(ID, withKeys, context);
+        // The leader may know of keys that this member has not applied yet.
+        if (lease !== undefined) checkKeys(server, context, { kind: "readAttached", keys: seekerOf(lease.keys) });
+        const header = currentHeader(server);
+        if (lease === undefined) return { header, ID, TTL: -1, grantedTTL: 0, keys: [] };
+        const head = { header, ID, TTL: lease.remainingSeconds, grantedTTL: lease.grantedSeconds };
+        return await withItems(rpcs.LeaseLeaseTimeToLive.response, head, lease.keys, (keys) => ({ keys }), pace);
+      });
     }),
 
-    unary(rpcs.LeaseLeaseLeases, async (_request, context) => {
-      for (const id of server.leaseIds()) checkLease(server, context, "readAttached", id);
-      return { header: currentHeader(server), leases: server.leaseIds().map((ID) => ({ ID })) };
-    }),
+    unary(rpcs.LeaseLeaseLeases, (_request, context) =>
+      lists.build(leases.size, context, async (pace) => {
+        const header = currentHeader(server);
+        const ids = await pace.run((meter) => server.leaseIds(meter));
+        const checked = (some: readonly bigint[]) => {
+          for (const id of some) checkLease(server, context, "readAttached", id);
+          return { leases: some.map((ID) => ({ ID })) };
+        };
+        return await withItems(rpcs.LeaseLeaseLeases.response, { header }, ids, checked, pace);
+      }),
+    ),
   ];
 }
 

@@ -3,7 +3,7 @@ import { type RangeRequest, RangeResponse, type ResponseHeader } from "../../pro
 import { assert } from "../../raft/assert.ts";
 import type { KeyVersion, Mvcc } from "../../storage/mvcc/mvcc.ts";
 import { EncodedResponse } from "../api/rpc.ts";
-import { passes, type RangeResult } from "../state/range.ts";
+import { cursorOf, passes, type RangeResult } from "../state/range.ts";
 import type { Pace, ReadSlice } from "./read-pace.ts";
 
 /** A walk through the pairs of a response. `count` and `more` are valid when it is done. */
@@ -17,23 +17,18 @@ export interface Walk {
 
 /** Walks through the index, and holds only its position. The revision must be pinned. */
 export function walkByKey(mvcc: Mvcc, request: RangeRequest, revision: number): Walk {
-  let from = request.key;
+  const cursor = cursorOf(mvcc, request, revision);
   let left = request.limit > 0 ? request.limit : Number.POSITIVE_INFINITY;
   const step: Walk["step"] = (keys, visitor) => {
-    let after: string | undefined;
     const visit = (version: KeyVersion): boolean => {
       walk.count++;
       if (!passes(request, version)) return true;
       walk.more = left-- <= 0;
-      if (!walk.more && visitor(version)) return true;
-      if (request.rangeEnd !== "") after = `${version.key}\0`;
-      return false;
+      return !walk.more && visitor(version);
     };
-    const rest = walk.more ? mvcc.countSlice(from, request.rangeEnd, revision, keys) : undefined;
-    const next = rest ? rest.next : mvcc.visit(from, request.rangeEnd, revision, visit, keys);
-    walk.count += rest?.count ?? 0;
-    walk.isDone = (after ?? next) === undefined;
-    from = after ?? next ?? from;
+    if (walk.more) walk.count += cursor.count(keys);
+    else cursor.visit(keys, visit);
+    walk.isDone = cursor.isDone;
   };
   const walk = { isDone: false, count: 0, more: false, step };
   return walk;

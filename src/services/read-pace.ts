@@ -1,5 +1,7 @@
+import type { Mvcc } from "../../storage/mvcc/mvcc.ts";
 import type { CallContext } from "../api/rpc.ts";
 import type { Env } from "../platform/env.ts";
+import { Meter, SLICE_WORK, type Sliced } from "../state/slices.ts";
 
 /** The part of a result that is read in one turn of the event loop. */
 export interface ReadSlice {
@@ -10,14 +12,37 @@ export interface ReadSlice {
 /** About 2 ms of work: to fetch, check and encode a pair takes 3 to 5 us. */
 export const DEFAULT_SLICE: ReadSlice = { keys: 512, bytes: 512 << 10 };
 
+/** The work (src/state/slices.ts) that takes about as long as fetching one key. */
+const WORK_PER_KEY = 32;
+/** The work of all reads that start in one turn. Further reads get SHORT_WORK, and then wait for a turn of their own. */
+const TURN_WORK = 32 * SLICE_WORK;
+const SHORT_WORK = 32;
+
 /** Gives each waiting read a separate turn of the event loop, so that many reads do not block a single turn. */
 export class Turns {
   readonly #env: Env;
   readonly #waiting: (() => void)[] = [];
   #isScheduled = false;
+  #work = 0;
 
   constructor(env: Env) {
     this.#env = env;
+  }
+
+  /** The part of this work that a read may do without a turn of its own. */
+  allowed(work: number): number {
+    return this.#work < TURN_WORK ? work : Math.min(work, SHORT_WORK);
+  }
+
+  /** Reports what a read has done without a turn of its own. */
+  worked(work: number): void {
+    const before = this.#work;
+    this.#work += work;
+    // Small reads add up over many turns, so that they rarely cost a callback.
+    if (before >= SLICE_WORK || this.#work < SLICE_WORK) return;
+    this.#env.nextTurn(() => {
+      this.#work = 0;
+    });
   }
 
   next(): Promise<void> {
@@ -81,43 +106,30 @@ export class Pace {
     this.#keysLeft = this.#slice.keys;
     this.#bytesLeft = this.#slice.bytes;
   }
+
+  /** Does work in slices. The first one runs within this call. */
+  async run<Result>(work: (meter: Meter) => Sliced<Result>): Promise<Result> {
+    const sliceWork = this.#slice.keys * WORK_PER_KEY;
+    const meter = new Meter(this.#turns.allowed(sliceWork));
+    const slices = work(meter);
+    let step = slices.next();
+    this.#turns.worked(meter.total);
+    while (!step.done) {
+      await this.nextTurn();
+      meter.refill(sliceWork);
+      step = slices.next();
+    }
+    return step.value;
+  }
 }
 
-/** Steps of a merge that take about as long as fetching one key. */
-const MERGE_STEPS_PER_KEY = 16;
+/** Does the work of a call in slices. The revision that is current in the first slice stays readable until the last. */
+export type RunSliced = <Result>(context: CallContext, work: (meter: Meter) => Sliced<Result>) => Promise<Result>;
 
-/**
- * Sorts in slices. The sort is stable. It sorts runs of `runLength` items in one step each, and then merges two runs at
- * a time.
- */
-export async function sortInSlices<Item>(
-  items: readonly Item[],
-  order: (a: Item, b: Item) => number,
-  runLength: number,
-  pace: Pace,
-): Promise<Item[]> {
-  let from: Item[] = [];
-  for (let start = 0; start < items.length; start += runLength) {
-    if (pace.isOver) await pace.nextTurn();
-    const run = items.slice(start, start + runLength).sort(order);
-    for (const item of run) from.push(item);
-    pace.spent(run.length, 0);
-  }
-  for (let length = runLength; length < from.length; length *= 2) {
-    const to: Item[] = [];
-    for (let start = 0; start < from.length; start += 2 * length) {
-      const middle = Math.min(start + length, from.length);
-      const end = Math.min(middle + length, from.length);
-      let left = start;
-      let right = middle;
-      while (left < middle || right < end) {
-        if (pace.isOver) await pace.nextTurn();
-        const isLeft = right === end || (left < middle && order(from[left] as Item, from[right] as Item) <= 0);
-        to.push(from[isLeft ? left++ : right++] as Item);
-        pace.spent(1 / MERGE_STEPS_PER_KEY, 0);
-      }
-    }
-    from = to;
-  }
-  return from;
+export function slicedRunner(mvcc: Pick<Mvcc, "pin" | "currentRevision">, env: Env, slice = DEFAULT_SLICE): RunSliced {
+  const turns = new Turns(env);
+  return (context, work) => {
+    const pin = mvcc.pin(mvcc.currentRevision);
+    return new Pace(turns, slice, context).run(work).finally(pin.release);
+  };
 }

@@ -8,6 +8,7 @@ import type { CallContext, EncodedResponse } from "../api/rpc.ts";
 import type { Server } from "../member/server.ts";
 import type { Env } from "../platform/env.ts";
 import { PAIR_CHARGE_BYTES } from "../state/answer.ts";
+import { KeyCursor } from "../state/key-cursor.ts";
 import type { Leases } from "../state/machine.ts";
 import {
   isKeyOrder,
@@ -18,10 +19,11 @@ import {
   valueOrder,
   withoutValue,
 } from "../state/range.ts";
+import { sortInSlices } from "../state/slices.ts";
 import { PairSlices } from "./pair-slices.ts";
 import { type PartSource, sendInParts, type Walk, walkByKey, walkSorted } from "./range-parts.ts";
 import type { ReadBudget, ReadShare } from "./read-budget.ts";
-import { Pace, type ReadSlice, sortInSlices, Turns } from "./read-pace.ts";
+import { Pace, type ReadSlice, Turns } from "./read-pace.ts";
 import { bytesOf, RowFetcher } from "./row-fetcher.ts";
 
 /** Up to this many rows are read synchronously, which is faster than a fetch. */
@@ -82,7 +84,10 @@ export class SlicedReader {
   /** Processes the first slice of a selection. Returns undefined if the selection needs more slices, which is rare. */
   selectNow(selection: RangeSelection): RangeResult | undefined {
     const isBusy = this.#budget.heldBytes > this.#budget.sharedBytes;
-    return selection.advance(isBusy ? Math.min(FEW_KEYS, this.#selectedKeys) : this.#selectedKeys);
+    const keys = this.#turns.allowed(this.#selectedKeys);
+    const result = selection.advance(isBusy ? Math.min(FEW_KEYS, keys) : keys);
+    this.#turns.worked(selection.work);
+    return result;
   }
 
   get #selectedKeys(): number {
@@ -204,13 +209,12 @@ export class SlicedReader {
       };
       let room = request.countOnly ? 0 : request.limit > 0 ? request.limit : Number.POSITIVE_INFINITY;
       let count = 0;
-      let from: string | undefined = request.key;
-      while (from !== undefined && room > 0) {
+      const cursor = new KeyCursor(this.#mvcc, request, revision);
+      while (!cursor.isDone && room > 0) {
         await pace.nextTurn();
         const versions: KeyVersion[] = [];
         const most = Math.min(room, this.#selectedKeys);
-        const select = (version: KeyVersion): boolean => versions.push(version) < most;
-        const next = this.#mvcc.visit(from, request.rangeEnd, revision, select, this.#selectedKeys);
+        cursor.visit(this.#selectedKeys, (version) => versions.push(version) < most);
         const charge = versions.length * PAIR_CHARGE_BYTES;
         share.charge(charge);
         const result = { kind: "range", versions, byValue: false, count: 0, more: false, revision } as const;
@@ -218,26 +222,26 @@ export class SlicedReader {
         share.release(charge);
         count += versions.length;
         room -= versions.length;
-        from = versions.length < most ? next : keyAfter(versions.at(-1)?.key, request);
       }
       const sent = count;
-      while (from !== undefined) {
+      while (!cursor.isDone) {
         await pace.nextTurn();
-        const counted = this.#mvcc.countSlice(from, request.rangeEnd, revision, this.#selectedKeys);
-        count += counted.count;
-        from = counted.next;
+        count += cursor.count(this.#selectedKeys);
       }
       await send({ header, kvs: last, more: !request.countOnly && count > sent, count });
     };
     return this.#pinned(revision, context, read, false);
   }
 
-  /** Reads the ranges of a transaction. The headers of their responses contain only the revision (G-5). */
-  read(ranges: readonly SelectedRange[], context: CallContext): Promise<RangeResponse[]> {
-    return this.#pinned(Math.min(...ranges.map(revisionOf)), context, async (pace, share) => {
-      for (const { result } of ranges) share.charge(result.versions.length * PAIR_CHARGE_BYTES);
+  /** Reads the ranges of a transaction, none older than `oldest`. The headers of their responses contain only the revision (G-5). */
+  read(selections: readonly RangeSelection[], oldest: number, context: CallContext): Promise<RangeResponse[]> {
+    return this.#pinned(oldest, context, async (pace, share) => {
       const responses: RangeResponse[] = [];
-      for (const range of ranges) {
+      for (const selection of selections) {
+        if (pace.isOver || selection.isDistant) await pace.nextTurn();
+        const first = this.selectNow(selection);
+        pace.spent(selection.work / SELECTED_PER_KEY, 0);
+        const range = { request: selection.request, result: await this.#select(selection, first, pace, share) };
         const kvs: Uint8Array[] = [];
         const more = await this.#readOne(range, pace, share, (slice) => {
           for (const kv of slice) kvs.push(kv);
@@ -286,8 +290,8 @@ export class SlicedReader {
     while (result === undefined) {
       await pace.nextTurn();
       const before = selection.selected;
-      if (!selection.isCounting) await share.reserve(this.#selectedKeys * PAIR_CHARGE_BYTES, () => pace.signal);
-      const reserved = selection.isCounting ? 0 : this.#selectedKeys;
+      if (selection.mayGrow) await share.reserve(this.#selectedKeys * PAIR_CHARGE_BYTES, () => pace.signal);
+      const reserved = selection.mayGrow ? this.#selectedKeys : 0;
       result = selection.advance(this.#selectedKeys);
       const unused = (before + reserved - selection.selected) * PAIR_CHARGE_BYTES;
       if (unused > 0) share.release(unused);
@@ -309,7 +313,7 @@ export class SlicedReader {
           values.push({ version, value: decode(KeyValue, row).value, rowBytes: row.length });
         }
       });
-      const sorted = await sortInSlices(values, valueOrder(request), this.#slice.keys, pace);
+      const sorted = await pace.run((meter) => sortInSlices(values, valueOrder(request), meter));
       const { kept, more: isCut } = upToLimit(request, sorted);
       versions = kept.map(({ version }) => version);
       more = isCut;
@@ -405,9 +409,4 @@ export class SlicedReader {
 
 function revisionOf({ request, result }: SelectedRange): number {
   return request.revision > 0 ? request.revision : result.revision;
-}
-
-/** Returns where the range continues after this key, or undefined if the range is a single key. */
-function keyAfter(key: string | undefined, { rangeEnd }: RangeRequest): string | undefined {
-  return key === undefined || rangeEnd === "" ? undefined : `${key}\0`;
 }

@@ -6,7 +6,7 @@ export const ANSWER_BYTES = 64 << 20;
 /** Counted for each pair in addition to its bytes: the objects that hold it. */
 export const PAIR_CHARGE_BYTES = 128;
 
-/** Counted for each key that is visited, because visiting takes time and everything happens in a single turn. */
+/** Counted for each key that is visited, because later entries wait meanwhile. */
 export const VISIT_CHARGE_BYTES = 32;
 
 /**
@@ -28,6 +28,12 @@ export class AnswerBytes {
   /** Counts visited keys, whether or not they are in the response. Returns false if the response is now too large. */
   addVisits(keys: number): boolean {
     this.#bytes += keys * VISIT_CHARGE_BYTES;
+    return !this.isTooLarge;
+  }
+
+  /** Gives up before the values are read if so many more pairs cannot fit. Returns false if the response is now too large. */
+  expectPairs(pairs: number): boolean {
+    if (this.#bytes + pairs * PAIR_CHARGE_BYTES > this.limitBytes) this.#bytes = Number.POSITIVE_INFINITY;
     return !this.isTooLarge;
   }
 

@@ -17,6 +17,8 @@ export interface Chosen {
   readonly ops: readonly RequestOp[];
   /** One for each requestTxn operation, in order. */
   readonly inner: readonly Chosen[];
+  /** The comparisons that were evaluated, on all levels. Each counts as a range in the metrics. */
+  readonly comparisons: number;
 }
 
 /**
@@ -25,8 +27,9 @@ export interface Chosen {
  */
 export function* choose(mvcc: Mvcc, request: TxnRequest, revision: number, meter: Meter): Sliced<Chosen> {
   let succeeded = true;
+  let comparisons = 0;
   for (const compare of request.compare) {
-    mvcc.operations.ranges++;
+    comparisons++;
     let isEmpty = true;
     const visitor = (version: KeyVersion): boolean => {
       isEmpty = false;
@@ -45,7 +48,8 @@ export function* choose(mvcc: Mvcc, request: TxnRequest, revision: number, meter
   for (const { request: op } of ops) {
     if (op?.kind === "requestTxn") inner.push(yield* choose(mvcc, op.value, revision, meter));
   }
-  return { succeeded, ops, inner };
+  for (const each of inner) comparisons += each.comparisons;
+  return { succeeded, ops, inner, comparisons };
 }
 
 /** `version` is undefined for a missing key. */

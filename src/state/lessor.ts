@@ -26,7 +26,6 @@ export class Lessor implements Leases {
   readonly #backend: Backend;
   readonly #leases = new Map<bigint, LeaseRecord>();
   readonly #leaseOfKey = new Map<string, LeaseRecord>();
-  #ids: readonly bigint[] | undefined;
   #hasUnknownLease = false;
   #isDrafting = false;
   /** The keys that these leases have when the unfinished entry ends. */
@@ -63,8 +62,7 @@ export class Lessor implements Leases {
   }
 
   ids(): readonly bigint[] {
-    this.#ids ??= [...this.#leases.keys()].sort((a, b) => (a < b ? -1 : a > b ? 1 : 0));
-    return this.#ids;
+    return [...this.#leases.keys()].sort((a, b) => (a < b ? -1 : a > b ? 1 : 0));
   }
 
   unsortedIds(): IterableIterator<bigint> {
@@ -90,7 +88,6 @@ export class Lessor implements Leases {
     assert(this.refusal(id, ttlSeconds) === undefined, `lease ${id} was granted although it must be refused`);
     const record: LeaseRecord = { id, ttlSeconds, remainingSeconds: 0, keys: new SortedKeys() };
     this.#leases.set(id, record);
-    this.#ids = undefined;
     this.#store(record);
     return record;
   }
@@ -100,7 +97,6 @@ export class Lessor implements Leases {
     const record = this.#leases.get(id);
     assert(record !== undefined && this.#keysOf(record).size === 0, `lease ${id} was removed with attached keys`);
     this.#leases.delete(id);
-    this.#ids = undefined;
     this.#backend.delete("lease", leaseKey(id));
   }
 

@@ -7,11 +7,11 @@ import {
   ResponseHeader,
 } from "../../proto/generated/etcdserverpb.ts";
 import { KeyValue } from "../../proto/generated/mvccpb.ts";
-import { must } from "../../raft/assert.ts";
 import type { KeyVersion, Mvcc } from "../../storage/mvcc/mvcc.ts";
 import { type ApiError, errors } from "../api/errors.ts";
 import type { AnswerBytes } from "./answer.ts";
-import type { Meter, Sliced } from "./slices.ts";
+import { KeyCursor } from "./key-cursor.ts";
+import { Meter, readValue, type Sliced, sortInSlices } from "./slices.ts";
 
 /** The pairs that a range selected. No value has been read yet, so the caller can read the values in chunks. */
 export interface RangeResult {
@@ -30,23 +30,19 @@ export interface RangeResult {
   readonly revision: number;
 }
 
-export type RangeOutcome = RangeResult | { readonly kind: "error"; readonly error: ApiError };
+/**
+ * A key that is deleted and created again and again has a list of generations, through which a read of an old revision walks. A
+ * range that goes back this many revisions may take a whole slice for one key.
+ */
+const DISTANT_REVISIONS = 1_024;
+/** A slice may sort for longer than it visits keys, because a large sort would otherwise need too many turns. */
+const SORT_SHARE = 8;
 
 /**
- * Selects the pairs of a range without reading values. `currentRevision` is the revision that the reader sees. Inside
- * an open change that has written something, it is the revision of that change.
+ * Starts a selection that is made in slices. The caller must pin the revision until the selection is complete.
+ * `currentRevision` is the revision that the reader sees. Inside an open change that has written something, it is the revision of
+ * that change.
  */
-export function rangeVersions(
-  mvcc: Mvcc,
-  request: RangeRequest,
-  currentRevision: number = mvcc.currentRevision,
-): RangeOutcome {
-  const selection = selectRange(mvcc, request, currentRevision);
-  if (selection.kind === "error") return selection;
-  return must(selection.advance(Number.POSITIVE_INFINITY), "a selection without a bound is not over");
-}
-
-/** Starts a selection that is made in slices. The caller must pin the revision until the selection is complete. */
 export function selectRange(
   mvcc: Mvcc,
   request: RangeRequest,
@@ -73,12 +69,14 @@ export class RangeSelection {
   readonly #inOrder: boolean;
   /** The maximum number of versions to select. */
   readonly #most: number;
-  readonly #versions: KeyVersion[] = [];
-  #from: string;
+  readonly #cursor: KeyCursor;
+  #versions: KeyVersion[] = [];
+  #sorting: Sliced<KeyVersion[]> | undefined;
   /** Whether enough versions are selected, so that the rest of the range is only counted. */
   #isCounting: boolean;
   #count = 0;
   #more = false;
+  readonly #meter = new Meter();
 
   constructor(mvcc: Mvcc, request: RangeRequest, revision: number, currentRevision: number) {
     mvcc.operations.ranges++;
@@ -94,7 +92,7 @@ export class RangeSelection {
       : sortsOnlyFirstPairs(request) && !this.#filtered
         ? limit + 1
         : Number.POSITIVE_INFINITY;
-    this.#from = request.key;
+    this.#cursor = cursorOf(mvcc, request, revision);
     this.#isCounting = request.countOnly;
   }
 
@@ -103,58 +101,30 @@ export class RangeSelection {
     return this.#versions.length;
   }
 
-  get isCounting(): boolean {
-    return this.#isCounting;
+  /** Whether the next slice can select more versions. */
+  get mayGrow(): boolean {
+    return !this.#isCounting && this.#sorting === undefined;
   }
 
-  /** Visits about `maxEntries` more keys of the index. Returns undefined if the range has more keys. */
+  /** The work of all slices so far. */
+  get work(): number {
+    return this.#meter.total;
+  }
+
+  /** Whether `work` may be far too low. */
+  get isDistant(): boolean {
+    return this.#mvcc.currentRevision - this.revision > DISTANT_REVISIONS;
+  }
+
+  /** Visits about `maxEntries` more keys of the index, and continues to sort. Returns undefined if work remains. */
   advance(maxEntries: number): RangeResult | undefined {
-    if (!this.#isCounting && !this.#select(maxEntries)) return undefined;
-    if (this.#isCounting && !this.#countRest(maxEntries)) return undefined;
-    return this.#result();
-  }
-
-  #select(maxEntries: number): boolean {
-    const { request, revision } = this;
-    let last = "";
-    const next = this.#mvcc.visit(
-      this.#from,
-      request.rangeEnd,
-      revision,
-      (version) => {
-        this.#count++;
-        if (this.#filtered && !passes(request, version)) return true;
-        if (this.#versions.length === this.#most) {
-          this.#more = true;
-          last = version.key;
-          // With filters, every key must be visited anyway, which also counts it. Without filters, counting is cheaper
-          // than visiting.
-          return this.#filtered;
-        }
-        this.#versions.push(version);
-        return true;
-      },
-      maxEntries,
-    );
-    if (next !== undefined) {
-      this.#from = next;
-      this.#dropBeyondLimit();
-      return false;
-    }
-    if (this.#more && !this.#filtered) {
-      this.#isCounting = true;
-      this.#from = `${last}\0`;
-    }
-    return true;
-  }
-
-  /** A search for the newest key need not hold all keys. One more than the limit stays, for `more`. */
-  #dropBeyondLimit(): void {
-    const { limit, sortTarget } = this.request;
-    const versions = this.#versions;
-    if (limit <= 0 || versions.length <= 2 * (limit + 1) || sortTarget === RangeRequestSortTarget.VALUE) return;
-    if (sortTarget === RangeRequestSortTarget.KEY) versions.splice(0, versions.length - limit - 1);
-    else sortByNumber(this.request, versions).length = limit + 1;
+    this.#meter.refill(maxEntries * SORT_SHARE);
+    if (this.#sorting === undefined) this.#walk(maxEntries);
+    if (this.#sorting !== undefined && !this.#sort(this.#sorting)) return undefined;
+    if (!this.#cursor.isDone) return undefined;
+    const byValue = !this.#inOrder && this.request.sortTarget === RangeRequestSortTarget.VALUE;
+    const revision = this.#currentRevision;
+    return { kind: "range", versions: this.#versions, byValue, count: this.#count, more: this.#more, revision };
   }
 
   /** Frees the selected versions, also those of the result. */
@@ -162,26 +132,47 @@ export class RangeSelection {
     this.#versions.length = 0;
   }
 
-  #countRest(maxEntries: number): boolean {
-    const { count, next } = this.#mvcc.countSlice(this.#from, this.request.rangeEnd, this.revision, maxEntries);
-    this.#count += count;
-    if (next === undefined) return true;
-    this.#from = next;
-    return false;
-  }
-
-  #result(): RangeResult {
+  #walk(maxEntries: number): void {
     const { request } = this;
-    const versions = this.#versions;
-    if (this.#inOrder || request.countOnly) return this.#done(versions, this.#more, false);
-    if (request.sortTarget === RangeRequestSortTarget.VALUE) return this.#done(versions, this.#more, true);
-    const { kept, more: isCut } = upToLimit(request, sortByNumber(request, versions));
-    return this.#done(kept, isCut, false);
+    const cursor = this.#cursor;
+    const { visitedKeys } = this.#mvcc;
+    if (!this.#isCounting) cursor.visit(maxEntries, (version) => this.#select(version));
+    if (this.#isCounting && !cursor.isDone) this.#count += cursor.count(maxEntries);
+    this.#meter.visited(this.#mvcc.visitedKeys - visitedKeys);
+    if (this.#inOrder || request.sortTarget === RangeRequestSortTarget.VALUE || this.selected < 2) return;
+    // A search for the newest key need not hold all keys.
+    const hasSurplus = request.limit > 0 && this.selected > 2 * request.limit;
+    if (cursor.isDone || hasSurplus) this.#sorting = sortInSlices(this.#versions, numberOrder(request), this.#meter);
   }
 
-  #done(versions: readonly KeyVersion[], more: boolean, byValue: boolean): RangeResult {
-    return { kind: "range", versions, byValue, count: this.#count, more, revision: this.#currentRevision };
+  #select(version: KeyVersion): boolean {
+    this.#count++;
+    if (this.#filtered && !passes(this.request, version)) return true;
+    if (this.#versions.length === this.#most) {
+      this.#more = true;
+      this.#isCounting = true;
+      return false;
+    }
+    this.#versions.push(version);
+    return true;
   }
+
+  /** Returns true when the versions are sorted and cut to the limit. */
+  #sort(sorting: Sliced<KeyVersion[]>): boolean {
+    const { done, value: sorted } = sorting.next();
+    if (!done) return false;
+    const { kept, more } = upToLimit(this.request, sorted);
+    this.#versions = kept;
+    this.#more ||= more;
+    this.#sorting = undefined;
+    return true;
+  }
+}
+
+/** A descending range by key walks the index backwards. */
+export function cursorOf(mvcc: Mvcc, request: RangeRequest, revision: number): KeyCursor {
+  const isBackwards = request.sortTarget === RangeRequestSortTarget.KEY && signOf(request) < 0;
+  return new KeyCursor(mvcc, request, revision, isBackwards);
 }
 
 /** Builds the whole response of a range. Returns undefined if it grew too large. */
@@ -192,42 +183,54 @@ export function* rangeResponse(
   answer: AnswerBytes,
   meter: Meter,
 ): Sliced<RangeResponse | ApiError | undefined> {
-  const outcome = rangeVersions(mvcc, request, currentRevision);
-  if (outcome.kind === "error") return outcome.error;
-  const { count, revision } = outcome;
+  const selection = selectRange(mvcc, request, currentRevision);
+  if (selection.kind === "error") return selection.error;
+  const isCut = request.limit > 0 && request.sortTarget !== RangeRequestSortTarget.VALUE;
+  let result: RangeResult | undefined;
+  while (result === undefined) {
+    if (meter.isSpent) yield;
+    const { work } = selection;
+    result = selection.advance(meter.keysLeft);
+    meter.visited(selection.work - work);
+    if (selection.isDistant) meter.endSlice();
+    if (!answer.expectPairs(isCut ? Math.min(request.limit, selection.selected) : selection.selected)) return undefined;
+  }
+  const { count, revision } = result;
   if (!answer.addVisits(count)) return undefined;
-  const found = outcome.byValue ? sortedByValue(mvcc, request, outcome.versions, answer) : outcome;
+  const found = result.byValue ? yield* sortedByValue(mvcc, request, result.versions, answer, meter) : result;
   if (found === undefined) return undefined;
   const kvs: Uint8Array[] = [];
   for (const version of found.versions) {
-    const kv = rangeValue(mvcc, request, version);
+    if (meter.isSpent) yield;
+    const stored = readValue(mvcc, version, meter);
+    const kv = request.keysOnly ? withoutValue(stored) : stored;
     if (!answer.addPair(kv)) return undefined;
     kvs.push(kv);
-    meter.read(kv.length);
-    if (meter.isSpent) yield;
   }
   const header = ResponseHeader.create({ revision });
   return RangeResponse.create({ header, kvs, more: found.more, count });
 }
 
-function sortedByValue(
+function* sortedByValue(
   mvcc: Mvcc,
   request: RangeRequest,
   versions: readonly KeyVersion[],
   answer: AnswerBytes,
-): { readonly versions: readonly KeyVersion[]; readonly more: boolean } | undefined {
+  meter: Meter,
+): Sliced<{ readonly versions: readonly KeyVersion[]; readonly more: boolean } | undefined> {
   const valued: { readonly version: KeyVersion; readonly value: Uint8Array }[] = [];
   for (const version of versions) {
-    const { value } = decode(KeyValue, mvcc.value(version));
+    if (meter.isSpent) yield;
+    const { value } = decode(KeyValue, readValue(mvcc, version, meter));
     // The value counts even if the limit drops its pair, because the next range of the transaction reads as much again.
     if (!answer.addPair(value)) return undefined;
     valued.push({ version, value });
   }
-  const { kept, more } = upToLimit(request, valued.sort(valueOrder(request)));
+  const { kept, more } = upToLimit(request, yield* sortInSlices(valued, valueOrder(request), meter));
   return { versions: kept.map(({ version }) => version), more };
 }
 
-/** Compares pairs by value in the requested order. The sort must be stable: see sortByNumber. */
+/** Compares pairs by value in the requested order. The sort must be stable: see numberOrder. */
 export function valueOrder(
   request: RangeRequest,
 ): (a: { readonly value: Uint8Array }, b: { readonly value: Uint8Array }) => number {
@@ -242,8 +245,8 @@ function signOf({ sortOrder }: RangeRequest): 1 | -1 {
 /** Applies the limit, which comes after sorting. */
 export function upToLimit<Item>(
   { limit }: RangeRequest,
-  sorted: readonly Item[],
-): { readonly kept: readonly Item[]; readonly more: boolean } {
+  sorted: Item[],
+): { readonly kept: Item[]; readonly more: boolean } {
   return limit > 0 && sorted.length > limit
     ? { kept: sorted.slice(0, limit), more: true }
     : { kept: sorted, more: false };
@@ -283,27 +286,20 @@ function sortsOnlyFirstPairs({ sortOrder }: RangeRequest): boolean {
   return sortOrder === RangeRequestSortOrder.NONE;
 }
 
-/** Whether the requested order is the order of the index. Unknown enum numbers mean no sorting. */
+/** Whether the requested order is that of the index, or its reverse. Unknown enum numbers mean no sorting. */
 export function isKeyOrder({ sortOrder, sortTarget }: RangeRequest): boolean {
   if (sortOrder < RangeRequestSortOrder.NONE || sortOrder > RangeRequestSortOrder.DESCEND) return true;
   if (sortTarget < RangeRequestSortTarget.KEY || sortTarget > RangeRequestSortTarget.VALUE) return true;
-  return sortTarget === RangeRequestSortTarget.KEY && sortOrder !== RangeRequestSortOrder.DESCEND;
+  return sortTarget === RangeRequestSortTarget.KEY;
 }
 
 /**
- * Sorts in ascending order unless the request says DESCEND. The target KEY gets here only with DESCEND. Pairs that
- * compare as equal stay in key order, as in etcd for up to twelve pairs, where its sort is stable.
+ * Ascends unless the request says DESCEND. Pairs that compare as equal stay in key order, as in etcd for up to twelve pairs,
+ * where its sort is stable.
  */
-function sortByNumber(request: RangeRequest, versions: KeyVersion[]): KeyVersion[] {
+function numberOrder(request: RangeRequest): (a: KeyVersion, b: KeyVersion) => number {
   const sign = signOf(request);
-  switch (request.sortTarget) {
-    case RangeRequestSortTarget.VERSION:
-      return versions.sort((a, b) => sign * (a.version - b.version));
-    case RangeRequestSortTarget.CREATE:
-      return versions.sort((a, b) => sign * (a.createRevision - b.createRevision));
-    case RangeRequestSortTarget.MOD:
-      return versions.sort((a, b) => sign * (a.mod.main - b.mod.main));
-    default:
-      return versions.reverse();
-  }
+  if (request.sortTarget === RangeRequestSortTarget.VERSION) return (a, b) => sign * (a.version - b.version);
+  if (request.sortTarget === RangeRequestSortTarget.MOD) return (a, b) => sign * (a.mod.main - b.mod.main);
+  return (a, b) => sign * (a.createRevision - b.createRevision);
 }

@@ -16,49 +16,89 @@ const CHANGE_WORK = 32;
 const READ_WORK = 128;
 /** So a slice reads or stages half a MiB, or one larger value. */
 const BYTES_PER_WORK = 64;
+/** One step of a sort. */
+const SORT_WORK = 2;
+/** Runs of this length are sorted without a break. */
+const RUN_ITEMS = 256;
+/** The steps for each item of a run. */
+const RUN_STEPS = 16;
 
-/** Counts the work of one slice. */
+/** Counts work, and says when a slice is used up. */
 export class Meter {
-  #left: number;
+  /** The work of all slices so far. */
+  total = 0;
+  #sliceEnd: number;
 
   constructor(work: number = SLICE_WORK) {
-    this.#left = work;
+    this.#sliceEnd = work;
   }
 
   /** Called by the driver before it continues the generator. */
   refill(work: number = SLICE_WORK): void {
-    this.#left = work;
+    this.#sliceEnd = this.total + work;
   }
 
   get isSpent(): boolean {
-    return this.#left <= 0;
+    return this.total >= this.#sliceEnd;
   }
 
   /** The keys that may still be visited. At least one, so that each slice makes progress. */
   get keysLeft(): number {
-    return Math.max(1, Math.floor(this.#left));
+    return Math.max(1, Math.floor(this.#sliceEnd - this.total));
+  }
+
+  /** For work that may be large but cannot be counted. */
+  endSlice(): void {
+    this.#sliceEnd = this.total;
   }
 
   visited(keys: number): void {
-    this.#left -= SEEK_WORK + keys;
+    this.total += SEEK_WORK + keys;
   }
 
   changed(bytes: number): void {
-    this.#left -= CHANGE_WORK + Math.floor(bytes / BYTES_PER_WORK);
+    this.total += CHANGE_WORK + Math.floor(bytes / BYTES_PER_WORK);
   }
 
   read(bytes: number): void {
-    this.#left -= READ_WORK + Math.floor(bytes / BYTES_PER_WORK);
+    this.total += READ_WORK + Math.floor(bytes / BYTES_PER_WORK);
+  }
+
+  sorted(steps: number): void {
+    this.total += steps * SORT_WORK;
   }
 }
 
-/** Does all slices at once, for callers that keep nothing else waiting. */
-export function unsliced<Result>(work: (meter: Meter) => Sliced<Result>): Result {
-  const meter = new Meter();
-  for (const slices = work(meter); ; meter.refill()) {
-    const step = slices.next();
-    if (step.done) return step.value;
+/** A stable merge sort. Does not change `items`. */
+export function* sortInSlices<Item>(
+  items: readonly Item[],
+  order: (a: Item, b: Item) => number,
+  meter: Meter,
+): Sliced<Item[]> {
+  let from: Item[] = [];
+  if (meter.isSpent) yield;
+  const runItems = Math.min(RUN_ITEMS, Math.ceil(meter.keysLeft / RUN_STEPS / SORT_WORK));
+  for (let start = 0; start < items.length; start += runItems) {
+    if (meter.isSpent) yield;
+    const run = items.slice(start, start + runItems).sort(order);
+    from.push(...run);
+    meter.sorted(run.length * RUN_STEPS);
   }
+  let to = from.slice();
+  for (let length = runItems; length < from.length; length *= 2) {
+    for (let start = 0; start < from.length; start += 2 * length) {
+      const middle = Math.min(start + length, from.length);
+      const end = Math.min(middle + length, from.length);
+      for (let at = start, left = start, right = middle; at < end; at++) {
+        if (meter.isSpent) yield;
+        const isLeft = right === end || (left < middle && order(from[left] as Item, from[right] as Item) <= 0);
+        to[at] = from[isLeft ? left++ : right++] as Item;
+        meter.sorted(1);
+      }
+    }
+    [from, to] = [to, from];
+  }
+  return from;
 }
 
 /** Like `Mvcc.value`. */

@@ -27,27 +27,27 @@ import type { Sliced } from "./slices.ts";
  */
 export function* applyTxn(keyspace: Keyspace, request: TxnRequest, answer: AnswerBytes | undefined): Sliced<Effect> {
   const { mvcc, lessor, meter } = keyspace;
-  const { ranges } = mvcc.operations;
   const chosen = yield* choose(mvcc, request, mvcc.currentRevision, meter);
+  mvcc.operations.ranges += chosen.comparisons;
   const checks = new Checks(mvcc, lessor);
   const error = checks.puts(chosen) ?? checkRanges(mvcc, chosen);
   if (error !== undefined) return failed(error);
 
   if (!checks.writes) {
     const response = answer && (yield* execute(keyspace, chosen, answer, { changed: false }));
-    countReads(mvcc, ranges);
+    countReads(mvcc, chosen.comparisons + (answer ? checks.ranges : 0));
     return keyEffect(withRevision(response, mvcc.currentRevision), answer);
   }
-  countReads(mvcc, ranges);
+  countReads(mvcc, chosen.comparisons);
   mvcc.beginChange();
   const response = yield* execute(keyspace, chosen, answer, { changed: false });
   const { revision, events } = mvcc.endChange();
   return keyEffect(withRevision(response, revision), answer, events);
 }
 
-/** Counts the reads since `rangesBefore` as a transaction if there were several. etcd counts the writes separately. */
-export function countReads({ operations }: Mvcc, rangesBefore: number): void {
-  if (operations.ranges > rangesBefore + 1) operations.txns++;
+/** Counts the reads as a transaction if there were several. etcd counts the writes separately. */
+export function countReads({ operations }: Mvcc, reads: number): void {
+  if (reads > 1) operations.txns++;
 }
 
 /** Only the outermost header has a revision. Nested headers are present but empty, as in etcd. */
@@ -72,6 +72,7 @@ export class Checks {
   /** The number of deletes before the last put of a key. */
   readonly #deletesBefore = new Map<string, number>();
   writes = false;
+  ranges = 0;
 
   constructor(mvcc: Mvcc, leases: Leases) {
     this.#mvcc = mvcc;
@@ -106,6 +107,8 @@ export class Checks {
           break;
         }
         case "requestRange":
+          this.ranges++;
+          break;
         case undefined:
           break;
         default:
@@ -123,7 +126,10 @@ export class Checks {
 }
 
 /** Checks revisions against the state before the transaction. Only revision 0 means the latest. */
-export function checkRanges(mvcc: Mvcc, { ops, inner }: Chosen): ApiError | undefined {
+export function checkRanges(
+  mvcc: Pick<Mvcc, "currentRevision" | "compactRevision">,
+  { ops, inner }: Chosen,
+): ApiError | undefined {
   let nested = 0;
   for (const { request } of ops) {
     if (request?.kind === "requestTxn") {

@@ -19,6 +19,28 @@ export function workOf(state: State, { txn, deleteRange, leaseRevoke }: Command)
   return REQUEST_WORK + keys * KEY_WORK;
 }
 
+/** Whether the transaction touches at most some thousands of keys. */
+export function isSmallWork(state: State, txn: TxnRequest): boolean {
+  return withTxn(state, 0, txn) < COUNTED_WORK;
+}
+
+/** The size of the stored values that a command writes again, because its puts have `ignore_value`. The larger branch counts. */
+export function copiedBytes(state: State, { put, txn }: Command): number {
+  if (txn !== undefined) return Math.max(copiedByOps(state, txn.success), copiedByOps(state, txn.failure));
+  const version = put?.ignoreValue ? state.mvcc.get(put.key, state.mvcc.currentRevision) : undefined;
+  return version === undefined ? 0 : state.mvcc.valueBytes(version);
+}
+
+function copiedByOps(state: State, ops: readonly RequestOp[]): number {
+  let bytes = 0;
+  for (const { request } of ops) {
+    if (request?.kind === "requestTxn") bytes += copiedBytes(state, { txn: request.value });
+    if (request?.kind === "requestPut" && request.value.ignoreValue)
+      bytes += copiedBytes(state, { put: request.value });
+  }
+  return bytes;
+}
+
 function withTxn(state: State, before: number, { compare, success, failure }: TxnRequest): number {
   let work = before;
   for (const range of compare) work = withKeys(state, work + KEY_WORK, range);

@@ -12,6 +12,7 @@ import { MemoryDisk } from "../../storage/disk/memory-disk.ts";
 import { bucketRows } from "../state/harness.ts";
 import { FakeEnv } from "../support/fake-env.ts";
 import { createMemoryBackend, type MemoryBackend } from "../support/memory-backend.ts";
+import { unsliced } from "../support/slices.ts";
 import { gate, track } from "./fakes.ts";
 import { configOf, overriding, startAlone } from "./lone-member.ts";
 
@@ -218,7 +219,29 @@ test("C-3: when a physical compaction gets its response, its rows are removed fr
 
 test("L-7: the list of leases begins with the one that expires first", async () => {
   for (const [i, TTL] of [500, 100, 1_000].entries()) await propose({ leaseGrant: { ID: BigInt(i + 1), TTL } });
-  expect(member.server.leaseIds()).toEqual([2n, 1n, 3n]);
+  expect(unsliced(member.server.leaseIds)).toEqual([2n, 1n, 3n]);
+});
+
+test("L-13: during a large entry, a renewal waits only for a revoke of its own lease, and the entry does not time out", async () => {
+  await stop(member);
+  const store = createMemoryBackend();
+  member = await start({ applySliceWork: 1, stagedBytes: 1, flushAtBytes: 1 }, store);
+  const { server } = member;
+  for (const ID of [1n, 2n]) await propose({ leaseGrant: { ID, TTL: 5 } });
+  for (let i = 0; i < 12; i++) await propose({ put: pb.PutRequest.create({ key: `k${i}`, lease: 2n }) });
+  const flush = store.flush.bind(store);
+  const slowFlush = vi.spyOn(store, "flush").mockImplementation(() => sleep(env, 800).then(flush));
+  const revoke = track(server.propose({ leaseRevoke: { ID: 2n } }, PATIENT));
+  await env.advance(100);
+  const renewals = [1n, 2n].map((id) => track(promised((waiter) => server.leaseKeepAlive(id, PATIENT, waiter))));
+  await env.advance(100);
+  expect([server.state.isInEntry, ...renewals.map(({ state }) => state)]).toEqual([true, 5, "waiting"]);
+  await env.advance(7_500);
+  expect(revoke.state).toBe("waiting");
+  slowFlush.mockRestore();
+  await env.advance(1_000);
+  expect(revoke.state).toHaveProperty("header");
+  expect(server.state.leases.ids()).toEqual([1n]);
 });
 
 test("L-1, G-15: generated lease ids are positive, unused, and exact in JSON", async () => {

@@ -95,6 +95,7 @@ async function begin(restored: Partial<Restored>): Promise<void> {
         waitingCount: 0,
         isWaiting: () => false,
         takeHeld: () => held.splice(0).map((data) => ({ type: 0, data })),
+        appliedInPart: () => undefined,
         leaderEntryApplied: () => undefined,
         takeCaller: () => undefined,
       },

@@ -8,8 +8,8 @@ test.each([
   ["missing", missingRow],
   ["malformed", () => Uint8Array.of(0xff)],
 ])("an observer that finds a %s row ends with an error, and the process continues", async (_, read) => {
-  const { server, bench, stopping } = createFakeMember();
-  const handlers = electionService({ ...server, readBarrier: async () => undefined }, stopping.signal);
+  const { server, bench, options } = createFakeMember();
+  const handlers = electionService({ ...server, readBarrier: async () => undefined }, options);
   bench.put("office/1", "first");
   const call = new FakeCall(handlers, rpcs.ElectionObserve.path);
   call.send({ name: "office" });
@@ -19,4 +19,19 @@ test.each([
   await expect.poll(() => call.ended, { timeout: 10_000 }).toBeInstanceOf(Error);
   expect(call.received).toHaveLength(1);
   expect(bench.hub.streamCount).toBe(0);
+});
+
+test("the search for a leader among many keys takes several turns, and an observer misses no change meanwhile", async () => {
+  const { server, bench, options, env } = createFakeMember();
+  const slice = { keys: 1, bytes: 1_000 };
+  const handlers = electionService({ ...server, readBarrier: async () => undefined }, { ...options, slice });
+  for (let i = 999; i >= 800; i--) bench.put(`office/${i}`, "first");
+  const call = new FakeCall(handlers, rpcs.ElectionObserve.path);
+  call.send({ name: "office" });
+  env.nextTurn(() => bench.put("office/999", "second"));
+  const turns = vi.spyOn(env, "nextTurn");
+  await env.advance(100);
+  expect(turns.mock.calls.length).toBeGreaterThan(5);
+  expect(call.received.at(-1)).toMatchObject({ kv: { key: "office/999", version: 2 } });
+  expect(bench.store.oldestPin).toBeUndefined();
 });

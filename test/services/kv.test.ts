@@ -431,7 +431,7 @@ describe("Txn", () => {
     await new Promise((resolve) => setImmediate(resolve));
     fake.session.delete("k", "l");
     const response = await reading;
-    expect(turns).toBe(4);
+    expect(turns).toBe(5);
     for (const { response: inner } of response.responses) {
       expect(inner?.kind === "responseRange" && inner.value.kvs.length).toBe(25);
     }

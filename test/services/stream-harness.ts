@@ -20,6 +20,7 @@ import type { Server } from "../../src/member/server.ts";
 import type { ServiceOptions } from "../../src/services/options.ts";
 import type { Command } from "../../src/state/command.ts";
 import { FakeEnv } from "../support/fake-env.ts";
+import { atOnce } from "../support/slices.ts";
 import { type Bench, createBench } from "../watch/harness.ts";
 import { noUsers } from "./no-users.ts";
 
@@ -55,9 +56,9 @@ export function createFakeMember(bench: Bench = createBench()): FakeMember {
     leaseTimeToLive: notExpected,
     server: {
       watch: bench.hub,
-      state: { mvcc: bench.store, auth: { isEnabled: false }, leases: { get: () => undefined } },
+      state: { mvcc: bench.store, auth: { isEnabled: false }, leases: { size: 0, get: () => undefined } },
       access: noUsers,
-      leaseIds: () => member.leaseIds,
+      leaseIds: () => atOnce(member.leaseIds),
       header: (revision: number): ResponseHeader => ({
         clusterId: 10n,
         memberId: 11n,

@@ -13,8 +13,8 @@ import {
   VISIT_CHARGE_BYTES,
 } from "../../src/state/answer.ts";
 import type { Command } from "../../src/state/command.ts";
-import { unsliced } from "../../src/state/slices.ts";
 import { applyTxn } from "../../src/state/txn.ts";
+import { unsliced } from "../support/slices.ts";
 import { dump, op, pairs, putRequest, Session } from "./harness.ts";
 
 const VALUE = "x".repeat(1 << 20);

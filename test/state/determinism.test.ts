@@ -47,6 +47,18 @@ function applyOrReplace(machine: StateMachine, entry: Entry): { readonly entry: 
   }
 }
 
+/** Returns the outcome with all events, as if the entry had been applied at once. */
+function applyInSlices(machine: StateMachine, entry: Entry, sliceWork: number): Applied {
+  const before = visible(machine);
+  for (const events = []; ; ) {
+    const outcome = machine.apply(entry, () => true, sliceWork);
+    events.push(...outcome.events);
+    if (outcome.result !== undefined) return { ...outcome, events, earlierEvents: 0 };
+    expect(visible(machine)).toEqual(before);
+    machine.mvcc.compactSlice(1);
+  }
+}
+
 function isRange({ data, type }: Entry): boolean {
   const command = type === ENTRY_NORMAL ? decodeCommand(data) : undefined;
   return command?.kind === "command" && command.request.range !== undefined;
@@ -79,7 +91,7 @@ describe("the same entries make the same state", () => {
       // The restarted member applies late, so that flushes fall anywhere between the others' entries.
       if (random.chance(0.9)) continue;
       for (const late of log.slice(restarted.machine.appliedIndex)) {
-        expect(restarted.machine.apply(late, () => true)).toEqual(outcomes[late.index - 1]);
+        expect(applyInSlices(restarted.machine, late, 1 + (seed % 3) * 40)).toEqual(outcomes[late.index - 1]);
         if (random.chance(0.05)) await restarted.backend.flush();
         if (random.chance(0.1)) restarted.machine.mvcc.compactSlice(1 + random.below(3));
       }

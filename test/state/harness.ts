@@ -25,12 +25,13 @@ import type { Keyspace } from "../../src/state/kv.ts";
 import type { Applied, StateMachine } from "../../src/state/machine.ts";
 import { type BucketRows, openStateMachine } from "../../src/state/open-machine.ts";
 import { rangeResponse } from "../../src/state/range.ts";
-import { Meter, unsliced } from "../../src/state/slices.ts";
+import { Meter } from "../../src/state/slices.ts";
 import { UnknownCommandError } from "../../src/state/unknown-command.ts";
 import type { Backend, Bucket } from "../../storage/backend.ts";
 import { restoreMvcc } from "../../storage/mvcc-walk.ts";
 import { BUCKETS } from "../../storage/schema.ts";
 import { createMemoryBackend, type MemoryBackend } from "../support/memory-backend.ts";
+import { unsliced } from "../support/slices.ts";
 
 export async function bucketRows(backend: Backend, bucket: Bucket): Promise<(readonly [string, Uint8Array])[]> {
   const snapshot = backend.snapshot();

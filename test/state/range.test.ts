@@ -124,7 +124,7 @@ describe("Range", () => {
     expect(text(leased.kv("k")?.value ?? new Uint8Array())).toBe("value");
   });
 
-  test("R-9: sorting and filtering look at every key of the range, a mere limit at one more than it gives", () => {
+  test("R-9: a sort looks at every key of the range, a limit in key order at one more than it gives", () => {
     const { mvcc } = session.machine;
     const visit = mvcc.visit.bind(mvcc);
     const looked = (options: Partial<RangeRequest>): number => {
@@ -143,7 +143,9 @@ describe("Range", () => {
     expect(looked({ sortTarget: Target.MOD, sortOrder: Order.ASCEND })).toBe(4);
     // Without an order, the first pairs only.
     expect(looked({ sortTarget: Target.MOD })).toBe(3);
-    expect(looked({ sortOrder: Order.DESCEND })).toBe(4);
-    expect(looked({ minModRevision: 1 })).toBe(4);
+    expect([looked({ minModRevision: 1 }), looked({ minModRevision: 1_000 })]).toEqual([2, 4]);
+    const backwards = vi.spyOn(mvcc, "visitBackwards");
+    expect([looked({ sortOrder: Order.DESCEND }), backwards.mock.calls.length]).toEqual([0, 1]);
+    backwards.mockRestore();
   });
 });

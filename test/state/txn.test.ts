@@ -14,9 +14,9 @@ import { validateTxn } from "../../src/api/validate.ts";
 import { AnswerBytes } from "../../src/state/answer.ts";
 import { rangeValue } from "../../src/state/range.ts";
 import { isReadTxn, planReadTxn } from "../../src/state/read-txn.ts";
-import { unsliced } from "../../src/state/slices.ts";
 import { applyTxn } from "../../src/state/txn.ts";
 import { UnknownCommandError } from "../../src/state/unknown-command.ts";
+import { unsliced } from "../support/slices.ts";
 import { compare, eventsOf, op, pairs, Session } from "./harness.ts";
 
 let session: Session;
@@ -146,16 +146,19 @@ describe("answers", () => {
         compare: [compare("a", Target.VERSION, succeeded ? Result.EQUAL : Result.GREATER, version(1))],
       });
       expect(isReadTxn(request)).toBe(true);
-      const plan = planReadTxn(session.machine.mvcc, request);
-      if (plan.kind === "error") throw plan.error;
-      expect([plan.succeeded, plan.ranges.length, plan.revision]).toEqual([succeeded, count, 3]);
-      const values = plan.ranges.map(({ request: range, result }) =>
-        pairs(result.versions.map((found) => rangeValue(session.machine.mvcc, range, found))),
+      const plan = unsliced((meter) => planReadTxn(session.machine.mvcc, request, meter));
+      if (plan instanceof Error) throw plan;
+      expect([plan.succeeded, plan.selections.length, plan.selections[0]?.revision]).toEqual([succeeded, count, 3]);
+      const values = plan.selections.map((selection) =>
+        pairs(
+          selection.advance(100)?.versions.map((found) => rangeValue(session.machine.mvcc, selection.request, found)) ??
+            [],
+        ),
       );
       expect(session.txn(request).responses.map(rangeOf)).toEqual(values);
     }
     const late = TxnRequest.create({ success: [op.range("a", { revision: 9 })] });
-    expect(planReadTxn(session.machine.mvcc, late)).toEqual({ kind: "error", error: errors.futureRevision });
+    expect(unsliced((meter) => planReadTxn(session.machine.mvcc, late, meter))).toBe(errors.futureRevision);
     expect(isReadTxn(TxnRequest.create())).toBe(true);
     for (const other of [op.put("a"), op.del("a"), op.txn({}), op.none]) {
       expect(isReadTxn(TxnRequest.create({ success: [op.range("a")], failure: [other] }))).toBe(false);

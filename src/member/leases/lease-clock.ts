@@ -7,6 +7,7 @@ import type { Env, Timer } from "../../platform/env.ts";
 import type { Observer } from "../../platform/metrics/observer.ts";
 import { nextTurn } from "../../replica/timers.ts";
 import type { Lease, LeaseFact, Leases } from "../../state/machine.ts";
+import { type Meter, type Sliced, sortInSlices } from "../../state/slices.ts";
 import { ExpirySpread } from "./expiry-spread.ts";
 
 export interface LeaseClockDeps {
@@ -340,10 +341,14 @@ export class LeaseClock {
   }
 
   /** The ids of all leases, those that expire first at the start (L-7). Undefined while this member does not lead. */
-  idsByExpiry(): readonly bigint[] | undefined {
-    if (this.#start !== undefined) this.#startNext(this.#start, Number.POSITIVE_INFINITY);
+  *idsByExpiry(meter: Meter): Sliced<readonly bigint[] | undefined> {
+    while (this.#start !== undefined) {
+      this.#startNext(this.#start, LEASES_PER_TURN);
+      yield;
+    }
     if (this.#deadlines === undefined) return undefined;
-    return [...this.#deadlines].sort(([, a], [, b]) => a.expiresAt - b.expiresAt).map(([id]) => id);
+    const sorted = yield* sortInSlices([...this.#deadlines.values()], (a, b) => a.expiresAt - b.expiresAt, meter);
+    return sorted.map(({ id }) => id);
   }
 
   /** Remaining whole seconds, at least 0 (L-6). Undefined if this member does not lead or the lease is unknown. */

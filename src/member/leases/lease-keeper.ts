@@ -7,6 +7,7 @@ import type { Env } from "../../platform/env.ts";
 import type { Part } from "../../replica/part.ts";
 import type { Replica } from "../../replica/replica.ts";
 import type { Applied } from "../../state/machine.ts";
+import { type Meter, type Sliced, sortInSlices } from "../../state/slices.ts";
 import { LeaseCheckpoints } from "./lease-checkpoints.ts";
 import { LeaseClock } from "./lease-clock.ts";
 import { leaseGuard } from "./lease-guard.ts";
@@ -70,6 +71,13 @@ export class LeaseKeeper implements Part {
       appliedIndex: () => machine.appliedIndex,
       requestTimeoutMs: requestTimeoutMs(config),
     });
+  }
+
+  /** See Server.leaseIds. */
+  *ids(meter: Meter): Sliced<readonly bigint[]> {
+    const byExpiry = yield* this.clock.idsByExpiry(meter);
+    if (byExpiry !== undefined) return byExpiry;
+    return yield* sortInSlices([...this.#replica.machine.leases.unsortedIds()], (a, b) => (a < b ? -1 : 1), meter);
   }
 
   applied({ leases, leaderEntry }: Applied, entry: Entry): void {

@@ -62,7 +62,7 @@ export class Upkeep implements Part {
       alarm: new NospaceAlarm({ ...common, note: nospaceNote, autoDisarm: config.autoDisarmNospace }),
       memory: this.memory,
       knownBytes: () => backend.inUseBytes + backend.stagedBytes,
-      pendingBytes: () => proposals.bytes,
+      pendingBytes: () => proposals.bytes + proposals.copiedBytes,
       flushed: () => replica.flushed(),
       caughtUp: () => replica.reads.sharedBarrier(),
       history: mvcc,

@@ -4,6 +4,7 @@ import { promised } from "../../../src/api/waiter.ts";
 import { DEFAULT_LIMITS } from "../../../src/config/limits.ts";
 import type { LeaseClock } from "../../../src/member/leases/lease-clock.ts";
 import { FakeEnv } from "../../support/fake-env.ts";
+import { unsliced } from "../../support/slices.ts";
 import { gate, track } from "../fakes.ts";
 import { FakeLeases, leaseClock } from "./fake-leases.ts";
 
@@ -293,14 +294,14 @@ describe("with many leases", () => {
     await env.settle();
     expect(await renewed).toBe(100);
     expect(clock.remainingSeconds(last - 2n)).toBeUndefined();
-    const remaining = clock.idsByExpiry()?.map((id) => clock.remainingSeconds(id)) ?? [];
+    const remaining = unsliced((meter) => clock.idsByExpiry(meter))?.map((id) => clock.remainingSeconds(id)) ?? [];
     expect([remaining.length, remaining[0]]).toEqual([MANY - 1, 101]);
     expect(remaining.filter((seconds, at) => seconds === remaining[at + 750])).toEqual([]);
   });
 
   test("a list that is requested before all deadlines have started is complete; at most 750 expire per second, none early", () => {
     elect(3_000, 5);
-    const remaining = clock.idsByExpiry()?.map((id) => clock.remainingSeconds(id));
+    const remaining = unsliced((meter) => clock.idsByExpiry(meter))?.map((id) => clock.remainingSeconds(id));
     expect(remaining).toEqual([6, 7, 8, 9].flatMap((seconds) => Array(750).fill(seconds)));
   });
 
@@ -325,14 +326,14 @@ test("L-7: the leader lists leases by expiry; other members do not know the orde
   grant(1n, 500);
   grant(2n, 1_000);
   grant(-3n, 100);
-  expect(clock.idsByExpiry()).toEqual([-3n, 1n, 2n]);
+  expect(unsliced((meter) => clock.idsByExpiry(meter))).toEqual([-3n, 1n, 2n]);
   await env.advance(50_000);
   await renew(-3n);
   grant(4n, 60);
   grant(5n, 2_000);
-  expect(clock.idsByExpiry()).toEqual([4n, -3n, 1n, 2n, 5n]);
+  expect(unsliced((meter) => clock.idsByExpiry(meter))).toEqual([4n, -3n, 1n, 2n, 5n]);
   clock.demote();
-  expect(clock.idsByExpiry()).toBeUndefined();
+  expect(unsliced((meter) => clock.idsByExpiry(meter))).toBeUndefined();
 });
 
 describe("L-10: checkpoints for the next leader", () => {

@@ -4,6 +4,7 @@ import { MemoryDisk } from "../../../storage/disk/memory-disk.ts";
 import { openMemoryStore } from "../../../storage/store/memory-store.ts";
 import { FakeEnv } from "../../support/fake-env.ts";
 import { collectGarbage } from "../../support/garbage.ts";
+import { unsliced } from "../../support/slices.ts";
 import { leaseClock } from "./fake-leases.ts";
 
 /** A Map doubles its room at each power of two. This is in the middle between two. */
@@ -26,7 +27,7 @@ test("the memory quota counts about what a lease takes on the heap of a leader, 
   }
   await backend.flush();
   const bytes = ((await heapBytes()) - before) / LEASES;
-  expect(clock.idsByExpiry()).toHaveLength(leases.size);
+  expect(unsliced((meter) => clock.idsByExpiry(meter))).toHaveLength(leases.size);
   expect(bytes).toBeLessThan(LEASE_HEAP_BYTES * 1.15);
   expect(bytes).toBeGreaterThan(LEASE_HEAP_BYTES * 0.85);
   await backend.close();

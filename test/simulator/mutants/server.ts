@@ -229,8 +229,8 @@ export const serverMutants: readonly Mutant[] = [
   {
     name: "lease-list-without-the-due",
     file: "src/member/leases/lease-clock.ts",
-    from: `[...this.#deadlines].sort(`,
-    to: `[...this.#deadlines].filter(([, { expiresAt }]) => expiresAt > this.#deps.env.now()).sort(`,
+    from: `[...this.#deadlines.values()]`,
+    to: `[...this.#deadlines.values()].filter(({ expiresAt }) => expiresAt > this.#deps.env.now())`,
     why: "A lease exists and keeps its keys until it is revoked.",
     seenBy: ["lease-lists"],
     direct: (plan) => ({ ...shortLeases(plan, { leaseLeases: 1 }), faults: [] }),

@@ -54,17 +54,16 @@ export const stateMutants: readonly Mutant[] = [
   {
     name: "count-stops-at-the-limit",
     file: "src/state/range.ts",
-    from: `      this.#isCounting = true;\n`,
-    to: "",
+    from: `this.#count += cursor.count(maxEntries);`,
+    to: `cursor.count(maxEntries);`,
     why: "The count of a range with a limit contains only the visited keys, not all keys in the range (R-5).",
     seenBy: ["linearizability", "serializable"],
   },
   {
     name: "descending-cut-first",
     file: "src/state/range.ts",
-    from: `const { kept, more: isCut } = upToLimit(request, sortByNumber(request, versions));`,
-    to: `const { kept: first, more: isCut } = upToLimit(request, versions);
-    const kept = sortByNumber(request, [...first]);`,
+    from: `request, revision, isBackwards);`,
+    to: `request, revision, isBackwards && request.limit === 0);`,
     why: "A descending range with a limit returns the smallest keys instead of the greatest.",
     seenBy: ["linearizability", "serializable"],
   },

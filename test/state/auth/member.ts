@@ -25,6 +25,7 @@ import { FakeCall } from "../../services/stream-harness.ts";
 import { answerOf } from "../../support/answer-of.ts";
 import { FakeEnv } from "../../support/fake-env.ts";
 import { silent as log } from "../../support/silent-logger.ts";
+import { atOnce } from "../../support/slices.ts";
 import { callOf, PASSWORD } from "./messages.ts";
 import type { Change, Credentials, Keys, LeaseKeys, Request } from "./rules.ts";
 
@@ -111,6 +112,8 @@ export class Member {
       machine: this.#machine,
       clusterId: base.clusterId,
       memberId: base.memberId,
+      config: { maxRequestBytes: 1 << 20, limits: { pendingProposalBytes: 1 << 20 } },
+      reads: { barrier: async () => undefined },
       proposals: {
         propose: (command: Command, _call: unknown, waiter: Waiter<Applied>, _term: number, caller: Caller) =>
           waiter.succeed(this.#submit(command, caller)),
@@ -125,7 +128,7 @@ export class Member {
       header: (revision) => writes.header(revision),
       submit: writes.submit,
       propose: (command, call) => promised((waiter) => writes.submit(command, call, waiter)),
-      leaseIds: () => leases.ids(),
+      leaseIds: () => atOnce(leases.ids()),
       leaseKeepAlive: (_id, _call, waiter) => waiter.succeed(60),
       leaseTimeToLive: async (id, withKeys) => {
         const lease = leases.get(id);
