@@ -103,6 +103,7 @@ export async function createNodeHost(
     env,
     logger: log,
     tls: clients,
+    auditLog,
     observer,
     pressure,
     processMetrics,
@@ -190,6 +191,7 @@ export async function createNodeHost(
         keptPorts,
         ownAddress: config.ownAddress,
         tls: peers,
+        auditLog,
         callbacks,
         limits: {
           ...timeoutsFor(config.electionMs),

@@ -3,6 +3,7 @@ import { type Config, requestTimeoutMs } from "../config/config.ts";
 import { minLeaseTtlSeconds } from "../datadir/restored-machine.ts";
 import type { Server } from "../member/server.ts";
 import type { Env } from "../platform/env.ts";
+import type { AuditOutput } from "../platform/logging/audit-line.ts";
 import type { Logger } from "../platform/logging/log.ts";
 import type { MemoryPressure } from "../platform/memory/pressure.ts";
 import type { Observer } from "../platform/metrics/observer.ts";
@@ -29,6 +30,7 @@ import { acceptWebSockets } from "./websocket-upgrades.ts";
 export interface ClientPortOptions {
   readonly env: Env;
   readonly logger: Logger;
+  readonly auditLog?: AuditOutput | undefined;
   readonly tls: TlsFiles | undefined;
   readonly observer: Observer;
   readonly pressure: MemoryPressure;
@@ -110,7 +112,7 @@ function serversOf(
   config: Config,
   handlers: readonly AnyHandler[],
   plain: PlainHandler,
-  { env, logger, observer, pressure, onSentAway }: ClientPortOptions,
+  { env, logger, observer, pressure, onSentAway, auditLog }: ClientPortOptions,
   server?: Server,
 ): ClientAddresses[] {
   const { limits, allowedOrigins: cors } = config;
@@ -119,6 +121,7 @@ function serversOf(
   // Responses wait at half of the limit at which they fail.
   const unread = new UnreadResponses(env, logger, () => pressure.allowed(limits.memberQueueBytes / 2));
   const gateway = new Gateway({
+    auditLog,
     unread,
     env,
     logger,
@@ -134,9 +137,9 @@ function serversOf(
     ? (exchange: Exchange) => gateway.serve(exchange, corsHeaders(cors, exchange.header("origin")))
     : undefined;
   const plainHttp = { plain, ...(serveJson && { serveJson }) };
-  const http = createHttpServer(plain, httpDefaults, { env, logger }, config, serveJson);
+  const http = createHttpServer(plain, httpDefaults, { env, logger, auditLog }, config, serveJson);
   if (serveJson !== undefined) {
-    acceptWebSockets(http, { access: config, logger, maxMessageBytes: maxTextBytes, serveJson });
+    acceptWebSockets(http, { access: config, logger, auditLog, maxMessageBytes: maxTextBytes, serveJson });
   }
   const grpcServer = (methods: readonly AnyHandler[], more: Partial<typeof plainHttp>): RpcServer =>
     new Http2Server(methods, {

@@ -1,7 +1,9 @@
 import { createServer, type IncomingMessage, type Server, type ServerResponse } from "node:http";
 import type { Env } from "../platform/env.ts";
+import { type AuditOutput, earlyDenial } from "../platform/logging/audit-line.ts";
 import type { Logger } from "../platform/logging/log.ts";
 import { QuietLog } from "../platform/logging/quiet-log.ts";
+import { remoteOf } from "../platform/network/address.ts";
 import { failureFields } from "./failure-fields.ts";
 import { type HttpAccess, refusalOf, refusedHost } from "./http-access.ts";
 import type { Exchange } from "./json/exchange.ts";
@@ -34,7 +36,11 @@ const MAX_IGNORED_BYTES = 256 << 10;
 export function createHttpServer(
   handle: PlainHandler,
   limits: typeof httpDefaults,
-  { env, logger }: { readonly env: Env; readonly logger: Logger },
+  {
+    env,
+    logger,
+    auditLog,
+  }: { readonly env: Env; readonly logger: Logger; readonly auditLog?: AuditOutput | undefined },
   access: HttpAccess,
   serveJson?: (exchange: Exchange) => Promise<void>,
 ): Server {
@@ -52,6 +58,7 @@ export function createHttpServer(
       const host = refusedHost(request, access);
       if (host !== undefined) {
         quietLog.warn({ host }, "rejecting HTTP request to prevent DNS rebinding attacks");
+        auditLog?.write(earlyDenial("HTTP", remoteOf(request.socket), "--host-whitelist does not have the host name"));
         void serve(async () => textAnswer(421, refusalOf(host)), request, response, logger);
       } else if (serveJson === undefined || !isForGateway(request)) void serve(handle, request, response, logger);
       else {

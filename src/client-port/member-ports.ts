@@ -51,6 +51,7 @@ export class MemberPorts {
     const [config, options] = [this.#config, this.#options];
     const { env, logger, tls, maxConnections } = options;
     const common = {
+      auditLog: options.auditLog,
       handshakeTimeoutMs: HANDSHAKE_TIMEOUT_MS,
       sharesPorts: config.sharesPorts,
       isReady: this.#room.isReady,

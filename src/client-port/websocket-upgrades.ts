@@ -2,7 +2,9 @@ import type { IncomingMessage, Server } from "node:http";
 import type { Socket } from "node:net";
 import type { Duplex } from "node:stream";
 import { WebSocketServer } from "ws";
+import { type AuditOutput, earlyDenial } from "../platform/logging/audit-line.ts";
 import type { Logger } from "../platform/logging/log.ts";
+import { remoteOf } from "../platform/network/address.ts";
 import { corsHeaders, type HttpAccess, refusedHost } from "./http-access.ts";
 import type { Exchange } from "./json/exchange.ts";
 import { isGatewayPath } from "./json/gateway-routes.ts";
@@ -11,6 +13,7 @@ import { WebSocketExchange } from "./json/websocket-exchange.ts";
 export interface UpgradeOptions {
   readonly access: HttpAccess;
   readonly logger: Logger;
+  readonly auditLog?: AuditOutput | undefined;
   readonly maxMessageBytes: number;
   readonly serveJson: (exchange: Exchange) => Promise<void>;
 }
@@ -19,7 +22,8 @@ const FORBIDDEN = "HTTP/1.1 403 Forbidden\r\nconnection: close\r\ncontent-length
 /** The headers that belong to the upgrade. */
 const HOP_HEADERS: ReadonlySet<string> = new Set(["upgrade", "connection", "http2-settings"]);
 
-export function acceptWebSockets(http: Server, { access, logger, maxMessageBytes, serveJson }: UpgradeOptions): void {
+export function acceptWebSockets(http: Server, options: UpgradeOptions): void {
+  const { access, logger, auditLog, maxMessageBytes, serveJson } = options;
   const sockets = new WebSocketServer({
     noServer: true,
     clientTracking: false,
@@ -37,8 +41,10 @@ export function acceptWebSockets(http: Server, { access, logger, maxMessageBytes
     if (busy.has(socket)) socket.destroy();
     else if (headers.upgrade?.toLowerCase() !== "websocket" || !isGatewayPath(url) || refusedHost(request, access)) {
       serveWithoutUpgrade(http, request, socket, head);
-    } else if (isForeign(headers.origin, access)) socket.end(FORBIDDEN);
-    else {
+    } else if (isForeign(headers.origin, access)) {
+      auditLog?.write(earlyDenial("HTTP", remoteOf(socket), "--cors does not have the origin of the WebSocket"));
+      socket.end(FORBIDDEN);
+    } else {
       sockets.handleUpgrade(request, socket, head, (webSocket) => {
         serveJson(new WebSocketExchange(request, webSocket)).catch((error: unknown) => {
           logger.debug({ url, error: String(error) }, "a WebSocket failed");

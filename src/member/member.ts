@@ -273,7 +273,7 @@ function createCopies(replica: Replica, { corruptionAlarm }: Upkeep, { disk }: M
 }
 
 function routesOf(
-  { replica, access, leases, upkeep, cluster, shipper }: MemberParts,
+  { replica, access, leases, upkeep, cluster, shipper, audit }: MemberParts,
   copies: Copies,
   { answerJoin }: MemberDeps,
 ): PeerHttpHandler {
@@ -289,11 +289,15 @@ function routesOf(
     cluster: members,
     unapplied: () => unapplied(replica.raft),
     leases: leases.requests,
-    promote: async (id, caller) => {
+    promote: async (id, caller, address) => {
       const limits = limitsOf(PATIENT.signal, env.now() + requestTimeoutMs(config));
       await access.awaitLogin({ ...limits, ...caller });
-      access.check(caller, AS_ROOT);
-      return await cluster.membership.promoteHere(id, limits);
+      const serve = async (listeners = {}) => {
+        access.check({ ...caller, ...listeners }, AS_ROOT);
+        return await cluster.membership.promoteHere(id, { ...limits, ...listeners });
+      };
+      const call = { user: access.nameOf(caller), address, operation: "MemberPromote" };
+      return await (audit?.forwarded(call, { ID: id }, serve) ?? serve());
     },
     readBarrier: () => replica.reads.barrier(PATIENT),
     hashKv: (revision, isFresh) => upkeep.hashes.ask(revision, isFresh),

@@ -34,7 +34,7 @@ export interface PeerRouteDeps {
   readonly unapplied: () => readonly Entry[] | undefined;
   readonly leases: LeaseRequests;
   /** Promotes a learner, if the caller may do it. Rejects with notLeader if this member does not lead. */
-  readonly promote: (id: bigint, caller: Credentials) => Promise<readonly Member[]>;
+  readonly promote: (id: bigint, caller: Credentials, address: string) => Promise<readonly Member[]>;
   readonly readBarrier: () => Promise<void>;
   readonly hashKv: (revision: number, isFresh: boolean) => Promise<KvHash>;
   readonly position: () => Position;
@@ -44,7 +44,7 @@ export interface PeerRouteDeps {
   readonly donate: (to: bigint, neededIndex?: number) => Promise<Donation>;
   readonly copies: (path: string) => Promise<PeerHttpAnswer | undefined>;
   /** Only a member with --join has this route. */
-  readonly answerJoin?: ((body: Buffer) => Promise<PeerHttpAnswer>) | undefined;
+  readonly answerJoin?: ((body: Buffer, address?: string) => Promise<PeerHttpAnswer>) | undefined;
   /** Only a member with --archive has this route. */
   readonly shippedIndex?: (() => number) | undefined;
   readonly versions: () => Versions;
@@ -59,7 +59,7 @@ const PROMOTE = "/members/promote/";
  * error response.
  */
 export function createPeerRoutes(deps: PeerRouteDeps): PeerHttpHandler {
-  return async (method, path, body, headers) => {
+  return async (method, path, body, headers, address = "") => {
     switch (path) {
       case "/members":
         return method === "GET" ? membersAnswer(deps) : wrongMethod("GET");
@@ -80,7 +80,7 @@ export function createPeerRoutes(deps: PeerRouteDeps): PeerHttpHandler {
       case HISTORY_PATH:
         return method === "GET" ? deps.history(body) : wrongMethod("GET");
       case JOIN_PATH:
-        return deps.answerJoin?.(body);
+        return deps.answerJoin?.(body, address);
       case ARCHIVE_PATH:
         return deps.shippedIndex && (method === "GET" ? text(200, String(deps.shippedIndex())) : wrongMethod("GET"));
       case STRAIN_PATH:
@@ -90,7 +90,9 @@ export function createPeerRoutes(deps: PeerRouteDeps): PeerHttpHandler {
       default:
         if (path.startsWith(HEAL_PATH)) return method === "GET" ? healAnswer(deps, path) : wrongMethod("GET");
         if (!path.startsWith(PROMOTE)) return deps.copies(path);
-        return method === "POST" ? promoteAnswer(deps, path.slice(PROMOTE.length), headers) : wrongMethod("POST");
+        return method === "POST"
+          ? promoteAnswer(deps, path.slice(PROMOTE.length), headers, address)
+          : wrongMethod("POST");
     }
   };
 }
@@ -119,11 +121,12 @@ async function promoteAnswer(
   { promote, clusterId }: PeerRouteDeps,
   decimalId: string,
   headers: HttpHeaders,
+  address: string,
 ): Promise<PeerHttpAnswer> {
   const id = /^\d{1,20}$/.test(decimalId) ? BigInt(decimalId) : 1n << 64n;
   if (id >= 1n << 64n) return text(404, `member ${decimalId} not found in cluster`);
   try {
-    const members = await promote(id, { metadata: (name) => [headers[name]].flat()[0] });
+    const members = await promote(id, { metadata: (name) => [headers[name]].flat()[0] }, address);
     const rows = members.map(({ ID, ...member }) => memberJson({ id: ID, ...member }));
     return json(`[${rows.join(",")}]`, { "X-Etcd-Cluster-ID": hexId(clusterId) });
   } catch (error) {

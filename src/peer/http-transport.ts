@@ -1,5 +1,6 @@
 import type { Message, NodeId } from "../../raft/types.ts";
 import type { Env } from "../platform/env.ts";
+import type { AuditOutput } from "../platform/logging/audit-line.ts";
 import type { Logger } from "../platform/logging/log.ts";
 import { microtask } from "../platform/microtask.ts";
 import type { KeptPorts } from "../platform/network/kept-ports.ts";
@@ -37,6 +38,7 @@ export interface PeerTransportOptions {
   readonly sharesPorts?: boolean;
   /** Keeps the ports open before and after this transport. */
   readonly keptPorts?: KeptPorts;
+  readonly auditLog?: AuditOutput | undefined;
   /** Connections to peers come from this IP address. */
   readonly ownAddress?: string | undefined;
   /** Needed for URLs that use TLS. */
@@ -102,9 +104,10 @@ class HttpPeerTransport implements PeerTransport {
     };
   }
 
-  async listen({ listenUrls, sharesPorts = false, keptPorts, tls }: PeerTransportOptions): Promise<void> {
+  async listen({ listenUrls, sharesPorts = false, keptPorts, tls, auditLog }: PeerTransportOptions): Promise<void> {
     this.#closeListener = await listenForPeers({
       ...this.#context,
+      auditLog,
       listenUrls,
       sharesPorts,
       keptPorts,
@@ -121,7 +124,7 @@ class HttpPeerTransport implements PeerTransport {
           if (this.#closed) throw new SnapshotRefusedError(503, "the member is stopping");
           await this.#callbacks.onSnapshot(message, file);
         },
-        handle: (method, path, body, headers) => this.#callbacks.handle(method, path, body, headers),
+        handle: (...request) => this.#callbacks.handle(...request),
       },
     });
   }

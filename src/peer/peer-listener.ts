@@ -1,5 +1,6 @@
 import { reverse } from "node:dns/promises";
 import * as http from "node:http";
+import type { AuditOutput } from "../platform/logging/audit-line.ts";
 import type { KeptPorts } from "../platform/network/kept-ports.ts";
 import { Listener } from "../platform/network/listener.ts";
 import type { HostLookup } from "../platform/tls/source-check.ts";
@@ -13,6 +14,7 @@ export interface PeerListenerOptions extends RouterOptions {
   readonly keptPorts: KeptPorts | undefined;
   readonly names: NameLookup;
   readonly tls: TlsFiles | undefined;
+  readonly auditLog?: AuditOutput | undefined;
 }
 
 /** Rejects if one of the URLs cannot be listened on. No listener is left open then. Returns a function that closes it. */
@@ -35,6 +37,7 @@ export async function listenForPeers(options: PeerListenerOptions): Promise<() =
     handshakeTimeoutMs: limits.headerTimeoutMs,
     sharesPorts,
     keptPorts: options.keptPorts,
+    auditLog: options.auditLog,
     ...(tls?.config.files.cert && { tls: { files: tls, hosts: hostLookup(names) } }),
     env,
     logger,

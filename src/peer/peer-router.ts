@@ -2,7 +2,7 @@ import type { IncomingMessage, ServerResponse } from "node:http";
 import { DecodeError } from "../../proto/codec.ts";
 import type { Message, NodeId } from "../../raft/types.ts";
 import { QuietLog } from "../platform/logging/quiet-log.ts";
-import { sourceOf } from "../platform/network/address.ts";
+import { remoteOf, sourceOf } from "../platform/network/address.ts";
 import type { StreamType } from "./frames.ts";
 import { claimedUrls, formatId, header, isOfCluster, parseId, senderMismatch } from "./headers.ts";
 import { claimHeaders, HISTORY_MISMATCH, refusesRequest } from "./history-claim.ts";
@@ -209,7 +209,7 @@ export class PeerRouter {
       return { status: 200, body: `${JSON.stringify({ OK: true, Now: now })}\n` };
     }
     try {
-      const answer = await hooks.handle(request.method ?? "", path, body, request.headers);
+      const answer = await hooks.handle(request.method ?? "", path, body, request.headers, remoteOf(request.socket));
       return answer ?? { status: 404, body: "404 page not found\n" };
     } catch (error) {
       logger.error({ path, error: describe(error) }, "failed to serve a peer request");

@@ -65,6 +65,8 @@ export type PeerHttpHandler = (
   path: string,
   body: Buffer,
   headers: HttpHeaders,
+  /** "127.0.0.1:53122". A network in memory has no addresses. */
+  address?: string,
 ) => Promise<PeerHttpAnswer | undefined>;
 
 export type SnapshotMessage = Message & { readonly type: "MsgSnap" };

@@ -1,6 +1,5 @@
 import type { Input, Message, NodeId } from "../../raft/types.ts";
 import {
-  type HttpHeaders,
   type PeerCallbacks,
   type PeerHttpAnswer,
   type PeerHttpHandler,
@@ -77,8 +76,8 @@ export class PeerInbox implements PeerCallbacks {
     return this.#admission.isRemoved(id);
   }
 
-  async handle(method: string, path: string, body: Buffer, headers: HttpHeaders): Promise<PeerHttpAnswer | undefined> {
+  async handle(...request: Parameters<PeerHttpHandler>): Promise<PeerHttpAnswer | undefined> {
     if (this.#handlers === undefined) return { status: 503, body: `${STARTING}\n` };
-    return await this.#handlers.routes(method, path, body, headers);
+    return await this.#handlers.routes(...request);
   }
 }

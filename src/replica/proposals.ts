@@ -156,6 +156,7 @@ export class Proposals {
     const data = encode(ConfChange, { ...change, id });
     if (data.length > this.#options.maxRequestBytes) throw errors.requestTooLarge;
     if (this.#isOverfull) throw errors.tooManyRequests;
+    callLimits.proposalListener?.proposed(id);
     this.#submit(id, { type: ENTRY_CONF_CHANGE, data }, callLimits, Number.POSITIVE_INFINITY, undefined, waiter, 0);
   }
 

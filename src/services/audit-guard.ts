@@ -1,27 +1,27 @@
 import type { AuthenticateRequest, ResponseHeader } from "../../proto/generated/etcdserverpb.ts";
 import { rpcs } from "../../proto/generated/services.ts";
 import type { ProposalListener } from "../api/call-limits.ts";
+import type { DenialListener } from "../api/caller.ts";
 import { ApiError, Code, errors, Refusal } from "../api/errors.ts";
 import { nameText } from "../api/key-text.ts";
 import { isReadOnly } from "../api/read-only.ts";
 import type { AnyHandler, CallContext, Reply, StreamHandler, UnaryHandler } from "../api/rpc.ts";
 import type { AuditOrigin, AuditTrail } from "../member/audit/audit-trail.ts";
-import { addRequest } from "../member/audit/fields.ts";
+import { addRequest, denialLine } from "../member/audit/fields.ts";
 import type { Server } from "../member/server.ts";
 import type { AuditLine } from "../platform/logging/audit-line.ts";
-
-/** By message, because locks and elections change the code. */
-const DENIALS: ReadonlySet<string> = new Set(
-  (
-    ["permissionDenied", "userEmpty", "invalidAuthToken", "oldAuthRevision", "authFailed", "noPasswordUser"] as const
-  ).map((name) => errors[name].message),
-);
-const isDenial = (error: unknown): boolean => error instanceof ApiError && DENIALS.has(error.message);
+import { AS_ROOT } from "../state/auth/access.ts";
+import { accessTo } from "./method-access.ts";
 
 /** After these codes, a change may still be made. */
 const UNDECIDED: ReadonlySet<number> = new Set([Code.Canceled, Code.DeadlineExceeded, Code.Unavailable]);
-/** Other reads get a line only if they are denied. */
-const ADMINISTRATIVE_READS = /^(Hash|HashKV|(User|Role)(Get|List))$/;
+/** Monitoring calls these all the time. */
+const POLLED: ReadonlySet<string> = new Set([rpcs.AuthAuthStatus.path, rpcs.UsageReport.path]);
+
+/** Whether the method is for root, or about users. Other reads get a line only if they are denied. */
+function isAdministrative({ path, service }: AnyHandler["rpc"], request: unknown): boolean {
+  return (service === rpcs.AuthUserGet.service || accessTo(path)(request) === AS_ROOT) && !POLLED.has(path);
+}
 
 /** Writes the audit lines of calls, except for those that `AuditTrail` has written when their change was applied. */
 export function guardAudit(server: Server, handlers: readonly AnyHandler[]): readonly AnyHandler[] {
@@ -29,19 +29,19 @@ export function guardAudit(server: Server, handlers: readonly AnyHandler[]): rea
   if (audit === undefined) return handlers;
   return handlers.map((handler) => {
     if (handler.rpc.service === rpcs.HealthCheck.service) return handler;
-    return handler.kind === "unary" ? guardUnary(server, audit, handler) : guardStream(server, handler);
+    return handler.kind === "unary" ? guardUnary(server, audit, handler) : guardStream(server, audit, handler);
   });
 }
 
 function guardUnary(server: Server, audit: AuditTrail, handler: UnaryHandler): AnyHandler {
   const { path, method } = handler.rpc;
-  const isAdministrative = ADMINISTRATIVE_READS.test(method);
   return {
     ...handler,
     handle(request, context, reply) {
-      const isQuiet = !isAdministrative && isReadOnly(path, request);
+      const isQuiet = isReadOnly(path, request) && !isAdministrative(handler.rpc, request);
       const call = new AuditedCall(server, audit, method, isQuiet, request, context, reply);
       context.proposalListener = call;
+      context.denialListener = call;
       try {
         handler.handle(request, context, call);
       } catch (error) {
@@ -52,11 +52,12 @@ function guardUnary(server: Server, audit: AuditTrail, handler: UnaryHandler): A
   };
 }
 
-class AuditedCall implements Reply<unknown>, ProposalListener {
+class AuditedCall implements Reply<unknown>, ProposalListener, DenialListener {
   readonly #server: Server;
   readonly #audit: AuditTrail;
   readonly #operation: string;
-  readonly #isQuiet: boolean;
+  /** The end of the call gets no line. */
+  #isQuiet: boolean;
   readonly #request: object;
   readonly #context: CallContext;
   readonly #reply: Reply<unknown>;
@@ -100,11 +101,26 @@ class AuditedCall implements Reply<unknown>, ProposalListener {
     this.#reply.fail(error);
   }
 
+  denied(error: Error): void {
+    this.#isQuiet = true;
+    this.#write(denialLine(this.#caller, error));
+  }
+
   record(error: unknown, response?: Response): void {
-    if (this.#origin !== undefined) this.#audit.ended(this.#origin);
-    if (this.#isQuiet ? !isDenial(error) : error === undefined && this.#origin?.isRecorded) return;
-    const line = lineOf(this.#origin ?? originOf(this.#server, this.#context, this.#operation), error);
+    const origin = this.#origin;
+    if (origin !== undefined) this.#audit.ended(origin);
+    if (origin?.denial !== undefined) this.denied(origin.denial);
+    if (this.#isQuiet || (error === undefined && origin?.isRecorded)) return;
+    const line = lineOf(this.#caller, error);
     line.revision = response?.header?.revision || undefined;
+    this.#write(line);
+  }
+
+  get #caller(): AuditOrigin {
+    return this.#origin ?? originOf(this.#server, this.#context, this.#operation);
+  }
+
+  #write(line: AuditLine): void {
     if (this.#operation === rpcs.AuthAuthenticate.method) {
       // An unknown name may be a password that was typed into the wrong field.
       const { name } = this.#request as AuthenticateRequest;
@@ -118,20 +134,26 @@ interface Response {
   readonly header?: ResponseHeader;
 }
 
-/** Records backups, and streams that end with a denial. */
-function guardStream(server: Server, handler: StreamHandler): AnyHandler {
-  const { method } = handler.rpc;
-  const isBackup = method === rpcs.MaintenanceSnapshot.method;
+/** Records denials, and the end of an administrative stream, such as a backup. */
+function guardStream(server: Server, audit: AuditTrail, handler: StreamHandler): AnyHandler {
+  const isQuiet = !isAdministrative(handler.rpc, undefined);
   return {
     ...handler,
     open(responses, context) {
       // The token may expire before the stream ends.
-      const origin = originOf(server, context, method);
+      const origin = originOf(server, context, handler.rpc.method);
       let lastRequest = {};
+      context.denialListener = {
+        denied(error, request = lastRequest, name = "") {
+          origin.isRecorded = true;
+          const user = nameText(name) || origin.user || nameText(server.access.nameOf(context));
+          audit.writeRequest(denialLine({ ...origin, user }, error), request);
+        },
+      };
       const record = (error: unknown): void => {
-        if (origin.isRecorded || !(isBackup || isDenial(error))) return;
+        if (origin.isRecorded || isQuiet) return;
         origin.isRecorded = true;
-        auditCall(server, context, method, lastRequest, error, origin.user);
+        audit.writeRequest(lineOf(origin, error), lastRequest);
       };
       const audited: typeof responses = {
         send: (response) => responses.send(response),
@@ -165,22 +187,6 @@ function guardStream(server: Server, handler: StreamHandler): AnyHandler {
   };
 }
 
-/** Writes the line of a request on a stream. `user` is the text of a name that was found earlier. */
-export function auditCall(
-  server: Server,
-  context: CallContext,
-  operation: string,
-  request: object,
-  error: unknown,
-  user = "",
-): void {
-  if (server.audit === undefined) return;
-  const line = lineOf(originOf(server, context, operation), error);
-  if (user !== "") line.user = user;
-  addRequest(line, request);
-  server.audit.output.write(line);
-}
-
 function originOf({ access }: Server, context: CallContext, operation: string): AuditOrigin {
   const name = access.nameOf(context);
   return { user: name && nameText(name), address: context.peer, operation, awaited: undefined, isRecorded: false };
@@ -191,6 +197,6 @@ function lineOf({ user, address, operation }: AuditOrigin, error: unknown): Audi
   // The message of a bug may contain anything.
   if (!(error instanceof ApiError)) return { user, address, operation, outcome: "unknown", error: "internal error" };
   const isUndecided = UNDECIDED.has(error.code) && !(error instanceof Refusal) && error !== errors.noLeader;
-  const outcome = isDenial(error) ? "denied" : isUndecided ? "unknown" : "failed";
+  const outcome = isUndecided ? "unknown" : "failed";
   return { user, address, operation, outcome, error: nameText(error.message) };
 }

@@ -133,10 +133,10 @@ export class KeyQueue {
   /** Deletes the candidate's key although the client is gone. Its lease would do so later. */
   async #leave({ key }: Candidate): Promise<void> {
     const credentials = { metadata: (name: string) => this.#context.metadata(name) };
-    const { certificateName, peer, proposalListener } = this.#context;
+    const { certificateName, peer, proposalListener, denialListener } = this.#context;
     const deleteRange = DeleteRangeRequest.create({ key });
     await this.#server
-      .propose({ deleteRange }, { ...PATIENT, ...credentials, certificateName, peer, proposalListener })
+      .propose({ deleteRange }, { ...PATIENT, ...credentials, certificateName, peer, proposalListener, denialListener })
       .catch((error: unknown) => {
         if (!(error instanceof ApiError)) throw error;
       });

@@ -1,9 +1,7 @@
 import { ApiError, statusText } from "../api/errors.ts";
-import { nameText } from "../api/key-text.ts";
 import type { CallContext } from "../api/rpc.ts";
 import type { Server } from "../member/server.ts";
 import type { WatchRefusal } from "../watch/stream.ts";
-import { auditCall } from "./audit-guard.ts";
 
 /**
  * Decides whether the client may watch a range. A new watch needs a valid token. A running watch continues when the
@@ -17,7 +15,7 @@ export function watchPermission(server: Server, context: CallContext): WatchRefu
     const { isEnabled, revision } = state.auth;
     if (!isEnabled) return undefined;
     const deny = (error: ApiError): string => {
-      auditCall(server, context, "Watch", { key, rangeEnd }, error, nameText(user ?? ""));
+      context.denialListener?.denied(error, { key, rangeEnd }, user);
       return statusText(error);
     };
     try {

@@ -184,7 +184,9 @@ export class Machine implements StateMachine {
   #execute({ request, command }: Extract<EntryCommand, { kind: "command" }>, wanted: boolean): Effect | Sliced<Effect> {
     const { name, definition } = command;
     const payload = request[name];
-    const refusal = this.#permissionRefusal(definition, request, payload) ?? this.#alarmRefusal(definition, payload);
+    const denial = this.#permissionRefusal(definition, request, payload);
+    if (denial !== undefined) return effectOf({ kind: "error", error: denial, isDenial: true });
+    const refusal = this.#alarmRefusal(definition, payload);
     return refusal === undefined ? definition.apply(this.#state, payload, wanted) : failed(refusal);
   }
 

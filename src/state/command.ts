@@ -46,6 +46,8 @@ export interface CommandDefinition<Request> {
   accesses?(state: State, request: Request): readonly Access[];
   /** Whether the alarm CORRUPT refuses the command. The alarm NOSPACE refuses a request whose quota bytes are not 0. */
   readonly isRefusedWhenCorrupt: boolean;
+  /** Members propose it only to keep the cluster running, so the audit log leaves it out. */
+  readonly isRoutine?: true;
   /** Absent if the command adds no data. */
   readonly cost?: CommandCost<Request>;
 }

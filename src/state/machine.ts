@@ -93,7 +93,8 @@ export type LeaseFact =
  */
 export type ApplyResult =
   | { readonly kind: "response"; readonly response: unknown }
-  | { readonly kind: "error"; readonly error: ApiError }
+  /** `isDenial`: the caller lacks a permission. */
+  | { readonly kind: "error"; readonly error: ApiError; readonly isDenial?: true }
   | { readonly kind: "none" };
 
 /** The replicated lease records. They contain no deadlines, only the granted time and the attached keys. */

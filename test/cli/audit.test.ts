@@ -12,12 +12,12 @@ import {
 } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import { afterEach, beforeEach, expect, test } from "vitest";
+import { afterEach, beforeEach, expect, onTestFinished, test, vi } from "vitest";
 import { bytesOfName, keyOfText, keyText } from "../../src/api/key-text.ts";
 import { audit } from "../../src/cli/audit/audit.ts";
 import { configOf } from "../../src/cli/command-line.ts";
 import type { Terminal } from "../../src/cli/subcommand.ts";
-import { addChanges } from "../../src/member/audit/fields.ts";
+import { ChangedKeys } from "../../src/member/audit/fields.ts";
 import type { AuditLine } from "../../src/platform/logging/audit-line.ts";
 import { AuditLog } from "../../src/platform/logging/audit-log.ts";
 import type { LogRotation } from "../../src/platform/logging/log-rotation.ts";
@@ -43,12 +43,15 @@ async function run(...words: string[]) {
   return { code: await audit(words, terminal as unknown as Terminal), ...result };
 }
 
+const written = (): AuditLine[] =>
+  readFileSync(path, "utf8")
+    .split("\n")
+    .slice(0, -1)
+    .map((line) => JSON.parse(line));
+
 function deletion(user: string, keys: readonly string[]): AuditLine {
   const line: AuditLine = { user, address: "10.0.0.7:5", operation: "DeleteRange", outcome: "ok" };
-  addChanges(
-    line,
-    keys.map((key) => ({ type: "delete", key }) as KeyEvent),
-  );
+  new ChangedKeys().add(keys.map((key) => ({ type: "delete", key }) as KeyEvent)).copyTo(line);
   return line;
 }
 
@@ -156,19 +159,62 @@ test("old files are limited unless the operator has set a limit", () => {
   expect(auditLog?.rotation).toMatchObject({ maxBackups: 0, maxAgeMs: 86_400_000 });
 });
 
-test("a flood of denials is counted, and does not push out a change", async () => {
+test("a flood of different denials is counted, and does not push out a change", async () => {
   const log = await open();
   const denial = { operation: "Range", outcome: "denied", error: "denied", keys: ["k".repeat(10_000)] } as const;
-  for (let i = 0; i < 1_000; i++) log.write(denial);
+  for (let i = 0; i < 1_000; i++) log.write({ ...denial, user: String(i) });
   log.write({ operation: "DeleteRange", outcome: "ok", deleted: denial.keys });
   await log.close();
-  const lines = readFileSync(path, "utf8")
-    .trim()
-    .split("\n")
-    .map((line): AuditLine => JSON.parse(line));
+  const lines = written();
   expect(lines.at(-1)?.operation).toBe("DeleteRange");
   expect(lines.reduce((sum, line) => sum + (line.lines ?? 1), 0)).toBe(1_001);
   expect(log.dropped).toBeGreaterThan(500);
+});
+
+const expired = (port: number, key = "k", user = ""): AuditLine => ({
+  user,
+  address: `[::1]:${port}`,
+  operation: "Put",
+  outcome: "denied",
+  error: "expired",
+  keys: [key],
+});
+const total = (): number => written().reduce((sum, { repeats = 1 }) => sum + repeats, 0);
+
+test("repeats are counted, and written each minute and at the end", async () => {
+  const log = await open();
+  vi.useFakeTimers({ toFake: ["setTimeout"] });
+  onTestFinished(() => void vi.useRealTimers());
+  for (let port = 1; port <= 1_000; port++) log.write(expired(port));
+  vi.advanceTimersByTime(60_000);
+  vi.useRealTimers();
+  for (let i = 0; i < 3; i++) log.write(expired(7));
+  await log.close();
+  expect(written().map(({ address, repeats }) => [address, repeats])).toEqual([
+    ["[::1]:1", undefined],
+    ["[::1]:*", 999],
+    ["[::1]:7", undefined],
+    ["[::1]:7", 2],
+  ]);
+  expect((await run("--denied", "--key=k", "--client=[::1]", path)).out).toContain(
+    "named k; expired; 999 more times since 2",
+  );
+});
+
+test("a client that names other keys each time is counted too, but not calls that may have changed them", async () => {
+  const log = await open();
+  for (let i = 0; i < 1_000; i++) log.write(expired(1, `k${i}`));
+  for (let i = 0; i < 20; i++) log.write({ ...expired(1, `k${i}`), outcome: "unknown" });
+  await log.close();
+  expect([written().length, total(), written().at(-1)?.keys]).toEqual([37, 1_020, undefined]);
+});
+
+test("the counts of too many clients are written early", async () => {
+  const log = await open();
+  for (let i = 0; i < 1_500; i++) log.write(expired(1, "k".repeat(1_000), String(Math.floor(i / 3))));
+  await log.close();
+  expect(written().findIndex(({ repeats }) => repeats === 2)).toBeLessThan(256);
+  expect([total(), log.dropped]).toEqual([1_500, 0]);
 });
 
 test("the line of a single put is the one that pino would write", async () => {

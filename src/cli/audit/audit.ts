@@ -31,9 +31,11 @@ Fields of a line:
   user, address    the client; a certificate's name counts as the user. Both
                    are missing if the member has acted itself
   via              instead of the address: the member that has received a
-                   deletion. All members record it, with the same "id"
+                   deletion or a membership change. All members record it,
+                   with the same "id"
   operation        the gRPC method, LeaseExpire, or LeaseEnd (revoked or expired
-                   at another member). DroppedLines counts missing "lines"
+                   at another member). DroppedLines counts missing "lines".
+                   ClientTLS, PeerTLS, HTTP and Join are denials before a call
   outcome, error   ok, denied, failed, or unknown: a later line has the keys
                    if they were changed after all
   revision         of the store after the call
@@ -41,6 +43,9 @@ Fields of a line:
                    have the count, the first and the last of the others
   keys, ranges     the first 4 KiB that a call without such a change has named
   lease, details   its lease; the user, role, member or alarm that it names
+  repeats, since   the number of further denials or failures like an earlier
+                   line, and the time of the first. The port is * if they came
+                   from several connections
 
   Unprintable bytes and backslashes are written as \\xNN. A key ends with \\...
   after 1,024 bytes. Lines are not synced, so a crash can lose the last ones.
@@ -123,6 +128,7 @@ function cellsOf(line: StoredLine, question: Question): string[] {
     lease && `lease ${lease}`,
     ...Object.entries(line.details ?? {}).map(([name, value]) => `${name} ${value}`),
     error,
+    line.repeats && `${line.repeats} more ${line.repeats === 1 ? "time" : "times"} since ${line.since}`,
   ];
   const place = address ?? (via === undefined ? "-" : "?");
   return [

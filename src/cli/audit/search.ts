@@ -23,6 +23,8 @@ const storedLine = v.object({
   details: v.optional(v.record(v.string(), v.unknown())),
   revision: v.optional(v.number()),
   lines: v.optional(v.number()),
+  repeats: v.optional(v.number()),
+  since: text,
 });
 export type StoredLine = v.InferOutput<typeof storedLine>;
 
@@ -50,7 +52,7 @@ export interface Findings {
 
 /** Also reads the rotated files of each path. Rejects if a file cannot be read. */
 export async function search(paths: readonly string[], question: Question): Promise<Findings> {
-  /** The lines of several members about one deletion have the same key. */
+  /** The lines of several members about one deletion or membership change have the same key. */
   let found = new Map<unknown, StoredLine>();
   let [hasEarlier, dropped, unreadable] = [false, 0, 0];
   let beginsAt: string | undefined;

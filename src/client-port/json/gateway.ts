@@ -2,9 +2,11 @@ import type { Codec } from "../../../proto/codec.ts";
 import { jsonMethods } from "../../../proto/generated/json-fields.ts";
 import { must } from "../../../raft/assert.ts";
 import { ApiError, Code, messageTooLarge } from "../../api/errors.ts";
+import { nameText } from "../../api/key-text.ts";
 import type { AnyHandler, StreamHandler, UnaryHandler } from "../../api/rpc.ts";
 import type { Server } from "../../member/server.ts";
 import type { Env } from "../../platform/env.ts";
+import { type AuditOutput, earlyDenial } from "../../platform/logging/audit-line.ts";
 import type { Logger } from "../../platform/logging/log.ts";
 import { failureFields } from "../failure-fields.ts";
 import { TEXT_HEADERS } from "../rpc/plain-http.ts";
@@ -25,6 +27,7 @@ import { UnaryResponse } from "./unary-response.ts";
 export interface GatewayOptions extends RequestLimits {
   readonly env: Env;
   readonly logger: Logger;
+  readonly auditLog?: AuditOutput | undefined;
   /** The handlers of the gRPC methods. */
   readonly handlers: readonly AnyHandler[];
   readonly server: Pick<Server, "state"> | undefined;
@@ -77,12 +80,15 @@ export class Gateway {
     }
   }
 
-  #handlerOf({ method, path, certificateName }: Exchange): AnyHandler {
+  #handlerOf({ method, path, certificateName, peer }: Exchange): AnyHandler {
     const rpc = rpcOf(path);
     if (rpc === undefined) throw notFound;
     if (method !== "POST") throw methodNotAllowed;
-    const { areCertificatesUsers, server } = this.#options;
-    if (areCertificatesUsers && certificateName && server?.state.auth.isEnabled) throw namedCertificate;
+    const { areCertificatesUsers, server, auditLog } = this.#options;
+    if (areCertificatesUsers && certificateName && server?.state.auth.isEnabled) {
+      auditLog?.write({ ...earlyDenial("HTTP", peer, namedCertificate.message), user: nameText(certificateName) });
+      throw namedCertificate;
+    }
     return must(this.#handlers.get(rpc), rpc);
   }
 

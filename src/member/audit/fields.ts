@@ -2,7 +2,7 @@
 import type { TxnRequest } from "../../../proto/generated/etcdserverpb.ts";
 import type { KeyEvent } from "../../../storage/mvcc/mvcc.ts";
 import { keyText, nameText } from "../../api/key-text.ts";
-import type { AuditLine, MoreKeys } from "../../platform/logging/audit-line.ts";
+import type { AuditCall, AuditLine, MoreKeys } from "../../platform/logging/audit-line.ts";
 
 /** For the put keys of a line, and again for the deleted ones. A single request can delete millions. */
 const MAX_CHANGED_CHARS = 256 << 10;
@@ -14,30 +14,54 @@ const CHARS_PER_KEY = 3;
 
 export const idText = (id: bigint): string => BigInt.asUintN(64, id).toString(16).padStart(16, "0");
 
-export function addChanges(line: AuditLine, events: readonly KeyEvent[]): void {
-  const [put, morePut] = keysOf(events, "put");
-  const [deleted, moreDeleted] = keysOf(events, "delete");
-  if (put.length > 0) line.put = put;
-  if (morePut !== undefined) line.morePut = morePut;
-  if (deleted.length > 0) line.deleted = deleted;
-  if (moreDeleted !== undefined) line.moreDeleted = moreDeleted;
+/** Collects the keys that one entry changes, in bounded memory. */
+export class ChangedKeys {
+  readonly #lists = { put: new KeyList(), delete: new KeyList() };
+
+  get hasDeleted(): boolean {
+    return this.#lists.delete.listed.length > 0;
+  }
+
+  add(events: readonly KeyEvent[]): this {
+    for (const { type, key } of events) this.#lists[type].add(key);
+    return this;
+  }
+
+  copyTo(line: AuditLine): void {
+    const { put, delete: deleted } = this.#lists;
+    if (put.listed.length > 0) line.put = put.listed;
+    if (put.more !== undefined) line.morePut = put.more;
+    if (deleted.listed.length > 0) line.deleted = deleted.listed;
+    if (deleted.more !== undefined) line.moreDeleted = deleted.more;
+  }
 }
 
-function keysOf(events: readonly KeyEvent[], wanted: KeyEvent["type"]): [string[], MoreKeys | undefined] {
-  const listed: string[] = [];
-  let [chars, count, first, last] = [0, 0, "", ""];
-  for (const { type, key } of events) {
-    if (type !== wanted) continue;
-    if (chars < MAX_CHANGED_CHARS) {
+class KeyList {
+  readonly listed: string[] = [];
+  #chars = 0;
+  #count = 0;
+  #first = "";
+  #last = "";
+
+  add(key: string): void {
+    if (this.#chars < MAX_CHANGED_CHARS) {
       const text = keyText(key);
-      listed.push(text);
-      chars += text.length + CHARS_PER_KEY;
+      this.listed.push(text);
+      this.#chars += text.length + CHARS_PER_KEY;
     } else {
-      if (count++ === 0 || key < first) first = key;
-      if (key > last) last = key;
+      if (this.#count++ === 0 || key < this.#first) this.#first = key;
+      if (key > this.#last) this.#last = key;
     }
   }
-  return [listed, count === 0 ? undefined : { count, first: keyText(first), last: keyText(last) }];
+
+  get more(): MoreKeys | undefined {
+    if (this.#count === 0) return undefined;
+    return { count: this.#count, first: keyText(this.#first), last: keyText(this.#last) };
+  }
+}
+
+export function denialLine({ user, address, operation }: AuditCall, { message }: Error): AuditLine {
+  return { user, address, operation, outcome: "denied", error: nameText(message) };
 }
 
 interface Keyed extends Partial<TxnRequest> {

@@ -96,9 +96,9 @@ export class Intake implements PeerCallbacks {
   }
 
   readonly absence = "the member is healing";
-  readonly handle: PeerCallbacks["handle"] = async (_method, path, body) => {
+  readonly handle: PeerCallbacks["handle"] = async (_method, path, body, _headers, address) => {
     if (path === SNAPSHOT_FORMAT_PATH) return formatAnswer(this.#receiver.receivedFiles);
-    if (path === JOIN_PATH) return await this.#deps.answerJoin?.(body);
+    if (path === JOIN_PATH) return await this.#deps.answerJoin?.(body, address);
     return (await this.#deps.copies.handle(path)) ?? { status: 503, body: `${this.absence}\n` };
   };
   readonly isRemoved = (): boolean => false;

@@ -77,10 +77,17 @@ export class Channel {
     return new Map([...first, ...(await this.survey(further, timeoutMs))]);
   }
 
-  async answer(body: Buffer, reply: (request: JoinRequest) => Promise<JoinReply>): Promise<PeerHttpAnswer> {
+  async answer(
+    body: Buffer,
+    reply: (request: JoinRequest) => Promise<JoinReply>,
+    onDenied?: (reason: string) => void,
+  ): Promise<PeerHttpAnswer> {
     if (body.length > MAX_BODY_BYTES) return { status: 413, body: `this member ${TOO_LARGE}\n` };
     const request = this.#open("request", body);
-    if (request === undefined) return { status: 401, body: `this member ${OTHER_TOKEN}\n` };
+    if (request === undefined) {
+      onDenied?.(`the sender ${OTHER_TOKEN}`);
+      return { status: 401, body: `this member ${OTHER_TOKEN}\n` };
+    }
     if (!isJoinRequest(request)) return { status: 400, body: "invalid request\n" };
     return { status: 200, body: this.#seal(macOf(body), await reply(request)) };
   }

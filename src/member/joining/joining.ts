@@ -8,6 +8,8 @@ import { forceNewCluster } from "../../datadir/force-new-cluster.ts";
 import { asFounder } from "../../datadir/founding.ts";
 import { type MemberData, release } from "../../datadir/member-data.ts";
 import { readOwnHistory } from "../../datadir/own-history.ts";
+import { earlyDenial } from "../../platform/logging/audit-line.ts";
+import { QuietLog } from "../../platform/logging/quiet-log.ts";
 import { NoSeatError } from "../healing/healing.ts";
 import { type Host, type Life, type LifeEvents, openLife } from "../life.ts";
 import { Autopilot } from "./autopilot.ts";
@@ -52,7 +54,13 @@ export class Joining {
     this.#config = config;
     this.#join = must(config.join, "the flag --join");
     this.#channel = new Channel(host, this.#presence);
-    this.#host = { ...host, answerJoin: (body) => this.#channel.answer(body, this.#reply) };
+    const quietLog = new QuietLog(host.env, host.log);
+    const answerJoin: Host["answerJoin"] = (body, address = "") =>
+      this.#channel.answer(body, this.#reply, (error) => {
+        quietLog.warn({ "remote-addr": address, error }, "refused a request to join");
+        host.auditLog?.write(earlyDenial("Join", address, error));
+      });
+    this.#host = { ...host, answerJoin };
     this.#processId = drawId(host.env);
     this.#foundedId = hexId(
       clusterIdOf(this.#join.founders.map((url) => memberIdOf([url], config.initialClusterToken))),

@@ -186,8 +186,8 @@ function callbacksOf({ answerJoin }: Host): PeerCallbacks {
   const ignore = (): void => undefined;
   return {
     absence: ABSENCE,
-    handle: async (_method, path, body) =>
-      path === JOIN_PATH ? answerJoin?.(body) : { status: 503, body: `${ABSENCE}\n` },
+    handle: async (_method, path, body, _headers, address) =>
+      path === JOIN_PATH ? answerJoin?.(body, address) : { status: 503, body: `${ABSENCE}\n` },
     onSnapshot: () => Promise.reject(new SnapshotRefusedError(503, ABSENCE)),
     isRemoved: () => false,
     onMessage: ignore,

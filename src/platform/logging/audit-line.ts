@@ -24,6 +24,8 @@ export interface AuditLine {
   details?: Readonly<Record<string, unknown>>;
   id?: string;
   lines?: number;
+  repeats?: number;
+  since?: string;
 }
 
 export interface AuditCall {
@@ -41,4 +43,13 @@ export interface AuditOutput {
   write(line: AuditLine): void;
   /** The same for the most frequent line: a successful call that has put one key. */
   writePut(call: AuditCall, revision: number, key: string): void;
+}
+
+/** The line for a connection or a request that is denied before it becomes a call. */
+export function earlyDenial(
+  operation: "ClientTLS" | "PeerTLS" | "HTTP" | "Join",
+  address: string,
+  error: string,
+): AuditLine {
+  return { user: "", address, operation, outcome: "denied", error };
 }

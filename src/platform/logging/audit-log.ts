@@ -3,6 +3,7 @@ import { performance } from "node:perf_hooks";
 import pino from "pino";
 import { Budget } from "../budget.ts";
 import { type AuditCall, type AuditLine, type AuditOutput, DROPPED_LINES } from "./audit-line.ts";
+import { AuditRepeats } from "./audit-repeats.ts";
 import type { Logger } from "./log.ts";
 import { LogFile } from "./log-file.ts";
 import type { LogRotation } from "./log-rotation.ts";
@@ -33,6 +34,7 @@ export class AuditLog implements AuditOutput {
   #noted = 0;
   readonly #failureBytes = new Budget(FAILURE_BYTES);
   #droppedFailures = 0;
+  readonly #repeats = new AuditRepeats((line) => this.#append(line));
 
   /** Rejects if the file cannot be written. */
   static async open({ path, rotation }: AuditSettings, member: string, log: Logger): Promise<AuditLog> {
@@ -63,13 +65,19 @@ export class AuditLog implements AuditOutput {
   }
 
   write(line: AuditLine): void {
-    if (line.error !== undefined) {
-      if (!this.#failureBytes.hasAny(performance.now())) {
-        this.#droppedFailures++;
-        return;
-      }
-      this.#failureBytes.charge(JSON.stringify(line).length);
+    // A call with an unknown outcome may have changed its keys, so it keeps its own line.
+    const isCountable = line.outcome === "denied" || line.outcome === "failed";
+    if (isCountable && this.#repeats.count(line)) return;
+    if (line.error !== undefined && !this.#failureBytes.hasAny(performance.now())) {
+      this.#droppedFailures++;
+      return;
     }
+    if (isCountable) this.#repeats.remember(line);
+    this.#append(line);
+  }
+
+  #append(line: AuditLine): void {
+    if (line.error !== undefined) this.#failureBytes.charge(JSON.stringify(line).length);
     this.#noteDropped();
     this.#pino.info(line);
   }
@@ -88,6 +96,7 @@ export class AuditLog implements AuditOutput {
   }
 
   flush(): Promise<void> {
+    this.#repeats.endPeriod();
     this.#noteDropped();
     return this.#writer.flush(FLUSH_MS);
   }

@@ -2,6 +2,7 @@ import { once } from "node:events";
 import { lstat, unlink } from "node:fs/promises";
 import { connect, createServer, isIPv6, type Server, type Socket } from "node:net";
 import type { Env } from "../env.ts";
+import { type AuditOutput, earlyDenial } from "../logging/audit-line.ts";
 import type { Logger } from "../logging/log.ts";
 import { QuietLog } from "../logging/quiet-log.ts";
 import { HandshakeQueue } from "../tls/handshake-queue.ts";
@@ -29,6 +30,7 @@ export interface ListenerOptions {
   readonly tls?: Omit<TlsGateOptions, "handshakeTimeoutMs" | "env" | "logger">;
   readonly env: Env;
   readonly logger: Logger;
+  readonly auditLog?: AuditOutput | undefined;
 }
 
 /**
@@ -47,6 +49,9 @@ const BACKLOG = 4_096;
 
 /** Lets a health check without a client certificate find out whether the member is ready. */
 export const ONLY_IF_READY = "ready.quorate.invalid";
+
+/** The reason for a denial may quote the certificate. */
+const MAX_REASON_CHARS = 1_024;
 
 /** The first byte of a TLS connection. No request of HTTP begins with it. */
 const TLS_HANDSHAKE = 0x16;
@@ -159,7 +164,7 @@ export class Listener {
 
   /** Returns a function that gives the handler for the accepted connections of an address. */
   #starter(serve: Serve): (place: Place) => Serve {
-    const { tls, handshakeTimeoutMs, env, logger } = this.#options;
+    const { tls, handshakeTimeoutMs, env, logger, auditLog, endpoint } = this.#options;
     const start: Serve = (socket) => {
       // Node remembers the address of a closed socket only if it was read before.
       void socket.remoteAddress;
@@ -169,7 +174,14 @@ export class Listener {
       });
       serve(socket);
     };
-    const gate = tls && new TlsGate({ ...tls, handshakeTimeoutMs, env, logger }, start);
+    const onDenied: TlsGateOptions["onDenied"] = (address, error, serverName) => {
+      // The health check has no certificate, and does not ask for access.
+      if (serverName === ONLY_IF_READY && error.includes("did not return a certificate")) return;
+      auditLog?.write(
+        earlyDenial(endpoint === "peer" ? "PeerTLS" : "ClientTLS", address, error.slice(0, MAX_REASON_CHARS)),
+      );
+    };
+    const gate = tls && new TlsGate({ ...tls, handshakeTimeoutMs, env, logger, onDenied }, start);
     return ({ schemes, urls }) => {
       if (schemes === "plain") return start;
       if (gate === undefined) throw new Error(`cannot listen on ${urls.join()} without a certificate`);

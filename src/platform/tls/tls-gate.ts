@@ -18,6 +18,8 @@ export interface TlsGateOptions {
   readonly hosts?: HostLookup;
   readonly env: Env;
   readonly logger: Logger;
+  /** The other side has shown no certificate, or one that is not allowed. */
+  readonly onDenied?: (address: string, error: string, serverName: TLSSocket["servername"]) => void;
 }
 
 /** Enough to see the reasons of all clients, and at most 30 MB of log a day. */
@@ -116,13 +118,16 @@ export class TlsGate {
 
   #refuse(socket: TLSSocket, shown: ShownCertificate | undefined, error: string): void {
     this.#log(socket, socket.servername, { "ip-addresses": shown?.addresses, "dns-names": shown?.hostnames, error });
+    this.#options.onDenied?.(addressOf(socket), error, socket.servername);
     socket.destroy();
   }
 
   #failed(socket: TLSSocket, error: TlsError): void {
     const { authorizationError } = socket;
     if (authorizationError) {
-      this.#log(socket, socket.servername, { error: `the client's certificate is refused: ${authorizationError}` });
+      this.#refuse(socket, undefined, `the client's certificate is refused: ${authorizationError}`);
+    } else if (error.code === "ERR_SSL_PEER_DID_NOT_RETURN_A_CERTIFICATE") {
+      this.#refuse(socket, undefined, error.reason ?? error.message);
     } else if (error.code === "ECONNRESET" || error.code === "EPIPE") {
       // The client closed the connection, as port scans and TCP health checks do.
       const { files, logger } = this.#options;

@@ -5,11 +5,13 @@ import { type CommandDefinitions, done, type Effect, failed } from "../command.t
 /** The commands on the cluster's version and on the attributes that a member publishes about itself. */
 export const clusterCommands = {
   clusterVersionSet: {
+    isRoutine: true,
     apply: ({ cluster }, { ver }, wanted) => ofChange(cluster.setVersion(ver), wanted),
     isRefusedWhenCorrupt: false,
   },
 
   clusterMemberAttrSet: {
+    isRoutine: true,
     apply({ cluster }, { memberID, memberAttributes }, wanted) {
       const { name, clientUrls } = memberAttributes ?? { name: "", clientUrls: [] };
       return ofChange(cluster.setAttributes(memberID, name, clientUrls), wanted);

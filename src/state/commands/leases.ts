@@ -53,6 +53,7 @@ export const leaseCommands = {
 
   // Skips leases that no longer exist.
   leaseCheckpoint: {
+    isRoutine: true,
     apply({ mvcc, lessor, cluster }, { checkpoints }, wanted) {
       const persist = cluster.isAtLeast(3, 6);
       const leases: LeaseFact[] = [];
