@@ -63,12 +63,12 @@ export class PeerDialer {
 }
 
 function dialSecurely(options: net.NetConnectOpts, address: Address, files: TlsFiles): tls.TLSSocket {
-  const { client, revoked } = files.current();
+  const { client } = files.current();
   const { config } = files;
   return connectSecurely(options, address, client, {
     verifiesServer: config.selfSigned === undefined,
     otherName: config.commonDomain,
-    refusal: (certificate) => certificate.refusal(revoked, config),
+    refusal: (certificate) => certificate.refusal(client.isRevoked, config),
   });
 }
 

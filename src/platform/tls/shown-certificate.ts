@@ -1,6 +1,6 @@
 import type { X509Certificate } from "node:crypto";
 import { isIP } from "node:net";
-import { serialOf } from "./revocation-list.ts";
+import { type IsRevoked, serialOf } from "./revocation-list.ts";
 import type { CertificateRules } from "./tls-config.ts";
 
 /** A host name in lower case, without a final dot. Only such a name can match a wildcard. */
@@ -12,15 +12,15 @@ export class ShownCertificate {
   /** The IP addresses and host names for which the certificate is valid. */
   readonly addresses: readonly string[];
   readonly hostnames: readonly string[];
-  /** The serial numbers of all certificates that were presented or verified. */
-  readonly #serials: readonly string[];
+  /** All certificates that were presented or verified. */
+  readonly #all: readonly X509Certificate[];
 
   constructor(own: X509Certificate, all: readonly X509Certificate[]) {
     this.#certificate = own;
     const alternatives = alternativesIn(this.#certificate.subjectAltName ?? "");
     this.addresses = alternatives.filter(({ kind }) => kind === "IP Address").map(({ value }) => value);
     this.hostnames = alternatives.filter(({ kind }) => kind === "DNS").map(({ value }) => value);
-    this.#serials = all.map(({ serialNumber }) => serialOf(serialNumber));
+    this.#all = all;
   }
 
   /** If there are several, the last one, as in etcd. Node is slow to find it, and most connections do not ask. */
@@ -41,9 +41,9 @@ export class ShownCertificate {
   }
 
   /** Returns why the certificate is refused, or undefined. */
-  refusal(revoked: ReadonlySet<string>, { allowedNames, allowedHostnames }: CertificateRules): string | undefined {
-    const serial = this.#serials.find((each) => revoked.has(each));
-    if (serial !== undefined) return `certificate serial ${serial} is revoked`;
+  refusal(isRevoked: IsRevoked, { allowedNames, allowedHostnames }: CertificateRules): string | undefined {
+    const serial = this.#all.find(isRevoked)?.serialNumber;
+    if (serial !== undefined) return `certificate serial ${serialOf(serial)} is revoked`;
     if (allowedNames.length > 0 && !allowedNames.includes(this.commonName)) {
       return `the certificate's common name ${JSON.stringify(this.commonName)} is not allowed`;
     }

@@ -1,7 +1,6 @@
-import type { X509Certificate } from "node:crypto";
 import { createSecureContext, DEFAULT_CIPHERS, type SecureContext, type SecureContextOptions } from "node:tls";
 import { type ChainLink, linkOf } from "./chain-link.ts";
-import { serialOf } from "./revocation-list.ts";
+import type { IsRevoked } from "./revocation-list.ts";
 import { systemAuthorities } from "./system-authorities.ts";
 
 /** The blocks that OpenSSL reads from a CA file: at the start of a line, or after a byte order mark. */
@@ -17,15 +16,15 @@ let ofSystem: string[] | undefined;
 export class TlsContext {
   readonly #own: SecureContextOptions;
   readonly #ca: Buffer | undefined;
-  readonly #revoked: ReadonlySet<string>;
+  readonly isRevoked: IsRevoked;
   #hasCycle: boolean | undefined;
   #secureContext: SecureContext | undefined;
   #authorities: readonly ChainLink[] | undefined;
 
   /** Without `ca`, the authorities of the operating system are trusted. Throws if OpenSSL cannot use `own`. */
-  constructor(own: SecureContextOptions, ca: Buffer | undefined, revoked: ReadonlySet<string> = new Set()) {
+  constructor(own: SecureContextOptions, ca: Buffer | undefined, isRevoked: IsRevoked = () => false) {
     this.#own = withSecurityLevel(own);
-    this.#revoked = revoked;
+    this.isRevoked = isRevoked;
     this.#ca = ca;
     // Without settings there is nothing to check, and the first context of a process takes 20 ms.
     if (!ca?.length && (own.cert ?? own.key ?? own.ciphers) === undefined) return;
@@ -55,10 +54,6 @@ export class TlsContext {
   get hasCycle(): boolean {
     this.#hasCycle ??= this.authorities.length < this.#pems().length || hasCycle(this.authorities);
     return this.#hasCycle;
-  }
-
-  isRevoked({ serialNumber }: X509Certificate): boolean {
-    return this.#revoked.has(serialOf(serialNumber));
   }
 
   #pems(): string[] {

@@ -3,7 +3,7 @@ import { readFileSync } from "node:fs";
 import type { SecureContextOptions } from "node:tls";
 import type { Logger } from "../logging/log.ts";
 import { type Expiry, endOfAuthorities, endOfChain } from "./expiry.ts";
-import { revokedSerials } from "./revocation-list.ts";
+import { type IsRevoked, revocationsIn } from "./revocation-list.ts";
 import type { NamedFile, TlsConfig, TlsFileNames, TlsProtocols } from "./tls-config.ts";
 import { TlsContext } from "./tls-context.ts";
 
@@ -28,8 +28,6 @@ export interface TlsMaterial {
   readonly server: TlsContext;
   /** For connections to others. */
   readonly client: TlsContext;
-  /** The serial numbers of revoked certificates. */
-  readonly revoked: ReadonlySet<string>;
   readonly expiries: readonly Expiry[];
 }
 
@@ -142,7 +140,6 @@ function materialOf({ files: names, protocols, clientCertRequired }: TlsConfig, 
       names.cert,
     ),
     client: contextOf(clientOptions, ca, revoked, names.clientCert ?? names.cert),
-    revoked,
     expiries,
   };
 }
@@ -183,7 +180,7 @@ function contextOptions(
 function contextOf(
   options: SecureContextOptions,
   ca: Buffer | undefined,
-  revoked: ReadonlySet<string>,
+  revoked: IsRevoked,
   cert: NamedFile | undefined,
 ): TlsContext {
   try {
@@ -234,10 +231,10 @@ function certificatesIn({ flag, path }: NamedFile, pem: Buffer): X509Certificate
   });
 }
 
-function revokedIn(file: NamedFile | undefined, list: Buffer | undefined): ReadonlySet<string> {
-  if (file === undefined || list === undefined) return new Set();
+function revokedIn(file: NamedFile | undefined, list: Buffer | undefined): IsRevoked {
+  if (file === undefined || list === undefined) return () => false;
   try {
-    return revokedSerials(list);
+    return revocationsIn(list);
   } catch (thrown) {
     throw new Error(`--${file.flag} ${file.path} is no certificate revocation list: ${textOf(thrown)}`);
   }

@@ -95,7 +95,7 @@ export class TlsGate {
     // A failed connection concerns only its client.
     socket.on("error", (error) => logger.debug({ error: String(error) }, `${config.endpoint} connection failed`));
     const certificate = takeCertificate(socket);
-    const refusal = certificate?.refusal(this.#material.revoked, config);
+    const refusal = certificate?.refusal(this.#material.server.isRevoked, config);
     if (!config.clientCertRequired) this.#secured(socket);
     else if (certificate === undefined) this.#refuse(socket, undefined, NOT_JUDGED);
     else if (refusal !== undefined) this.#refuse(socket, certificate, refusal);
