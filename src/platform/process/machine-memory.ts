@@ -18,7 +18,9 @@ export function memoryOfMachine(root = ""): number | undefined {
 function limitFiles(line: string): string[] {
   const [, id, controllers = "", path = ""] = /^(\d+):([^:]*):(.*?)\/?$/.exec(line) ?? [];
   const groups = path.split("/").map((_, index, names) => names.slice(0, index + 1).join("/"));
-  if (id === "0" && controllers === "") return groups.map((group) => `${group}/memory.max`);
+  // Above memory.high, the kernel slows the process down until it misses its heartbeats.
+  if (id === "0" && controllers === "")
+    return groups.flatMap((group) => [`${group}/memory.max`, `${group}/memory.high`]);
   return controllers.split(",").includes("memory")
     ? groups.map((group) => `/memory${group}/memory.limit_in_bytes`)
     : [];

@@ -48,6 +48,9 @@ describe("the heap limit of a member", () => {
       "sys/fs/cgroup/system.slice/memory.max": String(2 * GIB),
     };
     expect(heapLimit(files)).toBe("--max-old-space-size=1024");
+    const high = "sys/fs/cgroup/system.slice/quorate.service/memory.high";
+    expect(heapLimit({ ...files, [high]: "max" })).toBe("--max-old-space-size=1024");
+    expect(heapLimit({ ...files, [high]: String(GIB) })).toBe("--max-old-space-size=512");
   });
 
   test("cgroup v1: in a container, the limit at the root of the mounted tree applies, because the path is that of the host", () => {
