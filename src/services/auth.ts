@@ -1,13 +1,19 @@
-import type { AuthUserAddResponse, AuthUserChangePasswordResponse } from "../../proto/generated/etcdserverpb.ts";
+import type {
+  AuthStatusResponse,
+  AuthUserAddResponse,
+  AuthUserChangePasswordResponse,
+} from "../../proto/generated/etcdserverpb.ts";
 import { rpcs } from "../../proto/generated/services.ts";
 import type { CallContext, Rpc } from "../api/rpc.ts";
 import { type AnyHandler, replying, unary } from "../api/rpc.ts";
+import { compareVersions } from "../api/versions.ts";
+import { tokenOf } from "../member/auth/access-control.ts";
 import type { Server } from "../member/server.ts";
-import { AS_ROOT } from "../state/auth/access.ts";
+import { AS_ANY_USER, AS_ROOT } from "../state/auth/access.ts";
 import type { Command } from "../state/command.ts";
 
 /**
- * Users, roles and logins. All requests go through the log, which also checks their permissions, so reads include all
+ * Users, roles and logins. Requests go through the log, which also checks their permissions, so reads include all
  * earlier changes.
  */
 export function authService(server: Server): AnyHandler[] {
@@ -45,9 +51,19 @@ export function authService(server: Server): AnyHandler[] {
       return (await server.propose(command, context)) as AuthUserChangePasswordResponse;
     }),
 
+    unary(rpcs.AuthAuthStatus, async (authStatus, context) => {
+      if (compareVersions(server.versions().server, "3.7") < 0) {
+        return (await server.propose({ authStatus }, context)) as AuthStatusResponse;
+      }
+      // etcd 3.7 answers everybody whose token is not invalid. A caller without a login must not cost an entry.
+      await server.readBarrier(context);
+      if (tokenOf(context) !== undefined) server.access.check(context, AS_ANY_USER);
+      const { auth, mvcc } = server.state;
+      return { header: server.header(mvcc.currentRevision), enabled: auth.isEnabled, authRevision: auth.revision };
+    }),
+
     replicated(rpcs.AuthAuthEnable, (authEnable) => ({ authEnable })),
     replicated(rpcs.AuthAuthDisable, (authDisable) => ({ authDisable })),
-    replicated(rpcs.AuthAuthStatus, (authStatus) => ({ authStatus })),
     replicated(rpcs.AuthUserGet, (authUserGet) => ({ authUserGet })),
     replicated(rpcs.AuthUserList, (authUserList) => ({ authUserList })),
     replicated(rpcs.AuthUserDelete, (authUserDelete) => ({ authUserDelete })),
