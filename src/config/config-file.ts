@@ -1,8 +1,9 @@
 /** Reads the configuration file: YAML with the names of the flags, and the sections of etcd. */
-import { type Document, isAlias, isMap, isScalar, isSeq, parseDocument, type YAMLMap } from "yaml";
+import type { Scalar } from "yaml";
 import { ConfigError } from "./flag-values.ts";
 import { kindOf } from "./known-flags.ts";
-import type { Setting, Settings } from "./settings.ts";
+import { labelOf, type Notes, type Setting, type Settings } from "./settings.ts";
+import { type Entry, readYaml, type Value } from "./yaml-entries.ts";
 
 /** The flag for each key of a section, or a section within it. */
 export interface Section {
@@ -64,88 +65,120 @@ const OTHER_KEYS: ReadonlyMap<string, string> = new Map([
   ["experimental-snapshot-catch-up-entries", "experimental-snapshot-catchup-entries"],
 ]);
 
-/** Also ends a line in YAML, but the library does not know it. */
-const LONE_RETURN = /\r(?!\n)/g;
+/** Other keys without a value are not set. These are kept, because protection.ts reports them. */
+const NEEDS_VALUE: ReadonlySet<string> = new Set(["root-password-file", "archive-recipient"]);
 
-/** Throws ConfigError. Keys without a value are not set. */
-export function readConfigFile(path: string, readFile: (path: string) => string, warnings: string[]): Settings {
-  const settings = new Map<string, Setting>();
-  const document = parse(path, readFile);
-  if (!isMap(document.contents)) throw new ConfigError(`--config-file ${path} must hold a map of flag names to values`);
-  for (const [key, node] of entriesOf(document.contents, document)) {
-    const section = entryOf(SECTIONS, key);
-    if (typeof section === "object") {
-      readSection(section, node, `${key} in ${path}`, { document, settings, warnings });
-      continue;
-    }
-    const flag = OTHER_KEYS.get(key) ?? key;
-    if (kindOf(flag) === undefined) warnings.push(`unknown key ${key} in ${path} is ignored`);
-    else addTo(settings, flag, node, `${key} in ${path}`);
+/** Throws ConfigError. */
+export function readConfigFile(file: string, readFile: (path: string) => string, notes: Notes): Settings {
+  const [first, ...others] = parse(file, readFile);
+  if (first === undefined || !("entries" in first)) {
+    throw new ConfigError(`--config-file ${file} must hold a map of flag names to values`);
   }
-  return settings;
-}
-
-interface Reading {
-  readonly document: Document;
-  readonly settings: Map<string, Setting>;
-  readonly warnings: string[];
-}
-
-/** `place` is how messages name the section. */
-function readSection(section: Section, map: unknown, place: string, reading: Reading): void {
-  if (isEmpty(map)) return;
-  if (!isMap(map)) throw new ConfigError(`invalid ${place}`);
-  for (const [key, node] of entriesOf(map, reading.document)) {
-    const entry = entryOf(section, key);
-    if (typeof entry === "object") readSection(entry, node, `${key} of ${place}`, reading);
-    else if (entry !== undefined) addTo(reading.settings, entry, node, `${key} of ${place}`);
-    else if (!isEmpty(node)) reading.warnings.push(`unknown key ${key} of ${place} is ignored`);
+  const reader = new FileReader(file, notes);
+  reader.readSection(SECTIONS, first.entries, []);
+  for (const value of others.filter((other) => !isEmpty(other))) {
+    notes.warnings.push(`the text after --- in ${file} is ignored: only the first document counts`);
+    reader.ignore(value, [], "it comes after ---");
   }
+  return reader.settings;
 }
 
-function entryOf(section: Section, key: string): string | Section | undefined {
-  return Object.hasOwn(section, key) ? section[key] : undefined;
-}
-
-function parse(path: string, readFile: (path: string) => string): Document {
+function parse(file: string, readFile: (path: string) => string): Value[] {
   try {
-    const document = parseDocument(readFile(path).replace(LONE_RETURN, "\n"));
-    if (document.errors[0] !== undefined) throw document.errors[0];
-    return document;
+    return readYaml(readFile(file));
   } catch (cause) {
-    throw new ConfigError(`cannot read --config-file ${path}: ${cause instanceof Error ? cause.message : cause}`);
+    throw new ConfigError(`cannot read --config-file ${file}: ${cause instanceof Error ? cause.message : cause}`);
   }
 }
 
-function entriesOf(map: YAMLMap, document: Document): [key: string, value: unknown][] {
-  return map.items.map(({ key, value }) => [
-    isScalar(key) ? String(key.value) : String(key),
-    isAlias(value) ? value.resolve(document) : value,
-  ]);
+/** A `path` lists the keys that lead to a value. */
+class FileReader {
+  readonly settings = new Map<string, Setting>();
+  readonly #file: string;
+  readonly #notes: Notes;
+  /** The flags that a section has set. */
+  readonly #inSections = new Set<string>();
+
+  constructor(file: string, notes: Notes) {
+    this.#file = file;
+    this.#notes = notes;
+  }
+
+  readSection(section: Section, entries: readonly Entry[], parents: readonly string[]): void {
+    const isTop = parents.length === 0;
+    for (const { key, value, replacedBy } of inOrderOfEffect(entries)) {
+      const path = [...parents, key];
+      const name = key.toLowerCase();
+      const target = Object.hasOwn(section, name) ? section[name] : isTop ? flagNamed(name) : undefined;
+      if (replacedBy !== undefined) {
+        this.#notes.warnings.push(`${this.#labelOf(path)} is replaced by ${replacedBy}`);
+        this.ignore(value, path, `${replacedBy} replaces it`);
+      } else if (target === undefined) {
+        if (isTop || !isEmpty(value)) this.#notes.warnings.push(`unknown key ${this.#labelOf(path)} is ignored`);
+        this.ignore(value, path, "it is misspelt or misplaced");
+      } else if (typeof target === "string") this.#set(target, value, path);
+      else if ("entries" in value) this.readSection(target, value.entries, path);
+      else if (!isEmpty(value)) throw new ConfigError(`invalid ${this.#labelOf(path)}`);
+    }
+  }
+
+  ignore(value: Value, path: readonly string[], why: string): void {
+    if ("entries" in value) for (const entry of value.entries) this.ignore(entry.value, [...path, entry.key], why);
+    else this.#notes.ignored.push({ path, value: value.scalars.join(), label: this.#labelOf(path), why });
+  }
+
+  #set(name: string, given: Value, path: readonly string[]): void {
+    if (isEmpty(given) && !NEEDS_VALUE.has(name)) return;
+    const source = this.#labelOf(path);
+    if ("entries" in given) throw new ConfigError(`invalid value for ${source}: it cannot be a map`);
+    const value = given.scalars.map((scalar) => textOf(name, scalar)).join();
+    if (path.length > 1) this.#inSections.add(name);
+    // etcd reads only the section, so a key outside of it must not turn the check of certificates off.
+    else if (this.#inSections.has(name) && name.endsWith("cert-auth") && value === "false") return;
+    const former = this.settings.get(name);
+    if (former !== undefined) {
+      this.#notes.ignored.push({
+        path: [name],
+        value: former.value,
+        label: labelOf(former),
+        why: `${source} replaces it`,
+      });
+    }
+    this.settings.set(name, { value, name, source });
+  }
+
+  #labelOf(path: readonly string[]): string {
+    return `${path.toReversed().join(" of ")} in ${this.#file}`;
+  }
 }
 
-function isEmpty(node: unknown): boolean {
-  if (isSeq(node) || isMap(node)) return node.items.length === 0;
-  return !isScalar(node) || node.value === null || node.value === "";
+function flagNamed(key: string): string | undefined {
+  const flag = OTHER_KEYS.get(key) ?? key;
+  return kindOf(flag) === undefined ? undefined : flag;
 }
 
-function addTo(settings: Map<string, Setting>, name: string, node: unknown, source: string): void {
-  if (isEmpty(node)) return;
-  if (isMap(node)) throw new ConfigError(`invalid value for ${source}: it cannot be a map`);
-  const values = isSeq(node) ? node.items : [node];
-  settings.set(name, { value: values.map((value) => textOf(name, value)).join(), name, source });
+/** etcd ignores the case of keys, and applies the spellings of a key in the order of their bytes. So lower case wins. */
+function inOrderOfEffect(entries: readonly Entry[]): Entry[] {
+  const isLower = ({ key }: Entry): boolean => key === key.toLowerCase();
+  const mixed = entries.filter((entry) => !isLower(entry)).sort((a, b) => (a.key < b.key ? -1 : 1));
+  return [...mixed, ...entries.filter(isLower)];
+}
+
+function isEmpty(value: Value): boolean {
+  return "entries" in value ? value.entries.length === 0 : value.scalars.join() === "";
 }
 
 /**
- * The value as it would be written on the command line. As in etcd, a number for a duration counts nanoseconds, and a
- * boolean can be yes, no, on or off.
+ * The value as it would be written on the command line. As in etcd, a number for a duration counts nanoseconds, an integer
+ * can be written as 8e9 or 8_000, and a boolean can be yes, no, on or off.
  */
-function textOf(name: string, node: unknown): string {
-  if (!isScalar(node)) return String(node);
+function textOf(name: string, { source, value }: Scalar): string {
   const kind = kindOf(name);
-  if (kind === "durationMs" && typeof node.value === "number") return `${node.value}ns`;
-  const text = node.source ?? String(node.value);
+  const text = source ?? String(value);
+  const number = /^\d+(_\d+)+$/.test(text) ? Number(text.replaceAll("_", "")) : value;
+  if (kind === "durationMs" && typeof number === "number") return `${number}ns`;
+  if (kind === "int" && Number.isSafeInteger(number)) return String(number);
   if (kind !== "bool") return text;
   if (/^(y|yes|on)$/i.test(text)) return "true";
-  return /^(n|no|off)$/i.test(text) ? "false" : text;
+  return /^(n|no|off|false)$/i.test(text) ? "false" : text;
 }

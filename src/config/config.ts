@@ -27,8 +27,9 @@ import { auditSettings, logSettings } from "./logging.ts";
 import { memoryBytesOf } from "./memory.ts";
 import { checkOtherFlags } from "./other-values.ts";
 import { ownAddressOf } from "./own-address.ts";
+import { type ProtectionSource, protectionGaps } from "./protection.ts";
 import { rootPasswordOf } from "./root-password.ts";
-import { labelOf, type Settings, valueError, withPresentNames } from "./settings.ts";
+import { type Ignored, labelOf, type Notes, type Settings, valueError, withPresentNames } from "./settings.ts";
 import { configFileOf, type Environment, readCommandLine, readEnvironment } from "./sources.ts";
 import { clientTlsConfig, peerTlsConfig, withPeerHosts } from "./tls.ts";
 import { tlsProtocols } from "./tls-protocols.ts";
@@ -65,9 +66,16 @@ export function parseConfig(
   if (parseBool({ name: "version" }, commandLine.get("version")?.value ?? "false")) return { kind: "version" };
   const warnings: string[] = [];
   const configFile = configFileOf(commandLine, env);
-  const settings = withPresentNames(readSettings(commandLine, env, { configFile, readFile }, warnings));
+  const ignored: Ignored[] = [];
+  const given = readSettings(commandLine, env, { configFile, readFile }, { warnings, ignored });
+  const settings = withPresentNames(given);
   try {
-    const config = build(withAdvertisedHost(settings, findHost, warnings), env, availableBytes, warnings);
+    const config = build(
+      withAdvertisedHost(settings, findHost, warnings),
+      { env, given, ignored },
+      availableBytes,
+      warnings,
+    );
     if (configFile === "") requireAdvertisedClientUrls(settings);
     return { kind: "run", config };
   } catch (error) {
@@ -81,24 +89,34 @@ function readSettings(
   commandLine: Settings,
   env: Environment,
   { configFile, readFile }: { readonly configFile: string; readonly readFile: (path: string) => string },
-  warnings: string[],
+  notes: Notes,
 ): Settings {
-  if (configFile === "") return new Map([...commandLine, ...readEnvironment(env, commandLine, warnings)]);
-  const others = [...commandLine, ...readEnvironment(env, new Map(), [])]
+  if (configFile === "") return new Map([...commandLine, ...readEnvironment(env, commandLine, notes)]);
+  const { warnings, ignored } = notes;
+  const others = [...commandLine, ...readEnvironment(env, new Map(), { warnings: [], ignored })]
     .filter(
       ([name, { source }]) => name !== "config-file" && name !== "version" && source !== "ETCD_ROOT_PASSWORD_FILE",
     )
-    .map(([, setting]) => labelOf(setting));
+    .map(([, setting]) => setting);
+  const why = "--config-file replaces all other settings";
+  for (const other of others) ignored.push({ path: [other.name], value: other.value, label: labelOf(other), why });
   if (others.length > 0) {
-    warnings.push(`ignored because --config-file ${configFile} replaces all other settings: ${others.join(", ")}`);
+    warnings.push(
+      `ignored because --config-file ${configFile} replaces all other settings: ${others.map(labelOf).join(", ")}`,
+    );
   }
   if (commandLine.has("root-password-file")) {
     throw new ConfigError(`--config-file replaces all other flags: set root-password-file in ${configFile}`);
   }
-  return readConfigFile(configFile, readFile, warnings);
+  return readConfigFile(configFile, readFile, notes);
 }
 
-function build(settings: Settings, env: Environment, availableBytes: number, warnings: string[]) {
+function build(
+  settings: Settings,
+  written: Omit<ProtectionSource, "flags">,
+  availableBytes: number,
+  warnings: string[],
+) {
   checkOtherFlags(settings, warnings);
   const flags = new FlagReader(settings);
   if (flags.bool("unsafe-no-fsync")) {
@@ -115,7 +133,7 @@ function build(settings: Settings, env: Environment, availableBytes: number, war
     ...addresses,
     ...cluster,
     peerTls: withPeerHosts(addresses.peerTls, cluster.initialCluster, cluster.join),
-    ...authConfig(flags, env, warnings),
+    ...authConfig(flags, written.env, warnings),
     ...timingConfig(flags),
     ...quotaConfig(flags, warnings),
     log: logSettings(flags),
@@ -178,6 +196,7 @@ function build(settings: Settings, env: Environment, availableBytes: number, war
     /** 0 turns the check off. */
     compactHashCheckMs: gates.get("CompactHashCheck") === false ? 0 : flags.ms("compact-hash-check-time"),
     limits: Object.freeze<Limits>({ ...DEFAULT_LIMITS, ...shares }),
+    protectionGaps: protectionGaps({ ...written, flags }),
     /** Logged when the member starts. */
     warnings: warnings as readonly string[],
   });

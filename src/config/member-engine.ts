@@ -25,5 +25,5 @@ async function limitIn(words: readonly string[]): Promise<string | undefined> {
   const { readConfigFile } = await import("./config-file.ts");
   // A pipe can be read only once, and that is for the member.
   const read = (): string => (statSync(path).isFile() ? decodeText(readFileSync(path)) : "{}");
-  return readConfigFile(path, read, []).get("memory-limit")?.value;
+  return readConfigFile(path, read, { warnings: [], ignored: [] }).get("memory-limit")?.value;
 }

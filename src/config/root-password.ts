@@ -18,12 +18,16 @@ export function rootPasswordOf(file: string, env: Environment, warnings: string[
     return () => checked(readSecret("root-password-file", path), `--root-password-file ${path}`);
   }
   if (!given) return undefined;
-  // These scripts set this variable. They add root themselves, and fail if authentication is enabled before that.
-  if (env["ETCD_DAEMON_USER"]) {
+  if (isRunByBitnami(env)) {
     warnings.push("ETCD_ROOT_PASSWORD is left to Bitnami's scripts, because ETCD_DAEMON_USER is set");
     return undefined;
   }
   return () => checked(given, "ETCD_ROOT_PASSWORD");
+}
+
+/** Bitnami's scripts set this variable. They add root themselves, and fail if authentication is enabled before that. */
+export function isRunByBitnami(env: Environment): boolean {
+  return Boolean(env["ETCD_DAEMON_USER"]);
 }
 
 /** An invisible character would lock the operator out of the new cluster. */

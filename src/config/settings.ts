@@ -14,6 +14,22 @@ export interface Setting {
 /** By the name of the flag. */
 export type Settings = ReadonlyMap<string, Setting>;
 
+/** Something that the user has written, and that has no effect. */
+export interface Ignored {
+  /** Its name, after the names of the sections that contain it. A variable has no ETCD_ here. */
+  readonly path: readonly string[];
+  readonly value: string;
+  /** How messages name it. */
+  readonly label: string;
+  readonly why: string;
+}
+
+/** What the readers of settings notice. */
+export interface Notes {
+  readonly warnings: string[];
+  readonly ignored: Ignored[];
+}
+
 /** In etcd, an empty token is a token, and empty origins are an error. */
 const HAS_EMPTY_VALUE: ReadonlySet<string> = new Set(["initial-cluster-token", "cors"]);
 

@@ -1,7 +1,7 @@
 /** Collects the settings of the command line and the environment. */
 import { boolOf, ConfigError, splitOnce } from "./flag-values.ts";
 import { kindOf, knownNames } from "./known-flags.ts";
-import type { Setting, Settings } from "./settings.ts";
+import type { Notes, Setting, Settings } from "./settings.ts";
 import { usage } from "./usage.ts";
 
 export type Environment = Readonly<Record<string, string | undefined>>;
@@ -14,7 +14,7 @@ const SPECIAL_VARIABLES: ReadonlySet<string> = new Set([
   "ETCD_ROOT_PASSWORD",
 ]);
 
-function variableOf(flag: string): string {
+export function variableOf(flag: string): string {
   return `ETCD_${flag.toUpperCase().replaceAll("-", "_")}`;
 }
 
@@ -64,7 +64,7 @@ function strayWord(word: string, bareFlag: string | undefined): ConfigError {
 }
 
 /** As in etcd, it is an error to also set a flag on the command line. */
-export function readEnvironment(env: Environment, commandLine: Settings, warnings: string[]): Settings {
+export function readEnvironment(env: Environment, commandLine: Settings, { warnings, ignored }: Notes): Settings {
   const given = new Map<string, Setting>();
   const variables = new Set<string>();
   for (const name of knownNames) {
@@ -80,9 +80,10 @@ export function readEnvironment(env: Environment, commandLine: Settings, warning
     }
     given.set(name, { value, name, source });
   }
-  for (const [name, value] of Object.entries(env)) {
+  for (const [name, value = ""] of Object.entries(env)) {
     if (!name.startsWith("ETCD_") || value === "" || SPECIAL_VARIABLES.has(name) || variables.has(name)) continue;
     warnings.push(`unrecognized environment variable ${name}`);
+    ignored.push({ path: [name.slice("ETCD_".length)], value, label: name, why: "no flag has this name" });
   }
   return given;
 }

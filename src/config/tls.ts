@@ -7,7 +7,7 @@ import type { JoinConfig } from "./join.ts";
 type Endpoint = TlsConfig["endpoint"];
 
 /** The names of the flags, which etcd has not formed by a rule. */
-const FLAGS = {
+export const TLS_FLAGS = {
   client: {
     cert: "cert-file",
     key: "key-file",
@@ -67,7 +67,7 @@ export function withPeerHosts(tls: TlsConfig, initial: readonly PeerSpec[], join
 
 function tlsConfig(source: TlsSource, endpoint: Endpoint, listenUrls: readonly string[]): TlsConfig {
   const { flags, protocols, dataDir, warnings } = source;
-  const names = FLAGS[endpoint];
+  const names = TLS_FLAGS[endpoint];
   const file = (flag: string): NamedFile | undefined => {
     const path = flags.text(flag);
     return path === "" ? undefined : { flag, path };
@@ -107,7 +107,7 @@ function selfSignedFor(
   endpoint: Endpoint,
   listenUrls: readonly string[],
 ): SelfSigned | undefined {
-  const { auto, cert, key, certAuth, trustedCa, crl, allowedNames, allowedHostnames } = FLAGS[endpoint];
+  const { auto, cert, key, certAuth, trustedCa, crl, allowedNames, allowedHostnames } = TLS_FLAGS[endpoint];
   if (!flags.bool(auto)) return undefined;
   if (flags.text(cert) !== "" || flags.text(key) !== "") {
     warnings.push(`ignoring ${endpoint} auto TLS since certs given`);
@@ -141,7 +141,7 @@ function checkPair(flags: FlagReader, cert: string, key: string): void {
 }
 
 function checkListenUrl({ endpoint, files }: TlsConfig, hasCertAuth: boolean, url: string, warnings: string[]): void {
-  const { cert, key, certAuth } = FLAGS[endpoint];
+  const { cert, key, certAuth } = TLS_FLAGS[endpoint];
   if (isSecureUrl(url)) {
     if (files.cert !== undefined) return;
     throw new ConfigError(
@@ -157,7 +157,7 @@ function checkListenUrl({ endpoint, files }: TlsConfig, hasCertAuth: boolean, ur
 }
 
 function warnAboutClientCerts(config: TlsConfig, warnings: string[]): void {
-  const { certAuth, trustedCa, crl, allowedNames, allowedHostnames } = FLAGS[config.endpoint];
+  const { certAuth, trustedCa, crl, allowedNames, allowedHostnames } = TLS_FLAGS[config.endpoint];
   if (config.clientCertRequired && config.files.trustedCa === undefined) {
     warnings.push(`--${certAuth} without --${trustedCa} trusts every public certificate authority: name your own`);
   }

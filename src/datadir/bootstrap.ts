@@ -12,6 +12,7 @@ import { segmentsIn } from "../../storage/wal/wal-segment.ts";
 import { clusterIdOf } from "../api/ids.ts";
 import { type Config, checkInitialCluster } from "../config/config.ts";
 import { ConfigError } from "../config/flag-values.ts";
+import { refuseUnprotectedFounding } from "../config/protection.ts";
 import type { Env } from "../platform/env.ts";
 import type { StateMachine } from "../state/machine.ts";
 import { HEAL_ADVICE, LostDataError, refuseHalfHealed } from "./damaged-data.ts";
@@ -252,6 +253,8 @@ interface Start {
 }
 
 async function firstStart(given: Config, deps: BootDeps): Promise<Start> {
+  // A member can register only once.
+  if (given.discovery?.kind === "registry") refuseUnprotectedFounding(given.protectionGaps);
   const config =
     given.discovery === undefined
       ? (deps.onEmptyDisk?.() ?? given)
@@ -271,6 +274,7 @@ async function bootstrapNew(config: Config, deps: BootDeps): Promise<Start> {
   const { memberId, memberIds, entries } = foundingOf(config);
   const clusterId = clusterIdOf(memberIds);
   await askForFormerLife(config, deps, { clusterId, memberId });
+  refuseUnprotectedFounding(config.protectionGaps);
   const hardState = { term: 1, vote: 0n, commit: entries.length };
   return { memberId, clusterId, log: { hardState, entries }, joined: [] };
 }

@@ -24,6 +24,7 @@ import { corrupt, fewFiles, space } from "./rules/space.ts";
 import {
   certificates,
   damagedBackup,
+  missingProtection,
   oldBackup,
   programOf,
   reportedBackup,
@@ -54,7 +55,7 @@ export function problemsOf(evidence: Evidence): Problem[] {
     ...(works ? [membersDown, neverStarted] : []),
     ...(works && !slow.some(({ kind }) => kind === "slow-disk") ? [disconnected, dominantClient] : []),
     ...(works && slow.length === 0 ? [frequentElections, promotable] : []),
-    ...(works ? [evenVoters, usersOff] : []),
+    ...(works ? [evenVoters, missingProtection, usersOff] : []),
     ...[damagedBlocks, cannotRestart, cannotReconnect, sharedClientUrls],
     ...[fewFiles, certificates, archiveLag, damagedBackup, oldBackup, versions],
   ];

@@ -124,6 +124,7 @@ function measuredOf(metrics: Metrics) {
         lagMs: lag * 1_000,
         intervalMs: value("quorate_archive_interval_seconds") * 1_000,
       }))[0],
+      missingProtections: metrics.series("quorate_missing_protection_info").map(({ labels }) => labels["reason"] ?? ""),
       certificates: metrics.series("quorate_certificate_expiry_timestamp_seconds").map(({ labels, value }) => ({
         what: `the file ${labels["file"]} (--${labels["flag"]?.replace(/^-+/, "")})`,
         endsAt: value * 1_000,

@@ -1,4 +1,5 @@
 import type { Shipper } from "../archive/shipper.ts";
+import { openGaps } from "../config/protection.ts";
 import type { PeerTraffic } from "../peer/transport.ts";
 import type { Replica } from "../replica/replica.ts";
 import type { HistoryKeeper } from "./history/history-keeper.ts";
@@ -42,6 +43,7 @@ export function measure(
     stateHeapBytes: machine.mvcc.heapBytes + machine.leases.heapBytes,
     stateHeapQuotaBytes: memory.quotaBytes,
     ...(shipper && { archive: shipper.status }),
+    missingProtections: openGaps(replica.config.protectionGaps, machine.auth.isEnabled),
     peers: peersOf(replica),
     /** That of this member, and then those of the peers that have another one. */
     histories: [{ id: replica.memberId, ...history.summary }, ...history.others.list()],

@@ -7,6 +7,7 @@ import { limitsOf, PATIENT } from "../api/call-limits.ts";
 import type { Archive } from "../archive/archive.ts";
 import { Shipper } from "../archive/shipper.ts";
 import { type Config, requestTimeoutMs } from "../config/config.ts";
+import { openGaps } from "../config/protection.ts";
 import type { RootPassword } from "../config/root-password.ts";
 import { refuseSecondLife } from "../datadir/join.ts";
 import { type MemberData, release } from "../datadir/member-data.ts";
@@ -202,7 +203,10 @@ function run(parts: MemberParts, autopilot: Autopilot | undefined): Member {
   const checkOwnStore = () => upkeep.corruptionCheck.checkOwnStore();
   const ready = replica.config.initialCorruptCheck ? joined.then(checkOwnStore) : joined;
   // If the member stops before it is ready, only callers that await `ready` get the error.
-  ready.catch(() => undefined);
+  ready.then(
+    () => logMissingProtections(replica),
+    () => undefined,
+  );
   return {
     server: createServer(parts),
     ready,
@@ -219,6 +223,12 @@ function run(parts: MemberParts, autopilot: Autopilot | undefined): Member {
     withdraw: () => replica.withdraw(),
     stop: () => replica.stop(),
   };
+}
+
+function logMissingProtections({ config, machine, log }: Replica): void {
+  for (const reason of openGaps(config.protectionGaps, machine.auth.isEnabled)) {
+    log.error({ reason }, "a setting asks for protection that this member does not give");
+  }
 }
 
 function identityOf(config: Config, { memberId, clusterId, machine }: MemberData, history: KnownHistory): PeerIdentity {

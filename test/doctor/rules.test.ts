@@ -26,6 +26,7 @@ const QUORATE = {
   heapQuota: 1e9,
   backupAt: NOW,
   certificates: [],
+  missingProtections: [],
   archive: undefined,
 };
 

@@ -40,7 +40,9 @@ test("no founder answers a stranger at any time, but probes work", SLOW, async (
     for (const path of ["/livez", "/readyz", "/health", "/debug/vars"]) {
       expect(await ask(member, path)).toMatch(new RegExp(`^200 (?!.*${PASSWORD})`, "s"));
     }
-    expect(member.log).not.toMatch(new RegExp(`${PASSWORD}|another password|authentication is off`));
+    expect(member.log).not.toMatch(
+      new RegExp(`${PASSWORD}|another password|authentication is off|asks for protection`),
+    );
   }
   expect(await run(quorate, ["endpoint", "health", "--local", `${first.pid}`])).toMatchObject({ code: 0 });
 });
@@ -64,6 +66,36 @@ test("a restored cluster stays open, and a bad password stops only a member with
   expect(await etcdctl([member.endpoint], "get", "k")).toBe("k\nv\n");
   expect(member.log).toMatch(/the root password cannot be used.*authentication is off/s);
 });
+
+test(
+  "an empty password founds no cluster, and an existing one reports it until authentication is on",
+  SLOW,
+  async () => {
+    const env: Record<string, string> = { ETCD_ROOT_PASSWORD: "" };
+    const cluster = await create(1, ["--etcd-version=3.7"], quorate, env);
+    const member = cluster.member(0);
+    // A supervisor starts it again, so the refusal must leave no cluster behind.
+    for (const _ of [1, 2])
+      expect(await member.failToStart()).toMatch(/would lack protection.*ETCD_ROOT_PASSWORD is empty/);
+    env["ALLOW_NONE_AUTHENTICATION"] = "yes";
+    await cluster.start();
+    await member.kill();
+    expect(member.log).not.toContain("asks for protection");
+    delete env["ALLOW_NONE_AUTHENTICATION"];
+    await cluster.start();
+    expect(member.log).toMatch(/"level":"error".*ETCD_ROOT_PASSWORD is empty/);
+    const { stdout } = await run(quorate, ["doctor", `--endpoints=${member.endpoint}`, "-w", "json"]);
+    expect(JSON.parse(stdout).problems).toContainEqual(
+      expect.objectContaining({ kind: "missing-protection", severity: "warning" }),
+    );
+    for (const command of ["user add root:pw", "user grant-role root root", "auth enable"]) {
+      await etcdctl([member.endpoint], ...command.split(" "));
+    }
+    expect(await ask(member, "/metrics")).toMatch(/^200 (?!.*quorate_missing_protection_info\{)/s);
+    // From version 3.7 on, this needs no login.
+    expect(await etcdctl([member.endpoint], "auth", "status")).toContain("Status: true");
+  },
+);
 
 test("etcd works with the files of `quorate certs`, and one late founder enables authentication", SLOW, async () => {
   const cluster = await create(

@@ -62,6 +62,11 @@ export function addServerMetrics(page: MetricPage, server: Server, observer: Obs
       .restartObstacles()
       .map(({ reason, peer }) => ({ labels: { reason, peer: peer === undefined ? "" : hexId(peer) }, value: 1 })),
   );
+  page.gauge(
+    "quorate_missing_protection_info",
+    "Settings that ask for protection which is not in effect, as labels.",
+    () => server.measure().missingProtections.map((reason) => ({ labels: { reason }, value: 1 })),
+  );
   addAlarms(page, server);
   page.gauge("etcd_debugging_auth_revision", "Revision of the users, roles and permissions.", () => {
     return state.auth.revision;

@@ -2,7 +2,7 @@
 
 import { historyIn } from "../../cli/etcdctl/metrics.ts";
 import { mayExchange } from "../../peer/history-claim.ts";
-import { isSamePlace } from "../../platform/network/address.ts";
+import { isLocal, isSamePlace } from "../../platform/network/address.ts";
 import {
   type Answering,
   commandOf,
@@ -13,7 +13,6 @@ import {
   type Rule,
 } from "../evidence.ts";
 import { counted, listed } from "../wording.ts";
-import { isLocal } from "./upkeep.ts";
 
 const RESTART = "monitor.md#before-a-restart";
 

@@ -1,5 +1,5 @@
 /** What an operator has to look after: versions, certificates, backups and users. */
-import { parseAddress } from "../../platform/network/address.ts";
+import { isLocal } from "../../platform/network/address.ts";
 import type { Finding } from "../evidence.ts";
 import { type Answering, commandOf, type Evidence, namesOf, type Rule } from "../evidence.ts";
 import type { CertificateEnd } from "../handshake.ts";
@@ -160,10 +160,22 @@ export const damagedBackup: Rule = (evidence) => {
   };
 };
 
-export function isLocal(url: string): boolean {
-  const address = parseAddress(url);
-  return address?.kind !== "tcp" || /^(127(\.\d+){3}|::1|(.+\.)?localhost\.?)$/.test(address.host);
-}
+export const missingProtection: Rule = ({ answering }) => {
+  const reasonsOf = ({ vitals }: Answering): readonly string[] => vitals.measured?.quorate?.missingProtections ?? [];
+  return [...new Set(answering.flatMap(reasonsOf))].map((reason) => {
+    const members = namesOf(answering.filter((member) => reasonsOf(member).includes(reason)));
+    return {
+      kind: "missing-protection",
+      severity: "warning",
+      title: `A setting of ${listed(members)} asks for protection that is not in effect`,
+      meaning: `${reason}.`,
+      ifIgnored: "The cluster is more open than its settings suggest.",
+      nextStep: "Follow that advice. After a change of the settings, restart one member at a time.",
+      manual: "secure.md#settings-that-do-not-protect",
+      members,
+    };
+  });
+};
 
 /** Matters only if other machines can connect without a certificate. */
 export const usersOff: Rule = (evidence) => {

@@ -78,3 +78,9 @@ export function formatUrl(address: Extract<Address, { kind: "tcp" }>): string {
 }
 
 const bracketed = (host: string): string => (host.includes(":") ? `[${host}]` : host);
+
+/** Whether only this machine can reach the URL. */
+export function isLocal(url: string): boolean {
+  const address = parseAddress(url);
+  return address?.kind !== "tcp" || /^(127(\.\d+){3}|::1|(.+\.)?localhost\.?)$/.test(address.host);
+}

@@ -1,0 +1,75 @@
+import { expect, test } from "vitest";
+import { openGaps, refuseUnprotectedFounding } from "../../src/config/protection.ts";
+import { config } from "./parse.ts";
+
+/** `line` has variables and flags, as in a shell. */
+function gapsOf(line: string, file?: string) {
+  const words = line.split(" ").filter((word) => word !== "");
+  const env = Object.fromEntries(words.filter((word) => !word.startsWith("-")).map((word) => word.split("=")));
+  const flags = words.filter((word) => word.startsWith("-"));
+  return config([...flags, file ? "--config-file=f" : "--advertise-client-urls=http://a:1"], env, file).protectionGaps;
+}
+
+const HTTPS = "--cert-file=c --key-file=k --listen-client-urls=https://0.0.0.0:1";
+const SECTION = "client-transport-security:\n  cert-file: c\n  key-file: k\n";
+const FILE = `listen-client-urls: https://0.0.0.0:1\n${SECTION}`;
+
+test.each<[string, string, string?]>([
+  ["ETCD_ROOT_PASSWORD is empty", "ETCD_ROOT_PASSWORD="],
+  ["ETCD_ROOT_PASSWORD_FILE is empty", "ETCD_ROOT_PASSWORD_FILE=", FILE],
+  ["--root-password-file is empty", "--root-password-file="],
+  ["root-password-file in f is empty", "", "root-password-file:"],
+  ["ALLOW_NONE_AUTHENTICATION is not yes", "ALLOW_NONE_AUTHENTICATION=no"],
+  ["ETCD_ROOT_PASWORD is ignored", "ETCD_ROOT_PASWORD=sesame"],
+  ["root-password in f is ignored", "", "root-password: sesame"],
+  ["--client-cert-auth needs TLS", "--client-cert-auth"],
+  ["--cert-file needs TLS", "--cert-file=c --key-file=k"],
+  ["ETCD_PEER_TRUSTED_CA_FILE needs TLS", "ETCD_PEER_TRUSTED_CA_FILE=ca"],
+  ["http://0.0.0.0:2 needs none", `${HTTPS},http://0.0.0.0:2 --trusted-ca-file=ca`],
+  ["http://0.0.0.0:3 needs none", `${HTTPS} --listen-client-http-urls=http://0.0.0.0:3 --client-cert-auth`],
+  ["--client-crl-file keeps nobody out", `${HTTPS} --client-crl-file=l`],
+  ["the archive is not encrypted", "--archive=file:///a ETCD_ARCHIVE_RECIPIENT="],
+  ["--client-cert-auth is ignored", "--client-cert-auth", FILE],
+  ["ETCD_AUDIT_LOG is ignored", "ETCD_AUDIT_LOG=a", FILE],
+  ["--peer-trusted-ca-file is not in effect", "ETCD_PEER_TRUSTED_CA_FILE=ca", `${FILE}  trusted-ca-file: ca`],
+  ["client_cert_auth of client-transport-security", "", `${FILE}  client_cert_auth: yes`],
+  ["--trusted-ca-file is not in effect", "", `${FILE}  trsuted-ca-file: ca`],
+  ["--tls-min-version is not in effect", "", `${FILE}  tls-min-version: TLS1.3`],
+  ["allowed-cn in f is ignored", "", `${FILE}  trusted-ca-file: ca\nallowed-cn: [a]`],
+  ["--peer-cert-file is not in effect", "", `${FILE}peer-transport-securty: {cert-file: c}`],
+  ["a later key with the same name", "", `${FILE}  client-cert-auth: true\n${SECTION}`],
+  ["the merge key", "", `${FILE}  client-cert-auth: true\n  <<: {client-cert-auth: false}`],
+  ["client-cert-auth in f is ignored", "", `client-cert-auth: true\n${FILE}  client-cert-auth: false`],
+  ["it comes after ---", "", `${FILE}---\nclient-cert-auth: true`],
+])("no cluster is founded: %s", (reason, line, file) => {
+  const gaps = gapsOf(line, file);
+  expect(() => refuseUnprotectedFounding(gaps)).toThrow(reason);
+  expect(openGaps(gaps, false)).toEqual([expect.not.stringContaining("sesame")]);
+});
+
+test.each<[string, string?]>([
+  ["ETCD_ROOT_PASSWORD= ALLOW_NONE_AUTHENTICATION=yes"],
+  ["ETCD_TRUSTED_CA_FILE= ETCD_CERT_FILE= ETCD_CLIENT_CERT_AUTH=false ETCD_AUTO_TLS=false"],
+  ["ETCD_CONF_FILE=c ETCD_CA_CERT_FILE=c ETCD_CORES=2 ETCD_SERVICE_HOST=h ETCD_PASSWORD=p"],
+  [`${HTTPS},http://127.0.0.1:2 --client-cert-auth --listen-metrics-urls=http://0.0.0.0:3`],
+  [`${HTTPS},http://0.0.0.0:2`],
+  ["--cert-file=c --key-file=k --listen-metrics-urls=https://0.0.0.0:3"],
+  ["--peer-trusted-ca-file=ca --initial-advertise-peer-urls=https://proxy:1"],
+  ["ETCD_CLIENT_CERT_AUTH=false ETCD_CERT_FILE=c", FILE],
+  ["", `${FILE}  trusted-ca-file: ca\n  ca-file: ca`],
+  ["", `x-tls: &tls {client-cert-auth: true}\n${FILE}  <<: *tls`],
+  ["", `${FILE}  <<: {client-cert-auth: true}\n  client-cert-auth: false`],
+  ["", `${FILE}  client-cert-auth: true\nclient-cert-auth: false`],
+])("nothing is missing: %s %j", (line, file) => {
+  expect(gapsOf(line, file)).toEqual([]);
+});
+
+test.each([
+  "ETCD_ROOT_PASSWORD=sesame ETCD_ROOT_PASSWORD_FILE=",
+  "ETCD_ROOT_PASSWORD_FILE=p ETCD_ROOT_PASSWORD=",
+  "ETCD_DAEMON_USER=etcd ALLOW_NONE_AUTHENTICATION=no",
+])("%s founds a cluster, and is reported while authentication is off", (line) => {
+  const gaps = gapsOf(line);
+  expect(() => refuseUnprotectedFounding(gaps)).not.toThrow();
+  expect([openGaps(gaps, false), openGaps(gaps, true)]).toEqual([[expect.stringContaining("which is off")], []]);
+});
