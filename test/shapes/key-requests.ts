@@ -47,13 +47,13 @@ export function range(draw: Draw, isPlain = draw.random.chance(0.25)): pb.RangeR
   };
 }
 
-export function put(draw: Draw, ignoreValue = draw.random.chance(0.5)): pb.PutRequest {
+export function put(draw: Draw, ignoreValue = !draw.destroys && draw.random.chance(0.5)): pb.PutRequest {
   const { random } = draw;
-  const ignoreLease = random.chance(0.25);
+  const ignoreLease = !draw.destroys && random.chance(0.25);
   return {
     key: someKey(draw),
     value: ignoreValue ? NO_VALUE : Buffer.alloc(random.pick([1, LARGE_VALUE_BYTES]), "v"),
-    lease: ignoreLease || random.chance(0.2) ? 0n : someLease(draw),
+    lease: ignoreLease || draw.destroys || random.chance(0.2) ? 0n : someLease(draw),
     prevKv: random.chance(0.4),
     ignoreValue,
     ignoreLease,

@@ -68,6 +68,7 @@ function drawSteps(random: Random): Step[] {
   removals.splice(random.chance(0.7) ? 0 : 1, 0, "LeaseLeaseRevoke");
   const destroying: MethodName[] = [
     ...removals.flatMap((name): MethodName[] => [name, "WatchWatch", "KVRange"]),
+    "KVPut",
     "KVCompact",
     "MaintenanceDefragment",
     ...shuffled(random, ACCESS_REMOVALS),

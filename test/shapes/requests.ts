@@ -36,7 +36,11 @@ export const REQUESTS: { readonly [Name in MethodName]: (draw: Draw & Known) => 
   KVPut: put,
   KVDeleteRange: deleteRange,
   KVTxn: txn,
-  KVCompact: ({ random, revision, destroys }) => ({ revision: destroys ? revision : 1, physical: random.chance(0.5) }),
+  // The hash of a compacted revision is that of the compaction, which a restart forgets (N-5). So one revision must follow.
+  KVCompact: ({ random, revision, destroys }) => ({
+    revision: destroys ? revision - 1 : 1,
+    physical: random.chance(0.5),
+  }),
   WatchWatch: watch,
 
   LeaseLeaseGrant: () => ({ ID: SPARE_LEASE, TTL: LONG_TTL }),
