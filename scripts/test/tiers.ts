@@ -72,6 +72,7 @@ export const TIERS = {
     suite("clusters"),
     suite("browser"),
     script("chaos", "chaos --seed 1 --members 3 --seconds 45", "ip", "nft", "namespaces"),
+    script("shapes", "shapes --seed 7 --rounds 2 --percent 10"),
     withEngine("containers"),
   ],
   all: (): Step[] => [
@@ -94,6 +95,7 @@ export const TIERS = {
     },
     withEngine("long-containers"),
     script("kubernetes", `test:kubernetes ${filesOf("kubernetes").join(" ")}`),
+    script("long-shapes", "shapes --minutes 20"),
     script("mutants", "simulate --mutants"),
     script("seeds", "simulate --minutes 2"),
     script("join-seeds", "simulate --join --minutes 1"),

@@ -25,9 +25,14 @@ function shapeNamed(name: string): ShapeName {
   return shape;
 }
 
-/** Returns what has gone wrong, or undefined. */
-async function failureOf(plan: Plan, options: RoundOptions, interrupted: AbortSignal): Promise<string | undefined> {
-  const stage = await Stage.create();
+/** Prints each failure at once. An election or a lost lease does not end the round, because its state was expensive. */
+async function passes(plan: Plan, options: RoundOptions, interrupted: AbortSignal): Promise<boolean> {
+  let hasFailed = false;
+  const fail = (...lines: string[]): void => {
+    hasFailed = true;
+    if (!interrupted.aborted) console.log([`  FAILED during ${round.activity}`, ...lines].join("\n    "));
+  };
+  const stage = await Stage.create(fail);
   const round = new Round(plan, stage, options);
   // The next call of the round then fails.
   interrupted.onabort = () => {
@@ -35,12 +40,12 @@ async function failureOf(plan: Plan, options: RoundOptions, interrupted: AbortSi
   };
   try {
     await round.run();
-    return undefined;
   } catch (error) {
-    return [`during ${round.activity}`, ...stage.deaths(), (error as Error).message].join("\n");
+    fail(...stage.deaths(), ...(error as Error).message.split("\n"));
   } finally {
     await stage.destroy();
   }
+  return !hasFailed;
 }
 
 await runProgram(USAGE, async (interrupted) => {
@@ -65,12 +70,12 @@ await runProgram(USAGE, async (interrupted) => {
     const title = `seed ${plan.seed}: ${plan.shapes.join(", ")}, ${plan.hasAuth ? "with" : "without"} authentication`;
     console.log(title);
     const startedAt = Date.now();
-    const failure = await failureOf(plan, { size: percent / 100, isVerbose: values.verbose === true }, interrupted);
+    const hasPassed = await passes(plan, { size: percent / 100, isVerbose: values.verbose === true }, interrupted);
     if (interrupted.aborted) break;
-    if (failure === undefined) console.log(`  passed in ${Math.round((Date.now() - startedAt) / 1_000)} s`);
+    if (hasPassed) console.log(`  passed in ${Math.round((Date.now() - startedAt) / 1_000)} s`);
     else {
       repeats.push(`  npm run shapes -- --seed ${plan.seed} --shape ${plan.shapes} --percent ${percent} --verbose`);
-      console.log(`FAILED ${title}\n${failure}\n${repeats.at(-1)}`);
+      console.log(`FAILED ${title}\n${repeats.at(-1)}`);
     }
   }
   console.log([`\n${done - repeats.length} of ${done} rounds passed`, ...repeats].join("\n"));

@@ -59,7 +59,7 @@ export class Round {
     this.#options = options;
   }
 
-  /** Rejects at the first failure. */
+  /** Rejects at the first failure after which it cannot continue. */
   async run(): Promise<void> {
     const { hasAuth, steps } = this.#plan;
     const stage = this.#stage;

@@ -47,7 +47,7 @@ export async function send(client: ApiClient, method: MethodName, request: objec
     const { code, details } = error as ServiceError;
     if (code === status.CANCELLED || code === status.DEADLINE_EXCEEDED)
       return { text: WAITING.has(method) ? "ok" : "gave up" };
-    const isLost = code === status.UNAVAILABLE && !/request timed out|unhealthy cluster/.test(details);
+    const isLost = code === status.UNAVAILABLE && !/request timed out|unhealthy cluster|leader changed/.test(details);
     if (code === undefined || code === status.INTERNAL || isLost) throw error;
     return { text: details };
   }

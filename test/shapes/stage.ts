@@ -18,12 +18,14 @@ export const describeDelay = ({ member, ms, cpuMs }: Delay): string =>
 export class Stage {
   readonly cluster: Cluster;
   readonly #groups = new Map<MemberProcess, ControlGroup>();
+  readonly #onProblem: (text: string) => void;
   #bystander: Bystander | undefined;
   /** The term that the members must have. */
   term = 0;
   revision = 0;
 
-  private constructor(cluster: Cluster) {
+  private constructor(cluster: Cluster, onProblem: (text: string) => void) {
+    this.#onProblem = onProblem;
     this.cluster = cluster;
     for (const member of cluster.members) {
       const group = new ControlGroup(MEMORY_BYTES);
@@ -31,9 +33,9 @@ export class Stage {
     }
   }
 
-  /** The members are not started. */
-  static async create(): Promise<Stage> {
-    return new Stage(await createCluster(3, ["--bcrypt-cost=4", "--auth-token-ttl=86400"]));
+  /** The members are not started. `onProblem` gets the failures after which a round can continue. */
+  static async create(onProblem: (text: string) => void): Promise<Stage> {
+    return new Stage(await createCluster(3, ["--bcrypt-cost=4", "--auth-token-ttl=86400"]), onProblem);
   }
 
   async loginAsRoot(): Promise<void> {
@@ -64,7 +66,7 @@ export class Stage {
     await until("every member answers a linearizable read", haveApplied, APPLY_MS);
   }
 
-  /** Throws if other clients have suffered since the last call. Returns the slowest answer of /livez. */
+  /** Reports what other clients have suffered since the last call. Returns the slowest answer of /livez. */
   async check(isLast = false): Promise<Delay> {
     if (this.#bystander === undefined) throw new Error("the members are not observed");
     const { longest, failedProbes, lostLeases } = await this.#bystander.report(isLast);
@@ -74,7 +76,8 @@ export class Stage {
       ...lostLeases.map((name) => `the lease that was renewed through ${name} has expired`),
       ...failedProbes.map((text) => `/livez has failed at ${text}`),
     ];
-    if (problems.length > 0) throw new Error(`${problems.join("; ")}; /livez took up to ${describeDelay(longest)}`);
+    if (problems.length > 0) this.#onProblem(`${problems.join("; ")}; /livez took up to ${describeDelay(longest)}`);
+    this.term = term;
     return longest;
   }
 

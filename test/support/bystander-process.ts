@@ -57,13 +57,15 @@ async function holdLease({ name, endpoint }: Watched): Promise<() => Promise<voi
   const client = new ApiClient(endpoint);
   if (rootPassword !== undefined) await client.login("root", rootPassword);
   const { ID } = await client.unary(rpcs.LeaseLeaseGrant, { TTL: TTL_SECONDS }, { timeoutMs: PROBE_TIMEOUT_MS });
+  let isLost = false;
   const renew = async (): Promise<void> => {
     const deadline = Date.now() + PROBE_TIMEOUT_MS;
     for (let needsLogin = false; ; await sleep(RETRY_MS)) {
       try {
         if (needsLogin && rootPassword !== undefined) await client.login("root", rootPassword);
         const { TTL } = await client.unary(rpcs.LeaseLeaseKeepAlive, { ID }, { timeoutMs: 1_000 * TTL_SECONDS });
-        if (TTL <= 0) lostLeases.add(name);
+        if (TTL <= 0 && !isLost) lostLeases.add(name);
+        isLost ||= TTL <= 0;
         return;
       } catch (error) {
         if (Date.now() > deadline) throw error;
@@ -90,5 +92,6 @@ process.on("message", async (isLast: boolean) => {
   process.send?.({ longest, failedProbes: [...failedProbes], lostLeases: [...lostLeases] } satisfies Noticed);
   longest = NO_DELAY;
   failedProbes.clear();
+  lostLeases.clear();
 });
 process.send?.("ready");

@@ -17,8 +17,9 @@ export interface Delay {
   readonly cpuMs: number;
 }
 
+/** What has happened since the last report. */
 export interface Noticed {
-  /** The slowest answer of /livez since the last report. */
+  /** The slowest answer of /livez. */
   readonly longest: Delay;
   readonly failedProbes: readonly string[];
   /** The members through which a lease was renewed that has expired. */
