@@ -16,6 +16,7 @@ import type { Config } from "./config/config.ts";
 import { ConfigError } from "./config/flag-values.ts";
 import { readJoinToken } from "./config/join.ts";
 import { DataWatch } from "./datadir/data-watch.ts";
+import { EntryDeaths } from "./datadir/entry-deaths.ts";
 import { openRootPassword } from "./datadir/first-password.ts";
 import { NextStart } from "./datadir/next-start.ts";
 import { waitForPredecessor } from "./datadir/predecessor.ts";
@@ -126,6 +127,7 @@ export async function createNodeHost(
     observer,
     disk: config.unsafeNoFsync ? withoutSync(disk) : disk,
     dataWatch,
+    openEntryDeaths: (data) => EntryDeaths.open(config, data, log),
     checkNextStart: new NextStart(config, { log, readConfig, openTokenSigner }).check,
     heapBytes: heapLimitBytes(),
     adoption: { usage: nodeDiskUsage, now: env.now, checkAddresses: openPorts },

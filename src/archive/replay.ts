@@ -7,7 +7,7 @@ import { openBolt } from "../../storage/bbolt/reader.ts";
 import type { Disk, DiskFile } from "../../storage/disk/disk.ts";
 import { closing } from "../../storage/disk/files.ts";
 import type { Config } from "../config/config.ts";
-import { applyWhole } from "../datadir/apply-whole.ts";
+import { applyWhole, finishCompaction } from "../datadir/apply-whole.ts";
 import { restoreMachine } from "../datadir/restored-machine.ts";
 import { adoptStore, FILE_HASH_BYTES, isOfFile } from "../datadir/store-file.ts";
 import type { Progress } from "../platform/logging/progress.ts";
@@ -27,7 +27,6 @@ import { EffectHasher, MAX_MARK_ENTRIES, type Mark } from "./marks.ts";
 import type { Base, LogObject } from "./objects.ts";
 
 const EXACT_MS = 1_000;
-const COMPACTED_KEYS = 10_000;
 /** A rewrite of the store frees disk and memory. It is not worth its time for less. */
 const MIN_DROPPED_BYTES = 16 << 20;
 /** A day has 17,000 objects, and each download takes a round trip. */
@@ -148,7 +147,7 @@ class Replayer implements Replayed {
   }
 
   async run(logs: readonly LogObject[]): Promise<void> {
-    this.#compact();
+    finishCompaction(this.machine);
     const ahead: { readonly reader: LogReader; readonly marks: Promise<readonly Mark[]> }[] = [];
     try {
       for (let at = 0; at < logs.length && !this.#hasRevision; at++) {
@@ -221,7 +220,7 @@ class Replayer implements Replayed {
     );
     const sum = this.#sumAt(entry.index - 1) + hasher.finish(applied, machine.auth.revision);
     this.#sums[entry.index % this.#sums.length] = sum;
-    if (applied.command === "compaction") this.#compact();
+    if (applied.command === "compaction") finishCompaction(machine);
   }
 
   #sumAt(index: number): number {
@@ -240,12 +239,6 @@ class Replayer implements Replayed {
     }
     if (isComparable) this.checkedEntries += index - Math.max(after, this.#checkedIndex);
     this.#checkedIndex = index;
-  }
-
-  /** Ends a compaction at once, so that the rows depend only on the index. */
-  #compact(): void {
-    const { mvcc } = this.machine;
-    while (mvcc.pendingCompaction !== undefined) mvcc.compactSlice(COMPACTED_KEYS);
   }
 
   async #keepSmall(): Promise<void> {

@@ -14,6 +14,7 @@ import { MOMENT_FLAGS } from "./archive/flags.ts";
 import { momentOf, refuseMoment } from "./archive/moment.ts";
 import { UsageError } from "./command-line.ts";
 import { type Arguments, makerCommand, type SourceDeps } from "./make.ts";
+import { restoreBefore } from "./restore-before.ts";
 import { openSnapshotFile } from "./snapshot-file.ts";
 
 export const restore = makerCommand({
@@ -25,13 +26,22 @@ export const restore = makerCommand({
     "",
     "  The URL of an archive (file:///DIRECTORY, s3://BUCKET/PREFIX) restores its newest state, or an earlier moment. The",
     "  revision is then raised above all archived ones and marked compacted, unless --bump-revision is given.",
+    "",
+    "  With --before-entry, the source is the data directory of a stopped member that dies while it applies that entry of",
+    "  its log. The new cluster lacks that entry and all later ones. The member's own data is not changed.",
   ],
   noSource: "snapshot restore requires exactly one argument",
   ownOptions: [
     ["skip-hash-check", "false", "accept a file without a checksum, such as the db of a data directory"],
     ...MOMENT_FLAGS.map(({ name, help }) => [name, "", help] as const),
+    ["before-entry", "", "restore a data directory to the state before the log entry with this index"],
+    ["source-wal-dir", "", "with --before-entry: the --wal-dir of that member, if it has one"],
   ],
-  make: (args, deps) => (isArchiveUrl(args.source) ? restoreUrl : restoreFile)(args, deps),
+  make(args, deps) {
+    if (args.given.has("before-entry")) return restoreBefore(args, deps);
+    if (args.given.has("source-wal-dir")) throw new UsageError("--source-wal-dir needs --before-entry");
+    return (isArchiveUrl(args.source) ? restoreUrl : restoreFile)(args, deps);
+  },
 });
 
 async function restoreUrl({ source, config, skipHashCheck, bumpRevision, given }: Arguments, deps: SourceDeps) {

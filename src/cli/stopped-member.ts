@@ -6,7 +6,10 @@ import { nodeDiskUsage } from "../../storage/disk/disk-usage.ts";
 import type { LockedFile } from "../../storage/disk/kernel-locks.ts";
 import { hasOpenFilesIn, lockHolder } from "../../storage/disk/node-lock.ts";
 import { inspectLevelBackend } from "../../storage/store/level-backend.ts";
+import type { WalReplay } from "../../storage/wal/wal.ts";
 import { lookAtWal, readWal } from "../../storage/wal/wal-look.ts";
+import type { Config } from "../config/config.ts";
+import { applyWhole } from "../datadir/apply-whole.ts";
 import { type MakeDeps, RestoreError } from "../datadir/new-member.ts";
 import { restoreMachine } from "../datadir/restored-machine.ts";
 import { type DataDirs, stateToOpen } from "../datadir/state-files.ts";
@@ -14,6 +17,10 @@ import { storedPoint } from "../state/open-machine.ts";
 import { configOf } from "./command-line.ts";
 
 export type StoppedDeps = Pick<MakeDeps, "disk" | "progress" | "signal">;
+type StoppedLog = Omit<WalReplay, "wal">;
+
+/** Changes from the log stay in memory up to this size, so that most logs need no temporary files. */
+const STAGED_BYTES = 16 << 20;
 
 /** Throws RestoreError if the member runs. */
 export async function refuseRunningMember(place: DataDirs, disk: Disk): Promise<void> {
@@ -64,10 +71,18 @@ export async function stateOf({ dataDir, walDir }: DataDirs, disk: Disk): Promis
  * Runs `work` with the state that the member will have after its next start. Changes that only the log has are applied to
  * a temporary copy. Rejects if data is damaged, or if the member is started meanwhile.
  */
-export async function readStopped<T>(
+export function readStopped<T>(place: DataDirs, deps: StoppedDeps, work: (backend: Backend) => Promise<T>): Promise<T> {
+  return openStopped(place, deps, async (backend, log) => {
+    await applyLog(place, backend, log, deps);
+    return await work(backend);
+  });
+}
+
+/** Like `readStopped`, but `work` gets the store as it is on the disk, and the log after it. */
+export async function openStopped<T>(
   place: DataDirs,
   deps: StoppedDeps,
-  work: (backend: Backend) => Promise<T>,
+  work: (backend: Backend, log: StoppedLog) => Promise<T>,
 ): Promise<T> {
   const { disk } = deps;
   await refuseRunningMember(place, disk);
@@ -76,8 +91,7 @@ export async function readStopped<T>(
     const backend = await inspectLevelBackend(path);
     if (backend === undefined) throw new RestoreError(`there is no state store in ${path}`);
     try {
-      await applyLog(place, backend, deps);
-      return await work(backend);
+      return await work(backend, await readLog(place, backend, deps));
     } finally {
       await backend.close();
     }
@@ -87,11 +101,16 @@ export async function readStopped<T>(
   }
 }
 
-async function applyLog(place: DataDirs, backend: Backend, { disk, progress, signal }: StoppedDeps): Promise<void> {
-  const { dataDir, walDir } = place;
-  const config = configOf({ "data-dir": dataDir, "wal-dir": walDir });
+const configAt = ({ dataDir, walDir }: DataDirs): Config => configOf({ "data-dir": dataDir, "wal-dir": walDir });
+
+async function readLog(
+  place: DataDirs,
+  backend: Backend,
+  { disk, progress, signal }: StoppedDeps,
+): Promise<StoppedLog> {
+  const { walDir } = place;
   const log = await readWal(disk, walDir, storedPoint(backend), {
-    segmentBytes: config.walSegmentBytes,
+    segmentBytes: configAt(place).walSegmentBytes,
     onProgress: (done, total) => {
       signal.throwIfAborted();
       progress.at("reading the log", done, total);
@@ -102,18 +121,29 @@ async function applyLog(place: DataDirs, backend: Backend, { disk, progress, sig
       `there is no log in ${walDir}, which may have later changes: set --wal-dir to that of the member`,
     );
   }
+  return log;
+}
+
+async function applyLog(
+  place: DataDirs,
+  backend: Backend,
+  log: StoppedLog,
+  { progress, signal }: StoppedDeps,
+): Promise<void> {
   if (log.entries.length === 0) return;
+  const config = configAt(place);
+  const limits = { ...config.limits, flushAtBytes: STAGED_BYTES };
   const machine = await restoreMachine(backend, config, progress.log);
   let left = log.entries.length;
   for (const entry of log.entries) {
     signal.throwIfAborted();
     // A member without others has committed all that is in its log.
     if (entry.index > log.hardState.commit && machine.confState.voters.length > 1) break;
-    machine.apply(entry, () => false);
+    await applyWhole({ machine, backend }, entry, limits);
     left--;
   }
   if (left === 0) return;
   progress.say(
-    `note: the last ${left} entries in the log of ${dataDir} are not included, because the other members may not have them`,
+    `note: the last ${left} entries in the log of ${place.dataDir} are not included, because the other members may not have them`,
   );
 }

@@ -4,6 +4,8 @@ import type { KeyEvent } from "../../storage/mvcc/mvcc.ts";
 import type { Limits } from "../config/limits.ts";
 import type { Applied, StateMachine } from "../state/machine.ts";
 
+const COMPACTED_KEYS = 10_000;
+
 const isNeverWanted = (): boolean => false;
 
 /**
@@ -22,4 +24,9 @@ export async function applyWhole(
     if (outcome.result !== undefined) return outcome;
     onEvents?.(outcome.events);
   }
+}
+
+/** Ends a compaction at once, so that the rows depend only on the index. */
+export function finishCompaction({ mvcc }: StateMachine): void {
+  while (mvcc.pendingCompaction !== undefined) mvcc.compactSlice(COMPACTED_KEYS);
 }

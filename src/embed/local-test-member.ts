@@ -143,6 +143,7 @@ export class LocalTestMember implements TestMember, MemberState {
       ...host,
       ...(isInMemory && {
         dataWatch: undefined,
+        openEntryDeaths: undefined,
         checkNextStart: undefined,
         disk,
         openBackend: (directory, onFailure, isForRepair) =>

@@ -3,6 +3,7 @@ import { hexId } from "../api/ids.ts";
 import type { Config } from "../config/config.ts";
 import { type BootDeps, bootstrap } from "../datadir/bootstrap.ts";
 import type { DataWatch } from "../datadir/data-watch.ts";
+import type { EntryDeaths } from "../datadir/entry-deaths.ts";
 import type { AdoptionDeps } from "../datadir/etcd/adoption.ts";
 import type { MemberData } from "../datadir/member-data.ts";
 import type { PeerResponse } from "../peer/transport.ts";
@@ -16,7 +17,7 @@ const SLOW_SYNC_MS = 1_000;
 
 /** The machine on which a member runs: clock, disk, network and client port. */
 export interface Host
-  extends Omit<MemberDeps, keyof LifeEvents | "onLostEntries" | "onCorrupt" | "onDamagedLog">,
+  extends Omit<MemberDeps, keyof LifeEvents | "onLostEntries" | "onCorrupt" | "onDamagedLog" | "entryDeaths">,
     HealingPorts,
     Pick<BootDeps, "onEmptyDisk">,
     Pick<WaitingDeps, "freeBytes" | "setWaiting"> {
@@ -40,6 +41,8 @@ export interface Host
   readonly sendClientsOn?: () => Promise<void>;
   /** Only for a real disk. */
   readonly dataWatch?: DataWatch | undefined;
+  /** Only for a real disk. */
+  readonly openEntryDeaths?: ((data: MemberData) => Promise<EntryDeaths>) | undefined;
   /** Only needed for --adopt-etcd. */
   readonly adoption?: AdoptionDeps["adoption"];
   /** Called after the data directory was opened. The member starts with the data that it returns. */
@@ -78,7 +81,12 @@ export async function openLife(
   const given = unlessLost(host, ofCaller);
   // A forced cluster has no other members.
   const healing = config.heal && !config.forceNewCluster ? new SelfHealing(config, host, given) : undefined;
-  const events = { ...given, onFatal: healing?.onFatal ?? given.onFatal };
+  let entryDeaths: EntryDeaths | undefined;
+  const onFatal = (error: unknown): void => {
+    entryDeaths?.failed(error);
+    (healing ?? given).onFatal(error);
+  };
+  const events = { ...given, onFatal };
   const openBackend = (path: string): Promise<Backend> => host.openBackend(path, events.onFatal);
   const { env, observer } = host;
   const onWalSync = () => {
@@ -100,8 +108,9 @@ export async function openLife(
   const found = await (healing?.open(open, signal) ?? open());
   const data = (await host.onOpened?.(found)) ?? found;
   const isReplayed = replayCheck(data);
+  if (host.openEntryDeaths) entryDeaths = await host.openEntryDeaths(data);
   await dataWatch?.record(host.disk);
-  const member = await startMember(config, data, { ...host, ...events, ...healing?.watch(data) });
+  const member = await startMember(config, data, { ...host, ...events, ...healing?.watch(data), entryDeaths });
   dataWatch?.start((path) => {
     const advice =
       "do not stop this process before `quorate backup` has saved its state, unless the other members have a leader";

@@ -61,6 +61,7 @@ export interface MemberDeps extends ReplicaDeps, RestartDeps {
   readonly createTransport: (identity: PeerIdentity, callbacks: PeerCallbacks) => Promise<PeerTransport>;
   readonly passwords: Passwords;
   readonly auditLog?: AuditOutput | undefined;
+  readonly entryDeaths?: Part | undefined;
   /** That of `config.archive`. */
   readonly archive?: Archive | undefined;
   readonly rootPassword?: RootPassword | undefined;
@@ -115,7 +116,7 @@ export async function startMember(config: Config, data: MemberData, deps: Member
     close = () => transport.close().finally(() => release(data));
     const parts = createParts(config, data, deps, transport, inbox, known);
     close = () => parts.replica.stop();
-    return run(parts, deps.createAutopilot?.(parts.replica, parts.cluster));
+    return run(parts, deps.createAutopilot?.(parts.replica, parts.cluster), deps.entryDeaths);
   } catch (error) {
     await close().catch((reason: unknown) => deps.log.warn({ error: String(reason) }, "could not clean up"));
     throw error;
@@ -183,7 +184,7 @@ function createParts(
   return parts;
 }
 
-function run(parts: MemberParts, autopilot: Autopilot | undefined): Member {
+function run(parts: MemberParts, autopilot: Autopilot | undefined, entryDeaths: Part | undefined): Member {
   const { replica, access, watches, leases, upkeep, cluster, roles } = parts;
   replica.run([
     access,
@@ -198,6 +199,7 @@ function run(parts: MemberParts, autopilot: Autopilot | undefined): Member {
     ...(parts.audit ? [parts.audit] : []),
     ...(parts.shipper ? [parts.shipper] : []),
     ...(autopilot ? [autopilot] : []),
+    ...(entryDeaths ? [entryDeaths] : []),
   ]);
   const { ready: joined } = autopilot ?? cluster;
   const checkOwnStore = () => upkeep.corruptionCheck.checkOwnStore();

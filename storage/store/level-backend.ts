@@ -59,13 +59,29 @@ export async function openLevelBackend(directory: string, given: LevelBackendOpt
   }
 }
 
+const temporaryPrefix = (): string => join(tmpdir(), "quorate-store-");
+
+/** Changes no existing file. A new file is temporary and unlinked at once, so the system frees it even if the process is killed. */
+const temporaryDisk: Disk = withoutSync({
+  ...readOnlyNodeDisk,
+  remove: async () => undefined,
+  async create(): Promise<DiskFile> {
+    const path = temporaryPrefix() + randomUUID();
+    const file = await nodeDisk.create(path);
+    await nodeDisk.remove(path);
+    return file;
+  },
+});
+
 /**
- * Opens a store without changing it. It must not be flushed. A store of format 4 is converted into temporary files. Returns
+ * Opens a store without changing it. A flush writes to temporary files, and so does the conversion of format 4. Returns
  * undefined if there is no store. Throws BackendError.
  */
 export async function inspectLevelBackend(directory: string, isForRepair = false): Promise<Backend | undefined> {
-  const open = async (): Promise<Backend> =>
-    SegmentStore.open({ disk: readOnlyNodeDisk, directory, isForRepair }, await readLevelTable(join(directory, TABLE)));
+  const open = async (): Promise<Backend> => {
+    const table = { ...(await readLevelTable(join(directory, TABLE))), write: async () => undefined };
+    return await SegmentStore.open({ disk: temporaryDisk, directory, isForRepair, isSealed: true }, table);
+  };
   try {
     if (await isMarked(readOnlyNodeDisk, directory)) return await open();
     const files = await checkedFiles(directory);
@@ -76,22 +92,12 @@ export async function inspectLevelBackend(directory: string, isForRepair = false
   }
 }
 
-/**
- * Converts a store of format 4 for reading. The table stays in memory, and each segment is unlinked as soon as it is created.
- * So the system frees the copy when it is closed, even if the process is killed.
- */
+/** Converts a store of format 4 for reading. The table stays in memory. */
 async function temporaryCopy(source: string, files: LevelFiles): Promise<Backend> {
-  const prefix = join(tmpdir(), "quorate-store-");
   // Fails with an error that `isCopyFailure` recognizes if the directory is missing or not writable.
-  await rmdir(await mkdtemp(prefix));
+  await rmdir(await mkdtemp(temporaryPrefix()));
   await checkRoom(source, files, tmpdir());
-  const create = async (): Promise<DiskFile> => {
-    const path = prefix + randomUUID();
-    const file = await nodeDisk.create(path);
-    await nodeDisk.remove(path);
-    return file;
-  };
-  const disk = withoutSync({ ...readOnlyNodeDisk, create, open: async () => undefined });
+  const disk = { ...temporaryDisk, open: async () => undefined };
   const store = scratchStore({ disk, directory: tmpdir(), minSaving: 0 });
   try {
     await copyFormat4(source, files, store);

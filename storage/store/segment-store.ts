@@ -34,6 +34,8 @@ export interface StoreSettings extends SegmentSettings {
   readonly freeBytes?: () => Promise<number>;
   /** Opens the store even if it has lost rows, so that it can be repaired. */
   readonly isForRepair?: boolean | undefined;
+  /** New rows go into new segments, so that the existing files stay as they are. */
+  readonly isSealed?: boolean;
   /** In milliseconds. */
   readonly now: () => number;
   /** Called once, with the first error of the open store. The operation itself also fails. The member must then stop. */
@@ -106,6 +108,7 @@ export class SegmentStore implements Backend {
     try {
       store = new SegmentStore(options, file);
       await store.#files.open();
+      if (options.isSealed) store.#files.segments.all.at(-1)?.seal();
       const [lost] = options.isForRepair ? [] : store.integrity.lost();
       if (lost !== undefined) throw new DamageError(lost.description);
       if (store.#table.isNew) await store.#table.write(new Map());

@@ -1,0 +1,71 @@
+/** `quorate restore DATA-DIR --before-entry N`: a new cluster with the state before an entry that members cannot apply. */
+import { ENTRY_NORMAL, type Entry } from "../../raft/types.ts";
+import { ignoring } from "../../storage/is-error.ts";
+import { segmentsIn } from "../../storage/wal/wal-segment.ts";
+import { applyWhole, finishCompaction } from "../datadir/apply-whole.ts";
+import { describeEntry } from "../datadir/entry-report.ts";
+import { type Made, makeMember, RestoreError, withSnapshot } from "../datadir/new-member.ts";
+import { restoreMachine } from "../datadir/restored-machine.ts";
+import { storedPoint } from "../state/open-machine.ts";
+import { refuseMoment } from "./archive/moment.ts";
+import { wholeNumber } from "./command-line.ts";
+import type { Arguments, SourceDeps } from "./make.ts";
+import { openStopped } from "./stopped-member.ts";
+
+const LISTED_ENTRIES = 20;
+const USE_ANOTHER =
+  "use the entry-index in the member's log, or a copy of the directory of a member that has logged it";
+
+export async function restoreBefore(
+  { source, config, bumpRevision, given }: Arguments,
+  deps: SourceDeps,
+): Promise<Made> {
+  const { sourceDisk: disk, progress, signal } = deps;
+  const flag = (name: string): string => given.get(name) ?? "";
+  const before = wholeNumber("before-entry", flag("before-entry"));
+  refuseMoment(source, flag);
+  const place = { dataDir: source, walDir: flag("source-wal-dir") || `${source}/member/wal` };
+  if (!(await ignoring(["ENOTDIR"], segmentsIn(disk, place.walDir)))?.length) {
+    throw new RestoreError(
+      `there is no log in ${place.walDir}: --before-entry needs the data directory of a stopped member, and ` +
+        "--source-wal-dir if its log is elsewhere",
+    );
+  }
+  // The source is checked again before the new directory becomes usable.
+  return await makeMember(config, deps, bumpRevision, (backend) =>
+    openStopped(place, { ...deps, disk }, async (stored, { entries }) => {
+      const applied = storedPoint(stored).index;
+      const last = entries.at(-1)?.index ?? applied;
+      if (before <= applied) throw new RestoreError(`${source} has already applied entry ${before}: ${USE_ANOTHER}`);
+      if (before > last) throw new RestoreError(`the log of ${source} ends with entry ${last}: ${USE_ANOTHER}`);
+      await withSnapshot(stored, (rows) =>
+        backend.load(rows, () => {
+          signal.throwIfAborted();
+          progress.at("copying", backend.inUseBytes);
+        }),
+      );
+      const machine = await restoreMachine(backend, config, progress.log);
+      finishCompaction(machine);
+      for (const entry of entries.filter(({ index }) => index < before)) {
+        signal.throwIfAborted();
+        await applyWhole({ machine, backend }, entry, config.limits);
+        finishCompaction(machine);
+      }
+      progress.say(
+        `the new cluster continues from revision ${machine.mvcc.currentRevision}. It loses the entries ${before} to ${last}, ` +
+          `which stay in ${place.walDir}, and later ones that only other members have:`,
+      );
+      for (const line of linesOf(entries.filter(({ index }) => index >= before))) progress.say(`  ${line}`);
+    }),
+  );
+}
+
+function linesOf(lost: readonly Entry[]): string[] {
+  // Each election has appended an empty entry.
+  const requests = lost.filter(({ type, data }) => type !== ENTRY_NORMAL || data.length > 0);
+  const lines = requests.slice(0, LISTED_ENTRIES).map((entry) => {
+    const { kind, user } = describeEntry(entry);
+    return `entry ${entry.index}: ${kind}, ${entry.data.length} bytes${user && `, user ${user}`}`;
+  });
+  return requests.length > lines.length ? [...lines, `and ${requests.length - lines.length} more`] : lines;
+}
