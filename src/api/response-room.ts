@@ -10,6 +10,8 @@ export const noRoom = new ApiError(
 
 /** The memory for responses that a client has not read yet. A service asks for room before it builds a large response. */
 export interface ResponseRoom {
+  /** Whether even small events of watches should wait: all clients together have far too much unread, and this client has some. */
+  isCrowded?(): boolean;
   /** Returns whether so many bytes may be sent in this turn of the event loop. */
   claim(bytes: number): boolean;
   /**

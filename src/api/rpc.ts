@@ -45,8 +45,11 @@ export type Reply<Response> = Waiter<Response | EncodedResponse>;
 
 /** The sending side of a streaming call. */
 export interface ResponseStream<Response> {
-  /** Sends or queues one response. The message must not change afterwards. */
-  send(response: Response): void;
+  /**
+   * Sends or queues one response. The message must not change afterwards. With `restBytes` above 0, it is only a part of the
+   * response: the next calls add further fields, which have this encoded size together.
+   */
+  send(response: Response, restBytes?: number): void;
   /** False while too many bytes are queued. The receiver's `drained` is called when this is true again. */
   readonly writable: boolean;
   /** Ends the call with the status OK or with the error. Later calls have no effect. */

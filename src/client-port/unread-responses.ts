@@ -13,6 +13,8 @@ const MAX_WAIT_MS = 60_000;
 export interface ConnectionRoom extends ResponseRoom {
   /** Called with each change of the bytes that the client has not read. */
   count(bytes: number): void;
+  /** Called with true while the transport has already counted the rest of a response. Claims then succeed. */
+  reserve(isReserved: boolean): void;
 }
 
 interface Reader {
@@ -50,9 +52,15 @@ export class UnreadResponses {
   /** `close` ends the connection, which must then count its bytes as gone. */
   open(peer: string, close: () => void): ConnectionRoom {
     const reader: Reader = { peer, close, waiting: new Set(), unreadBytes: 0, turns: 0, progressAt: 0, readSince: 0 };
+    let isReserved = false;
     return {
+      reserve(isNowReserved) {
+        isReserved = isNowReserved;
+        if (isReserved) for (const call of reader.waiting) call.wake();
+      },
+      isCrowded: () => reader.unreadBytes > 0 && !isReserved && this.#unreadBytes >= 2 * this.#limitBytes(),
       count: (bytes) => this.#count(reader, bytes),
-      claim: (bytes) => bytes <= SMALL_RESPONSE_BYTES || this.#claim(reader, bytes),
+      claim: (bytes) => bytes <= SMALL_RESPONSE_BYTES || isReserved || this.#claim(reader, bytes),
       whenFree: (bytes, signal) => this.#wait(reader, bytes, signal),
     };
   }

@@ -104,6 +104,13 @@ const defaults = {
   watchSliceWatchers: 512,
   /** The same for watchers of single keys. To read a revision far from the last one takes 10 to 20 us. */
   watchSliceKeyRevisions: 64,
+  /** Events times watchers that are matched at once, in a few ms. A revision with more is sent in parts (src/watch/large-revisions.ts). */
+  watchSliceWork: 32_768,
+  /** A revision is also sent in parts if it has more events than this in the history, or more bytes with its previous pairs. */
+  watchRevisionEvents: 1_024,
+  watchRevisionBytes: 2 << 20,
+  /** The size of such a part. */
+  watchPartBytes: 64 << 10,
   /** Responses larger than a request by this much are split for watches that ask for fragments. */
   watchFragmentOverheadBytes: 512 << 10,
   /** Size by which a gRPC message may exceed `maxRequestBytes`, as in etcd. */

@@ -15,6 +15,11 @@ export function watchLimits(limits: Limits, maxRequestBytes: number): WatchLimit
     sliceBytes: limits.watchSliceBytes,
     sliceWatchers: limits.watchSliceWatchers,
     sliceKeyRevisions: limits.watchSliceKeyRevisions,
+    sliceWork: limits.watchSliceWork,
+    revisionEvents: limits.watchRevisionEvents,
+    revisionBytes: limits.watchRevisionBytes,
+    partBytes: limits.watchPartBytes,
+    partCacheBytes: limits.watchQueuedBytes / 2,
     fragmentBytes: maxRequestBytes + limits.watchFragmentOverheadBytes,
   };
 }

@@ -1,5 +1,5 @@
 import type { Backend } from "../../storage/backend.ts";
-import type { Mvcc } from "../../storage/mvcc/mvcc.ts";
+import type { KeyEvent, Mvcc } from "../../storage/mvcc/mvcc.ts";
 import type { Env } from "../platform/env.ts";
 import type { Part } from "../replica/part.ts";
 import type { Applied } from "../state/machine.ts";
@@ -7,6 +7,9 @@ import { WatchHub, type WatchLimits } from "../watch/watch-hub.ts";
 
 /** The time of a turn for history, while reads wait for the disk. What is in the page cache is then still read faster than clients write. */
 const SLOW_TURN_MS = 20;
+/** The longest time that a compaction waits for clients to read a large revision. */
+const COMPACTION_WAIT_SECONDS = 60;
+const TOO_SLOW = `quorate: this stream has not read a large revision within ${COMPACTION_WAIT_SECONDS} seconds of its compaction: read faster, or watch fewer keys`;
 
 export interface WatchesDeps {
   readonly env: Env;
@@ -22,16 +25,31 @@ export class Watches implements Part {
   readonly #deps: WatchesDeps;
   #isCatchingUp = false;
   #isStopped = false;
+  #heldUp: { readonly compaction: number; readonly since: number } | undefined;
 
   constructor(deps: WatchesDeps) {
     this.#deps = deps;
     this.hub = new WatchHub(deps.mvcc, deps.limits, () => this.#catchUp());
   }
 
-  applied({ events: last, earlierEvents, revision, auth }: Applied): void {
-    if (auth !== undefined) this.hub.recheck();
-    const events = earlierEvents === 0 ? last : this.#deps.mvcc.history(revision, revision, 1, 1).events;
-    if (events.length > 0) this.hub.publish(revision, events);
+  appliedInPart(events: readonly KeyEvent[]): void {
+    this.hub.announce(events);
+  }
+
+  applied({ events, revision, auth }: Applied): void {
+    if (auth !== undefined && auth.kind !== "loggedIn") this.hub.recheck();
+    this.hub.publish(revision, events);
+  }
+
+  ticked(): void {
+    const { env, mvcc } = this.#deps;
+    const compaction = this.#heldUp?.compaction ?? mvcc.pendingCompaction;
+    if (compaction === undefined || mvcc.pendingCompaction === undefined || !this.hub.holdsUp(compaction)) {
+      this.#heldUp = undefined;
+      return;
+    }
+    this.#heldUp ??= { compaction, since: env.now() };
+    if (env.now() - this.#heldUp.since >= 1_000 * COMPACTION_WAIT_SECONDS) this.hub.giveWayTo(compaction, TOO_SLOW);
   }
 
   get readsPrevious(): boolean {

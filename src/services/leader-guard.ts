@@ -183,7 +183,7 @@ function heldWhile(isHeld: () => boolean, responses: ResponseStream<unknown>): R
     get writable() {
       return !isHeld() && responses.writable;
     },
-    send: (response) => responses.send(response),
+    send: (response, restBytes) => responses.send(response, restBytes),
     end: (error) => responses.end(error),
   };
 }

@@ -1,7 +1,7 @@
-import type { ResponseHeader, WatchRequest, WatchResponse } from "../../proto/generated/etcdserverpb.ts";
+import { type ResponseHeader, type WatchRequest, WatchResponse } from "../../proto/generated/etcdserverpb.ts";
 import { rpcs } from "../../proto/generated/services.ts";
 import { unreachable } from "../../raft/assert.ts";
-import { errors } from "../api/errors.ts";
+import { ApiError, Code, errors } from "../api/errors.ts";
 import { SMALL_RESPONSE_BYTES } from "../api/response-room.ts";
 import type { AnyHandler, RequestReceiver } from "../api/rpc.ts";
 import type { Server } from "../member/server.ts";
@@ -52,18 +52,27 @@ function openWatch(
     if (bytes <= SMALL_RESPONSE_BYTES || context.room === undefined) return true;
     if (isWaiting || (isTight && !responses.writable)) return false;
     if (context.room.claim(bytes)) return true;
+    waitForRoom(bytes);
+    return false;
+  };
+  const waitForRoom = (bytes: number): void => {
+    if (isWaiting) return;
     isWaiting = true;
-    void context.room.whenFree(bytes, context.signal).then(() => {
+    void context.room?.whenFree(bytes, context.signal).then(() => {
       isWaiting = false;
       wake();
     });
-    return false;
   };
   const watch = server.watch.openStream(wake, watchPermission(server, context), hasRoom);
   const count = accounting?.watching(context, watch.watchers);
   const pump = (): void => {
     let header: ResponseHeader | undefined;
+    if (watch.failure !== undefined) end(new ApiError(Code.Unavailable, watch.failure));
     while (!isOver && responses.writable) {
+      if (watch.hasQueued && context.room?.isCrowded?.()) {
+        waitForRoom(SMALL_RESPONSE_BYTES);
+        return;
+      }
       const batch = watch.take(BATCH_BYTES);
       if (batch.length === 0) return;
       for (const response of batch) {
@@ -71,7 +80,8 @@ function openWatch(
         if (header?.revision !== revision) header = server.header(revision);
         setHeader(response, header);
         count?.(response);
-        responses.send(response);
+        const { part, events } = response;
+        responses.send(part?.isFirst === false ? WatchResponse.create({ events }) : response, part?.restBytes);
       }
     }
   };

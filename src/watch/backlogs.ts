@@ -1,14 +1,13 @@
 import type { ResponseHeader } from "../../proto/generated/etcdserverpb.ts";
-import { assert } from "../../raft/assert.ts";
-import type { Mvcc } from "../../storage/mvcc/mvcc.ts";
-import { collect, type EventBatch } from "./batches.ts";
+import type { Mvcc, RevisionLimits } from "../../storage/mvcc/mvcc.ts";
+import { type CollectLimits, collect, type EventBatch } from "./batches.ts";
 import { RangeSet } from "./range-set.ts";
 import { headerOf } from "./responses.ts";
 import type { Backlog, StreamLimits, Watcher } from "./stream.ts";
 
 export type History = Pick<Mvcc, "compactRevision" | "history" | "historyOf" | "previous">;
 
-export interface SliceLimits extends Pick<StreamLimits, "sliceRevisions"> {
+export interface SliceLimits extends Pick<StreamLimits, "sliceRevisions">, RevisionLimits, CollectLimits {
   /**
    * Limits for one slice of history, besides sliceRevisions: bytes to read, bytes to queue for all watchers together, and
    * watchers to serve.
@@ -24,6 +23,8 @@ interface Hub {
   readonly current: () => number;
   /** Delivers the events below `end`, and then adds, parks or deletes the watcher. */
   readonly advance: (watcher: Watcher, batch: EventBatch | undefined, end: number, header: ResponseHeader) => void;
+  /** Has the watcher's next revision, which is large, delivered in parts. Parks or deletes the watcher. */
+  readonly defer: (watcher: Watcher, header: ResponseHeader) => void;
   /** Ends and deletes a watcher whose next events a compaction has removed. */
   readonly kill: (watcher: Watcher) => void;
 }
@@ -82,7 +83,7 @@ export class Backlogs {
   /** Takes out a watcher whose stream has no room. The hub adds it again when the stream has recovered. */
   park(watcher: Watcher): void {
     this.delete(watcher);
-    watcher.stream.parked.add(watcher);
+    watcher.stream.park(watcher);
   }
 
   /**
@@ -119,7 +120,7 @@ export class Backlogs {
     const budget: SliceBudget = { revisions, bytes: sliceBytes, watchers: sliceWatchers, isLate };
     if (isOfKeys) this.#serveKeys(budget);
     else this.#serveBacklog(this.#rangeBacklog, budget);
-    return budget.cutAfter ?? revisions;
+    return budget.cutAfter ?? Math.max(revisions, revisions - budget.revisions);
   }
 
   /** Serves one key after the other until the budget is used up. */
@@ -164,22 +165,29 @@ export class Backlogs {
     const current = this.#hub.current();
     const slice =
       key === undefined
-        ? this.#source.history(lead.next, current, revisions, bytes, isLate)
+        ? this.#source.history(lead.next, current, revisions, bytes, isLate, this.#limits)
         : this.#source.historyOf(key, lead.next, current, revisions, bytes, isLate);
-    assert(slice.next > lead.next, `history from ${lead.next} made no step`);
+    const from = lead.next;
+    const groupEnd = Math.max(slice.next, from + 1);
     const group = [lead];
     let candidates = 0;
     for (const watcher of watchers) {
       if (group.length >= budget.watchers || candidates++ === MAX_CANDIDATES) break;
-      if (watcher !== lead && watcher.next >= lead.next && watcher.next < slice.next) group.push(watcher);
+      if (watcher !== lead && watcher.next >= from && watcher.next < groupEnd) group.push(watcher);
     }
     const set = new RangeSet<Watcher>();
     for (const watcher of group) set.add(watcher);
     const readsMore = group.some(({ prevKv }) => prevKv);
     const isEnough = (given: number): boolean => given >= bytes || (readsMore && isLate());
-    const { batches, givenBytes, stoppedBefore } = collect(this.#source, slice.events, set, isEnough);
+    const { batches, givenBytes, stoppedBefore } = collect(this.#source, slice.events, set, isEnough, this.#limits);
     const end = stoppedBefore ?? slice.next;
     const header = headerOf(current);
+    if (end === from) {
+      for (const watcher of group) if (watcher.next === from) this.#hub.defer(watcher, header);
+      budget.cutAfter = Number.POSITIVE_INFINITY;
+      budget.revisions = 0;
+      return;
+    }
     for (const watcher of group) this.#hub.advance(watcher, batches.get(watcher), end, header);
     if (stoppedBefore !== undefined || (end <= current && slice.events.length < budget.revisions))
       budget.cutAfter = slice.events.filter(({ revision }) => revision.main < end).length;

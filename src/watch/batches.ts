@@ -1,4 +1,4 @@
-import { EMPTY, encode, sizeDelimited } from "../../proto/codec.ts";
+import { EMPTY, encode, type Slabs, sizeDelimited } from "../../proto/codec.ts";
 import { Event, EventEventType } from "../../proto/generated/mvccpb.ts";
 import type { KeyEvent, Mvcc } from "../../storage/mvcc/mvcc.ts";
 import type { KeyRange, RangeSet } from "./range-set.ts";
@@ -20,6 +20,12 @@ export interface Selection {
   readonly prevKv: boolean;
 }
 
+/** A revision is large if its events times their watchers exceed `sliceWork`, or its pairs exceed `revisionBytes`. */
+export interface CollectLimits {
+  readonly sliceWork: number;
+  readonly revisionBytes: number;
+}
+
 export interface Collected<Watcher> {
   readonly batches: ReadonlyMap<Watcher, EventBatch>;
   /** The size of all batches together. */
@@ -37,18 +43,22 @@ export interface Collected<Watcher> {
  * An event is encoded when the first watcher needs it, at most once with and once without the previous pair. All
  * watchers share the bytes. Collecting stops between two revisions when the size of all batches `isEnough`. The limit on
  * the history that is read is not enough: a previous pair can be a thousand times larger than its event, and each event may
- * be sent to hundreds of watchers.
+ * be sent to hundreds of watchers. It also stops before a large revision, even if that is the first.
  */
 export function collect<Watcher extends Selection>(
   source: Pick<Mvcc, "previous">,
   events: readonly KeyEvent[],
   watchers: RangeSet<Watcher>,
   isEnough: (givenBytes: number) => boolean,
+  limits: CollectLimits,
 ): Collected<Watcher> {
   const batches = new Map<Watcher, { events: Uint8Array[]; bytes: number }>();
   let givenBytes = 0;
   let shared: SharedEvent;
+  let work = 0;
+  let readBytes = 0;
   const give = (watcher: Watcher): void => {
+    work++;
     if (!wants(watcher, shared.event)) return;
     const encoded = watcher.prevKv ? shared.withPrevious() : shared.plain();
     const bytes = eventFieldBytes(encoded);
@@ -65,14 +75,20 @@ export function collect<Watcher extends Selection>(
     if (event.revision.main !== revision) {
       revision = event.revision.main;
       if (isEnough(givenBytes)) return { batches, givenBytes, stoppedBefore: revision };
+      work = 0;
+      readBytes = 0;
+    } else if (work > limits.sliceWork || readBytes > limits.revisionBytes) {
+      const earlier = events.filter((other) => other.revision.main < event.revision.main);
+      return { ...collect(source, earlier, watchers, () => false, limits), stoppedBefore: revision };
     }
     shared = new SharedEvent(source, event);
     watchers.visit(event.key, give);
+    readBytes += shared.readBytes;
   }
   return { batches, givenBytes, stoppedBefore: undefined };
 }
 
-function wants(watcher: Selection, event: KeyEvent): boolean {
+export function wants(watcher: Selection, event: KeyEvent): boolean {
   return event.revision.main >= watcher.next && !(event.type === "put" ? watcher.noPut : watcher.noDelete);
 }
 
@@ -106,37 +122,53 @@ function batchOf(event: Uint8Array): EventBatch {
 }
 
 /** An event and its encoded forms. Each form is encoded when it is first needed. */
-class SharedEvent {
+export class SharedEvent {
   readonly event: KeyEvent;
   readonly #source: Pick<Mvcc, "previous">;
+  readonly #slabs: Slabs | undefined;
+  #kv: Uint8Array | undefined;
+  #previous: Uint8Array | undefined;
   #plain: Uint8Array | undefined;
   #withPrevious: Uint8Array | undefined;
 
-  constructor(source: Pick<Mvcc, "previous">, event: KeyEvent) {
+  constructor(source: Pick<Mvcc, "previous">, event: KeyEvent, slabs?: Slabs) {
     this.#source = source;
     this.event = event;
+    this.#slabs = slabs;
+  }
+
+  /** The size of the event's row, and of the previous pair if that was needed. */
+  get readBytes(): number {
+    const { event } = this;
+    return (event.type === "put" ? event.kv : event.key).length + (this.#previous?.length ?? 0);
   }
 
   plain(): Uint8Array {
-    this.#plain ??= this.#encode(undefined);
+    this.#plain ??= encode(Event, this.#message(false), this.#slabs);
     return this.#plain;
   }
 
   withPrevious(): Uint8Array {
     if (this.#withPrevious === undefined) {
-      const previous = this.#source.previous(this.event);
-      this.#withPrevious = previous === undefined ? this.plain() : this.#encode(previous);
+      const message = this.#message(true);
+      this.#withPrevious = message.prevKv === EMPTY ? this.plain() : encode(Event, message, this.#slabs);
     }
     return this.#withPrevious;
   }
 
-  #encode(previous: Uint8Array | undefined): Uint8Array {
-    const { type, kv } = this.event;
-    return encode(Event, {
-      type: type === "put" ? EventEventType.PUT : EventEventType.DELETE,
-      kv,
-      prevKv: previous ?? EMPTY,
-    });
+  /** Like `eventFieldBytes`, without encoding the event. */
+  fieldBytes(hasPrevious: boolean): number {
+    return 1 + sizeDelimited(Event.size(this.#message(hasPrevious)));
+  }
+
+  #message(hasPrevious: boolean): Event {
+    this.#kv ??= this.event.kv;
+    if (hasPrevious) this.#previous ??= this.#source.previous(this.event) ?? EMPTY;
+    return {
+      type: this.event.type === "put" ? EventEventType.PUT : EventEventType.DELETE,
+      kv: this.#kv,
+      prevKv: (hasPrevious && this.#previous) || EMPTY,
+    };
   }
 }
 

@@ -17,6 +17,10 @@ export function watchedRange(key: string, rangeEnd: string): KeyRange | undefine
   return start < rangeEnd ? { start, end: rangeEnd } : undefined;
 }
 
+export function contains({ start, end }: KeyRange, key: string): boolean {
+  return end === undefined ? key === start : start <= key && key < end;
+}
+
 export function rangeEndOf({ end }: KeyRange): string {
   return end === undefined ? "" : end === END_OF_KEYS ? "\0" : end;
 }
@@ -54,8 +58,23 @@ export class RangeSet<T extends { readonly range: KeyRange }> {
 
   /** Visits every member that watches the key, once. The visitor must not change the set. */
   visit(key: string, visitor: (member: T) => void): void {
+    this.visitGroups(key, (members) => {
+      for (const member of members) visitor(member);
+    });
+  }
+
+  /** A group has all members with the same range. It stays the same object until it is empty. */
+  visitGroups(key: string, visitor: (group: ReadonlySet<T>) => void): void {
     const members = this.#exact.get(key);
-    if (members !== undefined) for (const member of members) visitor(member);
+    if (members !== undefined) visitor(members);
     this.#ranges.visit(key, visitor);
+  }
+
+  groupOf({ start, end }: KeyRange): ReadonlySet<T> | undefined {
+    return end === undefined ? this.#exact.get(start) : this.#ranges.groupOf(start, end);
+  }
+
+  groups(): ReadonlySet<T>[] {
+    return [...this.#exact.values(), ...this.#ranges.groups()];
   }
 }

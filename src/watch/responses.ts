@@ -2,6 +2,12 @@ import { sizeBits } from "../../proto/codec.ts";
 import type { ResponseHeader, WatchResponse } from "../../proto/generated/etcdserverpb.ts";
 import { type EventBatch, eventFieldBytes } from "./batches.ts";
 
+/** A response, or some of its events. The parts of a response follow each other, and the client gets them as one message. */
+export interface Outgoing extends WatchResponse {
+  /** `restBytes` is the size of the events in the later parts. */
+  readonly part?: { readonly isFirst: boolean; readonly restBytes: number };
+}
+
 /** The watch_id of responses that belong to no watch: refused creates, and progress responses. */
 export const NO_WATCH = -1n;
 
@@ -82,15 +88,20 @@ function fixedBytesOf({ id }: Recipient): number {
   return HEADER_BYTES + 1 + sizeBits(id);
 }
 
+/** The events of one fragment stay below this size. */
+export function fragmentEventBytes(watcher: Recipient, fragmentBytes: number): number {
+  const flagBytes = 2;
+  return watcher.fragment ? fragmentBytes - fixedBytesOf(watcher) - flagBytes : Number.POSITIVE_INFINITY;
+}
+
 /** Splits a batch into fragments. Each fragment is smaller than `fragmentBytes`, unless it has a single event. */
 export function split(watcher: Recipient, batch: EventBatch, fragmentBytes: number): readonly EventBatch[] {
-  const fixedBytes = fixedBytesOf(watcher);
-  const flagBytes = 2;
+  const maxBytes = fragmentEventBytes(watcher, fragmentBytes);
   const parts: EventBatch[] = [];
   let part: { events: Uint8Array[]; bytes: number } = { events: [], bytes: 0 };
   for (const event of batch.events) {
     const bytes = eventFieldBytes(event);
-    if (part.events.length > 0 && fixedBytes + flagBytes + part.bytes + bytes >= fragmentBytes) {
+    if (part.events.length > 0 && part.bytes + bytes >= maxBytes) {
       parts.push(part);
       part = { events: [], bytes: 0 };
     }

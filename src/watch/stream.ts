@@ -1,6 +1,7 @@
-import type { ResponseHeader, WatchResponse } from "../../proto/generated/etcdserverpb.ts";
+import type { ResponseHeader, WatchCreateRequest, WatchResponse } from "../../proto/generated/etcdserverpb.ts";
 import type { EventBatch, Selection } from "./batches.ts";
-import { eventResponse } from "./responses.ts";
+import type { KeyRange } from "./range-set.ts";
+import { eventResponse, isSplit, NO_WATCH, type Outgoing, progressResponse, split } from "./responses.ts";
 
 /** The defined numbers of EventFilter. Other numbers in a create request are ignored. */
 export const NO_PUT = 0;
@@ -25,7 +26,7 @@ export type WatchRoom = (bytes: number, isTight: boolean) => boolean;
  *   published.
  * - `unsynced`: all events below `next` are queued, and none from `next` on. The watcher reads those from history.
  * - `dead`: a compaction deleted events that the watcher still needed, and the client was notified. The watcher only
- *   keeps its id until the client cancels it.
+ *   keeps its id until the client cancels it. A watcher that was removed is dead too.
  */
 export interface Watcher extends Selection {
   readonly id: bigint;
@@ -35,6 +36,8 @@ export interface Watcher extends Selection {
   readonly fragment: boolean;
   next: number;
   state: "synced" | "unsynced" | "dead";
+  /** The number of changes of permissions that the hub had seen when it last checked this watcher. */
+  checkedAt: number;
   /** Whether no event was queued since the last round of progress notifications. */
   quiet: boolean;
   /**
@@ -44,7 +47,7 @@ export interface Watcher extends Selection {
   notified: boolean;
   /** The last queued response with events of this watcher, if more events may be added to it. */
   waiting: Queued | undefined;
-  /** Where an unsynced watcher waits for its next slice of history. Undefined if its stream has no room. */
+  /** Where an unsynced watcher waits for its next slice of history. Undefined if its stream has no room, or has yet to get a large revision for it. */
   backlog: Backlog | undefined;
 }
 
@@ -63,11 +66,23 @@ export function keyBytes(watcher: Watcher): number {
 
 /** The memory that a response takes in addition to its events. */
 const RESPONSE_OVERHEAD_BYTES = 256;
+/** The same for an event. Watchers often share it, so it only counts for the limit of all streams together. */
+export const EVENT_OVERHEAD_BYTES = 160;
+/** The memory that the delivery of a large revision takes in addition, without the watcher's keys. */
+const PLACE_BYTES = 256;
+const NO_RESPONSE = progressResponse(NO_WATCH, 0);
+
+/** A place in the queue for the responses of a large revision (large-revisions.ts). */
+export interface Place {
+  /** What is ready, and was not taken yet. */
+  parts: { readonly response: Outgoing; readonly bytes: number }[] | undefined;
+  isComplete: boolean;
+}
 
 /** Queued bytes of all streams together. While they exceed `maxBytes`, each stream may hold only its equal share. */
 export interface QueueBudget {
   queuedBytes: number;
-  /** Events in the queues, and events taken from them since the start. Only counted, not limited. */
+  /** Events in the queues, and events taken from them since the start. */
   queuedEvents: number;
   takenEvents: number;
   streams: number;
@@ -85,6 +100,8 @@ export interface StreamLimits {
   readonly mergedBytes: number;
   /** The maximum number of revisions in one response, read from history or merged. */
   readonly sliceRevisions: number;
+  /** Responses of this size or more are split for watches that requested fragments. */
+  readonly fragmentBytes: number;
 }
 
 /** A queued response. It belongs to one stream only. */
@@ -96,6 +113,8 @@ export interface Queued {
   readonly notice: Watcher | undefined;
   /** The watcher whose events these are, if more may be added. */
   readonly watcher: Watcher | undefined;
+  /** If defined, its parts are sent instead of `response`. */
+  readonly place: Place | undefined;
   /** The value of StreamState.#era when the response was queued. */
   readonly era: number;
   /** Whether no other response shares the list of events. */
@@ -109,13 +128,19 @@ export interface Queued {
  * create request comes before all events of the watch.
  *
  * The stream accepts events until the queue exceeds a limit. The last response may be as large as one slice of history
- * or one revision. The stream is then `blocked` until half of the queue was taken. Without this distance, the watchers
+ * or one small revision. The stream is then `blocked` until half of the queue was taken. Without this distance, the watchers
  * of a slow client would change their state with every response.
  */
 export class StreamState {
   readonly watchers = new Map<bigint, Watcher>();
   /** Unsynced watchers that wait until the stream has room. */
-  readonly parked = new Set<Watcher>();
+  parked: Set<Watcher> | undefined;
+  /** Includes all live watchers whose start revision is in the future. */
+  early: Set<Watcher> | undefined;
+  liveCount = 0;
+  unsyncedCount = 0;
+  /** The last `take` has found nothing but an empty place. */
+  isAsking = false;
   blocked = false;
   closed = false;
   queuedReplies = 0;
@@ -123,7 +148,7 @@ export class StreamState {
   readonly refusal: WatchRefusal;
   readonly #limits: StreamLimits;
   readonly #budget: QueueBudget;
-  readonly #wake: () => void;
+  readonly wake: () => void;
   #queue: Queued[] = [];
   #bytes = 0;
   #events = 0;
@@ -138,7 +163,7 @@ export class StreamState {
     this.refusal = refusal;
     this.#limits = limits;
     this.#budget = budget;
-    this.#wake = wake;
+    this.wake = wake;
   }
 
   /** Returns the id of a new watch, or undefined if `wanted` is in use. With 0 the stream chooses the id. */
@@ -148,6 +173,29 @@ export class StreamState {
     return this.#nextId++;
   }
 
+  addWatcher(id: bigint, range: KeyRange, request: WatchCreateRequest, next: number, checkedAt: number): Watcher {
+    const watcher: Watcher = {
+      id,
+      stream: this,
+      range,
+      startRevision: request.startRevision,
+      noPut: request.filters.includes(NO_PUT),
+      noDelete: request.filters.includes(NO_DELETE),
+      prevKv: request.prevKv,
+      fragment: request.fragment,
+      next,
+      state: "synced",
+      checkedAt,
+      quiet: true,
+      notified: false,
+      waiting: undefined,
+      backlog: undefined,
+    };
+    this.watchers.set(id, watcher);
+    this.liveCount++;
+    return watcher;
+  }
+
   /**
    * Whether events may be queued. An empty stream always accepts events, even if the other streams exceed the budget.
    * Otherwise its queue could stay empty, `take` would never be called, and the stream would stay blocked.
@@ -155,7 +203,42 @@ export class StreamState {
   get accepts(): boolean {
     if (this.blocked) return false;
     if (this.#queue.length === 0) return true;
-    return this.#bytes < this.#byteLimit() && this.#queue.length < this.#limits.maxStreamResponses;
+    return this.#fullness() < 1 && this.#queue.length < this.#limits.maxStreamResponses;
+  }
+
+  /** Whether all streams together hold too much. */
+  get isTight(): boolean {
+    const { queuedBytes, queuedEvents, maxBytes } = this.#budget;
+    return queuedBytes + EVENT_OVERHEAD_BYTES * queuedEvents >= maxBytes;
+  }
+
+  get hasQueued(): boolean {
+    return this.#queue.length > 0;
+  }
+
+  park(watcher: Watcher): void {
+    this.parked ??= new Set();
+    this.parked.add(watcher);
+  }
+
+  /** Whether the stream has live watches, and all of them have started and caught up. */
+  isCurrent(revision: number): boolean {
+    for (const watcher of this.early ?? []) {
+      if (watcher.startRevision > revision) return false;
+      this.early?.delete(watcher);
+    }
+    return this.liveCount > 0 && this.unsyncedCount === 0;
+  }
+
+  reserve(watcher: Watcher, place: Place): void {
+    watcher.waiting = undefined;
+    this.#push(NO_RESPONSE, PLACE_BYTES + keyBytes(watcher), { place });
+  }
+
+  fill(place: Place, response: Outgoing, bytes: number): void {
+    place.parts ??= [];
+    place.parts.push({ response, bytes });
+    this.#change(bytes, response.events.length);
   }
 
   /** Queues the response to a create or cancel request. */
@@ -173,9 +256,21 @@ export class StreamState {
     this.#push(response, 0, { notice });
   }
 
-  /** Queues a response with events that is not merged with others. */
-  push(response: WatchResponse, eventBytes: number): void {
-    this.#push(response, eventBytes, {});
+  /** Queues the batch. If there is no room, blocks the stream and returns false. */
+  deliver(watcher: Watcher, batch: EventBatch, header: ResponseHeader): boolean {
+    if (!this.accepts || this.hasRoom?.(batch.bytes, this.isTight) === false) {
+      this.blocked = true;
+      return false;
+    }
+    const { fragmentBytes } = this.#limits;
+    if (isSplit(watcher, batch, fragmentBytes)) {
+      const parts = split(watcher, batch, fragmentBytes);
+      for (const [i, { events, bytes }] of parts.entries()) {
+        this.#push(eventResponse(watcher.id, header, events, i < parts.length - 1), bytes, {});
+      }
+    } else this.pushEvents(watcher, batch, header);
+    watcher.quiet = false;
+    return true;
   }
 
   /**
@@ -210,15 +305,16 @@ export class StreamState {
   #push(
     response: WatchResponse,
     eventBytes: number,
-    { isReply = false, notice, watcher }: Partial<Pick<Queued, "isReply" | "notice" | "watcher">>,
+    { isReply = false, notice, watcher, place }: Partial<Pick<Queued, "isReply" | "notice" | "watcher" | "place">>,
   ): void {
+    if (this.closed) return;
     const bytes = RESPONSE_OVERHEAD_BYTES + eventBytes;
-    const queued = { response, bytes, isReply, notice, watcher, era: this.#era, hasOwnEvents: false };
+    const queued = { response, bytes, isReply, notice, watcher, place, era: this.#era, hasOwnEvents: false };
     this.#queue.push(queued);
     this.#change(bytes, response.events.length);
     // A fragment contains events of a single revision, so nothing may be added to it.
     if (watcher !== undefined && !watcher.fragment) watcher.waiting = queued;
-    if (this.#queue.length === 1) this.#wake();
+    if (this.#queue.length === 1) this.wake();
   }
 
   #change(bytes: number, events: number): void {
@@ -228,22 +324,36 @@ export class StreamState {
     this.#budget.queuedBytes += bytes;
   }
 
-  /** Returns at least one response if the queue is not empty. */
-  take(maxBytes: number): readonly WatchResponse[] {
-    const taken: WatchResponse[] = [];
+  /** Returns at least one response, unless the queue is empty or begins with an empty place. */
+  take(maxBytes: number): readonly Outgoing[] {
+    const taken: Outgoing[] = [];
     let bytes = 0;
     let events = 0;
+    let finished = 0;
     for (const queued of this.#queue) {
       if (taken.length > 0 && bytes + queued.bytes > maxBytes) break;
+      const { place } = queued;
+      if (place === undefined) taken.push(queued.response);
+      else {
+        for (const part of place.parts ?? []) {
+          taken.push(part.response);
+          bytes += part.bytes;
+          events += part.response.events.length;
+        }
+        place.parts = undefined;
+        if (!place.isComplete) break;
+      }
+      finished++;
       bytes += queued.bytes;
       events += queued.response.events.length;
-      taken.push(queued.response);
       if (queued.isReply) this.queuedReplies--;
       if (queued.notice !== undefined) queued.notice.notified = false;
       if (queued.watcher?.waiting === queued) queued.watcher.waiting = undefined;
     }
-    if (taken.length === this.#queue.length) this.#queue = [];
-    else this.#queue.splice(0, taken.length);
+    if (finished === this.#queue.length) this.#queue = [];
+    else this.#queue.splice(0, finished);
+    this.isAsking = taken.length === 0 && this.#queue.length > 0;
+    if (taken.length > 0 && this.#queue[0]?.place !== undefined) this.wake();
     this.#change(-bytes, -events);
     this.#budget.takenEvents += events;
     return taken;
@@ -251,23 +361,25 @@ export class StreamState {
 
   /** Whether a blocked stream has room again. */
   get recovered(): boolean {
-    if (!this.blocked) return false;
+    if (!this.blocked || this.closed) return false;
     if (this.#queue.length === 0) return true;
-    return this.#bytes <= this.#byteLimit() / 2 && this.#queue.length <= this.#limits.maxStreamResponses / 2;
+    return this.#fullness() <= 1 / 2 && this.#queue.length <= this.#limits.maxStreamResponses / 2;
   }
 
-  #byteLimit(): number {
-    const { maxStreamBytes } = this.#limits;
-    const { queuedBytes, maxBytes, streams } = this.#budget;
-    return queuedBytes < maxBytes ? maxStreamBytes : Math.min(maxStreamBytes, maxBytes / streams);
+  /** The part of its limit in bytes that the queue takes. */
+  #fullness(): number {
+    const own = this.#bytes / this.#limits.maxStreamBytes;
+    if (!this.isTight) return own;
+    const { maxBytes, streams } = this.#budget;
+    return Math.max(own, ((this.#bytes + EVENT_OVERHEAD_BYTES * this.#events) * streams) / maxBytes);
   }
 
+  /** The stream stays blocked, so its watchers get nothing while the hub removes them. */
   close(): void {
     this.closed = true;
     this.#change(-this.#bytes, -this.#events);
     this.queuedReplies = 0;
     this.#queue = [];
-    this.watchers.clear();
-    this.parked.clear();
+    this.blocked = true;
   }
 }

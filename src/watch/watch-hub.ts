@@ -1,27 +1,26 @@
-import type { ResponseHeader, WatchCreateRequest, WatchResponse } from "../../proto/generated/etcdserverpb.ts";
+import type { ResponseHeader, WatchCreateRequest } from "../../proto/generated/etcdserverpb.ts";
 import { fail } from "../../raft/assert.ts";
 import type { KeyEvent, Mvcc } from "../../storage/mvcc/mvcc.ts";
 import { errors } from "../api/errors.ts";
+import { Audience } from "./audience.ts";
 import { Backlogs, type History, type SliceLimits } from "./backlogs.ts";
 import { collect, collectOne, type EventBatch } from "./batches.ts";
+import { type Chore, Chores } from "./chores.ts";
+import { type LargeLimits, LargeRevisions } from "./large-revisions.ts";
 import { type KeyRange, RangeSet, rangeEndOf, watchedRange } from "./range-set.ts";
 import {
   canceledResponse,
   compactedResponse,
   createdResponse,
   endedResponse,
-  eventResponse,
   headerOf,
-  isSplit,
   NO_WATCH,
+  type Outgoing,
   progressResponse,
   refusedResponse,
-  split,
 } from "./responses.ts";
 import {
   keyBytes,
-  NO_DELETE,
-  NO_PUT,
   type QueueBudget,
   type StreamLimits,
   StreamState,
@@ -29,23 +28,20 @@ import {
   type WatchRefusal,
   type WatchRoom,
 } from "./stream.ts";
+import { type StreamHub, WatchStream } from "./watch-stream.ts";
 
 /** The part of the store that the hub needs. After a snapshot was installed, it must read the new store. */
-type WatchSource = History & Pick<Mvcc, "currentRevision">;
+type WatchSource = History & Pick<Mvcc, "currentRevision" | "hold">;
 
-export interface WatchLimits extends StreamLimits, SliceLimits {
+export interface WatchLimits extends StreamLimits, SliceLimits, LargeLimits {
   /** Limit for the queued bytes of all streams together. Above it, each stream may hold only its equal share. */
   readonly maxQueuedBytes: number;
   /** Limits for the watches of all streams and the bytes of their keys. Further create requests are refused. */
   readonly maxWatchers: number;
   readonly maxWatcherKeyBytes: number;
-  /** Responses of this size or more are split for watches that requested fragments. */
-  readonly fragmentBytes: number;
 }
 
 const never = (): boolean => false;
-
-export type WatchStream = ReturnType<WatchHub["openStream"]>;
 
 /**
  * All watchers of this member. The code is pure and synchronous. The driver passes the events of applied entries to
@@ -53,7 +49,8 @@ export type WatchStream = ReturnType<WatchHub["openStream"]>;
  *
  * A synced watcher gets events as they are applied. An unsynced watcher reads history in bounded slices (backlogs.ts)
  * until it has caught up. When a stream holds more than its limit, its watchers become unsynced. They then hold no events
- * in memory, only the revision at which they continue.
+ * in memory, only the revision at which they continue. For a large revision, a stream only queues a place, which is
+ * filled from the history (large-revisions.ts).
  *
  * The hub keeps this invariant for each live watcher W and each revision r that W should see: r is queued on W's
  * stream, or was taken, if and only if r <= #current and (W is synced or r < W.next).
@@ -68,9 +65,23 @@ export class WatchHub {
   readonly #limits: WatchLimits;
   readonly #onWork: () => void;
   readonly #budget: QueueBudget;
-  readonly #streams = new Set<StreamState>();
+  readonly #streams = new Map<StreamState, WatchStream>();
   readonly #synced = new RangeSet<Watcher>();
   readonly #backlogs: Backlogs;
+  readonly #large: LargeRevisions;
+  readonly #chores: Chores;
+  readonly #forStreams: StreamHub = {
+    create: (stream, request) => this.#create(stream, request),
+    cancel: (stream, watchId) => this.#cancel(stream, watchId),
+    requestProgress: (stream) => this.#requestProgress(stream),
+    take: (stream, maxBytes) => this.#take(stream, maxBytes),
+    close: (stream) => this.#close(stream),
+  };
+  /** Defined while a large revision is being applied. */
+  #audience: Audience<Watcher> | undefined;
+  #permissionChanges = 0;
+  #isRechecking = false;
+  #isNotifying = false;
   readonly #progressWatchers = new Set<Watcher>();
   /** The last published revision. The hub reports no later revision, although the store may already have one. */
   #current: number;
@@ -89,9 +100,12 @@ export class WatchHub {
     this.#onWork = onWork;
     this.#budget = { queuedBytes: 0, queuedEvents: 0, takenEvents: 0, streams: 0, maxBytes: limits.maxQueuedBytes };
     this.#current = source.currentRevision;
+    this.#large = new LargeRevisions(source, limits);
+    this.#chores = new Chores(2 * limits.sliceWatchers);
     this.#backlogs = new Backlogs(source, limits, {
       current: () => this.#current,
       advance: (watcher, batch, end, header) => this.#advance(watcher, batch, end, header),
+      defer: (watcher, header) => this.#deferHistory(watcher, header),
       kill: (watcher) => this.#kill(watcher),
     });
   }
@@ -116,40 +130,29 @@ export class WatchHub {
     return this.#unsynced;
   }
 
-  /** `wake` is called when a response is queued on an empty stream. It may schedule a call of `take`, but not make it. */
-  openStream(wake: () => void, refusal: WatchRefusal = () => undefined, hasRoom?: WatchRoom) {
+  /** `wake` is called when a response is queued on an empty stream, and for each step of a large revision.
+   * It may schedule a call of `take`, but not make it. */
+  openStream(wake: () => void, refusal: WatchRefusal = () => undefined, hasRoom?: WatchRoom): WatchStream {
     const stream = new StreamState(this.#limits, this.#budget, wake, refusal);
     stream.hasRoom = hasRoom;
-    this.#streams.add(stream);
+    const handle = new WatchStream(this.#forStreams, stream);
+    this.#streams.set(stream, handle);
     this.#budget.streams = this.#streams.size;
-    return {
-      watchers: stream.watchers as ReadonlyMap<bigint, Pick<Watcher, "range">>,
-      create: (request: WatchCreateRequest) => this.#create(stream, request),
-      cancel: (watchId: bigint) => this.#cancel(stream, watchId),
-      /**
-       * Queues a progress response behind the events, if every live watch of the stream has started and caught up, and the
-       * stream has room. Otherwise there is no response, and the client has to ask again.
-       */
-      requestProgress: () => this.#requestProgress(stream),
-      /**
-       * Returns the next responses in order, about `maxBytes` of them. Their headers contain only the revision, which is 0
-       * where etcd sends none.
-       */
-      take: (maxBytes: number) => this.#take(stream, maxBytes),
-      /**
-       * The number of queued responses to create and cancel requests. The hub does not limit them, so the caller must stop
-       * reading requests.
-       */
-      get queuedReplies() {
-        return stream.queuedReplies;
-      },
-      close: () => this.#close(stream),
-    };
+    return handle;
+  }
+
+  /** Takes note of some events of the revision that is being applied. `publish` follows with the last ones. */
+  announce(events: readonly KeyEvent[]): void {
+    if (events.length === 0) return;
+    this.#audience ??= new Audience(this.#synced);
+    this.#audience.addEvents(events, this.#limits.sliceWork);
   }
 
   /** Publishes the events of one applied entry, which is one revision, in the order of their sub-revisions. */
   publish(revision: number, events: readonly KeyEvent[]): void {
-    if (events.length === 0) return;
+    let audience = this.#audience;
+    if (events.length === 0 && audience === undefined) return;
+    this.#audience = undefined;
     if (revision !== this.#current + 1) fail(`revision ${revision} is published after ${this.#current}`);
     this.#current = revision;
     if (this.#armed) this.#addedEvents += events.length;
@@ -158,49 +161,109 @@ export class WatchHub {
     // Collected first, because #fallBehind removes watchers from the set that the loop visits.
     const behind: Watcher[] = [];
     const give = (watcher: Watcher, batch: EventBatch): void => {
-      if (!this.#deliver(watcher, batch, header)) behind.push(watcher);
+      if (!this.#isChecked(watcher) || !watcher.stream.deliver(watcher, batch, header)) behind.push(watcher);
     };
-    const [only] = events;
-    if (events.length === 1 && only !== undefined) collectOne(this.#source, only, this.#synced, give);
-    else {
-      const { batches } = collect(this.#source, events, this.#synced, never);
-      for (const [watcher, batch] of batches) give(watcher, batch);
+    if (audience !== undefined || !this.#giveAtOnce(events, give)) {
+      audience ??= new Audience(this.#synced);
+      audience.addEvents(events, this.#limits.sliceWork);
+      audience.visit(revision, (watcher) => {
+        if (!this.#isChecked(watcher) || !this.#defer(watcher, revision, header)) behind.push(watcher);
+      });
     }
     for (const watcher of behind) this.#fallBehind(watcher, revision);
     this.#arm();
   }
 
-  /** Serves unsynced watchers from a bounded part of the history. Returns whether there is more to do. See Backlogs.serve. */
+  /** Returns false, and gives nothing, if the revision is large. */
+  #giveAtOnce(events: readonly KeyEvent[], give: (watcher: Watcher, batch: EventBatch) => void): boolean {
+    const [only] = events;
+    if (events.length === 1 && only !== undefined) {
+      collectOne(this.#source, only, this.#synced, give);
+      return true;
+    }
+    const { batches, stoppedBefore } = collect(this.#source, events, this.#synced, never, this.#limits);
+    for (const [watcher, batch] of batches) give(watcher, batch);
+    return stoppedBefore === undefined;
+  }
+
+  /** Does one slice of each kind of work that waits. Returns whether there is more to do. See Backlogs.serve. */
   catchUp(isLate = never): boolean {
     const added = this.#addedEvents;
     this.#addedEvents = 0;
+    this.#chores.serve();
     this.#backlogs.serve(added, isLate);
-    this.#armed = !this.#backlogs.isEmpty;
+    this.#large.serve(isLate);
+    this.#armed = this.#hasWork;
     return this.#armed;
   }
 
-  /** Ends the watches that are no longer permitted. Called when permissions have changed. */
+  /** Whether a compaction to this revision waits for a stream that has not sent a large revision yet. */
+  holdsUp(compaction: number): boolean {
+    return this.#large.holdsUp(compaction);
+  }
+
+  /** Ends those streams. To cancel a watch is not enough, because the client may have a part of a message. */
+  giveWayTo(compaction: number, reason: string): void {
+    for (const stream of this.#large.streamsHoldingUp(compaction)) this.#streams.get(stream)?.breakOff(reason);
+  }
+
+  /**
+   * Ends the watches that are no longer permitted, in slices. Called when permissions have changed. Nothing is queued for a
+   * watcher until it was checked.
+   */
   recheck(): void {
-    for (const stream of this.#streams) {
-      for (const watcher of stream.watchers.values()) {
-        if (watcher.state === "dead") continue;
-        const reason = stream.refusal(watcher.range.start, rangeEndOf(watcher.range), true);
-        if (reason === undefined) continue;
-        this.#remove(watcher);
-        stream.notify(endedResponse(watcher.id, reason, this.#current));
+    this.#permissionChanges++;
+    if (this.#isRechecking) return;
+    this.#isRechecking = true;
+    this.#begin(this.#recheckAll());
+  }
+
+  *#recheckAll(): Chore {
+    for (let seen = 0; seen < this.#permissionChanges; ) {
+      seen = this.#permissionChanges;
+      for (const stream of this.#streams.keys()) {
+        for (const watcher of stream.watchers.values()) {
+          if (watcher.state !== "dead") this.#check(watcher);
+          yield;
+        }
       }
     }
+    this.#isRechecking = false;
+  }
+
+  #isChecked(watcher: Watcher): boolean {
+    return watcher.checkedAt === this.#permissionChanges;
+  }
+
+  /** Ends the watch and returns false if it is no longer permitted. */
+  #check(watcher: Watcher): boolean {
+    const { stream, range } = watcher;
+    if (this.#isChecked(watcher) || stream.closed) return true;
+    watcher.checkedAt = this.#permissionChanges;
+    const reason = stream.refusal(range.start, rangeEndOf(range), true);
+    if (reason === undefined) return true;
+    this.#remove(watcher);
+    stream.notify(endedResponse(watcher.id, reason, this.#current));
+    return false;
   }
 
   /** Queues a progress notification for each synced watcher that requested them and had no event since the last call. */
   notifyProgress(): void {
+    if (this.#isNotifying) return;
+    this.#isNotifying = true;
+    this.#begin(this.#notifyAll());
+  }
+
+  *#notifyAll(): Chore {
     for (const watcher of this.#progressWatchers) {
       if (watcher.quiet && !watcher.notified && this.#isCurrent(watcher)) {
         watcher.notified = true;
         watcher.stream.notify(progressResponse(watcher.id, this.#current), watcher);
       }
       watcher.quiet = true;
+      yield;
     }
+    this.#isNotifying = false;
   }
 
   #create(stream: StreamState, request: WatchCreateRequest): void {
@@ -213,28 +276,15 @@ export class WatchHub {
     const { id, range } = admission;
     const { startRevision } = request;
     this.hasSeenPrevKv ||= request.prevKv;
-    const watcher: Watcher = {
-      id,
-      stream,
-      range,
-      startRevision,
-      noPut: request.filters.includes(NO_PUT),
-      noDelete: request.filters.includes(NO_DELETE),
-      prevKv: request.prevKv,
-      fragment: request.fragment,
-      next: startRevision === 0 ? this.#current + 1 : startRevision,
-      state: "synced",
-      quiet: true,
-      notified: false,
-      waiting: undefined,
-      backlog: undefined,
-    };
-    stream.watchers.set(id, watcher);
+    const next = startRevision === 0 ? this.#current + 1 : startRevision;
+    const watcher = stream.addWatcher(id, range, request, next, this.#permissionChanges);
     if (request.progressNotify) this.#progressWatchers.add(watcher);
+    if (startRevision > this.#current) stream.early = (stream.early ?? new Set<Watcher>()).add(watcher);
     this.#live++;
     this.#held++;
     this.#heldKeyBytes += keyBytes(watcher);
     this.#synced.add(watcher);
+    this.#audience?.addLatecomer(watcher);
     stream.reply(createdResponse(id, this.#current));
     if (watcher.next < this.#source.compactRevision) this.#kill(watcher);
     else if (watcher.next <= this.#current) this.#fallBehind(watcher, watcher.next);
@@ -268,31 +318,53 @@ export class WatchHub {
    * clients ask again. Dead watches are ignored; in etcd they block progress responses.
    */
   #requestProgress(stream: StreamState): void {
-    let live = 0;
-    for (const watcher of stream.watchers.values()) {
-      if (watcher.state === "dead") continue;
-      if (!this.#isCurrent(watcher)) return;
-      live++;
-    }
-    if (live > 0 && stream.accepts) stream.notify(progressResponse(NO_WATCH, this.#current));
+    if (stream.isCurrent(this.#current) && stream.accepts) stream.notify(progressResponse(NO_WATCH, this.#current));
   }
 
-  #take(stream: StreamState, maxBytes: number): readonly WatchResponse[] {
+  #take(stream: StreamState, maxBytes: number): readonly Outgoing[] {
     const taken = stream.take(maxBytes);
+    if (stream.isAsking) {
+      this.#large.ask(stream);
+      this.#arm();
+    }
     if (stream.recovered) {
       stream.blocked = false;
-      for (const watcher of stream.parked) this.#backlogs.add(watcher);
-      stream.parked.clear();
-      this.#arm();
+      this.#begin(this.#unpark(stream));
     }
     return taken;
   }
 
+  *#unpark(stream: StreamState): Chore {
+    for (const watcher of stream.parked ?? []) {
+      if (stream.blocked) return;
+      stream.parked?.delete(watcher);
+      this.#backlogs.add(watcher);
+      yield;
+    }
+  }
+
   #close(stream: StreamState): void {
     if (!this.#streams.delete(stream)) return;
-    for (const watcher of stream.watchers.values()) this.#forget(watcher);
+    this.#large.close(stream);
     stream.close();
     this.#budget.streams = this.#streams.size;
+    this.#begin(this.#removeAll(stream));
+  }
+
+  *#removeAll(stream: StreamState): Chore {
+    for (const watcher of stream.watchers.values()) {
+      this.#remove(watcher);
+      yield;
+    }
+  }
+
+  #begin(chore: Chore): void {
+    this.#chores.add(chore);
+    this.#arm();
+  }
+
+  get #hasWork(): boolean {
+    return !this.#backlogs.isEmpty || !this.#chores.isEmpty || this.#large.hasWork;
   }
 
   /**
@@ -304,28 +376,27 @@ export class WatchHub {
   }
 
   #arm(): void {
-    if (this.#armed || this.#backlogs.isEmpty) return;
+    if (this.#armed || !this.#hasWork) return;
     this.#armed = true;
     this.#onWork();
   }
 
-  /** Queues the batch. If there is no room, blocks the stream and returns false. */
-  #deliver(watcher: Watcher, batch: EventBatch, header: ResponseHeader): boolean {
+  /** Queues a place for a large revision. If there is no room, blocks the stream and returns false. */
+  #defer(watcher: Watcher, revision: number, header: ResponseHeader, onDone?: () => void): boolean {
     const { stream } = watcher;
-    const { queuedBytes, maxBytes } = this.#budget;
-    if (!stream.accepts || stream.hasRoom?.(batch.bytes, queuedBytes >= maxBytes) === false) {
-      stream.blocked = true;
-      return false;
-    }
-    const { fragmentBytes } = this.#limits;
-    if (isSplit(watcher, batch, fragmentBytes)) {
-      const parts = split(watcher, batch, fragmentBytes);
-      for (const [i, { events, bytes }] of parts.entries()) {
-        stream.push(eventResponse(watcher.id, header, events, i < parts.length - 1), bytes);
-      }
-    } else stream.pushEvents(watcher, batch, header);
-    watcher.quiet = false;
-    return true;
+    if (stream.accepts) this.#large.add(watcher, revision, header, onDone);
+    else stream.blocked = true;
+    return !stream.blocked;
+  }
+
+  /** The watcher reads no further history until its stream has got this revision. */
+  #deferHistory(watcher: Watcher, header: ResponseHeader): void {
+    if (!this.#check(watcher)) return;
+    const onDone = (): void => {
+      if (watcher.state !== "dead") this.#advance(watcher, undefined, watcher.next + 1, header);
+    };
+    if (this.#defer(watcher, watcher.next, header, onDone)) this.#backlogs.delete(watcher);
+    else this.#backlogs.park(watcher);
   }
 
   /** Changes a synced watcher to unsynced. It continues with history at `next`. */
@@ -334,35 +405,36 @@ export class WatchHub {
     watcher.state = "unsynced";
     watcher.next = next;
     this.#unsynced++;
-    if (watcher.stream.blocked) watcher.stream.parked.add(watcher);
+    watcher.stream.unsyncedCount++;
+    if (watcher.stream.blocked) watcher.stream.park(watcher);
     else this.#backlogs.add(watcher);
   }
 
-  /** Removes a live watcher from the sets of its state. */
+  /** Removes a live watcher from the sets of its state, which makes it dead. */
   #detach(watcher: Watcher): void {
+    if (watcher.state === "dead") return;
     if (watcher.state === "synced") this.#synced.delete(watcher);
     if (watcher.state === "unsynced") {
       this.#backlogs.delete(watcher);
-      watcher.stream.parked.delete(watcher);
+      watcher.stream.parked?.delete(watcher);
+      watcher.stream.unsyncedCount--;
       this.#unsynced--;
     }
-    if (watcher.state !== "dead") this.#live--;
+    watcher.state = "dead";
+    this.#live--;
+    watcher.stream.liveCount--;
+    watcher.stream.early?.delete(watcher);
     this.#progressWatchers.delete(watcher);
   }
 
   /** Ends a watch whose events were deleted by a compaction. */
   #kill(watcher: Watcher): void {
     this.#detach(watcher);
-    watcher.state = "dead";
     watcher.stream.notify(compactedResponse(watcher.id, this.#source.compactRevision));
   }
 
   #remove(watcher: Watcher): void {
-    this.#forget(watcher);
     watcher.stream.watchers.delete(watcher.id);
-  }
-
-  #forget(watcher: Watcher): void {
     this.#detach(watcher);
     this.#held--;
     this.#heldKeyBytes -= keyBytes(watcher);
@@ -370,7 +442,8 @@ export class WatchHub {
 
   /** Delivers `batch` and moves the watcher to `end`. If the stream has no room, the watcher stays at its position. */
   #advance(watcher: Watcher, batch: EventBatch | undefined, end: number, header: ResponseHeader): void {
-    if (batch !== undefined && !this.#deliver(watcher, batch, header)) {
+    if (!this.#check(watcher)) return;
+    if (batch !== undefined && !watcher.stream.deliver(watcher, batch, header)) {
       this.#backlogs.park(watcher);
       return;
     }
@@ -382,6 +455,8 @@ export class WatchHub {
     this.#backlogs.delete(watcher);
     watcher.state = "synced";
     this.#unsynced--;
+    watcher.stream.unsyncedCount--;
     this.#synced.add(watcher);
+    this.#audience?.addLatecomer(watcher);
   }
 }

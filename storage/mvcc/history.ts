@@ -1,6 +1,6 @@
 import type { Backend } from "../backend.ts";
 import { revisionKey, tombstoneKey } from "../schema.ts";
-import type { KeyEvent } from "./mvcc.ts";
+import type { HeldRevision, KeyEvent, RevisionLimits } from "./mvcc.ts";
 import { DeleteEvent, missingRow, storedKey } from "./stored-pair.ts";
 
 /**
@@ -17,16 +17,41 @@ export interface Gap {
   readonly before: number;
 }
 
-/** Appends the events of one revision and returns their size. Sub-revisions up to `holesThrough` may have been compacted. */
-export function readRevision(backend: Backend, main: number, holesThrough: number, events: KeyEvent[]): number {
+/** Appends the events of one revision and returns their size. If it exceeds the limits, appends nothing and returns undefined. */
+export function readRevision(
+  backend: Backend,
+  main: number,
+  holesThrough: number,
+  events: KeyEvent[],
+  limits: RevisionLimits | undefined,
+): number | undefined {
+  const { length } = events;
   let bytes = 0;
   for (let sub = 0; ; sub++) {
-    const event = readEvent(backend, main, sub);
-    if (event === undefined && sub > holesThrough) return bytes;
-    bytes += event?.kv.length ?? 0;
-    // A row without a key is not a change. `etcdutl snapshot restore --bump-revision` writes such a row.
-    if (event !== undefined && event.key !== "") events.push(event);
+    const event = eventAt(backend, main, sub, holesThrough);
+    if (event === "end") return bytes;
+    if (event !== "none") {
+      bytes += event.kv.length;
+      events.push(event);
+    }
+    if (limits !== undefined && (sub >= limits.revisionEvents || bytes > limits.revisionBytes)) {
+      events.length = length;
+      return undefined;
+    }
   }
+}
+
+/** Sub-revisions up to `holesThrough` may have been compacted. */
+export function eventAt(
+  backend: Backend,
+  main: number,
+  sub: number,
+  holesThrough: number,
+): ReturnType<HeldRevision["event"]> {
+  const event = readEvent(backend, main, sub);
+  if (event === undefined) return sub > holesThrough ? "end" : "none";
+  // A row without a key is not a change. `etcdutl snapshot restore --bump-revision` writes such a row.
+  return event.key === "" ? "none" : event;
 }
 
 /** Returns the event of a put whose key and revision are known from the index. */

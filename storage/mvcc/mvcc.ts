@@ -43,6 +43,20 @@ export interface HistorySlice {
   readonly next: number;
 }
 
+/** A revision with more events or bytes is not read at once. */
+export interface RevisionLimits {
+  readonly revisionEvents: number;
+  readonly revisionBytes: number;
+}
+
+/** A revision that is read over many turns. Its events and previous pairs stay the same until `release`: compactions wait. */
+export interface HeldRevision {
+  /** Returns "none" for a sub-revision without an event that others may follow. */
+  event(sub: number): KeyEvent | "none" | "end";
+  previous(event: KeyEvent): Uint8Array | undefined;
+  release(): void;
+}
+
 /** Counts of operations since the store was opened, for measurements. The state does not depend on them. */
 export interface Operations {
   /** Counted by the code that reads, because one range can take several visits. */
@@ -119,9 +133,16 @@ export interface Mvcc {
   /**
    * Returns the events of the revisions `from` to `through`, where compactRevision <= from and through <=
    * currentRevision. Returns whole revisions: at least one, at most maxRevisions, and about maxBytes. No further
-   * one is read once `isLate`.
+   * one is read once `isLate`. The slice ends before a revision that exceeds `limits`, even if it is the first.
    */
-  history(from: number, through: number, maxRevisions: number, maxBytes: number, isLate?: () => boolean): HistorySlice;
+  history(
+    from: number,
+    through: number,
+    maxRevisions: number,
+    maxBytes: number,
+    isLate?: () => boolean,
+    limits?: RevisionLimits,
+  ): HistorySlice;
   /**
    * The same for the events of one key, which are found in the index. So the cost does not depend on the number of
    * revisions in between. Only the revisions that changed the key count. `from` must be above the compact revision,
@@ -140,6 +161,8 @@ export interface Mvcc {
    * compacted, or if the same change deleted the key first and the event creates it again.
    */
   previous(event: KeyEvent): Uint8Array | undefined;
+  /** For a revision from compactRevision to currentRevision. */
+  hold(revision: number): HeldRevision;
 
   /**
    * Accepts a compaction whose bounds were checked. Reads below `revision` fail from now on. Stages

@@ -10,7 +10,7 @@ import {
   tombstoneKey,
 } from "../schema.ts";
 import { Compaction, type LoneTombstones } from "./compaction.ts";
-import { type Gap, readPut, readRevision } from "./history.ts";
+import { eventAt, type Gap, readPut, readRevision } from "./history.ts";
 import {
   addedHeapBytes,
   isLive,
@@ -22,7 +22,16 @@ import {
   visitRevisions,
 } from "./key-index.ts";
 import type { KeyTree } from "./key-tree.ts";
-import type { CountSlice, HistorySlice, KeyEvent, KeyVersion, Mvcc, Operations } from "./mvcc.ts";
+import type {
+  CountSlice,
+  HeldRevision,
+  HistorySlice,
+  KeyEvent,
+  KeyVersion,
+  Mvcc,
+  Operations,
+  RevisionLimits,
+} from "./mvcc.ts";
 import { DeleteEvent, decodeRow, missingRow } from "./stored-pair.ts";
 
 /** The state that a restore has read. */
@@ -280,7 +289,14 @@ export class Store implements Mvcc {
     return must(this.#change, "the store was written to outside a change");
   }
 
-  history(from: number, through: number, maxRevisions: number, maxBytes: number, isLate?: () => boolean): HistorySlice {
+  history(
+    from: number,
+    through: number,
+    maxRevisions: number,
+    maxBytes: number,
+    isLate?: () => boolean,
+    limits?: RevisionLimits,
+  ): HistorySlice {
     this.#checkHistory(from, through);
     const events: KeyEvent[] = [];
     let next = from;
@@ -292,11 +308,28 @@ export class Store implements Mvcc {
         next = Math.min(gap.before, through + 1);
         continue;
       }
-      const holesThrough = next === this.compactRevision ? this.#highestSubAtCompactRevision : -1;
-      bytes += readRevision(this.#backend, next, holesThrough, events);
+      const revisionBytes = readRevision(this.#backend, next, this.#holesThrough(next), events, limits);
+      if (revisionBytes === undefined) break;
+      bytes += revisionBytes;
       next++;
+      if (limits !== undefined && events.length >= limits.revisionEvents) break;
     }
     return { events, next };
+  }
+
+  #holesThrough(revision: number): number {
+    return revision === this.compactRevision ? this.#highestSubAtCompactRevision : -1;
+  }
+
+  hold(revision: number): HeldRevision {
+    this.#checkHistory(revision, revision);
+    const holesThrough = this.#holesThrough(revision);
+    const hasPrevious = revision > this.compactRevision;
+    return {
+      event: (sub) => eventAt(this.#backend, revision, sub, holesThrough),
+      previous: (event) => (hasPrevious ? this.#previous(event) : undefined),
+      release: this.pin(revision - 1).release,
+    };
   }
 
   #checkHistory(from: number, through: number): void {
@@ -339,10 +372,12 @@ export class Store implements Mvcc {
     return { events, next };
   }
 
-  previous({ type, key, revision, kv }: KeyEvent): Uint8Array | undefined {
-    const before = revision.main - 1;
-    if (before < this.compactRevision) return undefined;
-    const version = this.get(key, before);
+  previous(event: KeyEvent): Uint8Array | undefined {
+    return event.revision.main > this.compactRevision ? this.#previous(event) : undefined;
+  }
+
+  #previous({ type, key, revision, kv }: KeyEvent): Uint8Array | undefined {
+    const version = this.get(key, revision.main - 1);
     if (version === undefined) return undefined;
     if (type === "put" && decodeRow(kv).createRevision === revision.main) return undefined;
     return this.value(version);

@@ -1,4 +1,4 @@
-import { DecodeError, decode, encode, Reader } from "../../proto/codec.ts";
+import { DecodeError, decode, encode, Reader, Slabs } from "../../proto/codec.ts";
 import { KeyValue } from "../../proto/generated/mvccpb.ts";
 import { AssertionError } from "../../raft/assert.ts";
 import type { KeyEvent, KeyVersion, Revision } from "./mvcc.ts";
@@ -6,6 +6,7 @@ import type { KeyEvent, KeyVersion, Revision } from "./mvcc.ts";
 /** The stored rows of a pair. The row of a put is the whole KeyValue. The row of a tombstone contains only the key. */
 
 const [KEY_TAG, CREATE_TAG, MOD_TAG, VERSION_TAG, VALUE_TAG, LEASE_TAG] = [10, 16, 24, 32, 42, 48];
+const deleteSlabs = new Slabs();
 
 /**
  * The event of a delete. Its pair is encoded when it is read, because one request may delete a million keys, and most
@@ -31,7 +32,7 @@ export class DeleteEvent implements KeyEvent {
   }
 
   get kv(): Uint8Array {
-    return encode(KeyValue, KeyValue.create({ key: this.key, modRevision: this.#main }));
+    return encode(KeyValue, KeyValue.create({ key: this.key, modRevision: this.#main }), deleteSlabs);
   }
 }
 

@@ -3,10 +3,13 @@ import { WatchCreateRequest, WatchResponse } from "../../proto/generated/etcdser
 import { Event, KeyValue } from "../../proto/generated/mvccpb.ts";
 import { DEFAULT_LIMITS } from "../../src/config/limits.ts";
 import { watchLimits } from "../../src/member/watch-limits.ts";
-import { WatchHub, type WatchLimits, type WatchStream } from "../../src/watch/watch-hub.ts";
+import type { Outgoing } from "../../src/watch/responses.ts";
+import { WatchHub, type WatchLimits } from "../../src/watch/watch-hub.ts";
+import type { WatchStream } from "../../src/watch/watch-stream.ts";
 import type { Mvcc } from "../../storage/mvcc/mvcc.ts";
 import { createMvccRestore } from "../../storage/mvcc/restore.ts";
 import { createMemoryBackend } from "../support/memory-backend.ts";
+import { joiningParts } from "../support/response-parts.ts";
 
 /** A store with a hub on top, as the driver holds them: every change is published at once. */
 export interface Bench {
@@ -85,14 +88,24 @@ export interface Client {
 }
 
 function createClient(hub: WatchHub, requests: readonly Partial<WatchCreateRequest>[]): Client {
+  const whole: Seen[] = [];
+  const send = joiningParts(WatchResponse, (response) => whole.push(seen(response)));
+  const receive = (taken: readonly Outgoing[]): Seen[] => {
+    for (const response of taken) {
+      const { part, events } = response;
+      send(part?.isFirst === false ? WatchResponse.create({ events }) : response, part?.restBytes);
+    }
+    return whole.splice(0);
+  };
   const client: Client = {
     stream: hub.openStream(() => client.wakes++),
     wakes: 0,
     create: (request) => client.stream.create(WatchCreateRequest.create(request)),
-    take: (maxBytes = 1 << 20) => client.stream.take(maxBytes).map(seen),
+    take: (maxBytes = 1 << 20) => receive(client.stream.take(maxBytes)),
     drain() {
       const all: Seen[] = [];
-      for (let got = client.take(); got.length > 0; got = client.take()) all.push(...got);
+      for (let got = client.stream.take(1 << 20); got.length > 0; got = client.stream.take(1 << 20))
+        all.push(...receive(got));
       return all;
     },
   };

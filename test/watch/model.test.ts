@@ -43,6 +43,14 @@ function run(seed: number, steps: number): { events: number; compactedWatches: n
     sliceBytes: chance(50) ? 300 : 1 << 20,
     sliceWatchers: 1 + next(8),
     fragmentBytes: 150 + next(400),
+    // With these, many revisions count as large.
+    ...(seed % 2 === 0 && {
+      sliceWork: [4, 100, 5_000][next(3)] ?? 0,
+      revisionEvents: 1 + next(4),
+      revisionBytes: 100 + next(400),
+      partBytes: 1 + next(300),
+      partCacheBytes: next(10_000),
+    }),
   };
   const bench = createBench(limits);
   const { store, hub } = bench;
@@ -51,6 +59,7 @@ function run(seed: number, steps: number): { events: number; compactedWatches: n
   const live = new Map<string, string>();
   const tally = { events: 0, compactedWatches: 0, progress: 0 };
   const key = (): string => "abcdefgh"[next(8)] ?? "a";
+  const mayCompact = (): boolean => store.pendingCompaction !== undefined && !hub.holdsUp(store.pendingCompaction);
   let values = 0;
 
   const change = (): void => {
@@ -76,6 +85,11 @@ function run(seed: number, steps: number): { events: number; compactedWatches: n
           }
         }
         for (const x of keys) touched.add(x);
+        if (seed % 2 === 0 && chance(20)) {
+          hub.announce(s.takeEvents());
+          if (chance(30)) create(sides[0] as Side);
+          hub.catchUp();
+        }
       }
     });
   };
@@ -209,7 +223,8 @@ function run(seed: number, steps: number): { events: number; compactedWatches: n
     else if (action < 65) hub.catchUp();
     else if (action < 85) takeSome(side, next(1_000));
     else if (action < 89) side.client.stream.requestProgress();
-    else if (action < 91) hub.notifyProgress();
+    else if (action < 90) hub.recheck();
+    else if (action < 92) hub.notifyProgress();
     else if (action < 94) {
       const watch = [...side.watches.values()].filter((w) => w.state === "live")[next(4)];
       if (watch !== undefined) {
@@ -219,13 +234,16 @@ function run(seed: number, steps: number): { events: number; compactedWatches: n
     } else if (action < 96 && store.currentRevision > 20) {
       const target = store.currentRevision - next(20);
       if (target > store.compactRevision) {
-        while (store.pendingCompaction !== undefined) store.compactSlice(100);
+        while (mayCompact()) store.compactSlice(100);
         store.compact(target);
       }
-    } else if (store.pendingCompaction !== undefined) store.compactSlice(1 + next(4));
+    } else if (mayCompact()) store.compactSlice(1 + next(4));
   }
   for (let quiet = 0; quiet < 2; ) {
+    const { takenEvents } = hub;
+    const wakes = sides.map(({ client }) => client.wakes);
     quiet = sides.reduce((n, side) => n + takeSome(side, 10_000), 0) === 0 && !hub.catchUp() ? quiet + 1 : 0;
+    if (hub.takenEvents > takenEvents || sides.some(({ client }, i) => client.wakes !== wakes[i])) quiet = 0;
   }
   for (const side of sides) {
     expect(side.asked).toEqual([]);
@@ -234,7 +252,7 @@ function run(seed: number, steps: number): { events: number; compactedWatches: n
       expect(watch.state).not.toBe("cancelling");
     }
   }
-  expect(hub.unsyncedCount).toBe(0);
+  expect([hub.unsyncedCount, hub.queuedEvents, store.oldestPin]).toEqual([0, 0, undefined]);
   return tally;
 }
 

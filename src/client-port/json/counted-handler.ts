@@ -10,8 +10,8 @@ export function countedHandler(handler: AnyHandler, observer: Observer): AnyHand
     counts.received++;
     context.receivedBytes = (context.receivedBytes ?? 0) + handler.rpc.request.size(request);
   };
-  const countResponse = (context: CallContext, response: unknown): void => {
-    counts.sent++;
+  const countResponse = (context: CallContext, response: unknown, restBytes = 0): void => {
+    if (restBytes === 0) counts.sent++;
     const bytes = response instanceof EncodedResponse ? response.bytes : handler.rpc.response.size(response);
     context.sentBytes = (context.sentBytes ?? 0) + bytes;
   };
@@ -46,9 +46,9 @@ export function countedHandler(handler: AnyHandler, observer: Observer): AnyHand
     open(responses, context) {
       const countEnd = countStart(counts);
       const counted: ResponseStream<unknown> = {
-        send(response) {
-          countResponse(context, response);
-          responses.send(response);
+        send(response, restBytes) {
+          countResponse(context, response, restBytes);
+          responses.send(response, restBytes);
         },
         get writable() {
           return responses.writable;

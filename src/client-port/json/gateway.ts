@@ -22,6 +22,7 @@ import { PacedBody } from "./paced-body.ts";
 import { type RequestLimits, RequestReader } from "./request-reader.ts";
 import { errorHeaders, errorText, type Headers, OK_HEADERS, respond, statusOf } from "./response-text.ts";
 import { JsonStreamCall } from "./stream-call.ts";
+import { TextPace } from "./text-pace.ts";
 import { UnaryResponse } from "./unary-response.ts";
 
 export interface GatewayOptions extends RequestLimits {
@@ -50,11 +51,13 @@ export class Gateway {
   readonly #handlers: ReadonlyMap<string, AnyHandler>;
   readonly #requests: RequestReader;
   readonly #uploads: Uploads;
+  readonly #pace: TextPace;
 
   constructor(options: GatewayOptions) {
     this.#options = options;
     this.#handlers = new Map(options.handlers.map((handler) => [handler.rpc.path, handler]));
     this.#requests = new RequestReader(options);
+    this.#pace = new TextPace(options.env);
     this.#uploads = new Uploads(options.env, options.maxHeldBytes / 4);
   }
 
@@ -118,7 +121,7 @@ export class Gateway {
 
   async #stream(handler: StreamHandler, exchange: Exchange, context: GatewayContext, headers: Headers): Promise<void> {
     const errorOf = (thrown: unknown): ApiError => this.#errorOf(thrown, exchange);
-    const call = new JsonStreamCall(handler, { exchange, context, headers, errorOf });
+    const call = new JsonStreamCall(handler, { exchange, context, headers, errorOf, pace: this.#pace });
     const [requestName] = must(jsonMethods[handler.rpc.path], handler.rpc.path);
     const messages =
       handler.rpc.stream === "bidi"

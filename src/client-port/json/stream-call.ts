@@ -5,8 +5,9 @@ import type { RequestReceiver, ResponseStream, StreamHandler } from "../../api/r
 import type { Exchange } from "./exchange.ts";
 import type { GatewayContext } from "./gateway-context.ts";
 import type { Message } from "./json-fields.ts";
-import { jsonOf } from "./message-to-json.ts";
-import { chunksOf, errorHeaders, errorText, type Headers, OK_HEADERS, statusOf } from "./response-text.ts";
+import { JsonParts } from "./message-to-json.ts";
+import { errorHeaders, errorText, type Headers, OK_HEADERS, statusOf } from "./response-text.ts";
+import type { TextPace } from "./text-pace.ts";
 import { UnreadText } from "./unread-text.ts";
 
 /** The server stops reading requests while more responses than this wait for the client. */
@@ -14,6 +15,17 @@ const MAX_QUEUED = 64;
 
 /** Some clients, such as etcd3gw, expect a whole response in each chunk of HTTP. Only longer ones are sent in parts. */
 const LINE_CHARS = 8 << 20;
+/** The text of a larger response is always longer than that. */
+const LINE_BYTES = (LINE_CHARS * 3) / 4;
+
+/** A line, or a part of it. It is converted to text when it is sent. */
+interface Queued {
+  readonly text: Iterable<string>;
+  readonly unread: UnreadText;
+  /** Defined if the parts of the line are collected. It counts the whole line. */
+  readonly whole: UnreadText | undefined;
+  readonly endsLine: boolean;
+}
 
 export interface StreamCallOptions {
   readonly exchange: Exchange;
@@ -21,6 +33,7 @@ export interface StreamCallOptions {
   /** Sent with the response, beside those of `response-text.ts`. */
   readonly headers: Headers;
   readonly errorOf: (thrown: unknown) => ApiError;
+  readonly pace: TextPace;
 }
 
 /** A streaming call. Each response is a line: {"result":...}, or {"error":...} at the end. */
@@ -28,8 +41,10 @@ export class JsonStreamCall implements ResponseStream<unknown> {
   readonly #handler: StreamHandler;
   readonly #responseName: string;
   readonly #options: StreamCallOptions;
-  /** The lines that wait for the client. Each is converted to text when it is sent. */
-  readonly #queue: { readonly text: () => Iterable<string>; readonly unread: UnreadText }[] = [];
+  readonly #queue: Queued[] = [];
+  /** The response of which the service has sent only a part. */
+  #unfinished: { readonly parts: JsonParts; readonly whole: UnreadText | undefined } | undefined;
+  #collected = "";
   #receiver: RequestReceiver<unknown> | undefined;
   #hasBegun = false;
   #isSending = false;
@@ -59,7 +74,11 @@ export class JsonStreamCall implements ResponseStream<unknown> {
     else context.signal.addEventListener("abort", abort, { once: true });
     this.#receive(requests, receiver).catch((error: unknown) => this.end(error as Error));
     await finished.finally(() => {
-      for (const { unread } of this.#queue) unread.release();
+      this.#unfinished?.whole?.release();
+      for (const { unread, whole } of this.#queue) {
+        unread.release();
+        whole?.release();
+      }
     });
   }
 
@@ -74,12 +93,19 @@ export class JsonStreamCall implements ResponseStream<unknown> {
 
   // ResponseStream
 
-  send(response: unknown): void {
+  send(response: unknown, restBytes = 0): void {
     if (this.#isOver) return;
-    this.#push(
-      () => lineOf(this.#responseName, response as Readonly<Record<string, unknown>>),
-      this.#handler.rpc.response.size(response),
-    );
+    const { room } = this.#options.context;
+    const bytes = this.#handler.rpc.response.size(response);
+    const beginsLine = this.#unfinished === undefined;
+    const endsLine = restBytes === 0;
+    const line = this.#unfinished ?? {
+      parts: new JsonParts(this.#responseName),
+      whole: endsLine || bytes + restBytes > LINE_BYTES ? undefined : new UnreadText(room, bytes + restBytes),
+    };
+    this.#unfinished = endsLine ? undefined : line;
+    if (line.whole !== undefined) room.reserve(!endsLine);
+    this.#push(textOf(line.parts, response as Message, beginsLine, endsLine), bytes, endsLine, line.whole);
   }
 
   get writable(): boolean {
@@ -90,12 +116,15 @@ export class JsonStreamCall implements ResponseStream<unknown> {
     if (this.#isOver) return;
     this.#isOver = true;
     this.#wakeReader();
-    const { errorOf } = this.#options;
-    if (error === undefined) this.#begin(200, {});
+    const { errorOf, exchange } = this.#options;
+    // No error can follow half a line.
+    if (this.#unfinished !== undefined) {
+      if (!exchange.signal.aborted) exchange.disconnect();
+    } else if (error === undefined) this.#begin(200, {});
     else {
       const apiError = errorOf(error);
       this.#begin(statusOf(apiError), errorHeaders(apiError));
-      this.#push(() => [`{"error":${errorText(apiError)}}\n`]);
+      this.#push([`{"error":${errorText(apiError)}}\n`]);
     }
     if (!this.#isSending) this.#finish();
     this.#receiver?.closed();
@@ -108,18 +137,25 @@ export class JsonStreamCall implements ResponseStream<unknown> {
     this.#hasBegun = true;
   }
 
-  #push(text: () => Iterable<string>, bytes = 0): void {
+  #push(text: Iterable<string>, bytes = 0, endsLine = true, whole?: UnreadText): void {
     this.#begin(200, OK_HEADERS);
-    this.#queue.push({ text, unread: new UnreadText(this.#options.context.room, bytes) });
+    this.#queue.push({ text, unread: new UnreadText(this.#options.context.room, bytes), whole, endsLine });
     if (!this.#isSending) this.#sendQueued().catch(this.#failed);
   }
 
   async #sendQueued(): Promise<void> {
-    const { exchange } = this.#options;
+    const { exchange, pace } = this.#options;
     this.#isSending = true;
     for (let line = this.#queue[0]; line !== undefined && !exchange.signal.aborted; line = this.#queue[0]) {
-      for (const chunk of line.unread.track(chunksOf(line.text(), LINE_CHARS))) await exchange.write(chunk);
+      while (pace.pause !== undefined) await pace.pause;
+      this.#collected += pace.join(line.text);
+      if (line.endsLine || line.whole === undefined || this.#collected.length >= LINE_CHARS) {
+        const written = exchange.write(this.#collected);
+        this.#collected = "";
+        await written;
+      }
       line.unread.release();
+      if (line.endsLine) line.whole?.release();
       this.#queue.shift();
       this.#wakeReader();
       // The service sends more from within this call.
@@ -135,8 +171,8 @@ export class JsonStreamCall implements ResponseStream<unknown> {
   }
 }
 
-function* lineOf(name: string, response: Readonly<Record<string, unknown>>): Generator<string> {
-  yield '{"result":';
-  yield* jsonOf(name, response);
-  yield "}\n";
+function* textOf(parts: JsonParts, part: Message, beginsLine: boolean, endsLine: boolean): Generator<string> {
+  if (beginsLine) yield '{"result":';
+  yield* parts.add(part);
+  if (endsLine) yield `${parts.end()}}\n`;
 }

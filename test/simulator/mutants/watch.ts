@@ -32,17 +32,17 @@ export const watchMutants: readonly Mutant[] = [
   {
     name: "watch-from-now-repeats-the-last",
     file: "src/watch/watch-hub.ts",
-    from: `next: startRevision === 0 ? this.#current + 1 : startRevision,`,
-    to: `next: startRevision === 0 ? this.#current : startRevision,`,
+    from: `next = startRevision === 0 ? this.#current + 1 : startRevision;`,
+    to: `next = startRevision === 0 ? this.#current : startRevision;`,
     why: "A watch without a start revision begins with the revision in the response to its creation.",
     seenBy: ["watch"],
   },
   {
     name: "progress-of-a-watch-that-catches-up",
-    file: "src/watch/watch-hub.ts",
-    from: `return watcher.state === "synced" && watcher.startRevision <= this.#current;`,
-    to: `return watcher.state !== "dead" && watcher.startRevision <= this.#current;`,
-    why: "A watch gets a progress notification for a revision before it has all events up to it.",
+    file: "src/watch/stream.ts",
+    from: ` && this.unsyncedCount === 0;`,
+    to: `;`,
+    why: "A watch gets a progress response for a revision before it has all events up to it.",
     seenBy: ["watch"],
     direct: compacting([], {
       members: 1,
@@ -130,19 +130,16 @@ export const watchMutants: readonly Mutant[] = [
   {
     name: "progress-request-never-answered",
     file: "src/watch/watch-hub.ts",
-    from: `if (live > 0 && stream.accepts) stream.notify(progressResponse(NO_WATCH, this.#current));`,
-    to: `if (live < 0 && stream.accepts) stream.notify(progressResponse(NO_WATCH, this.#current));`,
+    from: `if (stream.isCurrent(this.#current) && stream.accepts) stream.notify(progressResponse(NO_WATCH, this.#current));`,
+    to: `if (stream.liveCount < 0 && stream.accepts) stream.notify(progressResponse(NO_WATCH, this.#current));`,
     why: "A client that waits until it has received everything waits forever (W-11).",
     seenBy: ["watch"],
   },
   {
     name: "dead-watch-blocks-progress",
-    file: "src/watch/watch-hub.ts",
-    from: `      if (watcher.state === "dead") continue;
-      if (!this.#isCurrent(watcher)) return;
-      live++;`,
-    to: `      if (!this.#isCurrent(watcher)) return;
-      live++;`,
+    file: "src/watch/stream.ts",
+    from: `return this.liveCount > 0 &&`,
+    to: `return this.liveCount > 0 && this.liveCount === this.watchers.size &&`,
     why:
       "After a compaction has canceled one watch, no other watch on its stream gets progress responses any more, " +
       "as in etcd (W-11).",

@@ -1,3 +1,4 @@
+import { encode } from "../../../../proto/codec.ts";
 import { ApiError, Code, errors, messageTooLarge, NotReady, Refusal } from "../../../api/errors.ts";
 import {
   type CallContext,
@@ -72,6 +73,8 @@ export class GrpcCall implements CallContext, StreamReceiver, MessageSink, Reply
   #needsDrain = false;
   /** Defined from the first `sendPart` on. */
   #onPartSent: (() => void) | undefined;
+  /** The last `send` has announced more of its response. */
+  #isWithinResponse = false;
   #abort: AbortController | undefined;
   #timer: Timer | undefined;
   #upload: Upload | undefined;
@@ -161,19 +164,27 @@ export class GrpcCall implements CallContext, StreamReceiver, MessageSink, Reply
 
   // ResponseStream
 
-  send(response: unknown): void {
+  send(response: unknown, restBytes = 0): void {
     if (!this.#isOpen) return;
     const { handler, encoding } = this.#head;
     const { options, limits, observer } = this.#host;
     const isGzip = encoding === "gzip";
     try {
-      const bytes =
-        response instanceof EncodedResponse
-          ? sendEncoded(this.#stream, response, isGzip, options.maxSendBytes)
-          : sendMessage(this.#stream, handler.rpc.response, response, isGzip, options.maxSendBytes, limits);
+      let bytes: number;
+      if (response instanceof EncodedResponse)
+        bytes = sendEncoded(this.#stream, response, isGzip, options.maxSendBytes);
+      else if (restBytes === 0 && !this.#isWithinResponse) {
+        bytes = sendMessage(this.#stream, handler.rpc.response, response, isGzip, options.maxSendBytes, limits);
+      } else {
+        const part = encode(handler.rpc.response, response);
+        bytes = part.length;
+        if (!this.#isWithinResponse) beginMessage(this.#stream, bytes + restBytes, isGzip, options.maxSendBytes);
+        this.#isWithinResponse = restBytes > 0;
+        this.#stream.queue(part);
+      }
       observer.sentBytes += bytes;
       this.sentBytes += bytes;
-      handler.counts.sent++;
+      if (restBytes === 0) handler.counts.sent++;
     } catch (thrown) {
       this.fail(thrown);
     }
