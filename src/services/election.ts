@@ -15,7 +15,7 @@ import { ApiError, Code, errors } from "../api/errors.ts";
 import { type AnyHandler, type CallContext, IGNORE_REQUESTS, type RequestReceiver } from "../api/rpc.ts";
 import type { Server } from "../member/server.ts";
 import { microtask } from "../platform/microtask.ts";
-import { KeyQueue, leaseFor, type QueueDeps, type QueueOptions, queueDeps, WATCH_BATCH_BYTES } from "./key-queue.ts";
+import { KeyQueue, leaseFor, type QueueDeps, type QueueOptions, queueDeps } from "./key-queue.ts";
 import { asUnknown, recipe } from "./recipe.ts";
 import { type StreamCall, stoppableStream } from "./stream-call.ts";
 import { watchPermission } from "./watch-permission.ts";
@@ -115,7 +115,7 @@ function observe(
   function onChange(): void {
     if (isOver) return;
     try {
-      for (const { canceled, cancelReason } of watch.take(WATCH_BATCH_BYTES)) {
+      for (const { canceled, cancelReason } of watch.take(Number.POSITIVE_INFINITY)) {
         if (canceled) end(new ApiError(Code.Unknown, cancelReason));
       }
       sendLeader();

@@ -49,7 +49,7 @@ export function queueDeps(server: Server, { stopping, env, slice }: QueueOptions
 }
 
 const DEFAULT_LEASE_SECONDS = 60;
-export const WATCH_BATCH_BYTES = 64 << 10;
+const WATCH_BATCH_BYTES = 64 << 10;
 const sessionExpired = new ApiError(Code.Unknown, "mutex: session is expired");
 
 /** Returns the lease that the client names. If it names none, grants one that is never renewed. */

@@ -13,8 +13,6 @@ import { watchPermission } from "./watch-permission.ts";
 
 /** The bytes of responses that are sent before `writable` is checked again. */
 const BATCH_BYTES = 256 << 10;
-/** Unread replies to create and cancel requests of one stream. More replies end the stream with an error. */
-const MAX_QUEUED_REPLIES = 16_384;
 const MIN_PROGRESS_NOTIFY_MS = 100;
 
 export function watchService(server: Server, options: ServiceOptions): AnyHandler[] {
@@ -102,10 +100,10 @@ function openWatch(
         default:
           unreachable(requestUnion);
       }
-      if (watch.queuedReplies <= MAX_QUEUED_REPLIES) return;
+      if (!watch.hasTooManyReplies) return;
       // Many requests can arrive in one turn. The replies are sent first, so that a client that reads does not fail.
       pump();
-      if (watch.queuedReplies > MAX_QUEUED_REPLIES) end(errors.tooManyRequests);
+      if (watch.hasTooManyReplies) end(errors.tooManyRequests);
     },
     // The watches continue (W-14).
     halfClosed: () => undefined,

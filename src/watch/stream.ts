@@ -70,6 +70,8 @@ const RESPONSE_OVERHEAD_BYTES = 256;
 export const EVENT_OVERHEAD_BYTES = 160;
 /** The memory that the delivery of a large revision takes in addition, without the watcher's keys. */
 const PLACE_BYTES = 256;
+/** Unread replies to create and cancel requests of one stream. */
+const MAX_QUEUED_REPLIES = 16_384;
 const NO_RESPONSE = progressResponse(NO_WATCH, 0);
 
 /** A place in the queue for the responses of a large revision (large-revisions.ts). */
@@ -85,11 +87,14 @@ export interface QueueBudget {
   /** Events in the queues, and events taken from them since the start. */
   queuedEvents: number;
   takenEvents: number;
+  queuedReplies: number;
   streams: number;
   readonly maxBytes: number;
 }
 
 export interface StreamLimits {
+  /** Limit for the watches of all streams. Further create requests are refused. */
+  readonly maxWatchers: number;
   readonly maxStreamBytes: number;
   readonly maxStreamResponses: number;
   /**
@@ -241,9 +246,24 @@ export class StreamState {
     this.#change(bytes, response.events.length);
   }
 
+  /**
+   * Behind a large revision, replies wait although the client reads. Then only the limit for all streams applies, which has
+   * room for a reply to each watch.
+   */
+  get hasTooManyReplies(): boolean {
+    if (this.queuedReplies > MAX_QUEUED_REPLIES && this.#queue[0]?.place === undefined) return true;
+    const maxOfAll = Math.max(this.#limits.maxWatchers, MAX_QUEUED_REPLIES);
+    return this.#budget.queuedReplies > maxOfAll && this.queuedReplies > maxOfAll / this.#budget.streams;
+  }
+
+  #countReplies(count: number): void {
+    this.queuedReplies += count;
+    this.#budget.queuedReplies += count;
+  }
+
   /** Queues the response to a create or cancel request. */
   reply(response: WatchResponse): void {
-    this.queuedReplies++;
+    this.#countReplies(1);
     this.#era++;
     this.#push(response, 0, { isReply: true });
   }
@@ -346,7 +366,7 @@ export class StreamState {
       finished++;
       bytes += queued.bytes;
       events += queued.response.events.length;
-      if (queued.isReply) this.queuedReplies--;
+      if (queued.isReply) this.#countReplies(-1);
       if (queued.notice !== undefined) queued.notice.notified = false;
       if (queued.watcher?.waiting === queued) queued.watcher.waiting = undefined;
     }
@@ -378,7 +398,7 @@ export class StreamState {
   close(): void {
     this.closed = true;
     this.#change(-this.#bytes, -this.#events);
-    this.queuedReplies = 0;
+    this.#countReplies(-this.queuedReplies);
     this.#queue = [];
     this.blocked = true;
   }

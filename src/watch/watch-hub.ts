@@ -36,8 +36,7 @@ type WatchSource = History & Pick<Mvcc, "currentRevision" | "hold">;
 export interface WatchLimits extends StreamLimits, SliceLimits, LargeLimits {
   /** Limit for the queued bytes of all streams together. Above it, each stream may hold only its equal share. */
   readonly maxQueuedBytes: number;
-  /** Limits for the watches of all streams and the bytes of their keys. Further create requests are refused. */
-  readonly maxWatchers: number;
+  /** Limit for the keys of all watches. Further create requests are refused. */
   readonly maxWatcherKeyBytes: number;
 }
 
@@ -98,7 +97,14 @@ export class WatchHub {
     this.#source = source;
     this.#limits = limits;
     this.#onWork = onWork;
-    this.#budget = { queuedBytes: 0, queuedEvents: 0, takenEvents: 0, streams: 0, maxBytes: limits.maxQueuedBytes };
+    this.#budget = {
+      queuedBytes: 0,
+      queuedEvents: 0,
+      takenEvents: 0,
+      queuedReplies: 0,
+      streams: 0,
+      maxBytes: limits.maxQueuedBytes,
+    };
     this.#current = source.currentRevision;
     this.#large = new LargeRevisions(source, limits);
     this.#chores = new Chores(2 * limits.sliceWatchers);
@@ -308,7 +314,7 @@ export class WatchHub {
 
   #cancel(stream: StreamState, watchId: bigint): void {
     const watcher = stream.watchers.get(watchId);
-    if (watcher === undefined) return;
+    if (watcher === undefined || stream.closed) return;
     this.#remove(watcher);
     stream.reply(canceledResponse(watchId, this.#current));
   }

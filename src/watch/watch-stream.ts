@@ -27,10 +27,11 @@ export class WatchStream {
     return this.#state.watchers;
   }
 
-  /**
-   * The number of queued responses to create and cancel requests. The hub does not limit them, so the caller must stop
-   * reading requests.
-   */
+  /** The hub does not limit the responses to create and cancel requests, so the caller must then end the stream. */
+  get hasTooManyReplies(): boolean {
+    return this.#state.hasTooManyReplies;
+  }
+
   get queuedReplies(): number {
     return this.#state.queuedReplies;
   }

@@ -121,5 +121,6 @@ test("a client that sends requests without reading loses its stream; one that re
   expect(silent.ended).toBeUndefined();
   silent.send(createWatch("a"));
   expect(silent.ended).toBe(errors.tooManyRequests);
+  member.bench.settle();
   expect(member.bench.hub.watcherCount).toBe(20_000);
 });

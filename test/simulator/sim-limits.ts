@@ -31,6 +31,9 @@ const TINY = {
   watchQueuedBytes: 3_000,
   watchSliceRevisions: 2,
   watchSliceBytes: 600,
+  watchSliceWork: 100,
+  watchRevisionEvents: 3,
+  watchPartBytes: 100,
   watchSliceWatchers: 2,
   watchSliceKeyRevisions: 2,
   // Together with the tiny requests of cluster.ts, fragments have 400 bytes.

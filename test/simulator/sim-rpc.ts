@@ -2,6 +2,7 @@ import { decode, encode } from "../../proto/codec.ts";
 import { type ApiError, Code, unknownMethod } from "../../src/api/errors.ts";
 import type { AnyHandler, CallContext, EncodedResponse, RequestReceiver, Rpc } from "../../src/api/rpc.ts";
 import { answerOf } from "../support/answer-of.ts";
+import { joiningParts } from "../support/response-parts.ts";
 import type { Random } from "./random.ts";
 import type { Network } from "./sim-network.ts";
 import { hashBytes } from "./trace.ts";
@@ -212,7 +213,7 @@ export class ClientPort {
       }
     };
     const responses = {
-      send: (response: Response): void => {
+      send: joiningParts(rpc.response, (response) => {
         if (isServerOver) return;
         unread++;
         const encoded = encode(rpc.response, response);
@@ -221,7 +222,7 @@ export class ClientPort {
           waiting.push(decode(rpc.response, encoded));
           read();
         });
-      },
+      }),
       get writable(): boolean {
         if (unread < UNREAD_RESPONSES) return true;
         wasFull = true;

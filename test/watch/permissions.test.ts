@@ -42,3 +42,32 @@ test("a watch that its client may not have is refused, and one that it may no lo
   ]);
   expect(bench.hub.watcherCount).toBe(1);
 });
+
+test.each(["small", "large"])("many watches are checked in slices, and none gets a %s revision before", (size) => {
+  const bench = createBench({ sliceWatchers: 5, revisionEvents: size === "large" ? 1 : 100 });
+  let checks = 0;
+  const stream = bench.hub.openStream(
+    () => undefined,
+    (key, _, isRunning) => {
+      if (isRunning) checks++;
+      return isRunning && key === "a" ? "denied" : undefined;
+    },
+  );
+  for (let i = 0; i < 100; i++) stream.create(WatchCreateRequest.create({ key: i % 2 ? "a" : "b", rangeEnd: "z" }));
+  stream.take(1 << 20);
+  bench.hub.recheck();
+  bench.change((store) => {
+    for (const key of ["c", "d"]) store.put(key, Buffer.alloc(0), 0n);
+    if (size === "large") bench.hub.announce(store.takeEvents());
+  });
+  expect(checks).toBe(10);
+  const got = Array.from({ length: 100 }, (): unknown[] => []);
+  for (let turn = 0; turn < 200; turn++) {
+    bench.hub.catchUp();
+    for (const { watchId, cancelReason, events } of stream.take(1 << 20)) {
+      got[Number(watchId)]?.push(cancelReason || events.length);
+    }
+  }
+  expect(got).toEqual(got.map((_, i) => [i % 2 ? "denied" : 2]));
+  expect(checks).toBe(100);
+});

@@ -291,8 +291,8 @@ export const storageMutants: readonly Mutant[] = [
   {
     name: "history-forgets-the-last-change",
     file: "storage/mvcc/history.ts",
-    from: `if (event === undefined && sub > holesThrough) return bytes;`,
-    to: `if (sub > holesThrough && (event === undefined || (sub > 0 && !readEvent(backend, main, sub + 1)))) return bytes;`,
+    from: `if (event === "end") return bytes;`,
+    to: `if (event === "end" || (sub > Math.max(0, holesThrough) && !readEvent(backend, main, sub + 1))) return bytes;`,
     why: "A watch that catches up misses the last of several changes in a revision.",
     seenBy: ["watch"],
   },
