@@ -17,7 +17,8 @@ export const currentProgram: Program = { configOf, openLife, clientServices };
 function configOf(words: readonly string[], plan: Plan): Config {
   const parsed = parseConfig(words, {}, () => "");
   if (parsed.kind !== "run") throw new Error("a configuration that does not run");
-  return { ...parsed.config, limits: limitsOfPlan(plan) };
+  // Simulated clients have the names of certificates without TLS.
+  return { ...parsed.config, limits: limitsOfPlan(plan), protectionGaps: [] };
 }
 
 /** The content of the bundle of a released version (released/bundle.ts). */
