@@ -24,6 +24,7 @@ import type { ReadMetrics } from "./metrics/process-metrics.ts";
 import { createRoutes } from "./routes.ts";
 import { type Http2Options, Http2Server, http2Defaults } from "./rpc/http2/http2-server.ts";
 import type { PlainHandler } from "./rpc/plain-http.ts";
+import { StreamShare } from "./rpc/stream-share.ts";
 import { UnreadResponses } from "./unread-responses.ts";
 import { acceptWebSockets } from "./websocket-upgrades.ts";
 
@@ -120,7 +121,9 @@ function serversOf(
   const maxTextBytes = Math.min(JSON_LENGTH_FACTOR * maxReceiveBytes, limits.gatewayHeldBytes);
   // Responses wait at half of the limit at which they fail.
   const unread = new UnreadResponses(env, logger, () => pressure.allowed(limits.memberQueueBytes / 2));
+  const streamShare = new StreamShare(limits.memberStreams);
   const gateway = new Gateway({
+    streamShare,
     auditLog,
     unread,
     env,
@@ -146,7 +149,6 @@ function serversOf(
       ...http2Defaults,
       limits: {
         ...http2Defaults.limits,
-        memberStreams: limits.memberStreams,
         connectionReceivingBytes: limits.connectionReceivingBytes,
         memberReceivingBytes: limits.memberReceivingBytes,
       },
@@ -160,6 +162,7 @@ function serversOf(
       ...more,
       pressure,
       unread,
+      streamShare,
       onSentAway,
       env,
       logger,

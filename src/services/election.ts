@@ -137,6 +137,18 @@ function observe(
     isSearching = false;
     const revision = response?.kv?.modRevision ?? 0;
     if (!isOver && response !== undefined && revision !== sentRevision) {
+      const { room } = context;
+      const bytes = rpcs.ElectionObserve.response.size(response);
+      if (room !== undefined && (room.isCrowded?.() || !room.claim(bytes))) {
+        // The value is not kept meanwhile, because thousands of observers may wait.
+        isSearching = true;
+        hasChanged = true;
+        room
+          .whenFree(bytes, context.signal)
+          .then(() => found(undefined))
+          .catch(end);
+        return;
+      }
       sentRevision = revision;
       responses.send(response);
     }

@@ -10,11 +10,13 @@ import { type AuditOutput, earlyDenial } from "../../platform/logging/audit-line
 import type { Logger } from "../../platform/logging/log.ts";
 import { failureFields } from "../failure-fields.ts";
 import { TEXT_HEADERS } from "../rpc/plain-http.ts";
+import { costOf, isLasting, STREAM_COSTS, type StreamShare } from "../rpc/stream-share.ts";
 import type { UnreadResponses } from "../unread-responses.ts";
 import { Uploads } from "../uploads.ts";
 import type { Exchange } from "./exchange.ts";
 import { GatewayContext } from "./gateway-context.ts";
 import { rpcOf } from "./gateway-routes.ts";
+import { Http1Head } from "./http1-exchange.ts";
 import type { Message } from "./json-fields.ts";
 import { JsonTextError } from "./json-text.ts";
 import { messageOf } from "./json-to-message.ts";
@@ -33,6 +35,7 @@ export interface GatewayOptions extends RequestLimits {
   readonly handlers: readonly AnyHandler[];
   readonly server: Pick<Server, "state"> | undefined;
   readonly unread: UnreadResponses;
+  readonly streamShare: StreamShare;
   readonly areCertificatesUsers: boolean;
   /** The size of a request in gRPC, which etcd's gateway sends to its own gRPC server. */
   readonly maxReceiveBytes: number;
@@ -64,8 +67,10 @@ export class Gateway {
   /** Answers every request. Rejects only if the connection fails. */
   async serve(exchange: Exchange, cors: Headers): Promise<void> {
     let context: GatewayContext | undefined;
+    let cost = 0;
     try {
       const handler = this.#handlerOf(exchange);
+      cost = this.#charge(handler, exchange);
       const room = this.#options.unread.open(exchange.peer, () => exchange.disconnect());
       context = new GatewayContext(this.#options.env, exchange, room);
       if (handler.kind === "unary") {
@@ -79,8 +84,25 @@ export class Gateway {
         error === namedCertificate ? [TEXT_HEADERS, `${error.message}\n`] : [errorHeaders(error), errorText(error)];
       await respond(exchange, statusOf(error), { ...cors, ...headers }, [text]);
     } finally {
+      this.#options.streamShare.used -= cost;
       context?.close();
     }
+  }
+
+  /** Counts a call that can stay open, and returns its cost. Throws an ApiError if there is no room. */
+  #charge({ rpc }: AnyHandler, exchange: Exchange): number {
+    const { streamShare } = this.#options;
+    const ownCost = costOf(rpc);
+    if (ownCost === STREAM_COSTS.unary) return 0;
+    const cost = ownCost + (exchange instanceof Http1Head ? STREAM_COSTS.http1 : 0);
+    if (!streamShare.hasRoom(cost, isLasting(ownCost))) {
+      throw new ApiError(
+        Code.ResourceExhausted,
+        `quorate: too many streams are open (they may take ${streamShare.limit} KiB): put several watches on one stream, or give this member more memory`,
+      );
+    }
+    streamShare.used += cost;
+    return cost;
   }
 
   #handlerOf({ method, path, certificateName, peer }: Exchange): AnyHandler {

@@ -25,8 +25,8 @@ const mib = (small: number, most: number, requests = 0): Share => ({ small: smal
 const SHARES = {
   /** A process that may open only a few files accepts fewer (open-files.ts). */
   clientConnections: count(2_500, 10_000),
-  /** Open streams of all connections. Each costs about 1 KiB. */
-  memberStreams: count(32_768, 1_000_000),
+  /** The cost of all open calls, in KiB (src/client-port/rpc/stream-share.ts). */
+  memberStreams: count(32_768, 5_000_000),
   /** Incomplete messages, and the headers and requests of running calls: of one connection, and of all. */
   connectionReceivingBytes: mib(24, 512, 6),
   memberReceivingBytes: mib(32, 1_024, 8),
@@ -84,7 +84,7 @@ const SHARES = {
   /** Watchers of all clients, and the size of their keys. */
   watchers: count(65_536, 1_000_000),
   watcherKeyBytes: mib(8, 256),
-  /** Responses that wait on all watch streams. */
+  /** Responses that wait on all watch streams. Half as much again caches parts of large revisions. */
   watchQueuedBytes: mib(12, 256),
 };
 

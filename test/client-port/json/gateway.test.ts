@@ -4,6 +4,7 @@ import { rpcs } from "../../../proto/generated/services.ts";
 import { replying } from "../../../src/api/rpc.ts";
 import type { Exchange } from "../../../src/client-port/json/exchange.ts";
 import { Gateway } from "../../../src/client-port/json/gateway.ts";
+import { StreamShare } from "../../../src/client-port/rpc/stream-share.ts";
 import { UnreadResponses } from "../../../src/client-port/unread-responses.ts";
 import { FakeServer } from "../../services/fake-server.ts";
 import { FakeEnv } from "../../support/fake-env.ts";
@@ -12,6 +13,7 @@ import { silent } from "../../support/silent-logger.ts";
 test("a certificate of a user is refused while authentication is enabled, with a text as in etcd", async () => {
   const { server } = await FakeServer.open();
   const gateway = new Gateway({
+    streamShare: new StreamShare(1_000),
     env: new FakeEnv(),
     logger: silent,
     handlers: [replying(rpcs.KVRange, () => expect.fail("the request was served"))],

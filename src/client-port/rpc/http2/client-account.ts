@@ -18,7 +18,7 @@ export class ClientAccount implements Intake {
   readonly isEncrypted: boolean;
   /** The common name in the verified certificate. It is read at the start, because calls are counted after the socket has closed. */
   readonly certificateName: string | undefined;
-  readonly held: Totals = { unsentBytes: 0, receivingBytes: 0, streams: 0 };
+  readonly held: Totals = { unsentBytes: 0, receivingBytes: 0 };
   readonly resets: Budget;
   readonly settings: Budget;
   readonly idleFrames: Budget;
@@ -56,13 +56,12 @@ export class ClientAccount implements Intake {
     if (!this.#socket.writableNeedDrain) this.#socket.resume();
   }
 
-  countStreams(count: number): void {
-    if (count > 0) {
+  countStreams(cost: number): void {
+    if (cost > 0) {
       this.#used?.();
       this.#used = undefined;
     }
-    this.held.streams += count;
-    this.#server.everywhere.streams += count;
+    this.#server.streamShare.used += cost;
   }
 
   countUnsent(bytes: number): void {

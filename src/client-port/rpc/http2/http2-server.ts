@@ -13,6 +13,7 @@ import { Uploads } from "../../uploads.ts";
 import { FAREWELL_MS, type RpcLimits, rpcDefaults } from "../call-rules.ts";
 import { type CountedHandler, tableOf } from "../methods.ts";
 import { type PlainHandler, STOPPED } from "../plain-http.ts";
+import { StreamShare } from "../stream-share.ts";
 import type { ClientAccount } from "./client-account.ts";
 import { Connection, type ConnectionHost } from "./connection.ts";
 import { BufferPool } from "./frame-writer.ts";
@@ -38,6 +39,7 @@ export interface Http2Options extends RpcLimits, Pick<ServerContext, "limits" | 
   readonly pressure?: MemoryPressure;
   /** For several servers of one member. */
   readonly unread?: UnreadResponses;
+  readonly streamShare?: StreamShare;
   /** Counts the calls and their messages. */
   readonly observer: Observer;
 }
@@ -52,10 +54,11 @@ export class Http2Server implements RpcServer, ConnectionHost, CallHost {
   readonly limits: Http2Limits;
   readonly options: Http2Options;
   readonly unread: UnreadResponses;
+  readonly streamShare: StreamShare;
   readonly observer: Observer;
   readonly uploads: Uploads;
   readonly pool = new BufferPool();
-  readonly everywhere: Totals = { unsentBytes: 0, receivingBytes: 0, streams: 0 };
+  readonly everywhere: Totals = { unsentBytes: 0, receivingBytes: 0 };
   readonly #handlers: ReadonlyMap<string, CountedHandler>;
   readonly #connections = new Set<Connection>();
   #unaryCalls = 0;
@@ -70,6 +73,7 @@ export class Http2Server implements RpcServer, ConnectionHost, CallHost {
     this.observer = options.observer;
     this.options = options;
     this.unread = options.unread ?? new UnreadResponses(options.env, options.logger, () => options.memberQueueBytes);
+    this.streamShare = options.streamShare ?? new StreamShare(options.limits.memberStreams);
     this.env = options.env;
     this.logger = options.logger;
     this.quietLog = new QuietLog(options.env, options.logger);

@@ -8,10 +8,10 @@ export type Http2Limits = Readonly<typeof DEFAULT_HTTP2_LIMITS>;
 /** All limits of the HTTP/2 server, except those of gRPC calls (`rpcDefaults`), and the reason for each. */
 export const DEFAULT_HTTP2_LIMITS = {
   /**
-   * Open streams of one connection, also if --max-concurrent-streams is higher. A stream costs about 1 KiB of memory.
+   * Open streams of one connection, also if --max-concurrent-streams is higher.
    */
   openStreams: 65_536,
-  /** Open streams of all connections together. Without it, ten thousand connections could use up the memory. */
+  /** The cost of the open streams of all connections (stream-share.ts). Without it, ten thousand connections could use up the memory. */
   memberStreams: LARGEST_SHARES.memberStreams,
   /**
    * Decoded headers of one request, counted as in RFC 9113 §6.5.2. The longest usual header is a token of a few hundred

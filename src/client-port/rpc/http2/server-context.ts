@@ -4,6 +4,7 @@ import type { QuietLog } from "../../../platform/logging/quiet-log.ts";
 import type { Observer } from "../../../platform/metrics/observer.ts";
 import type { UnreadResponses } from "../../unread-responses.ts";
 import type { RpcLimits } from "../call-rules.ts";
+import type { StreamShare } from "../stream-share.ts";
 import type { BufferPool } from "./frame-writer.ts";
 import type { Http2Limits } from "./limits.ts";
 
@@ -17,16 +18,16 @@ export interface ServerContext {
   readonly options: RpcLimits;
   readonly observer: Observer;
   readonly pool: BufferPool;
+  readonly streamShare: StreamShare;
   readonly unread: UnreadResponses;
   /** The sums over all connections. */
   readonly everywhere: Totals;
 }
 
-/** The memory and streams that the server holds for one connection, or for all connections together. */
+/** The memory that the server holds for one connection, or for all connections together. */
 export interface Totals {
   /** Response bytes that are not written to the network yet. */
   unsentBytes: number;
   /** Memory for incomplete messages, and for the headers and requests of running calls. */
   receivingBytes: number;
-  streams: number;
 }

@@ -1,3 +1,4 @@
+import { costOf, isLasting, STREAM_COSTS } from "../stream-share.ts";
 import type { ClientAccount } from "./client-account.ts";
 import type { ConnectionOutput } from "./connection-output.ts";
 import type { ConnectionParts } from "./connection-parts.ts";
@@ -128,9 +129,7 @@ export class StreamFrames {
     }
     this.#streams.lastId = streamId;
     if (head.kind === "malformed") this.#refuse(streamId, ErrorCode.protocolError);
-    else if (this.#streams.isFull || this.#server.everywhere.streams >= this.#server.limits.memberStreams) {
-      this.#refuse(streamId, ErrorCode.refusedStream);
-    } else this.#open(streamId, endsStream, head);
+    else this.#open(streamId, endsStream, head);
   }
 
   refuse(stream: Http2Stream): void {
@@ -139,8 +138,20 @@ export class StreamFrames {
   }
 
   #open(streamId: number, endsStream: boolean, head: ValidHead): void {
+    const { streamShare, quietLog } = this.#server;
+    const cost = head.kind === "call" ? costOf(head.handler.rpc) : STREAM_COSTS.plain;
+    const hasRoom = streamShare.hasRoom(cost, head.kind === "call" && isLasting(cost));
+    if (!hasRoom) {
+      const fields = { peer: this.#client.peer, "limit-kib": streamShare.limit };
+      quietLog.warn(fields, "refused a stream: the open streams fill their share of the memory");
+    }
+    if (!hasRoom || this.#streams.isFull) {
+      this.#refuse(streamId, ErrorCode.refusedStream);
+      return;
+    }
     const { streamWindowBytes } = this.#settings;
     const stream = new Http2Stream(streamId, this.#output, streamWindowBytes, head.contentLength, this.receivedAtMs);
+    stream.cost = cost;
     stream.isLong = head.kind === "call" && head.handler.kind === "stream";
     this.#streams.add(stream);
     const receiver = this.#router.open(stream, head, this.#client);

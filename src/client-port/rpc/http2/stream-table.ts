@@ -59,13 +59,13 @@ export class StreamTable {
 
   add(stream: Http2Stream): void {
     this.#open.set(stream.id, stream);
-    this.#client.countStreams(1);
+    this.#client.countStreams(stream.cost);
     if (stream.isLong) this.#longCalls++;
   }
 
   remove(stream: Http2Stream): void {
     if (!this.#open.delete(stream.id)) return;
-    this.#client.countStreams(-1);
+    this.#client.countStreams(-stream.cost);
     this.waiting.delete(stream);
     if (stream.isLong) this.#longCalls--;
     if (this.#open.size === 0) this.#onEmpty?.();
@@ -110,7 +110,7 @@ export class StreamTable {
   /** Removes all streams and tells their receivers that they are gone. */
   clear(): void {
     const streams = this.#open.values();
-    this.#client.countStreams(-streams.length);
+    for (const { cost } of streams) this.#client.countStreams(-cost);
     this.#open.clear();
     this.waiting.clear();
     this.#answeredEarly = [];
