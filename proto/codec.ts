@@ -24,6 +24,11 @@ export class DecodeError extends Error {
   override readonly name = "DecodeError";
 }
 
+/** The input has more nested messages than the caller allows. Each can take two bytes, and a hundred as an object. */
+export class TooManyMessagesError extends DecodeError {}
+/** More than any input has, and a small integer for the engine. */
+const ANY_MESSAGES = 2 ** 30 - 1;
+
 /** The maximum depth of nested messages. A nested transaction takes two levels: TxnRequest and RequestOp. */
 export const MAX_DEPTH = 1_000;
 
@@ -47,8 +52,9 @@ export function encode<T>(codec: Codec<T>, message: T, slabs?: Slabs): Buffer {
 }
 
 /** Throws DecodeError. Unknown fields are skipped. */
-export function decode<T>(codec: Codec<T>, input: Uint8Array): T {
+export function decode<T>(codec: Codec<T>, input: Uint8Array, maxMessages = ANY_MESSAGES): T {
   const reader = new Reader(input);
+  reader.messagesLeft = maxMessages;
   return codec.read(reader, reader.end);
 }
 
@@ -87,6 +93,7 @@ export class Slabs {
 export class Reader {
   readonly #buffer: Buffer;
   #depth = 0;
+  messagesLeft = ANY_MESSAGES;
   position = 0;
   readonly end: number;
 
@@ -120,6 +127,7 @@ export class Reader {
   }
 
   message<T>(read: (reader: Reader, end: number) => T): T {
+    if (--this.messagesLeft < 0) throw new TooManyMessagesError("proto: too many nested messages");
     if (++this.#depth > MAX_DEPTH) throw new DecodeError(`proto: messages nested deeper than ${MAX_DEPTH}`);
     const end = this.limit();
     const value = read(this, end);

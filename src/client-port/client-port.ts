@@ -134,6 +134,7 @@ function serversOf(
     maxReceiveBytes,
     maxTextBytes,
     maxOutsideStrings: maxReceiveBytes,
+    txnOperations: limits.txnOperations,
     maxHeldBytes: limits.gatewayHeldBytes,
   });
   const serveJson = config.isGatewayEnabled
@@ -152,6 +153,7 @@ function serversOf(
         connectionReceivingBytes: limits.connectionReceivingBytes,
         memberReceivingBytes: limits.memberReceivingBytes,
       },
+      txnOperations: limits.txnOperations,
       connectionQueueBytes: limits.connectionQueueBytes,
       memberQueueBytes: limits.memberQueueBytes,
       maxReceiveBytes,

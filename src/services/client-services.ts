@@ -1,5 +1,6 @@
 import type { AnyHandler } from "../api/rpc.ts";
 import type { Server } from "../member/server.ts";
+import { LARGEST_SHARES } from "../platform/memory/shares.ts";
 import { guardAccess } from "./access-guard.ts";
 import { guardAudit } from "./audit-guard.ts";
 import { authService } from "./auth.ts";
@@ -12,13 +13,14 @@ import { leaseService } from "./lease.ts";
 import { lockService } from "./lock.ts";
 import { maintenanceService } from "./maintenance.ts";
 import type { ServiceOptions } from "./options.ts";
+import { guardTxnSize } from "./txn-guard.ts";
 import { withUsage } from "./usage/usage.ts";
 import { watchService } from "./watch.ts";
 import { guardWithdrawal } from "./withdrawal-guard.ts";
 
 /** All gRPC methods that a member serves. */
 export function clientServices(server: Server, options: ServiceOptions): readonly AnyHandler[] {
-  const { accounting } = options;
+  const { accounting, shares = LARGEST_SHARES } = options;
   const services = [
     ...kvService(server, options),
     ...watchService(server, options),
@@ -30,6 +32,7 @@ export function clientServices(server: Server, options: ServiceOptions): readonl
     ...electionService(server, options),
     ...healthService(),
   ];
-  const handlers = guardAccess(server, accounting ? withUsage(server, accounting, services) : services, options.shares);
-  return guardAudit(server, guardWithdrawal(server, guardHandlers(server, options, handlers), handlers));
+  const handlers = guardAccess(server, accounting ? withUsage(server, accounting, services) : services, shares);
+  const guarded = guardTxnSize(guardHandlers(server, options, handlers), shares.txnOperations);
+  return guardAudit(server, guardWithdrawal(server, guarded, handlers));
 }

@@ -234,7 +234,7 @@ export class SlicedReader {
   }
 
   /** Reads the ranges of a transaction, none older than `oldest`. The headers of their responses contain only the revision (G-5). */
-  read(selections: readonly RangeSelection[], oldest: number, context: CallContext): Promise<RangeResponse[]> {
+  read(selections: Iterable<RangeSelection>, oldest: number, context: CallContext): Promise<RangeResponse[]> {
     return this.#pinned(oldest, context, async (pace, share) => {
       const responses: RangeResponse[] = [];
       for (const selection of selections) {

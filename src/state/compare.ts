@@ -11,25 +11,48 @@ import { KeyValue } from "../../proto/generated/mvccpb.ts";
 import type { KeyVersion, Mvcc } from "../../storage/mvcc/mvcc.ts";
 import { type Meter, readValue, type Sliced, visitSlice } from "./slices.ts";
 
-/** A transaction with its chosen branch, and with those of the transactions inside that branch. */
+/** A transaction with its chosen branches. It does not hold their operations, which may be decoded on demand (lazy-txn.ts). */
 export interface Chosen {
-  readonly succeeded: boolean;
-  readonly ops: readonly RequestOp[];
-  /** One for each requestTxn operation, in order. */
-  readonly inner: readonly Chosen[];
-  /** The comparisons that were evaluated, on all levels. Each counts as a range in the metrics. */
-  readonly comparisons: number;
+  readonly request: TxnRequest;
+  /** Whether the comparisons hold: for the request, and then for each transaction that it reaches, in the order of execution. */
+  readonly path: boolean[];
+  /** The comparisons that were evaluated. Each counts as a range in the metrics. */
+  comparisons: number;
+}
+
+/** An operation that is not a transaction. */
+export type Operation = Exclude<RequestOp["request"], undefined | { readonly kind: "requestTxn" }>;
+
+/** Visits the chosen operations in the order of execution, and returns the first result that is defined. */
+export function findInChosen<Result>(
+  { request, path }: Chosen,
+  visitor: (op: Operation) => Result | undefined,
+): Result | undefined {
+  let at = 0;
+  const walk = (txn: TxnRequest): Result | undefined => {
+    for (const { request: op } of path[at++] ? txn.success : txn.failure) {
+      const result = op?.kind === "requestTxn" ? walk(op.value) : op && visitor(op);
+      if (result !== undefined) return result;
+    }
+    return undefined;
+  };
+  return walk(request);
 }
 
 /**
  * Chooses the branches as of `revision`, which a caller outside the state machine must pin. A comparison holds if it holds
  * for every key in its range. An empty range compares like one key whose numbers are all 0.
  */
-export function* choose(mvcc: Mvcc, request: TxnRequest, revision: number, meter: Meter): Sliced<Chosen> {
+export function* choose(
+  mvcc: Mvcc,
+  request: TxnRequest,
+  revision: number,
+  meter: Meter,
+  chosen: Chosen = { request, path: [], comparisons: 0 },
+): Sliced<Chosen> {
   let succeeded = true;
-  let comparisons = 0;
   for (const compare of request.compare) {
-    comparisons++;
+    chosen.comparisons++;
     let isEmpty = true;
     const visitor = (version: KeyVersion): boolean => {
       isEmpty = false;
@@ -43,13 +66,14 @@ export function* choose(mvcc: Mvcc, request: TxnRequest, revision: number, meter
     if (isEmpty) succeeded = holdsFor(mvcc, compare, undefined, meter);
     if (!succeeded) break;
   }
-  const ops = succeeded ? request.success : request.failure;
-  const inner: Chosen[] = [];
-  for (const { request: op } of ops) {
-    if (op?.kind === "requestTxn") inner.push(yield* choose(mvcc, op.value, revision, meter));
+  chosen.path.push(succeeded);
+  for (const { request: op } of succeeded ? request.success : request.failure) {
+    if (op?.kind !== "requestTxn") continue;
+    meter.visited(0);
+    if (meter.isSpent) yield;
+    yield* choose(mvcc, op.value, revision, meter, chosen);
   }
-  for (const each of inner) comparisons += each.comparisons;
-  return { succeeded, ops, inner, comparisons };
+  return chosen;
 }
 
 /** `version` is undefined for a missing key. */

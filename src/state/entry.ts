@@ -13,6 +13,7 @@ import { parseObject, StoredJsonError, stringOf, stringsOf } from "../../storage
 import { ANONYMOUS } from "../api/caller.ts";
 import type { Command } from "./command.ts";
 import { commandIn, type KnownCommand } from "./commands/lookup.ts";
+import { decodeLazily } from "./lazy-txn.ts";
 
 export type EntryCommand =
   | { readonly kind: "empty" }
@@ -31,6 +32,8 @@ const FIRST_KEY_VALUE_TAG = 0x1a;
 const LAST_KEY_VALUE_TAG = 0x5a;
 /** The commands on keys come before lease_grant (8). */
 const LEASE_GRANT_TAG = 0x42;
+/** A smaller entry takes at most a few megabytes as objects. */
+const LAZY_FROM_BYTES = 64 << 10;
 
 /**
  * Reads the data of a normal entry: an InternalRaftRequest, or one of the two requests that members of etcd 3.5 still write
@@ -42,7 +45,7 @@ const LEASE_GRANT_TAG = 0x42;
  */
 export function decodeCommand(data: Uint8Array): EntryCommand {
   if (data.length === 0) return { kind: "empty" };
-  const request = tryDecode(InternalRaftRequest, data);
+  const request = tryDecodeRequest(data);
   if (request === undefined) {
     const v2 = tryDecode(Request, data);
     return v2 === undefined ? { kind: "unknown", what: "data in an unknown format" } : readV2(v2);
@@ -69,7 +72,7 @@ export function isKeyValueEntry({ type, data }: Pick<Entry, "data"> & { readonly
 /** Returns the request of an entry. Undefined if it is a command on keys, which are most entries, or has another format. */
 export function requestUnlessOnKeys({ type, data }: Pick<Entry, "type" | "data">): InternalRaftRequest | undefined {
   const isOnKeys = startsWithKeyValue(data) && (data[0] as number) < LEASE_GRANT_TAG;
-  return type !== ENTRY_NORMAL || isOnKeys ? undefined : tryDecode(InternalRaftRequest, data);
+  return type !== ENTRY_NORMAL || isOnKeys ? undefined : tryDecodeRequest(data);
 }
 
 function startsWithKeyValue(data: Uint8Array): boolean {
@@ -146,6 +149,15 @@ function requestOfV2(path: string, value: string): InternalRaftRequest | undefin
     return { clusterMemberAttrSet: { memberID: BigInt(`0x${member}`), memberAttributes: { name, clientUrls } } };
   } catch (error) {
     if (error instanceof StoredJsonError) return undefined;
+    throw error;
+  }
+}
+
+function tryDecodeRequest(data: Uint8Array): InternalRaftRequest | undefined {
+  try {
+    return data.length < LAZY_FROM_BYTES ? decode(InternalRaftRequest, data) : decodeLazily(data);
+  } catch (error) {
+    if (error instanceof DecodeError) return undefined;
     throw error;
   }
 }

@@ -8,10 +8,10 @@ import type { Meter, Sliced } from "./slices.ts";
 import { checkRanges, countReads } from "./txn.ts";
 import { TXN_WORK, within } from "./txn-trial.ts";
 
-/** The chosen branch. None of its selections has begun. */
+/** The chosen branch. Each selection is created when it is needed. */
 export interface ReadTxn {
   readonly succeeded: boolean;
-  readonly selections: readonly RangeSelection[];
+  readonly selections: Iterable<RangeSelection>;
 }
 
 export function isReadTxn({ success, failure }: TxnRequest): boolean {
@@ -40,9 +40,13 @@ export function* planReadTxn(mvcc: Mvcc, request: TxnRequest, meter: Meter): Sli
   mvcc.operations.ranges += chosen.comparisons;
   const error = checkRanges({ currentRevision, compactRevision }, chosen);
   if (error !== undefined) return error;
-  const selections = rangesOf(chosen.ops).map(
-    (range) => new RangeSelection(mvcc, range, range.revision > 0 ? range.revision : currentRevision, currentRevision),
-  );
-  countReads(mvcc, chosen.comparisons + selections.length);
-  return { succeeded: chosen.succeeded, selections };
+  const succeeded = chosen.path[0] === true;
+  const ranges = rangesOf(succeeded ? request.success : request.failure);
+  countReads(mvcc, chosen.comparisons + ranges.length);
+  return { succeeded, selections: selectionsOf(mvcc, ranges, currentRevision) };
+}
+
+function* selectionsOf(mvcc: Mvcc, ranges: readonly RangeRequest[], current: number): Iterable<RangeSelection> {
+  for (const range of ranges)
+    yield new RangeSelection(mvcc, range, range.revision > 0 ? range.revision : current, current);
 }

@@ -3,7 +3,7 @@ import { CompareCompareTarget, type RequestOp, type TxnRequest } from "../../pro
 import { lowerBound } from "../../storage/mvcc/lower-bound.ts";
 import type { KeyVersion, Mvcc } from "../../storage/mvcc/mvcc.ts";
 import { ApiError, Code } from "../api/errors.ts";
-import { type Chosen, choose } from "./compare.ts";
+import { choose, findInChosen, type Operation } from "./compare.ts";
 import { needsPrevious } from "./kv.ts";
 import type { StateMachine } from "./machine.ts";
 import { type Meter, type Sliced, sortInSlices, visitSlice } from "./slices.ts";
@@ -99,24 +99,19 @@ export function refusalOf(
 function* trial({ mvcc, leases }: State, request: TxnRequest, meter: Meter): Sliced<ApiError | undefined> {
   const revision = mvcc.currentRevision;
   const chosen = yield* choose(mvcc, request, revision, meter);
-  yield* chargeOps(mvcc, opsOf(chosen), revision, meter);
+  const ops: Operation[] = [];
+  findInChosen(chosen, (op) => void ops.push(op));
+  yield* chargeOps(mvcc, ops, revision, meter);
   // The state machine reports this error, which comes first.
   if (new Checks(mvcc, leases).puts(chosen) !== undefined) return undefined;
   return checkRanges(mvcc, chosen);
 }
 
-function opsOf({ ops, inner }: Chosen, all: RequestOp[] = []): RequestOp[] {
-  for (const op of ops) all.push(op);
-  for (const each of inner) opsOf(each, all);
-  return all;
-}
-
 /** Charges the visits and reads of the operations. Changes are free, because no transaction can change a key more than a few times. */
-function* chargeOps(mvcc: Mvcc, ops: readonly RequestOp[], revision: number, meter: Meter): Sliced<void> {
-  const unsorted = ops.flatMap(({ request }) => (request?.kind === "requestPut" ? request.value.key : []));
+function* chargeOps(mvcc: Mvcc, ops: readonly Operation[], revision: number, meter: Meter): Sliced<void> {
+  const unsorted = ops.flatMap((request) => (request.kind === "requestPut" ? request.value.key : []));
   const putKeys = yield* sortInSlices(unsorted, (a, b) => (a < b ? -1 : a > b ? 1 : 0), meter);
-  for (const { request } of ops) {
-    if (request === undefined || request.kind === "requestTxn") continue;
+  for (const request of ops) {
     const { key } = request.value;
     const end = request.kind === "requestPut" ? "" : request.value.rangeEnd;
     let reads = readsOf(request);
@@ -142,7 +137,7 @@ function* chargeOps(mvcc: Mvcc, ops: readonly RequestOp[], revision: number, met
 }
 
 /** The most values that an operation reads without returning them. */
-function readsOf(request: NonNullable<RequestOp["request"]>): number {
+function readsOf(request: Operation): number {
   if (request.kind === "requestPut") return needsPrevious(request.value) ? 1 : 0;
   if (request.kind !== "requestRange" || !request.value.keysOnly || request.value.countOnly) return 0;
   return request.value.limit > 0 ? request.value.limit : Number.POSITIVE_INFINITY;

@@ -11,7 +11,7 @@ import { ApiError, errors } from "../api/errors.ts";
 import { KeyIntervals } from "../api/key-intervals.ts";
 import type { AnswerBytes } from "./answer.ts";
 import { type Effect, failed } from "./command.ts";
-import { type Chosen, choose } from "./compare.ts";
+import { type Chosen, choose, findInChosen, type Operation } from "./compare.ts";
 import { deleteRangeInChange, isWanted, type Keyspace, keyEffect, needsPrevious, putInChange } from "./kv.ts";
 import type { Leases } from "./machine.ts";
 import { rangeResponse } from "./range.ts";
@@ -30,17 +30,18 @@ export function* applyTxn(keyspace: Keyspace, request: TxnRequest, answer: Answe
   const chosen = yield* choose(mvcc, request, mvcc.currentRevision, meter);
   mvcc.operations.ranges += chosen.comparisons;
   const checks = new Checks(mvcc, lessor);
-  const error = checks.puts(chosen) ?? checkRanges(mvcc, chosen);
+  const error = checks.puts(chosen) ?? (checks.ranges > 0 ? checkRanges(mvcc, chosen) : undefined);
   if (error !== undefined) return failed(error);
 
+  const progress = { path: chosen.path, entered: 0, changed: false };
   if (!checks.writes) {
-    const response = answer && (yield* execute(keyspace, chosen, answer, { changed: false }));
+    const response = answer && (yield* execute(keyspace, request, answer, progress));
     countReads(mvcc, chosen.comparisons + (answer ? checks.ranges : 0));
     return keyEffect(withRevision(response, mvcc.currentRevision), answer);
   }
   countReads(mvcc, chosen.comparisons);
   mvcc.beginChange();
-  const response = yield* execute(keyspace, chosen, answer, { changed: false });
+  const response = yield* execute(keyspace, request, answer, progress);
   const { revision, events } = mvcc.endChange();
   return keyEffect(withRevision(response, revision), answer, events);
 }
@@ -69,7 +70,7 @@ export class Checks {
   readonly #leases: Leases;
   readonly #deleted = new KeyIntervals();
   readonly #deletes: DeleteRangeRequest[] = [];
-  /** The number of deletes before the last put of a key. */
+  /** The number of deletes before the last put of a key, unless it is 0. */
   readonly #deletesBefore = new Map<string, number>();
   writes = false;
   ranges = 0;
@@ -79,42 +80,28 @@ export class Checks {
     this.#leases = leases;
   }
 
-  puts({ ops, inner }: Chosen): ApiError | undefined {
-    const mvcc = this.#mvcc;
-    let nested = 0;
-    for (const { request } of ops) {
-      switch (request?.kind) {
-        case "requestTxn": {
-          const error = this.puts(must(inner[nested++], "an inner transaction has no chosen branch"));
-          if (error !== undefined) return error;
-          break;
-        }
-        case "requestDeleteRange": {
-          this.writes = true;
-          this.#deleted.add(request.value.key, request.value.rangeEnd);
-          this.#deletes.push(request.value);
-          break;
-        }
-        case "requestPut": {
-          this.writes = true;
-          const { key, lease } = request.value;
-          if (needsPrevious(request.value)) {
-            if (mvcc.get(key, mvcc.currentRevision) === undefined) return errors.keyNotFound;
-            if (this.#isGone(key)) return errors.keyNotFound;
-          }
-          if (lease !== 0n && this.#leases.get(lease) === undefined) return errors.leaseNotFound;
-          this.#deletesBefore.set(key, this.#deletes.length);
-          break;
-        }
-        case "requestRange":
-          this.ranges++;
-          break;
-        case undefined:
-          break;
-        default:
-          unreachable(request);
-      }
+  puts(chosen: Chosen): ApiError | undefined {
+    return findInChosen(chosen, (op) => this.#check(op));
+  }
+
+  #check(op: Operation): ApiError | undefined {
+    if (op.kind === "requestRange") {
+      this.ranges++;
+      return undefined;
     }
+    this.writes = true;
+    if (op.kind === "requestDeleteRange") {
+      this.#deleted.add(op.value.key, op.value.rangeEnd);
+      this.#deletes.push(op.value);
+      return undefined;
+    }
+    const { key, lease } = op.value;
+    if (needsPrevious(op.value)) {
+      if (this.#mvcc.get(key, this.#mvcc.currentRevision) === undefined) return errors.keyNotFound;
+      if (this.#isGone(key)) return errors.keyNotFound;
+    }
+    if (lease !== 0n && this.#leases.get(lease) === undefined) return errors.leaseNotFound;
+    if (this.#deletes.length > 0) this.#deletesBefore.set(key, this.#deletes.length);
     return undefined;
   }
 
@@ -128,19 +115,13 @@ export class Checks {
 /** Checks revisions against the state before the transaction. Only revision 0 means the latest. */
 export function checkRanges(
   mvcc: Pick<Mvcc, "currentRevision" | "compactRevision">,
-  { ops, inner }: Chosen,
+  chosen: Chosen,
 ): ApiError | undefined {
-  let nested = 0;
-  for (const { request } of ops) {
-    if (request?.kind === "requestTxn") {
-      const error = checkRanges(mvcc, must(inner[nested++], "an inner transaction has no chosen branch"));
-      if (error !== undefined) return error;
-    } else if (request?.kind === "requestRange" && request.value.revision !== 0) {
-      if (request.value.revision > mvcc.currentRevision) return errors.futureRevision;
-      if (request.value.revision < mvcc.compactRevision) return errors.compacted;
-    }
-  }
-  return undefined;
+  return findInChosen(chosen, (op) => {
+    if (op.kind !== "requestRange" || op.value.revision === 0) return undefined;
+    if (op.value.revision > mvcc.currentRevision) return errors.futureRevision;
+    return op.value.revision < mvcc.compactRevision ? errors.compacted : undefined;
+  });
 }
 
 function covers({ key: from, rangeEnd }: DeleteRangeRequest, key: string): boolean {
@@ -149,6 +130,9 @@ function covers({ key: from, rangeEnd }: DeleteRangeRequest, key: string): boole
 }
 
 interface Progress {
+  readonly path: Chosen["path"];
+  /** The transactions of the path that have begun. */
+  entered: number;
   /**
    * Whether the change has written something. Maintained only while a response is built, because only its headers need
    * it.
@@ -158,14 +142,14 @@ interface Progress {
 
 function* execute(
   keyspace: Keyspace,
-  chosen: Chosen,
+  txn: TxnRequest,
   answer: AnswerBytes | undefined,
   progress: Progress,
 ): Sliced<TxnResponse | undefined> {
   const { mvcc, meter } = keyspace;
   const responses: ResponseOp[] = [];
-  let nested = 0;
-  for (const { request } of chosen.ops) {
+  const succeeded = must(progress.path[progress.entered++], "a transaction has no chosen branch");
+  for (const { request } of succeeded ? txn.success : txn.failure) {
     if (meter.isSpent) yield;
     let response: ResponseOp["response"];
     switch (request?.kind) {
@@ -190,8 +174,8 @@ function* execute(
         break;
       }
       case "requestTxn": {
-        const inner = must(chosen.inner[nested++], "an inner transaction has no chosen branch");
-        const value = yield* execute(keyspace, inner, answer, progress);
+        meter.visited(0);
+        const value = yield* execute(keyspace, request.value, answer, progress);
         response = value && { kind: "responseTxn", value };
         break;
       }
@@ -203,5 +187,5 @@ function* execute(
     if (isWanted(answer)) responses.push(ResponseOp.create({ response }));
   }
   if (!isWanted(answer)) return undefined;
-  return TxnResponse.create({ header: ResponseHeader.create(), succeeded: chosen.succeeded, responses });
+  return TxnResponse.create({ header: ResponseHeader.create(), succeeded, responses });
 }

@@ -73,7 +73,7 @@ test("a transaction that reads sees one revision, although keys change between t
   const plan = unsliced((meter) => planReadTxn(session.machine.mvcc, request, meter), 100, deleteAll);
   if (plan instanceof Error) throw plan;
   expect([session.revision, plan.succeeded]).toEqual([revision + 1, true]);
-  expect(plan.selections[0]?.advance(KEYS)).toMatchObject({ count, revision });
+  expect([...plan.selections][0]?.advance(KEYS)).toMatchObject({ count, revision });
 });
 
 const LIMIT = 100_000;

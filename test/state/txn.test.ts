@@ -148,8 +148,9 @@ describe("answers", () => {
       expect(isReadTxn(request)).toBe(true);
       const plan = unsliced((meter) => planReadTxn(session.machine.mvcc, request, meter));
       if (plan instanceof Error) throw plan;
-      expect([plan.succeeded, plan.selections.length, plan.selections[0]?.revision]).toEqual([succeeded, count, 3]);
-      const values = plan.selections.map((selection) =>
+      const selections = [...plan.selections];
+      expect([plan.succeeded, selections.length, selections[0]?.revision]).toEqual([succeeded, count, 3]);
+      const values = selections.map((selection) =>
         pairs(
           selection.advance(100)?.versions.map((found) => rangeValue(session.machine.mvcc, selection.request, found)) ??
             [],

@@ -39,6 +39,8 @@ export interface GatewayOptions extends RequestLimits {
   readonly areCertificatesUsers: boolean;
   /** The size of a request in gRPC, which etcd's gateway sends to its own gRPC server. */
   readonly maxReceiveBytes: number;
+  /** Default: the largest share. */
+  readonly txnOperations?: number;
 }
 
 const notFound = new ApiError(Code.NotFound, "Not Found");
@@ -126,7 +128,7 @@ export class Gateway {
   ): Promise<void> {
     const { rpc } = handler;
     const [requestName, responseName] = must(jsonMethods[rpc.path], rpc.path);
-    const request = messageOf(requestName, (await this.#requests.first(body)) ?? "{}");
+    const request = messageOf(requestName, (await this.#requests.first(body)) ?? "{}", this.#options.txnOperations);
     this.#checkSize(handler, request);
     const headers = { ...cors, ...OK_HEADERS };
     const response = new UnaryResponse(responseName, rpc.response, { exchange, room: context.room, headers });

@@ -1,6 +1,8 @@
 import { EMPTY, encode, MAX_DEPTH } from "../../../proto/codec.ts";
 import type { JsonField } from "../../../proto/json-field.ts";
 import { must } from "../../../raft/assert.ts";
+import { MESSAGES_PER_OPERATION, txnTooLarge } from "../../api/txn-size.ts";
+import { LARGEST_SHARES } from "../../platform/memory/shares.ts";
 import { encodedMessages, fieldsOf, type Message } from "./json-fields.ts";
 import { JsonTextError } from "./json-text.ts";
 import { JsonTokens, type Token } from "./json-tokens.ts";
@@ -40,16 +42,19 @@ function snakeOf(name: string): string {
   return name.replace(/[A-Z]/g, (letter) => `_${letter.toLowerCase()}`);
 }
 
-/** Converts valid JSON to a message as protojson does. Ignores unknown fields. Throws JsonTextError. */
-export function messageOf(name: string, text: string): Message {
-  return new MessageReader(new JsonTokens(text)).message(name);
+/** Converts valid JSON to a message as protojson does. Ignores unknown fields. Throws JsonTextError or ApiError. */
+export function messageOf(name: string, text: string, txnOperations = LARGEST_SHARES.txnOperations): Message {
+  return new MessageReader(new JsonTokens(text), txnOperations).message(name);
 }
 
 class MessageReader {
   readonly #tokens: JsonTokens;
+  readonly #txnOperations: number;
   #depth = 0;
+  #messages = 0;
 
-  constructor(tokens: JsonTokens) {
+  constructor(tokens: JsonTokens, txnOperations: number) {
+    this.#txnOperations = txnOperations;
     this.#tokens = tokens;
   }
 
@@ -57,6 +62,7 @@ class MessageReader {
     const first = this.#tokens.read();
     if (first.kind !== "{") throw this.#tokens.unexpected(first);
     if (++this.#depth > MAX_DEPTH) throw new JsonTextError("proto: exceeded max recursion depth");
+    if (this.#messages++ > MESSAGES_PER_OPERATION * this.#txnOperations) throw txnTooLarge(this.#txnOperations);
     const message = emptyMessage(name);
     const table = tableOf(name);
     const seen = new Set<string>();

@@ -1,6 +1,7 @@
-import { type Codec, DecodeError, decode } from "../../../proto/codec.ts";
+import { type Codec, DecodeError, decode, TooManyMessagesError } from "../../../proto/codec.ts";
 import { isError } from "../../../storage/is-error.ts";
 import { ApiError, Code } from "../../api/errors.ts";
+import { MESSAGES_PER_OPERATION, txnTooLarge } from "../../api/txn-size.ts";
 import { LARGEST_SHARES } from "../../platform/memory/shares.ts";
 
 export interface RpcLimits extends Readonly<typeof rpcDefaults> {
@@ -17,6 +18,7 @@ export const rpcDefaults = {
    * of events (256 KiB, or one response).
    */
   streamQueueBytes: 1 << 20,
+  txnOperations: LARGEST_SHARES.txnOperations,
   connectionQueueBytes: LARGEST_SHARES.connectionQueueBytes,
   memberQueueBytes: LARGEST_SHARES.memberQueueBytes,
   /** How often the server pings a silent client (G-10). If this or `keepaliveTimeoutMs` is 0, it does not. */
@@ -76,10 +78,11 @@ export function streamRoomBytes(limits: RpcLimits, unsentBytes: number, everywhe
 }
 
 /** Decodes a request. All errors of the decoder are errors of the client. */
-export function decodeRequest<T>(codec: Codec<T>, bytes: Buffer): T | ApiError {
+export function decodeRequest<T>(codec: Codec<T>, bytes: Buffer, txnOperations: number): T | ApiError {
   try {
-    return decode(codec, bytes);
+    return decode(codec, bytes, MESSAGES_PER_OPERATION * txnOperations);
   } catch (thrown) {
+    if (thrown instanceof TooManyMessagesError) return txnTooLarge(txnOperations);
     const reason = thrown instanceof DecodeError ? thrown.message : String(thrown);
     return new ApiError(Code.Internal, `grpc: error unmarshalling request: ${reason}`);
   }

@@ -32,6 +32,8 @@ const SHARES = {
   memberReceivingBytes: mib(32, 1_024, 8),
   /** The bodies of all JSON requests that are being received. */
   gatewayHeldBytes: mib(16, 64, 4),
+  /** The operations of all running transactions (src/api/txn-size.ts). Each takes about 250 bytes with its response. */
+  txnOperations: count(160_000, 2_500_000),
   /** Threads that hash passwords. Each takes about 10 MiB. */
   passwordThreads: count(1, 32),
   /** Requests of streams that wait until their login is applied. */

@@ -22,7 +22,7 @@ export const stateMutants: readonly Mutant[] = [
   {
     name: "transaction-puts-to-a-lease-that-is-gone",
     file: "src/state/txn.ts",
-    from: `          if (lease !== 0n && this.#leases.get(lease) === undefined) return errors.leaseNotFound;\n`,
+    from: `    if (lease !== 0n && this.#leases.get(lease) === undefined) return errors.leaseNotFound;\n`,
     to: "",
     why: "The key stays forever, although its lease does not exist.",
     seenBy: ["leases", "linearizability", "revisions"],

@@ -270,7 +270,7 @@ export class GrpcCall implements CallContext, StreamReceiver, MessageSink, Reply
     handler.counts.received++;
     this.receivedBytes += bytes.length;
     this.#host.observer.receivedBytes += bytes.length;
-    const request = decodeRequest(handler.rpc.request, bytes);
+    const request = decodeRequest(handler.rpc.request, bytes, this.#host.options.txnOperations);
     if (request instanceof ApiError) this.fail(request);
     else if (handler.kind === "unary") {
       if (this.#holdUntilEnd(bytes.length)) this.#run(handler, request);
