@@ -124,7 +124,8 @@ export async function testCluster(options: TestClusterOptions = {}): Promise<Tes
         dataDir: `${dataDir ?? ""}/m${i + 1}`,
       });
       const log = programLog(logger, config.log.level, { member: config.name });
-      return new LocalTestMember(config, { network, majority, clock, log, isInMemory: dataDir === undefined });
+      // The cluster chooses its own addresses, and its members talk without a network, so some TLS flags cannot apply.
+      return new LocalTestMember({ ...config, protectionGaps: [] }, { network, majority, clock, log, isInMemory: dataDir === undefined });
     });
   } catch (error) {
     await release();

@@ -42,9 +42,11 @@ test.concurrent("a member reports each file that its next start would refuse", a
       ...changes,
     });
   const { flags } = cluster.member(1);
-  files.text("config", settings());
+  // With TLS settings that no address uses, the member would not found a cluster.
+  files.text("config", settings({ "peer-transport-security": {} }));
   setFlags(cluster, cluster.member(1), `--config-file=${path("config")}`);
   const member = (await start(context, cluster)).member(1);
+  files.text("config", settings());
   const reasons = async () =>
     ((await metricsOf(member)).get("quorate_restart_obstacle_info") ?? []).map(({ labels }) => labels["reason"]);
   const reports = (...texts: string[]) =>
