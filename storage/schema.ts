@@ -196,7 +196,7 @@ export function alarmKey(memberID: bigint, alarm: number): string {
 // authUsers and authRoles
 
 export function userKey(name: string): string {
-  return latin1(Buffer.from(name, "utf8"));
+  return /[\x80-\uffff]/.test(name) ? latin1(Buffer.from(name, "utf8")) : name;
 }
 
 export const roleKey = userKey;

@@ -17,6 +17,22 @@ interface Run {
 export class KeyIntervals {
   #runs: Run[] = [];
 
+  /** Takes linear time if the ranges are sorted by their keys. */
+  static of(ranges: readonly { readonly key: string; readonly rangeEnd: string }[]): KeyIntervals {
+    const sorted = ranges
+      .filter(({ key, rangeEnd }) => rangeEnd === "" || key < toOf(key, rangeEnd))
+      .sort((a, b) => (a.key < b.key ? -1 : 1));
+    const overlapping = {
+      starts: sorted.map(({ key }) => key),
+      ends: sorted.map(({ key, rangeEnd }) => toOf(key, rangeEnd)),
+    };
+    const { starts, ends } = merge(overlapping, { starts: [], ends: [] });
+    const set = new KeyIntervals();
+    // The copies have no spare capacity.
+    if (starts.length > 0) set.#runs = [{ starts: starts.slice(), ends: ends.slice() }];
+    return set;
+  }
+
   get isEmpty(): boolean {
     return this.#runs.length === 0;
   }
@@ -33,11 +49,6 @@ export class KeyIntervals {
 
   has(key: string): boolean {
     return this.#runs.some((run) => contains(run, key));
-  }
-
-  /** Whether the set contains every key of a range that is not empty. Adjacent ranges of the set count as one. */
-  covers(key: string, end: string): boolean {
-    return toOf(key, end) <= this.firstMissingFrom(key);
   }
 
   /** The first key from `key` on that the set does not contain. If there is none, the result is greater than every key. */
@@ -60,7 +71,8 @@ export class KeyIntervals {
   }
 }
 
-function toOf(key: string, end: string): string {
+/** The first key after a range. */
+export function toOf(key: string, end: string): string {
   return end === "" ? `${key}\0` : end === "\0" ? INFINITY_KEY : end;
 }
 

@@ -125,7 +125,10 @@ export async function testCluster(options: TestClusterOptions = {}): Promise<Tes
       });
       const log = programLog(logger, config.log.level, { member: config.name });
       // The cluster chooses its own addresses, and its members talk without a network, so some TLS flags cannot apply.
-      return new LocalTestMember({ ...config, protectionGaps: [] }, { network, majority, clock, log, isInMemory: dataDir === undefined });
+      return new LocalTestMember(
+        { ...config, protectionGaps: [] },
+        { network, majority, clock, log, isInMemory: dataDir === undefined },
+      );
     });
   } catch (error) {
     await release();

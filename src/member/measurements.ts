@@ -39,8 +39,8 @@ export function measure(
       queuedEvents: hub.queuedEvents,
       sentEvents: hub.takenEvents,
     },
-    /** The estimated heap of the keys and leases, and the limit above which writes are refused. */
-    stateHeapBytes: machine.mvcc.heapBytes + machine.leases.heapBytes,
+    /** The estimated heap of the keys, leases, users and roles, and the limit above which writes are refused. */
+    stateHeapBytes: machine.mvcc.heapBytes + machine.leases.heapBytes + machine.auth.heapBytes,
     stateHeapQuotaBytes: memory.quotaBytes,
     ...(shipper && { archive: shipper.status }),
     missingProtections: openGaps(replica.config.protectionGaps, machine.auth.isEnabled),

@@ -148,6 +148,8 @@ export interface Auth {
   readonly isEnabled: boolean;
   /** Increases with every change of a user, role or permission. */
   readonly revision: number;
+  /** The estimated heap of the users and roles. */
+  readonly heapBytes: number;
   userNames(): readonly string[];
   roleNames(): readonly string[];
   user(name: string): User | undefined;

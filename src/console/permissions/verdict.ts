@@ -38,7 +38,8 @@ export function verdictOf(
   if (roles === undefined) return { isAllowed: false, reason: "unknownUser", ...nothing };
   if (roles.includes(ROOT_ROLE)) return { isAllowed: true, reason: "root", ...nothing };
   if (roles.length === 0) return { isAllowed: false, reason: "noRoles", ...nothing };
-  const allow = (some: readonly Grant[]): boolean => new KeyPermissions(some).allows(action, range.key, range.rangeEnd);
+  const allow = (some: readonly Grant[]): boolean =>
+    new KeyPermissions([some]).allows(action, range.key, range.rangeEnd);
   const touching = grants.filter((grant) => overlap(grant, range));
   const partial = touching.filter((grant) => isFor(action, grant)).sort(byKey);
   const whole = partial.filter((grant) => allow([grant]));

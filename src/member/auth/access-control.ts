@@ -24,6 +24,8 @@ export interface AccessControlOptions {
   /** Undefined for simple tokens. */
   readonly signer?: TokenSigner | undefined;
   readonly rootSetup?: { readonly isPending: boolean } | undefined;
+  /** The heap limit of this process, which bounds the number of simple tokens. */
+  readonly heapBytes?: number;
   readonly tokenTtlMs: number;
   /** Whether the common name of a client certificate is a user name. */
   readonly areCertificatesUsers: boolean;
@@ -60,8 +62,8 @@ export class AccessControl implements Part {
 
   constructor(options: AccessControlOptions) {
     this.#options = options;
-    this.#localTokens = new SimpleTokens(options.env, options.tokenTtlMs);
-    this.#tokens = new SimpleTokens(options.clock ?? options.env, options.tokenTtlMs);
+    this.#localTokens = new SimpleTokens(options.env, options.tokenTtlMs, options.heapBytes);
+    this.#tokens = new SimpleTokens(options.clock ?? options.env, options.tokenTtlMs, options.heapBytes);
   }
 
   applied({ index, auth }: Applied): void {

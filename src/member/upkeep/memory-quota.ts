@@ -2,7 +2,7 @@ import { checkHeap, mib, stateQuotaBytes } from "../../platform/process/heap-lim
 
 /** The memory that the replicated state takes. */
 export interface MemoryUse {
-  /** Estimated heap of the index and of the leases. Called for each write. */
+  /** Estimated heap of the index, the leases, the users and the roles. Called for each write. */
   readonly stateBytes: () => number;
   /** The same for this member's proposals that are not applied yet. */
   readonly pendingBytes: () => number;

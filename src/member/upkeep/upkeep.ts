@@ -54,7 +54,7 @@ export class Upkeep implements Part {
     this.defragmenter = createDefragmenter(replica, () => this.#compactor.finished());
     this.#compactor = this.#createCompactor(onFatal);
     this.memory = new MemoryQuota(heapBytes, {
-      stateBytes: () => mvcc.heapBytes + leases.heapBytes,
+      stateBytes: () => mvcc.heapBytes + leases.heapBytes + machine.auth.heapBytes,
       pendingBytes: () => proposals.heapBytes,
     });
     this.quota = new Quota({

@@ -11,6 +11,7 @@ export function passwordHash(password: string, hashedPassword: string): Buffer |
     throw new UnknownCommandError("a password that is not hashed, written by a version older than etcd 3.5");
   }
   const text = hashedPassword.replace(/[\r\n]/g, "");
-  const isBase64 = /^(?:[A-Za-z0-9+/]{4})*(?:[A-Za-z0-9+/]{2}==|[A-Za-z0-9+/]{3}=)?$/.test(text);
+  // A pattern that repeats a group would overflow the stack with a long text.
+  const isBase64 = text.length % 4 === 0 && !/[^A-Za-z0-9+/]/.test(text.replace(/==?$/, ""));
   return isBase64 ? Buffer.from(text, "base64") : undefined;
 }

@@ -13,8 +13,10 @@ import {
 import { ApiError, errors } from "../../api/errors.ts";
 import { type Access, AS_ROOT } from "../auth/access.ts";
 import type { AuthState } from "../auth/auth-state.ts";
+import { RECORD_HEAP_BYTES, roleBytes, textBytes } from "../auth/records.ts";
 import { type CommandDefinition, type CommandDefinitions, done, failed, type State } from "../command.ts";
 import type { AuthFact } from "../machine.ts";
+import type { Meter, Sliced } from "../slices.ts";
 
 const asRoot = (): readonly Access[] => [AS_ROOT];
 
@@ -34,6 +36,16 @@ function changing<Request>(
   };
 }
 
+/** A change that can add `bytesOf` to the heap, besides a record. As in etcd, neither the disk quota nor its alarm refuses it. */
+function adding<Request>(
+  change: (auth: AuthState, request: Request) => ApiError | undefined,
+  bytesOf: (request: Request) => number,
+  factOf?: (request: Request) => AuthFact,
+): CommandDefinition<Request> {
+  const heapBytes = (request: Request): number => RECORD_HEAP_BYTES + bytesOf(request);
+  return { ...changing(change, factOf), cost: { quotaBytes: () => 0, heapBytes } };
+}
+
 /**
  * A read of users or roles. Like etcd, members send it through the log, so its answer includes all earlier changes. `read`
  * returns the response or an ApiError.
@@ -48,6 +60,20 @@ function reading<Request>(
       return response instanceof ApiError ? failed(response) : done(response, wanted);
     },
     accesses: (_state, request) => accesses(request),
+    isRefusedWhenCorrupt: false,
+  };
+}
+
+/** Only the member whose client waits collects the names. */
+function listing(
+  list: (auth: AuthState, meter: Meter) => Sliced<string[]>,
+  responseOf: (header: ResponseHeader, names: string[]) => unknown,
+): CommandDefinition<unknown> {
+  return {
+    *apply(state, _request, wanted) {
+      return done(wanted && responseOf(headerOf(state), yield* list(state.auth, state.meter)), wanted);
+    },
+    accesses: asRoot,
     isRefusedWhenCorrupt: false,
   };
 }
@@ -80,24 +106,50 @@ export const authCommands = {
     isRefusedWhenCorrupt: false,
   },
 
-  authUserAdd: changing((auth, request) => auth.addUser(request)),
+  authUserAdd: adding(
+    (auth, request) => auth.addUser(request),
+    ({ name, hashedPassword }) => textBytes(name) + textBytes(hashedPassword),
+  ),
   authUserDelete: changing((auth, { name }) => auth.deleteUser(name), signedOut),
-  authUserChangePassword: changing(
+  authUserChangePassword: adding(
     (auth, request: AuthUserChangePasswordRequest) => auth.changePassword(request),
+    ({ hashedPassword }) => textBytes(hashedPassword),
     signedOut,
   ),
-  authUserGrantRole: changing((auth, request) => auth.grantRole(request)),
+  authUserGrantRole: adding(
+    (auth, request) => auth.grantRole(request),
+    ({ role }) => textBytes(role),
+  ),
   authUserRevokeRole: changing((auth, request) => auth.revokeRole(request)),
-  authRoleAdd: changing((auth, { name }) => auth.addRole(name)),
-  authRoleDelete: changing((auth, { role }) => auth.deleteRole(role)),
-  authRoleGrantPermission: changing((auth, request) => auth.grantPermission(request)),
+  authRoleAdd: adding(
+    (auth, { name }) => auth.addRole(name),
+    ({ name }) => textBytes(name),
+  ),
+  authRoleDelete: {
+    *apply(state, { role }, wanted) {
+      const refusal = yield* state.auth.deleteRole(role, state.meter);
+      return refusal ? failed(refusal) : { ...done({ header: headerOf(state) }, wanted), auth: { kind: "changed" } };
+    },
+    accesses: asRoot,
+    isRefusedWhenCorrupt: false,
+  },
+  authRoleGrantPermission: adding(
+    (auth, request) => auth.grantPermission(request),
+    ({ perm }) => roleBytes(perm ? [perm] : []),
+  ),
   authRoleRevokePermission: changing((auth, request) => auth.revokePermission(request)),
 
   authStatus: reading(({ isEnabled: enabled, revision: authRevision }, _request, header) =>
     AuthStatusResponse.create({ header, enabled, authRevision }),
   ),
-  authUserList: reading((auth, _request, header) => AuthUserListResponse.create({ header, users: auth.userNames() })),
-  authRoleList: reading((auth, _request, header) => AuthRoleListResponse.create({ header, roles: auth.roleNames() })),
+  authUserList: listing(
+    (auth, meter) => auth.listUsers(meter),
+    (header, users) => AuthUserListResponse.create({ header, users }),
+  ),
+  authRoleList: listing(
+    (auth, meter) => auth.listRoles(meter),
+    (header, roles) => AuthRoleListResponse.create({ header, roles }),
+  ),
   authUserGet: reading(
     (auth, { name }: AuthUserGetRequest, header) => {
       const user = auth.user(name);

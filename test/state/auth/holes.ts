@@ -55,9 +55,9 @@ export const holes: readonly Hole[] = [
   },
   {
     name: "open-end-as-a-small-key",
-    file: "src/api/key-intervals.ts",
-    from: `toOf(key, end) <= this.firstMissingFrom(key)`,
-    to: `end <= this.firstMissingFrom(key)`,
+    file: "src/state/auth/key-permissions.ts",
+    from: `toOf(key, rangeEnd) <= granted.firstMissingFrom(key)`,
+    to: `rangeEnd <= granted.firstMissingFrom(key)`,
     why: "The range end of one zero byte means no upper bound, but compares like a key that is smaller than all ends.",
   },
   {
@@ -84,8 +84,8 @@ export const holes: readonly Hole[] = [
   {
     name: "revoked-role",
     file: "src/state/auth/auth-state.ts",
-    from: `this.#putUser({ ...user, roles: user.roles.filter((other) => other !== role) });`,
-    to: `this.#storeUser(name, { ...user, roles: user.roles.filter((other) => other !== role) });`,
+    from: `this.#putUser(name, { ...user, roles: user.roles.filter((other) => other !== role) });`,
+    to: `this.#users.set(name, { ...user, roles: user.roles.filter((other) => other !== role) });`,
     why: "The permissions of a user are computed once, so a user keeps those of a role that was revoked.",
   },
 ];

@@ -119,7 +119,7 @@ export class Member {
           waiter.succeed(this.#submit(command, caller)),
       },
     };
-    const upkeep = { hasRoom: () => true, acceptance: () => undefined };
+    const upkeep = { hasRoom: () => true, memory: { hasRoom: true }, acceptance: () => undefined };
     const writes = new ClientWrites(env, log, replica as unknown as Replica, this.#access, upkeep as unknown as Upkeep);
     return {
       ...base,
