@@ -29,15 +29,18 @@ test("a cluster upgrades from the last release under writes, heals across versio
     return next;
   };
 
-  // The store has no index files, and both donors run the release.
-  expect((await restart(0, quorate, flip)).log).toContain('"replaced":"store"');
+  const histories = async () => [...new Set(await Promise.all(cluster.members.map(historyOf)))].join();
+  await expect.poll(histories, { timeout: 60_000 }).toMatch(/^[0-9a-f]{16}$/);
+  const history = await histories();
+
+  // The release has written the index files, and both donors run it.
+  expect((await restart(0, quorate, flip)).log).toContain('"replaced":"damaged parts"');
   await restart(1, quorate);
   expect((await restart(2, released, ({ dataDir }) => rm(dataDir, { recursive: true }))).log).toContain(
     "healed this member",
   );
   const last = await restart(2, quorate);
-  const histories = async () => [...new Set(await Promise.all(cluster.members.map(historyOf)))].join();
-  await expect.poll(histories, { timeout: 60_000 }).toMatch(/^[0-9a-f]{16}$/);
+  await expect.poll(histories, { timeout: 60_000 }).toBe(history);
 
   await until(
     "the scrub has run",
