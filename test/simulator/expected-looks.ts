@@ -56,6 +56,11 @@ export const EXPECTED_LOOKS: Readonly<Record<string, number>> = {
   "revisions: changes": 20,
   "revisions: entries": 40,
   "serializable: reads": 9,
+  "slices: crashes within an entry": 0,
+  "slices: flushes within an entry": 0,
+  "slices: leaderships lost within an entry": 0,
+  "slices: leaderships won within an entry": 0,
+  "slices: snapshots of the store within an entry": 0,
   "state-hash: applied": 100,
   "state-hash: hashes": 200,
   "state-hash: hashes compared": 100,
@@ -92,7 +97,7 @@ export const EXPECTED_LOOKS: Readonly<Record<string, number>> = {
   "watch: watches": 5,
 };
 
-/** The same for runs with members of the released version, which have no users and no archive. */
+/** The same for runs with members of the released version, which have no users, no archive and no tiny slices. */
 export const EXPECTED_WITH_RELEASED: Readonly<Record<string, number>> = Object.fromEntries(
-  Object.entries(EXPECTED_LOOKS).filter(([name]) => !/permi|archive/.test(name)),
+  Object.entries(EXPECTED_LOOKS).filter(([name]) => !/permi|archive|slices/.test(name)),
 );

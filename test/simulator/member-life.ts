@@ -20,6 +20,7 @@ import { createSimEnv } from "./sim-env.ts";
 import type { Endpoint } from "./sim-rpc.ts";
 import { SimStores, type StoreActivity } from "./sim-store.ts";
 import type { Simulation } from "./simulation.ts";
+import { countOf, type Interruption, observeSlices } from "./sliced-entries.ts";
 import { logEntryOf } from "./wire.ts";
 import type { Owner } from "./world.ts";
 
@@ -46,6 +47,7 @@ export interface LifeDeps extends Simulation {
   /** Called when the member has read its disk and is about to take part. An exception ends this life. */
   readonly onOpened: (life: Life, booted: MemberData) => void;
   readonly onStore: (life: Life, activity: StoreActivity) => void;
+  readonly onSlice?: (life: Life) => void;
   readonly archiveOf: (life: Life) => Archive | undefined;
   readonly onLogged?: (life: Life, message: string) => void;
   readonly onEnded: (life: Life, ending: Ending) => void;
@@ -101,6 +103,8 @@ export class Life implements Owner {
       count: (what, count) => deps.storeCounts.add(`store: ${what}`, count),
       report: (message) => deps.history.report("store", `${this.name}: ${message}`),
       onBegin: (activity) => deps.onStore(this, activity),
+      isInEntry: () => this.#isInEntry,
+      met: (interruption) => this.#met(interruption),
     });
     this.#stores = stores;
     machine.life = this;
@@ -123,6 +127,15 @@ export class Life implements Owner {
     this.#deps.world.schedule(this, 0, event, () => {
       work().catch((error: unknown) => this.end({ kind: "fatal", error }));
     });
+  }
+
+  get #isInEntry(): boolean {
+    return this.booted?.machine.isInEntry === true;
+  }
+
+  /** Counts an event if it happens between two slices of an entry. */
+  #met(interruption: Interruption): void {
+    if (this.#isInEntry) this.#deps.storeCounts.add(countOf(interruption));
   }
 
   /** Whether it serves clients. */
@@ -166,6 +179,10 @@ export class Life implements Owner {
     diskState.crashAt = undefined;
     diskState.storeTrap = undefined;
     if (isCrash) this.#stores.met("crashes");
+    if (isCrash) this.#met("crashes");
+    if (ending.kind === "stop") this.#met("stops");
+    if (ending.kind === "replaced") this.#met("snapshots received");
+    machine.clock.isInLongEntry = false;
     network.leave(machine.number, ending.kind !== "powerLoss");
     port.close(this.endpoint);
     history.probe({ member: machine.number, life: this.number, kind: "ended" });
@@ -196,13 +213,23 @@ export class Life implements Owner {
         freeBytes: async () => (machine.diskState.full || machine.diskState.fullForStore ? 0 : 2 ** 30),
         askPeer: (url, path, timeoutMs) => network.ask(machine.number, this, url, path, timeoutMs),
         resolveHost: async (host) => host,
-        createTransport: async (identity, callbacks) => network.open(machine.number, this, env, identity, callbacks),
+        createTransport: async (identity, callbacks) => {
+          const transport = network.open(machine.number, this, env, identity, callbacks);
+          const { sendSnapshot } = transport;
+          transport.sendSnapshot = (...words) => {
+            this.#met("snapshots sent");
+            return sendSnapshot.apply(transport, words);
+          };
+          return transport;
+        },
         onOpened: async (booted) => {
           this.#deps.onOpened(this, booted);
           this.booted = booted;
           await this.#tellStarted(booted);
           observeWal(booted.wal, observer, (batch) => this.#durable(batch));
           observeMachine(booted.machine, observer);
+          if (this.#deps.plan.sliceWork !== undefined)
+            observeSlices(booted.machine, this, () => this.#deps.onSlice?.(this));
           return booted;
         },
         attachPorts: async ({ server }, stopping) => {
@@ -246,6 +273,7 @@ export class Life implements Owner {
       if (led !== 0) history.probe({ ...base, kind: "deposed", term: led });
       if (leads !== 0) history.probe({ ...base, kind: "leader", term });
       world.note(this.name, leads === 0 ? "leads no longer" : "leads", `term ${term}`);
+      this.#met(leads === 0 ? "leaderships lost" : "leaderships won");
       led = leads;
       this.#deps.onChange();
     });

@@ -13,7 +13,7 @@ const STEADY_ELECTIONS = 11;
 
 function isWell({ diskState, clock }: Machine, now: number): boolean {
   const { slowFactor, stalledUntil, full, failSync, failStoreFlush, storeDelayMs, storeHangs, crashAt } = diskState;
-  const isSlow = slowFactor !== 1 || storeDelayMs > 0 || storeHangs || clock.starvedMs > 0;
+  const isSlow = slowFactor !== 1 || storeDelayMs > 0 || storeHangs || clock.starvedMs > 0 || clock.isInLongEntry;
   const isTrapped = crashAt !== undefined || diskState.storeTrap !== undefined;
   return !isSlow && stalledUntil <= now && !full && !failSync && !failStoreFlush && !isTrapped;
 }

@@ -162,6 +162,7 @@ class Run {
       onLogged: (life, message) => this.#faults.repairTraps.logged(life, message),
       archiveOf: (life) => this.#archive?.archive.seenBy(life, this.#archive.eventsOf(life)),
       onStore: (life, activity) => this.#faults.storeTraps.began(life, activity),
+      onSlice: (life) => this.#faults.longEntries.sliced(life),
       onEnded: (life, ending) => this.#supervisor.ended(life, ending),
     };
     const cluster: Cluster = new Cluster(lifeDeps, disks, released?.program);

@@ -4,6 +4,7 @@ import type { Owner, World } from "./world.ts";
 
 /** 2026-01-01, when the wall clocks start. */
 const EPOCH_MS = 1_767_225_600_000;
+const LONG_ENTRY_TURN_MS = 5;
 
 /** The clocks of one machine. */
 export interface Clock {
@@ -11,6 +12,8 @@ export interface Clock {
   readonly turnMs: number;
   /** The additional time because other processes use the processor. */
   starvedMs: number;
+  /** The unfinished entry does not end while this is true, and takes a part of each turn. */
+  isInLongEntry?: boolean;
   /** Milliseconds of this machine per simulated millisecond. */
   readonly rate: number;
   /** The error of the wall clock, which jumps can change. The monotonic clock never jumps. */
@@ -34,7 +37,12 @@ export function createSimEnv(world: World, owner: Owner, clock: Clock, random: R
     setTimer: (callback, delayMs) =>
       world.schedule(owner, Math.max(1, Math.floor(delayMs)) / clock.rate, "timer", callback),
     nextTurn: (callback) => {
-      world.schedule(owner, clock.turnMs + clock.starvedMs, "turn", callback);
+      world.schedule(
+        owner,
+        clock.turnMs + clock.starvedMs + (clock.isInLongEntry ? LONG_ENTRY_TURN_MS : 0),
+        "turn",
+        callback,
+      );
     },
   };
 }

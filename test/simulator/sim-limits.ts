@@ -63,6 +63,7 @@ export function limitsOfPlan(plan: Plan): Limits {
     leaseCheckpointSeconds,
     ...(stallsApply(plan) && SLOW_APPLY),
     ...(plan.tinyLimits && TINY),
+    ...(plan.sliceWork !== undefined && { applySliceWork: plan.sliceWork, applyTurnMs: 0 }),
   };
 }
 

@@ -1,4 +1,5 @@
 /** The state stores of one life: the real segment store on the simulated disk, with sizes that a short run exceeds. */
+
 import type { Backend } from "../../storage/backend.ts";
 import type { DiskOperation } from "../../storage/disk/memory-disk.ts";
 import { isStoreDamage } from "../../storage/store/errors.ts";
@@ -6,6 +7,7 @@ import { openMemoryStore } from "../../storage/store/memory-store.ts";
 import { checkStoreRows } from "./checkers/store-rows.ts";
 import type { Machine } from "./machine.ts";
 import type { Random } from "./random.ts";
+import type { Interruption } from "./sliced-entries.ts";
 import type { StorePlan } from "./swarm.ts";
 
 /**
@@ -25,6 +27,8 @@ export interface SimStoreDeps {
   readonly count: (what: string, count?: number) => void;
   readonly report: (message: string) => void;
   readonly onBegin: (activity: StoreActivity) => void;
+  readonly isInEntry: () => boolean;
+  readonly met: (interruption: Interruption) => void;
 }
 
 /** Longer than `getMany` blocks the event loop. */
@@ -77,12 +81,13 @@ export class SimStores {
   }
 
   #observe(store: Backend): void {
-    const { count } = this.#deps;
+    const { count, met } = this.#deps;
     const { delete: remove, flush, defragment, load, loadFiles, snapshot, get, getMany } = store;
     let hasDropped = false;
     store.delete = (bucket, key) => {
       if (bucket === "key") {
         hasDropped = true;
+        met("compactions");
         if (this.#running.includes("rewrite")) count("rows dropped during a rewrite");
       }
       remove.call(store, bucket, key);
@@ -91,6 +96,7 @@ export class SimStores {
       const isReplacing = this.#running.includes("replacement");
       const activity = hasDropped ? "compaction" : "flush";
       hasDropped = false;
+      met("flushes");
       await this.#during(activity, () => flush.call(store));
       if (isReplacing) this.#end("replacement");
     };
@@ -110,6 +116,7 @@ export class SimStores {
       count("segment files received");
     };
     store.snapshot = () => {
+      met("snapshots of the store");
       const rows = snapshot.call(store);
       const { range } = rows;
       rows.range = (...request) => this.#during("snapshot", () => range.apply(rows, request));

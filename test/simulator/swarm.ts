@@ -98,6 +98,8 @@ export interface Plan extends Readonly<ReturnType<typeof drawCluster>> {
   readonly store: StorePlan;
   /** These happen one after the other, instead of `faults` and for as long as they take. */
   readonly slowLeaders?: readonly Episode[] | undefined;
+  /** The work of one slice of an entry, which then takes a turn (sliced-entries.ts). */
+  readonly sliceWork?: number;
 }
 
 /** One in this many plans is a long one. */

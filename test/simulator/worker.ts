@@ -9,6 +9,7 @@
  *     --mutant NAME    directs the plans at this mutant
  *     --released FILE  some members run the version in this bundle
  */
+
 import { writeSync } from "node:fs";
 import { createRequire } from "node:module";
 import { createInterface } from "node:readline";
@@ -20,6 +21,7 @@ import { mutantNamed } from "./mutants/table.ts";
 import { planWithReleased } from "./program.ts";
 import { type RunOptions, runPlan } from "./run.ts";
 import { reportOf } from "./seed-report.ts";
+import { sometimesSliced } from "./sliced-entries.ts";
 import { sometimesWithSlowLeaders } from "./slow-leader.ts";
 import type { Answer } from "./summary.ts";
 import { drawPlan, type Plan } from "./swarm.ts";
@@ -36,7 +38,7 @@ const run: typeof runPlan = aim ? ({ seed }, given) => runJoining(seed, given, a
 function planOf(seed: string): Plan {
   const plan = drawPlan(seed);
   if (values.mutant !== undefined) return directed(mutantNamed(values.mutant), plan);
-  return values.released ? planWithReleased(plan) : sometimesWithSlowLeaders(plan);
+  return values.released ? planWithReleased(plan) : sometimesSliced(sometimesWithSlowLeaders(plan));
 }
 
 async function answer(plan: Plan): Promise<Answer> {

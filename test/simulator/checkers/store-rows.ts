@@ -1,7 +1,7 @@
 /**
  * A state store returns the revisions that it was given, and no others: in reads, in snapshots, and after a crash. It then has
  * the rows and the applied index of its last flush, or of the one that was running. A store that has received segment files has
- * the rows of a snapshot of another store.
+ * the rows of a snapshot of another store. Neither a flush nor a snapshot has rows of an unfinished entry.
  *
  * Other checkers miss a deleted row that returns, because no client can read it.
  */
@@ -24,13 +24,14 @@ export interface StoreRowsDeps {
   readonly stores: Flushes[];
   /** Summaries of all snapshots of all machines. */
   readonly snapshots: Set<string>;
+  readonly isInEntry: () => boolean;
   readonly count: (what: string, count?: number) => void;
   readonly report: (message: string) => void;
 }
 
 /** Checks a store that was just opened, and replaces its methods by ones that check their results. */
 export async function checkStoreRows(store: Backend, deps: StoreRowsDeps): Promise<void> {
-  const model = new Model();
+  const model = new Model(deps.isInEntry);
   model.setIndex(store.get("meta", CONSISTENT_INDEX));
   const { snapshot } = store;
   const addStoredRows = (): Promise<void> =>
@@ -57,10 +58,23 @@ class Model {
   readonly rows = new Map<string, number>();
   /** Not read from the store, because a read could repair it. */
   appliedIndex = 0;
+  /** The rows that were put after the last applied index. */
+  newest: string[] = [];
+  readonly #isInEntry: () => boolean;
   #sum = 0;
+
+  constructor(isInEntry: () => boolean) {
+    this.#isInEntry = isInEntry;
+  }
+
+  /** These are the last of `rows`. */
+  get unfinished(): readonly string[] {
+    return this.#isInEntry() ? this.newest : [];
+  }
 
   setIndex(row: Uint8Array | undefined): void {
     this.appliedIndex = row === undefined ? 0 : decodeUint64(row);
+    this.newest = [];
   }
 
   add(rows: readonly (readonly [string, Uint8Array])[]): void {
@@ -77,11 +91,17 @@ class Model {
   }
 
   #toggle(key: string): void {
-    this.#sum ^= Math.imul(hashText(key) | 1, this.rows.get(key) as number);
+    this.#sum ^= this.#hashOf(key);
+  }
+
+  #hashOf(key: string): number {
+    return Math.imul(hashText(key) | 1, this.rows.get(key) as number);
   }
 
   get summary(): string {
-    return `${this.rows.size} rows with the hash ${this.#sum >>> 0} at entry ${this.appliedIndex}`;
+    const { unfinished } = this;
+    const sum = unfinished.reduce((rest, key) => rest ^ this.#hashOf(key), this.#sum);
+    return `${this.rows.size - unfinished.length} rows with the hash ${sum >>> 0} at entry ${this.appliedIndex}`;
   }
 }
 
@@ -105,12 +125,16 @@ function recognize(model: Model, { stores, count, report }: StoreRowsDeps): Flus
 function followWrites(store: Backend, model: Model, flushes: Flushes): void {
   const { put, putAppliedIndex, delete: remove, flush, load } = store;
   store.put = (bucket, key, value) => {
-    if (bucket === "key") model.add([[key, value]]);
+    if (bucket === "key") {
+      model.add([[key, value]]);
+      model.newest.push(key);
+    }
     if (bucket === "meta" && key === CONSISTENT_INDEX) model.setIndex(value);
     put.call(store, bucket, key, value);
   };
   store.putAppliedIndex = (index) => {
     model.appliedIndex = index;
+    model.newest = [];
     putAppliedIndex.call(store, index);
   };
   store.delete = (bucket, key) => {
@@ -152,7 +176,7 @@ function checkReads(store: Backend, model: Model, deps: StoreRowsDeps): void {
 }
 
 function checkRanges(snapshot: BackendSnapshot, model: Model, deps: StoreRowsDeps): BackendSnapshot {
-  const keys = [...model.rows.keys()];
+  const keys = [...model.rows.keys()].slice(0, model.rows.size - model.unfinished.length);
   const checksums = [...model.rows.values()];
   deps.snapshots.add(model.summary);
   const endOf = (to: string | undefined): number => (to === undefined ? keys.length : lowerBound(keys, to));

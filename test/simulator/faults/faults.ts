@@ -7,9 +7,10 @@ import type { FaultClass } from "../swarm.ts";
 import { Crashes } from "./crashes.ts";
 import { damageFaults, rotLog } from "./damage.ts";
 import { cut, linkFaults } from "./links.ts";
+import { LongEntries } from "./long-entries.ts";
 import { machineFaults } from "./machines.ts";
 import { RepairTraps } from "./repair-traps.ts";
-import type { Fault, FaultDeps, Scene, Undo } from "./scene.ts";
+import type { Fault, FaultDeps, FaultKind, Scene, Undo } from "./scene.ts";
 import { defragmentSome, StoreTraps } from "./store.ts";
 import { Succession } from "./succession.ts";
 
@@ -21,6 +22,7 @@ export class Faults {
   readonly crashes: Crashes;
   readonly storeTraps = new StoreTraps();
   readonly repairTraps = new RepairTraps();
+  readonly longEntries = new LongEntries();
   readonly #deps: FaultDeps;
   readonly #undos = new Set<() => void>();
   #succession: Succession | undefined;
@@ -60,10 +62,12 @@ export class Faults {
   }
 
   start(): void {
-    const { faults, faultEveryMs, electionMs, safetyMs } = this.#deps.plan;
+    const { faults, faultEveryMs, electionMs, safetyMs, sliceWork } = this.#deps.plan;
+    if (sliceWork !== undefined)
+      this.#repeat((scene) => this.longEntries.set(scene), this.#sceneOf("longEntry"), faultEveryMs);
     for (const kind of faults) {
-      const random = this.#deps.random.split(kind);
-      const scene: Scene = { ...this.#deps, random, note: (detail) => this.#deps.noteFault(kind, detail) };
+      const scene = this.#sceneOf(kind);
+      const { random } = scene;
       if (kind === "lastVoter") this.crashes.lastVoter = scene;
       else if (kind === "secondFault") this.repairTraps.scene = scene;
       else if (kind === "lastTransfer") this.#failLastTransfer(scene);
@@ -113,6 +117,14 @@ export class Faults {
   seen(probe: Probe): void {
     this.#succession?.seen(probe);
     this.crashes.seen(probe);
+  }
+
+  #sceneOf(kind: FaultKind): Scene {
+    return {
+      ...this.#deps,
+      random: this.#deps.random.split(kind),
+      note: (detail) => this.#deps.noteFault(kind, detail),
+    };
   }
 
   #repeat(fault: Fault, scene: Scene, everyMs: number): void {

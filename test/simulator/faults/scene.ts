@@ -2,10 +2,13 @@ import type { Machine } from "../machine.ts";
 import type { Simulation } from "../simulation.ts";
 import type { FaultClass } from "../swarm.ts";
 
+/** Every plan with tiny slices has long entries. */
+export type FaultKind = FaultClass | "longEntry";
+
 export interface FaultDeps extends Simulation {
   readonly isOver: () => boolean;
   /** Counts a fault that had an effect, and writes it to the trace. */
-  readonly noteFault: (kind: FaultClass, detail: string) => void;
+  readonly noteFault: (kind: FaultKind, detail: string) => void;
   /** Calls `undo` after this time, or when all faults end. */
   readonly lasts: (undo: () => void, milliseconds: number) => void;
 }

@@ -49,6 +49,7 @@ export type Checker =
   | "permissions"
   | "answers-permitted"
   | "store"
+  | "slices"
   | "archive"
   | "histories"
   | "second life"

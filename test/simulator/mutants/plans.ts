@@ -58,6 +58,20 @@ export const lagging = only(["farBehind"], {
   workload: { maxValueBytes: 100, thinkMs: 120 },
   mix: { put: 30, leaseGrant: 1 },
 });
+/** Entries change many keys, one per slice, while followers need snapshots. */
+export const interruptedEntries = only(["defragment"], {
+  sliceWork: 1,
+  turnMs: 0.5,
+  keepSegments: 1,
+  segmentBytes: 4_096,
+  windowEntries: 5,
+  tinyLimits: false,
+  compactionBatch: 1,
+  flushMs: 20,
+  storeFlushMs: 5,
+  workload: { keys: 40, maxValueBytes: 2_000, thinkMs: 120, watchers: 1 },
+  mix: { put: 30, txn: 8, deleteRange: 4, compact: 1, leaseGrant: 1, leaseRevoke: 0.5, leaseTimeToLive: 1 },
+});
 export const successions = only(["succession"], { safetyMs: 40_000, workload: { clients: 16, thinkMs: 800 } });
 export const brokenPromises = only(["succession", "transfer", "crashAfterPromise"], { syncMs: 12 });
 export const slowSyncs = only(["slowDisk", "powerLoss"], { syncMs: 12, tinyLimits: false, workload: { thinkMs: 60 } });

@@ -7,6 +7,7 @@ import { membershipMutants } from "./membership.ts";
 import type { Mutant } from "./mutant.ts";
 import { raftMutants } from "./raft.ts";
 import { serverMutants } from "./server.ts";
+import { sliceMutants } from "./slices.ts";
 import { slowLeaderMutants } from "./slow-leader.ts";
 import { snapshotMutants } from "./snapshots.ts";
 import { stateMutants } from "./state.ts";
@@ -25,6 +26,7 @@ export const mutants: readonly Mutant[] = [
   ...archiveMutants,
   ...joiningMutants,
   ...stateMutants,
+  ...sliceMutants,
   ...serverMutants,
   ...slowLeaderMutants,
   ...watchMutants,
