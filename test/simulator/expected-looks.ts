@@ -59,8 +59,6 @@ export const EXPECTED_LOOKS: Readonly<Record<string, number>> = {
   "slices: crashes within an entry": 0,
   "slices: flushes within an entry": 0,
   "slices: leaderships lost within an entry": 0,
-  "slices: leaderships won within an entry": 0,
-  "slices: snapshots of the store within an entry": 0,
   "state-hash: applied": 100,
   "state-hash: hashes": 200,
   "state-hash: hashes compared": 100,
