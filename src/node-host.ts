@@ -172,6 +172,7 @@ export async function createNodeHost(
         listCacheBytes,
         loadBytes,
         largeBytes: isForRepair ? Number.POSITIVE_INFINITY : limits.largeStoreBytes,
+        onMuchRead: pressure.checkNow,
         onKeyFileError: (error) =>
           log.warn({ error: String(error) }, "could not use a key file; starts and hashes take longer"),
       });

@@ -36,6 +36,8 @@ export interface StoreSettings extends SegmentSettings {
   readonly isForRepair?: boolean | undefined;
   /** New rows go into new segments, so that the existing files stay as they are. */
   readonly isSealed?: boolean;
+  /** Called whenever `get` has read READ_REPORT_BYTES more. Their copies can pile up faster than a timer notices. */
+  readonly onMuchRead?: () => void;
   /** In milliseconds. */
   readonly now: () => number;
   /** Called once, with the first error of the open store. The operation itself also fails. The member must then stop. */
@@ -57,6 +59,7 @@ const DEFAULTS: Omit<StoreSettings, "disk" | "directory"> = {
   now: () => performance.now(),
 };
 
+const READ_REPORT_BYTES = 2 << 20;
 const LOADED_ROWS = 1_000;
 /** A rewrite leaves this much of the disk for flushes, because a failed flush stops the member. */
 const SPARE_BYTES = 16 << 20;
@@ -80,6 +83,7 @@ export class SegmentStore implements Backend {
   readonly #nextTurn: TableFile["nextTurn"];
   /** Each entry sets it, so it is only added to the table when it is needed there. */
   #appliedIndex: number | undefined;
+  #readBytes = 0;
   #stagedBytes = 0;
   #flushingBytes = 0;
   #flush: Promise<void> | undefined;
@@ -127,12 +131,17 @@ export class SegmentStore implements Backend {
     const change = changeOf(key);
     const cached = this.#cache.get(main, change);
     if (cached !== undefined) return cached;
+    if (this.#readBytes >= READ_REPORT_BYTES) {
+      this.#readBytes = 0;
+      this.#settings.onMuchRead?.();
+    }
     const { segments } = this.#files;
     const segment = segments.find(main, change);
     if (segment === undefined) return undefined;
     const row = segments.foundRow;
     try {
       const value = this.#files.isLarge ? this.#delays.timed(() => segment.valueNow(row)) : segment.valueNow(row);
+      this.#readBytes += value.length;
       return this.#cache.add(main, change, value);
     } catch (error) {
       throw this.#failed(error);

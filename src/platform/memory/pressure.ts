@@ -38,6 +38,7 @@ export class MemoryPressure {
   collections = 0;
   refusals = 0;
   #timer: Timer | undefined;
+  #check: (() => void) | undefined;
 
   constructor(limitBytes: number) {
     this.limitBytes = limitBytes;
@@ -81,10 +82,18 @@ export class MemoryPressure {
       const ms = Math.ceil((tightBytes - bytes) / GROWTH_BYTES_PER_MS);
       this.#timer = env.setTimer(check, Math.min(MAX_CHECK_MS, Math.max(MIN_CHECK_MS, ms)));
     };
+    this.#check = check;
     check();
   }
 
+  /** For work that allocates faster than GROWTH_BYTES_PER_MS. */
+  readonly checkNow = (): void => {
+    this.#timer?.cancel();
+    this.#check?.();
+  };
+
   stop(): void {
+    this.#check = undefined;
     this.#timer?.cancel();
   }
 }

@@ -38,6 +38,17 @@ test("garbage is collected near the limit, the young first, and leads to no step
   expect(state.old).toBe(0);
 });
 
+test("work that allocates fast need not wait for the next check", () => {
+  const { state, pressure } = watched();
+  state.young = 80;
+  pressure.checkNow();
+  expect(state.young).toBe(0);
+  pressure.stop();
+  state.young = 80;
+  pressure.checkNow();
+  expect(state.young).toBe(80);
+});
+
 test("a member drops caches, slows down, refuses, and recovers in the opposite order", async () => {
   const { after } = watched();
   expect(await after({ live: 76 })).toEqual([false, 100, false]);
