@@ -62,7 +62,10 @@ test("an inspection changes no file, and finds no store in an empty or missing d
   const before = filesIn(path);
   const store = await inspectLevelBackend(path);
   store?.put("lease", "new", Buffer.from("1"));
-  await expect(store?.flush()).rejects.toThrow("read-only");
+  const later = revisionKey(1_000_000, 0);
+  store?.put("key", later, Buffer.from("temporary"));
+  await store?.flush();
+  expect([store?.stagedBytes, String(store?.get("key", later))]).toEqual([0, "temporary"]);
   await store?.close();
   expect(await readAndClose(inspectLevelBackend(path))).toEqual(contents.at(-1));
   expect(filesIn(path)).toEqual(before);
