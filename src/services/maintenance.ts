@@ -1,5 +1,11 @@
-import { type AlarmMember, type AlarmResponse, AlarmType } from "../../proto/generated/etcdserverpb.ts";
+import {
+  type AlarmMember,
+  AlarmRequestAlarmAction,
+  type AlarmResponse,
+  AlarmType,
+} from "../../proto/generated/etcdserverpb.ts";
 import { rpcs } from "../../proto/generated/services.ts";
+import { ApiError, Code } from "../api/errors.ts";
 import { type AnyHandler, unary } from "../api/rpc.ts";
 import { validateAlarm } from "../api/validate.ts";
 import { compareVersions } from "../api/versions.ts";
@@ -7,6 +13,13 @@ import type { Server } from "../member/server.ts";
 import type { ServiceOptions } from "./options.ts";
 import { sendDatabase } from "./snapshot.ts";
 import { stoppableStream } from "./stream-call.ts";
+
+/** Clients can raise alarms for any id, and no quota counts them. Members need two each. */
+const MAX_ALARMS = 1_024;
+const tooManyAlarms = new ApiError(
+  Code.ResourceExhausted,
+  `quorate: ${MAX_ALARMS} alarms are active: disarm some before you raise another`,
+);
 
 export function maintenanceService(server: Server, options: ServiceOptions): AnyHandler[] {
   const { mvcc, cluster, alarms } = server.state;
@@ -68,6 +81,8 @@ export function maintenanceService(server: Server, options: ServiceOptions): Any
 
     unary(rpcs.MaintenanceAlarm, async (request, context) => {
       validateAlarm(request);
+      const isRaised = request.action === AlarmRequestAlarmAction.ACTIVATE;
+      if (isRaised && alarms.list(AlarmType.NONE).length >= MAX_ALARMS) throw tooManyAlarms;
       // A request that only lists alarms also goes through the log, so the response includes earlier changes (N-10).
       return (await server.propose({ alarm: request }, context)) as AlarmResponse;
     }),

@@ -157,6 +157,16 @@ describe("Maintenance", () => {
     expect((await invoke(maintenance, rpcs.MaintenanceAlarm, { action: ACTIVATE })).alarms).toEqual([]);
     await expect(invoke(maintenance, rpcs.MaintenanceAlarm, { action: 9 })).rejects.toBe(errors.unknownAlarmAction);
   });
+
+  it("clients cannot fill the memory with alarms for invented members", async () => {
+    const { ACTIVATE, DEACTIVATE } = AlarmRequestAlarmAction;
+    const send = (action: number, memberID: bigint) =>
+      invoke(maintenance, rpcs.MaintenanceAlarm, { action, memberID, alarm: AlarmType.NOSPACE });
+    for (let id = 1n; id <= 1_024n; id++) await send(ACTIVATE, id);
+    await expect(send(ACTIVATE, 0n)).rejects.toThrow("1024 alarms are active");
+    await send(DEACTIVATE, 1n);
+    expect((await send(ACTIVATE, 0n)).alarms).toHaveLength(1);
+  });
 });
 
 describe("grpc.health.v1 (G-11)", () => {
