@@ -17,7 +17,10 @@ export interface ApplierDeps {
   readonly backend: Backend;
   readonly env: Env;
   readonly observer: Pick<Observer, "steps">;
-  readonly proposals: Pick<Proposals, "waitingCount" | "isWaiting" | "appliedInPart" | "leaderEntryApplied" | "takeCaller">;
+  readonly proposals: Pick<
+    Proposals,
+    "waitingCount" | "isWaiting" | "appliedInPart" | "leaderEntryApplied" | "takeCaller"
+  >;
   /** A membership change was applied. Called before the parts are notified of it. */
   readonly onMembersChanged: () => void;
   /** Applying the entry took `ms`. */
@@ -146,9 +149,10 @@ export class Applier {
       if (trim !== undefined) step(raft, { kind: "trim", index: trim });
       this.#driver.applied(applied);
     }
+    // A member that catches up may have entries left after each turn, for gigabytes of its log.
+    if (this.#next > 0) this.#entries = this.#entries.slice(this.#next);
+    this.#next = 0;
     if (!this.hasEntries) {
-      this.#entries = [];
-      this.#next = 0;
       this.#behindSince = undefined;
     } else if (this.#mayApply()) {
       this.#behindSince ??= startedAt;
