@@ -1,10 +1,11 @@
-import { expect, test } from "vitest";
+import { expect, test, vi } from "vitest";
 import { decode } from "../../proto/codec.ts";
 import { WatchCreateRequest } from "../../proto/generated/etcdserverpb.ts";
 import { Event, KeyValue } from "../../proto/generated/mvccpb.ts";
 import { DEFAULT_LIMITS } from "../../src/config/limits.ts";
 import { watchLimits } from "../../src/member/watch-limits.ts";
 import { Watches } from "../../src/member/watches.ts";
+import type { Applied, AuthFact } from "../../src/state/machine.ts";
 import type { DiskFile } from "../../storage/disk/disk.ts";
 import { MemoryDisk } from "../../storage/disk/memory-disk.ts";
 import { createMvccRestore } from "../../storage/mvcc/restore.ts";
@@ -49,8 +50,22 @@ async function setUp(cacheBytes: number) {
   const watches = new Watches({ env, backend, mvcc, limits: watchLimits(DEFAULT_LIMITS, 1_572_864), onFatal });
   const turns: (() => void)[] = [];
   env.nextTurn = (turn) => void turns.push(turn);
-  return { env, turns, stream: watches.hub.openStream(() => undefined) };
+  return { env, turns, watches, stream: watches.hub.openStream(() => undefined) };
 }
+
+test("a login checks no watches, and every other change of authentication does", async () => {
+  const { watches } = await setUp(0);
+  const refusal = vi.fn(() => undefined);
+  watches.hub.openStream(() => undefined, refusal).create(WatchCreateRequest.create({ key: "a" }));
+  const checksAfter = (auth: AuthFact): number => {
+    refusal.mockClear();
+    watches.applied({ events: [], auth } as Partial<Applied> as Applied);
+    return refusal.mock.calls.length;
+  };
+  expect(checksAfter({ kind: "loggedIn", user: "app", token: "" })).toBe(0);
+  expect(checksAfter({ kind: "signedOut", user: "app" })).toBe(1);
+  expect(checksAfter({ kind: "changed" })).toBe(1);
+});
 
 const FROM = 2 + (KEYS * ROUNDS) / 2;
 const WATCHES = {

@@ -114,6 +114,14 @@ describe("limits of one connection", () => {
     await expectServed(client, 5);
   });
 
+  it("a watch stream counts as four calls, and watch streams leave room for other calls", async () => {
+    const { client } = await connected({ limits: { memberStreams: 12 } });
+    client.send(watch(1), watch(3), watch(5));
+    await client.until(() => client.resetOf(5) === ErrorCode.refusedStream);
+    await expectServed(client, 7);
+    expect([client.resetOf(1), client.resetOf(3)]).toEqual([undefined, undefined]);
+  });
+
   it("headers that are too large return RESOURCE_EXHAUSTED, and the dynamic table stays correct", async () => {
     const { client } = await connected({ limits: { headerListBytes: 1_000 } });
     const indexed = Buffer.concat([
