@@ -5,7 +5,7 @@ import { expect } from "vitest";
 import { rpcs } from "../../proto/generated/services.ts";
 import { LASTING_PART, STREAM_COSTS } from "../../src/client-port/rpc/stream-share.ts";
 import { MAX_WAITING } from "../../src/member/auth/passwords.ts";
-import { enableAuth, outcomeOf, PATIENCE, putOp, rangeOp } from "../support/requests.ts";
+import { deleteOp, enableAuth, outcomeOf, PATIENCE, putOp, rangeOp, txnOp } from "../support/requests.ts";
 import { answered, type Callers, frameOf, watchFrame } from "./callers.ts";
 import { type Filling, keyOf, LARGE, PREFIX, type Stage, times } from "./stage.ts";
 
@@ -92,6 +92,18 @@ export const unfinishedJson: Filling = {
     const body = `{"create_request":{"key":"${"a".repeat(1 << 20)}`;
     times(Math.ceil((2 * limit) / body.length), () => callers.post(`${callers.url}/v3/watch`, body));
     await callers.refused(TOO_MANY);
+  },
+};
+
+export const manyOperations: Filling = {
+  flags: ["--max-txn-ops=2000", "--election-timeout=30000"],
+  async fill({ client }, limit) {
+    // With its own three, a group counts as 1,000 operations.
+    const group = txnOp(times(997, () => deleteOp("k")));
+    const run = (groups: number) =>
+      outcomeOf(client.unary(rpcs.KVTxn, { success: times(groups, () => group) }, PATIENCE));
+    expect(await Promise.all(times(4, () => run(limit / 1_000)))).toContain("OK");
+    expect(await run(limit / 1_000 + 1)).toContain(`more than ${limit} on all levels`);
   },
 };
 

@@ -14,6 +14,7 @@ const FILLINGS: Record<keyof Shares, Record<string, Filling>> = {
   connectionReceivingBytes: { "unfinished messages": client.unfinishedMessages(1) },
   memberReceivingBytes: { "unfinished messages": client.unfinishedMessages(8) },
   gatewayHeldBytes: { "unfinished JSON": client.unfinishedJson },
+  txnOperations: { "nested deletes": client.manyOperations },
   passwordThreads: { logins: client.logins },
   heldRequestBytes: { "requests before their login": client.requestsBeforeLogin },
   pendingProposals: { "small writes": replica.smallWrites },
