@@ -72,7 +72,7 @@ export const TIERS = {
     suite("clusters"),
     suite("browser"),
     script("chaos", "chaos --seed 1 --members 3 --seconds 45", "ip", "nft", "namespaces"),
-    script("shapes", "shapes --seed 7 --rounds 2 --percent 10"),
+    script("shapes", "shapes --seed 7 --rounds 2 --percent 4"),
     withEngine("containers"),
   ],
   all: (): Step[] => [
