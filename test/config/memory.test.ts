@@ -43,7 +43,7 @@ test("a container that is too small gets a warning", () => {
 
 test("shares grow with the memory, up to their largest values", () => {
   expect([256, 1_024].map((mib) => configIn(mib).limits.readBytes / MIB)).toEqual([32, 128]);
-  expect(configIn(12_288).limits).toEqual(DEFAULT_LIMITS);
+  expect(configIn(40_960).limits).toEqual(DEFAULT_LIMITS);
 });
 
 test.each([64, 256, 1_024, 16_384])("with %d MiB, each queue has room for what the one before it admits", (mib) => {

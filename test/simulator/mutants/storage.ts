@@ -299,8 +299,8 @@ export const storageMutants: readonly Mutant[] = [
   {
     name: "previous-pair-is-the-new-one",
     file: "storage/mvcc/store.ts",
-    from: `const before = revision.main - 1;`,
-    to: `const before = revision.main;`,
+    from: `this.get(key, revision.main - 1);`,
+    to: `this.get(key, revision.main);`,
     why: "Watches with prev_kv get the pair after the event.",
     seenBy: ["watch"],
   },
