@@ -156,7 +156,7 @@ function guardStream(server: Server, audit: AuditTrail, handler: StreamHandler):
         audit.writeRequest(lineOf(origin, error), lastRequest);
       };
       const audited: typeof responses = {
-        send: (response) => responses.send(response),
+        send: (response, restBytes) => responses.send(response, restBytes),
         get writable() {
           return responses.writable;
         },

@@ -7,7 +7,8 @@ import { PREFIX, Stage } from "./stage.ts";
 import { TRANSPORTS, watchOver } from "./watch-clients.ts";
 
 test("W-7 a large revision is one message on each transport, and one chunk of HTTP, although it is compacted at once", async () => {
-  const cluster = await startForTest(1);
+  // The audit log wraps each stream, and must pass its parts on.
+  const cluster = await startForTest(1, (_place, _all, directory) => [`--audit-log=${directory}/audit`]);
   const stage = new Stage(cluster, cluster.member(0), 0);
   const socket = connect(stage.leader.clientPort, "127.0.0.1");
   onTestFinished(() => {
