@@ -404,8 +404,16 @@ export class Node {
     this.#logReads.set(key, reading);
   }
 
-  /** Resolves when all changes that are staged now are on disk. Rejects if the disk failed. */
+  /** Resolves when all changes that are staged now are committed to the store. Rejects if the disk failed. */
   async flushed(): Promise<void> {
+    const { machine } = this.#deps;
+    // No flush commits the rows of an unfinished entry. This waits for the turns of the apply, and causes none.
+    for (
+      const { appliedIndex } = machine;
+      machine.isInEntry && machine.appliedIndex === appliedIndex && this.#hasTurns;
+    ) {
+      await new Promise((resolve) => this.#turned.push(resolve));
+    }
     await this.#flusher.flushed();
     if (this.#state !== "running") throw errors.stopped;
   }

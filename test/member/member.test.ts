@@ -8,6 +8,7 @@ import type { Member } from "../../src/member/member.ts";
 import { sleep } from "../../src/replica/timers.ts";
 import type { Command } from "../../src/state/command.ts";
 import { workOf } from "../../src/state/work.ts";
+import type { DefragmentOptions } from "../../storage/backend.ts";
 import { MemoryDisk } from "../../storage/disk/memory-disk.ts";
 import { bucketRows } from "../state/harness.ts";
 import { FakeEnv } from "../support/fake-env.ts";
@@ -236,12 +237,15 @@ test("L-13: during a large entry, a renewal waits only for a revoke of its own l
   const renewals = [1n, 2n].map((id) => track(promised((waiter) => server.leaseKeepAlive(id, PATIENT, waiter))));
   await env.advance(100);
   expect([server.state.isInEntry, ...renewals.map(({ state }) => state)]).toEqual([true, 5, "waiting"]);
+  // A rewrite must wait for the entry, because it skips segments with rows that are not committed.
+  vi.spyOn(store, "defragment").mockImplementation(async (options?: DefragmentOptions) => await options?.flushed?.());
+  const rewrite = track(server.defragment(PATIENT));
   await env.advance(7_500);
-  expect(revoke.state).toBe("waiting");
+  expect([revoke.state, rewrite.state]).toEqual(["waiting", "waiting"]);
   slowFlush.mockRestore();
   await env.advance(1_000);
   expect(revoke.state).toHaveProperty("header");
-  expect(server.state.leases.ids()).toEqual([1n]);
+  expect([rewrite.state, server.state.leases.ids()]).toEqual([undefined, [1n]]);
 });
 
 test("L-1, G-15: generated lease ids are positive, unused, and exact in JSON", async () => {
