@@ -43,7 +43,7 @@ export const FAULTS: Readonly<Record<string, Fault>> = {
     leader.signal("SIGSTOP");
     return () => leader.signal("SIGCONT");
   }),
-  "disk-hangs": onLoopback(hangDisk, MAY_HANG),
+  "disk-hangs": onLoopback((member) => hangDisk(member), MAY_HANG),
   "cut-off": (binary, use) =>
     withDistantCluster(0, [], binary, (cluster, relays) => use(cluster, cutOff(cluster, relays))),
 };

@@ -33,6 +33,10 @@ export function clientServices(server: Server, options: ServiceOptions): readonl
     ...healthService(),
   ];
   const handlers = guardAccess(server, accounting ? withUsage(server, accounting, services) : services, shares);
-  const guarded = guardTxnSize(guardHandlers(server, options, handlers), shares.txnOperations);
+  const guarded = guardTxnSize(
+    guardHandlers(server, options, handlers),
+    shares.txnOperations,
+    (call) => server.state.auth.isEnabled && server.access.nameOf(call) === "",
+  );
   return guardAudit(server, guardWithdrawal(server, guarded, handlers));
 }

@@ -5,12 +5,13 @@ import { DEFAULT_SLICE, Pace, Turns } from "./read-pace.ts";
 
 /** The items that are encoded in one turn of the event loop. */
 const SLICE_ITEMS = 2_048;
-/** A list with up to this many items waits for no other. */
-const FEW_ITEMS = 64;
+/** Lists wait for no others while they have up to this many items together. */
+const CONCURRENT_ITEMS = 32_768;
 
-/** Builds responses that list a part of the state one after another, so that many of them need no more memory than one. */
+/** Builds long lists one after another, so that many of them need no more memory than one. */
 export class LongLists {
   readonly #turns: Turns;
+  #concurrentItems = 0;
   #last: Promise<unknown> = Promise.resolve();
 
   constructor(env: Env) {
@@ -20,7 +21,12 @@ export class LongLists {
   /** Calls `list`, which lists about so many items, when its turn has come. */
   build<Response>(items: number, context: CallContext, list: (pace: Pace) => Promise<Response>): Promise<Response> {
     const pace = new Pace(this.#turns, DEFAULT_SLICE, context);
-    if (items <= FEW_ITEMS) return list(pace);
+    if (this.#concurrentItems + items <= CONCURRENT_ITEMS) {
+      this.#concurrentItems += items;
+      return list(pace).finally(() => {
+        this.#concurrentItems -= items;
+      });
+    }
     const built = this.#last.then(() => pace.nextTurn()).then(() => list(pace));
     // The caller handles the error. The queue must not keep the response.
     this.#last = Promise.allSettled([built]).then(() => undefined);

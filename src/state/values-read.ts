@@ -11,6 +11,8 @@ import { needsPrevious } from "./kv.ts";
 
 /** Of each range, only this many keys are looked at. */
 const RANGE_KEYS = 256;
+/** The same for a whole entry. Deleted keys take time too, and the caller does not see them. */
+const ENTRY_KEYS = 8_192;
 
 export interface Readers {
   /** Whether the caller of this request waits at this member. */
@@ -33,12 +35,13 @@ export function visitValuesRead(
   if (decoded?.kind !== "command") return;
   const [isAnswered, isWatched] = [readers.isWaiting(decoded.requestId), readers.wantsPrevious()];
   let goesOn = true;
+  const lastVisit = mvcc.visitedKeys + ENTRY_KEYS;
   const visit = (version: KeyVersion): boolean => {
     goesOn = onVersion(version);
     return goesOn;
   };
   const read = ({ key, rangeEnd = "" }: { readonly key: string; readonly rangeEnd?: string }): void => {
-    if (goesOn) mvcc.visit(key, rangeEnd, mvcc.currentRevision, visit, RANGE_KEYS);
+    if (goesOn && mvcc.visitedKeys < lastVisit) mvcc.visit(key, rangeEnd, mvcc.currentRevision, visit, RANGE_KEYS);
   };
   const change = (request: PutRequest | DeleteRangeRequest): void => {
     if (isWatched || (isAnswered && request.prevKv) || ("lease" in request && needsPrevious(request))) read(request);

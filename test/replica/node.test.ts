@@ -74,7 +74,11 @@ async function begin(restored: Partial<Restored>): Promise<void> {
     get appliedIndex() {
       return applied.at(-1) ?? restored.applied ?? 0;
     },
-    mvcc: { visit: (...[, , , onVersion]: Parameters<Mvcc["visit"]>) => onVersion(ANY_VERSION), valueBytes: () => 1 },
+    mvcc: {
+      visit: (...[, , , onVersion]: Parameters<Mvcc["visit"]>) => onVersion(ANY_VERSION),
+      valueBytes: () => 1,
+      visitedKeys: 0,
+    },
     apply: (entry: Entry): Applied => {
       applyEntry(entry);
       return appliedWith({ index: entry.index });

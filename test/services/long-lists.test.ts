@@ -8,7 +8,7 @@ import { context } from "./stream-harness.ts";
 
 test("long lists are built one after another and in pieces; neither a failure nor a short list waits in line", async () => {
   const lists = new LongLists(createNodeEnv());
-  const keys = Array.from({ length: 5_000 }, (_, i) => `k${i}`);
+  const keys = Array.from({ length: 33_000 }, (_, i) => `k${i}`);
   const events: string[] = [];
   const list = (name: string, items: string[]) =>
     lists.build(items.length, context(), async (pace) => {
@@ -17,9 +17,9 @@ test("long lists are built one after another and in pieces; neither a failure no
       events.push(`${name} ends`);
       return response as EncodedResponse;
     });
-  const failure = expect(lists.build(5_000, context(), () => Promise.reject(new Error("no")))).rejects.toThrow("no");
+  const failure = expect(lists.build(33_000, context(), () => Promise.reject(new Error("no")))).rejects.toThrow("no");
   const [{ pieces }] = await Promise.all([list("a", keys), list("b", keys), list("short", ["k"]), failure]);
   expect(events).toEqual(["short begins", "short ends", "a begins", "a ends", "b begins", "b ends"]);
-  expect(pieces).toHaveLength(4);
+  expect(pieces).toHaveLength(18);
   expect(decode(Response, Buffer.concat(pieces))).toEqual(Response.create({ TTL: 3, keys }));
 });

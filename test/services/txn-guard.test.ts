@@ -18,7 +18,8 @@ test("running transactions share a limit of operations, which does not lock out 
     if (success.length === 99) throw errors.duplicateKey;
     return success.length === 98 ? Promise.reject(errors.timeout) : Promise.resolve(TxnResponse.create());
   });
-  const handlers = guardTxnSize([handler], 100);
+  let lacksLogin = false;
+  const handlers = guardTxnSize([handler], 100, () => lacksLogin);
   const send = (request: Partial<TxnRequest>) =>
     invoke(handlers, rpcs.KVTxn, request).then(
       () => "ok",
@@ -31,6 +32,10 @@ test("running transactions share a limit of operations, which does not lock out 
     errors.timeout,
     "ok",
   ]);
+  lacksLogin = true;
+  const ofStrangers = [100, 12].map(puts).map(send);
+  lacksLogin = false;
+  expect(await Promise.all([...ofStrangers, send(puts(100))])).toEqual([errors.tooManyRequests, "ok", "ok"]);
 });
 
 test("both decoders give up at the limit", () => {

@@ -3,7 +3,7 @@ import type { ClientRequest } from "node:http";
 import type { ClientHttp2Session, ClientHttp2Stream } from "node:http2";
 import { expect } from "vitest";
 import { rpcs } from "../../proto/generated/services.ts";
-import { LASTING_PART, STREAM_COSTS } from "../../src/client-port/rpc/stream-share.ts";
+import { KEEP_ALIVE_PART, LASTING_PART, STREAM_COSTS } from "../../src/client-port/rpc/stream-share.ts";
 import { MAX_WAITING } from "../../src/member/auth/passwords.ts";
 import { deleteOp, enableAuth, outcomeOf, PATIENCE, putOp, rangeOp, txnOp } from "../support/requests.ts";
 import { answered, type Callers, frameOf, watchFrame } from "./callers.ts";
@@ -47,7 +47,7 @@ export const streams: Record<string, Filling> = {
   watches: streamsOf(stream, LASTING_PART, (callers, session) =>
     callers.call(session, rpcs.WatchWatch, watchFrame({ key: WATCHED })),
   ),
-  "keep-alives": streamsOf(keepAlive, 1, (callers, session) =>
+  "keep-alives": streamsOf(keepAlive, KEEP_ALIVE_PART, (callers, session) =>
     callers.call(session, rpcs.LeaseLeaseKeepAlive, frameOf(rpcs.LeaseLeaseKeepAlive, { ID: 1n })),
   ),
   observers: streamsOf(stream, LASTING_PART, (callers, session) =>

@@ -10,7 +10,7 @@ import { type AuditOutput, earlyDenial } from "../../platform/logging/audit-line
 import type { Logger } from "../../platform/logging/log.ts";
 import { failureFields } from "../failure-fields.ts";
 import { TEXT_HEADERS } from "../rpc/plain-http.ts";
-import { costOf, isLasting, STREAM_COSTS, type StreamShare } from "../rpc/stream-share.ts";
+import { costOf, partFor, STREAM_COSTS, type StreamShare } from "../rpc/stream-share.ts";
 import type { UnreadResponses } from "../unread-responses.ts";
 import { Uploads } from "../uploads.ts";
 import type { Exchange } from "./exchange.ts";
@@ -97,7 +97,7 @@ export class Gateway {
     const ownCost = costOf(rpc);
     if (ownCost === STREAM_COSTS.unary) return 0;
     const cost = ownCost + (exchange instanceof Http1Head ? STREAM_COSTS.http1 : 0);
-    if (!streamShare.hasRoom(cost, isLasting(ownCost))) {
+    if (!streamShare.hasRoom(cost, partFor(ownCost))) {
       throw new ApiError(
         Code.ResourceExhausted,
         `quorate: too many streams are open (they may take ${streamShare.limit} KiB): put several watches on one stream, or give this member more memory`,

@@ -17,6 +17,7 @@ export const STREAM_COSTS = {
 
 /** Lasting calls leave the rest to others. So a member with many watches still serves requests and renews leases. */
 export const LASTING_PART = 7 / 8;
+export const KEEP_ALIVE_PART = 15 / 16;
 
 export function costOf(rpc: Pick<Rpc, "path" | "stream">): number {
   const { path } = rpc;
@@ -27,9 +28,9 @@ export function costOf(rpc: Pick<Rpc, "path" | "stream">): number {
     : STREAM_COSTS.unary;
 }
 
-/** For a result of `costOf`. */
-export function isLasting(cost: number): boolean {
-  return cost > STREAM_COSTS.keepAlive;
+/** The part of the share that calls may fill, by their result of `costOf`. */
+export function partFor(cost: number): number {
+  return cost === STREAM_COSTS.unary ? 1 : cost === STREAM_COSTS.keepAlive ? KEEP_ALIVE_PART : LASTING_PART;
 }
 
 /** The cost of the open calls of all transports of a member. */
@@ -41,7 +42,7 @@ export class StreamShare {
     this.limit = limit;
   }
 
-  hasRoom(cost: number, lasts: boolean): boolean {
-    return this.used + cost <= (lasts ? LASTING_PART * this.limit : this.limit);
+  hasRoom(cost: number, part: number): boolean {
+    return this.used + cost <= part * this.limit;
   }
 }

@@ -1,4 +1,4 @@
-import { costOf, isLasting, STREAM_COSTS } from "../stream-share.ts";
+import { costOf, partFor, STREAM_COSTS } from "../stream-share.ts";
 import type { ClientAccount } from "./client-account.ts";
 import type { ConnectionOutput } from "./connection-output.ts";
 import type { ConnectionParts } from "./connection-parts.ts";
@@ -140,7 +140,7 @@ export class StreamFrames {
   #open(streamId: number, endsStream: boolean, head: ValidHead): void {
     const { streamShare, quietLog } = this.#server;
     const cost = head.kind === "call" ? costOf(head.handler.rpc) : STREAM_COSTS.plain;
-    const hasRoom = streamShare.hasRoom(cost, head.kind === "call" && isLasting(cost));
+    const hasRoom = streamShare.hasRoom(cost, head.kind === "call" ? partFor(cost) : 1);
     if (!hasRoom) {
       const fields = { peer: this.#client.peer, "limit-kib": streamShare.limit };
       quietLog.warn(fields, "refused a stream: the open streams fill their share of the memory");
