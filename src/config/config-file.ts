@@ -114,12 +114,22 @@ class FileReader {
         this.#notes.warnings.push(`${this.#labelOf(path)} is replaced by ${replacedBy}`);
         this.ignore(value, path, `${replacedBy} replaces it`);
       } else if (target === undefined) {
-        if (isTop || !isEmpty(value)) this.#notes.warnings.push(`unknown key ${this.#labelOf(path)} is ignored`);
-        this.ignore(value, path, "it is misspelt or misplaced");
+        this.#ignoreUnknown(parents, key, value);
       } else if (typeof target === "string") this.#set(target, value, path);
       else if ("entries" in value) this.readSection(target, value.entries, path);
       else if (!isEmpty(value)) throw new ConfigError(`invalid ${this.#labelOf(path)}`);
     }
+  }
+
+  #ignoreUnknown(parents: readonly string[], key: string, value: Value): void {
+    // YAML reads `{a:b}` and `{a=b}` as a key without a value. The second part may be a secret.
+    const [, name = key, attached] = /^(.+?)[:=](.+)$/.exec(key) ?? [];
+    const path = [...parents, name];
+    const label = this.#labelOf(path);
+    if (parents.length === 0 || attached || !isEmpty(value))
+      this.#notes.warnings.push(`unknown key ${label} is ignored`);
+    if (attached) this.#notes.ignored.push({ path, value: attached, label, why: "a colon and a space must follow it" });
+    else this.ignore(value, path, "it is misspelt or misplaced");
   }
 
   ignore(value: Value, path: readonly string[], why: string): void {

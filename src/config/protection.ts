@@ -30,6 +30,8 @@ export interface ProtectionSource {
 
 type Endpoint = keyof typeof TLS_FLAGS;
 const ENDPOINTS = ["client", "peer"] as const;
+const ALLOWS_NONE = "ALLOW_NONE_AUTHENTICATION";
+const isYes = (value = ""): boolean => /^(yes|true|1)$/i.test(value);
 const ENABLE = "add the user root with the role root, and run `quorate auth enable`";
 
 export function protectionGaps(source: ProtectionSource): readonly ProtectionGap[] {
@@ -40,10 +42,19 @@ export function protectionGaps(source: ProtectionSource): readonly ProtectionGap
     ...(recipient ? [`${recipient} is empty, so the archive is not encrypted: set a key, or remove the setting`] : []),
   ];
   return [
-    ...ignored.flatMap((setting) => ignoredGap(source, setting) ?? []),
+    ...[...ignored, ...strayVariables(source.env)].flatMap((setting) => ignoredGap(source, setting) ?? []),
     ...reasons.map((reason) => ({ reason })),
     ...[loginGap(source) ?? []].flat(),
   ];
+}
+
+/** Variables with a prefix that is meant for a member, but that no member reads. */
+function strayVariables(env: Environment): Ignored[] {
+  return Object.entries(env).flatMap(([label, value = ""]) => {
+    const [, prefix, name] = /^(etcd|ectd|etdc|tecd|etc|quorate)_(.+)$/i.exec(label) ?? [];
+    if (name === undefined || prefix === "ETCD") return [];
+    return { path: [name], value, label, why: "variables begin with ETCD_" };
+  });
 }
 
 /** The reasons of the gaps that a running member has. */
@@ -80,12 +91,15 @@ function loginGap(source: ProtectionSource): ProtectionGap | undefined {
   });
   const password = passwordSetting(source);
   if (password !== undefined) return unmet(password);
-  const allowsNone = env["ALLOW_NONE_AUTHENTICATION"];
-  if (/^(yes|true|1)$/i.test(allowsNone ?? "")) return undefined;
+  const allowsNone = env[ALLOWS_NONE];
+  if (isYes(allowsNone)) return undefined;
   // The scripts have checked the password, and may hide it from the member.
-  if (isRunByBitnami(env) && allowsNone !== undefined) return unmet("ALLOW_NONE_AUTHENTICATION");
+  if (isRunByBitnami(env) && allowsNone !== undefined) return unmet(ALLOWS_NONE);
   const empty = env["ETCD_ROOT_PASSWORD"] === "" ? "ETCD_ROOT_PASSWORD" : emptySetting(source, "root-password-file");
-  if (empty === undefined && allowsNone === undefined) return undefined;
+  const isDemanded = Object.entries(env).some(
+    ([name, value]) => isMisspelling(name, ALLOWS_NONE) && value !== undefined && !isYes(value),
+  );
+  if (empty === undefined && !isDemanded) return undefined;
   const slip = empty ? `${empty} is empty` : "ALLOW_NONE_AUTHENTICATION is not yes, but ETCD_ROOT_PASSWORD is not set";
   const remedy = `give a new cluster a password (in an existing one, ${ENABLE}), or set ALLOW_NONE_AUTHENTICATION=yes`;
   return { reason: `${slip}, so authentication is off: ${remedy}`, isClosedByLogins: true };
@@ -170,8 +184,13 @@ function protectionsOf(source: ProtectionSource): Protection[] {
 }
 
 /** An ignored setting does no harm if another one gives the same protection. */
-function ignoredGap(source: ProtectionSource, { path, value, label, why }: Ignored): ProtectionGap | undefined {
+function ignoredGap(
+  source: ProtectionSource,
+  { path: written, value, label, why }: Ignored,
+): ProtectionGap | undefined {
   if (!asks(value)) return undefined;
+  // A key may be written like a variable, or like a value of a Helm chart.
+  const path = written.flatMap((key) => key.replace(/^etcd[-_]/i, "").split("."));
   const name = path.at(-1) ?? "";
   const similar = protectionsOf(source).filter(({ flag, otherNames = [] }) =>
     [flag, ...otherNames].some((known) => isMisspelling(name, known)),

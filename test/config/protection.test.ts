@@ -21,6 +21,13 @@ test.each<[string, string, string?]>([
   ["root-password-file in f is empty", "", "root-password-file:"],
   ["ALLOW_NONE_AUTHENTICATION is not yes", "ALLOW_NONE_AUTHENTICATION=no"],
   ["ETCD_ROOT_PASWORD is ignored", "ETCD_ROOT_PASWORD=sesame"],
+  ["ECTD_ROOT_PASSWORD is ignored", "ECTD_ROOT_PASSWORD=sesame"],
+  ["etcd_root_password is ignored", "etcd_root_password=sesame", FILE],
+  ["QUORATE_CLIENT_CERT_AUTH is ignored", `${HTTPS} QUORATE_CLIENT_CERT_AUTH=true`],
+  ["ALLOW_NONE_AUTHENTICATION is not yes", "ALLOW_NONE_AUTHENTICATON=no"],
+  ["ETCD_ROOT_PASSWORD in f is ignored", "", "ETCD_ROOT_PASSWORD: sesame"],
+  ["--trusted-ca-file is not in effect", "", `${FILE}client-transport-security.trusted-ca-file: ca`],
+  ["a colon and a space", "", "client-transport-security: {trusted-ca-file:sesame}"],
   ["root-password in f is ignored", "", "root-password: sesame"],
   ["--client-cert-auth needs TLS", "--client-cert-auth"],
   ["--cert-file needs TLS", "--cert-file=c --key-file=k"],
@@ -48,6 +55,7 @@ test.each<[string, string, string?]>([
 });
 
 test.each<[string, string?]>([
+  ["MYSQL_ROOT_PASSWORD=p QUORATE_SERVICE_HOST=h QUORATE_PORT=1"],
   ["ETCD_ROOT_PASSWORD= ALLOW_NONE_AUTHENTICATION=yes"],
   ["ETCD_TRUSTED_CA_FILE= ETCD_CERT_FILE= ETCD_CLIENT_CERT_AUTH=false ETCD_AUTO_TLS=false"],
   ["ETCD_CONF_FILE=c ETCD_CA_CERT_FILE=c ETCD_CORES=2 ETCD_SERVICE_HOST=h ETCD_PASSWORD=p"],
