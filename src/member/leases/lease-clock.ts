@@ -396,7 +396,9 @@ export class LeaseClock {
 
   /** Revokes expired leases now instead of at the next scan. Resolves when each is revoked, or its revoke has failed. */
   async expire(): Promise<void> {
-    while (this.#revoking > 0 || (this.#queue.first?.at ?? Number.POSITIVE_INFINITY) <= this.#deps.env.now()) {
+    const isDue = (): boolean => (this.#queue.first?.at ?? Number.POSITIVE_INFINITY) <= this.#deps.env.now();
+    // A scan that waits for its confirmation has already moved its leases back in the queue.
+    while (this.#scanning || this.#revoking > 0 || isDue()) {
       await this.#scan();
       await nextTurn(this.#deps.env);
     }
