@@ -4,9 +4,10 @@ import { lowerBound } from "../../storage/mvcc/lower-bound.ts";
 import type { KeyVersion, Mvcc } from "../../storage/mvcc/mvcc.ts";
 import { ApiError, Code } from "../api/errors.ts";
 import { choose, findInChosen, type Operation } from "./compare.ts";
+import { KeyCursor } from "./key-cursor.ts";
 import { needsPrevious } from "./kv.ts";
 import type { StateMachine } from "./machine.ts";
-import { type Meter, type Sliced, sortInSlices, visitSlice } from "./slices.ts";
+import { type Meter, type Sliced, sortInSlices } from "./slices.ts";
 import { Checks, checkRanges } from "./txn.ts";
 import { isSmallWork } from "./work.ts";
 
@@ -21,6 +22,8 @@ const LEAST_KEY_BYTES = 100;
 const DELETE_VISITS = 2;
 /** So many of the largest values are far below the limit. */
 const FEW_VALUES = 256;
+/** The sizes of so many values are looked up in one step. That takes far less time than the reads that are charged for them. */
+const SIZED_KEYS = 256;
 
 export const tooMuchWork = (limit: number): ApiError =>
   new ApiError(
@@ -119,9 +122,10 @@ function* chargeOps(mvcc: Mvcc, ops: readonly Operation[], revision: number, met
       meter.read(mvcc.valueBytes(version));
       return --reads > 0;
     };
-    for (let from: string | undefined = key; from !== undefined && reads > 0; ) {
+    for (const cursor = new KeyCursor(mvcc, { key, rangeEnd: end }, revision); !cursor.isDone && reads > 0; ) {
       if (meter.isSpent) yield;
-      from = visitSlice(mvcc, from, end, revision, meter, visitor);
+      cursor.visit(SIZED_KEYS, visitor);
+      meter.visited(cursor.isDone ? 0 : SIZED_KEYS);
     }
     if (end === "") continue;
     const visits = request.kind === "requestDeleteRange" ? DELETE_VISITS : 1;

@@ -368,7 +368,7 @@ export class PackedLeaf {
     const soughtBytes = key.length - from;
     const end = restBytes < soughtBytes ? restBytes : soughtBytes;
     if (end > LOOPED_BYTES) {
-      const rest = bytes.toString("latin1", start, start + restBytes);
+      const rest = bytes.toString("latin1", start, start + Math.min(restBytes, end + 1));
       const sought = key.slice(from);
       return rest < sought ? -1 : rest > sought ? 1 : 0;
     }

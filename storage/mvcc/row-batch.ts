@@ -18,6 +18,8 @@ const FULL_BYTES = 64 << 20;
 const MAX_NUMBER_BYTES = 5 + 1 + 5 * 10;
 /** Keys that only differ after so many bytes are not sorted. */
 const SORTED_BYTES = 256;
+/** Longer keys fill a batch at about this size. Their copies are not collected while it is drained. */
+const LONG_KEYS_BYTES = 2 << 20;
 /** Makes a head (leaf-block.ts) an unsigned number with the same order. */
 const UNSIGNED = 0x80000000;
 
@@ -34,7 +36,7 @@ export class RowBatch {
   #count = 0;
 
   get isFull(): boolean {
-    return this.#end >= FULL_BYTES;
+    return this.#end >= Math.min(FULL_BYTES, LONG_KEYS_BYTES + this.#count * SORTED_BYTES);
   }
 
   /** The pair is from `from` to `to` - 1. Throws if it is damaged. */
