@@ -1,12 +1,19 @@
 import type { Backend } from "../../storage/backend.ts";
 import type { KeyEvent, Mvcc } from "../../storage/mvcc/mvcc.ts";
-import type { Env } from "../platform/env.ts";
+import type { Env, Timer } from "../platform/env.ts";
 import type { Part } from "../replica/part.ts";
 import type { Applied } from "../state/machine.ts";
 import { WatchHub, type WatchLimits } from "../watch/watch-hub.ts";
 
 /** The time of a turn for history, while reads wait for the disk. What is in the page cache is then still read faster than clients write. */
 const SLOW_TURN_MS = 20;
+/**
+ * Large values for many watchers can cause one full collection after another, for which a leader would resign. So the history
+ * rests after a turn of this length, for a multiple of that turn.
+ */
+const STALL_MS = 100;
+const REST_FACTOR = 3;
+const MAX_REST_MS = 1_000;
 /** The longest time that a compaction waits for clients to read a large revision. */
 const COMPACTION_WAIT_SECONDS = 60;
 const TOO_SLOW = `quorate: this stream has not read a large revision within ${COMPACTION_WAIT_SECONDS} seconds of its compaction: read faster, or watch fewer keys`;
@@ -25,6 +32,8 @@ export class Watches implements Part {
   readonly #deps: WatchesDeps;
   #isCatchingUp = false;
   #isStopped = false;
+  #restUntil = Number.NEGATIVE_INFINITY;
+  #rest: Timer | undefined;
   #heldUp: { readonly compaction: number; readonly since: number } | undefined;
 
   constructor(deps: WatchesDeps) {
@@ -58,21 +67,35 @@ export class Watches implements Part {
 
   stop(): void {
     this.#isStopped = true;
+    this.#rest?.cancel();
   }
 
   #catchUp(): void {
     if (this.#isCatchingUp || this.#isStopped) return;
     this.#isCatchingUp = true;
-    const { env, backend, onFatal } = this.#deps;
+    const { env } = this.#deps;
     env.nextTurn(() => {
-      this.#isCatchingUp = false;
-      const lateAt = env.now() + SLOW_TURN_MS;
-      const isLate = (): boolean => env.now() >= lateAt && backend.slowReads !== undefined;
-      try {
-        if (!this.#isStopped && this.hub.catchUp(isLate)) this.#catchUp();
-      } catch (error) {
-        onFatal(error);
-      }
+      const restMs = this.#restUntil - env.now();
+      if (restMs > 0 && !this.#isStopped) this.#rest = env.setTimer(() => this.#serve(), restMs);
+      else this.#serve();
     });
+  }
+
+  #serve(): void {
+    const { env, backend, onFatal } = this.#deps;
+    this.#isCatchingUp = false;
+    const startedAt = env.now();
+    // The events are sent later in this turn.
+    env.nextTurn(() => {
+      const turnMs = env.now() - startedAt;
+      if (turnMs >= STALL_MS) this.#restUntil = env.now() + Math.min(MAX_REST_MS, REST_FACTOR * turnMs);
+    });
+    const lateAt = startedAt + SLOW_TURN_MS;
+    const isLate = (): boolean => env.now() >= lateAt && backend.slowReads !== undefined;
+    try {
+      if (!this.#isStopped && this.hub.catchUp(isLate)) this.#catchUp();
+    } catch (error) {
+      onFatal(error);
+    }
   }
 }

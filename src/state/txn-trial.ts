@@ -12,7 +12,7 @@ import { Checks, checkRanges } from "./txn.ts";
 import { isSmallWork } from "./work.ts";
 
 /**
- * The most work of one transaction (slices.ts). It takes about ten seconds, which is longer than the requests behind it wait. 128
+ * The most work of one transaction (slices.ts). It takes ten seconds or more, which is longer than the requests behind it wait. 128
  * comparisons of two million keys fit.
  */
 export const TXN_WORK = 1 << 28;

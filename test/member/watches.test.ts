@@ -67,6 +67,21 @@ test("a login checks no watches, and every other change of authentication does",
   expect(checksAfter({ kind: "changed" })).toBe(1);
 });
 
+test("after a turn that has stalled the member, the history rests for three times as long", async () => {
+  const { env, turns, stream } = await setUp(0);
+  stream.create(WatchCreateRequest.create({ key: "key/", rangeEnd: "key0", startRevision: 2 }));
+  const responses = (): number => stream.take(Number.POSITIVE_INFINITY).length;
+  const startedAt = env.now();
+  turns.shift()?.();
+  expect(responses()).toBeGreaterThan(1);
+  env.jump(startedAt + 200 - env.now());
+  for (const turn of turns) turn();
+  await env.advance(590);
+  expect(responses()).toBe(0);
+  await env.advance(20);
+  expect(responses()).toBeGreaterThan(0);
+});
+
 const FROM = 2 + (KEYS * ROUNDS) / 2;
 const WATCHES = {
   "one key": [{ key: keyOf(0) }],
