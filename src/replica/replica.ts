@@ -94,6 +94,7 @@ export class Replica {
   readonly #routes = new Map<bigint, { readonly listed: string; readonly urls: readonly string[] }>();
   #leader = 0n;
   #isStopping = false;
+  #appliedAtTick = 0;
   #lossReportedAt = Number.NEGATIVE_INFINITY;
   /** The promise that callers of `confirmLeadership` in one read round and term share. */
   #confirming: { readonly round: Promise<void>; readonly term: number; readonly done: Promise<void> } | undefined;
@@ -302,7 +303,10 @@ export class Replica {
   #ticked(lateMs: number, writingSince: number | undefined): void {
     if (this.isLeader) this.#warnings.heartbeatSent(lateMs, this.memberId, this.machine.cluster.members());
     this.#reportLostEntries();
-    const trouble = this.strain.sample(lateMs, writingSince);
+    // The garbage of a large entry is no reason to resign. A successor could renew no lease until it has applied that entry too.
+    const isInLongEntry = this.machine.isInEntry && this.machine.appliedIndex === this.#appliedAtTick;
+    this.#appliedAtTick = this.machine.appliedIndex;
+    const trouble = this.strain.sample(lateMs, writingSince, isInLongEntry);
     this.enqueue({ kind: "fitness", isFit: this.strain.isFit });
     for (const part of this.#parts) part.ticked?.(trouble);
   }

@@ -11,6 +11,7 @@ interface Sample {
   readonly at: number;
   readonly diskMs: number;
   readonly blockedMs: number;
+  readonly isExcused: boolean;
 }
 
 /** Samples count for this many election timeouts. */
@@ -37,13 +38,13 @@ export class Strain {
 
   /**
    * Called once per heartbeat interval, by a timer that was `lateMs` late. `writingSince` is the start of the oldest
-   * unfinished write for which the member waits. Returns the trouble that it has now.
+   * unfinished write for which the member waits. Returns the trouble that it has now. With `isExcused`, the lateness is no trouble.
    */
-  sample(lateMs: number, writingSince: number | undefined): Trouble | undefined {
+  sample(lateMs: number, writingSince: number | undefined, isExcused = false): Trouble | undefined {
     const at = this.#env.now();
     const blockedMs = lateMs > this.#heartbeatMs ? lateMs : 0;
     const diskMs = writingSince === undefined ? 0 : at - writingSince - this.#blockedSince(writingSince) - blockedMs;
-    this.#samples.push({ at, diskMs, blockedMs });
+    this.#samples.push({ at, diskMs, blockedMs, isExcused });
     while ((this.#samples[0]?.at ?? at) < at - WINDOW_ELECTIONS * this.#electionMs) this.#samples.shift();
     const loopMs = this.#loopMs();
     if (Math.max(diskMs, loopMs) < this.#electionMs) return undefined;
@@ -61,8 +62,10 @@ export class Strain {
   }
 
   #loopMs(): number {
-    const blocks = this.#samples.filter(({ blockedMs }) => blockedMs > 0).length;
-    return blocks < REPEATED_BLOCKS ? 0 : BLOCKED_WEIGHT * this.#blockedSince();
+    const blocks = this.#samples.filter(({ blockedMs, isExcused }) => blockedMs > 0 && !isExcused);
+    return blocks.length < REPEATED_BLOCKS
+      ? 0
+      : BLOCKED_WEIGHT * blocks.reduce((sum, { blockedMs }) => sum + blockedMs, 0);
   }
 
   /** A write may have ended unnoticed while the event loop was blocked, so that time is not the disk's. */

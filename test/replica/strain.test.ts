@@ -42,3 +42,14 @@ test("timers that are late by less than a heartbeat interval are usual on a busy
   expect(ticks(100, 90)).toBeUndefined();
   expect(strain.worstMs).toBe(0);
 });
+
+test("late ticks during a large entry are no trouble, but a hanging disk is", () => {
+  const clock = new FakeEnv();
+  const applying = new Strain(clock, { heartbeatMs: 100, electionMs: 1_000 });
+  const lateTicks = (isExcused: boolean, writingSince?: number) =>
+    Array.from({ length: 12 }, () => {
+      clock.jump(400);
+      return applying.sample(300, writingSince, isExcused)?.cause;
+    }).at(-1);
+  expect([lateTicks(true), lateTicks(true, clock.now()), lateTicks(false)]).toEqual([undefined, "disk", "event loop"]);
+});

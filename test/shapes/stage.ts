@@ -76,6 +76,9 @@ export class Stage {
       ...lostLeases.map((name) => `the lease that was renewed through ${name} has expired`),
       ...failedProbes.map((text) => `/livez has failed at ${text}`),
     ];
+    const reasons = () =>
+      this.cluster.members.flatMap(({ log }) => log.match(/gives up the leadership because [^"]*/g) ?? []);
+    if (term !== this.term) problems.push(...reasons().map((reason) => `a leader ${reason}`));
     if (problems.length > 0) this.#onProblem(`${problems.join("; ")}; /livez took up to ${describeDelay(longest)}`);
     this.term = term;
     return longest;
