@@ -1,6 +1,7 @@
 import { expect, test } from "vitest";
 import type { Env } from "../../src/platform/env.ts";
 import { Strain } from "../../src/replica/strain.ts";
+import { FakeEnv } from "../support/fake-env.ts";
 
 function measured() {
   let now = 0;
