@@ -53,17 +53,11 @@ export function* choose(
   let succeeded = true;
   for (const compare of request.compare) {
     chosen.comparisons++;
-    let isEmpty = true;
-    const visitor = (version: KeyVersion): boolean => {
-      isEmpty = false;
-      succeeded = holdsFor(mvcc, compare, version, meter);
-      return succeeded;
-    };
-    for (let from: string | undefined = compare.key; from !== undefined; ) {
-      if (meter.isSpent) yield;
-      from = visitSlice(mvcc, from, compare.rangeEnd, revision, meter, visitor);
-    }
-    if (isEmpty) succeeded = holdsFor(mvcc, compare, undefined, meter);
+    if (meter.isSpent) yield;
+    if (compare.rangeEnd === "") {
+      succeeded = holdsFor(mvcc, compare, mvcc.get(compare.key, revision), meter);
+      meter.visited(0);
+    } else succeeded = yield* holdsForRange(mvcc, compare, revision, meter);
     if (!succeeded) break;
   }
   chosen.path.push(succeeded);
@@ -74,6 +68,19 @@ export function* choose(
     yield* choose(mvcc, op.value, revision, meter, chosen);
   }
   return chosen;
+}
+
+function* holdsForRange(mvcc: Mvcc, compare: Compare, revision: number, meter: Meter): Sliced<boolean> {
+  let holds: boolean | undefined;
+  const visitor = (version: KeyVersion): boolean => {
+    holds = holdsFor(mvcc, compare, version, meter);
+    return holds;
+  };
+  for (let from: string | undefined = compare.key; from !== undefined; ) {
+    if (meter.isSpent) yield;
+    from = visitSlice(mvcc, from, compare.rangeEnd, revision, meter, visitor);
+  }
+  return holds ?? holdsFor(mvcc, compare, undefined, meter);
 }
 
 /** `version` is undefined for a missing key. */
