@@ -21,7 +21,7 @@ import { openRootPassword } from "./datadir/first-password.ts";
 import { NextStart } from "./datadir/next-start.ts";
 import { waitForPredecessor } from "./datadir/predecessor.ts";
 import { createPasswords, passwordThreads } from "./member/auth/passwords.ts";
-import type { Host } from "./member/life.ts";
+import type { Host } from "./member/lifecycle/incarnation.ts";
 import { PeerDialer } from "./peer/dialer.ts";
 import { PeerHttpClient } from "./peer/http-client.ts";
 import { openPeerTransport } from "./peer/http-transport.ts";

@@ -1,5 +1,5 @@
 import type { Config } from "../config/config.ts";
-import type { LifePorts } from "../member/life.ts";
+import type { AttachedPorts } from "../member/lifecycle/incarnation.ts";
 import type { Server } from "../member/server.ts";
 import { formatAddress } from "../platform/network/address.ts";
 import { HEALING, STARTING, STOPPING } from "./absence.ts";
@@ -76,7 +76,7 @@ export class MemberPorts {
   }
 
   /** See Host.attachPorts. */
-  async attach(server: Server, stopping: AbortSignal, isReplayed: () => boolean): Promise<LifePorts> {
+  async attach(server: Server, stopping: AbortSignal, isReplayed: () => boolean): Promise<AttachedPorts> {
     const { clients, metrics } = await this.open();
     const [config, options, room] = [this.#config, this.#options, this.#room];
     const { env, logger } = options;

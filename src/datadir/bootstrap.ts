@@ -22,14 +22,7 @@ import { refuseLowerVersion, refuseNewerCluster } from "./etcd/etcd-version.ts";
 import { ensurePlaceholder, hasPlaceholder } from "./etcd/placeholder.ts";
 import { forceNewCluster, mustForce } from "./force-new-cluster.ts";
 import { foundingOf } from "./founding.ts";
-import {
-  askMembers,
-  type JoinDeps,
-  joinCluster,
-  otherPeerUrls,
-  refuseFoundedCluster,
-  refuseSecondLife,
-} from "./join.ts";
+import { askMembers, type JoinDeps, joinCluster, otherPeerUrls, refuseFoundedCluster, refuseLostDisk } from "./join.ts";
 import type { MemberData } from "./member-data.ts";
 import { membersAfter } from "./members-ahead.ts";
 import { openNospaceNote } from "./nospace-note.ts";
@@ -273,7 +266,7 @@ async function bootstrapNew(config: Config, deps: BootDeps): Promise<Start> {
   checkInitialCluster(config);
   const { memberId, memberIds, entries } = foundingOf(config);
   const clusterId = clusterIdOf(memberIds);
-  await askForFormerLife(config, deps, { clusterId, memberId });
+  await askForLostDiskCheck(config, deps, { clusterId, memberId });
   refuseUnprotectedFounding(config.protectionGaps);
   const hardState = { term: 1, vote: 0n, commit: entries.length };
   return { memberId, clusterId, log: { hardState, entries }, joined: [] };
@@ -283,7 +276,7 @@ async function bootstrapNew(config: Config, deps: BootDeps): Promise<Start> {
  * Throws if the other members already run without this one, or know it as a member that has run. It has then lost its disk, and
  * must not start as a new member.
  */
-async function askForFormerLife(
+async function askForLostDiskCheck(
   config: Config,
   deps: BootDeps,
   own: { readonly clusterId: bigint; readonly memberId: bigint },
@@ -293,7 +286,7 @@ async function askForFormerLife(
       const found = await askMembers(url, FORMER_LIFE_MS, deps);
       // An error is normal at the first start of a cluster: that member is not running yet.
       if (isError(found)) return deps.log.debug({ url, error: String(found) }, "could not ask a peer for its members");
-      refuseSecondLife(config, found.members, own.memberId);
+      refuseLostDisk(config, found.members, own.memberId);
       refuseFoundedCluster(config, found, own);
     }),
   );

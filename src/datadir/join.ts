@@ -49,7 +49,7 @@ export async function joinCluster(config: Config, deps: JoinDeps): Promise<Joine
       continue;
     }
     const memberId = ids.get(config.name) as bigint;
-    refuseSecondLife(config, found.members, memberId);
+    refuseLostDisk(config, found.members, memberId);
     const others = found.members.filter(({ id }) => id !== memberId);
     await refuseOtherVersions(others, config, deps);
     return { ...found, memberId };
@@ -145,7 +145,7 @@ function show({ clusterId, members }: Found): string {
  * Throws if the cluster knows a member with this id that has already run. That member published its client URLs. It has
  * lost its disk, so it has forgotten its votes and acknowledgements, which the leader still counts on.
  */
-export function refuseSecondLife(config: Config, members: readonly MemberRecord[], id: bigint): void {
+export function refuseLostDisk(config: Config, members: readonly MemberRecord[], id: bigint): void {
   if (!members.some((member) => member.id === id && member.clientURLs.length > 0)) return;
   throw new LostDataError(
     `member ${hexId(id)} has already been bootstrapped: the cluster knows it, but ${config.dataDir} holds no ` +

@@ -1,5 +1,5 @@
 import { type Client, type ConnectOptions, connect } from "../client/client.ts";
-import { logStart } from "../member/runner.ts";
+import { logStart } from "../member/lifecycle/runner.ts";
 import { createNodeHost } from "../node-host.ts";
 import type { Logger } from "../platform/logging/log.ts";
 import type { MemberEnd } from "./member-end.ts";

@@ -1,6 +1,6 @@
 import type { Config } from "../config/config.ts";
+import { MemberRunner } from "../member/lifecycle/runner.ts";
 import type { Member } from "../member/member.ts";
-import { MemberRunner } from "../member/runner.ts";
 import type { NodeHost } from "../node-host.ts";
 import type { Logger } from "../platform/logging/log.ts";
 import type { MemberEnd } from "./member-end.ts";

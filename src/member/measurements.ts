@@ -2,7 +2,7 @@ import type { Shipper } from "../archive/shipper.ts";
 import { openGaps } from "../config/protection.ts";
 import type { PeerTraffic } from "../peer/transport.ts";
 import type { Replica } from "../replica/replica.ts";
-import type { HistoryKeeper } from "./history/history-keeper.ts";
+import type { HistoryKeeper } from "./lifecycle/history/history-keeper.ts";
 import type { Upkeep } from "./upkeep/upkeep.ts";
 import type { Watches } from "./watches.ts";
 
@@ -25,7 +25,7 @@ export function measure(
   const { machine, backend, wal, proposals } = replica;
   return {
     isLeader: replica.isLeader,
-    isFitToLead: replica.strain.isFit,
+    isFitToLead: replica.stalls.isFit,
     raft: replica.status(),
     pendingProposals: proposals.waitingCount,
     /** Changes that are applied and not yet in the state store. */

@@ -9,7 +9,7 @@ import { Shipper } from "../archive/shipper.ts";
 import { type Config, requestTimeoutMs } from "../config/config.ts";
 import { openGaps } from "../config/protection.ts";
 import type { RootPassword } from "../config/root-password.ts";
-import { refuseSecondLife } from "../datadir/join.ts";
+import { refuseLostDisk } from "../datadir/join.ts";
 import { type MemberData, release } from "../datadir/member-data.ts";
 import type { PeerCallbacks, PeerHttpHandler, PeerIdentity, PeerTransport } from "../peer/transport.ts";
 import type { Env } from "../platform/env.ts";
@@ -17,7 +17,7 @@ import type { AuditOutput } from "../platform/logging/audit-line.ts";
 import { QuietLog } from "../platform/logging/quiet-log.ts";
 import type { TokenSigner } from "../platform/token-signer.ts";
 import { Admission } from "../replica/admission.ts";
-import { FormerLife } from "../replica/former-life.ts";
+import { LostDiskCheck } from "../replica/lost-disk-check.ts";
 import type { Part } from "../replica/part.ts";
 import { PeerInbox } from "../replica/peer-inbox.ts";
 import { Replica, type ReplicaDeps } from "../replica/replica.ts";
@@ -29,15 +29,15 @@ import { AccessControl } from "./auth/access-control.ts";
 import type { Passwords } from "./auth/passwords.ts";
 import { RootSetup } from "./auth/root-setup.ts";
 import { ClusterKeeper } from "./cluster/cluster-keeper.ts";
-import { strainText } from "./cluster/resignation.ts";
+import { stallsText } from "./cluster/resignation.ts";
 import { versionsOf } from "./cluster/versions.ts";
 import { CountedChanges } from "./counted-changes.ts";
-import { Copies } from "./healing/copies.ts";
-import { Donor } from "./healing/donor.ts";
-import { Scrubber, type ScrubberDeps } from "./healing/scrubber.ts";
-import { HistoryKeeper } from "./history/history-keeper.ts";
-import { KnownHistory } from "./history/known-history.ts";
 import { LeaseKeeper } from "./leases/lease-keeper.ts";
+import { Copies } from "./lifecycle/healing/copies.ts";
+import { Donor } from "./lifecycle/healing/donor.ts";
+import { Scrubber, type ScrubberDeps } from "./lifecycle/healing/scrubber.ts";
+import { HistoryKeeper } from "./lifecycle/history/history-keeper.ts";
+import { KnownHistory } from "./lifecycle/history/known-history.ts";
 import { createServer, type MemberParts, RoleListeners } from "./member-server.ts";
 import { createPeerRoutes, type PeerRouteDeps } from "./peer-routes.ts";
 import { RestartCheck, type RestartDeps } from "./restart-check.ts";
@@ -135,7 +135,7 @@ function createParts(
   const { env, clock = env, log, onFatal, heapBytes = Number.POSITIVE_INFINITY } = deps;
   const { machine } = data;
   const replica: Replica = new Replica(config, data, deps, transport, () => upkeep.corruptionAlarm.isCorrupt);
-  const formerLife = createFormerLife(replica, data, onFatal);
+  const lostDiskCheck = createLostDiskCheck(replica, data, onFatal);
   const limitsOfWatches = watchLimits(config.limits, config.maxRequestBytes);
   const rootSetup = deps.rootPassword && new RootSetup(replica, deps.passwords, deps.rootPassword);
   const access = new AccessControl({
@@ -152,7 +152,7 @@ function createParts(
   const upkeep = new Upkeep(replica, { clock, heapBytes, nospaceNote: data.nospaceNote, onFatal });
   if (deps.onCorrupt !== undefined) upkeep.corruptionAlarm.onCorrupt(deps.onCorrupt);
   const history = new HistoryKeeper(replica, data, known);
-  const cluster = new ClusterKeeper(replica, data, formerLife, history, rootSetup, deps.onRemoved);
+  const cluster = new ClusterKeeper(replica, data, lostDiskCheck, history, rootSetup, deps.onRemoved);
   const roles = new RoleListeners();
   const copies = createCopies(replica, upkeep, deps);
   const scrubber = new Scrubber(replica, { ...deps, wal: data.wal, fetchRows: copies.fetchRows });
@@ -173,7 +173,7 @@ function createParts(
     });
   const parts = { replica, restart, audit, shipper, access, watches, leases, upkeep, scrubber, cluster, roles };
   inbox.open({
-    formerLife,
+    lostDiskCheck,
     log: new QuietLog(env, log),
     isNospace: () => replica.machine.alarms.isActive(AlarmType.NOSPACE),
     enqueue: replica.enqueue,
@@ -245,17 +245,17 @@ function identityOf(config: Config, { memberId, clusterId, machine }: MemberData
   };
 }
 
-function createFormerLife(replica: Replica, data: MemberData, onFatal: MemberDeps["onFatal"]): FormerLife {
+function createLostDiskCheck(replica: Replica, data: MemberData, onFatal: MemberDeps["onFatal"]): LostDiskCheck {
   const { config, env, log, transport } = replica;
   const { memberId, isFounding } = data;
-  return new FormerLife({
+  return new LostDiskCheck({
     env,
     log,
     transport,
     electionMs: config.electionMs,
     isFounding,
     peers: isFounding ? founders(data).filter((id) => id !== memberId) : [],
-    check: (members) => refuseSecondLife(config, members, memberId),
+    check: (members) => refuseLostDisk(config, members, memberId),
     onRefused: onFatal,
   });
 }
@@ -314,7 +314,7 @@ function routesOf(
     readBarrier: () => replica.reads.barrier(PATIENT),
     hashKv: (revision, isFresh) => upkeep.hashes.ask(revision, isFresh),
     history: (question) => cluster.history.answer(question),
-    strain: () => strainText(replica),
+    stalls: () => stallsText(replica),
     receivedFiles: () => replica.snapshotReceiver.receivedFiles,
     position: () => positionOf(replica.machine),
     versions: () => versionsOf(members, config.etcdVersion),

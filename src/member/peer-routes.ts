@@ -16,14 +16,14 @@ import { hexId } from "../api/ids.ts";
 import { ARCHIVE_PATH } from "../archive/shipper.ts";
 import { HISTORY_PATH, JOIN_PATH } from "../peer/history-claim.ts";
 import type { HttpHeaders, PeerHttpAnswer, PeerHttpHandler } from "../peer/transport.ts";
-import { withAnnounced } from "../replica/former-life.ts";
+import { withAnnounced } from "../replica/lost-disk-check.ts";
 import { formatAnswer, SNAPSHOT_FORMAT_PATH } from "../replica/snapshots/snapshot-format.ts";
 import type { Cluster } from "../state/machine.ts";
 import { promotionFailure } from "./cluster/membership.ts";
-import { STRAIN_PATH } from "./cluster/resignation.ts";
+import { STALLS_PATH } from "./cluster/resignation.ts";
 import { type Versions, versionsJson } from "./cluster/versions.ts";
-import { type Donation, HEAL_PATH } from "./healing/donor.ts";
 import type { LeaseRequests } from "./leases/lease-requests.ts";
+import { type Donation, HEAL_PATH } from "./lifecycle/healing/donor.ts";
 import type { KvHash } from "./upkeep/kv-hashes.ts";
 import { POSITION_HEADER, type Position, positionText } from "./upkeep/store-comparison.ts";
 
@@ -39,7 +39,7 @@ export interface PeerRouteDeps {
   readonly hashKv: (revision: number, isFresh: boolean) => Promise<KvHash>;
   readonly position: () => Position;
   readonly history: (question: Buffer) => Promise<PeerHttpAnswer>;
-  readonly strain: () => string;
+  readonly stalls: () => string;
   readonly receivedFiles: () => readonly ReceivedFile[];
   readonly donate: (to: bigint, neededIndex?: number) => Promise<Donation>;
   readonly copies: (path: string) => Promise<PeerHttpAnswer | undefined>;
@@ -83,8 +83,8 @@ export function createPeerRoutes(deps: PeerRouteDeps): PeerHttpHandler {
         return deps.answerJoin?.(body, address);
       case ARCHIVE_PATH:
         return deps.shippedIndex && (method === "GET" ? text(200, String(deps.shippedIndex())) : wrongMethod("GET"));
-      case STRAIN_PATH:
-        return method === "GET" ? text(200, deps.strain()) : wrongMethod("GET");
+      case STALLS_PATH:
+        return method === "GET" ? text(200, deps.stalls()) : wrongMethod("GET");
       case SNAPSHOT_FORMAT_PATH:
         return method === "GET" ? formatAnswer(deps.receivedFiles()) : wrongMethod("GET");
       default:

@@ -2,12 +2,12 @@ import { PATIENT } from "../api/call-limits.ts";
 import { errors } from "../api/errors.ts";
 import { hexId } from "../api/ids.ts";
 import { ConfigError } from "../config/flag-values.ts";
-import type { FormerLife } from "../replica/former-life.ts";
+import type { LostDiskCheck } from "../replica/lost-disk-check.ts";
 import type { Replica } from "../replica/replica.ts";
 import { sleep } from "../replica/timers.ts";
 import type { RootSetup } from "./auth/root-setup.ts";
 import type { Departure } from "./cluster/departure.ts";
-import type { HistoryKeeper } from "./history/history-keeper.ts";
+import type { HistoryKeeper } from "./lifecycle/history/history-keeper.ts";
 
 /**
  * Announces this member's name and client URLs through the log, and resolves when the cluster version is known. The
@@ -15,7 +15,7 @@ import type { HistoryKeeper } from "./history/history-keeper.ts";
  */
 export async function publish(
   replica: Replica,
-  formerLife: FormerLife,
+  lostDiskCheck: LostDiskCheck,
   departure: Departure,
   history: HistoryKeeper,
   rootSetup: RootSetup | undefined,
@@ -44,7 +44,7 @@ export async function publish(
       // the cluster then, they would refuse it after a restart, as a member that lost its disk. The read barrier waits
       // for more.
       await replica.reads.barrier(PATIENT);
-      mayAnnounce ??= formerLife.mayAnnounce(cluster.members());
+      mayAnnounce ??= lostDiskCheck.mayAnnounce(cluster.members());
       if (!mayAnnounce) break;
       await rootSetup?.run();
       await history.announce();

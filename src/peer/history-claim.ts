@@ -27,7 +27,7 @@ export function mayExchange(own: string | undefined, other: string | undefined):
 }
 
 export const HISTORY_PATH = "/quorate/history";
-/** Its messages name the history themselves (src/member/joining/messages.ts). */
+/** Its messages name the history themselves (src/member/lifecycle/joining/messages.ts). */
 export const JOIN_PATH = "/quorate/join";
 export const HISTORY_MISMATCH = "history mismatch";
 
@@ -49,7 +49,7 @@ export function refusesRequest(identity: PeerIdentity, path: string, headers: Ht
   return !OPEN_PATHS.includes(path) && isForeign(identity, headers, from);
 }
 
-/** A new member must learn from any history that it has run before (src/replica/former-life.ts). */
+/** A new member must learn from any history that it has run before (src/replica/lost-disk-check.ts). */
 export function refusesResponse(identity: PeerIdentity, path: string, headers: HttpHeaders): boolean {
   const isOpen = path === HISTORY_PATH || (path === "/members" && identity.history?.claim === NEW);
   return !isOpen && isForeign(identity, headers);

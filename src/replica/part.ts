@@ -2,7 +2,7 @@ import type { Entry, SoftState } from "../../raft/types.ts";
 import type { KeyEvent } from "../../storage/mvcc/mvcc.ts";
 import type { WalDamagedError } from "../../storage/wal/wal.ts";
 import type { Applied } from "../state/machine.ts";
-import type { Trouble } from "./strain.ts";
+import type { Trouble } from "./stall-detector.ts";
 
 /**
  * A component that reacts to applied entries: watches, leases, upkeep, the cluster. The replica calls its parts in the

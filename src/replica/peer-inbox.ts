@@ -8,11 +8,11 @@ import {
 } from "../peer/transport.ts";
 import type { QuietLog } from "../platform/logging/quiet-log.ts";
 import type { Admission } from "./admission.ts";
-import type { FormerLife } from "./former-life.ts";
 import { withoutNestedPuts, withoutUnknownCommands } from "./forwarded-proposals.ts";
+import type { LostDiskCheck } from "./lost-disk-check.ts";
 
 export interface PeerHandlers {
-  readonly formerLife: Pick<FormerLife, "admits">;
+  readonly lostDiskCheck: Pick<LostDiskCheck, "admits">;
   readonly log: QuietLog;
   readonly isNospace: () => boolean;
   readonly enqueue: (input: Input) => void;
@@ -42,7 +42,11 @@ export class PeerInbox implements PeerCallbacks {
 
   onMessage(message: Message): void {
     const handlers = this.#handlers;
-    if (handlers === undefined || !this.#admission.admits(message.from) || !handlers.formerLife.admits(message.from)) {
+    if (
+      handlers === undefined ||
+      !this.#admission.admits(message.from) ||
+      !handlers.lostDiskCheck.admits(message.from)
+    ) {
       return;
     }
     const known = withoutUnknownCommands(message, handlers.log);
@@ -61,8 +65,8 @@ export class PeerInbox implements PeerCallbacks {
   async onSnapshot(message: SnapshotMessage, file: AsyncIterable<Buffer>): Promise<void> {
     if (this.#handlers === undefined) throw new SnapshotRefusedError(503, STARTING);
     if (!this.#admission.admits(message.from)) throw new SnapshotRefusedError(404, "error sender not found");
-    // A snapshot would hide that this member has lost its disk (former-life.ts).
-    if (!this.#handlers.formerLife.admits(message.from)) {
+    // A snapshot would hide that this member has lost its disk (lost-disk-check.ts).
+    if (!this.#handlers.lostDiskCheck.admits(message.from)) {
       throw new SnapshotRefusedError(503, "this member does not know yet who it is");
     }
     await this.#handlers.receiveSnapshot(message, file);

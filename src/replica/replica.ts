@@ -37,7 +37,7 @@ import { Reads } from "./reads.ts";
 import { LogCutter } from "./snapshots/log-cutter.ts";
 import { SnapshotReceiver } from "./snapshots/snapshot-receiver.ts";
 import { SnapshotSender } from "./snapshots/snapshot-sender.ts";
-import { Strain } from "./strain.ts";
+import { StallDetector } from "./stall-detector.ts";
 
 export interface ReplicaDeps {
   readonly env: Env;
@@ -75,7 +75,7 @@ export class Replica {
   readonly proposals: Proposals;
   readonly reads: Reads;
   readonly observer: Observer;
-  readonly strain: Strain;
+  readonly stalls: StallDetector;
   /** Queues an input for Raft's next turn. */
   readonly enqueue: Node["enqueue"];
   readonly snapshotReceiver: SnapshotReceiver;
@@ -108,7 +108,7 @@ export class Replica {
     this.env = env;
     this.log = log;
     this.#warnings = new LatencyWarnings(env, log, config, observer);
-    this.strain = new Strain(env, config);
+    this.stalls = new StallDetector(env, config);
     this.memberId = memberId;
     this.clusterId = data.clusterId;
     this.machine = machine;
@@ -306,8 +306,8 @@ export class Replica {
     // The garbage of a large entry is no reason to resign. A successor could renew no lease until it has applied that entry too.
     const isInLongEntry = this.machine.isInEntry && this.machine.appliedIndex === this.#appliedAtTick;
     this.#appliedAtTick = this.machine.appliedIndex;
-    const trouble = this.strain.sample(lateMs, writingSince, isInLongEntry);
-    this.enqueue({ kind: "fitness", isFit: this.strain.isFit });
+    const trouble = this.stalls.sample(lateMs, writingSince, isInLongEntry);
+    this.enqueue({ kind: "fitness", isFit: this.stalls.isFit });
     for (const part of this.#parts) part.ticked?.(trouble);
   }
 

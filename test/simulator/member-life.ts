@@ -3,7 +3,7 @@ import type { Archive } from "../../src/archive/archive.ts";
 import type { Config } from "../../src/config/config.ts";
 import type { MemberData } from "../../src/datadir/member-data.ts";
 import { minLeaseTtlSeconds } from "../../src/datadir/restored-machine.ts";
-import type { Life as MemberLife } from "../../src/member/life.ts";
+import type { Life as MemberLife } from "../../src/member/lifecycle/incarnation.ts";
 import type { Member } from "../../src/member/member.ts";
 import type { Server } from "../../src/member/server.ts";
 import type { Env } from "../../src/platform/env.ts";

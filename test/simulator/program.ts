@@ -1,6 +1,6 @@
 import { type Config, parseConfig } from "../../src/config/config.ts";
 import type { Limits } from "../../src/config/limits.ts";
-import { openLife } from "../../src/member/life.ts";
+import { openLife } from "../../src/member/lifecycle/incarnation.ts";
 import { clientServices } from "../../src/services/client-services.ts";
 import { limitsOfPlan } from "./sim-limits.ts";
 import type { Plan } from "./swarm.ts";

@@ -4,14 +4,14 @@ import { promised } from "../../api/waiter.ts";
 import { requestTimeoutMs } from "../../config/config.ts";
 import type { MemberData } from "../../datadir/member-data.ts";
 import { advanceFirstElection } from "../../replica/first-election.ts";
-import type { FormerLife } from "../../replica/former-life.ts";
 import { Leadership } from "../../replica/leadership.ts";
+import type { LostDiskCheck } from "../../replica/lost-disk-check.ts";
 import type { Part } from "../../replica/part.ts";
 import type { Replica } from "../../replica/replica.ts";
-import type { Trouble } from "../../replica/strain.ts";
+import type { Trouble } from "../../replica/stall-detector.ts";
 import type { Applied } from "../../state/machine.ts";
 import type { RootSetup } from "../auth/root-setup.ts";
-import type { HistoryKeeper } from "../history/history-keeper.ts";
+import type { HistoryKeeper } from "../lifecycle/history/history-keeper.ts";
 import { publish } from "../publishing.ts";
 import { ClusterVersion, versionGuard } from "./cluster-version.ts";
 import { Departure } from "./departure.ts";
@@ -31,7 +31,7 @@ export class ClusterKeeper implements Part {
   readonly history: HistoryKeeper;
   readonly #replica: Replica;
   readonly #data: MemberData;
-  readonly #formerLife: FormerLife;
+  readonly #lostDiskCheck: LostDiskCheck;
   readonly #rootSetup: RootSetup | undefined;
   readonly #versionLog: VersionLog;
   #isLeading = false;
@@ -44,7 +44,7 @@ export class ClusterKeeper implements Part {
   constructor(
     replica: Replica,
     data: MemberData,
-    formerLife: FormerLife,
+    lostDiskCheck: LostDiskCheck,
     history: HistoryKeeper,
     rootSetup: RootSetup | undefined,
     onRemoved: () => void,
@@ -56,7 +56,7 @@ export class ClusterKeeper implements Part {
     this.#replica = replica;
     this.#data = data;
     this.history = history;
-    this.#formerLife = formerLife;
+    this.#lostDiskCheck = lostDiskCheck;
     this.#rootSetup = rootSetup;
     this.leadership = new Leadership({
       ...common,
@@ -91,9 +91,9 @@ export class ClusterKeeper implements Part {
     const { config, log, machine, memberId } = this.#replica;
     this.#warnOfLosses(machine.appliedIndex, machine.mvcc.currentRevision);
     if (machine.cluster.isRemoved(memberId)) this.departure.leave("applied");
-    this.#formerLife.start();
+    this.#lostDiskCheck.start();
     if (config.initialElectionTickAdvance) advanceFirstElection(this.#replica);
-    const published = publish(this.#replica, this.#formerLife, this.departure, this.history, this.#rootSetup);
+    const published = publish(this.#replica, this.#lostDiskCheck, this.departure, this.history, this.#rootSetup);
     // The error is for callers that await `ready`.
     this.ready.then(
       () => warnOfOtherLimit(config.maxLearners, machine.cluster, log),
@@ -126,7 +126,7 @@ export class ClusterKeeper implements Part {
   }
 
   stop(): void {
-    this.#formerLife.stop();
+    this.#lostDiskCheck.stop();
     this.version.stop();
   }
 

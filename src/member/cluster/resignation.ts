@@ -4,7 +4,7 @@ import { PeerCallError } from "../../peer/transport.ts";
 import { durationText } from "../../platform/metrics/slow-steps.ts";
 import type { Leadership } from "../../replica/leadership.ts";
 import type { Replica } from "../../replica/replica.ts";
-import type { Trouble } from "../../replica/strain.ts";
+import type { Trouble } from "../../replica/stall-detector.ts";
 
 export interface ResignationDeps extends Pick<Replica, "env" | "log"> {
   readonly replica: Replica;
@@ -12,13 +12,13 @@ export interface ResignationDeps extends Pick<Replica, "env" | "log"> {
   readonly electionMs: number;
 }
 
-/** The route at which a member answers with `strainText`. Members of etcd and of Quorate 0.1 do not have it. */
-export const STRAIN_PATH = "/quorate/strain";
+/** The route at which a member answers with `stallsText`. Members of etcd and of Quorate 0.1 do not have it. */
+export const STALLS_PATH = "/quorate/strain";
 
-/** The `Strain.worstMs` of this member, followed by the ids of the voters that it reaches. */
-export function strainText({ strain, machine, transport }: Replica): string {
+/** The `StallDetector.worstMs` of this member, followed by the ids of the voters that it reaches. */
+export function stallsText({ stalls, machine, transport }: Replica): string {
   const reached = machine.confState.voters.filter((id) => transport.activeSince(id) !== undefined);
-  return [Math.round(strain.worstMs), ...reached.map(hexId)].join(" ");
+  return [Math.round(stalls.worstMs), ...reached.map(hexId)].join(" ");
 }
 
 /** Another member is better only if it has at most this share of the leader's trouble. Less would cause needless elections. */
@@ -50,7 +50,7 @@ export class Resignation {
   /** Called once per heartbeat interval. */
   check(trouble: Trouble | undefined): void {
     const { env, log, replica, electionMs } = this.#deps;
-    if (replica.strain.isFit) {
+    if (replica.stalls.isFit) {
       if (this.#resignedFor !== undefined) log.info({ cause: this.#resignedFor }, "recovered, and may lead again");
       this.#resignedFor = undefined;
       this.#hasWarned = false;
@@ -94,7 +94,7 @@ export class Resignation {
       const asked = voters
         .filter((id) => id !== replica.memberId)
         .map(async (id) => {
-          if ((await this.#strainOf(id, voters)) <= BETTER_SHARE * ownMs) better.push(id);
+          if ((await this.#stallsOf(id, voters)) <= BETTER_SHARE * ownMs) better.push(id);
           if (better.length >= majority(voters.length)) resolve(better);
         });
       Promise.all(asked).then(() => resolve([]), reject);
@@ -102,11 +102,11 @@ export class Resignation {
   }
 
   /** A member is not better if it does not answer, or if it would need the vote of this one to be elected. */
-  async #strainOf(id: bigint, voters: readonly bigint[]): Promise<number> {
+  async #stallsOf(id: bigint, voters: readonly bigint[]): Promise<number> {
     const { replica, electionMs } = this.#deps;
     try {
       // A blocked leader needs long to read the answer.
-      const request = { method: "GET", path: STRAIN_PATH, timeoutMs: 5 * electionMs };
+      const request = { method: "GET", path: STALLS_PATH, timeoutMs: 5 * electionMs };
       const { status, body } = await replica.transport.request(id, request);
       const [ms = "", ...reached] = body.toString().trim().split(" ");
       const others = voters.filter((other) => other !== replica.memberId && reached.includes(hexId(other)));

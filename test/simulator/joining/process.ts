@@ -1,7 +1,7 @@
 import { hexId } from "../../../src/api/ids.ts";
 import type { Config } from "../../../src/config/config.ts";
-import type { Host } from "../../../src/member/life.ts";
-import { MemberRunner } from "../../../src/member/runner.ts";
+import type { Host } from "../../../src/member/lifecycle/incarnation.ts";
+import { MemberRunner } from "../../../src/member/lifecycle/runner.ts";
 import type { Server } from "../../../src/member/server.ts";
 import type { PeerIdentity } from "../../../src/peer/transport.ts";
 import { Observer } from "../../../src/platform/metrics/observer.ts";

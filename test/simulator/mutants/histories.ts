@@ -18,7 +18,7 @@ export const historyMutants: readonly Mutant[] = [
   },
   {
     name: "old-data-takes-any-history-id",
-    file: "src/member/history/history-keeper.ts",
+    file: "src/member/lifecycle/history/history-keeper.ts",
     from: `isOpen && isSameHistory(own, report)`,
     to: `isOpen && report.claim !== NEW`,
     why: "A member whose data is older than history ids joins a cluster that was founded again.",

@@ -9,7 +9,7 @@ function only(episode: string, founders: number, members = founders): Partial<Se
 export const joiningMutants: readonly (Mutant & { readonly aim: Partial<Setup> })[] = [
   {
     name: "a-majority-founds",
-    file: "src/member/joining/start-decision.ts",
+    file: "src/member/lifecycle/joining/start-decision.ts",
     from: `const isUnanimous = objections.length === 0;`,
     to: `const isUnanimous = answers.size - objections.length >= majority(answers.size);`,
     why: "Founders that have lost their disks found a second cluster while the member with the data does not answer.",
@@ -18,7 +18,7 @@ export const joiningMutants: readonly (Mutant & { readonly aim: Partial<Setup> }
   },
   {
     name: "any-process-answers-for-a-founder",
-    file: "src/member/joining/start-decision.ts",
+    file: "src/member/lifecycle/joining/start-decision.ts",
     from: `typeof answer === "string" ? answer : objectionOf(own, url, answer, answers);`,
     to: `typeof answer === "string" ? answer : answer.phase === "empty" ? undefined : objectionOf(own, url, answer, answers);`,
     why: "The name of the founder with the data leads to an empty member, whose answer counts twice.",
@@ -27,7 +27,7 @@ export const joiningMutants: readonly (Mutant & { readonly aim: Partial<Setup> }
   },
   {
     name: "a-founder-does-not-listen-first",
-    file: "src/member/joining/lobby.ts",
+    file: "src/member/lifecycle/joining/lobby.ts",
     from: `host.env.now() - this.#openedAt >= config.electionMs;`,
     to: `host.env.now() - this.#openedAt >= 0 * config.electionMs;`,
     why: "The only founder has lost its disk, and founds a second cluster before the members that joined it can call it.",
@@ -36,7 +36,7 @@ export const joiningMutants: readonly (Mutant & { readonly aim: Partial<Setup> }
   },
   {
     name: "calls-wait-for-a-silent-member",
-    file: "src/member/joining/autopilot.ts",
+    file: "src/member/lifecycle/joining/autopilot.ts",
     from: `this.#channel.survey(urls, CALL_ELECTIONS`,
     to: `await this.#channel.survey(urls, CALL_ELECTIONS`,
     why: "The only founder has lost its disk, and founds a second cluster while a call to another member hangs.",
@@ -45,7 +45,7 @@ export const joiningMutants: readonly (Mutant & { readonly aim: Partial<Setup> }
   },
   {
     name: "removed-founders-are-not-called",
-    file: "src/member/joining/autopilot.ts",
+    file: "src/member/lifecycle/joining/autopilot.ts",
     from: `urls.push(...founders);`,
     to: `urls.push();`,
     why: "The only founder was removed, starts with an empty disk, and founds a second cluster.",
@@ -54,7 +54,7 @@ export const joiningMutants: readonly (Mutant & { readonly aim: Partial<Setup> }
   },
   {
     name: "a-lone-voter-serves-beside-its-cluster",
-    file: "src/member/joining/joining.ts",
+    file: "src/member/lifecycle/joining/joining.ts",
     from: `voters.length === 1 &&`,
     to: `voters.length === 0 &&`,
     why: "A machine with the data of a cluster of one serves it at the address of a member of another cluster.",
@@ -63,7 +63,7 @@ export const joiningMutants: readonly (Mutant & { readonly aim: Partial<Setup> }
   },
   {
     name: "a-copy-that-was-cut-off-runs-on",
-    file: "src/member/joining/autopilot.ts",
+    file: "src/member/lifecycle/joining/autopilot.ts",
     from: `throw new ConfigError(twinRefusal(answer));`,
     to: `void new ConfigError(twinRefusal(answer));`,
     why: "A process with a copy of a member's data misses that member at its start, and is never refused.",
@@ -72,7 +72,7 @@ export const joiningMutants: readonly (Mutant & { readonly aim: Partial<Setup> }
   },
   {
     name: "the-only-founder-gives-up-healing",
-    file: "src/member/healing/healing.ts",
+    file: "src/member/lifecycle/healing/healing.ts",
     from: `this.#config.join?.size !== 1`,
     to: `this.#config.join?.size === 1`,
     why: "The only founder crashes while it heals. It then knows no other member, and exits at each start.",
@@ -81,7 +81,7 @@ export const joiningMutants: readonly (Mutant & { readonly aim: Partial<Setup> }
   },
   {
     name: "two-voters-stop-at-once",
-    file: "src/member/joining/seating.ts",
+    file: "src/member/lifecycle/joining/member-records.ts",
     from: `conditionOf(first) !== "running") return true;`,
     to: `conditionOf(first) !== "running") return false;`,
     why: "A cluster shrinks from two members to one, which has no majority to remove the other.",
@@ -90,7 +90,7 @@ export const joiningMutants: readonly (Mutant & { readonly aim: Partial<Setup> }
   },
   {
     name: "the-oldest-log-continues",
-    file: "src/member/joining/recovery.ts",
+    file: "src/member/lifecycle/joining/recovery.ts",
     from: `byLatestLog(a.view, b.view) ||`,
     to: `byLatestLog(b.view, a.view) ||`,
     why: "After the loss of a majority, writes are lost although a remaining member had them.",

@@ -61,10 +61,10 @@ export const regressions: readonly Regression[] = [
   },
   {
     name: "lost-question-repeated-late",
-    file: "src/replica/former-life.ts",
+    file: "src/replica/lost-disk-check.ts",
     from: `electionMs) : electionMs;`,
     to: `electionMs) : 2_000;`,
-    keptBy: ["test/replica/former-life.test.ts", "accepts a peer soon after a partition"],
+    keptBy: ["test/replica/lost-disk-check.test.ts", "accepts a peer soon after a partition"],
   },
   {
     ...mutantNamed("old-state-under-the-new-log"),

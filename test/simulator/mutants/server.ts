@@ -248,7 +248,7 @@ export const serverMutants: readonly Mutant[] = [
   // A member whose log contains only the founding of the cluster.
   {
     name: "former-life-asked-for-after-the-announcement",
-    file: "src/replica/former-life.ts",
+    file: "src/replica/lost-disk-check.ts",
     from: `    this.stop();
     this.#unanswered.clear();`,
     to: "",

@@ -24,7 +24,7 @@ export const slowLeaderMutants: readonly Mutant[] = [
   },
   {
     name: "no-resignation-for-the-loop",
-    file: "src/replica/strain.ts",
+    file: "src/replica/stall-detector.ts",
     from: "const loopMs = this.#loopMs();",
     to: "const loopMs = 0;",
     why: "A leader that hardly gets a processor stays in office, and delays every request.",

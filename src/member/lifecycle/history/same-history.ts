@@ -1,0 +1,46 @@
+/** Decides whether a member without a history id belongs to the history of a peer. Pure. */
+import { NEW } from "../../../peer/history-claim.ts";
+import type { Fingerprint, Report } from "./report.ts";
+
+export interface OwnFacts {
+  /** The id that this member proposes as the first leader. Undefined unless it is new. */
+  readonly candidate: string | undefined;
+  /** It has applied its own announcement. */
+  readonly hasRun: boolean;
+  /** It has a leader, and the peer is not that leader. */
+  readonly followsAnother: boolean;
+  readonly index: number;
+  readonly entries: readonly Fingerprint[];
+}
+
+/** False is not final: the peer may be behind, and the member asks again. */
+export function isSameHistory(own: OwnFacts, peer: Report): boolean {
+  const { claim, standing } = peer;
+  if (claim === NEW) return false;
+  // The others can commit the announcement of a leader before it is on that leader's disk.
+  if (claim === own.candidate) return true;
+  const isListed = standing === "has run" || standing === "not started";
+  // A forced cluster shares its earlier entries with the members that it has left behind.
+  if (peer.history?.origin === "forced" && !isListed) return false;
+  const byLogs = compareLogs(own, peer);
+  if (byLogs !== undefined) return byLogs;
+  // A new member announces itself only after it has stored its history. So a history in which it has run is another one.
+  if (own.candidate !== undefined) return !own.followsAnother && (standing === "not started" || standing === "removed");
+  return own.hasRun ? standing === "has run" : isListed;
+}
+
+/**
+ * Commands contain unique request ids, so one equal command shows a common origin. Empty entries and the founding entries of
+ * term 1 are equal in all histories. Returns undefined if the logs show nothing.
+ */
+function compareLogs(own: OwnFacts, peer: Report): boolean | undefined {
+  const committed = Math.min(own.index, peer.index);
+  let isSame: true | undefined;
+  for (const [index, term, checksum] of own.entries) {
+    const [, otherTerm, otherChecksum] = peer.entries.find(([other]) => other === index) ?? [];
+    if (otherTerm === undefined || term === 1) continue;
+    if (term === otherTerm ? checksum !== otherChecksum : index <= committed) return false;
+    if (term === otherTerm && checksum !== 0) isSame = true;
+  }
+  return isSame;
+}

@@ -1,0 +1,122 @@
+/**
+ * `POST /quorate/join` on the peer port. Both bodies are 64 hexadecimal digits of an HMAC-SHA256, followed by JSON. Its key is the join
+ * token, which is never sent. The HMAC of a reply also covers that of its request, which has a random nonce, so a reply is fresh.
+ */
+import { createHmac, timingSafeEqual } from "node:crypto";
+import { JOIN_PATH } from "../../../peer/history-claim.ts";
+import { PeerCallError, type PeerHttpAnswer, type PeerResponse } from "../../../peer/transport.ts";
+import type { Env } from "../../../platform/env.ts";
+import { parseAddress } from "../../../platform/network/address.ts";
+import type { Host } from "../incarnation.ts";
+import {
+  type Answers,
+  isJoinReply,
+  isJoinRequest,
+  type JoinReply,
+  type JoinRequest,
+  type Presence,
+  SILENT,
+} from "./messages.ts";
+
+const ASK_MS = 2_000;
+const MAC_LENGTH = 64;
+const MAX_BODY_BYTES = 64 << 10;
+/** A process may be told of any number of URLs. */
+export const MAX_URLS = 128;
+const OTHER_TOKEN = "has another --join-token-file";
+const TOO_LARGE = `accepts no request above ${MAX_BODY_BYTES} bytes`;
+
+export function drawId(env: Pick<Env, "random">): string {
+  return Array.from({ length: 3 }, () => env.random(2 ** 32).toString(16)).join("-");
+}
+
+export class Channel {
+  readonly #host: Pick<Host, "env" | "askPeer" | "joinToken">;
+  readonly #own: () => Presence | undefined;
+
+  constructor(host: Pick<Host, "env" | "askPeer" | "joinToken">, own: () => Presence | undefined) {
+    this.#host = host;
+    this.#own = own;
+  }
+
+  /** A text says why there is no reply, and continues a sentence that begins with the URL. */
+  async ask(url: string, request: JoinRequest = {}, timeoutMs = ASK_MS): Promise<JoinReply | string> {
+    if (parseAddress(url) === undefined) return "is not a peer URL";
+    const sent = this.#seal("request", { ...request, from: this.#own(), nonce: drawId(this.#host.env) });
+    let response: PeerResponse;
+    try {
+      response = await this.#host.askPeer(url, JOIN_PATH, timeoutMs, sent);
+    } catch (error) {
+      if (error instanceof PeerCallError) return `${SILENT}${error.message})`;
+      throw error;
+    }
+    const { status, body } = response;
+    if (status === 401) return OTHER_TOKEN;
+    if (status === 404) return "runs without --join, or is no peer URL";
+    if (status === 413) return TOO_LARGE;
+    if (status === 503) return "is starting";
+    const reply = status === 200 ? this.#open(macOf(sent), body) : undefined;
+    return isJoinReply(reply) ? reply : `does not answer like a member (status ${status})`;
+  }
+
+  async survey(urls: Iterable<string>, timeoutMs = ASK_MS): Promise<Answers> {
+    const asked = [...new Set(urls)].slice(0, MAX_URLS).map(async (url) => {
+      const reply = await this.ask(url, {}, timeoutMs);
+      return [url, typeof reply === "string" ? reply : reply.from] as const;
+    });
+    return new Map(await Promise.all(asked));
+  }
+
+  /** Also asks the members that the answers name. */
+  async surveyAll(urls: readonly string[], timeoutMs = ASK_MS): Promise<Answers> {
+    const first = await this.survey(urls, timeoutMs);
+    const named = [...first.values()].flatMap((answer) =>
+      typeof answer === "string" ? [] : (answer.heardOf ?? memberUrlsOf(answer)),
+    );
+    const further = named.filter((url) => !first.has(url));
+    return new Map([...first, ...(await this.survey(further, timeoutMs))]);
+  }
+
+  async answer(
+    body: Buffer,
+    reply: (request: JoinRequest) => Promise<JoinReply>,
+    onDenied?: (reason: string) => void,
+  ): Promise<PeerHttpAnswer> {
+    if (body.length > MAX_BODY_BYTES) return { status: 413, body: `this member ${TOO_LARGE}\n` };
+    const request = this.#open("request", body);
+    if (request === undefined) {
+      onDenied?.(`the sender ${OTHER_TOKEN}`);
+      return { status: 401, body: `this member ${OTHER_TOKEN}\n` };
+    }
+    if (!isJoinRequest(request)) return { status: 400, body: "invalid request\n" };
+    return { status: 200, body: this.#seal(macOf(body), await reply(request)) };
+  }
+
+  #mac(context: string, json: Buffer): Buffer {
+    const hmac = createHmac("sha256", this.#host.joinToken ?? "");
+    return Buffer.from(hmac.update(`${context}\n`).update(json).digest("hex"));
+  }
+
+  #seal(context: string, message: object): Buffer {
+    const json = Buffer.from(JSON.stringify(message));
+    return Buffer.concat([this.#mac(context, json), json]);
+  }
+
+  /** Returns undefined if the HMAC is wrong, and null if the rest is not JSON. */
+  #open(context: string, body: Buffer): unknown {
+    if (body.length < MAC_LENGTH || body.length > MAX_BODY_BYTES) return undefined;
+    const json = body.subarray(MAC_LENGTH);
+    if (!timingSafeEqual(body.subarray(0, MAC_LENGTH), this.#mac(context, json))) return undefined;
+    try {
+      return JSON.parse(json.toString());
+    } catch {
+      return null;
+    }
+  }
+}
+
+export function memberUrlsOf({ view }: Presence): string[] {
+  return view?.seats.flatMap(({ urls }) => urls) ?? [];
+}
+
+const macOf = (body: Buffer): string => body.toString("latin1", 0, MAC_LENGTH);

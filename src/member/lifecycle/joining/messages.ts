@@ -1,0 +1,169 @@
+/** What processes with --join tell each other, as JSON. Ids are hexadecimal. Unknown fields are ignored. */
+import { parseAddress } from "../../../platform/network/address.ts";
+
+/** An entry of the member list. The name is empty until a founder, or a member of `member add`, has started. */
+export interface Seat {
+  readonly id: string;
+  readonly name: string;
+  readonly urls: readonly string[];
+  readonly isLearner: boolean;
+}
+
+/** The cluster, as one member knows it. */
+export interface View {
+  readonly clusterId: string;
+  readonly historyId?: string | undefined;
+  readonly memberId: string;
+  readonly leaderId?: string | undefined;
+  readonly seats: readonly Seat[];
+  /** The members that this one removes when they stop, because of its --cluster-size. */
+  readonly surplus: readonly string[];
+  /** The end of the log. */
+  readonly lastTerm: number;
+  readonly lastIndex: number;
+}
+
+/**
+ * - `empty`: has no data, or only the founding entries, and knows of no cluster.
+ * - `waiting`: has no usable data, and does not take part in a founding.
+ * - `starting`: reads or heals its data, or has not caught up.
+ * - `stopping`: waits for its turn to stop. `stopped`: has taken it.
+ */
+export type Phase = "empty" | "waiting" | "starting" | "running" | "stopping" | "stopped";
+
+/** What a process says about itself in each request and each reply. */
+export interface Presence {
+  /** Random, so that processes with equal settings differ. */
+  readonly processId: string;
+  readonly name: string;
+  readonly urls: readonly string[];
+  readonly founders: readonly string[];
+  readonly phase: Phase;
+  /** Set while it takes part in Raft. */
+  readonly view?: View | undefined;
+  /** In replies to commands: the URLs of the members of which it has heard while it waits. */
+  readonly heardOf?: readonly string[] | undefined;
+  /** Set while it asks for a seat. */
+  readonly application?: Application | undefined;
+  /** Set while it waits with --archive. */
+  readonly archive?: ArchiveFinding | undefined;
+}
+
+/** Whether the archive has a history. */
+export type ArchiveFinding = "unknown" | "empty" | "used";
+
+export interface Application {
+  /** The member whose data it has. */
+  readonly memberId?: string | undefined;
+  /** It becomes a new member only if the cluster has fewer members than this. */
+  readonly limit?: number | undefined;
+  /** It has waited long enough to take the name of a member that is down at another address. */
+  readonly mayReplace: boolean;
+}
+
+export interface JoinRequest {
+  /** Commands have none. */
+  readonly from?: Presence | undefined;
+  /** Asks the receiver to call the sender back, and to grant the application in that reply. So a recorded request is useless. */
+  readonly applies?: boolean;
+  /** Asks this process to continue alone, if its log still ends there. */
+  readonly force?: { readonly processId: string; readonly lastIndex: number };
+}
+
+export interface JoinReply {
+  readonly from: Presence;
+  /** The seat of the applicant. */
+  readonly seatId?: string;
+  /** Why the request was not granted. */
+  readonly refusal?: string;
+}
+
+/** Begins the answer of a URL at which no process has responded. */
+export const SILENT = "does not answer (";
+
+/** The reply from each URL, or why there was none. */
+export type Answers = ReadonlyMap<string, Presence | string>;
+
+export function presencesIn(answers: Answers): Presence[] {
+  return [...answers.values()].filter((answer) => typeof answer !== "string");
+}
+
+export function isSameCluster(one: Pick<View, "clusterId" | "historyId">, other: typeof one): boolean {
+  const isOpen = one.historyId === undefined || other.historyId === undefined;
+  return one.clusterId === other.clusterId && (isOpen || one.historyId === other.historyId);
+}
+
+export function isAt({ urls }: Pick<Seat, "urls">, others: readonly string[]): boolean {
+  return urls.some((url) => others.includes(url));
+}
+
+export function hasUrls({ urls }: Pick<Seat, "urls">, others: readonly string[]): boolean {
+  return urls.toSorted().join() === others.toSorted().join();
+}
+
+export const labelOf = ({ name, urls }: Pick<Seat, "name" | "urls">): string => name || urls.join();
+export const idOf = (hex: string): bigint => BigInt(`0x${hex}`);
+
+const MAX_ITEMS = 128;
+const MAX_SEAT_URLS = 16;
+const MAX_URL_LENGTH = 300;
+
+/** `member add` accepts more and longer URLs than fit into a message. */
+export function shortened(view: View): View {
+  const urlsOf = ({ urls }: Seat) => urls.filter(({ length }) => length <= MAX_URL_LENGTH).slice(0, MAX_SEAT_URLS);
+  return { ...view, seats: view.seats.map((seat) => ({ ...seat, urls: urlsOf(seat) })) };
+}
+
+type Check = (value: unknown) => boolean;
+const text: Check = (value) => typeof value === "string";
+const flag: Check = (value) => typeof value === "boolean";
+const count: Check = Number.isSafeInteger;
+const id: Check = (value) => typeof value === "string" && /^[0-9a-f]{1,16}$/.test(value);
+const url: Check = (value) => typeof value === "string" && parseAddress(value) !== undefined;
+
+function optional(check: Check): Check {
+  return (value) => value === undefined || check(value);
+}
+
+function list(check: Check): Check {
+  return (value) => Array.isArray(value) && value.length <= MAX_ITEMS && value.every(check);
+}
+
+function shape<T>(fields: Record<keyof T, Check>): (value: unknown) => value is T {
+  return (value): value is T =>
+    typeof value === "object" &&
+    value !== null &&
+    Object.entries<Check>(fields).every(([name, check]) => check(Reflect.get(value, name)));
+}
+
+const presence = shape<Presence>({
+  processId: text,
+  name: text,
+  urls: list(url),
+  founders: list(url),
+  phase: text,
+  heardOf: optional(list(text)),
+  archive: optional(text),
+  view: optional(
+    shape<View>({
+      clusterId: id,
+      historyId: optional(id),
+      memberId: id,
+      leaderId: optional(id),
+      // `member add` accepts URLs that cannot be dialled.
+      seats: list(shape<Seat>({ id, name: text, urls: list(text), isLearner: flag })),
+      surplus: list(id),
+      lastTerm: count,
+      lastIndex: count,
+    }),
+  ),
+  application: optional(shape<Application>({ memberId: optional(id), limit: optional(count), mayReplace: flag })),
+});
+
+export const isJoinRequest = shape<JoinRequest>({
+  from: optional(presence),
+  applies: optional(flag),
+  force: optional(shape<NonNullable<JoinRequest["force"]>>({ processId: text, lastIndex: count })),
+});
+
+export const isJoinReply = shape<JoinReply>({ from: presence, seatId: optional(id), refusal: optional(text) });

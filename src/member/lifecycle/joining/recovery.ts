@@ -1,0 +1,79 @@
+/** `quorate force-new-cluster`: after the loss of a majority, makes the running member with the latest log continue alone. */
+import { majority } from "../../../../raft/quorum.ts";
+import { ConfigError } from "../../../config/flag-values.ts";
+import type { Env } from "../../../platform/env.ts";
+import { sleep } from "../../../replica/timers.ts";
+import type { Channel } from "./channel.ts";
+import { type Answers, isSameCluster, labelOf } from "./messages.ts";
+import { attendanceOf, byLatestLog } from "./start-decision.ts";
+
+const POLL_MS = 250;
+/** The member reads its data again. */
+const RESTART_MS = 120_000;
+
+export interface Recovery {
+  readonly env: Env;
+  readonly channel: Channel;
+  readonly urls: readonly string[];
+  /** The operator knows that the voters that do not answer will not return. */
+  readonly isLossConfirmed: boolean;
+  readonly say: (line: string) => void;
+}
+
+/** Throws ConfigError. */
+export async function recover({ env, channel, urls, isLossConfirmed, say }: Recovery): Promise<void> {
+  const { chosen, others } = chooseSurvivor(await channel.surveyAll(urls), isLossConfirmed);
+  const { url, name, processId, view } = chosen;
+  say(
+    `${name} has the latest log, up to entry ${view.lastIndex} of term ${view.lastTerm}. Restarting it as the only member.`,
+  );
+  const reply = await channel.ask(url, { force: { processId, lastIndex: view.lastIndex } });
+  if (typeof reply !== "string" && reply.refusal !== undefined) throw refusal(`${name} refuses: ${reply.refusal}`);
+  for (const end = env.now() + RESTART_MS; env.now() < end; await sleep(env, POLL_MS)) {
+    const answer = await channel.ask(url);
+    const now = typeof answer === "string" ? undefined : answer.from.view;
+    if (now?.leaderId === undefined) continue;
+    if (now.historyId === view.historyId) throw refusal("the cluster has found a leader meanwhile");
+    say(`${name} leads. Writes that only the lost members had are gone. Empty members now join by themselves.`);
+    if (others.length > 0) say(`To let ${others.join(", ")} join, restart each with an empty data directory.`);
+    return;
+  }
+  const advice =
+    typeof reply === "string"
+      ? `the request to restart failed, because ${url} ${reply}. Run this command again`
+      : "see its log";
+  throw new ConfigError(`${name} does not lead after ${RESTART_MS / 1_000} s: ${advice}`);
+}
+
+const refusal = (why: string): ConfigError => new ConfigError(`${why}; nothing was changed`);
+
+export function chooseSurvivor(answers: Answers, isLossConfirmed: boolean) {
+  const survivors = [...answers]
+    .flatMap(([url, each]) =>
+      typeof each !== "string" && each.view && each.phase !== "empty" ? { ...each, view: each.view, url } : [],
+    )
+    .sort((a, b) => byLatestLog(a.view, b.view) || (a.view.memberId < b.view.memberId ? -1 : 1));
+  const [chosen] = survivors;
+  if (chosen === undefined) {
+    const all = [...answers].map(([url, each]) => `${url} ${typeof each === "string" ? each : `is ${each.phase}`}`);
+    throw refusal(`no member with data answers (${all.join("; ")}): start one, or restore a backup`);
+  }
+  const led = survivors.find(({ view }) => view.leaderId !== undefined);
+  if (led !== undefined) throw refusal(`the majority is not lost: ${led.name} has a leader`);
+  const rival = survivors.find(({ view }) => !isSameCluster(view, chosen.view));
+  if (rival !== undefined)
+    throw refusal(`${chosen.name} and ${rival.name} have different histories: stop the unwanted one`);
+  const { running, lost, silent } = attendanceOf(chosen.view, answers);
+  if (running.length >= majority(running.length + lost.length + silent.length)) {
+    throw refusal(
+      `the majority is not lost: ${running.map(labelOf).join(", ")} have their data, and must reach each other`,
+    );
+  }
+  if (silent.length > 0 && !isLossConfirmed) {
+    throw refusal(
+      `${silent.map(labelOf).join(", ")} may still have data, or run behind a broken network. Start them, or make sure that ` +
+        "they never start with their data again and add --confirm-lost",
+    );
+  }
+  return { chosen, others: [...new Set(survivors.map(({ name }) => name))].filter((name) => name !== chosen.name) };
+}

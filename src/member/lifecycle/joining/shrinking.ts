@@ -1,0 +1,82 @@
+import type { JoinConfig } from "../../../config/join.ts";
+import type { Replica } from "../../../replica/replica.ts";
+import type { Membership } from "../../cluster/membership.ts";
+import type { Channel } from "./channel.ts";
+import { timely } from "./join-handler.ts";
+import { type Condition, conditionOfConnected, isNeeded, nextToRemove, surplusOf } from "./member-records.ts";
+import { idOf, isAt, isSameCluster, presencesIn, type Seat, type View } from "./messages.ts";
+
+/** A member is down after this many election timeouts without an answer. */
+const DOWN_ELECTIONS = 3;
+
+/** Brings the cluster down to --cluster-size, and tells a stopping member whether the others need it. */
+export class Shrinking {
+  /** Chosen once. A member that joins later was wanted by a newer size. */
+  surplus: readonly string[];
+  readonly #replica: Replica;
+  readonly #channel: Channel;
+  readonly #view: () => View;
+  readonly #size: number;
+  readonly #silentSince = new Map<string, number>();
+
+  /** The member must have caught up. */
+  constructor(replica: Replica, channel: Channel, view: () => View, founders: JoinConfig["founders"], size: number) {
+    this.#replica = replica;
+    this.#channel = channel;
+    this.#view = view;
+    this.#size = size;
+    this.surplus = surplusOf(view().seats, founders, size);
+  }
+
+  /** Forgets the surplus once the size is reached, and returns whether it is. */
+  finish(): boolean {
+    const { seats } = this.#view();
+    if (seats.length <= this.#size || !seats.some(({ id }) => this.surplus.includes(id))) this.surplus = [];
+    return this.surplus.length === 0;
+  }
+
+  /** Removes at most one member. Returns whether only members that run are left to remove. */
+  async step(membership: Membership): Promise<boolean> {
+    const replica = this.#replica;
+    const { conditionOf } = await this.#look();
+    await replica.reads.barrier(timely(replica));
+    const view = this.#view();
+    const leaving = nextToRemove(view.seats, { ...view, size: this.#size }, conditionOf);
+    if (leaving === undefined) {
+      return view.seats.every((seat) => !this.surplus.includes(seat.id) || conditionOf(seat) === "running");
+    }
+    await membership.remove(idOf(leaving.id), timely(replica));
+    const fields = { name: leaving.name, "peer-id": leaving.id, "cluster-size": this.#size };
+    replica.log.warn(fields, "removed a member beyond --cluster-size");
+    return false;
+  }
+
+  async isNeeded(): Promise<boolean> {
+    const { conditionOf, presences } = await this.#look();
+    const { seats, memberId } = this.#view();
+    const own = seats.find(({ id }) => id === memberId);
+    const isSurplus = presences.some(({ view }) => view?.surplus.includes(memberId));
+    return own !== undefined && isNeeded(seats, own, isSurplus, conditionOf);
+  }
+
+  async #look() {
+    const { env, config, transport } = this.#replica;
+    const view = this.#view();
+    const others = view.seats.filter(({ id }) => id !== view.memberId);
+    const askedAt = env.now();
+    const answers = await this.#channel.survey(others.flatMap(({ urls }) => urls));
+    const presences = presencesIn(answers).filter((each) => each.view === undefined || isSameCluster(each.view, view));
+    const conditions = new Map<string, Condition>([[view.memberId, "running"]]);
+    for (const seat of others) {
+      const presence = presences.find((each) => (each.view ? each.view.memberId === seat.id : isAt(seat, each.urls)));
+      const isConnected = transport.activeSince(idOf(seat.id)) !== undefined;
+      const phase =
+        presence?.phase ?? (isConnected ? conditionOfConnected(seat.urls.map((url) => answers.get(url))) : undefined);
+      const since = this.#silentSince.get(seat.id) ?? askedAt;
+      if (phase === undefined) this.#silentSince.set(seat.id, since);
+      else this.#silentSince.delete(seat.id);
+      conditions.set(seat.id, phase ?? (env.now() - since >= DOWN_ELECTIONS * config.electionMs ? "down" : "silent"));
+    }
+    return { presences, conditionOf: ({ id }: Seat): Condition => conditions.get(id) ?? "silent" };
+  }
+}

@@ -1,0 +1,51 @@
+import { expect, test } from "vitest";
+import { Channel } from "../../../../src/member/lifecycle/joining/channel.ts";
+import type { Presence } from "../../../../src/member/lifecycle/joining/messages.ts";
+import type { PeerResponse } from "../../../../src/peer/transport.ts";
+import { createNodeEnv } from "../../../../src/platform/node-env.ts";
+
+const TOKEN = "the-token-of-this-cluster";
+const URL = "http://m1:2380";
+const from: Presence = { processId: "p", name: "m1", urls: [URL], founders: [URL], phase: "empty" };
+
+function channel(joinToken: string, carry: (body: Buffer) => Promise<PeerResponse>, own: unknown = from): Channel {
+  return new Channel(
+    { env: createNodeEnv(), joinToken, askPeer: (_url, _path, _ms, body) => carry(body as Buffer) },
+    () => own as Presence,
+  );
+}
+
+async function deliver(request: Buffer): Promise<PeerResponse> {
+  const { status, body } = await channel(TOKEN, deliver).answer(request, async () => ({ from }));
+  return { status, headers: {}, body: Buffer.from(body) };
+}
+
+test("the token is not sent, and a recorded reply does not answer a later request", async () => {
+  let recorded: PeerResponse | undefined;
+  const asker = channel(TOKEN, async (request) => {
+    recorded ??= await deliver(request);
+    expect(`${request}${recorded.body}`).not.toContain(TOKEN);
+    return recorded;
+  });
+  expect(await asker.ask(URL)).toEqual({ from });
+  expect(await asker.ask(URL)).toContain("does not answer like a member");
+});
+
+test("another token, a changed request and an echo are refused", async () => {
+  const changed = (request: Buffer) => deliver(Buffer.from(`${request}`.replace("m1", "m2")));
+  for (const asker of [channel("", deliver), channel(TOKEN, changed), channel(TOKEN, () => deliver(Buffer.alloc(0)))]) {
+    expect(await asker.ask(URL)).toBe("has another --join-token-file");
+  }
+  const echo = channel(TOKEN, async (body) => ({ status: 200, headers: {}, body }));
+  expect(await echo.ask(URL)).toContain("does not answer like a member");
+});
+
+test("a request that is too large is not mistaken for one with another token", async () => {
+  const asker = channel(TOKEN, deliver, { ...from, name: "m".repeat(70_000) });
+  expect(await asker.ask(URL)).toBe("accepts no request above 65536 bytes");
+});
+
+test.for([null, 7, { ...from, urls: ["no URL"] }, { ...from, view: {} }, { ...from, application: { memberId: "x" } }])(
+  "a signed request from %j is invalid",
+  async (own) => expect(await channel(TOKEN, deliver, own).ask(URL)).toContain("status 400"),
+);
