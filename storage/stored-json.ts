@@ -18,6 +18,11 @@ export interface MemberRecord {
   readonly isLearner: boolean;
 }
 
+/** Whether the member has run in this cluster, so that it may have voted. Each member announces its client URLs at its first start. */
+export function hasRun(member: Pick<MemberRecord, "clientURLs"> | undefined): boolean {
+  return member !== undefined && member.clientURLs.length > 0;
+}
+
 export interface DowngradeRecord {
   readonly targetVersion: string;
   readonly enabled: boolean;

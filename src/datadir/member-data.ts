@@ -25,6 +25,8 @@ export interface MemberData {
    * its disk.
    */
   readonly isFounding: boolean;
+  /** A peer lists a member that this log has never had. This member does not campaign until a leader has sent it entries. */
+  readonly isBehind?: boolean;
   /** The membership according to the log found at the start. The log may be ahead of the applied state. */
   readonly ahead: MembershipFrom;
   /** The end of the old log, if this start made the member a cluster of one. */

@@ -92,7 +92,7 @@ export interface Member {
   /** If this member leads, revokes the leases that have expired. Resolves when that is done. */
   expireLeases(): Promise<void>;
   /** See Replica.withdraw. */
-  withdraw(): Promise<void>;
+  withdraw(reason?: string): Promise<void>;
   /**
    * First half of a stop. Transfers the leadership if possible, and ends the removal of compacted revisions together with
    * the calls that wait for it. All other calls are still served.
@@ -222,7 +222,7 @@ function run(parts: MemberParts, autopilot: Autopilot | undefined, entryDeaths: 
       await cluster.leadership.handOver("before stopping");
       if (!replica.isLeader) await sleep(replica.env, AFTER_HANDOVER_MS);
     },
-    withdraw: () => replica.withdraw(),
+    withdraw: (reason) => replica.withdraw(reason),
     stop: () => replica.stop(),
   };
 }

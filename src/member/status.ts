@@ -1,4 +1,3 @@
-import { DATA_LOST } from "../api/data-lost.ts";
 import { errors } from "../api/errors.ts";
 import type { Replica } from "../replica/replica.ts";
 import type { Resignation } from "./cluster/resignation.ts";
@@ -31,7 +30,7 @@ export function statusOf(replica: Replica, { quota }: Upkeep, { reason }: Resign
     dbSizeInUse: size.inUse,
     dbSizeQuota: config.reportedQuotaBytes,
     errors: [
-      ...(replica.withdrawn.aborted ? [DATA_LOST.message] : []),
+      ...(replica.withdrawn.aborted ? [replica.withdrawn.reason.message] : []),
       ...(leader === 0n ? [errors.noLeader.message] : []),
       ...[quota.memoryShortage, reason].flatMap((text) => (text === undefined ? [] : [`etcdserver: ${text}`])),
     ],

@@ -14,7 +14,7 @@ import type { Disk } from "../../storage/disk/disk.ts";
 import type { Wal, WalDamagedError } from "../../storage/wal/wal.ts";
 import { PATIENT } from "../api/call-limits.ts";
 import { ANONYMOUS } from "../api/caller.ts";
-import { DATA_LOST } from "../api/data-lost.ts";
+import { BRANCH_ADVICE, DATA_LOST, OTHER_BRANCH } from "../api/data-lost.ts";
 import { ApiError, errors } from "../api/errors.ts";
 import { hexId } from "../api/ids.ts";
 import { promised } from "../api/waiter.ts";
@@ -51,6 +51,8 @@ export interface ReplicaDeps {
   readonly onFatal: (error: unknown) => void;
   /** A snapshot has replaced log and state. The caller must stop the member and restart it from its disk at once. Called once. */
   readonly onReplaced: () => void;
+  /** The member has withdrawn. The text says why, and what to do. Called once. */
+  readonly onWithdrawn?: ((reason: string) => void) | undefined;
   /** Called repeatedly while this member lacks entries that it has acknowledged. */
   readonly onLostEntries?: (() => void) | undefined;
 }
@@ -86,7 +88,7 @@ export class Replica {
   readonly #snapshotSender: SnapshotSender;
   readonly #logCutter: LogCutter;
   readonly #withdrawal = new AbortController();
-  /** Aborted by `withdraw`. */
+  /** Aborted by `withdraw`. Its reason is the error for clients. */
   readonly withdrawn: AbortSignal = this.#withdrawal.signal;
   #disconnecting: Promise<void> | undefined;
   #parts: readonly Part[] = [];
@@ -272,15 +274,20 @@ export class Replica {
   }
 
   /**
-   * Leaves the cluster until the next start, because the files of this member are gone. The others see a member that is down.
-   * The applied state stays readable. Resolves when the connections are closed.
+   * Leaves the cluster until the next start. `reason` says how this log differs from the cluster's. Without it, the files of this
+   * member are gone. The others see a member that is down. The applied state stays readable. Resolves when the connections are closed.
    */
-  withdraw(): Promise<void> {
-    this.#withdrawal.abort();
+  withdraw(reason?: string): Promise<void> {
+    if (this.withdrawn.aborted) return this.#disconnect();
+    const refusal = reason === undefined ? DATA_LOST : OTHER_BRANCH;
+    const text = refusal.message.replace("etcdserver: ", "");
+    if (reason !== undefined) this.log.error({ reason, advice: BRANCH_ADVICE }, `${text}; this member withdraws`);
+    this.#withdrawal.abort(refusal);
     this.proposals.stop();
     // Not a Refusal: a call may have written before its read.
-    this.reads.stop(new ApiError(DATA_LOST.code, DATA_LOST.message));
+    this.reads.stop(new ApiError(refusal.code, refusal.message));
     this.#node.abandon();
+    this.#deps.onWithdrawn?.(reason === undefined ? text : `${text}: ${reason}. ${BRANCH_ADVICE}`);
     return this.#disconnect();
   }
 

@@ -1,6 +1,5 @@
 import type { RangeRequest } from "../../proto/generated/etcdserverpb.ts";
 import { rpcs } from "../../proto/generated/services.ts";
-import { DATA_LOST } from "../api/data-lost.ts";
 import type { AnyHandler, StreamHandler, UnaryHandler } from "../api/rpc.ts";
 import type { Server } from "../member/server.ts";
 import { refuseStream, StreamLife } from "./stream-call.ts";
@@ -13,7 +12,7 @@ const SERVED = pathsOf(rpcs.MaintenanceSnapshot, rpcs.MaintenanceHashKV, rpcs.He
 const UNGUARDED = pathsOf(rpcs.AuthAuthenticate, rpcs.MaintenanceStatus, rpcs.ClusterMemberList);
 
 /**
- * A member that has lost its data directory serves only what helps to save its state. It refuses other calls and ends their
+ * A member that has withdrawn serves only what helps to save its state. It refuses other calls and ends their
  * streams, so that clients go to another member. `guarded` are the handlers of `plain` after `guardHandlers`.
  */
 export function guardWithdrawal(
@@ -34,7 +33,7 @@ export function guardWithdrawal(
       ...handler,
       handle(request, context, reply) {
         if (!withdrawn.aborted || isLocalRead(request)) handler.handle(request, context, reply);
-        else if (unguarded === undefined) throw DATA_LOST;
+        else if (unguarded === undefined) throw withdrawn.reason;
         else unguarded.handle(request, context, reply);
       },
     };
@@ -43,11 +42,11 @@ export function guardWithdrawal(
   const guardStream = (handler: StreamHandler): AnyHandler => ({
     ...handler,
     open(responses, context) {
-      if (withdrawn.aborted) return refuseStream(responses, DATA_LOST);
+      if (withdrawn.aborted) return refuseStream(responses, withdrawn.reason);
       const receiver = handler.open(responses, context);
       const life = new StreamLife(() => streams.delete(end));
       const end = (): void => {
-        responses.end(DATA_LOST);
+        responses.end(withdrawn.reason);
         life.end();
       };
       streams.add(end);

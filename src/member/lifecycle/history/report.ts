@@ -67,7 +67,15 @@ export async function askForReport(
   }
 }
 
-function asReport({ claim, history: given, standing, entries, index, revision, keys }: Report): Report | undefined {
+export function asReport({
+  claim,
+  history: given,
+  standing,
+  entries,
+  index,
+  revision,
+  keys,
+}: Report): Report | undefined {
   const history = asHistory(given);
   const isTriple = (each: unknown): boolean =>
     Array.isArray(each) && each.length === 3 && each.every(Number.isSafeInteger);

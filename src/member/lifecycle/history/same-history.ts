@@ -33,7 +33,7 @@ export function isSameHistory(own: OwnFacts, peer: Report): boolean {
  * Commands contain unique request ids, so one equal command shows a common origin. Empty entries and the founding entries of
  * term 1 are equal in all histories. Returns undefined if the logs show nothing.
  */
-function compareLogs(own: OwnFacts, peer: Report): boolean | undefined {
+export function compareLogs(own: Pick<OwnFacts, "index" | "entries">, peer: Report): boolean | undefined {
   const committed = Math.min(own.index, peer.index);
   let isSame: true | undefined;
   for (const [index, term, checksum] of own.entries) {
