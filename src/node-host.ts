@@ -208,11 +208,14 @@ export async function createNodeHost(
     // The data directory often tells more, such as which process runs this member already.
     openPorts: () => openPorts().catch((error: unknown) => log.warn({ error: String(error) }, "cannot listen yet")),
     attachPorts: ({ server }, stopping, isReplayed) => ports.attach(server, stopping, isReplayed),
-    setWaiting: (reason) => {
-      ports.waiting = reason;
+    setWaiting: (text) => {
+      const [, what, reason] = /^.*? (\w+): (.*)$/s.exec(text ?? "") ?? [];
+      const name =
+        observer.state.name === "healing" ? "healing" : what === "archive" ? "restoring" : what ? "waiting" : "opening";
+      observer.state = { name, reason };
     },
     setHealing: (isHealing) => {
-      ports.isHealing = isHealing;
+      observer.state = { name: isHealing ? "healing" : "opening" };
     },
   };
 }

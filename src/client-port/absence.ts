@@ -2,31 +2,27 @@
 import { rpcs } from "../../proto/generated/services.ts";
 import { Code, NotReady } from "../api/errors.ts";
 import { type AnyHandler, type Rpc, stream, unary } from "../api/rpc.ts";
+import { stateText } from "../platform/metrics/member-state.ts";
+import type { Observer } from "../platform/metrics/observer.ts";
 import type { ClientAddresses } from "./client-listener.ts";
 import { splitTarget } from "./request-target.ts";
 import { type PlainHandler, textAnswer } from "./rpc/plain-http.ts";
 
-export const STARTING = "the member is starting";
-export const STOPPING = "the member is stopping";
-export const HEALING = "the member is healing";
-
 /** The member is alive, so that no probe ends it. It has no metrics, because alert rules must count it as down. */
-export function absentRoutes(reason: () => string): PlainHandler {
+export function absentRoutes(observer: Observer): PlainHandler {
   return async ({ target }) => {
     const [path] = splitTarget(target);
     if (/^\/livez(\/|$)/.test(path)) return textAnswer(200, "ok\n");
     if (path === "/health" && !meansReady(target))
       return textAnswer(200, JSON.stringify({ health: "true", reason: "" }));
-    return textAnswer(
-      503,
-      `${path === "/health" ? JSON.stringify({ health: "false", reason: reason() }) : reason()}\n`,
-    );
+    const reason = stateText(observer.state);
+    return textAnswer(503, `${path === "/health" ? JSON.stringify({ health: "false", reason }) : reason}\n`);
   };
 }
 
-export function absentServices(reason: () => string): AnyHandler[] {
+export function absentServices(observer: Observer): AnyHandler[] {
   const refuse = (): never => {
-    throw new NotReady(Code.Unavailable, `etcdserver: ${reason()}`);
+    throw new NotReady(Code.Unavailable, `etcdserver: ${stateText(observer.state)}`);
   };
   return (Object.values(rpcs) as Rpc<unknown, unknown>[]).map((rpc) =>
     rpc.stream === "unary" ? unary(rpc, refuse) : stream(rpc, refuse),

@@ -12,7 +12,7 @@ import type { TlsFiles } from "../platform/tls/tls-files.ts";
 import { clientServices } from "../services/client-services.ts";
 import { logSlowRequests } from "../services/slow-requests.ts";
 import { Accounting } from "../services/usage/accounting.ts";
-import { absentRoutes, absentServices, meansReady, STARTING, withoutKeepAlive } from "./absence.ts";
+import { absentRoutes, absentServices, meansReady, withoutKeepAlive } from "./absence.ts";
 import type { ClientAddresses, ClientListener } from "./client-listener.ts";
 import { corsHeaders } from "./http-access.ts";
 import { createHttpServer, httpDefaults } from "./http-server.ts";
@@ -21,7 +21,7 @@ import type { Exchange } from "./json/exchange.ts";
 import { Gateway } from "./json/gateway.ts";
 import { createMetrics } from "./metrics/metrics.ts";
 import type { ReadMetrics } from "./metrics/process-metrics.ts";
-import { createRoutes } from "./routes.ts";
+import { createRoutes, withState } from "./routes.ts";
 import { type Http2Options, Http2Server, http2Defaults } from "./rpc/http2/http2-server.ts";
 import type { PlainHandler } from "./rpc/plain-http.ts";
 import { StreamShare } from "./rpc/stream-share.ts";
@@ -39,7 +39,7 @@ export interface ClientPortOptions {
   readonly onSentAway: Http2Options["onSentAway"];
 }
 
-interface LifeStage {
+interface Stage {
   readonly isStarting: () => boolean;
   /** Aborted when the member begins to stop. */
   readonly stopping: AbortSignal;
@@ -48,11 +48,11 @@ interface LifeStage {
 /** A request may be this much longer in JSON than in gRPC. Base64 takes a third more, and short fields take more. */
 const JSON_LENGTH_FACTOR = 4;
 
-/** Creates the servers of the client port for one life of the member. */
+/** Creates the servers of the client port for one incarnation of the member. */
 export function clientServers(
   config: Config,
   server: Server,
-  { stopping, isStarting }: LifeStage,
+  { stopping, isStarting }: Stage,
   options: ClientPortOptions,
 ): ClientAddresses[] {
   const { env, logger, observer, processMetrics } = options;
@@ -93,26 +93,22 @@ export function clientServers(
     requestTimeoutMs: requestMs,
     cors,
   });
-  const starting = absentRoutes(() => STARTING);
+  const starting = absentRoutes(observer);
   const plain: PlainHandler = (request, gone) =>
     (isStarting() && meansReady(request.target) ? starting : routes)(request, gone);
   return serversOf(config, handlers, plain, options, server);
 }
 
 /** Creates the servers of the client port for the time in which the member has no state to answer from. */
-export function absentClientServers(
-  config: Config,
-  reason: () => string,
-  options: ClientPortOptions,
-): ClientAddresses[] {
-  return withoutKeepAlive(serversOf(config, absentServices(reason), absentRoutes(reason), options));
+export function absentClientServers(config: Config, options: ClientPortOptions): ClientAddresses[] {
+  return withoutKeepAlive(serversOf(config, absentServices(options.observer), absentRoutes(options.observer), options));
 }
 
 /** gRPC and plain HTTP have the same addresses, unless plain HTTP has its own. */
 function serversOf(
   config: Config,
   handlers: readonly AnyHandler[],
-  plain: PlainHandler,
+  routes: PlainHandler,
   { env, logger, observer, pressure, onSentAway, auditLog }: ClientPortOptions,
   server?: Server,
 ): ClientAddresses[] {
@@ -140,6 +136,7 @@ function serversOf(
   const serveJson = config.isGatewayEnabled
     ? (exchange: Exchange) => gateway.serve(exchange, corsHeaders(cors, exchange.header("origin")))
     : undefined;
+  const plain = withState(routes, observer);
   const plainHttp = { plain, ...(serveJson && { serveJson }) };
   const http = createHttpServer(plain, httpDefaults, { env, logger, auditLog }, config, serveJson);
   if (serveJson !== undefined) {

@@ -2,7 +2,6 @@ import type { Config } from "../config/config.ts";
 import type { AttachedPorts } from "../member/lifecycle/incarnation.ts";
 import type { Server } from "../member/server.ts";
 import { formatAddress } from "../platform/network/address.ts";
-import { HEALING, STARTING, STOPPING } from "./absence.ts";
 import { type ClientListener, HANDSHAKE_TIMEOUT_MS, listenClient } from "./client-listener.ts";
 import { absentClientServers, type ClientPortOptions, clientServers, logReady } from "./client-port.ts";
 import { absentMetricsServers, metricsServers } from "./metrics-port.ts";
@@ -10,7 +9,7 @@ import { WaitingRoom } from "./waiting-room.ts";
 
 /** A member whose cluster has a leader is usually ready this long after it has read its data. */
 const USUAL_START_MS = 1_000;
-/** A member reads millions of keys in this time. If its next life takes longer, clients had better try another member. */
+/** A member reads millions of keys in this time. If its next incarnation takes longer, clients had better try another member. */
 const RESTART_MS = 20_000;
 const REPLAY_CHECK_MS = 50;
 /** For the answers that are being sent when the member takes over. */
@@ -27,15 +26,11 @@ interface Listeners {
   readonly metrics: ClientListener;
 }
 
-/** The ports for clients and metrics. They are open before, between and during the lives of a member. */
+/** The ports for clients and metrics. They are open before, between and during the incarnations of a member. */
 export class MemberPorts {
-  isHealing = false;
-  /** Why a member with --join waits. */
-  waiting: string | undefined;
   readonly #config: Config;
   readonly #options: MemberPortsOptions & ClientPortOptions;
   readonly #room: WaitingRoom;
-  readonly #reason = (): string => this.waiting ?? (this.isHealing ? HEALING : STARTING);
   #listeners: Listeners | undefined;
   #isStopping = false;
 
@@ -59,13 +54,13 @@ export class MemberPorts {
       env,
       logger,
     };
-    const clients = await listenClient(absentClientServers(config, this.#reason, options), {
+    const clients = await listenClient(absentClientServers(config, options), {
       ...common,
       maxConnections: maxConnections.clients,
       waitingRoom: this.#room,
     });
     try {
-      const servers = absentMetricsServers(config, this.#reason, options);
+      const servers = absentMetricsServers(config, options);
       const metrics = await listenClient(servers, { ...common, maxConnections: maxConnections.metrics });
       this.#listeners = { clients, metrics };
       return this.#listeners;
@@ -81,13 +76,13 @@ export class MemberPorts {
     const [config, options, room] = [this.#config, this.#options, this.#room];
     const { env, logger } = options;
     let isStarting = true;
-    const whyUnready = () => (this.#isStopping ? STOPPING : isStarting ? STARTING : undefined);
-    const metricsReplaced = metrics.replace(metricsServers(config, server, whyUnready, options), ABSENT_GRACE_MS);
+    const isReady = () => !isStarting && !this.#isStopping;
+    const metricsReplaced = metrics.replace(metricsServers(config, server, isReady, options), ABSENT_GRACE_MS);
     for (const address of metrics.addresses.flat()) logger.info({ address: formatAddress(address) }, "serving metrics");
     let clientsReplaced: Promise<void> | undefined;
     const takeOver = (): void => {
-      const life = { stopping, isStarting: () => isStarting };
-      clientsReplaced ??= clients.replace(clientServers(config, server, life, options), ABSENT_GRACE_MS);
+      const stage = { stopping, isStarting: () => isStarting };
+      clientsReplaced ??= clients.replace(clientServers(config, server, stage, options), ABSENT_GRACE_MS);
       room.offer(isStarting ? "status" : "everything");
     };
     const checkReplay = (): void => {
@@ -115,8 +110,8 @@ export class MemberPorts {
     this.#room.offer("nothing");
     this.#room.expect(RESTART_MS);
     await Promise.all([
-      this.#listeners?.clients.replace(absentClientServers(config, this.#reason, options), graceMs),
-      this.#listeners?.metrics.replace(absentMetricsServers(config, this.#reason, options), graceMs),
+      this.#listeners?.clients.replace(absentClientServers(config, options), graceMs),
+      this.#listeners?.metrics.replace(absentMetricsServers(config, options), graceMs),
     ]);
   }
 

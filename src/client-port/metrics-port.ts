@@ -6,7 +6,7 @@ import type { ClientPortOptions } from "./client-port.ts";
 import { createHttpServer, httpDefaults } from "./http-server.ts";
 import { createMetrics } from "./metrics/metrics.ts";
 import { movedTo } from "./request-target.ts";
-import { createRoutes } from "./routes.ts";
+import { createRoutes, withState } from "./routes.ts";
 import { Http2Server, http2Defaults } from "./rpc/http2/http2-server.ts";
 import { type PlainHandler, textAnswer } from "./rpc/plain-http.ts";
 
@@ -17,13 +17,13 @@ const NOWHERE = "/404";
 const ACCESS = { allowedHosts: ["*"], allowedOrigins: [] };
 
 /**
- * Serves metrics and health checks on addresses of their own, if there are any. They need no leader. `whyUnready` returns a reason
- * while the client port does not serve new clients.
+ * Serves metrics and health checks on addresses of their own, if there are any. They need no leader. `isReady` tells whether
+ * the client port serves new clients.
  */
 export function metricsServers(
   config: Config,
   server: Server,
-  whyUnready: () => string | undefined,
+  isReady: () => boolean,
   options: ClientPortOptions,
 ): ClientAddresses[] {
   if (config.listenMetricsUrls.length === 0) return [];
@@ -43,20 +43,16 @@ export function metricsServers(
       return await all({ ...request, target: NOWHERE }, gone);
     // A failed check tells more than the reason.
     const answer = await all(request, gone);
-    const reason = answer.status === 200 && meansReady(request.target) ? whyUnready() : undefined;
-    return reason === undefined ? answer : await absentRoutes(() => reason)(request, gone);
+    const isPremature = answer.status === 200 && meansReady(request.target) && !isReady();
+    return isPremature ? await absentRoutes(observer)(request, gone) : answer;
   };
   return serversOf(config, plain, options);
 }
 
-/** Answers on the same addresses between the lives of the member. */
-export function absentMetricsServers(
-  config: Config,
-  reason: () => string,
-  options: ClientPortOptions,
-): ClientAddresses[] {
+/** Answers on the same addresses between the incarnations of the member. */
+export function absentMetricsServers(config: Config, options: ClientPortOptions): ClientAddresses[] {
   if (config.listenMetricsUrls.length === 0) return [];
-  const absent = absentRoutes(reason);
+  const absent = absentRoutes(options.observer);
   const plain: PlainHandler = async (request, gone) =>
     SERVED.test(request.target) ? await absent(request, gone) : textAnswer(404, "404 page not found\n");
   return withoutKeepAlive(serversOf(config, plain, options));
@@ -64,9 +60,10 @@ export function absentMetricsServers(
 
 function serversOf(
   config: Config,
-  plain: PlainHandler,
+  routes: PlainHandler,
   { env, logger, observer }: ClientPortOptions,
 ): ClientAddresses[] {
+  const plain = withState(routes, observer);
   const rpc = new Http2Server([], {
     ...http2Defaults,
     maxReceiveBytes: 0,

@@ -11,8 +11,10 @@ import { QUORATE_BUILD } from "../platform/version.ts";
 import { type Check, createHealthChecks, textOf } from "./checks.ts";
 import { debugRoutes } from "./debug/debug-routes.ts";
 import { corsHeaders } from "./http-access.ts";
+import { MetricPage } from "./metrics/metric-page.ts";
 import { METRICS_TYPE } from "./metrics/metrics.ts";
 import type { ReadMetrics } from "./metrics/process-metrics.ts";
+import { addStateMetrics } from "./metrics/state-metrics.ts";
 import { movedTo, splitTarget } from "./request-target.ts";
 import {
   type PlainAnswer,
@@ -64,6 +66,20 @@ export function createRoutes(server: Server, options: RouteOptions): PlainHandle
   return async (request, gone) => {
     const { status, headers, body } = await answer(request, gone);
     return { status, headers: { ...corsHeaders(options.cors, request.origin), ...headers }, body };
+  };
+}
+
+/** Adds the state of the member to the answers of probes, and serves it at /metrics/state, which succeeds in every state. */
+export function withState(routes: PlainHandler, observer: Observer): PlainHandler {
+  const page = new MetricPage();
+  addStateMetrics(page, observer);
+  return async (request, gone) => {
+    const [path] = splitTarget(request.target);
+    if (path === `${METRICS}/state`)
+      return { status: 200, headers: { "content-type": METRICS_TYPE }, body: await page.registry.metrics() };
+    const answer = await routes(request, gone);
+    if (!/^\/(livez|readyz|health)(\/|$)/.test(path)) return answer;
+    return { ...answer, headers: { ...answer.headers, "quorate-state": observer.state.name } };
   };
 }
 

@@ -1,6 +1,7 @@
 import { expect, onTestFinished, test } from "vitest";
 import { MemberPorts } from "../../src/client-port/member-ports.ts";
 import { MemoryPressure } from "../../src/platform/memory/pressure.ts";
+import { STATE_NAMES } from "../../src/platform/metrics/member-state.ts";
 import { Observer } from "../../src/platform/metrics/observer.ts";
 import { configOf } from "../member/lone-member.ts";
 import { FakeServer } from "../services/fake-server.ts";
@@ -8,33 +9,57 @@ import { freePorts } from "../support/ports.ts";
 import { silent } from "../support/silent-logger.ts";
 import { env } from "./rpc/harness.ts";
 
-test("the metrics port reports readiness only while the client port serves new clients", async () => {
+test("both ports report the state, and readiness only while new clients are served", async () => {
   const [clients, metrics] = (await freePorts(2)).map((port) => `http://127.0.0.1:${port}`);
   const config = configOf(
     `--listen-client-urls=${clients}`,
     `--advertise-client-urls=${clients}`,
     `--listen-metrics-urls=${metrics}`,
   );
+  const observer = new Observer();
   const ports = new MemberPorts(config, {
     pressure: new MemoryPressure(config.memoryBytes),
     env,
     logger: silent,
     tls: undefined,
-    observer: new Observer(),
-    processMetrics: () => expect.unreachable(),
+    observer,
+    processMetrics: async () => "",
     maxConnections: { clients: 10, metrics: 10 },
   });
-  const { server } = await FakeServer.open();
-  const life = await ports.attach(server, new AbortController().signal, () => true);
-  onTestFinished(() => life.close(0));
-  const ask = async (path: string): Promise<string> => {
-    const response = await fetch(`${metrics}${path}`);
-    return `${response.status} ${(await response.text()).trim()}`;
+  onTestFinished(() => ports.close(0));
+  const ask = async (url: string): Promise<string> => {
+    const response = await fetch(url);
+    return `${response.status} ${response.headers.get("quorate-state")} ${(await response.text()).trim()}`;
   };
-  const probes = () => Promise.all(["/livez", "/readyz"].map(ask));
-  expect(await probes()).toEqual(["200 ok", "503 the member is starting"]);
-  life.ready();
-  expect(await probes()).toEqual(["200 ok", "200 ok"]);
+  const probes = (port = metrics) => Promise.all([`${port}/livez`, `${port}/readyz`].map(ask));
+  const states = async (url: string, value: number) => {
+    const page = await ask(url);
+    expect(page).toMatch(/^200 /);
+    return page.match(new RegExp(`(?<=^quorate_member_state{state=")\\w+(?="} ${value}$)`, "gm"));
+  };
+
+  await ports.open();
+  observer.state = { name: "waiting", reason: "b is down" };
+  const text = "the member waits to join: b is down";
+  for (const port of [clients, metrics]) {
+    expect(await probes(port)).toEqual(["200 waiting ok", `503 waiting ${text}`]);
+    expect(await ask(`${port}/health`)).toBe(`503 waiting {"health":"false","reason":"${text}"}`);
+    expect(await ask(`${port}/metrics`)).toBe(`503 null ${text}`);
+    expect(await states(`${port}/metrics/state`, 1)).toEqual(["waiting"]);
+    expect(await states(`${port}/metrics/state`, 0)).toEqual(STATE_NAMES.filter((name) => name !== "waiting"));
+  }
+
+  const { server } = await FakeServer.open();
+  observer.state = { name: "starting" };
+  const attached = await ports.attach(server, new AbortController().signal, () => true);
+  expect(await probes()).toEqual(["200 starting ok", "503 starting the member is starting"]);
+  observer.state = { name: "serving" };
+  attached.ready();
+  for (const port of [clients, metrics]) {
+    expect(await probes(port)).toEqual(["200 serving ok", "200 serving ok"]);
+    expect(await states(`${port}/metrics/state`, 1)).toEqual(["serving"]);
+  }
+  observer.state = { name: "stopping" };
   await ports.sendClientsOn();
-  expect(await probes()).toEqual(["200 ok", "503 the member is stopping"]);
+  expect(await probes()).toEqual(["200 stopping ok", "503 stopping the member is stopping"]);
 });

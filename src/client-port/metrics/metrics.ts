@@ -9,13 +9,15 @@ import type { ReadMetrics } from "./process-metrics.ts";
 import { addRequestMetrics } from "./request-metrics.ts";
 import { addServerMetrics } from "./server-metrics.ts";
 import { addSnapshotMetrics } from "./snapshot-metrics.ts";
+import { addStateMetrics } from "./state-metrics.ts";
 import { addDiskMetrics, addKeyMetrics, addWatchAndLeaseMetrics } from "./store-metrics.ts";
 
 export const METRICS_TYPE = "text/plain; version=0.0.4; charset=utf-8";
 
-/** Creates the metrics of one life of a member. `ofProcess` is the same for all lives. */
+/** Creates the metrics of one incarnation of a member. `ofProcess` is the same for all incarnations. */
 export function createMetrics(server: Server, observer: Observer, ofProcess: ReadMetrics): ReadMetrics {
   const page = new MetricPage();
+  addStateMetrics(page, observer);
   addServerMetrics(page, server, observer);
   addRequestMetrics(page, observer);
   addDiskMetrics(page, server, observer);

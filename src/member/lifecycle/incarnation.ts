@@ -137,6 +137,7 @@ export async function openLife(
   return {
     member,
     async serve() {
+      observer.state = { name: "starting" };
       attaching = host.attachPorts(member, stopping.signal, isReplayed);
       const ports = await attaching;
       try {
@@ -147,9 +148,12 @@ export async function openLife(
         if (healing?.ending !== undefined) return await healing.ending;
         throw error;
       }
-      if (!hasEnded()) ports.ready();
+      if (hasEnded()) return;
+      observer.state = { name: "serving" };
+      ports.ready();
     },
     async end(graceMs, isReplaced = false) {
+      observer.state = { name: isReplaced ? "opening" : "stopping" };
       stopping.abort();
       // `serve` has reported a port that could not be opened.
       const ports = await attaching?.catch(() => undefined);

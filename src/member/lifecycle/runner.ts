@@ -126,6 +126,7 @@ export class MemberRunner {
     this.#stopping.abort();
     await this.#formerEnd;
     await this.#joining?.waitForTurn();
+    this.#host.observer.state = { name: "stopping" };
     await this.#host.sendClientsOn?.();
     await this.#life?.member.handOver();
     if (this.#life !== undefined) await this.#end(this.#life, STOP_GRACE_MS);
