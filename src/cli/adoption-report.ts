@@ -3,7 +3,7 @@ import { nodeDiskUsage } from "../../storage/disk/disk-usage.ts";
 import { lockHolder } from "../../storage/disk/node-lock.ts";
 import { hexId } from "../api/ids.ts";
 import { type AdoptableMember, checkAdoption } from "../datadir/etcd/adoption-check.ts";
-import type { EtcdPlace } from "../datadir/etcd/etcd-member.ts";
+import type { DataDirs } from "../datadir/state-files.ts";
 import { createProgress } from "../platform/logging/progress.ts";
 import { type ClusterAccess, differingMembers, hashesOfCluster, type KeyHash } from "./cluster-hashes.ts";
 import { hashOfKeys } from "./row-summary.ts";
@@ -12,7 +12,7 @@ import type { SubcommandDeps } from "./subcommand.ts";
 
 /** Resolves with true if nothing prevents the adoption. With `access`, also compares the data of the members. */
 export async function reportAdoption(
-  place: EtcdPlace,
+  place: DataDirs,
   access: ClusterAccess | undefined,
   deps: SubcommandDeps,
 ): Promise<boolean> {
@@ -36,7 +36,7 @@ export async function reportAdoption(
   return all.length === 0;
 }
 
-function describe({ dataDir }: EtcdPlace, found: AdoptableMember): string[] {
+function describe({ dataDir }: DataDirs, found: AdoptableMember): string[] {
   const { nodeID, clusterID, applied, log, cluster, revision, keys } = found;
   const mib = (bytes: number): string => `${Math.ceil(bytes / 2 ** 20)} MiB`;
   const members = cluster.members().map(({ id, name }) => name || hexId(id));
@@ -52,7 +52,7 @@ function describe({ dataDir }: EtcdPlace, found: AdoptableMember): string[] {
 
 /** Includes the stopped member if its directory can be read. */
 async function compare(
-  place: EtcdPlace,
+  place: DataDirs,
   access: ClusterAccess,
   found: AdoptableMember | undefined,
   deps: SubcommandDeps,
@@ -83,7 +83,7 @@ async function compare(
   return { lines, obstacles };
 }
 
-async function hashOfDirectory(place: EtcdPlace, revision: number, deps: SubcommandDeps): Promise<KeyHash> {
+async function hashOfDirectory(place: DataDirs, revision: number, deps: SubcommandDeps): Promise<KeyHash> {
   const { dataDir, walDir } = place;
   const progress = createProgress(deps.err, deps.now);
   const { signal } = new AbortController();

@@ -1,10 +1,11 @@
 /** `quorate restore DATA-DIR --before-entry N`: a new cluster with the state before an entry that members cannot apply. */
 import { ENTRY_NORMAL, type Entry } from "../../raft/types.ts";
+import { closing } from "../../storage/disk/files.ts";
 import { ignoring } from "../../storage/is-error.ts";
 import { segmentsIn } from "../../storage/wal/wal-segment.ts";
 import { applyWhole, finishCompaction } from "../datadir/apply-whole.ts";
 import { describeEntry } from "../datadir/entry-report.ts";
-import { type Made, makeMember, RestoreError, withSnapshot } from "../datadir/new-member.ts";
+import { type Made, makeMember, RestoreError } from "../datadir/new-member.ts";
 import { restoreMachine } from "../datadir/restored-machine.ts";
 import { storedPoint } from "../state/open-machine.ts";
 import { refuseMoment } from "./archive/moment.ts";
@@ -38,7 +39,7 @@ export async function restoreBefore(
       const last = entries.at(-1)?.index ?? applied;
       if (before <= applied) throw new RestoreError(`${source} has already applied entry ${before}: ${USE_ANOTHER}`);
       if (before > last) throw new RestoreError(`the log of ${source} ends with entry ${last}: ${USE_ANOTHER}`);
-      await withSnapshot(stored, (rows) =>
+      await closing(stored.snapshot(), (rows) =>
         backend.load(rows, () => {
           signal.throwIfAborted();
           progress.at("copying", backend.inUseBytes);

@@ -7,12 +7,13 @@ import type { LockedFile } from "../../storage/disk/kernel-locks.ts";
 import { hasOpenFilesIn, lockHolder } from "../../storage/disk/node-lock.ts";
 import { inspectLevelBackend } from "../../storage/store/level-backend.ts";
 import type { WalReplay } from "../../storage/wal/wal.ts";
-import { lookAtWal, readWal } from "../../storage/wal/wal-look.ts";
+import { readWal } from "../../storage/wal/wal-look.ts";
 import type { Config } from "../config/config.ts";
 import { applyWhole } from "../datadir/apply-whole.ts";
+import { stateToOpen } from "../datadir/install.ts";
 import { type MakeDeps, RestoreError } from "../datadir/new-member.ts";
 import { restoreMachine } from "../datadir/restored-machine.ts";
-import { type DataDirs, stateToOpen } from "../datadir/state-files.ts";
+import type { DataDirs } from "../datadir/state-files.ts";
 import { storedPoint } from "../state/open-machine.ts";
 import { configOf } from "./command-line.ts";
 
@@ -57,10 +58,7 @@ export function processOf({ pid }: Pick<LockedFile, "pid">): string {
 
 /** Returns the path of the state store that the member will start with. Throws RestoreError if there is none. */
 export async function stateOf({ dataDir, walDir }: DataDirs, disk: Disk): Promise<string> {
-  const path = await stateToOpen(disk, `${dataDir}/member`, async () => {
-    const log = await lookAtWal(disk, walDir, Number.MAX_SAFE_INTEGER);
-    return log?.content?.start ?? { index: 0, term: 0 };
-  });
+  const path = await stateToOpen(disk, { dataDir, walDir });
   if ((await disk.list(path)).length > 0) return path;
   throw new RestoreError(
     `there is no data of a member in ${dataDir}: use the --data-dir of a member, or a snapshot file`,

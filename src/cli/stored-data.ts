@@ -5,9 +5,9 @@ import { join } from "node:path";
 import type { RowSource } from "../../storage/backend.ts";
 import { checkBolt } from "../../storage/bbolt/check.ts";
 import { openBolt } from "../../storage/bbolt/reader.ts";
+import { closing } from "../../storage/disk/files.ts";
 import { BUCKETS } from "../../storage/schema.ts";
 import { findEtcdData } from "../datadir/etcd/etcd-data.ts";
-import { withSnapshot } from "../datadir/new-member.ts";
 import { openSnapshotFile } from "./snapshot-file.ts";
 import { readStopped, type StoppedDeps } from "./stopped-member.ts";
 
@@ -33,7 +33,7 @@ export async function readStored<T>(
   const etcd = await findEtcdData(deps.disk, place);
   if (etcd?.database !== undefined) return await readFile(etcd.database.path, deps, work);
   return await readStopped(place, deps, (backend) =>
-    withSnapshot(backend, (rows) => work({ rows, buckets: BUCKETS, bytes: backend.size().total })),
+    closing(backend.snapshot(), (rows) => work({ rows, buckets: BUCKETS, bytes: backend.size().total })),
   );
 }
 

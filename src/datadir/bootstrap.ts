@@ -7,7 +7,6 @@ import type { MvccRestore } from "../../storage/mvcc/restore.ts";
 import type { MemberRecord } from "../../storage/stored-json.ts";
 import type { WalOptions } from "../../storage/wal/wal.ts";
 import { createWal, openWal } from "../../storage/wal/wal-log.ts";
-import { readWalStart } from "../../storage/wal/wal-look.ts";
 import { segmentsIn } from "../../storage/wal/wal-segment.ts";
 import { clusterIdOf } from "../api/ids.ts";
 import { type Config, checkInitialCluster } from "../config/config.ts";
@@ -22,15 +21,16 @@ import { refuseLowerVersion, refuseNewerCluster } from "./etcd/etcd-version.ts";
 import { ensurePlaceholder, hasPlaceholder } from "./etcd/placeholder.ts";
 import { forceNewCluster, mustForce } from "./force-new-cluster.ts";
 import { foundingOf } from "./founding.ts";
+import { settleState } from "./install.ts";
 import { askMembers, type JoinDeps, joinCluster, otherPeerUrls, refuseFoundedCluster, refuseLostDisk } from "./join.ts";
+import { hasMark, MARKS, openNospaceNote } from "./markers.ts";
 import type { MemberData } from "./member-data.ts";
 import { membersAfter } from "./members-ahead.ts";
-import { openNospaceNote } from "./nospace-note.ts";
 import { forgetHistory, openHistory, refuseForeignLog } from "./own-history.ts";
 import { reportEvery } from "./report-every.ts";
 import { restoreMachine } from "./restored-machine.ts";
 import { StartResources } from "./start-resources.ts";
-import { isRebuilt, isUndecided, memberDirOf, settleState, stateFiles } from "./state-files.ts";
+import { isUndecided, memberDirOf, stateFiles } from "./state-files.ts";
 
 /** Progress is logged after this many bytes, which take about two seconds to read. */
 const PROGRESS_LOG_BYTES = 256 << 20;
@@ -110,11 +110,11 @@ async function openData(
   else await refuseUnfinished(disk, config);
   await refuseForeignLog(disk, config);
   const walOptions = walOptionsOf(config, deps);
-  const installed = await settleState(disk, memberDir, () => readWalStart(disk, config.walDir, walOptions));
+  const installed = await settleState(disk, config, walOptions);
   if (installed !== undefined) log.info({ "snapshot-index": installed.index }, "applied snapshot");
 
   const isNew = (await disk.list(state)).length === 0;
-  if (isNew && isLogThere && (await isRebuilt(disk, memberDir))) {
+  if (isNew && isLogThere && (await hasMark(disk, config, MARKS.rebuilt))) {
     throw new LostDataError(
       `the state store ${state} is missing. It was copied from another member, so the log cannot replace it: copy it again ` +
         `(quorate rebuild --data-dir DATA-DIR --endpoints CLIENT-URL), ${HEAL_ADVICE}, or restore a backup; nothing was changed`,

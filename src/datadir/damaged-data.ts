@@ -1,38 +1,28 @@
 /**
- * Recognizes data with which a member cannot start, and replaces it by the state of another member.
+ * Recognizes data with which a member cannot start, and replaces both its store and its log (install.ts).
  *
- * 1. The state is received and built in `DATA-DIR/incoming`, and a log that starts after it in `WAL-DIR/incoming`. The member's
- *    own data is unchanged, and the later steps need no more room.
- * 2. The file `member/healing` is created. From now on, no member starts with this directory.
- * 3. Log and state move to `DATA-DIR/damaged-N`. A log in a separate --wal-dir or on another disk moves to `WAL-DIR/damaged-N`.
- * 4. The new state and the new log are put in place.
- * 5. The file `member/healing` is removed.
- *
- * After a crash before step 5, the healing starts again, and step 3 uses the next N.
+ * The store is staged in `DATA-DIR/incoming` and the log in `WAL-DIR/incoming`, so a disk that is too full for them changes nothing.
+ * The former data moves to `DATA-DIR/damaged-N`. A log in a separate --wal-dir or on another disk moves to `WAL-DIR/damaged-N`.
  */
 import type { HardState } from "../../raft/types.ts";
 import type { Disk } from "../../storage/disk/disk.ts";
+import { ignoring } from "../../storage/is-error.ts";
 import { isStoreDamage } from "../../storage/store/errors.ts";
-import { type LogPoint, type WalBatch, WalDamagedError, type WalMetadata } from "../../storage/wal/wal.ts";
+import { type LogPoint, WalDamagedError, type WalMetadata } from "../../storage/wal/wal.ts";
 import { createWal } from "../../storage/wal/wal-log.ts";
 import type { Config } from "../config/config.ts";
 import { ConfigError } from "../config/flag-values.ts";
 import { ensurePlaceholder, hasPlaceholder } from "./etcd/placeholder.ts";
 import { HISTORY_FILE, type History, readHistoryFile, writeHistoryFile } from "./history-file.ts";
-import { NOSPACE_NOTE } from "./nospace-note.ts";
+import { install, restartAfter } from "./install.ts";
+import { hasMark, MARKS, removeMark, STAYING, setMark, UNTIL_HEALED } from "./markers.ts";
 import { forgetHistory, writeOwnHistory } from "./own-history.ts";
-import { StartResources } from "./start-resources.ts";
-import { memberDirOf, nameOf, stateFiles } from "./state-files.ts";
-
-/** Files in `member/`, for what the next start might not find by itself. */
-export const MARKS = { healing: "healing", lostEntries: "damaged", damagedLog: "damaged-log" } as const;
-type Mark = (typeof MARKS)[keyof typeof MARKS];
+import { type DataDirs, logFilesIn, type Move, memberDirOf, move, nameOf, withDataLocks } from "./state-files.ts";
 
 export type RepairPlaces = Pick<Config, "dataDir" | "walDir" | "walSegmentBytes">;
 
 const INCOMING = "incoming";
-const PROBE = "probe";
-const ASIDE = /^(damaged|removed)-(\d+)$/;
+const ASIDE = /^(damaged|removed)-\d+$/;
 type AsideKind = "damaged" | "removed";
 
 export const HEAL_ADVICE = "get its data from the other members (quorate heal, with the flags of this member)";
@@ -50,170 +40,118 @@ export async function refuseHalfHealed(disk: Disk, config: Config): Promise<void
   throw new LostDataError(`the healing of ${config.dataDir} was interrupted: ${HEAL_ADVICE}; nothing was changed`);
 }
 
-export function setMark(disk: Disk, places: RepairPlaces, name: Mark): Promise<void> {
-  return mark(disk, memberDirOf(places), name);
-}
-
-export async function hasMark(disk: Disk, places: RepairPlaces, name: Mark): Promise<boolean> {
-  return (await disk.list(memberDirOf(places))).includes(name);
-}
-
-export async function removeMark(disk: Disk, places: RepairPlaces, name: Mark): Promise<void> {
-  if (!(await hasMark(disk, places, name))) return;
-  await disk.remove(`${memberDirOf(places)}/${name}`);
-  await disk.syncDirectory(memberDirOf(places));
-}
-
-async function mark(disk: Disk, memberDir: string, name: string): Promise<void> {
-  if (!(await disk.list(memberDir)).includes(name)) await (await disk.create(`${memberDir}/${name}`)).close();
-  await disk.syncDirectory(memberDir);
-}
-
 export function incomingDirOf({ dataDir }: RepairPlaces): string {
   return `${dataDir}/${INCOMING}`;
 }
 
 /** The numbers N of the directories `KIND-N`. */
-export async function asideNumbers(
-  disk: Disk,
-  { dataDir, walDir }: RepairPlaces,
-  kind: AsideKind = "damaged",
-): Promise<readonly number[]> {
-  const names = new Set([...(await disk.list(dataDir)), ...(await disk.list(walDir))]);
-  return [...names]
-    .filter((name) => name.startsWith(kind))
-    .flatMap((name) => ASIDE.exec(name)?.[2] ?? [])
-    .map(Number);
+export async function asideNumbers(disk: Disk, dirs: DataDirs, kind: AsideKind = "damaged"): Promise<number[]> {
+  const names = new Set([...(await disk.list(dirs.dataDir)), ...(await disk.list(dirs.walDir))]);
+  return [...names].filter((name) => ASIDE.exec(name)?.[1] === kind).map((name) => Number(name.split("-")[1]));
 }
 
-export async function nextAside(disk: Disk, places: RepairPlaces, kind: AsideKind = "damaged"): Promise<string> {
-  return `${kind}-${Math.max(0, ...(await asideNumbers(disk, places, kind))) + 1}`;
+async function nextAside(disk: Disk, dirs: DataDirs, kind: AsideKind): Promise<string> {
+  return `${kind}-${Math.max(0, ...(await asideNumbers(disk, dirs, kind))) + 1}`;
 }
 
-/** Creates a directory for damaged files of the log, on its disk. */
-export async function makeLogAside(disk: Disk, places: RepairPlaces): Promise<string> {
-  const directory = logAsideOf(places, await nextAside(disk, places), await hasLogApart(disk, places));
-  await disk.makeDirectory(directory);
-  return directory;
+/** The next unused directory for the files of `member/`. Throws ConfigError if they cannot move there. */
+export async function memberAside(disk: Disk, dirs: DataDirs, kind: AsideKind = "damaged"): Promise<string> {
+  const { dataDir } = dirs;
+  if (await isOnSameDisk(disk, dataDir, memberDirOf(dirs)))
+    return `${dataDir}/${await nextAside(disk, dirs, kind)}/member`;
+  throw new ConfigError(
+    `this member cannot heal, because ${memberDirOf(dirs)} is on another file system than ${dataDir}: mount that file ` +
+      "system at --data-dir itself; nothing was changed",
+  );
 }
 
-function logAsideOf({ dataDir, walDir }: RepairPlaces, name: string, isLogApart: boolean): string {
-  return isLogApart ? `${walDir}/${name}` : `${dataDir}/${name}/member/wal`;
-}
-
-async function hasLogApart(disk: Disk, places: RepairPlaces): Promise<boolean> {
-  return places.walDir !== `${memberDirOf(places)}/wal` || !(await isOnSameDisk(disk, places.dataDir, places.walDir));
-}
-
-/** The write with which a log restarts after the state of another member. It keeps the term and the vote that are known. */
-export function restartAfter(point: LogPoint, known: HardState | undefined): WalBatch {
-  const { term, vote } = known !== undefined && known.term >= point.term ? known : { term: point.term, vote: 0n };
-  return { snapshot: point, hardState: { term, vote, commit: point.index }, entries: [], mustSync: true };
-}
-
-/** Continues step 1 with the log. The caller holds the locks. Returns the directories that have the former data. */
-export async function replaceData(
-  disk: Disk,
-  config: RepairPlaces,
-  known: {
-    readonly ids: WalMetadata;
-    readonly hardState: HardState | undefined;
-    readonly history?: History | undefined;
-  },
-  point: LogPoint,
-): Promise<readonly string[]> {
-  const memberDir = memberDirOf(config);
-  const incoming = incomingDirOf(config);
-  if (!(await isOnSameDisk(disk, incoming, memberDir))) {
-    await disk.removeTree(incoming);
-    throw new ConfigError(
-      `this member cannot heal, because ${memberDir} is on another file system than ${config.dataDir}: mount that file ` +
-        "system at --data-dir itself; nothing was changed",
-    );
-  }
-  const isLogApart = await hasLogApart(disk, config);
-  const newLog = `${config.walDir}/${INCOMING}`;
-  let aside: readonly string[];
-  await disk.removeTree(newLog);
-  try {
-    const first = restartAfter(point, known.hardState);
-    await (await createWal(disk, newLog, known.ids, first, { segmentBytes: config.walSegmentBytes })).close();
-    await setMark(disk, config, MARKS.healing);
-    aside = await moveAside(disk, config, isLogApart);
-    await (known.history ? writeOwnHistory(disk, config, { history: known.history }) : forgetHistory(disk, config));
-    await disk.rename(`${incoming}/${nameOf(point)}`, stateFiles(memberDir).state);
-    await disk.syncDirectory(incoming);
-    await disk.syncDirectory(memberDir);
-    await move(disk, newLog, config.walDir, (file) => file.endsWith(".wal"));
-  } finally {
-    await disk.removeTree(newLog);
-  }
-  await ensurePlaceholder(disk, memberDir);
-  await disk.removeTree(incoming);
-  for (const name of [MARKS.lostEntries, MARKS.damagedLog, MARKS.healing]) await removeMark(disk, config, name);
-  return aside;
-}
-
-/** Steps 2 and 3 for the data of a removed member, which moves to `removed-N`. The member then heals with a new id. */
-export async function setRemovedAside(disk: Disk, places: RepairPlaces): Promise<readonly string[]> {
-  const locks = new StartResources(disk);
-  try {
-    for (const directory of [memberDirOf(places), places.walDir]) await locks.lock(`${directory}/lock`);
-    await setMark(disk, places, MARKS.healing);
-    return await moveAside(disk, places, await hasLogApart(disk, places), "removed");
-  } finally {
-    await locks.unlock();
-  }
+/** The next unused directory for files of the log, on its disk. */
+export async function logAside(disk: Disk, dirs: DataDirs, kind: AsideKind = "damaged"): Promise<string> {
+  const { dataDir, walDir } = dirs;
+  const name = await nextAside(disk, dirs, kind);
+  const isInside = walDir === `${memberDirOf(dirs)}/wal` && (await isOnSameDisk(disk, dataDir, walDir));
+  return isInside ? `${dataDir}/${name}/member/wal` : `${walDir}/${name}`;
 }
 
 /** Whether files can move between the directories. Operators put parts of a data directory on other disks, by links or mounts. */
 async function isOnSameDisk(disk: Disk, one: string, other: string): Promise<boolean> {
-  await mark(disk, one, PROBE);
-  try {
-    await disk.rename(`${one}/${PROBE}`, `${other}/${PROBE}`);
-  } catch (error) {
-    if ((error as NodeJS.ErrnoException).code !== "EXDEV") throw error;
-    await disk.remove(`${one}/${PROBE}`);
-    return false;
-  }
-  await disk.remove(`${other}/${PROBE}`);
-  return true;
+  const [from, to] = [`${one}/probe`, `${other}/probe`];
+  await (await ignoring(["EEXIST"], disk.create(from)))?.close();
+  const renamed = disk.rename(from, to).then(() => to);
+  const path = (await ignoring(["EXDEV"], renamed)) ?? from;
+  await disk.remove(path);
+  return path === to;
 }
 
-/** Moves files instead of the two directories, which hold the locks and may be mount points. */
-async function moveAside(
+/** Installs the store in `incoming` with a new log. The caller holds the locks. Returns the directories with the former data. */
+export async function replaceData(
   disk: Disk,
-  config: RepairPlaces,
-  isLogApart: boolean,
-  kind?: AsideKind,
+  places: RepairPlaces,
+  known: { ids: WalMetadata; hardState: HardState | undefined; history?: History | undefined },
+  point: LogPoint,
 ): Promise<readonly string[]> {
-  const { dataDir, walDir } = config;
-  const memberDir = memberDirOf(config);
-  const name = await nextAside(disk, config, kind);
-  const aside = `${dataDir}/${name}`;
-  const logAside = logAsideOf(config, name, isLogApart);
+  const { ids, hardState, history } = known;
+  const [incoming, newLog] = [incomingDirOf(places), `${places.walDir}/${INCOMING}`];
+  const former = await formerData(disk, places, "damaged");
+  // Not the whole directory: it also has the staged store if --wal-dir is the data directory.
+  for (const name of await logFilesIn(disk, newLog)) await disk.remove(`${newLog}/${name}`);
+  try {
+    const options = { segmentBytes: places.walSegmentBytes };
+    await (await createWal(disk, newLog, ids, restartAfter(point, hardState), options)).close();
+    await install(disk, places, {
+      marker: MARKS.healing,
+      aside: former.moves,
+      record: async () => {
+        await former.copyHistory();
+        await (history ? writeOwnHistory(disk, places, { history }) : forgetHistory(disk, places));
+      },
+      staged: `${incoming}/${nameOf(point)}`,
+      finish: async () => move(disk, ...(await movesOf(disk, newLog, places.walDir, isOfLog))),
+    });
+  } finally {
+    for (const directory of [newLog, incoming]) await disk.removeTree(directory);
+  }
+  await ensurePlaceholder(disk, memberDirOf(places));
+  for (const name of UNTIL_HEALED) await removeMark(disk, places, name);
+  return former.directories;
+}
+
+/** Moves the data of a removed member to `removed-N`. The member then heals with a new id. */
+export function setRemovedAside(disk: Disk, dirs: DataDirs): Promise<readonly string[]> {
+  return withDataLocks(disk, dirs, async () => {
+    const former = await formerData(disk, dirs, "removed");
+    await setMark(disk, dirs, MARKS.healing);
+    await move(disk, ...former.moves);
+    await former.copyHistory();
+    return former.directories;
+  });
+}
+
+/** Plans to move files instead of the two directories, which hold the locks and may be mount points. */
+async function formerData(disk: Disk, dirs: DataDirs, kind: AsideKind) {
+  const memberDir = memberDirOf(dirs);
+  const [forState, forLog] = [await memberAside(disk, dirs, kind), await logAside(disk, dirs, kind)];
   const { history } = await readHistoryFile(disk, memberDir);
   const keepsSnap = await hasPlaceholder(disk, memberDir);
   const stays = (file: string): boolean =>
     (keepsSnap && file === "snap") ||
     (history !== undefined && file === HISTORY_FILE) ||
-    [...Object.values(MARKS), NOSPACE_NOTE].includes(file) ||
+    STAYING.includes(file) ||
     file.startsWith("lock") ||
     ASIDE.test(file) ||
-    `${walDir}/`.startsWith(`${memberDir}/${file}/`);
-  const hasLog = await move(disk, walDir, logAside, (file) => /\.wal(\.new)?$|^repairing$/.test(file));
-  const hasState = await move(disk, memberDir, `${aside}/member`, (file) => !stays(file));
-  if (hasState && history !== undefined) await writeHistoryFile(disk, `${aside}/member`, { history });
-  return [...(hasState || (hasLog && !isLogApart) ? [aside] : []), ...(hasLog && isLogApart ? [logAside] : [])];
+    `${dirs.walDir}/`.startsWith(`${memberDir}/${file}/`);
+  const log = await movesOf(disk, dirs.walDir, forLog, isOfLog);
+  const state = await movesOf(disk, memberDir, forState, (file) => !stays(file));
+  const used = [...(state.length > 0 ? [forState] : []), ...(log.length > 0 ? [forLog] : [])];
+  return {
+    moves: [...log, ...state],
+    copyHistory: async () => state.length > 0 && history && (await writeHistoryFile(disk, forState, { history })),
+    directories: [...new Set(used.map((path) => path.replace(/\/member(\/wal)?$/, "")))],
+  };
 }
 
-/** Returns whether there was anything to move. */
-async function move(disk: Disk, from: string, to: string, moves: (name: string) => boolean): Promise<boolean> {
-  const names = (await disk.list(from)).filter(moves);
-  if (names.length === 0) return false;
-  await disk.makeDirectory(to);
-  for (const name of names) await disk.rename(`${from}/${name}`, `${to}/${name}`);
-  await disk.syncDirectory(to);
-  await disk.syncDirectory(from);
-  return true;
+const isOfLog = (file: string): boolean => /\.wal(\.new)?$|^repairing$/.test(file);
+
+async function movesOf(disk: Disk, from: string, to: string, moves: (file: string) => boolean): Promise<Move[]> {
+  return (await disk.list(from)).filter(moves).map((file) => [`${from}/${file}`, `${to}/${file}`]);
 }

@@ -20,6 +20,7 @@ import { microtask } from "../platform/microtask.ts";
 import { UnknownCommandError } from "../state/unknown-command.ts";
 import { isDamage } from "./damaged-data.ts";
 import { reportDeaths } from "./entry-report.ts";
+import { MARKS } from "./markers.ts";
 import type { MemberData } from "./member-data.ts";
 import { memberDirOf } from "./state-files.ts";
 
@@ -42,7 +43,7 @@ export class EntryDeaths {
 
   /** Logs the entry in which earlier processes have died. Never rejects because of the file. */
   static async open(config: Config, data: MemberData, log: Logger): Promise<EntryDeaths> {
-    const self = new EntryDeaths(`${memberDirOf(config)}/applying`, log);
+    const self = new EntryDeaths(`${memberDirOf(config)}/${MARKS.applying}`, log);
     const found = await ignoring(["ENOENT"], readFile(self.#path)).catch((error: unknown) => self.#giveUp(error));
     const { entries, applied } = data.restored;
     const lastIndex = entries.at(-1)?.index ?? 0;

@@ -4,8 +4,9 @@
  */
 import { crc32c } from "../../storage/crc32c.ts";
 import type { Disk } from "../../storage/disk/disk.ts";
-import { closing, writeNewFile } from "../../storage/disk/files.ts";
+import { closing } from "../../storage/disk/files.ts";
 import { isHistoryId } from "../peer/history-claim.ts";
+import { replaceFile } from "./state-files.ts";
 
 export const HISTORY_FILE = "history";
 const COPY_BYTES = 4096;
@@ -42,11 +43,7 @@ export async function readHistoryFile(
 export async function writeHistoryFile(disk: Disk, memberDir: string, record: HistoryRecord): Promise<void> {
   const { history, candidate, forced } = record;
   const copy = copyOf(JSON.stringify({ history, candidate, forced }));
-  const name = `${HISTORY_FILE}.new`;
-  if ((await disk.list(memberDir)).includes(name)) await disk.remove(`${memberDir}/${name}`);
-  await writeNewFile(disk, `${memberDir}/${name}`, [Buffer.concat([copy, copy])]);
-  await disk.rename(`${memberDir}/${name}`, `${memberDir}/${HISTORY_FILE}`);
-  await disk.syncDirectory(memberDir);
+  await replaceFile(disk, `${memberDir}/${HISTORY_FILE}`, Buffer.concat([copy, copy]));
 }
 
 /** Returns undefined unless the value, which comes from a file or a peer, is a history. */

@@ -14,9 +14,10 @@ import { type EtcdData, findEtcdData } from "./etcd/etcd-data.ts";
 import { importAdvice } from "./etcd/etcd-refusal.ts";
 import type { History } from "./history-file.ts";
 import { HISTORY_ADVICE, historyText } from "./history-text.ts";
+import { stateToOpen } from "./install.ts";
 import { membershipsOf, notOutdated, scratchCluster } from "./members-ahead.ts";
 import { historyAt, readOwnHistory } from "./own-history.ts";
-import { type DataDirs, stateToOpen } from "./state-files.ts";
+import { type DataDirs, logFilesIn } from "./state-files.ts";
 
 export interface InspectionDeps {
   readonly disk: Disk;
@@ -102,15 +103,11 @@ export async function inspectMember(place: DataDirs, deps: InspectionDeps): Prom
 }
 
 async function inspectData(place: DataDirs, { disk, openStore }: InspectionDeps): Promise<Partial<Inspected>> {
-  const path = await stateToOpen(disk, `${place.dataDir}/member`, async () => {
-    const content = (await lookAtWal(disk, place.walDir, NO_LIMIT))?.content;
-    return content?.start ?? { index: 0, term: 0 };
-  });
-  const store = await readStore(path, openStore);
+  const store = await readStore(await stateToOpen(disk, place), openStore);
   const state = store.kind === "read" ? store.state : undefined;
   const look = await lookAtWal(disk, place.walDir, state?.appliedIndex ?? (store.kind === "missing" ? 0 : NO_LIMIT));
   if (look === undefined && store.kind === "missing") {
-    const isLog = (await disk.list(place.dataDir)).some((name) => name.endsWith(".wal"));
+    const isLog = (await logFilesIn(disk, place.dataDir)).length > 0;
     return {
       damage: [isLog ? `this is the directory of a log: ${WITH_WAL_DIR}` : "there is no data of a member here"],
     };

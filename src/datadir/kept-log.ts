@@ -11,7 +11,6 @@
  * - The log starts after C, because it was cut when the member's own store was newer than C. The entries in between are
  *   missing, so this state cannot be used.
  */
-import { posix } from "node:path";
 import { must } from "../../raft/assert.ts";
 import type { Disk } from "../../storage/disk/disk.ts";
 import { closing } from "../../storage/disk/files.ts";
@@ -19,8 +18,10 @@ import type { LogPoint } from "../../storage/wal/wal.ts";
 import { openWal } from "../../storage/wal/wal-log.ts";
 import { readWalStart } from "../../storage/wal/wal-look.ts";
 import type { LogContent } from "../../storage/wal/wal-replay.ts";
-import { type RepairPlaces, restartAfter } from "./damaged-data.ts";
-import { markRebuilt, memberDirOf, nameOf, settleState, stateFiles } from "./state-files.ts";
+import { memberAside, type RepairPlaces } from "./damaged-data.ts";
+import { install, restartAfter, settleState } from "./install.ts";
+import { MARKS } from "./markers.ts";
+import { memberDirOf, move, nameOf, stateFiles } from "./state-files.ts";
 
 /** Returns why the log cannot continue a state at this point. */
 export function misfitOf(point: LogPoint, log: LogContent): string | undefined {
@@ -43,45 +44,39 @@ function contains({ index }: LogContent, point: LogPoint): boolean {
   return point.index <= index.last && (index.termAt(point.index) ?? point.term) === point.term;
 }
 
-/**
- * Moves the store to the path `aside`, and puts the named state in its place (state-files.ts). A crash at any time leaves the old
- * state, the new state, or no state, with which the member does not start.
- */
+/** Installs the staged store. The former one moves to `storeAside` or to `damaged-N`, and returns if that fails. */
 export async function replaceStore(
   disk: Disk,
   places: RepairPlaces,
   log: LogContent,
   point: LogPoint,
-  aside: string,
+  storeAside: string | undefined,
 ): Promise<{ readonly startsAnew: boolean; readonly aside: readonly string[] }> {
   const { walDir } = places;
   const walOptions = { segmentBytes: places.walSegmentBytes };
-  const memberDir = memberDirOf(places);
-  const { state } = stateFiles(memberDir);
+  const { state } = stateFiles(memberDirOf(places));
   const hasStore = async (): Promise<boolean> => (await disk.list(state)).length > 0;
-  const move = async (from: string, to: string): Promise<void> => {
-    await disk.makeDirectory(posix.dirname(to));
-    await disk.rename(from, to);
-    for (const directory of new Set([to, from].map(posix.dirname))) await disk.syncDirectory(directory);
+  const restartLog = async (): Promise<void> => {
+    const end = { index: log.index.last, term: log.index.termAt(log.index.last) ?? 0 };
+    const { wal } = must(await openWal(disk, walDir, end, walOptions), `the log in ${walDir} has vanished`);
+    await closing(wal, () => wal.append(restartAfter(point, log.hardState)));
   };
+  // The store must not be ahead of the log on disk, and the member may have been killed before a sync.
+  const syncLog = () => readWalStart(disk, walDir, walOptions);
   const startsAnew = !contains(log, point);
-  const hadStore = await hasStore();
-  if (!startsAnew) await markRebuilt(disk, memberDir);
-  if (hadStore) await move(state, aside);
+  const aside: string[] = [];
   try {
-    if (startsAnew) {
-      const end = { index: log.index.last, term: log.index.termAt(log.index.last) ?? 0 };
-      const { wal } = must(await openWal(disk, walDir, end, walOptions), `the log in ${walDir} has vanished`);
-      await closing(wal, () => wal.append(restartAfter(point, log.hardState)));
-    } else {
-      // The store must not be ahead of the log on disk, and the member may have been killed before a sync.
-      await readWalStart(disk, walDir, walOptions);
-      await move(`${memberDir}/${nameOf(point)}`, state);
-    }
-  } finally {
+    if (await hasStore()) aside.push(storeAside ?? `${await memberAside(disk, places)}/state`);
+    await install(disk, places, {
+      ...(startsAnew ? { record: restartLog } : { marker: MARKS.rebuilt, record: syncLog }),
+      aside: aside.map((path) => [state, path]),
+      staged: `${memberDirOf(places)}/${nameOf(point)}`,
+    });
+  } catch (error) {
     // Puts the new state in place if the log starts from it, and removes it otherwise.
-    await settleState(disk, memberDir, () => readWalStart(disk, walDir, walOptions));
-    if (hadStore && !(await hasStore())) await move(aside, state);
+    await settleState(disk, places, walOptions);
+    if (aside[0] !== undefined && !(await hasStore())) await move(disk, [aside[0], state]);
+    throw error;
   }
-  return { startsAnew, aside: hadStore ? [aside] : [] };
+  return { startsAnew, aside };
 }

@@ -4,8 +4,8 @@ import type { MemberRecord } from "../../storage/stored-json.ts";
 import type { LogPoint, Wal } from "../../storage/wal/wal.ts";
 import type { StateMachine } from "../state/machine.ts";
 import type { HistoryRecord } from "./history-file.ts";
+import type { NospaceNote } from "./markers.ts";
 import type { MembershipFrom } from "./members-ahead.ts";
-import type { NospaceNote } from "./nospace-note.ts";
 
 /** The data of this member, opened at its start. */
 export interface MemberData {

@@ -1,7 +1,7 @@
 /**
  * Creates the data directory of a member of a new cluster, with the content of an old one.
  *
- * It follows the steps of state-files.ts. The log is created last, with a single write. So an incomplete directory has a
+ * It follows the steps of install.ts. The log is created last, with a single write. So an incomplete directory has a
  * state but no log, and no member starts with it.
  *
  * The log starts after a snapshot at the last founding entry, and the founding entries are already applied to the
@@ -12,6 +12,7 @@
 import { posix } from "node:path";
 import type { Backend, BackendSnapshot, Bucket } from "../../storage/backend.ts";
 import type { Disk } from "../../storage/disk/disk.ts";
+import { closing } from "../../storage/disk/files.ts";
 import { hashStore } from "../../storage/mvcc-walk.ts";
 import { slices } from "../../storage/row-slices.ts";
 import {
@@ -20,7 +21,6 @@ import {
   decodeRevision,
   encodeRevision,
   FINISHED_COMPACT_REVISION,
-  mainOf,
   revisionKey,
   SCHEDULED_COMPACT_REVISION,
 } from "../../storage/schema.ts";
@@ -29,11 +29,11 @@ import { segmentsIn } from "../../storage/wal/wal-segment.ts";
 import { clusterIdOf, hexId } from "../api/ids.ts";
 import type { Config } from "../config/config.ts";
 import type { Progress } from "../platform/logging/progress.ts";
-import type { StateMachine } from "../state/machine.ts";
 import { ensurePlaceholder } from "./etcd/placeholder.ts";
 import { foundingOf } from "./founding.ts";
+import { install, nameState, removeStaged, restartAfter } from "./install.ts";
 import { restoreMachine } from "./restored-machine.ts";
-import { isUndecided, memberDirOf, nameState, removeUnaccepted, settleState, stateFiles } from "./state-files.ts";
+import { isUndecided, memberDirOf, stateFiles } from "./state-files.ts";
 
 /** Buckets whose rows are all content. The other buckets describe the old cluster. */
 const CONTENT: readonly Bucket[] = ["alarm", "auth", "authRoles", "authUsers", "key", "lease"];
@@ -98,36 +98,31 @@ export async function makeMember(config: Config, deps: MakeDeps, bumpRevision: B
   const { disk } = deps;
   await (deps.mayHaveOtherFiles ? refuseMemberData : refuseNonEmpty)(config, disk);
   const memberDir = memberDirOf(config);
-  const top = await firstMissing(disk, memberDir);
-  const walTop = await firstMissing(disk, config.walDir);
-  const [walNames, memberNames] = [await disk.list(config.walDir), await disk.list(memberDir)];
-  const addedTo = async (directory: string, before: readonly string[]): Promise<string[]> =>
-    (await disk.list(directory)).filter((name) => !before.includes(name) || isUndecided([name]));
+  // The log is removed first. A state without a log is never used by a member.
+  const undoSteps = [await undoOf(disk, config.walDir), await undoOf(disk, memberDir)];
   await disk.makeDirectory(memberDir);
   const lock = await disk.lock(`${memberDir}/lock`);
-  let isLocked = true;
-  const unlock = async (): Promise<void> => {
-    if (isLocked) await lock.release();
-    isLocked = false;
-  };
   try {
-    await removeUnaccepted(disk, memberDir);
-    const founded = await build(config, deps, bumpRevision, fill);
-    await unlock();
-    return founded;
+    return await create(config, deps, bumpRevision, fill).finally(() => lock.release());
   } catch (error) {
     try {
-      await unlock();
-      // Remove the log first. A state without a log is never used by a member.
-      if (walTop !== undefined) await disk.removeTree(walTop);
-      else for (const name of await addedTo(config.walDir, walNames)) await disk.remove(`${config.walDir}/${name}`);
-      if (top !== undefined) await disk.removeTree(top);
-      else for (const name of await addedTo(memberDir, memberNames)) await disk.removeTree(`${memberDir}/${name}`);
+      for (const undo of undoSteps) await undo();
     } catch (cause) {
       deps.progress.say(`warning: could not remove the incomplete directory: ${cause}`);
     }
     throw error;
   }
+}
+
+/** Returns a function that removes staged stores, and all that is created from now on in the directory or on the way to it. */
+async function undoOf(disk: Disk, directory: string): Promise<() => Promise<void>> {
+  const [top, before] = [await firstMissing(disk, directory), await disk.list(directory)];
+  return async () => {
+    if (top !== undefined) return await disk.removeTree(top);
+    for (const name of await disk.list(directory)) {
+      if (!before.includes(name) || isUndecided([name])) await disk.removeTree(`${directory}/${name}`);
+    }
+  };
 }
 
 async function firstMissing(disk: Disk, path: string): Promise<string | undefined> {
@@ -137,60 +132,49 @@ async function firstMissing(disk: Disk, path: string): Promise<string | undefine
   return (await firstMissing(disk, parent)) ?? path;
 }
 
-async function build(config: Config, deps: MakeDeps, bumpRevision: Bump, fill: Fill): Promise<Made> {
+async function create(config: Config, deps: MakeDeps, bumpRevision: Bump, fill: Fill): Promise<Made> {
   const { disk, openBackend, progress, signal } = deps;
   const memberDir = memberDirOf(config);
   const { memberId, memberIds, entries } = foundingOf(config);
-  const backend = await openBackend(stateFiles(memberDir).building);
-  let machine: StateMachine;
-  let clusterId: bigint;
-  let isAuthEnabled: boolean;
-  try {
+  await removeStaged(disk, memberDir);
+  const { machine, ...found } = await closing(await openBackend(stateFiles(memberDir).building), async (backend) => {
     await fill(backend);
     signal.throwIfAborted();
     await stripCluster(backend);
     if (bumpRevision !== 0) await bump(backend, bumpRevision, progress);
     await backend.flush();
     // The id depends on the content, before the rows of the new cluster are added.
-    clusterId = clusterIdOf(memberIds, await withSnapshot(backend, (snapshot) => hashStore(snapshot, signal)));
-    machine = await restoreMachine(backend, config, progress.log);
+    const clusterId = clusterIdOf(memberIds, await closing(backend.snapshot(), (rows) => hashStore(rows, signal)));
+    const machine = await restoreMachine(backend, config, progress.log);
     for (const entry of entries) machine.apply(entry, () => false);
-    isAuthEnabled = backend.get("auth", AUTH_ENABLED)?.[0] === 1;
     await backend.flush();
-  } finally {
-    await backend.close();
-  }
+    return { machine, clusterId, isAuthEnabled: backend.get("auth", AUTH_ENABLED)?.[0] === 1 };
+  });
   await deps.confirm?.();
   signal.throwIfAborted();
   const { appliedIndex: index, appliedTerm: term, mvcc } = machine;
-  await nameState(disk, memberDir, { index, term });
-  const first = {
-    snapshot: { index, term },
-    hardState: { term, vote: 0n, commit: index },
-    entries: [],
-    mustSync: true,
-  };
-  const metadata = { nodeID: memberId, clusterID: clusterId };
-  const wal = await createWal(disk, config.walDir, metadata, first, { segmentBytes: config.walSegmentBytes });
-  await wal.close();
-  await settleState(disk, memberDir, async () => ({ index, term }));
+  const ids = { nodeID: memberId, clusterID: found.clusterId };
+  const [first, options] = [restartAfter({ index, term }, undefined), { segmentBytes: config.walSegmentBytes }];
+  await install(disk, config, {
+    staged: await nameState(disk, memberDir, { index, term }),
+    record: async () => (await createWal(disk, config.walDir, ids, first, options)).close(),
+  });
   await ensurePlaceholder(disk, memberDir);
   return {
     memberId,
-    clusterId,
+    ...found,
     members: entries.length,
     revision: mvcc.currentRevision,
     // Excludes the row without a key that `bump` adds.
     keys: mvcc.count("\0", "\0", mvcc.currentRevision),
     leases: machine.leases.size,
     alarms: machine.alarms.list(0).length,
-    isAuthEnabled,
   };
 }
 
 /** Removes the data of the old cluster. */
 async function stripCluster(backend: Backend): Promise<void> {
-  await withSnapshot(backend, async (snapshot) => {
+  await closing(backend.snapshot(), async (snapshot) => {
     for (const bucket of BUCKETS) {
       if (CONTENT.includes(bucket)) continue;
       for await (const rows of slices(snapshot, bucket, undefined, 1_000)) {
@@ -208,7 +192,7 @@ async function bump(backend: Backend, by: Bump, progress: Progress): Promise<voi
     const value = backend.get("meta", key);
     return value === undefined ? 1 : decodeRevision(value);
   });
-  const latest = Math.max(...stored, await withSnapshot(backend, lastRevision));
+  const latest = Math.max(...stored, await closing(backend.snapshot(), lastRevision));
   const amount = typeof by === "number" ? by : by(latest);
   const bumped = latest + amount;
   if (!Number.isSafeInteger(bumped)) {
@@ -223,24 +207,14 @@ async function bump(backend: Backend, by: Bump, progress: Progress): Promise<voi
 async function lastRevision(snapshot: BackendSnapshot): Promise<number> {
   const isAnyFrom = async (main: number): Promise<boolean> =>
     (await snapshot.range("key", revisionKey(main, 0), undefined, 1)).length > 0;
-  let low = 0;
+  let low = 1;
   let high = Number.MAX_SAFE_INTEGER;
   while (low < high) {
     const middle = low + Math.ceil((high - low) / 2);
     if (await isAnyFrom(middle)) low = middle;
     else high = middle - 1;
   }
-  const [row] = await snapshot.range("key", revisionKey(low, 0), undefined, 1);
-  return row === undefined ? 1 : mainOf(row[0]);
-}
-
-export async function withSnapshot<T>(backend: Backend, work: (snapshot: BackendSnapshot) => Promise<T>): Promise<T> {
-  const snapshot = backend.snapshot();
-  try {
-    return await work(snapshot);
-  } finally {
-    await snapshot.close();
-  }
+  return low;
 }
 
 /** Returns a line that describes the new member, followed by warnings. */

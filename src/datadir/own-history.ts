@@ -5,7 +5,7 @@ import type { Env } from "../platform/env.ts";
 import type { Logger } from "../platform/logging/log.ts";
 import { HISTORY_FILE, type History, type HistoryRecord, readHistoryFile, writeHistoryFile } from "./history-file.ts";
 import type { MemberData } from "./member-data.ts";
-import { type DataDirs, memberDirOf } from "./state-files.ts";
+import { type DataDirs, logFilesIn, memberDirOf } from "./state-files.ts";
 
 export interface HistoryDeps {
   readonly env: Pick<Env, "random" | "wallClock">;
@@ -30,7 +30,7 @@ export function historyAt({ history, forced }: HistoryRecord, lastTerm: number):
  */
 export async function readOwnHistory(disk: Disk, dirs: DataDirs) {
   const found = await readHistoryFile(disk, memberDirOf(dirs));
-  const hasLog = (await disk.list(dirs.walDir)).some((name) => name.endsWith(".wal"));
+  const hasLog = (await logFilesIn(disk, dirs.walDir)).length > 0;
   const ofLog = hasLog ? await readHistoryFile(disk, dirs.walDir) : undefined;
   const [stored, logged] = [found.history?.id, ofLog?.history?.id];
   const isForeign =

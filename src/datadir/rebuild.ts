@@ -3,13 +3,15 @@ import { createHash } from "node:crypto";
 import type { Backend } from "../../storage/backend.ts";
 import { openBolt } from "../../storage/bbolt/reader.ts";
 import { ChunkReader } from "../../storage/chunk-reader.ts";
-import { closing, withLocks } from "../../storage/disk/files.ts";
+import type { DiskFile } from "../../storage/disk/disk.ts";
+import { closing } from "../../storage/disk/files.ts";
 import type { LogPoint, WalMetadata } from "../../storage/wal/wal.ts";
 import { knownOfWal } from "../../storage/wal/wal-salvage.ts";
 import { hexId } from "../api/ids.ts";
 import { HEAL_ADVICE, incomingDirOf, type RepairPlaces } from "./damaged-data.ts";
+import { nameState, stage } from "./install.ts";
 import { type Installed, Repair, type RepairDeps } from "./repair.ts";
-import { memberDirOf, nameState, removeUnaccepted, stateFiles } from "./state-files.ts";
+import { memberDirOf, stateFiles, withDataLocks } from "./state-files.ts";
 import { adoptStore, FILE_HASH_BYTES, isOfFile, pointOfFile, saveStore } from "./store-file.ts";
 
 /** The state cannot be rebuilt. The store is unchanged, except that the remains of an interrupted attempt are removed. */
@@ -79,7 +81,7 @@ export async function rebuildState(
     throw new RebuildError(`no endpoint has the state that this member needs; ${failures.join("; ")}`);
   };
   await disk.makeDirectory(memberDir);
-  return await withLocks(disk, [`${memberDir}/lock`, `${walDir}/lock`], async () => {
+  return await withDataLocks(disk, places, async () => {
     say("reading the state store of this member");
     for (;;) {
       const rebuilt = await closing(await Repair.open(places, deps), attempt);
@@ -88,7 +90,7 @@ export async function rebuildState(
   });
 }
 
-/** Builds and names the state of the source. */
+/** Stages the state of the source. */
 async function receive(source: StateSource, repair: Repair, ids: WalMetadata, deps: RebuildDeps): Promise<LogPoint> {
   const { disk, say, signal } = deps;
   const { clusterId, memberId } = await source.identify().catch(sourceFailed);
@@ -103,29 +105,27 @@ async function receive(source: StateSource, repair: Repair, ids: WalMetadata, de
   const directory = repair.receivingDir;
   const { part, building } = stateFiles(directory);
   const goOn = (): void => signal.throwIfAborted();
+  const build = async (file: DiskFile, backend: Backend): Promise<LogPoint> => {
+    await saveStore(new ChunkReader(verified(source.fetch(repair.history.history?.id)), goOn), backend, file);
+    const bolt = await openBolt(file);
+    const { index, term } = await pointOfFile(bolt);
+    const misfit = index < floor ? "its state is outdated; try again" : await repair.misfitOf(bolt, { index, term });
+    if (misfit !== undefined) throw new RebuildError(misfit);
+    say("creating the state store");
+    await adoptStore(bolt, backend, goOn);
+    refuseLoss(await closing(backend.snapshot(), (rows) => repair.lossThrough(rows, { index, term })));
+    return { index, term };
+  };
   await disk.makeDirectory(directory);
-  await removeUnaccepted(disk, directory);
-  try {
+  return await stage(disk, directory, async () => {
     const point = await closing(await disk.create(part), async (file) =>
-      closing(await deps.openBackend(building), async (backend) => {
-        await saveStore(new ChunkReader(verified(source.fetch(repair.history.history?.id)), goOn), backend, file);
-        const bolt = await openBolt(file);
-        const { index, term } = await pointOfFile(bolt);
-        const misfit =
-          index < floor ? "its state is outdated; try again" : await repair.misfitOf(bolt, { index, term });
-        if (misfit !== undefined) throw new RebuildError(misfit);
-        say("creating the state store");
-        await adoptStore(bolt, backend, goOn);
-        refuseLoss(await closing(backend.snapshot(), (rows) => repair.lossThrough(rows, { index, term })));
-        return { index, term };
-      }),
+      closing(await deps.openBackend(building), (backend) => build(file, backend)),
     );
     await nameState(disk, directory, point);
     return point;
-  } catch (error) {
-    await removeUnaccepted(disk, directory);
+  }).catch((error: unknown) => {
     throw isOfFile(error) ? new RebuildError(`its database file is invalid: ${error.message}`) : error;
-  }
+  });
 }
 
 function refuseLoss(objection: string | undefined): void {

@@ -22,29 +22,22 @@ import { isStoreDamage } from "../../storage/store/errors.ts";
 import { LooseSegments } from "../../storage/store/loose-segments.ts";
 import type { MemberRecord } from "../../storage/stored-json.ts";
 import type { LogPoint, WalMetadata } from "../../storage/wal/wal.ts";
-import { lookAtWal, mismatchOf, readWalStart } from "../../storage/wal/wal-look.ts";
+import { lookAtWal, mismatchOf } from "../../storage/wal/wal-look.ts";
 import { repairWal } from "../../storage/wal/wal-repair.ts";
 import type { LogContent } from "../../storage/wal/wal-replay.ts";
 import { knownOfWal } from "../../storage/wal/wal-salvage.ts";
 import { hexId } from "../api/ids.ts";
 import { storedPoint } from "../state/open-machine.ts";
-import {
-  hasMark,
-  incomingDirOf,
-  MARKS,
-  makeLogAside,
-  nextAside,
-  type RepairPlaces,
-  replaceData,
-} from "./damaged-data.ts";
-import { settleDamagedLog } from "./damaged-log.ts";
+import { incomingDirOf, logAside, type RepairPlaces, replaceData } from "./damaged-data.ts";
 import { contentOf, objectionTo, type StoreContent } from "./fuller-store.ts";
 import type { History, HistoryRecord } from "./history-file.ts";
+import { settleState } from "./install.ts";
 import { misfitOf, replaceStore } from "./kept-log.ts";
 import { type FetchRows, fetchLostRows } from "./lost-rows.ts";
+import { hasMark, MARKS, settleDamagedLog } from "./markers.ts";
 import { readOwnHistory, refuseForeignLog } from "./own-history.ts";
 import { checkRowsBesideKeys, rowsBesideKeys } from "./restored-machine.ts";
-import { memberDirOf, settleState, stateFiles } from "./state-files.ts";
+import { memberDirOf, stateFiles } from "./state-files.ts";
 
 /** Returns the entries that each member has from `from` to `to`. */
 export type FetchEntries = (from: number, to: number) => Promise<readonly (readonly Entry[])[]>;
@@ -109,13 +102,12 @@ export class Repair {
     const places = this.#places;
     const { disk } = this.#deps;
     const { walDir, walSegmentBytes: segmentBytes } = places;
-    const memberDir = memberDirOf(places);
     const look = await lookAtWal(disk, walDir, Number.POSITIVE_INFINITY);
     const log = look?.damage === undefined ? look?.content : undefined;
     ({ metadata: this.ids, hardState: this.hardState } = log ?? (await knownOfWal(disk, walDir)));
     await refuseForeignLog(disk, places);
     this.history = await readOwnHistory(disk, places);
-    if (log !== undefined) await settleState(disk, memberDir, () => readWalStart(disk, walDir, { segmentBytes }));
+    if (log !== undefined) await settleState(disk, places, { segmentBytes });
     await this.#openStore();
     if ((await hasMark(disk, places, MARKS.healing)) || (await hasMark(disk, places, MARKS.lostEntries))) return;
     this.isLogDamaged = look?.damage !== undefined || (await hasMark(disk, places, MARKS.damagedLog));
@@ -157,7 +149,7 @@ export class Repair {
     return this.#keptLog && Math.max(1, this.#keptLog.index.first - 1);
   }
 
-  /** The directory in which the caller builds and names the state of another member (state-files.ts). */
+  /** The directory in which the caller stages the state of another member (install.ts). */
   get receivingDir(): string {
     return this.#keptLog === undefined ? incomingDirOf(this.#places) : memberDirOf(this.#places);
   }
@@ -190,7 +182,8 @@ export class Repair {
     const { disk } = this.#deps;
     const applied = mayCut && this.store && this.isStoreWhole ? storedPoint(this.store) : undefined;
     const aside = async (): Promise<string> => {
-      const directory = await makeLogAside(disk, places);
+      const directory = await logAside(disk, places);
+      await disk.makeDirectory(directory);
       onAside(directory);
       return directory;
     };
@@ -233,16 +226,10 @@ export class Repair {
     const places = this.#places;
     const { disk } = this.#deps;
     await this.close();
-    if (this.#keptLog === undefined) {
-      const known = {
-        ids: must(this.ids, "the ids of the member"),
-        hardState: this.hardState,
-        history: this.history.history ?? this.donorHistory,
-      };
-      return { startsAnew: true, aside: await replaceData(disk, places, known, point) };
-    }
-    const aside = storeAside ?? `${places.dataDir}/${await nextAside(disk, places)}/member/state`;
-    return await replaceStore(disk, places, this.#keptLog, point, aside);
+    if (this.#keptLog !== undefined) return await replaceStore(disk, places, this.#keptLog, point, storeAside);
+    const history = this.history.history ?? this.donorHistory;
+    const known = { ids: must(this.ids, "the ids of the member"), hardState: this.hardState, history };
+    return { startsAnew: true, aside: await replaceData(disk, places, known, point) };
   }
 
   async close(): Promise<void> {

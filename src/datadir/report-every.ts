@@ -1,3 +1,4 @@
+import type { Logger } from "../platform/logging/log.ts";
 import { durationText } from "../platform/metrics/slow-steps.ts";
 
 /** Returns a function that reports the progress of long work: it calls `report` after every `step` units. */
@@ -19,10 +20,7 @@ const REPORT_MS = 5_000;
  * Returns a function that reports the progress of work that takes long, every five seconds, with an estimate of the
  * remaining time. Different `what` are measured separately.
  */
-export function timeLeft(
-  now: () => number,
-  report: (fields: Readonly<Record<string, unknown>>, what: string) => void,
-): (what: string, done: number, total: number) => void {
+export function timeLeft(now: () => number, log: Logger): (what: string, done: number, total: number) => void {
   let current = "";
   let startedAt = now();
   let reportedAt = startedAt;
@@ -37,9 +35,7 @@ export function timeLeft(
     reportedAt = time;
     const share = Math.min(done / total, 1);
     const remainingMs = ((time - startedAt) * (1 - share)) / share;
-    report(
-      { done: `${Math.floor(share * 100)}%`, "remaining-time": durationText(Math.ceil(remainingMs / 1_000) * 1_000) },
-      what,
-    );
+    const remaining = durationText(Math.ceil(remainingMs / 1_000) * 1_000);
+    log.info({ done: `${Math.floor(share * 100)}%`, "remaining-time": remaining }, what);
   };
 }

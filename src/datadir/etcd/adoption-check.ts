@@ -3,15 +3,10 @@
 import type { Rows } from "../../../storage/backend.ts";
 import { openBolt } from "../../../storage/bbolt/reader.ts";
 import { countKeys } from "../../../storage/mvcc-walk.ts";
+import { mib } from "../../platform/process/heap-limit.ts";
+import type { DataDirs } from "../state-files.ts";
 import { type AskPeer, oldMembers } from "./authorization-bugs.ts";
-import {
-  type EtcdMember,
-  type EtcdPlace,
-  type EtcdReaderDeps,
-  ObstacleError,
-  readEtcdMember,
-  withDatabase,
-} from "./etcd-member.ts";
+import { type EtcdMember, type EtcdReaderDeps, ObstacleError, readEtcdMember, withDatabase } from "./etcd-member.ts";
 
 export interface AdoptionCheckDeps extends EtcdReaderDeps {
   /** Returns the id of the process that holds the lock of a member of Quorate. */
@@ -20,33 +15,32 @@ export interface AdoptionCheckDeps extends EtcdReaderDeps {
   readonly askPeer?: AskPeer;
 }
 
-export interface AdoptionCheck extends EtcdPlace {
+export interface AdoptionCheck {
   /** Everything that prevents the adoption, and what to do about it. Empty if the member can be adopted. */
   readonly obstacles: readonly string[];
   /** What would be adopted. Undefined if an obstacle prevents finding that out. */
   readonly found: AdoptableMember | undefined;
 }
 
-export interface AdoptableMember extends EtcdMember, Space {
+export interface AdoptableMember extends EtcdMember {
+  readonly neededBytes: number;
+  readonly freeBytes: number;
   readonly revision: number;
   readonly keys: number;
 }
 
 /** Reads the whole database and the whole log. Rejects only if the disk fails. */
-export async function checkAdoption(place: EtcdPlace, deps: AdoptionCheckDeps): Promise<AdoptionCheck> {
+export async function checkAdoption(place: DataDirs, deps: AdoptionCheckDeps): Promise<AdoptionCheck> {
   try {
     const { lockHolder } = deps;
     const pid = (await lockHolder(`${place.dataDir}/member/lock`)) ?? (await lockHolder(`${place.walDir}/lock`));
     if (pid !== undefined) throw new ObstacleError(`a member of Quorate runs on ${place.dataDir} (process ${pid})`);
-    const member = await readEtcdMember(place, deps);
+    const member = await examineEtcd(place, deps);
     const { revision, keys } = await countAll(member, deps);
-    const found = { ...member, revision, keys, ...(await spaceFor(member, place, deps)) };
-    const obstacles = [...member.obstacles, ...shortageOf(found, place)];
-    if (deps.askPeer !== undefined) obstacles.push(...(await oldMembers(member, deps.askPeer)));
-    return { ...place, obstacles, found };
+    return { obstacles: member.obstacles, found: { ...member, revision, keys } };
   } catch (error) {
     if (!(error instanceof ObstacleError)) throw error;
-    return { ...place, obstacles: [error.message], found: undefined };
+    return { obstacles: [error.message], found: undefined };
   }
 }
 
@@ -59,30 +53,23 @@ function countAll({ database, rows: total, usedBytes }: EtcdMember, { disk, onPr
   return withDatabase(disk, database, async (file) => countKeys(await openBolt(file), onSlice));
 }
 
-export interface Space {
-  readonly neededBytes: number;
-  readonly freeBytes: number;
-}
-
-export async function spaceFor(
-  { usedBytes }: EtcdMember,
-  { dataDir }: EtcdPlace,
-  { usage }: EtcdReaderDeps,
-): Promise<Space> {
-  const neededBytes = Math.ceil(usedBytes * SPACE_FACTOR) + SPARE_BYTES;
-  return { neededBytes, freeBytes: await usage.freeBytes(`${dataDir}/member`) };
-}
-
 /** The state store is created beside the database. It takes at most about the same space. */
 const SPACE_FACTOR = 1.1;
 /** For the next segments of the log. */
 const SPARE_BYTES = 128 << 20;
 
-export function shortageOf({ neededBytes, freeBytes }: Space, { dataDir }: EtcdPlace): string[] {
-  if (freeBytes >= neededBytes) return [];
-  const mib = (bytes: number): string => `${Math.ceil(bytes / 2 ** 20)} MiB`;
-  return [
-    `the disk of ${dataDir} has ${mib(freeBytes)} free, and the adoption needs ${mib(neededBytes)}, because the database of ` +
-      "etcd is kept: free some space, or run etcdutl defrag on the directory first",
-  ];
+/** Reads the member, and adds the obstacles that are not in its data. Rejects with ObstacleError. */
+export async function examineEtcd(place: DataDirs, deps: Omit<AdoptionCheckDeps, "lockHolder">) {
+  const member = await readEtcdMember(place, deps);
+  const obstacles = [...member.obstacles];
+  const neededBytes = Math.ceil(member.usedBytes * SPACE_FACTOR) + SPARE_BYTES;
+  const freeBytes = await deps.usage.freeBytes(`${place.dataDir}/member`);
+  if (freeBytes < neededBytes) {
+    obstacles.push(
+      `the disk of ${place.dataDir} has ${mib(freeBytes)} MiB free, and the adoption needs ${mib(neededBytes)} MiB, because the ` +
+        "database of etcd is kept: free some space, or run etcdutl defrag on the directory first",
+    );
+  }
+  if (deps.askPeer !== undefined) obstacles.push(...(await oldMembers(member, deps.askPeer)));
+  return { ...member, obstacles, neededBytes, freeBytes };
 }

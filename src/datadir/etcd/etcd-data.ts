@@ -16,14 +16,9 @@ import type { Disk } from "../../../storage/disk/disk.ts";
 import { ignoring } from "../../../storage/is-error.ts";
 import { AUTH_ENABLED, CONSISTENT_INDEX, decodeUint64 } from "../../../storage/schema.ts";
 import { type LogOrigin, originOfLog } from "../../../storage/wal/wal-origin.ts";
+import { MARKS } from "../markers.ts";
 import type { DataDirs } from "../state-files.ts";
 import { hasPlaceholder } from "./placeholder.ts";
-
-/**
- * A file in the directory of an adopted member. The first segments of its log are from etcd. So without this file, a member
- * that lost its state store would be mistaken for an etcd.
- */
-export const ADOPTED_MARK = "adopted-from-etcd";
 
 export interface EtcdData {
   /** Undefined if only the log is from an etcd. Its data directory is elsewhere then. */
@@ -48,7 +43,7 @@ export async function findEtcdData(disk: Disk, { dataDir, walDir }: DataDirs): P
   const path = `${memberDir}/snap/db`;
   const hasDatabase = await hasEtcdDatabase(disk, memberDir);
   // Without the database there is nothing to import. All data of Quorate is in its state store.
-  if ((hasState || names.includes(ADOPTED_MARK)) && !hasDatabase) return undefined;
+  if ((hasState || names.includes(MARKS.adopted)) && !hasDatabase) return undefined;
   const log = await originOfLog(disk, walDir);
   if (!hasDatabase) return log === "etcd" ? { database: undefined, log, hasState } : undefined;
   const { isEmpty, ...database } = await lookIntoDatabase(disk, path);

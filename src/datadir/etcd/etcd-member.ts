@@ -32,13 +32,11 @@ import { isKeyValueEntry, isKnownCommand } from "../../state/entry.ts";
 import type { Cluster } from "../../state/machine.ts";
 import { UnknownCommandError } from "../../state/unknown-command.ts";
 import { type InspectedLog, logOf } from "../inspection.ts";
-import type { DataDirs } from "../state-files.ts";
+import { type DataDirs, logFilesIn } from "../state-files.ts";
 import { clusterAfter, clusterOfSnapshot, type KnownCluster, NO_CLUSTER } from "./adopted-cluster.ts";
 import { findEtcdData } from "./etcd-data.ts";
 import { type EtcdSnapshot, readSnapFile, receivedDatabase, snapFilesIn } from "./etcd-snap-files.ts";
 import { parseV2Store } from "./v2-store.ts";
-
-export type EtcdPlace = DataDirs;
 
 export interface EtcdReaderDeps {
   readonly disk: Disk;
@@ -84,7 +82,7 @@ const MEMBERS_IN_DATABASE = "3.7.0";
 const MEMBERS_ALSO_IN_DATABASE = "3.6.0";
 
 /** Rejects with ObstacleError. */
-export async function readEtcdMember(place: EtcdPlace, deps: EtcdReaderDeps): Promise<EtcdMember> {
+export async function readEtcdMember(place: DataDirs, deps: EtcdReaderDeps): Promise<EtcdMember> {
   const found = await findEtcdData(deps.disk, place);
   const snapDir = `${place.dataDir}/member/snap`;
   if (found?.database === undefined) throw new ObstacleError(await whyNoEtcd(place, found?.log === "etcd", deps.disk));
@@ -131,7 +129,7 @@ export async function readEtcdMember(place: EtcdPlace, deps: EtcdReaderDeps): Pr
   };
 }
 
-async function whyNoEtcd({ dataDir, walDir }: EtcdPlace, isLogOfEtcd: boolean, disk: Disk): Promise<string> {
+async function whyNoEtcd({ dataDir, walDir }: DataDirs, isLogOfEtcd: boolean, disk: Disk): Promise<string> {
   if ((await disk.list(`${dataDir}/member`)).includes("state")) {
     return `${dataDir} is a data directory of Quorate already: start the member`;
   }
@@ -140,8 +138,8 @@ async function whyNoEtcd({ dataDir, walDir }: EtcdPlace, isLogOfEtcd: boolean, d
 }
 
 /** etcd locks its files while it runs. */
-async function refuseInUse({ dataDir, walDir }: EtcdPlace, { disk, usage }: EtcdReaderDeps): Promise<void> {
-  const segments = (await disk.list(walDir)).filter((name) => name.endsWith(".wal"));
+async function refuseInUse({ dataDir, walDir }: DataDirs, { disk, usage }: EtcdReaderDeps): Promise<void> {
+  const segments = await logFilesIn(disk, walDir);
   const files = [`${dataDir}/member/snap/db`, ...segments.map((name) => `${walDir}/${name}`)];
   const locked = await usage.lockedAmong(files);
   if (locked === undefined) return;
@@ -152,7 +150,7 @@ async function refuseInUse({ dataDir, walDir }: EtcdPlace, { disk, usage }: Etcd
 /** Throws ObstacleError if an etcd runs on the directory, or has changed the database since the member was read. */
 export async function refuseChanged(
   { database, applied }: EtcdMember,
-  place: EtcdPlace,
+  place: DataDirs,
   deps: EtcdReaderDeps,
 ): Promise<void> {
   await refuseInUse(place, deps);
@@ -245,7 +243,7 @@ async function databaseFor(
 }
 
 async function readLog(
-  { walDir }: EtcdPlace,
+  { walDir }: DataDirs,
   { disk, onProgress }: EtcdReaderDeps,
   keepAfter: number,
 ): Promise<{ readonly content: LogContent; readonly log: InspectedLog }> {
@@ -262,12 +260,7 @@ async function readLog(
 }
 
 /** Returns the last entry in the database, which must be in the log. */
-function appliedIn(
-  { path, ...head }: DatabaseHead,
-  content: LogContent,
-  tornBytes: number,
-  place: EtcdPlace,
-): LogPoint {
+function appliedIn({ path, ...head }: DatabaseHead, content: LogContent, tornBytes: number, place: DataDirs): LogPoint {
   const term = head.term || (content.index.termAt(head.index) ?? 0);
   const applied = { index: head.index, term };
   const mismatch = mismatchOf(content.index, applied, tornBytes);
@@ -286,7 +279,7 @@ function clusterBefore(
   snapshot: EtcdSnapshot | undefined,
   { index }: LogContent,
   database: DatabaseHead,
-  { dataDir }: EtcdPlace,
+  { dataDir }: DataDirs,
 ): KnownCluster {
   if (snapshot !== undefined && index.first <= snapshot.index + 1) return clusterOfSnapshot(snapshot);
   if (index.first === 1) return NO_CLUSTER;

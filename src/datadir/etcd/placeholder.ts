@@ -9,6 +9,7 @@ import type { Disk } from "../../../storage/disk/disk.ts";
 import { closing, writeNewFile } from "../../../storage/disk/files.ts";
 import { ignoring } from "../../../storage/is-error.ts";
 import type { Logger } from "../../platform/logging/log.ts";
+import { move } from "../state-files.ts";
 
 /** No database or snapshot has this size. It identifies the file, so a flipped bit in it does not prevent a start. */
 export const PLACEHOLDER_BYTES = 4_401;
@@ -16,7 +17,6 @@ export const PLACEHOLDER_TEXT =
   "is the placeholder member/snap/db of Quorate, and contains no data: for a backup, use quorate snapshot save, or copy " +
   "the whole data directory of a stopped member";
 
-const PART = "snap.part";
 /** A member can run without the file. */
 const TOLERATED: ReadonlySet<unknown> = new Set(["ENOSPC", "EDQUOT", "EXDEV", "EACCES"]);
 
@@ -28,17 +28,14 @@ export async function hasPlaceholder(disk: Disk, memberDir: string): Promise<boo
 /** The caller holds the lock, and knows that `snap/db` has no data of an etcd. With `log`, a full disk is only a warning. */
 export async function ensurePlaceholder(disk: Disk, memberDir: string, log?: Logger): Promise<void> {
   if (await hasPlaceholder(disk, memberDir)) return;
-  const [snap, part] = [`${memberDir}/snap`, `${memberDir}/${PART}`];
+  const [snap, part] = [`${memberDir}/snap`, `${memberDir}/snap.part`];
   try {
-    if ((await disk.list(memberDir)).includes(PART)) await disk.remove(part);
+    await disk.removeTree(part);
     // etcd would make a new database of an empty file, so the file gets its name when it is complete.
     await writeNewFile(disk, part, [content()]);
     // After an adoption, `snap` is a file.
     if ((await ignoring(["ENOTDIR"], disk.list(snap))) === undefined) await disk.remove(snap);
-    await disk.makeDirectory(snap);
-    await disk.rename(part, `${snap}/db`);
-    await disk.syncDirectory(snap);
-    await disk.syncDirectory(memberDir);
+    await move(disk, [part, `${snap}/db`]);
   } catch (error) {
     if (log === undefined || !TOLERATED.has((error as NodeJS.ErrnoException).code)) throw error;
     log.warn({ error: String(error) }, "could not create member/snap/db; start scripts may consider this volume empty");

@@ -7,7 +7,8 @@ import { closing } from "../../../storage/disk/files.ts";
 import { isDiskFull } from "../../../storage/store/errors.ts";
 import { hexId } from "../../api/ids.ts";
 import { correctMembers } from "../../datadir/etcd/adopted-cluster.ts";
-import { nameState, removeUnaccepted, stateFiles } from "../../datadir/state-files.ts";
+import { nameState, removeStaged } from "../../datadir/install.ts";
+import { stateFiles } from "../../datadir/state-files.ts";
 import { adoptStore, isOfFile, pointOfFile, StoreFileError, saveStore } from "../../datadir/store-file.ts";
 import { type SnapshotMessage, SnapshotRefusedError } from "../../peer/transport.ts";
 import type { Env, Timer } from "../../platform/env.ts";
@@ -38,7 +39,7 @@ export interface SnapshotReceiverDeps {
 
 /**
  * Receives a snapshot from the leader. It checks it, and builds a second state store from it beside the current one
- * (state-files.ts). Only one block or slice of rows is in memory at a time. After any failure, it refuses the snapshot, and the
+ * (install.ts). Only one block or slice of rows is in memory at a time. After any failure, it refuses the snapshot, and the
  * member continues unchanged. This includes errors of the member's own disk, because no acknowledged data depends on these
  * files.
  */
@@ -120,7 +121,7 @@ export class SnapshotReceiver {
   async #save(message: SnapshotMessage, chunks: AsyncIterable<Uint8Array>): Promise<void> {
     const { disk, log, memberDir, onReceived } = this.#deps;
     const { part } = stateFiles(memberDir);
-    await (this.#building === undefined ? removeUnaccepted(disk, memberDir) : disk.removeTree(part));
+    await (this.#building === undefined ? removeStaged(disk, memberDir) : disk.removeTree(part));
     try {
       const metadata = await closing(await disk.create(part), (file) => this.#fill(message, chunks, file));
       await nameState(disk, memberDir, metadata);
@@ -129,7 +130,7 @@ export class SnapshotReceiver {
       this.#isAccepted = await onReceived({ ...message, snapshot: { metadata, data: new Uint8Array(0) } });
     } finally {
       // A stopping member keeps the files: its log may already refer to them, and the next start decides.
-      if (!this.#isAccepted && !this.#stopped && this.#building === undefined) await removeUnaccepted(disk, memberDir);
+      if (!this.#isAccepted && !this.#stopped && this.#building === undefined) await removeStaged(disk, memberDir);
     }
   }
 
@@ -168,7 +169,7 @@ export class SnapshotReceiver {
   #giveUp(): void {
     const { disk, log, memberDir } = this.#deps;
     this.#receiving = this.#closeBuilding()
-      .then(() => removeUnaccepted(disk, memberDir))
+      .then(() => removeStaged(disk, memberDir))
       .catch((error: unknown) => log.warn({ error: String(error) }, "could not remove an incomplete snapshot"))
       .finally(() => {
         this.#receiving = undefined;

@@ -50,7 +50,7 @@ export const snapshotMutants: readonly Mutant[] = [
   },
   {
     name: "state-put-in-place-undecided",
-    file: "src/datadir/state-files.ts",
+    file: "src/datadir/install.ts",
     from: `const decided = start && received.find((name) => name === nameOf(start));`,
     to: `const decided = start && received.at(-1);`,
     why: "After a crash before the log starts from the snapshot, the state is ahead of its log.",

@@ -4,7 +4,8 @@ import { AlarmRequestAlarmAction, AlarmType } from "../../../../proto/generated/
 import { isStoreDamage } from "../../../../storage/store/errors.ts";
 import type { Config } from "../../../config/config.ts";
 import { ConfigError } from "../../../config/flag-values.ts";
-import { asideNumbers, hasMark, isDamage, LostDataError, MARKS, setMark } from "../../../datadir/damaged-data.ts";
+import { asideNumbers, isDamage, LostDataError } from "../../../datadir/damaged-data.ts";
+import { hasMark, MARKS, setMark } from "../../../datadir/markers.ts";
 import { type MemberData, release } from "../../../datadir/member-data.ts";
 import { memberDirOf } from "../../../datadir/state-files.ts";
 import { withTimeout } from "../../../replica/timers.ts";
