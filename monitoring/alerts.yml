@@ -223,6 +223,17 @@ groups:
           description: The disk of --audit-log is full or too slow, or very many calls fail.
           runbook_url: docs/secure.md#find-who-changed-a-key
 
+      # A rolling change ends sooner.
+      - alert: QuorateSettingsDiffer
+        expr: max by (job, setting) (quorate_setting_differs{job="quorate"}) > 0
+        for: 30m
+        labels:
+          severity: warning
+        annotations:
+          summary: The members differ in the setting {{ $labels.setting }}.
+          description: Run `quorate doctor`, which names the members and their values.
+          runbook_url: docs/monitor.md#settings-that-must-agree
+
       # A follower learns of an upload up to an interval later.
       - alert: QuorateArchiveLag
         expr: max by (job) (quorate_archive_lag_seconds{job="quorate"} - 2 * quorate_archive_interval_seconds{job="quorate"}) > 300

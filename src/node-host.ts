@@ -15,6 +15,7 @@ import { readIdentities } from "./config/archive.ts";
 import type { Config } from "./config/config.ts";
 import { ConfigError } from "./config/flag-values.ts";
 import { readJoinToken } from "./config/join.ts";
+import { sharedSettings } from "./config/shared-settings.ts";
 import { DataWatch } from "./datadir/data-watch.ts";
 import { EntryDeaths } from "./datadir/entry-deaths.ts";
 import { openRootPassword } from "./datadir/first-password.ts";
@@ -128,6 +129,7 @@ export async function createNodeHost(
     disk: config.unsafeNoFsync ? withoutSync(disk) : disk,
     dataWatch,
     openEntryDeaths: (data) => EntryDeaths.open(config, data, log),
+    sharedSettings: () => sharedSettings(config, clients, peers),
     checkNextStart: new NextStart(config, { log, readConfig, openTokenSigner }).check,
     heapBytes: heapLimitBytes(),
     adoption: { usage: nodeDiskUsage, now: env.now, checkAddresses: openPorts },

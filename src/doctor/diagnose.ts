@@ -20,6 +20,7 @@ import { differentHistories } from "./rules/histories.ts";
 import { frequentElections, slowMembers } from "./rules/pace.ts";
 import { disconnected, evenVoters, membersDown, neverStarted, noLeader, promotable } from "./rules/quorum.ts";
 import { cannotReconnect, cannotRestart, damagedBlocks, lostData, sharedClientUrls } from "./rules/restart.ts";
+import { differentClocks, differentSettings } from "./rules/settings.ts";
 import { corrupt, fewFiles, space } from "./rules/space.ts";
 import {
   certificates,
@@ -56,7 +57,7 @@ export function problemsOf(evidence: Evidence): Problem[] {
     ...(works && !slow.some(({ kind }) => kind === "slow-disk") ? [disconnected, dominantClient] : []),
     ...(works && slow.length === 0 ? [frequentElections, promotable] : []),
     ...(works ? [evenVoters, missingProtection, usersOff] : []),
-    ...[damagedBlocks, cannotRestart, cannotReconnect, sharedClientUrls],
+    ...[damagedBlocks, cannotRestart, cannotReconnect, sharedClientUrls, differentSettings, differentClocks],
     ...[fewFiles, certificates, archiveLag, damagedBackup, oldBackup, versions],
   ];
   const problems = [...lost, ...stopped, ...slow, ...rules.flatMap(apply)];

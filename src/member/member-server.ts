@@ -10,6 +10,7 @@ import type { AccessControl } from "./auth/access-control.ts";
 import { ClientWrites } from "./client-writes.ts";
 import type { ClusterKeeper } from "./cluster/cluster-keeper.ts";
 import { downgrade } from "./cluster/downgrade.ts";
+import type { SettingsCheck } from "./cluster/settings-check.ts";
 import { versionsOf } from "./cluster/versions.ts";
 import type { LeaseKeeper } from "./leases/lease-keeper.ts";
 import type { Scrubber } from "./lifecycle/healing/scrubber.ts";
@@ -31,6 +32,7 @@ export interface MemberParts {
   readonly scrubber: Scrubber;
   readonly cluster: ClusterKeeper;
   readonly restart: RestartCheck;
+  readonly settings: SettingsCheck | undefined;
   readonly roles: RoleListeners;
 }
 
@@ -93,6 +95,7 @@ export function createServer(parts: MemberParts): Server {
     isCorrupt: () => upkeep.corruptionAlarm.isCorrupt,
     onCorrupt: (callback) => upkeep.corruptionAlarm.onCorrupt(callback),
     restartObstacles: () => parts.restart.obstacles(),
+    settings: parts.settings,
     withdrawn: replica.withdrawn,
     status: () => statusOf(replica, upkeep, cluster.resignation),
     measure: () => measure(replica, watches, upkeep, cluster.history, parts.shipper),

@@ -30,6 +30,7 @@ import type { Passwords } from "./auth/passwords.ts";
 import { RootSetup } from "./auth/root-setup.ts";
 import { ClusterKeeper } from "./cluster/cluster-keeper.ts";
 import { stallsText } from "./cluster/resignation.ts";
+import { SettingsCheck } from "./cluster/settings-check.ts";
 import { versionsOf } from "./cluster/versions.ts";
 import { CountedChanges } from "./counted-changes.ts";
 import { LeaseKeeper } from "./leases/lease-keeper.ts";
@@ -62,6 +63,8 @@ export interface MemberDeps extends ReplicaDeps, RestartDeps {
   readonly passwords: Passwords;
   readonly auditLog?: AuditOutput | undefined;
   readonly entryDeaths?: Part | undefined;
+  /** Without it, the member neither tells nor compares settings. */
+  readonly sharedSettings?: SettingsCheck["own"];
   /** That of `config.archive`. */
   readonly archive?: Archive | undefined;
   readonly rootPassword?: RootPassword | undefined;
@@ -157,6 +160,7 @@ function createParts(
   const copies = createCopies(replica, upkeep, deps);
   const scrubber = new Scrubber(replica, { ...deps, wal: data.wal, fetchRows: copies.fetchRows });
   const restart = new RestartCheck(replica, deps);
+  const settings = deps.sharedSettings && new SettingsCheck(replica, deps.sharedSettings);
   const isWaiting = (id: bigint): boolean => replica.proposals.isWaiting(id);
   const audit = deps.auditLog && new AuditTrail({ output: deps.auditLog, cluster: machine.cluster, isWaiting });
   const shipper =
@@ -171,7 +175,20 @@ function createParts(
       historyId: () => known.history?.id,
       ready: cluster.ready,
     });
-  const parts = { replica, restart, audit, shipper, access, watches, leases, upkeep, scrubber, cluster, roles };
+  const parts = {
+    replica,
+    restart,
+    settings,
+    audit,
+    shipper,
+    access,
+    watches,
+    leases,
+    upkeep,
+    scrubber,
+    cluster,
+    roles,
+  };
   inbox.open({
     lostDiskCheck,
     log: new QuietLog(env, log),
@@ -196,6 +213,7 @@ function run(parts: MemberParts, autopilot: Autopilot | undefined, entryDeaths: 
     roles,
     parts.scrubber,
     new CountedChanges(replica.observer),
+    ...(parts.settings ? [parts.settings] : []),
     ...(parts.audit ? [parts.audit] : []),
     ...(parts.shipper ? [parts.shipper] : []),
     ...(autopilot ? [autopilot] : []),
@@ -285,7 +303,7 @@ function createCopies(replica: Replica, { corruptionAlarm }: Upkeep, { disk }: M
 }
 
 function routesOf(
-  { replica, access, leases, upkeep, cluster, shipper, audit }: MemberParts,
+  { replica, access, leases, upkeep, cluster, shipper, audit, settings }: MemberParts,
   copies: Copies,
   { answerJoin }: MemberDeps,
 ): PeerHttpHandler {
@@ -294,6 +312,7 @@ function routesOf(
   const donor = new Donor(replica, cluster.ready, () => upkeep.corruptionAlarm.isCorrupt);
   return createPeerRoutes({
     answerJoin,
+    settings,
     shippedIndex: shipper && (() => shipper.shippedIndex),
     donate: (to, neededIndex) => donor.donate(to, neededIndex),
     copies: (path) => copies.handle(path),

@@ -21,6 +21,7 @@ import { formatAnswer, SNAPSHOT_FORMAT_PATH } from "../replica/snapshots/snapsho
 import type { Cluster } from "../state/machine.ts";
 import { promotionFailure } from "./cluster/membership.ts";
 import { STALLS_PATH } from "./cluster/resignation.ts";
+import { SETTINGS_PATH, type SettingsCheck } from "./cluster/settings-check.ts";
 import { type Versions, versionsJson } from "./cluster/versions.ts";
 import type { LeaseRequests } from "./leases/lease-requests.ts";
 import { type Donation, HEAL_PATH } from "./lifecycle/healing/donor.ts";
@@ -47,6 +48,7 @@ export interface PeerRouteDeps {
   readonly answerJoin?: ((body: Buffer, address?: string) => Promise<PeerHttpAnswer>) | undefined;
   /** Only a member with --archive has this route. */
   readonly shippedIndex?: (() => number) | undefined;
+  readonly settings?: SettingsCheck | undefined;
   readonly versions: () => Versions;
 }
 
@@ -83,6 +85,8 @@ export function createPeerRoutes(deps: PeerRouteDeps): PeerHttpHandler {
         return deps.answerJoin?.(body, address);
       case ARCHIVE_PATH:
         return deps.shippedIndex && (method === "GET" ? text(200, String(deps.shippedIndex())) : wrongMethod("GET"));
+      case SETTINGS_PATH:
+        return deps.settings && (method === "GET" ? json(deps.settings.answer()) : wrongMethod("GET"));
       case STALLS_PATH:
         return method === "GET" ? text(200, deps.stalls()) : wrongMethod("GET");
       case SNAPSHOT_FORMAT_PATH:

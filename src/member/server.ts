@@ -13,6 +13,7 @@ import type { WatchHub } from "../watch/watch-hub.ts";
 import type { AuditTrail } from "./audit/audit-trail.ts";
 import type { AccessControl } from "./auth/access-control.ts";
 import type { Membership } from "./cluster/membership.ts";
+import type { SettingsCheck } from "./cluster/settings-check.ts";
 import type { Versions } from "./cluster/versions.ts";
 import type { LeaseTime } from "./leases/lease-requests.ts";
 import type { Measurements } from "./measurements.ts";
@@ -117,6 +118,7 @@ export interface Server {
   readonly withdrawn: AbortSignal;
   /** Returns what the last check has found, and begins the next one. */
   restartObstacles(): readonly Obstacle[];
+  readonly settings?: Pick<SettingsCheck, "own" | "peers"> | undefined;
 
   status(): MemberStatus;
   /** The current values of the gauges among the metrics. */

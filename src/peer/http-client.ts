@@ -146,7 +146,7 @@ export class PeerHttpClient {
         fail(stale ? new StaleConnectionError(text, true, error) : new PeerCallError(text, connected, error));
       });
       request.on("response", (response) => {
-        collect(response, this.#maxResponseBytes, (body) => {
+        collect(response, options.maxResponseBytes ?? this.#maxResponseBytes, (body) => {
           if (body === undefined) {
             fail(new PeerCallError(`${url}${options.path}: the answer broke off or is too long`, true));
             return;

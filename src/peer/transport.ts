@@ -42,6 +42,8 @@ export interface PeerRequest {
   readonly body?: Uint8Array;
   /** For the whole call, including the attempts at other URLs. */
   readonly timeoutMs: number;
+  /** A longer body makes the call fail. The default is `responseBytes` in limits.ts. */
+  readonly maxResponseBytes?: number;
   readonly signal?: AbortSignal;
 }
 

@@ -65,7 +65,12 @@ interface Case extends Partial<Findings> {
   readonly isListed?: boolean;
 }
 
-const SILENT = { vitals: undefined, address: undefined, failure: { kind: "refused", text: "" } } as const;
+const SILENT = {
+  metrics: undefined,
+  vitals: undefined,
+  address: undefined,
+  failure: { kind: "refused", text: "" },
+} as const;
 
 function diagnose(given: Case): Diagnosis {
   const { all, host = "http://127.0.0.1", look, changed, accessFlags = [], isListed = true, ...findings } = given;
@@ -287,4 +292,32 @@ test("a client is named only if it dominates a busy cluster", () => {
   const [problem] = problemsWith({ "ann\nh\n1\n": 4_000, "ann\ng\n1\n": 3_500, "bob\nh\n2\n": 2_500 });
   expect(problem?.title).toBe("The client ann causes 75 % of the load of a busy cluster");
   expect(problem?.meaning).toContain("connections: h:1 and g:1. The clients of m2 and m3 are not counted.");
+});
+
+test("a member's own word on a setting counts first, and a member that tells none is left out", () => {
+  const page = (values: Record<string, string>) => ({
+    metrics: new Metrics(
+      Object.entries(values)
+        .map(([id, value]) => `quorate_setting_info{member="${id}",setting="archive",value="${value}"} 1`)
+        .join("\n"),
+    ),
+  });
+  const a = page({ a: "x", b: "x", c: "y" });
+  expect(diagnose({ changed: { a } }).problems).toEqual([]);
+  expect(diagnose({ changed: { a, c: page({ c: "x" }) } }).problems).toEqual([]);
+  expect(diagnose({ changed: { a, c: page({ c: "y" }) } }).summary).toBe("--archive differs between m1 and m3.");
+  expect(diagnose({ changed: { a, b: SILENT, c: SILENT } }).problems).toMatchObject([
+    { title: "--archive differs on m3", meaning: "m1 and m2: x. m3: y.", members: ["m3"] },
+  ]);
+});
+
+test("the clock that differs from most others is named", () => {
+  const lines = ([peer, seconds]: [string, number]): string[] => [
+    `quorate_peer_clock_offset_seconds{peer="${peer}"} ${seconds}`,
+    seconds === 0 ? "" : `quorate_setting_differs{peer="${peer}",setting="clock"} 1`,
+  ];
+  const page = (offsets: object) => ({ metrics: new Metrics(Object.entries(offsets).flatMap(lines).join("\n")) });
+  expect(diagnose({ changed: { a: page({ b: 300, c: 300 }), b: page({ a: -300, c: 0 }) } }).problems).toMatchObject([
+    { title: "The clock differs on m1", meaning: "m1 is 5 minutes behind m2.", members: ["m1"] },
+  ]);
 });

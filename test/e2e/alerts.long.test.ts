@@ -98,10 +98,10 @@ const series = (name: string, instance: string, values: string) => ({
 });
 
 /** The series have a value for each minute. The alert is silent after 20 minutes, and fires after 50. */
-async function expectLateAlert(alert: string, input_series: ReturnType<typeof series>[]): Promise<void> {
+async function expectLateAlert(alert: string, input_series: ReturnType<typeof series>[], state = ".*"): Promise<void> {
   const directory = await mkdtemp(join(tmpdir(), "quorate-alerts-"));
   onTestFinished(() => rm(directory, { recursive: true }));
-  const expr = `count(ALERTS{alertname="${alert}"})`;
+  const expr = `count(ALERTS{alertname="${alert}",alertstate=~"${state}"})`;
   const promql_expr_test = [
     { expr, eval_time: "20m", exp_samples: [] },
     { expr, eval_time: "50m", exp_samples: [{ value: 1 }] },
@@ -127,4 +127,9 @@ test("an archive with a long interval lags only when it misses two uploads", asy
     series("quorate_archive_interval_seconds", "a", "600x60"),
     series("quorate_archive_lag_seconds", "a", "0+60x60"),
   ]);
+});
+
+test("different settings are one alert, after the time for a rolling change", async () => {
+  const differing = ["a", "b"].map((instance) => series("quorate_setting_differs", instance, "1x60"));
+  await expectLateAlert("QuorateSettingsDiffer", differing, "firing");
 });

@@ -8,6 +8,7 @@ import { addPeerMetrics } from "./network-metrics.ts";
 import type { ReadMetrics } from "./process-metrics.ts";
 import { addRequestMetrics } from "./request-metrics.ts";
 import { addServerMetrics } from "./server-metrics.ts";
+import { addSettingsMetrics } from "./settings-metrics.ts";
 import { addSnapshotMetrics } from "./snapshot-metrics.ts";
 import { addStateMetrics } from "./state-metrics.ts";
 import { addDiskMetrics, addKeyMetrics, addWatchAndLeaseMetrics } from "./store-metrics.ts";
@@ -25,6 +26,7 @@ export function createMetrics(server: Server, observer: Observer, ofProcess: Rea
   addWatchAndLeaseMetrics(page, server, observer);
   addPeerMetrics(page, server);
   addHistoryMetrics(page, server);
+  addSettingsMetrics(page, server);
   addSnapshotMetrics(page, observer);
   addArchiveMetrics(page, server, observer);
   addGrpcMetrics(page, observer);

@@ -29,6 +29,8 @@ export interface TlsMaterial {
   /** For connections to others. */
   readonly client: TlsContext;
   readonly expiries: readonly Expiry[];
+  /** The SHA-256 fingerprints of the certificates in the CA file. */
+  readonly trustedCas: readonly string[];
 }
 
 /**
@@ -141,6 +143,7 @@ function materialOf({ files: names, protocols, clientCertRequired }: TlsConfig, 
     ),
     client: contextOf(clientOptions, ca, revoked, names.clientCert ?? names.cert),
     expiries,
+    trustedCas: names.trustedCa && ca ? certificatesIn(names.trustedCa, ca).map((each) => each.fingerprint256) : [],
   };
 }
 

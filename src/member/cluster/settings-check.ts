@@ -1,0 +1,116 @@
+import { hexId } from "../../api/ids.ts";
+import { MAX_SETTING_LENGTH, type SharedSettings } from "../../config/shared-settings.ts";
+import type { Part } from "../../replica/part.ts";
+import type { Replica } from "../../replica/replica.ts";
+
+export const SETTINGS_PATH = "/quorate/settings";
+
+const CHECK_MS = 1_000;
+/** Flags change only with a restart, which shows as a new connection. CA files and clocks change at any time. */
+const POLL_MS = 60_000;
+/** The pause after a difference or a failure, and the timeout of a request. */
+const RETRY_MS = 10_000;
+const MAX_ANSWER_BYTES = 64 << 10;
+const MAX_CLOCK_OFFSET_MS = 1_000;
+
+export interface PeerSettings {
+  readonly id: bigint;
+  /** Only those that this member has, too. */
+  readonly settings: SharedSettings;
+  /** The peer's clock is at least this far ahead. Negative if it is behind. */
+  readonly clockOffsetMs: number;
+  /** Names of flags, and "clock". */
+  readonly differing: readonly string[];
+}
+
+interface Peer {
+  activeSince?: number | undefined;
+  nextAt: number;
+  /** Undefined while the peer is down, and if it does not tell its settings. */
+  told?: PeerSettings | undefined;
+  /** The differences that are in the log. They outlast a connection. */
+  readonly logged: Set<string>;
+}
+
+/** Compares the settings and the clock of this member with those of its peers. It refuses nothing, so a rolling change works. */
+export class SettingsCheck implements Part {
+  readonly own: () => SharedSettings;
+  readonly #replica: Replica;
+  readonly #peers = new Map<bigint, Peer>();
+  #checkAt = 0;
+
+  constructor(replica: Replica, own: () => SharedSettings) {
+    this.#replica = replica;
+    this.own = own;
+  }
+
+  peers(): PeerSettings[] {
+    return [...this.#peers.values()].flatMap(({ told }) => told ?? []);
+  }
+
+  /** The body of the response at SETTINGS_PATH. */
+  answer(): string {
+    const { env, memberId } = this.#replica;
+    return JSON.stringify({ member: hexId(memberId), settings: Object.fromEntries(this.own()), now: env.wallClock() });
+  }
+
+  ticked(): void {
+    const { env, log, machine, memberId, transport } = this.#replica;
+    if (env.now() < this.#checkAt) return;
+    this.#checkAt = env.now() + CHECK_MS;
+    for (const id of this.#peers.keys()) if (machine.cluster.member(id) === undefined) this.#peers.delete(id);
+    for (const { id } of machine.cluster.members()) {
+      if (id === memberId) continue;
+      const activeSince = transport.activeSince(id);
+      const last = this.#peers.get(id) ?? { nextAt: 0, logged: new Set() };
+      // With a new record, a late answer of the peer's former process is not reported.
+      const peer: Peer = last.activeSince === activeSince ? last : { activeSince, nextAt: 0, logged: last.logged };
+      this.#peers.set(id, peer);
+      if (activeSince === undefined || env.now() < peer.nextAt) continue;
+      peer.nextAt = env.now() + POLL_MS;
+      this.#compare(id, peer).catch((error: unknown) => {
+        peer.told = undefined;
+        peer.nextAt = env.now() + RETRY_MS;
+        log.debug({ "remote-peer-id": hexId(id), error: String(error) }, "could not get the settings of a member");
+      });
+    }
+  }
+
+  async #compare(id: bigint, peer: Peer): Promise<void> {
+    const { env, log, machine, transport } = this.#replica;
+    const sentAt = env.now();
+    const request = { method: "GET", path: SETTINGS_PATH, timeoutMs: RETRY_MS, maxResponseBytes: MAX_ANSWER_BYTES };
+    const { status, body } = await transport.request(id, request);
+    peer.told = undefined;
+    // etcd and earlier releases do not have the path.
+    if (status === 404) return;
+    if (status !== 200) throw new Error(`the answer has the status ${status}`);
+    const answer = JSON.parse(body.toString()) as { member: unknown; settings: Record<string, unknown>; now: number };
+    if (answer.member !== hexId(id)) throw new Error("the answer is not from this member");
+    if (!Number.isFinite(answer.now)) throw new Error("the answer has no time");
+    // The peer has read its clock at some time during the request, so a slow answer is no offset.
+    const ahead = answer.now - env.wallClock();
+    const clockOffsetMs = Math.round(ahead > 0 ? ahead : Math.min(0, ahead + env.now() - sentAt));
+
+    const about = { "remote-peer-id": hexId(id), "remote-peer-name": machine.cluster.member(id)?.name };
+    const differing: string[] = [];
+    const report = (setting: string, differs: boolean, values: object): void => {
+      const fields = { ...about, setting, ...values };
+      if (differs) {
+        if (!peer.logged.has(setting)) log.warn(fields, "a setting differs between members");
+        peer.logged.add(setting);
+        differing.push(setting);
+        peer.nextAt = env.now() + RETRY_MS;
+      } else if (peer.logged.delete(setting)) log.info(fields, "a setting no longer differs between members");
+    };
+    const settings = new Map<string, string>();
+    for (const [setting, own] of this.own()) {
+      const value = answer.settings[setting];
+      if (typeof value !== "string" || value.length > MAX_SETTING_LENGTH) continue;
+      settings.set(setting, value);
+      report(setting, value !== own, { "local-value": own, "remote-value": value });
+    }
+    report("clock", Math.abs(clockOffsetMs) > MAX_CLOCK_OFFSET_MS, { "remote-ahead-ms": clockOffsetMs });
+    peer.told = { id, settings, clockOffsetMs, differing };
+  }
+}
