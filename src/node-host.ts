@@ -22,12 +22,14 @@ import { openRootPassword } from "./datadir/first-password.ts";
 import { NextStart } from "./datadir/next-start.ts";
 import { waitForPredecessor } from "./datadir/predecessor.ts";
 import { createPasswords, passwordThreads } from "./member/auth/passwords.ts";
-import type { Host } from "./member/lifecycle/incarnation.ts";
+import type { Host } from "./member/lifecycle/host.ts";
 import { PeerDialer } from "./peer/dialer.ts";
+import { JOIN_PATH } from "./peer/history-claim.ts";
 import { PeerHttpClient } from "./peer/http-client.ts";
 import { openPeerTransport } from "./peer/http-transport.ts";
 import { DEFAULT_PEER_LIMITS, timeoutsFor } from "./peer/limits.ts";
 import { NameLookup } from "./peer/name-lookup.ts";
+import { PeerListener } from "./peer/peer-listener.ts";
 import type { Env } from "./platform/env.ts";
 import type { AuditLog } from "./platform/logging/audit-log.ts";
 import type { Logger } from "./platform/logging/log.ts";
@@ -36,8 +38,6 @@ import { MemoryPressure } from "./platform/memory/pressure.ts";
 import { processMemory } from "./platform/memory/process-memory.ts";
 import { Observer } from "./platform/metrics/observer.ts";
 import { forDistance } from "./platform/network/distance.ts";
-import { KeptPorts } from "./platform/network/kept-ports.ts";
-import { openAhead } from "./platform/network/listener.ts";
 import { createNodeEnv } from "./platform/node-env.ts";
 import { heapLimitBytes } from "./platform/process/heap-limit.ts";
 import { type ConnectionRoom, connectionRoom, openFilesLimit } from "./platform/process/open-files.ts";
@@ -113,11 +113,23 @@ export async function createNodeHost(
   });
   const passwords = createPasswords(config.bcryptCost, passwordThreads(limits.passwordThreads));
   const { listenPeerUrls, sharesPorts } = config;
-  const keptPorts = new KeptPorts();
-  let hasPeerPorts = false;
+  const listener = new PeerListener({
+    env,
+    logger: log,
+    listenUrls: listenPeerUrls,
+    sharesPorts,
+    tls: peers,
+    auditLog,
+    limits: {
+      ...timeoutsFor(config.electionMs),
+      connections: room.peers,
+      callSockets: room.calls,
+      streamQueueBytes: limits.peerQueueBytes,
+      receivingBytes: limits.peerReceivingBytes,
+    },
+  });
   const openPorts = async (): Promise<void> => {
-    if (!hasPeerPorts) await openAhead(listenPeerUrls, keptPorts, { endpoint: "peer", logger: log, sharesPorts });
-    hasPeerPorts = true;
+    await listener.open();
     await ports.open();
   };
   const dataWatch = new DataWatch(config, env);
@@ -156,7 +168,7 @@ export async function createNodeHost(
     async close() {
       pressure.stop();
       archive?.close();
-      await Promise.all([passwords.close(), keptPorts.close(), ports.close(0)]);
+      await Promise.all([passwords.close(), listener.close(), ports.close(0)]);
       await auditLog?.close();
     },
     signer,
@@ -187,38 +199,13 @@ export async function createNodeHost(
     discover: (given) => discoverMembers(given, env, log),
     ...peerAccess(config, env, peers),
     createTransport: (identity, callbacks) =>
-      openPeerTransport({
-        env,
-        logger: log,
-        identity,
-        listenUrls: listenPeerUrls,
-        sharesPorts,
-        keptPorts,
-        ownAddress: config.ownAddress,
-        tls: peers,
-        auditLog,
-        callbacks,
-        limits: {
-          ...timeoutsFor(config.electionMs),
-          connections: room.peers,
-          callSockets: room.calls,
-          streamQueueBytes: limits.peerQueueBytes,
-          receivingBytes: limits.peerReceivingBytes,
-        },
-      }),
+      openPeerTransport({ listener, identity, ownAddress: config.ownAddress, callbacks }),
+    answerPeers: (handler) => {
+      listener.handle = handler;
+    },
     sendClientsOn: () => ports.sendClientsOn(),
-    // The data directory often tells more, such as which process runs this member already.
-    openPorts: () => openPorts().catch((error: unknown) => log.warn({ error: String(error) }, "cannot listen yet")),
+    openPorts,
     attachPorts: ({ server }, stopping, isReplayed) => ports.attach(server, stopping, isReplayed),
-    setWaiting: (text) => {
-      const [, what, reason] = /^.*? (\w+): (.*)$/s.exec(text ?? "") ?? [];
-      const name =
-        observer.state.name === "healing" ? "healing" : what === "archive" ? "restoring" : what ? "waiting" : "opening";
-      observer.state = { name, reason };
-    },
-    setHealing: (isHealing) => {
-      observer.state = { name: isHealing ? "healing" : "opening" };
-    },
   };
 }
 
@@ -231,10 +218,12 @@ export function peerAccess(config: Config, env: Env, tls: TlsFiles): Pick<Host, 
       const dialer = new PeerDialer(names, tls, config.ownAddress);
       const sockets = { perHost: DEFAULT_PEER_LIMITS.callSockets, total: Number.POSITIVE_INFINITY, kept: false };
       const client = new PeerHttpClient(env, DEFAULT_PEER_LIMITS.responseBytes, dialer, sockets);
-      const request = { method: "GET", path, timeoutMs: forDistance(timeoutMs, config.electionMs) };
-      return await client
-        .call(url, body ? { ...request, method: "POST", body } : request)
-        .finally(() => client.close());
+      const request = {
+        method: path === JOIN_PATH ? "POST" : "GET",
+        path,
+        timeoutMs: forDistance(timeoutMs, config.electionMs),
+      };
+      return await client.call(url, body ? { ...request, body } : request).finally(() => client.close());
     },
   };
 }

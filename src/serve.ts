@@ -4,8 +4,7 @@ import { createProcessMetrics } from "./client-port/metrics/process-metrics.ts";
 import { configAgain, configOf } from "./config/command-line.ts";
 import type { Config } from "./config/config.ts";
 import { flagOf } from "./config/flags.ts";
-import { heal } from "./member/lifecycle/healing/healing.ts";
-import type { Host } from "./member/lifecycle/incarnation.ts";
+import type { Host } from "./member/lifecycle/host.ts";
 import { Channel } from "./member/lifecycle/joining/channel.ts";
 import { recover } from "./member/lifecycle/joining/recovery.ts";
 import { logStart, MemberRunner } from "./member/lifecycle/runner.ts";
@@ -56,7 +55,7 @@ export async function healOnce(words: readonly string[]): Promise<void> {
     const host = await createNodeHost(config, logger, createProcessMetrics());
     host.watchMemory();
     // A signal ends the process at once, which is as safe as a crash.
-    await heal(config, host, "quorate heal was called", new AbortController().signal);
+    await new MemberRunner(config, host, { onFatal: () => exit(1), onRemoved: () => exit(1) }).heal();
     logger.info({}, "start the member as usual");
     await exit(0);
   };

@@ -1,5 +1,5 @@
 import type { Config } from "../config/config.ts";
-import type { AttachedPorts } from "../member/lifecycle/incarnation.ts";
+import type { AttachedPorts } from "../member/lifecycle/host.ts";
 import type { Server } from "../member/server.ts";
 import { formatAddress } from "../platform/network/address.ts";
 import { type ClientListener, HANDSHAKE_TIMEOUT_MS, listenClient } from "./client-listener.ts";

@@ -305,6 +305,8 @@ function clusterConfig(flags: FlagReader, advertisePeerUrls: readonly string[]) 
     name,
     join,
     discovery,
+    /** Whether `initialCluster` has the members that `discovery` has led to. */
+    isDiscovered: false,
     /** Only this member if `join` or `discovery` tells where to find the others. */
     initialCluster,
     initialClusterState: state as "new" | "existing",

@@ -1,17 +1,13 @@
 import { must } from "../../raft/assert.ts";
-import type { ConfState, Entry, HardState, Restored } from "../../raft/types.ts";
+import type { ConfState, Restored } from "../../raft/types.ts";
 import type { Backend } from "../../storage/backend.ts";
 import type { Disk } from "../../storage/disk/disk.ts";
-import { isError } from "../../storage/is-error.ts";
 import type { MvccRestore } from "../../storage/mvcc/restore.ts";
-import type { MemberRecord } from "../../storage/stored-json.ts";
 import type { WalOptions } from "../../storage/wal/wal.ts";
 import { createWal, openWal } from "../../storage/wal/wal-log.ts";
 import { segmentsIn } from "../../storage/wal/wal-segment.ts";
-import { clusterIdOf } from "../api/ids.ts";
-import { type Config, checkInitialCluster } from "../config/config.ts";
+import type { Config } from "../config/config.ts";
 import { ConfigError } from "../config/flag-values.ts";
-import { refuseUnprotectedFounding } from "../config/protection.ts";
 import type { Env } from "../platform/env.ts";
 import type { StateMachine } from "../state/machine.ts";
 import { HEAL_ADVICE, LostDataError, refuseHalfHealed } from "./damaged-data.ts";
@@ -20,9 +16,9 @@ import { refuseEtcdData } from "./etcd/etcd-refusal.ts";
 import { refuseLowerVersion, refuseNewerCluster } from "./etcd/etcd-version.ts";
 import { ensurePlaceholder, hasPlaceholder } from "./etcd/placeholder.ts";
 import { forceNewCluster, mustForce } from "./force-new-cluster.ts";
-import { foundingOf } from "./founding.ts";
+import type { FirstStart } from "./founding.ts";
 import { settleState } from "./install.ts";
-import { askMembers, type JoinDeps, joinCluster, otherPeerUrls, refuseFoundedCluster, refuseLostDisk } from "./join.ts";
+import type { JoinDeps } from "./join.ts";
 import { hasMark, MARKS, openNospaceNote } from "./markers.ts";
 import type { MemberData } from "./member-data.ts";
 import { membersAfter } from "./members-ahead.ts";
@@ -35,8 +31,6 @@ import { isUndecided, memberDirOf, stateFiles } from "./state-files.ts";
 /** Progress is logged after this many bytes, which take about two seconds to read. */
 const PROGRESS_LOG_BYTES = 256 << 20;
 
-const FORMER_LIFE_MS = 2_000;
-const NO_HARD_STATE: HardState = { term: 0, vote: 0n, commit: 0 };
 const NO_MEMBERS: ConfState = { voters: [], learners: [] };
 
 export interface BootDeps extends JoinDeps {
@@ -45,10 +39,6 @@ export interface BootDeps extends JoinDeps {
   readonly openBackend: (path: string) => Promise<Backend>;
   readonly onWalSync?: WalOptions["onSync"];
   readonly onWalWrite?: WalOptions["onWrite"];
-  /** Returns the configuration with the members that `config.discovery` leads to. Only needed if that is set. */
-  readonly discover?: (config: Config) => Promise<Config>;
-  /** For --join. Returns the configuration for a first start, or throws. */
-  readonly onEmptyDisk?: () => Config;
   /** The heap limit of this process. Not limited by default. */
   readonly heapBytes?: number;
   /** Only needed for --adopt-etcd. */
@@ -56,10 +46,10 @@ export interface BootDeps extends JoinDeps {
 }
 
 /**
- * Opens the data of this member, or creates it on the first start. Never deletes or rebuilds existing data: if it cannot be
- * read, the start fails with an error that says so.
+ * Opens the data of this member. If there is none, creates it with `start`, and otherwise returns undefined. Never deletes or
+ * rebuilds existing data: if it cannot be read, the error says so.
  */
-export async function bootstrap(config: Config, deps: BootDeps): Promise<MemberData> {
+export async function bootstrap(config: Config, deps: BootDeps, start?: FirstStart): Promise<MemberData | undefined> {
   const { disk, log } = deps;
   await refuseHalfHealed(disk, config);
   const adopted = config.adoptEtcd
@@ -77,11 +67,12 @@ export async function bootstrap(config: Config, deps: BootDeps): Promise<MemberD
   const { state } = stateFiles(memberDirOf(config));
   const isFirst = !isLogThere && (await disk.list(state)).length === 0;
   if (isFirst) await refuseLonePlaceholder(disk, config);
-  const planned = isFirst ? await firstStart(config, deps) : undefined;
+  if (isFirst && start === undefined) return undefined;
 
   const resources = new StartResources(disk);
   try {
-    const opened = await openData(config, deps, planned, resources, adopted);
+    const opened = await openData(config, deps, start, resources, adopted);
+    if (opened === undefined) return void (await resources.discard(log));
     const isForced = mustForce(config, opened);
     await ensurePlaceholder(disk, memberDirOf(config), log);
     const { unlock } = resources;
@@ -95,10 +86,10 @@ export async function bootstrap(config: Config, deps: BootDeps): Promise<MemberD
 async function openData(
   config: Config,
   deps: BootDeps,
-  planned: Start | undefined,
+  start: FirstStart | undefined,
   resources: StartResources,
   adopted: MvccRestore | undefined,
-): Promise<Omit<MemberData, "unlock">> {
+): Promise<Omit<MemberData, "unlock"> | undefined> {
   const { disk, log } = deps;
   const memberDir = memberDirOf(config);
   const { state } = stateFiles(memberDir);
@@ -127,13 +118,14 @@ async function openData(
   refuseNewerCluster(machine.cluster);
   if (!isLogThere) {
     refuseLostLog(config, machine);
+    if (start === undefined) return undefined;
     await disk.makeDirectory(config.walDir);
     await resources.lock(`${config.walDir}/lock`);
     await forgetHistory(disk, config);
   }
   const opened =
     (await openLog(config, deps, machine)) ??
-    (await createLog(config, deps, planned ?? (await firstStart(config, deps))));
+    (await createLog(config, deps, must(start, `the log in ${config.walDir} has vanished`)));
   resources.wal = opened.wal;
   const { nodeID: memberId, clusterID: clusterId } = opened.wal.metadata;
   const { hardState, entries } = opened.restored;
@@ -221,11 +213,13 @@ async function openLog(config: Config, deps: BootDeps, machine: StateMachine): P
   return { wal: replay.wal, restored, joined: [] };
 }
 
-async function createLog(config: Config, deps: BootDeps, start: Start): Promise<OpenedLog> {
+async function createLog(config: Config, deps: BootDeps, start: FirstStart): Promise<OpenedLog> {
   const metadata = { nodeID: start.memberId, clusterID: start.clusterId };
-  const batch = { ...start.log, mustSync: true };
+  const { entries } = start;
+  const isFounder = entries.length > 0;
+  const hardState = { term: isFounder ? 1 : 0, vote: 0n, commit: entries.length };
+  const batch = { hardState: isFounder ? hardState : undefined, entries, mustSync: true };
   const wal = await createWal(deps.disk, config.walDir, metadata, batch, walOptionsOf(config, deps));
-  const { hardState = NO_HARD_STATE, entries } = start.log;
   const before = { index: 0, term: 0 };
   const restored = { hardState, confState: NO_MEMBERS, applied: 0, before, entries, storedFrom: 1 };
   return { wal, restored, joined: start.joined };
@@ -235,59 +229,4 @@ async function createLog(config: Config, deps: BootDeps, start: Start): Promise<
 function isFounding({ before, entries }: Restored): boolean {
   const isEmpty = before.index === 0 && entries.length === 0;
   return !isEmpty && before.term <= 1 && entries.every(({ term }) => term === 1);
-}
-
-/** The start of a member without a log. */
-interface Start {
-  readonly memberId: bigint;
-  readonly clusterId: bigint;
-  readonly log: { readonly hardState: HardState | undefined; readonly entries: readonly Entry[] };
-  readonly joined: readonly MemberRecord[];
-}
-
-async function firstStart(given: Config, deps: BootDeps): Promise<Start> {
-  // A member can register only once.
-  if (given.discovery?.kind === "registry") refuseUnprotectedFounding(given.protectionGaps);
-  const config =
-    given.discovery === undefined
-      ? (deps.onEmptyDisk?.() ?? given)
-      : await must(deps.discover, "the host can search")(given);
-  return await (config.initialClusterState === "existing" ? joinExisting(config, deps) : bootstrapNew(config, deps));
-}
-
-/** A joining member only knows its id and the current members. The leader sends it the log. */
-async function joinExisting(config: Config, deps: BootDeps): Promise<Start> {
-  checkInitialCluster(config);
-  const { memberId, clusterId, members } = await joinCluster(config, deps);
-  return { memberId, clusterId, joined: members, log: { hardState: undefined, entries: [] } };
-}
-
-async function bootstrapNew(config: Config, deps: BootDeps): Promise<Start> {
-  checkInitialCluster(config);
-  const { memberId, memberIds, entries } = foundingOf(config);
-  const clusterId = clusterIdOf(memberIds);
-  await askForLostDiskCheck(config, deps, { clusterId, memberId });
-  refuseUnprotectedFounding(config.protectionGaps);
-  const hardState = { term: 1, vote: 0n, commit: entries.length };
-  return { memberId, clusterId, log: { hardState, entries }, joined: [] };
-}
-
-/**
- * Throws if the other members already run without this one, or know it as a member that has run. It has then lost its disk, and
- * must not start as a new member.
- */
-async function askForLostDiskCheck(
-  config: Config,
-  deps: BootDeps,
-  own: { readonly clusterId: bigint; readonly memberId: bigint },
-): Promise<void> {
-  await Promise.all(
-    otherPeerUrls(config).map(async (url) => {
-      const found = await askMembers(url, FORMER_LIFE_MS, deps);
-      // An error is normal at the first start of a cluster: that member is not running yet.
-      if (isError(found)) return deps.log.debug({ url, error: String(found) }, "could not ask a peer for its members");
-      refuseLostDisk(config, found.members, own.memberId);
-      refuseFoundedCluster(config, found, own);
-    }),
-  );
 }

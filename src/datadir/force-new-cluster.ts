@@ -28,7 +28,6 @@ import { encode } from "../../proto/codec.ts";
 import { ConfChange, ConfChangeType } from "../../proto/generated/raftpb.ts";
 import { ENTRY_CONF_CHANGE, type Entry, type HardState } from "../../raft/types.ts";
 import { closing } from "../../storage/disk/files.ts";
-import { isError } from "../../storage/is-error.ts";
 import { hashStore } from "../../storage/mvcc-walk.ts";
 import type { LogPoint } from "../../storage/wal/wal.ts";
 import { hexId } from "../api/ids.ts";
@@ -204,5 +203,5 @@ async function refuseWithQuorum(
 async function answersFor(deps: JoinDeps, clusterId: bigint, { peerURLs }: ClusterMember): Promise<boolean> {
   // An error is the expected case: the member is down.
   const responses = await Promise.all(peerURLs.map((url) => askMembers(url, ASK_MS, deps)));
-  return responses.some((found) => !isError(found) && found.clusterId === clusterId);
+  return responses.some((found) => "clusterId" in found && found.clusterId === clusterId);
 }

@@ -1,8 +1,8 @@
 import { encode } from "../../proto/codec.ts";
 import { ConfChange, ConfChangeType } from "../../proto/generated/raftpb.ts";
 import { ENTRY_CONF_CHANGE, type Entry } from "../../raft/types.ts";
-import { memberJson } from "../../storage/stored-json.ts";
-import { memberIdOf } from "../api/ids.ts";
+import { type MemberRecord, memberJson } from "../../storage/stored-json.ts";
+import { clusterIdOf, memberIdOf } from "../api/ids.ts";
 import type { Config } from "../config/config.ts";
 import { ConfigError } from "../config/flag-values.ts";
 
@@ -15,6 +15,20 @@ export interface Founding {
    * The entries that add the members. Each member starts with them in its log, as if they had been committed in term 1.
    */
   readonly entries: readonly Entry[];
+}
+
+/** What a member without data needs to create its log. */
+export interface FirstStart {
+  readonly memberId: bigint;
+  readonly clusterId: bigint;
+  /** A founder has the founding entries. A member that was added has the current members instead, and gets the log from the leader. */
+  readonly entries: readonly Entry[];
+  readonly joined: readonly MemberRecord[];
+}
+
+export function firstStartOf(config: Config): FirstStart {
+  const { memberId, memberIds, entries } = foundingOf(config);
+  return { memberId, clusterId: clusterIdOf(memberIds), entries, joined: [] };
 }
 
 /** Returns the settings with which a member of --join founds the cluster. Throws ConfigError. */

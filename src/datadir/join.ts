@@ -1,13 +1,16 @@
-import { isError } from "../../storage/is-error.ts";
-import { type MemberRecord, parseMembersJson, StoredJsonError } from "../../storage/stored-json.ts";
+/** What a member without data checks in the member lists of its peers, as etcd does. */
+
+import { hasRun, type MemberRecord, parseMembersJson, StoredJsonError } from "../../storage/stored-json.ts";
 import { hexId } from "../api/ids.ts";
 import { compareVersions, NEWEST_ETCD_VERSION } from "../api/versions.ts";
 import type { Config } from "../config/config.ts";
-import { ConfigError, type PeerSpec } from "../config/flag-values.ts";
+import { ConfigError } from "../config/flag-values.ts";
+import { HISTORY_HEADER } from "../peer/history-claim.ts";
 import { PeerCallError, type PeerResponse } from "../peer/transport.ts";
 import type { Logger } from "../platform/logging/log.ts";
 import { formatUrl, parseAddress } from "../platform/network/address.ts";
 import { HEAL_ADVICE, LostDataError } from "./damaged-data.ts";
+import type { FirstStart } from "./founding.ts";
 
 export interface ResolveDeps {
   readonly log: Logger;
@@ -20,64 +23,47 @@ export interface JoinDeps extends ResolveDeps {
   readonly askPeer: (url: string, path: string, timeoutMs: number) => Promise<PeerResponse>;
 }
 
-/** What a running cluster reports about itself and about the joining member. */
-export interface JoinedCluster {
-  readonly clusterId: bigint;
-  readonly memberId: bigint;
-  /** The current members. The log that this member will receive begins with an older membership. */
-  readonly members: readonly MemberRecord[];
-}
-
 const ASK_MS = 10_000;
 const OLDEST_CLUSTER = "3.0";
-
-/**
- * A member that was added (MemberAdd) and starts without data asks the other members for its id. Their members must be
- * those of --initial-cluster, compared by their URLs.
- */
-export async function joinCluster(config: Config, deps: JoinDeps): Promise<JoinedCluster> {
-  const specs = await resolved(config.initialCluster, deps);
-  let failure = "cannot fetch cluster info from peer urls: could not retrieve cluster information from the given URLs";
-  // A member may not have applied the addition of this member yet. Then the next one is asked.
-  for (const url of otherPeerUrls(config)) {
-    const found = await askMembers(url, ASK_MS, deps);
-    if (isError(found)) deps.log.warn({ url, error: found.message }, "failed to get cluster response");
-    if (isError(found) || found.members.length === 0) continue;
-    const ids = await assignIds(specs, found.members, deps);
-    if (typeof ids === "string") {
-      failure = `error validating peerURLs ${show(found)}: ${ids}`;
-      continue;
-    }
-    const memberId = ids.get(config.name) as bigint;
-    refuseLostDisk(config, found.members, memberId);
-    const others = found.members.filter(({ id }) => id !== memberId);
-    await refuseOtherVersions(others, config, deps);
-    return { ...found, memberId };
-  }
-  throw new ConfigError(
-    `${failure}; --initial-cluster must contain all members of the running cluster and this one, which must have been added ` +
-      "before (etcdctl member add prints the value), and one of them must respond",
-  );
-}
 
 /** The response of a member to GET /members. */
 export interface Found {
   readonly clusterId: bigint;
   readonly members: readonly MemberRecord[];
+  /** See src/peer/history-claim.ts. */
+  readonly claim: string | undefined;
 }
 
-/** Returns an error if the URL is not reachable, or does not belong to a member. */
-export async function askMembers(url: string, timeoutMs: number, { askPeer }: JoinDeps): Promise<Found | Error> {
+/** `isBusy` means that a process is there, and may answer later. */
+export async function askMembers(
+  url: string,
+  timeoutMs: number,
+  { askPeer }: JoinDeps,
+): Promise<Found | { error: string; isBusy: boolean }> {
   try {
-    return parseMembersResponse(await askPeer(url, "/members", timeoutMs));
+    const response = await askPeer(url, "/members", timeoutMs);
+    if (response.status !== 503) return parseMembersResponse(response);
+    return { error: response.body.toString("utf8", 0, 200).trim(), isBusy: true };
   } catch (error) {
-    if (error instanceof PeerCallError || error instanceof StoredJsonError) return error;
-    throw error;
+    if (!(error instanceof PeerCallError || error instanceof StoredJsonError)) throw error;
+    return { error: `no list of members (${error.message})`, isBusy: "connected" in error && error.connected };
   }
 }
 
-export function otherPeerUrls({ initialCluster, name }: Config): string[] {
-  return initialCluster.filter((peer) => peer.name !== name).flatMap((peer) => peer.urls);
+/** Finds a member that was added. Some peers may not have applied its addition yet. Throws ConfigError if none has. */
+export function addedMember(
+  lists: readonly (Found & { readonly assigned?: bigint | string | undefined })[],
+): FirstStart {
+  let failure = "cannot fetch cluster info from peer urls: could not retrieve cluster information from the given URLs";
+  for (const list of lists) {
+    const { assigned, clusterId, members } = list;
+    if (typeof assigned === "bigint") return { memberId: assigned, clusterId, entries: [], joined: members };
+    if (members.length > 0) failure = `error validating peerURLs ${show(list)}: ${assigned}`;
+  }
+  throw new ConfigError(
+    `${failure}; --initial-cluster must contain all members of the running cluster and this one, which must have been added ` +
+      "before (etcdctl member add prints the value), and one of them must respond",
+  );
 }
 
 /**
@@ -89,36 +75,26 @@ export function parseMembersResponse({ status, headers, body }: PeerResponse): F
   if (status !== 200 || typeof clusterId !== "string" || !/^[0-9a-f]{1,16}$/.test(clusterId)) {
     throw new StoredJsonError(`an answer of status ${status} and cluster ID ${clusterId}`);
   }
-  return { clusterId: BigInt(`0x${clusterId}`), members: parseMembersJson(body.toString("utf8")) };
+  const claim = headers[HISTORY_HEADER]?.toString();
+  return { claim, clusterId: BigInt(`0x${clusterId}`), members: parseMembersJson(body.toString("utf8")) };
 }
 
-/**
- * Returns the id for each name in --initial-cluster, or why the members do not match. The URLs identify the members,
- * because a new member has no name yet.
- */
-async function assignIds(
-  specs: readonly PeerSpec[],
-  members: readonly MemberRecord[],
-  deps: JoinDeps,
-): Promise<Map<string, bigint> | string> {
-  if (members.length !== specs.length) return "member count is unequal";
-  const byName = new Map<string, bigint>();
+/** Returns the id of this member, or why the members are not those of --initial-cluster. URLs are compared, because a new member has no name. */
+export async function assignedId({ initialCluster, name }: Config, members: readonly MemberRecord[], deps: JoinDeps) {
+  if (members.length !== initialCluster.length) return "member count is unequal";
+  const specs = await Promise.all(initialCluster.map(async ({ urls }) => (await resolvedUrls(urls, deps)).join()));
+  let own: bigint | string = `PeerURLs: no member has those of ${name}`;
   for (const { id, peerURLs } of members) {
-    const urls = (await resolvedUrls(peerURLs, deps)).join();
-    const spec = specs.find((candidate) => candidate.urls.join() === urls);
+    const spec = initialCluster[specs.indexOf((await resolvedUrls(peerURLs, deps)).join())];
     if (spec === undefined)
       return `PeerURLs: no match found for existing member (${hexId(id)}, [${peerURLs.join(" ")}])`;
-    byName.set(spec.name, id);
+    if (spec.name === name) own = id;
   }
-  return byName;
+  return own;
 }
 
 /** Resolves host names, so that URLs match even if they name the same host differently. */
-function resolved(specs: readonly PeerSpec[], deps: JoinDeps): Promise<readonly PeerSpec[]> {
-  return Promise.all(specs.map(async ({ name, urls }) => ({ name, urls: await resolvedUrls(urls, deps) })));
-}
-
-async function resolvedUrls(urls: readonly string[], deps: ResolveDeps): Promise<readonly string[]> {
+export async function resolvedUrls(urls: readonly string[], deps: ResolveDeps): Promise<readonly string[]> {
   return (await Promise.all(urls.map((url) => resolvedUrl(url, deps)))).sort();
 }
 
@@ -146,7 +122,7 @@ function show({ clusterId, members }: Found): string {
  * lost its disk, so it has forgotten its votes and acknowledgements, which the leader still counts on.
  */
 export function refuseLostDisk(config: Config, members: readonly MemberRecord[], id: bigint): void {
-  if (!members.some((member) => member.id === id && member.clientURLs.length > 0)) return;
+  if (!hasRun(members.find((member) => member.id === id))) return;
   throw new LostDataError(
     `member ${hexId(id)} has already been bootstrapped: the cluster knows it, but ${config.dataDir} holds no ` +
       `data of it. Give it its data directory back, or replace it by a new member, or ${HEAL_ADVICE}`,
@@ -161,12 +137,11 @@ export function refuseLostDisk(config: Config, members: readonly MemberRecord[],
 export function refuseFoundedCluster(
   { advertisePeerUrls }: Config,
   { clusterId, members }: Found,
-  own: { readonly clusterId: bigint; readonly memberId: bigint },
+  own: FirstStart,
 ): void {
-  const isRunning = members.some(({ clientURLs }) => clientURLs.length > 0);
-  if (!isRunning || members.some(({ id }) => id === own.memberId)) return;
+  if (!members.some(hasRun) || members.some(({ id }) => id === own.memberId)) return;
   const isAwaited = members.some(
-    ({ clientURLs, peerURLs }) => clientURLs.length === 0 && peerURLs.some((url) => advertisePeerUrls.includes(url)),
+    (each) => !hasRun(each) && each.peerURLs.some((url) => advertisePeerUrls.includes(url)),
   );
   if (!isAwaited && clusterId !== own.clusterId) return;
   throw new ConfigError(
@@ -181,11 +156,8 @@ export function refuseFoundedCluster(
  * cluster may have the version after it. Members that do not know the version are ignored: they have just joined, too, and may
  * need the vote of this member to continue.
  */
-async function refuseOtherVersions(
-  members: readonly MemberRecord[],
-  { etcdVersion }: Config,
-  deps: JoinDeps,
-): Promise<void> {
+export async function refuseOtherVersions({ etcdVersion }: Config, start: FirstStart, deps: JoinDeps): Promise<void> {
+  const members = start.joined.filter(({ id }) => id !== start.memberId);
   const clusters = await Promise.all(members.map((member) => clusterVersionOf(member, deps)));
   const known = clusters.flatMap((version) =>
     version !== undefined && /^\d+\.\d+\.\d+/.test(version) ? [version] : [],

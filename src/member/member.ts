@@ -40,7 +40,7 @@ import { Scrubber, type ScrubberDeps } from "./lifecycle/healing/scrubber.ts";
 import { HistoryKeeper } from "./lifecycle/history/history-keeper.ts";
 import { KnownHistory } from "./lifecycle/history/known-history.ts";
 import { createServer, type MemberParts, RoleListeners } from "./member-server.ts";
-import { createPeerRoutes, type PeerRouteDeps } from "./peer-routes.ts";
+import { createPeerRoutes } from "./peer-routes.ts";
 import { RestartCheck, type RestartDeps } from "./restart-check.ts";
 import type { Server } from "./server.ts";
 import { positionOf } from "./upkeep/store-comparison.ts";
@@ -77,9 +77,8 @@ export interface MemberDeps extends ReplicaDeps, RestartDeps {
   /** The alarm CORRUPT was raised for this member or for all members. */
   readonly onCorrupt?: (() => void) | undefined;
   readonly onDamagedLog?: ScrubberDeps["onDamagedLog"];
-  /** For --join (joining/joining.ts). The member is ready only when this part is. */
+  /** For --join (lifecycle/joining/autopilot.ts). The member is ready only when this part is. */
   readonly createAutopilot?: (replica: Replica, cluster: ClusterKeeper) => Autopilot;
-  readonly answerJoin?: PeerRouteDeps["answerJoin"];
 }
 
 export interface Member {
@@ -195,7 +194,7 @@ function createParts(
     isNospace: () => replica.machine.alarms.isActive(AlarmType.NOSPACE),
     enqueue: replica.enqueue,
     receiveSnapshot: (message, file) => replica.snapshotReceiver.receive(message, file),
-    routes: routesOf(parts, copies, deps),
+    routes: routesOf(parts, copies),
     onRefused: () => cluster.departure.leave("refused"),
   });
   return parts;
@@ -305,13 +304,11 @@ function createCopies(replica: Replica, { corruptionAlarm }: Upkeep, { disk }: M
 function routesOf(
   { replica, access, leases, upkeep, cluster, shipper, audit, settings }: MemberParts,
   copies: Copies,
-  { answerJoin }: MemberDeps,
 ): PeerHttpHandler {
   const { config, env } = replica;
   const { cluster: members } = replica.machine;
   const donor = new Donor(replica, cluster.ready, () => upkeep.corruptionAlarm.isCorrupt);
   return createPeerRoutes({
-    answerJoin,
     settings,
     shippedIndex: shipper && (() => shipper.shippedIndex),
     donate: (to, neededIndex) => donor.donate(to, neededIndex),

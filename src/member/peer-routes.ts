@@ -14,7 +14,7 @@ import type { Credentials } from "../api/caller.ts";
 import { ApiError, errors } from "../api/errors.ts";
 import { hexId } from "../api/ids.ts";
 import { ARCHIVE_PATH } from "../archive/shipper.ts";
-import { HISTORY_PATH, JOIN_PATH } from "../peer/history-claim.ts";
+import { HISTORY_PATH } from "../peer/history-claim.ts";
 import type { HttpHeaders, PeerHttpAnswer, PeerHttpHandler } from "../peer/transport.ts";
 import { withAnnounced } from "../replica/lost-disk-check.ts";
 import { formatAnswer, SNAPSHOT_FORMAT_PATH } from "../replica/snapshots/snapshot-format.ts";
@@ -44,8 +44,6 @@ export interface PeerRouteDeps {
   readonly receivedFiles: () => readonly ReceivedFile[];
   readonly donate: (to: bigint, neededIndex?: number) => Promise<Donation>;
   readonly copies: (path: string) => Promise<PeerHttpAnswer | undefined>;
-  /** Only a member with --join has this route. */
-  readonly answerJoin?: ((body: Buffer, address?: string) => Promise<PeerHttpAnswer>) | undefined;
   /** Only a member with --archive has this route. */
   readonly shippedIndex?: (() => number) | undefined;
   readonly settings?: SettingsCheck | undefined;
@@ -81,8 +79,6 @@ export function createPeerRoutes(deps: PeerRouteDeps): PeerHttpHandler {
         return method === "GET" ? downgradeAnswer(deps) : wrongMethod("GET");
       case HISTORY_PATH:
         return method === "GET" ? deps.history(body) : wrongMethod("GET");
-      case JOIN_PATH:
-        return deps.answerJoin?.(body, address);
       case ARCHIVE_PATH:
         return deps.shippedIndex && (method === "GET" ? text(200, String(deps.shippedIndex())) : wrongMethod("GET"));
       case SETTINGS_PATH:

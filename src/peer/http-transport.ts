@@ -1,18 +1,12 @@
 import type { Message, NodeId } from "../../raft/types.ts";
-import type { Env } from "../platform/env.ts";
-import type { AuditOutput } from "../platform/logging/audit-line.ts";
-import type { Logger } from "../platform/logging/log.ts";
 import { microtask } from "../platform/microtask.ts";
-import type { KeptPorts } from "../platform/network/kept-ports.ts";
-import type { TlsFiles } from "../platform/tls/tls-files.ts";
 import { PeerDialer } from "./dialer.ts";
 import { formatId, header, requestHeaders } from "./headers.ts";
 import { HISTORY_MISMATCH, HISTORY_PATH, refusesResponse } from "./history-claim.ts";
 import { PeerHttpClient, type SocketLimits } from "./http-client.ts";
-import { DEFAULT_PEER_LIMITS, type PeerLimits } from "./limits.ts";
-import { NameLookup } from "./name-lookup.ts";
 import { Peer, type PeerContext } from "./peer.ts";
-import { listenForPeers } from "./peer-listener.ts";
+import type { PeerListener } from "./peer-listener.ts";
+import { PeerRouter } from "./peer-router.ts";
 import { Pipeline } from "./pipeline.ts";
 import { releaseFile } from "./snapshot-upload.ts";
 import {
@@ -30,28 +24,18 @@ import {
 import { UrlPicker } from "./url-picker.ts";
 
 export interface PeerTransportOptions {
-  readonly env: Env;
-  readonly logger: Logger;
+  /** The transport has its limits and certificates. */
+  readonly listener: PeerListener;
   readonly identity: PeerIdentity;
-  readonly listenUrls: readonly string[];
-  /** Other processes may listen on the same ports. */
-  readonly sharesPorts?: boolean;
-  /** Keeps the ports open before and after this transport. */
-  readonly keptPorts?: KeptPorts;
-  readonly auditLog?: AuditOutput | undefined;
   /** Connections to peers come from this IP address. */
   readonly ownAddress?: string | undefined;
-  /** Needed for URLs that use TLS. */
-  readonly tls?: TlsFiles;
   readonly callbacks: PeerCallbacks;
-  readonly limits?: Partial<PeerLimits>;
 }
 
 /** Rejects if one of the URLs cannot be listened on. Peers are dialled after the first call of `setPeers`. */
 export async function openPeerTransport(options: PeerTransportOptions): Promise<PeerTransport> {
-  const transport = new HttpPeerTransport(options);
-  await transport.listen(options);
-  return transport;
+  await options.listener.open();
+  return new HttpPeerTransport(options);
 }
 
 class HttpPeerTransport implements PeerTransport {
@@ -65,16 +49,13 @@ class HttpPeerTransport implements PeerTransport {
   readonly #remotes = new Map<NodeId, { readonly urls: UrlPicker; readonly pipeline: Pipeline }>();
   readonly #remoteClient: PeerHttpClient;
   readonly #lost = new Set<NodeId>();
-  readonly #names: NameLookup;
-  #closeListener: (() => Promise<void>) | undefined;
+  readonly #detach: () => Promise<void>;
   #removed = false;
   #closed = false;
 
-  constructor(options: PeerTransportOptions) {
-    const { env, logger, identity, tls, ownAddress, callbacks } = options;
-    const limits = { ...DEFAULT_PEER_LIMITS, ...options.limits };
-    this.#names = new NameLookup(env);
-    const dialer = new PeerDialer(this.#names, tls, ownAddress);
+  constructor({ listener, identity, ownAddress, callbacks }: PeerTransportOptions) {
+    const { env, logger, tls, limits } = listener.options;
+    const dialer = new PeerDialer(listener.names, tls, ownAddress);
     const client = (sockets: SocketLimits): PeerHttpClient =>
       new PeerHttpClient(env, limits.responseBytes, dialer, sockets);
     this.#remoteClient = client({ perHost: limits.pipelineInFlight, total: limits.remoteSockets, kept: false });
@@ -102,17 +83,8 @@ class HttpPeerTransport implements PeerTransport {
       },
       removed: () => this.#reportRemoved(),
     };
-  }
-
-  async listen({ listenUrls, sharesPorts = false, keptPorts, tls, auditLog }: PeerTransportOptions): Promise<void> {
-    this.#closeListener = await listenForPeers({
+    const router = new PeerRouter({
       ...this.#context,
-      auditLog,
-      listenUrls,
-      sharesPorts,
-      keptPorts,
-      names: this.#names,
-      tls,
       hooks: {
         absence: this.#callbacks.absence,
         isRemoved: (id) => this.#callbacks.isRemoved(id),
@@ -127,6 +99,7 @@ class HttpPeerTransport implements PeerTransport {
         handle: (...request) => this.#callbacks.handle(...request),
       },
     });
+    this.#detach = listener.attach(router);
   }
 
   send(messages: readonly Message[]): void {
@@ -210,7 +183,7 @@ class HttpPeerTransport implements PeerTransport {
     this.#context.callClient.close();
     this.#context.probeClient.close();
     this.#remoteClient.close();
-    await this.#closeListener?.();
+    await this.#detach();
   }
 
   #receive(message: Message): void {

@@ -1,53 +1,87 @@
 import { reverse } from "node:dns/promises";
 import * as http from "node:http";
 import type { AuditOutput } from "../platform/logging/audit-line.ts";
-import type { KeptPorts } from "../platform/network/kept-ports.ts";
 import { Listener } from "../platform/network/listener.ts";
 import type { HostLookup } from "../platform/tls/source-check.ts";
 import type { TlsFiles } from "../platform/tls/tls-files.ts";
-import type { NameLookup } from "./name-lookup.ts";
-import { PeerRouter, type RouterOptions } from "./peer-router.ts";
+import { JOIN_PATH } from "./history-claim.ts";
+import { DEFAULT_PEER_LIMITS, type PeerLimits } from "./limits.ts";
+import { NameLookup } from "./name-lookup.ts";
+import { type PeerRouter, RequestRouter, type RouterOptions } from "./peer-router.ts";
+import type { PeerHttpHandler } from "./transport.ts";
 
-export interface PeerListenerOptions extends RouterOptions {
+export interface PeerListenerOptions extends Pick<RouterOptions, "env" | "logger"> {
   readonly listenUrls: readonly string[];
-  readonly sharesPorts: boolean;
-  readonly keptPorts: KeptPorts | undefined;
-  readonly names: NameLookup;
-  readonly tls: TlsFiles | undefined;
+  /** Other processes may listen on the same ports. */
+  readonly sharesPorts?: boolean;
+  /** Needed for URLs that use TLS. */
+  readonly tls?: TlsFiles | undefined;
   readonly auditLog?: AuditOutput | undefined;
+  readonly limits?: Partial<PeerLimits>;
 }
 
-/** Rejects if one of the URLs cannot be listened on. No listener is left open then. Returns a function that closes it. */
-export async function listenForPeers(options: PeerListenerOptions): Promise<() => Promise<void>> {
-  const { limits, env, logger, listenUrls, sharesPorts, names, tls } = options;
-  const router = new PeerRouter(options);
-  const server = http.createServer({
-    headersTimeout: limits.headerTimeoutMs,
-    // Bodies have their own timeouts. That of a snapshot has no limit on the total time.
-    requestTimeout: 0,
-    keepAliveTimeout: limits.idleTimeoutMs,
-    connectionsCheckingInterval: Math.ceil(limits.headerTimeoutMs / 4),
-  });
-  server.on("request", (request, response) => router.route(request, response));
-  // Node checks the timeouts only after this event, and this server never listens itself.
-  server.emit("listening");
-  const listener = new Listener({
-    endpoint: "peer",
-    maxConnections: limits.connections,
-    handshakeTimeoutMs: limits.headerTimeoutMs,
-    sharesPorts,
-    keptPorts: options.keptPorts,
-    auditLog: options.auditLog,
-    ...(tls?.config.files.cert && { tls: { files: tls, hosts: hostLookup(names) } }),
-    env,
-    logger,
-  });
-  server.on("request", ({ socket }) => listener.used(socket));
-  await listener.listen(listenUrls, (socket) => server.emit("connection", socket));
-  return () => {
-    server.close();
-    return listener.close();
-  };
+/** The peer port of a process. It stays open while transports come and go. */
+export class PeerListener {
+  /** Answers while no transport is attached, and always at the path of --join. */
+  handle: PeerHttpHandler = async () => ({ status: 503, body: "the member is starting\n" });
+  readonly options: PeerListenerOptions & { readonly limits: PeerLimits };
+  readonly names: NameLookup;
+  #open: { readonly listener: Listener; readonly server: http.Server } | undefined;
+  #attached: PeerRouter | undefined;
+
+  constructor(options: PeerListenerOptions) {
+    this.options = { ...options, limits: { ...DEFAULT_PEER_LIMITS, ...options.limits } };
+    this.names = new NameLookup(options.env);
+  }
+
+  /** Does nothing if it is open. No port is open if it rejects. */
+  async open(): Promise<void> {
+    if (this.#open !== undefined) return;
+    const { limits, listenUrls, tls, ...rest } = this.options;
+    const own = new RequestRouter(this.options, (...request) => this.handle(...request));
+    const server = http.createServer({
+      headersTimeout: limits.headerTimeoutMs,
+      // Bodies have their own timeouts. That of a snapshot has no limit on the total time.
+      requestTimeout: 0,
+      keepAliveTimeout: limits.idleTimeoutMs,
+      connectionsCheckingInterval: Math.ceil(limits.headerTimeoutMs / 4),
+    });
+    const listener = new Listener({
+      ...rest,
+      endpoint: "peer",
+      maxConnections: limits.connections,
+      handshakeTimeoutMs: limits.headerTimeoutMs,
+      ...(tls?.config.files.cert && { tls: { files: tls, hosts: hostLookup(this.names) } }),
+    });
+    server.on("request", (request, response) => {
+      listener.used(request.socket);
+      (request.url === JOIN_PATH ? own : (this.#attached ?? own)).route(request, response);
+    });
+    // Node checks the timeouts only after this event, and this server never listens itself.
+    server.emit("listening");
+    await listener
+      .listen(listenUrls, (socket) => server.emit("connection", socket))
+      .catch((error: unknown) => {
+        server.close();
+        throw error;
+      });
+    this.#open = { listener, server };
+  }
+
+  /** Returns the function that detaches the router. That closes all connections, because they may have its streams. */
+  attach(router: PeerRouter): () => Promise<void> {
+    this.#attached = router;
+    return async () => {
+      if (this.#attached !== router) return;
+      this.#attached = undefined;
+      await this.#open?.listener.closeConnections();
+    };
+  }
+
+  async close(): Promise<void> {
+    this.#open?.server.close();
+    await this.#open?.listener.close();
+  }
 }
 
 function hostLookup(names: NameLookup): HostLookup {

@@ -13,7 +13,7 @@ import { BodyReceiver, type Refusal } from "./request-body.ts";
 import { BrokenBodyError } from "./snapshot-body.ts";
 import { SnapshotIntake } from "./snapshot-intake.ts";
 import { SEGMENTS_PATH, SNAPSHOT_PATH } from "./snapshot-upload.ts";
-import { NO_CLUSTER, type PeerCallbacks, type PeerHttpAnswer, SnapshotRefusedError } from "./transport.ts";
+import { type PeerCallbacks, type PeerHttpAnswer, type PeerHttpHandler, SnapshotRefusedError } from "./transport.ts";
 
 export interface RouterHooks
   extends Pick<PeerCallbacks, "isRemoved" | "onMessage" | "onSnapshot" | "handle" | "absence"> {
@@ -47,31 +47,29 @@ function methodNotAllowed(allowed: string): PeerHttpAnswer {
   return { status: 405, headers: { Allow: allowed }, body: "Method Not Allowed\n" };
 }
 
-export class PeerRouter {
-  readonly #options: RouterOptions;
-  readonly #quietLog: QuietLog;
-  readonly #bodies: BodyReceiver;
-  readonly #snapshots: SnapshotIntake;
+/** Serves the requests that need no member: probes, and those of a handler. */
+export class RequestRouter {
+  protected readonly quietLog: QuietLog;
+  protected readonly bodies: BodyReceiver;
+  readonly #options: Pick<PeerContext, "env" | "limits" | "logger">;
+  readonly #handle: PeerHttpHandler;
 
-  constructor(options: RouterOptions) {
-    const { env, limits, logger, identity, hooks } = options;
+  constructor(options: Pick<PeerContext, "env" | "limits" | "logger">, handle: PeerHttpHandler) {
     this.#options = options;
-    this.#quietLog = new QuietLog(env, logger);
-    this.#bodies = new BodyReceiver(env, limits);
-    this.#snapshots = new SnapshotIntake({ env, limits, memberId: identity.memberId, onSnapshot: hooks.onSnapshot });
+    this.#handle = handle;
+    this.quietLog = new QuietLog(options.env, options.logger);
+    this.bodies = new BodyReceiver(options.env, options.limits);
   }
 
   route(request: IncomingMessage, response: ServerResponse): void {
-    const { logger, identity } = this.#options;
+    const { logger } = this.#options;
     // The request and the response both emit "close" when the connection ends. An error before that gives no further
     // information.
     response.on("error", (error) => logger.debug({ error: error.message }, "a peer went away before its answer"));
-    if (identity.clusterId !== NO_CLUSTER) response.setHeader("X-Etcd-Cluster-ID", formatId(identity.clusterId));
-    for (const [name, value] of Object.entries(claimHeaders(identity))) response.setHeader(name, value);
     const send = (reply: Reply): void => {
       if (reply !== undefined) this.#answer(request, response, "text" in reply ? this.#refuse(request, reply) : reply);
     };
-    const reply = this.#serve(request, response);
+    const reply = this.serve(request, (request.url ?? "").split("?", 1)[0] as string, response);
     if (reply instanceof Promise) reply.then(send).catch((error: unknown) => this.#abort(request, response, error));
     else send(reply);
   }
@@ -81,9 +79,73 @@ export class PeerRouter {
     response.destroy();
   }
 
-  #serve(request: IncomingMessage, response: ServerResponse): Reply | Promise<Reply> {
-    const path = (request.url ?? "").split("?", 1)[0] as string;
-    if (this.#options.identity.clusterId === NO_CLUSTER) return this.#other(request, path);
+  protected serve(request: IncomingMessage, path: string, _response: ServerResponse): Reply | Promise<Reply> {
+    return this.#other(request, path);
+  }
+
+  async #other(request: IncomingMessage, path: string): Promise<Reply> {
+    const { limits, logger } = this.#options;
+    const body = await this.bodies.receive(request, limits.handlerBodyBytes);
+    if (!Buffer.isBuffer(body)) return body;
+    if (path === "/raft/probing") {
+      const now = new Date(this.#options.env.wallClock()).toISOString();
+      return { status: 200, body: `${JSON.stringify({ OK: true, Now: now })}\n` };
+    }
+    try {
+      const answer = await this.#handle(request.method ?? "", path, body, request.headers, remoteOf(request.socket));
+      return answer ?? { status: 404, body: "404 page not found\n" };
+    } catch (error) {
+      logger.error({ path, error: describe(error) }, "failed to serve a peer request");
+      return { status: 500, body: "Internal Server Error\n" };
+    }
+  }
+
+  #refuse({ socket, headers, url }: IncomingMessage, { text, ...fields }: Refusal): PeerHttpAnswer {
+    const sender = { "remote-address": sourceOf(socket), from: header(headers, "x-server-from") };
+    this.quietLog.warn({ ...sender, path: url, ...fields }, `refused a peer's request: ${text}`);
+    return { status: fields.status, body: text === "" ? "" : `${text}\n` };
+  }
+
+  #answer(request: IncomingMessage, response: ServerResponse, what: PeerHttpAnswer): void {
+    if (response.destroyed || response.headersSent) return;
+    const length = Buffer.byteLength(what.body);
+    if (length > 0) {
+      response.setHeader("Content-Type", what.contentType ?? TEXT);
+      response.setHeader("X-Content-Type-Options", "nosniff");
+    }
+    if (request.complete) {
+      response.writeHead(what.status, what.headers);
+      response.end(what.body);
+      return;
+    }
+    // The rest of the body is not needed. But closing a connection with unread data resets it, and the sender would
+    // lose the response if it had not read it yet. So it gets some time.
+    response.setHeader("Connection", "close");
+    if (what.status !== 204) response.setHeader("Content-Length", length);
+    response.writeHead(what.status, what.headers);
+    response.flushHeaders();
+    if (length > 0) response.write(what.body);
+    const closing = this.#options.env.setTimer(() => response.end(), this.#options.limits.lingerMs);
+    response.on("close", () => closing.cancel());
+  }
+}
+
+/** Also serves Raft, for one transport. */
+export class PeerRouter extends RequestRouter {
+  readonly #options: RouterOptions;
+  readonly #snapshots: SnapshotIntake;
+
+  constructor(options: RouterOptions) {
+    const { env, limits, identity, hooks } = options;
+    super(options, hooks.handle);
+    this.#options = options;
+    this.#snapshots = new SnapshotIntake({ env, limits, memberId: identity.memberId, onSnapshot: hooks.onSnapshot });
+  }
+
+  protected override serve(request: IncomingMessage, path: string, response: ServerResponse): Reply | Promise<Reply> {
+    const { identity } = this.#options;
+    response.setHeader("X-Etcd-Cluster-ID", formatId(identity.clusterId));
+    for (const [name, value] of Object.entries(claimHeaders(identity))) response.setHeader(name, value);
     // Not logged here, because it is normal until a new member has learned its history.
     if (this.#isOfOtherHistory(request, path)) return { status: 412, body: `${HISTORY_MISMATCH}\n` };
     if (path === "/raft" || path === SNAPSHOT_PATH || path === SEGMENTS_PATH) {
@@ -93,7 +155,7 @@ export class PeerRouter {
       return path === "/raft" ? this.#pipeline(request, from) : this.#snapshot(request, from);
     }
     if (path.startsWith(STREAM_PREFIX)) return this.#stream(request, response, path.slice(STREAM_PREFIX.length));
-    return this.#other(request, path);
+    return super.serve(request, path, response);
   }
 
   /** An unknown sender is remembered, so that this member can ask it about its history. */
@@ -131,7 +193,7 @@ export class PeerRouter {
     if (to !== own) {
       // Start scripts wait for this text.
       const fields = { "local-member-id": own, "remote-peer-id-from": id, "remote-peer-id-header": to };
-      this.#quietLog.warn(fields, "ignored streaming request; ID mismatch");
+      this.quietLog.warn(fields, "ignored streaming request; ID mismatch");
       return refusal(412, "to field mismatch");
     }
     response.writeHead(200, { "Transfer-Encoding": "chunked" });
@@ -160,7 +222,7 @@ export class PeerRouter {
 
   async #pipeline(request: IncomingMessage, from: NodeId): Promise<Reply> {
     const { limits, identity, hooks } = this.#options;
-    const body = await this.#bodies.receive(request, limits.messageBytes);
+    const body = await this.bodies.receive(request, limits.messageBytes);
     if (!Buffer.isBuffer(body)) return body;
     // After the body, so that the connection stays open.
     if (hooks.absence !== undefined) return unavailable(hooks.absence);
@@ -187,7 +249,7 @@ export class PeerRouter {
       return NO_CONTENT;
     } catch (error) {
       if (error instanceof BrokenBodyError) {
-        this.#quietLog.warn({ from: formatId(from), error: error.message }, "a peer's snapshot broke off");
+        this.quietLog.warn({ from: formatId(from), error: error.message }, "a peer's snapshot broke off");
         request.destroy();
         return undefined;
       }
@@ -195,54 +257,8 @@ export class PeerRouter {
         error instanceof SnapshotRefusedError
           ? refusal(error.status, error.message)
           : { status: 500, text: "failed to take the snapshot", detail: describe(error) };
-      this.#quietLog.warn({ from: formatId(from), ...reason }, "refused a peer's snapshot");
+      this.quietLog.warn({ from: formatId(from), ...reason }, "refused a peer's snapshot");
       return { status: reason.status, body: `${reason.text}\n` };
     }
-  }
-
-  async #other(request: IncomingMessage, path: string): Promise<Reply> {
-    const { limits, logger, hooks } = this.#options;
-    const body = await this.#bodies.receive(request, limits.handlerBodyBytes);
-    if (!Buffer.isBuffer(body)) return body;
-    if (path === "/raft/probing") {
-      const now = new Date(this.#options.env.wallClock()).toISOString();
-      return { status: 200, body: `${JSON.stringify({ OK: true, Now: now })}\n` };
-    }
-    try {
-      const answer = await hooks.handle(request.method ?? "", path, body, request.headers, remoteOf(request.socket));
-      return answer ?? { status: 404, body: "404 page not found\n" };
-    } catch (error) {
-      logger.error({ path, error: describe(error) }, "failed to serve a peer request");
-      return { status: 500, body: "Internal Server Error\n" };
-    }
-  }
-
-  #refuse({ socket, headers, url }: IncomingMessage, { text, ...fields }: Refusal): PeerHttpAnswer {
-    const sender = { "remote-address": sourceOf(socket), from: header(headers, "x-server-from") };
-    this.#quietLog.warn({ ...sender, path: url, ...fields }, `refused a peer's request: ${text}`);
-    return { status: fields.status, body: text === "" ? "" : `${text}\n` };
-  }
-
-  #answer(request: IncomingMessage, response: ServerResponse, what: PeerHttpAnswer): void {
-    if (response.destroyed || response.headersSent) return;
-    const length = Buffer.byteLength(what.body);
-    if (length > 0) {
-      response.setHeader("Content-Type", what.contentType ?? TEXT);
-      response.setHeader("X-Content-Type-Options", "nosniff");
-    }
-    if (request.complete) {
-      response.writeHead(what.status, what.headers);
-      response.end(what.body);
-      return;
-    }
-    // The rest of the body is not needed. But closing a connection with unread data resets it, and the sender would
-    // lose the response if it had not read it yet. So it gets some time.
-    response.setHeader("Connection", "close");
-    if (what.status !== 204) response.setHeader("Content-Length", length);
-    response.writeHead(what.status, what.headers);
-    response.flushHeaders();
-    if (length > 0) response.write(what.body);
-    const closing = this.#options.env.setTimer(() => response.end(), this.#options.limits.lingerMs);
-    response.on("close", () => closing.cancel());
   }
 }

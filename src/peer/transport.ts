@@ -7,9 +7,6 @@
 import type { Message, NodeId } from "../../raft/types.ts";
 import type { Distribution } from "../platform/metrics/distribution.ts";
 
-/** The cluster id of a process that waits to join. It takes no part in Raft, and names no cluster in its responses. */
-export const NO_CLUSTER = 0n;
-
 export interface PeerIdentity {
   readonly memberId: NodeId;
   readonly clusterId: bigint;

@@ -1,6 +1,5 @@
 import { createHash } from "node:crypto";
 import { configOf } from "../../src/cli/command-line.ts";
-import { bootstrap } from "../../src/datadir/bootstrap.ts";
 import { PeerCallError } from "../../src/peer/transport.ts";
 import type { Backend } from "../../storage/backend.ts";
 import { planBolt, writeBolt } from "../../storage/bbolt/writer.ts";
@@ -8,6 +7,7 @@ import { nodeDisk } from "../../storage/disk/node-disk.ts";
 import { createMvccRestore } from "../../storage/mvcc/restore.ts";
 import { STORAGE_VERSION } from "../../storage/schema.ts";
 import { openLevelBackend } from "../../storage/store/level-backend.ts";
+import { startData } from "../datadir/start-data.ts";
 import { FakeEnv } from "../support/fake-env.ts";
 import { createMemoryBackend } from "../support/memory-backend.ts";
 import { silent } from "../support/silent-logger.ts";
@@ -42,7 +42,7 @@ export async function snapshotOf(fill: (backend: Backend) => void): Promise<Buff
 
 /** Starts a member with these flags, up to the point where it needs its peers. */
 export function openMember(flags: Readonly<Record<string, string>>) {
-  return bootstrap(configOf(flags), {
+  return startData(configOf(flags), {
     env: new FakeEnv(),
     disk: nodeDisk,
     log: silent,

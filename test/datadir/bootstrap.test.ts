@@ -1,6 +1,6 @@
 import { beforeEach, describe, expect, test } from "vitest";
 import { hexId } from "../../src/api/ids.ts";
-import { type BootDeps, bootstrap } from "../../src/datadir/bootstrap.ts";
+import type { BootDeps } from "../../src/datadir/bootstrap.ts";
 import { type MemberData, release } from "../../src/datadir/member-data.ts";
 import { PeerCallError } from "../../src/peer/transport.ts";
 import type { Backend } from "../../storage/backend.ts";
@@ -10,6 +10,7 @@ import { WalDamagedError } from "../../storage/wal/wal.ts";
 import { batch, entries, state } from "../storage/wal-fixtures.ts";
 import { createMemoryBackend } from "../support/memory-backend.ts";
 import { configWith, Machine, writeFile } from "./machine.ts";
+import { startData } from "./start-data.ts";
 
 const PEERS = ["a=http://127.0.0.1:1", "b=http://127.0.0.1:2"].join();
 const SEGMENT = "/a/member/wal/0000000000000000-0000000000000000.wal";
@@ -35,10 +36,12 @@ beforeEach(() => {
 const URLS = ["--initial-advertise-peer-urls=http://127.0.0.1:1", "--listen-peer-urls=http://127.0.0.1:1"];
 
 function start(...flags: string[]): Promise<MemberData> {
-  return bootstrap(configWith(`--initial-cluster=${PEERS}`, ...URLS, ...flags), deps());
+  return startData(configWith(`--initial-cluster=${PEERS}`, ...URLS, ...flags), deps());
 }
 
-const note = (_fields: object, message: string): void => void logged.push(message);
+const note = (_fields: object, message: string): void => {
+  if (message !== "changed the state") logged.push(message);
+};
 
 function bodyOf(path: string): string {
   return path === "/version" ? '{"etcdcluster":"3.6.0"}' : path === "/members" ? members : "false";
@@ -95,7 +98,7 @@ describe("a log that does not belong to the state store", () => {
     applied = { index: 3, term: 2 };
     const booted = await start();
     expect(booted.restored.before).toEqual({ index: 3, term: 2 });
-    expect(logged).toEqual([expect.stringContaining("cut off a torn write")]);
+    expect(logged).toEqual([expect.stringContaining("cut off a torn write"), "could not ask a peer for its members"]);
   });
 
   test("a log with another entry than the store at the same index is an error", async () => {

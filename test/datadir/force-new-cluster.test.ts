@@ -19,6 +19,7 @@ import { createRandom } from "../support/random.ts";
 import { silent } from "../support/silent-logger.ts";
 import { addition, member, removal } from "./etcd-directory.ts";
 import { configWith, Machine } from "./machine.ts";
+import { startData } from "./start-data.ts";
 
 const URLS = [1, 2, 3].map((port) => `http://127.0.0.1:${port}`);
 const PEERS = URLS.map((url, i) => `${"abc"[i]}=${url}`).join();
@@ -54,7 +55,7 @@ const deps: Partial<BootDeps> = {
 function start(flags: readonly string[] = [], others: Partial<BootDeps> = {}): Promise<MemberData> {
   const urls = [`--initial-advertise-peer-urls=${URLS[0]}`, `--listen-peer-urls=${URLS[0]}`];
   const config = configWith(`--initial-cluster=${PEERS}`, ...urls, ...flags);
-  return bootstrap(config, { ...new Machine(disk).deps, ...deps, ...others });
+  return startData(config, { ...new Machine(disk).deps, ...deps, ...others });
 }
 
 /** Starts without data, and joins a cluster whose only other member is 7. */
@@ -154,7 +155,9 @@ describe("--force-new-cluster", () => {
       expect(membersOf(booted)).toEqual([memberId]);
       expect(booted.forcedBehind).toEqual({ index: 20, term: 3 });
       expect(booted.isFounding).toBe(false);
-      expect(logged).toEqual([expect.stringContaining("forcing a new cluster")]);
+      expect(logged.filter((line) => line !== "changed the state")).toEqual([
+        expect.stringContaining("forcing a new cluster"),
+      ]);
       lead(booted);
       expect(booted.machine.cluster.removed()).toHaveLength(2);
       await release(booted);
@@ -273,7 +276,7 @@ describe("--force-new-cluster", () => {
     await expect(start()).rejects.toThrow(/ends in an incomplete write of --force-new-cluster/);
     const withJoin = configWith(`--join=${URLS}`, "--join-token-file=/token");
     const completed = flag === "--join" ? bootstrap(withJoin, { ...new Machine(disk).deps, ...deps }) : force();
-    expect(membersOf(await completed)).toEqual([memberId]);
+    expect(membersOf((await completed) as MemberData)).toEqual([memberId]);
   });
 
   test("members are refused before their removal is applied, and so are unknown senders", async () => {

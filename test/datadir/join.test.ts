@@ -1,10 +1,11 @@
 import { beforeEach, describe, expect, test } from "vitest";
 import type { Config } from "../../src/config/config.ts";
-import { type JoinDeps, joinCluster } from "../../src/datadir/join.ts";
+import type { JoinDeps } from "../../src/datadir/join.ts";
 import { PeerCallError, type PeerResponse } from "../../src/peer/transport.ts";
 import { memberJson } from "../../storage/stored-json.ts";
 import { silent } from "../support/silent-logger.ts";
-import { configWith } from "./machine.ts";
+import { configWith, Machine } from "./machine.ts";
+import { startData } from "./start-data.ts";
 
 /** A running cluster of a and b. Member 3 at c:1 was added to it and starts as c. */
 const A = { id: 1n, name: "a", peerURLs: ["http://a:1"], clientURLs: ["http://a:2"], isLearner: false };
@@ -56,6 +57,11 @@ const deps: JoinDeps = {
   },
   resolveHost: async (host) => hosts.get(host) ?? host,
 };
+
+async function joinCluster(config: Config, network: JoinDeps) {
+  const { clusterId, memberId, joined } = await startData(config, { ...new Machine().deps, ...network });
+  return { clusterId, memberId, members: joined };
+}
 
 function configOf(cluster: string, ...flags: string[]): Config {
   return configWith("--name=c", `--initial-cluster=${cluster}`, "--initial-cluster-state=existing", ...flags);

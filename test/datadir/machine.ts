@@ -1,7 +1,7 @@
 /** A machine with a simulated disk, on which Quorate is started. */
 import { posix } from "node:path";
 import { type Config, parseConfig } from "../../src/config/config.ts";
-import { type BootDeps, bootstrap } from "../../src/datadir/bootstrap.ts";
+import type { BootDeps } from "../../src/datadir/bootstrap.ts";
 import type { MemberData } from "../../src/datadir/member-data.ts";
 import { PeerCallError } from "../../src/peer/transport.ts";
 import type { DiskUsage } from "../../storage/disk/disk-usage.ts";
@@ -11,6 +11,7 @@ import { openMemoryStore } from "../../storage/store/memory-store.ts";
 import { chooser } from "../storage/wal-fixtures.ts";
 import { FakeEnv } from "../support/fake-env.ts";
 import { silent } from "../support/silent-logger.ts";
+import { startData } from "./start-data.ts";
 
 /** Later flags replace earlier ones. */
 export function configWith(...flags: string[]): Config {
@@ -54,7 +55,7 @@ export class Machine {
   }
 
   start(...flags: string[]): Promise<MemberData> {
-    return bootstrap(configWith(...flags), this.deps);
+    return startData(configWith(...flags), this.deps);
   }
 
   /** Runs `work` on copies of this machine, with a power failure at each operation. Yields `variants` outcomes of each. */

@@ -7,10 +7,10 @@ import { basename, join } from "node:path";
 import { afterEach, beforeEach, expect, test } from "vitest";
 import type { MemberData } from "../../src/datadir/member-data.ts";
 import type { Member, MemberDeps } from "../../src/member/member.ts";
-import { openPeerTransport } from "../../src/peer/http-transport.ts";
 import { createNodeEnv } from "../../src/platform/node-env.ts";
 import { nodeDisk } from "../../storage/disk/node-disk.ts";
 import { openLevelBackend } from "../../storage/store/level-backend.ts";
+import { openWithListener } from "../peer/own-listener.ts";
 import { freePorts } from "../support/ports.ts";
 import { silent } from "../support/silent-logger.ts";
 import { configOf, startAlone } from "./lone-member.ts";
@@ -36,7 +36,7 @@ function start(change?: (data: MemberData) => MemberData): Promise<Member> {
     `--initial-advertise-peer-urls=${url}`,
   );
   const createTransport: MemberDeps["createTransport"] = (identity, callbacks) =>
-    openPeerTransport({ env, logger: silent, identity, listenUrls: config.listenPeerUrls, callbacks });
+    openWithListener({ env, logger: silent, identity, listenUrls: config.listenPeerUrls, callbacks });
   const host = { env, disk: nodeDisk, openBackend: (path: string) => openLevelBackend(path), createTransport };
   return startAlone(config, host, faults, change);
 }

@@ -1,10 +1,10 @@
 import { type Config, parseConfig } from "../../src/config/config.ts";
-import { bootstrap } from "../../src/datadir/bootstrap.ts";
 import type { MemberData } from "../../src/datadir/member-data.ts";
 import { type Member, type MemberDeps, startMember } from "../../src/member/member.ts";
 import type { PeerTransport } from "../../src/peer/transport.ts";
 import { Observer } from "../../src/platform/metrics/observer.ts";
 import type { StateMachine } from "../../src/state/machine.ts";
+import { startData } from "../datadir/start-data.ts";
 import { silent } from "../support/silent-logger.ts";
 import { fakePasswords } from "./auth/fake-passwords.ts";
 
@@ -33,7 +33,7 @@ export async function startAlone(
   faults: unknown[],
   change = (data: MemberData) => data,
 ): Promise<Member> {
-  const data = await bootstrap(config, { ...host, log: silent, askPeer: noPeer, resolveHost: async (name) => name });
+  const data = await startData(config, { ...host, log: silent, askPeer: noPeer, resolveHost: async (name) => name });
   return await startMember(config, change(data), {
     log: silent,
     passwords: fakePasswords,

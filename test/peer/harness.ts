@@ -1,7 +1,6 @@
 import * as http from "node:http";
 import { buffer } from "node:stream/consumers";
 import type { Message, NodeId } from "../../raft/types.ts";
-import { openPeerTransport } from "../../src/peer/http-transport.ts";
 import type { PeerLimits } from "../../src/peer/limits.ts";
 import type { PeerCallbacks, PeerHttpHandler, PeerIdentity, PeerTransport } from "../../src/peer/transport.ts";
 import { SnapshotRefusedError } from "../../src/peer/transport.ts";
@@ -10,6 +9,7 @@ import type { Logger } from "../../src/platform/logging/log.ts";
 import { createNodeEnv } from "../../src/platform/node-env.ts";
 import type { TlsFiles } from "../../src/platform/tls/tls-files.ts";
 import { freePort } from "../support/ports.ts";
+import { openWithListener } from "./own-listener.ts";
 
 export const CLUSTER = 0xcdf818194e3a8c32n;
 export const VERSION = "3.6.14";
@@ -90,7 +90,7 @@ export async function openMember(id: NodeId, options: MemberOptions = {}): Promi
   const port = options.port ?? (await freePort());
   const tls = options.tls?.(logger);
   const url = `${tls === undefined ? "http" : "https"}://127.0.0.1:${port}`;
-  const transport = await openPeerTransport({
+  const transport = await openWithListener({
     env,
     logger,
     identity: { memberId: id, clusterId: CLUSTER, serverVersion: VERSION, peerUrls: [url], ...options.identity },

@@ -3,7 +3,6 @@ import type { Archive } from "../../src/archive/archive.ts";
 import type { Config } from "../../src/config/config.ts";
 import type { MemberData } from "../../src/datadir/member-data.ts";
 import { minLeaseTtlSeconds } from "../../src/datadir/restored-machine.ts";
-import type { Life as MemberLife } from "../../src/member/lifecycle/incarnation.ts";
 import type { Member } from "../../src/member/member.ts";
 import type { Server } from "../../src/member/server.ts";
 import type { Env } from "../../src/platform/env.ts";
@@ -15,6 +14,7 @@ import { fakePasswords } from "../member/auth/fake-passwords.ts";
 import type { Counter } from "./collections.ts";
 import type { Machine } from "./machine.ts";
 import { lookAt, type Observer, observeMachine, observeWal, tellMembers } from "./probes.ts";
+import type { MemberLife } from "./program.ts";
 import { driveDisk, tear } from "./sim-disk.ts";
 import { createSimEnv } from "./sim-env.ts";
 import type { Endpoint } from "./sim-rpc.ts";
@@ -211,7 +211,8 @@ export class Life implements Owner {
         observer: new Measurements(),
         openBackend: (path, onFailure, isForRepair) => this.#stores.open(path, onFailure, isForRepair),
         freeBytes: async () => (machine.diskState.full || machine.diskState.fullForStore ? 0 : 2 ** 30),
-        askPeer: (url, path, timeoutMs) => network.ask(machine.number, this, url, path, timeoutMs),
+        askPeer: (...request) => network.ask(machine.number, this, ...request),
+        answerPeers: (handle) => network.listen(machine.number, this, handle),
         resolveHost: async (host) => host,
         createTransport: async (identity, callbacks) => {
           const transport = network.open(machine.number, this, env, identity, callbacks);

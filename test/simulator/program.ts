@@ -1,6 +1,8 @@
 import { type Config, parseConfig } from "../../src/config/config.ts";
 import type { Limits } from "../../src/config/limits.ts";
-import { openLife } from "../../src/member/lifecycle/incarnation.ts";
+import type { Host, RunnerEvents } from "../../src/member/lifecycle/host.ts";
+import { MemberRunner } from "../../src/member/lifecycle/runner.ts";
+import type { Member } from "../../src/member/member.ts";
 import { clientServices } from "../../src/services/client-services.ts";
 import { limitsOfPlan } from "./sim-limits.ts";
 import type { Plan } from "./swarm.ts";
@@ -13,6 +15,31 @@ export interface Program {
 }
 
 export const currentProgram: Program = { configOf, openLife, clientServices };
+
+export interface MemberLife {
+  readonly member: Member;
+  serve(): Promise<void>;
+  end(graceMs: number): Promise<void>;
+}
+
+/** Runs the real loop up to the end of one incarnation. The checkers follow each incarnation as a process of its own. */
+function openLife(config: Config, host: Host, events: RunnerEvents & { onReplaced(): void }): Promise<MemberLife> {
+  return new Promise((resolve, reject) => {
+    const attachPorts: Host["attachPorts"] = async (member, ...rest) => {
+      resolve({ member, serve: () => started, end: (graceMs) => runner.kill(graceMs) });
+      const ports = await host.attachPorts(member, ...rest);
+      const close = (graceMs: number, isReplaced?: boolean): Promise<void> => {
+        if (isReplaced) runner.kill().catch(events.onFatal);
+        if (isReplaced) events.onReplaced();
+        return ports.close(isReplaced ? 0 : graceMs);
+      };
+      return { ...ports, close };
+    };
+    const runner = new MemberRunner(config, { ...host, attachPorts }, events);
+    const started = runner.start();
+    started.catch(reject);
+  });
+}
 
 function configOf(words: readonly string[], plan: Plan): Config {
   const parsed = parseConfig(words, {}, () => "");

@@ -5,6 +5,7 @@ import {
   claimHeaders,
   HISTORY_MISMATCH,
   isForeign,
+  JOIN_PATH,
   refusesRequest,
   refusesResponse,
 } from "../../src/peer/history-claim.ts";
@@ -114,6 +115,7 @@ export class Network {
   readonly #deps: NetworkDeps;
   /** By number of the host. A host has at most one life. */
   readonly #stations = new Map<number, Station>();
+  readonly #listeners = new Map<number, { readonly owner: Owner; readonly handle: PeerCallbacks["handle"] }>();
   /**
    * The number of faults that cut each direction, and the number of those that hold messages instead of dropping them.
    */
@@ -249,15 +251,21 @@ export class Network {
     };
   }
 
+  /** See Host.answerPeers. */
+  listen(host: number, owner: Owner, handle: PeerCallbacks["handle"]): void {
+    this.#listeners.set(host, { owner, handle });
+  }
+
   /** The life has ended. If `isNoticed`, its operating system closes its connections and refuses new ones. */
   leave(host: number, isNoticed: boolean): void {
+    this.#listeners.delete(host);
     const station = this.#stations.get(host);
     if (station !== undefined) this.#close(station, isNoticed);
   }
 
-  /** Sends a request to the member that listens at the URL. With a body, it is a POST. */
+  /** Sends a request to the member that listens at the URL. */
   ask(from: number, owner: Owner, url: string, path: string, timeoutMs: number, body?: Buffer): Promise<PeerResponse> {
-    const request = { path, timeoutMs, ...(body ? { method: "POST", body } : { method: "GET" }) };
+    const request = { path, timeoutMs, method: path === JOIN_PATH ? "POST" : "GET", ...(body && { body }) };
     return this.#call(from, owner, this.#resolve(from, url), request);
   }
 
@@ -524,11 +532,22 @@ export class Network {
       const there = this.transit(from, to);
       if (there === undefined || random.chance(this.weather.drop)) return;
       const station = this.#stations.get(to);
+      const listener = this.#listeners.get(to);
+      const body = Buffer.from(request.body ?? []);
+      if (listener !== undefined && (station === undefined || request.path === JOIN_PATH)) {
+        const handle = (): void => {
+          wasSent = true;
+          void listener
+            .handle(request.method, request.path, body, {})
+            .then((answered) => answer({ status: 404, ...answered }));
+        };
+        world.schedule(listener.owner, there, "call", handle, hashBytes(body));
+        return;
+      }
       if (station === undefined) {
         world.schedule(owner, CONNECT_MS, "call refused", () => fail("connection refused", false));
         return;
       }
-      const body = Buffer.from(request.body ?? []);
       const handle = (): void => {
         if (station.isClosed) return;
         wasSent = true;

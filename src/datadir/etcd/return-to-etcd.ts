@@ -15,6 +15,7 @@
  * remains.
  */
 
+import { must } from "../../../raft/assert.ts";
 import type { SnapshotMetadata } from "../../../raft/types.ts";
 import type { Disk } from "../../../storage/disk/disk.ts";
 import { closing, withLocks, writeNewFile } from "../../../storage/disk/files.ts";
@@ -117,14 +118,15 @@ async function convert(config: Config, deps: ReturnDeps): Promise<ReturnedMember
   const { disk, signal } = deps;
   const memberDir = memberDirOf(config);
   const { building } = stateFiles(memberDir);
-  const data = await bootstrap(config, {
+  const found = await bootstrap(config, {
     ...deps,
-    // Only a member without data asks others.
+    // Only a forced cluster asks others.
     askPeer: async (url) => {
       throw new PeerCallError(`${url} was not asked`, false);
     },
     resolveHost: async (host) => host,
   });
+  const data = must(found, `the data in ${config.dataDir} has vanished`);
   const open = new Set([data.wal, data.backend]);
   const close = async (resource: MemberData["wal"] | MemberData["backend"]): Promise<void> => {
     if (open.delete(resource)) await resource.close();

@@ -1,178 +1,277 @@
-import type { Backend } from "../../../storage/backend.ts";
+import { AlarmRequestAlarmAction, AlarmType } from "../../../proto/generated/etcdserverpb.ts";
+import { isStoreDamage } from "../../../storage/store/errors.ts";
 import { hexId } from "../../api/ids.ts";
 import type { Config } from "../../config/config.ts";
-import { type BootDeps, bootstrap } from "../../datadir/bootstrap.ts";
-import type { DataWatch } from "../../datadir/data-watch.ts";
+import { ConfigError } from "../../config/flag-values.ts";
+import { bootstrap } from "../../datadir/bootstrap.ts";
+import { isDamage, LostDataError } from "../../datadir/damaged-data.ts";
 import type { EntryDeaths } from "../../datadir/entry-deaths.ts";
-import type { AdoptionDeps } from "../../datadir/etcd/adoption.ts";
-import type { MemberData } from "../../datadir/member-data.ts";
-import type { PeerResponse } from "../../peer/transport.ts";
+import { forceNewCluster } from "../../datadir/force-new-cluster.ts";
+import type { FirstStart } from "../../datadir/founding.ts";
+import { MARKS, setMark } from "../../datadir/markers.ts";
+import { type MemberData, release } from "../../datadir/member-data.ts";
+import type { StateName } from "../../platform/metrics/member-state.ts";
 import { durationText } from "../../platform/metrics/slow-steps.ts";
+import { withTimeout } from "../../replica/timers.ts";
 import { type Member, type MemberDeps, startMember } from "../member.ts";
 import { replayCheck } from "../replay.ts";
-import { type HealingPorts, SelfHealing } from "./healing/self-healing.ts";
-import type { WaitingDeps } from "./healing/waiting.ts";
+import type { AttachedPorts, Host, RunnerEvents } from "./host.ts";
+import { type Finding, isNamedCorrupt } from "./inspect.ts";
+import { Autopilot } from "./joining/autopilot.ts";
+import type { Channel } from "./joining/channel.ts";
+import { configuredUrls } from "./survey.ts";
 
 const SLOW_SYNC_MS = 1_000;
+/** A disk that hangs must not keep a damaged member running, nor one that stops. All acknowledged writes are synced already. */
+const MARK_MS = 2_000;
+const END_MS = 20_000;
 
-/** The machine on which a member runs: clock, disk, network and client port. */
-export interface Host
-  extends Omit<MemberDeps, keyof LifeEvents | "onLostEntries" | "onCorrupt" | "onDamagedLog" | "entryDeaths">,
-    HealingPorts,
-    Pick<BootDeps, "onEmptyDisk">,
-    Pick<WaitingDeps, "freeBytes" | "setWaiting"> {
-  /** `onFailure` is called when the open store fails. The member must then stop. `isForRepair` also opens one with lost rows. */
-  readonly openBackend: (path: string, onFailure?: (error: unknown) => void, isForRepair?: boolean) => Promise<Backend>;
-  /** With a body, the request is a POST. */
-  readonly askPeer: (url: string, path: string, timeoutMs: number, body?: Buffer) => Promise<PeerResponse>;
-  /** The content of --join-token-file. */
-  readonly joinToken?: string | undefined;
-  readonly resolveHost: (host: string) => Promise<string>;
-  /** Finds the other members for the flags --discovery-... */
-  readonly discover?: (config: Config) => Promise<Config>;
-  /** Opens all ports before the first life, if they are free. Otherwise the life reports the error. */
-  readonly openPorts?: () => Promise<void>;
-  /**
-   * Connects a member that has just started with the ports for clients and metrics. Clients get its status as soon as
-   * `isReplayed` returns true. `stopping` is aborted when the member begins to stop.
-   */
-  readonly attachPorts: (member: Member, stopping: AbortSignal, isReplayed: () => boolean) => Promise<AttachedPorts>;
-  /** The first step of a stop: accepts no more clients, and tells the connected ones to go elsewhere. They are still served. */
-  readonly sendClientsOn?: () => Promise<void>;
-  /** Only for a real disk. */
-  readonly dataWatch?: DataWatch | undefined;
-  /** Only for a real disk. */
-  readonly openEntryDeaths?: ((data: MemberData) => Promise<EntryDeaths>) | undefined;
-  /** Only needed for --adopt-etcd. */
-  readonly adoption?: AdoptionDeps["adoption"];
-  /** Called after the data directory was opened. The member starts with the data that it returns. */
-  readonly onOpened?: (data: MemberData) => Promise<MemberData>;
+export interface RunOptions {
+  isBehind?: boolean;
+  /** The reason to leave Raft at once. */
+  withdrawal?: string;
+  hasNewStore?: boolean;
+  /** `quorate force-new-cluster` has chosen this member. */
+  continuesAlone?: boolean | undefined;
 }
 
-export interface AttachedPorts {
-  /** Serves all requests from now on. */
-  ready(): void;
-  /** Running calls may take `graceMs`. Then they are canceled. With `isReplaced`, new clients wait for the next life. */
-  close(graceMs: number, isReplaced?: boolean): Promise<void>;
+interface Restart extends Pick<RunOptions, "continuesAlone"> {
+  /** Continues the log line "restarting". */
+  readonly why: string;
+  readonly finding?: Finding;
 }
 
-export interface LifeEvents extends Pick<MemberDeps, "onFatal" | "onRemoved"> {
-  /** The member received a snapshot, or has another reason. The caller must end its life and open the next one from the disk. */
-  readonly onReplaced: (why?: string) => void;
-}
+type Events = RunnerEvents & { readonly enter: (state: StateName, reason?: string) => void };
 
-/** One life of a member, from the opening of its data directory to its stop. */
-export interface Life {
-  readonly member: Member;
-  /** Resolves when the member serves clients, or when its life has ended before that. */
-  serve(): Promise<void>;
-  /** Resolves when all data is on disk and all work has ended. See AttachedPorts.close. */
-  end(graceMs: number, isReplaced?: boolean): Promise<void>;
-}
+/** A member from the opening of its data until all is closed. A member that needs other data ends its incarnation, and begins another. */
+export class Incarnation {
+  /** Set while it runs. The autopilot needs --join, and ends with a withdrawal. */
+  member: Member | undefined;
+  autopilot: Autopilot | undefined;
+  /** A forced cluster has no other members from which it could heal. */
+  readonly heals: boolean;
+  readonly #config: Config;
+  readonly #host: Host;
+  readonly #events: Events;
+  readonly #ended = new AbortController();
+  #entryDeaths: EntryDeaths | undefined;
+  /** They may still be opening at the end. The next incarnation needs their addresses. */
+  #ports: Promise<AttachedPorts> | undefined;
+  /** Resolves the result of `run`. Undefined before that call. */
+  #finish: ((restart?: Restart) => void) | undefined;
+  #marking: Promise<void> | undefined;
+  #ending: Promise<void> | undefined;
 
-/** `signal` ends the wait of a member that cannot heal yet. The result then rejects with its reason. */
-export async function openLife(
-  config: Config,
-  host: Host,
-  ofCaller: LifeEvents,
-  signal: AbortSignal = new AbortController().signal,
-): Promise<Life> {
-  const { log, dataWatch } = host;
-  const given = unlessLost(host, ofCaller);
-  // A forced cluster has no other members.
-  const healing = config.heal && !config.forceNewCluster ? new SelfHealing(config, host, given) : undefined;
-  let entryDeaths: EntryDeaths | undefined;
-  const onFatal = (error: unknown): void => {
-    entryDeaths?.failed(error);
-    (healing ?? given).onFatal(error);
-  };
-  const events = { ...given, onFatal };
-  const openBackend = (path: string): Promise<Backend> => host.openBackend(path, events.onFatal);
-  const { env, observer } = host;
-  const onWalSync = () => {
-    const startedAt = env.now();
-    return (): void => {
-      const now = env.now();
-      const ms = now - startedAt;
-      dataWatch?.logSynced(now);
-      observer.logSyncs.observe(ms / 1_000);
-      observer.steps.add("sync the log", startedAt, now);
-      if (ms <= SLOW_SYNC_MS) return;
-      log.warn({ took: durationText(ms), "expected-duration": durationText(SLOW_SYNC_MS) }, "slow fdatasync");
+  constructor(config: Config, host: Host, events: Events) {
+    this.heals = config.heal && !config.forceNewCluster;
+    this.#config = config;
+    this.#host = host;
+    this.#events = events;
+  }
+
+  /** See `bootstrap`. */
+  open(start?: FirstStart): Promise<MemberData | undefined> {
+    const host = this.#host;
+    const { env, log, observer, dataWatch } = host;
+    const onWalSync = () => {
+      const startedAt = env.now();
+      return (): void => {
+        const now = env.now();
+        const ms = now - startedAt;
+        dataWatch?.logSynced(now);
+        observer.logSyncs.observe(ms / 1_000);
+        observer.steps.add("sync the log", startedAt, now);
+        if (ms <= SLOW_SYNC_MS) return;
+        log.warn({ took: durationText(ms), "expected-duration": durationText(SLOW_SYNC_MS) }, "slow fdatasync");
+      };
     };
-  };
-  const onWalWrite = (bytes: number): void => {
-    observer.logBytes += bytes;
-  };
-  const open = () => bootstrap(config, { ...host, openBackend, onWalSync, onWalWrite });
-  const found = await (healing?.open(open, signal) ?? open());
-  const data = (await host.onOpened?.(found)) ?? found;
-  const isReplayed = replayCheck(data);
-  if (host.openEntryDeaths) entryDeaths = await host.openEntryDeaths(data);
-  await dataWatch?.record(host.disk);
-  const member = await startMember(config, data, { ...host, ...events, ...healing?.watch(data), entryDeaths });
-  dataWatch?.start((path) => {
-    const advice =
-      "do not stop this process before `quorate backup` has saved its state, unless the other members have a leader";
-    log.error(
-      { path, advice },
-      "the data directory was deleted, moved or replaced; this member accepts no more writes",
-    );
-    member.withdraw().catch(given.onFatal);
-  });
-  healing?.started(member, data);
-  log.info(
-    {
-      "member-id": hexId(data.memberId),
-      "cluster-id": hexId(data.clusterId),
-      "applied-index": member.server.status().raftAppliedIndex,
-      "etcd-version": member.server.versions().server,
-    },
-    "joined the cluster's peers",
-  );
-  const stopping = new AbortController();
-  const hasEnded = (): boolean => stopping.signal.aborted;
-  /** They may still be opening when the life ends. The next life needs their addresses. */
-  let attaching: Promise<AttachedPorts> | undefined;
-  return {
-    member,
-    async serve() {
-      observer.state = { name: "starting" };
-      attaching = host.attachPorts(member, stopping.signal, isReplayed);
-      const ports = await attaching;
-      try {
-        await member.ready;
-      } catch (error) {
-        // A stop also makes `ready` reject. That is no error.
-        if (hasEnded()) return;
-        if (healing?.ending !== undefined) return await healing.ending;
-        throw error;
-      }
-      if (hasEnded()) return;
-      observer.state = { name: "serving" };
-      ports.ready();
-    },
-    async end(graceMs, isReplaced = false) {
-      observer.state = { name: isReplaced ? "opening" : "stopping" };
-      stopping.abort();
-      // `serve` has reported a port that could not be opened.
-      const ports = await attaching?.catch(() => undefined);
-      await ports?.close(graceMs, isReplaced);
-      await member.stop().finally(() => dataWatch?.stop());
-    },
-  };
-}
+    const onWalWrite = (bytes: number): void => {
+      observer.logBytes += bytes;
+    };
+    const openBackend = (path: string) => host.openBackend(path, this.#fail);
+    return bootstrap(this.#config, { ...host, openBackend, onWalSync, onWalWrite }, start);
+  }
 
-/** Without its files, a process may have the last copy of the data. So it neither ends nor starts again. */
-function unlessLost({ dataWatch, log }: Host, events: LifeEvents): LifeEvents {
-  return {
-    ...events,
-    onFatal(error) {
-      if (dataWatch?.isLost()) log.warn({ error: String(error) }, "an operation failed without the data directory");
-      else events.onFatal(error);
-    },
-    onReplaced(why) {
-      if (!dataWatch?.isLost()) events.onReplaced(why);
-    },
+  /** Takes over the data, and runs until `end` is called or the member needs a restart. The caller must then call `end`. */
+  async run(opened: MemberData, options: RunOptions, channel: Channel | undefined): Promise<Restart | undefined> {
+    const finished = new Promise<Restart | undefined>((resolve) => {
+      this.#finish = resolve;
+    });
+    const { log, dataWatch } = this.#host;
+    const data = await this.#prepare(opened, options).catch((error) =>
+      release(opened).then(() => Promise.reject(error)),
+    );
+    const isReplayed = replayCheck(data);
+    const member = await startMember(this.#config, data, this.#depsOf(data, channel));
+    if (this.#ended.signal.aborted) return void (await member.stop());
+    this.member = member;
+    if (options.withdrawal !== undefined) member.withdraw(options.withdrawal).catch(this.#exit);
+    dataWatch?.start((path) => {
+      const advice =
+        "do not stop this process before `quorate backup` has saved its state, unless the other members have a leader";
+      log.error(
+        { path, advice },
+        "the data directory was deleted, moved or replaced; this member accepts no more writes",
+      );
+      member.withdraw().catch(this.#exit);
+    });
+    log.info(
+      {
+        "member-id": hexId(data.memberId),
+        "cluster-id": hexId(data.clusterId),
+        "applied-index": member.server.status().raftAppliedIndex,
+        "etcd-version": member.server.versions().server,
+      },
+      "joined the cluster's peers",
+    );
+    try {
+      const served = this.#serve(member, isReplayed, options.hasNewStore === true && isNamedCorrupt(data));
+      return await Promise.race([finished, served.then(() => finished)]);
+    } catch (error) {
+      await this.end(0).catch((reason: unknown) => log.warn({ error: String(reason) }, "could not clean up"));
+      throw error;
+    }
+  }
+
+  /** Resolves when all data is on disk and all work has ended. See AttachedPorts.close. */
+  async end(graceMs: number, isReplaced = false): Promise<void> {
+    const { env, dataWatch } = this.#host;
+    const { member } = this;
+    this.member = undefined;
+    this.#ended.abort();
+    this.#finish?.();
+    const close = async (): Promise<void> => {
+      // `run` has reported a port that could not be opened.
+      await (await this.#ports?.catch(() => undefined))?.close(graceMs, isReplaced);
+      await member?.stop().finally(() => dataWatch?.stop());
+    };
+    const hangs = new Error(`the disk did not finish its work within ${END_MS} ms of the stop`);
+    this.#ending ??= withTimeout(env, close(), graceMs + END_MS, hangs);
+    await this.#ending;
+  }
+
+  async #prepare(opened: MemberData, { continuesAlone, isBehind = false }: RunOptions): Promise<MemberData> {
+    const [config, host] = [this.#config, this.#host];
+    let data: MemberData = { ...opened, isBehind };
+    try {
+      if (continuesAlone) data = { ...data, ...(await forceNewCluster(config, host, data)) };
+    } catch (error) {
+      if (!(error instanceof ConfigError)) throw error;
+      host.log.error({ reason: error.message }, "this member does not continue alone");
+    }
+    if (this.heals && data.machine.cluster.members().length > 1 && configuredUrls(config).length === 0) {
+      host.log.warn(
+        { advice: `list all members there${config.join ? "" : ", and set --initial-cluster-state=existing"}` },
+        config.join
+          ? "--join names no other member, so this member would found a new cluster on an empty disk if no member reaches it"
+          : "--initial-cluster names no other member, so this member cannot heal, and would found a new cluster on an empty disk",
+      );
+    }
+    data = (await host.onOpened?.(data)) ?? data;
+    this.#entryDeaths = await host.openEntryDeaths?.(data);
+    await host.dataWatch?.record(host.disk);
+    return data;
+  }
+
+  #depsOf(data: MemberData, channel: Channel | undefined): MemberDeps {
+    const heal = (): void => this.#restart({ why: "to heal" });
+    const onForce = (): void => this.#restart({ why: "to continue alone", continuesAlone: true });
+    return {
+      ...this.#host,
+      entryDeaths: this.#entryDeaths,
+      onFatal: this.#fail,
+      onReplaced: () => this.#restart({ why: "from a database snapshot" }),
+      onWithdrawn: (reason) => {
+        this.autopilot = undefined;
+        this.#events.enter("withdrawn", reason);
+      },
+      onRemoved: () => this.#removed(data),
+      ...(channel && {
+        createAutopilot: (replica, cluster) => {
+          this.autopilot = new Autopilot(replica, cluster, { channel, onFatal: this.#events.onFatal, onForce });
+          return this.autopilot;
+        },
+      }),
+      ...(this.heals && {
+        onDamagedLog: (error) => this.#mark(error, heal),
+        onLostEntries: () =>
+          this.#mark(new LostDataError("this member has lost log entries that it had acknowledged"), heal),
+        // The alarm is in the data, so it needs no mark. The timer lets the apply of its entry end first.
+        onCorrupt: () => isNamedCorrupt(data) && this.#host.env.setTimer(heal, 0),
+      }),
+    };
+  }
+
+  /** `disarms`: the alarm CORRUPT was about the former store. If the new one differs too, the next comparison raises it again. */
+  async #serve(member: Member, isReplayed: () => boolean, disarms: boolean): Promise<void> {
+    const { signal } = this.#ended;
+    this.#ports = this.#host.attachPorts(member, signal, isReplayed);
+    const ports = await this.#ports;
+    try {
+      await member.ready;
+    } catch (error) {
+      // A member that finds damage does not become ready. The mark is followed by a restart or an exit.
+      if (this.#marking === undefined) throw error;
+      return;
+    }
+    if (signal.aborted) return;
+    if (this.#host.observer.state.name !== "withdrawn") this.#events.enter("serving");
+    ports.ready();
+    if (!disarms) return;
+    const alarm = {
+      action: AlarmRequestAlarmAction.DEACTIVATE,
+      memberID: member.server.memberId,
+      alarm: AlarmType.CORRUPT,
+    };
+    await member.propose({ alarm }).catch((error: unknown) => {
+      const advice = "if it stays, run etcdctl alarm disarm";
+      this.#host.log.warn({ error: String(error), advice }, "could not disarm the alarm CORRUPT");
+    });
+  }
+
+  /** With --join the process goes on, because an exit would only make a supervisor start it again. */
+  #removed({ wal, machine }: MemberData): void {
+    if (this.autopilot !== undefined) {
+      const identity = {
+        ids: wal.metadata,
+        historyId: this.autopilot.view().historyId,
+        members: machine.cluster.members(),
+      };
+      const finding = { kind: "removed", ...identity, wasRunning: this.autopilot.phase !== "starting" } as const;
+      this.#restart({ why: "without its seat in the cluster", finding });
+    } else if (this.#config.join === undefined) {
+      this.#events.enter("removed");
+      this.#events.onRemoved();
+    }
+  }
+
+  /** A member that has only lost data heals in this process. After other damage, its next start heals. */
+  readonly #fail = (error: unknown): void => {
+    this.#entryDeaths?.failed(error);
+    const isHealable = this.heals && isDamage(error);
+    // While the data is opened, `open` rejects with the same error.
+    if (isHealable && this.#finish === undefined) return;
+    // Damage of the store needs no mark, because the next start checks that segment.
+    if (!isHealable || isStoreDamage(error)) this.#exit(error);
+    else
+      this.#mark(error, () => (error instanceof LostDataError ? this.#restart({ why: "to heal" }) : this.#exit(error)));
   };
+
+  #mark(error: Error, then: () => void): void {
+    const { env, disk } = this.#host;
+    const write = () =>
+      setMark(disk, this.#config, error instanceof LostDataError ? MARKS.lostEntries : MARKS.damagedLog);
+    this.#marking ??= withTimeout(env, write(), MARK_MS, error).then(then, () => this.#exit(error));
+  }
+
+  /** Without its files, a process may have the last copy of the data. So it neither exits nor restarts. */
+  readonly #exit = (error: unknown): void => {
+    const { dataWatch, log } = this.#host;
+    if (dataWatch?.isLost()) log.warn({ error: String(error) }, "an operation failed without the data directory");
+    else this.#events.onFatal(error);
+  };
+
+  #restart(restart: Restart): void {
+    if (!this.#host.dataWatch?.isLost() && this.#host.observer.state.name !== "withdrawn") this.#finish?.(restart);
+  }
 }

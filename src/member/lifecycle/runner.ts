@@ -1,18 +1,35 @@
+/** The one loop of the life cycle: inspect the disk, survey the peers, decide, and execute the action. See README.md. */
+import { must } from "../../../raft/assert.ts";
+import { hexId } from "../../api/ids.ts";
 import type { Config } from "../../config/config.ts";
+import { refuseUnprotectedFounding } from "../../config/protection.ts";
+import { setRemovedAside } from "../../datadir/damaged-data.ts";
+import type { FirstStart } from "../../datadir/founding.ts";
+import { refuseOtherVersions } from "../../datadir/join.ts";
+import { MARKS, setMark } from "../../datadir/markers.ts";
+import { type MemberData, release } from "../../datadir/member-data.ts";
+import { JOIN_PATH } from "../../peer/history-claim.ts";
 import type { Logger } from "../../platform/logging/log.ts";
+import { type StateName, stateText } from "../../platform/metrics/member-state.ts";
 import { QUORATE_COMMIT, QUORATE_VERSION } from "../../platform/version.ts";
-import { withTimeout } from "../../replica/timers.ts";
 import type { Member } from "../member.ts";
-import { type Host, type Life, type LifeEvents, openLife } from "./incarnation.ts";
-import { Joining } from "./joining/joining.ts";
+import { type Action, decide, type Fetch, type Situation } from "./decide.ts";
+import { Healing } from "./healing/healing.ts";
+import type { Host, RunnerEvents } from "./host.ts";
+import { Incarnation, type RunOptions } from "./incarnation.ts";
+import { type Finding, type Inspection, inspect, inspectionOf } from "./inspect.ts";
+import { ArchivedCluster } from "./joining/archived-cluster.ts";
+import { JoinEndpoint } from "./joining/endpoint.ts";
+import { isAt, isSameCluster } from "./joining/messages.ts";
+import { runningMembers } from "./joining/presences.ts";
+import { differsFrom, Surveyor } from "./survey.ts";
+import { Waiting } from "./waiting.ts";
 
-/** The time for running client calls when the member stops, and when it restarts from a snapshot. */
+/** The time for running client calls when the member stops, and when it restarts within its process. */
 const STOP_GRACE_MS = 5_000;
-const REPLACE_GRACE_MS = 500;
-/** The further time that a stop may take if the disk hangs. All acknowledged writes are synced already. */
-const STOP_LIMIT_MS = 20_000;
-
-export type RunnerEvents = Omit<LifeEvents, "onReplaced">;
+const RESTART_GRACE_MS = 500;
+/** A repair of damaged parts may uncover more damage. This many can precede one incarnation. */
+const MAX_REPAIRS = 3;
 
 export function logStart(config: Config, log: Logger): void {
   for (const warning of config.warnings) log.warn({}, warning);
@@ -32,136 +49,298 @@ export function logStart(config: Config, log: Logger): void {
   );
 }
 
-/**
- * Runs a member until it is stopped. A member that received a snapshot ends its life and begins another one, so every
- * state is opened in the same way.
- */
 export class MemberRunner {
-  readonly #config: Config;
   readonly #host: Host;
   readonly #events: RunnerEvents;
-  readonly #joining: Joining | undefined;
-  /** Undefined between two lives. */
-  #life: Life | undefined;
-  /** Resolves when the previous life has ended. Undefined if that has ended already. */
-  #formerEnd: Promise<void> | undefined;
-  /** Resolves when the next life serves clients, or has failed. Undefined if there is no restart in progress. */
-  #restarting: Promise<void> | undefined;
-  #isFirst = true;
   readonly #stopping = new AbortController();
+  readonly #archived: ArchivedCluster | undefined;
+  #config: Config;
+  #endpoint: JoinEndpoint | undefined;
+  #loop: Promise<void> | undefined;
+  #onServing = (): void => undefined;
+  #hasRestarted = false;
+  /** Undefined when the disk must be read. */
+  #inspection: Inspection | undefined;
+  #healing: Healing | undefined;
+  /** The data cannot be a copy, because this process has created it or has run with it. */
+  #isOriginal = false;
+  /** The incarnation that runs or comes next, and what lasts until its start. */
+  #next: { incarnation: Incarnation; surveyor: Surveyor; waiting: Waiting; repairs: number } & RunOptions;
 
   constructor(config: Config, host: Host, events: RunnerEvents) {
     this.#config = config;
     this.#host = host;
     this.#events = events;
-    this.#joining = config.join && new Joining(config, host);
+    this.#archived = host.archive && new ArchivedCluster(config, host, host.archive);
+    this.#next = this.#prepare();
+    host.answerPeers?.(async (_method, path, body, _headers, address) =>
+      path === JOIN_PATH
+        ? this.#endpoint?.answer(body, address)
+        : { status: 503, body: `${stateText({ name: this.#state })}\n` },
+    );
   }
 
-  /**
-   * Resolves when the member serves clients, or when it has stopped or failed before that. Rejects if its first life cannot
-   * start.
-   */
-  async start(): Promise<void> {
-    await this.#host.openPorts?.();
-    if (!this.#isStopping) await this.#live();
-    // A new member often gets a snapshot before it has served anybody.
-    while (this.#restarting !== undefined) await this.#restarting;
+  /** Resolves when the member serves clients, or has stopped before that. Rejects if its first incarnation cannot start. */
+  start(): Promise<void> {
+    const progress = () => ({
+      finding: this.#inspection?.finding,
+      autopilot: this.#next.incarnation.autopilot,
+      archive: this.#archived?.finding,
+    });
+    this.#endpoint = this.#config.join && new JoinEndpoint(this.#config, this.#host, progress);
+    return new Promise((resolve, reject) => {
+      this.#onServing = resolve;
+      const fail = (error: unknown): void => (this.#hasRestarted ? this.#events.onFatal(error) : reject(error));
+      this.#loop = this.#runUntil(() => false, this.#host.openPorts)
+        .catch(fail)
+        .then(resolve);
+    });
   }
 
-  /** Undefined before the start, and between two lives. */
+  /** `quorate heal`: repairs the data once, and starts no incarnation. Data without visible damage is replaced as a whole. */
+  async heal(): Promise<void> {
+    this.#inspection = await this.#salvage("quorate heal was called", true);
+    await this.#runUntil(() => this.#inspection === undefined);
+  }
+
+  /** Undefined unless an incarnation runs. */
   get member(): Member | undefined {
-    return this.#life?.member;
+    return this.#next.incarnation.member;
   }
 
-  /** Resolves when a restart that a stop has interrupted no longer uses the data. `stop` does not wait for that. */
-  async settled(): Promise<void> {
-    await this.#restarting;
-  }
-
-  get #isStopping(): boolean {
-    return this.#stopping.signal.aborted;
-  }
-
-  async #live(): Promise<void> {
-    // The flag applies only to the first life. A member that restarts from a snapshot has a leader.
-    const config = this.#isFirst ? this.#config : { ...this.#config, forceNewCluster: false };
-    this.#isFirst = false;
-    const { signal } = this.#stopping;
-    // A life can be replaced before `openLife` has resolved. The restart then waits for that.
-    let isOpen = false;
-    let earlyReason: string | undefined;
-    const onReplaced = (why = "from a database snapshot"): void => {
-      if (isOpen) this.#restart(why);
-      else earlyReason = why;
-    };
-    let life: Life;
-    try {
-      const events = { ...this.#events, onReplaced };
-      life = await (this.#joining?.openLife(config, events, signal) ?? openLife(config, this.#host, events, signal));
-    } catch (error) {
-      if (signal.aborted && error === signal.reason) return;
-      throw error;
-    }
-    // The member was stopped while it read its data.
-    if (this.#isStopping) return await life.end(0);
-    this.#life = life;
-    isOpen = true;
-    if (earlyReason !== undefined) return this.#restart(earlyReason);
-    try {
-      await life.serve();
-    } catch (error) {
-      // The caller gets the first error.
-      await life.end(0).catch((reason: unknown) => {
-        this.#host.log.warn({ error: String(reason) }, "could not clean up");
-      });
-      throw error;
-    }
-  }
-
-  /**
-   * Sends the clients on, transfers the leadership if possible, and stops the member. Resolves when all data is on disk.
-   * Rejects if the disk hangs.
-   */
+  /** Sends the clients on, transfers the leadership if possible, and stops. Resolves when all data is on disk. Rejects if the disk hangs. */
   async stop(): Promise<void> {
     this.#stopping.abort();
-    await this.#formerEnd;
-    await this.#joining?.waitForTurn();
-    this.#host.observer.state = { name: "stopping" };
+    await this.#next.incarnation.autopilot?.waitForTurn();
+    this.#enter("stopping");
     await this.#host.sendClientsOn?.();
-    await this.#life?.member.handOver();
-    if (this.#life !== undefined) await this.#end(this.#life, STOP_GRACE_MS);
+    await this.member?.handOver();
+    await this.kill(STOP_GRACE_MS);
   }
 
   /** Like `stop`, but keeps the leadership until the end, and breaks off the calls of clients. */
-  async kill(): Promise<void> {
+  async kill(graceMs = 0): Promise<void> {
     this.#stopping.abort();
-    await this.#formerEnd;
-    if (this.#life !== undefined) await this.#end(this.#life, 0);
+    this.#enter("stopping");
+    await this.#next.incarnation.end(graceMs);
   }
 
-  #restart(why: string): void {
-    const replaced = this.#life;
-    if (this.#isStopping || replaced === undefined) return;
-    this.#host.log.info({}, `restarting ${why}`);
-    this.#life = undefined;
-    this.#formerEnd = this.#end(replaced, REPLACE_GRACE_MS, true);
-    const restarting = this.#liveAgain()
-      .catch(this.#events.onFatal)
-      .finally(() => {
-        if (this.#restarting === restarting) this.#restarting = undefined;
-      });
-    this.#restarting = restarting;
+  /** Resolves when an action that a stop has interrupted no longer uses the data. `stop` does not wait for that. */
+  async settled(): Promise<void> {
+    await this.#loop;
   }
 
-  /** Knows nothing of the former life, so that its state leaves the memory before the next one is read. */
-  async #liveAgain(): Promise<void> {
-    await this.#formerEnd;
-    this.#formerEnd = undefined;
-    if (!this.#isStopping) await this.#live();
+  async #runUntil(isDone: () => boolean, openPorts?: Host["openPorts"]): Promise<void> {
+    const { signal } = this.#stopping;
+    // The data directory often tells more, such as which process runs this member already.
+    await openPorts?.().catch((error: unknown) => this.#host.log.warn({ error: String(error) }, "cannot listen yet"));
+    try {
+      while (!signal.aborted && !isDone()) {
+        this.#inspection ??= await this.#inspect();
+        const { finding } = this.#inspection;
+        if (finding.kind !== "etcd" && !signal.aborted) await openPorts?.();
+        const situation = await this.#survey(finding);
+        if (!signal.aborted) await this.#execute(decide(situation), situation);
+      }
+    } catch (error) {
+      if (!signal.aborted || error !== signal.reason) throw error;
+    } finally {
+      await this.#closeData();
+    }
   }
 
-  #end(life: Life, graceMs: number, isReplaced = false): Promise<void> {
-    const hangs = new Error(`the disk did not finish its work within ${STOP_LIMIT_MS} ms of the stop`);
-    return withTimeout(this.#host.env, life.end(graceMs, isReplaced), graceMs + STOP_LIMIT_MS, hangs);
+  #inspect(): Promise<Inspection> {
+    if (this.#state !== "joining") this.#enter("opening");
+    const open = () => this.#next.incarnation.open();
+    return inspect(this.#config, { disk: this.#host.disk, open, salvage: this.#mayHeal ? this.#salvage : undefined });
+  }
+
+  readonly #salvage = async (cause: string, isRequested = false): Promise<Inspection> => {
+    const { surveyor, waiting } = this.#next;
+    const deps = { ...this.#host, waiting, urls: surveyor.urls, signal: this.#stopping.signal, cause, isRequested };
+    this.#healing = new Healing(this.#config, deps);
+    return { finding: await this.#healing.open() };
+  };
+
+  async #survey(finding: Finding): Promise<Situation> {
+    const [config, state] = [this.#config, this.#state];
+    const known = { config, state, mayHeal: this.#mayHeal, finding };
+    if (finding.kind === "etcd" || (finding.kind === "intact" && this.#isOriginal)) {
+      return { ...known, survey: { lists: [], failures: [], quietRounds: 0 }, join: undefined };
+    }
+    const isFirstStart = finding.kind === "empty" && state !== "healing";
+    const [survey, join] = await Promise.all([
+      this.#next.surveyor.survey(config, finding, this.#endpoint?.heardOf ?? [], isFirstStart),
+      this.#endpoint?.survey(finding),
+    ]);
+    return { ...known, survey, join };
+  }
+
+  async #execute(action: Action, situation: Situation): Promise<void> {
+    const [config, host, archived] = [this.#config, this.#host, this.#archived];
+    const { finding } = situation;
+    if (archived && action.kind !== "readArchive" && action.kind !== "restore") archived.finding = "unknown";
+    if (action.kind !== "fetch") await this.#healing?.disconnect();
+    switch (action.kind) {
+      case "run":
+        warnOfOtherClusters(situation, host.log);
+        return await this.#run(action);
+      case "found":
+        refuseUnprotectedFounding(config.protectionGaps);
+        if (config.join)
+          host.log.info({ founders: config.join.founders }, "all founders are empty: founding the cluster");
+        return await this.#create(action.start);
+      case "enter":
+        await refuseOtherVersions(config, action.start, host);
+        this.#enter("joining");
+        return await this.#create(action.start);
+      case "adopt":
+        return await this.#create(undefined);
+      case "discover":
+        // A member can register only once.
+        if (config.discovery?.kind === "registry") refuseUnprotectedFounding(config.protectionGaps);
+        this.#config = { ...(await must(host.discover, "the host can search")(config)), isDiscovered: true };
+        return;
+      case "apply": {
+        const refusal = await this.#endpoint?.apply(action.url);
+        if (refusal !== undefined) await this.#wait(finding.kind === "removed" ? "removed" : "waiting", refusal);
+        return;
+      }
+      case "setAside": {
+        await this.#closeData();
+        const aside = await setRemovedAside(host.disk, config);
+        const fields = { "former-id": hexId(finding.ids?.nodeID ?? 0n), "former-data": aside };
+        return host.log.warn(fields, "set the data of a removed member aside");
+      }
+      case "distrust":
+        host.log.error({ reason: action.reason }, "the data of this member was set back");
+        if (await differsFrom(action.url, this.#data, host)) return await this.#run({ withdrawal: action.reason });
+        await setMark(host.disk, config, MARKS.lostEntries);
+        return await this.#closeData();
+      case "fetch":
+        return await this.#fetch(action, finding);
+      case "restore":
+        return await this.#restore(must(archived, "an archive"), finding);
+      case "readArchive":
+        return await this.#wait(action.state, (await archived?.look(this.#stopping.signal)) ?? action.reason);
+      case "wait":
+        return await this.#wait(action.state, action.reason);
+      case "refuse":
+        throw action.error;
+    }
+  }
+
+  /** Returns when the incarnation has ended. Nothing refers to it then, so its state leaves the memory before the next is read. */
+  async #run(options: RunOptions): Promise<void> {
+    const { incarnation } = this.#next;
+    const data = this.#data;
+    this.#inspection = undefined;
+    this.#isOriginal = true;
+    this.#endpoint?.forget();
+    if (this.#state !== "joining") this.#enter("starting");
+    const restart = await incarnation.run(data, { ...this.#next, ...options }, this.#endpoint?.channel);
+    if (restart === undefined || this.#stopping.signal.aborted) return;
+    this.#host.log.info({}, `restarting ${restart.why}`);
+    this.#hasRestarted = true;
+    if (this.#state !== "joining" || restart.finding) this.#enter(restart.finding ? "removed" : "opening");
+    await incarnation.end(RESTART_GRACE_MS, true);
+    // The flag applies only to the first incarnation.
+    this.#config = { ...this.#config, forceNewCluster: false };
+    this.#next = { ...this.#prepare(), continuesAlone: restart.continuesAlone };
+    this.#inspection = restart.finding && { finding: restart.finding };
+  }
+
+  async #create(start: FirstStart | undefined): Promise<void> {
+    await this.#closeHealing();
+    this.#isOriginal = start !== undefined;
+    this.#inspection = inspectionOf(this.#config, await this.#next.incarnation.open(start));
+  }
+
+  async #fetch(action: Fetch, { kind }: Finding): Promise<void> {
+    if (this.#healing === undefined) await this.#salvage("it has run before, and has no data");
+    const healing = must(this.#healing, "a healing");
+    if (this.#state !== action.state) this.#enter(action.state);
+    const outcome = await healing.attempt(action);
+    if (outcome === undefined) {
+      if (kind === "damaged") this.#inspection = { finding: healing.finding };
+      return;
+    }
+    this.#next.repairs = outcome === "patched" ? this.#next.repairs + 1 : MAX_REPAIRS;
+    this.#next.hasNewStore = outcome === "replaced";
+    this.#isOriginal ||= kind === "empty";
+    await this.#closeData();
+  }
+
+  /** A restore takes long, and other founders may get their disks back meanwhile. So the decision must still hold at its end. */
+  async #restore(archived: ArchivedCluster, finding: Finding): Promise<void> {
+    const confirm = async (): Promise<void> => {
+      const { join, ...rest } = await this.#survey(finding);
+      const [returned] = runningMembers(join?.answers);
+      if (returned !== undefined) throw new Error(`${returned.name} has returned with its data`);
+      const action = decide({ ...rest, join: join && { ...join, own: { ...join.own, phase: "empty" } } });
+      if (action.kind !== "restore")
+        await this.#wait("restoring", "reason" in action ? action.reason : action.kind).then(confirm);
+    };
+    await this.#closeHealing();
+    const failure = await archived.restore(this.#stopping.signal, (line) => this.#enter("restoring", line), confirm);
+    if (failure !== undefined) return await this.#wait("waiting", failure);
+    this.#isOriginal = true;
+    await this.#closeData();
+  }
+
+  #wait(state: StateName, reason: string): Promise<void> {
+    const { waiting } = this.#next;
+    this.#enter(state, reason);
+    if (state === "healing") this.#healing?.announce();
+    return state === "healing" || !this.#endpoint ? waiting.forPeers(reason, "witness") : waiting.toJoin(reason);
+  }
+
+  #prepare() {
+    const [config, host] = [this.#config, this.#host];
+    const incarnation = new Incarnation(config, host, { ...this.#events, enter: this.#enter });
+    const waiting = new Waiting(config, host, this.#stopping.signal, (reason) => this.#enter(this.#state, reason));
+    return { incarnation, surveyor: new Surveyor(host), waiting, repairs: 0 };
+  }
+
+  readonly #enter = (name: StateName, reason?: string): void => {
+    const former = this.#state;
+    if (former === "stopping") return;
+    // The probes of a member that heals without --join have a fixed text.
+    this.#host.observer.state = { name, reason: name === "healing" && !this.#config.join ? undefined : reason };
+    if (name !== former) this.#host.log.info({ state: name, "former-state": former, reason }, "changed the state");
+    if (name === "serving") this.#onServing();
+  };
+
+  get #state(): StateName {
+    return this.#host.observer.state.name;
+  }
+
+  get #data(): MemberData {
+    return must(this.#inspection?.data, "open data");
+  }
+
+  get #mayHeal(): boolean {
+    return this.#next.incarnation.heals && this.#next.repairs < MAX_REPAIRS;
+  }
+
+  async #closeData(): Promise<void> {
+    const data = this.#inspection?.data;
+    this.#inspection = undefined;
+    await (data === undefined ? this.#closeHealing() : release(data));
+  }
+
+  async #closeHealing(): Promise<void> {
+    const healing = this.#healing;
+    this.#healing = undefined;
+    await healing?.close();
+  }
+}
+
+function warnOfOtherClusters({ finding: { ids, historyId }, join }: Situation, log: Logger): void {
+  const own = { clusterId: hexId(ids?.clusterID ?? 0n), historyId };
+  const advice = "to join that cluster, move the data of this member away";
+  for (const { name, urls, view } of runningMembers(join?.answers)) {
+    if (isSameCluster(view, own) || !isAt({ urls }, join?.own.founders ?? [])) continue;
+    log.error({ name, urls, advice }, "a member of --join has another cluster or history than this one");
   }
 }

@@ -9,7 +9,6 @@ import { HandshakeQueue } from "../tls/handshake-queue.ts";
 import { TlsGate, type TlsGateOptions } from "../tls/tls-gate.ts";
 import { type Address, isSamePlace, parseAddress, remoteOf, sourceOf } from "./address.ts";
 import { IdleConnections } from "./idle-connections.ts";
-import type { KeptPorts } from "./kept-ports.ts";
 import { peek } from "./peek.ts";
 
 export interface ListenerOptions {
@@ -22,8 +21,6 @@ export interface ListenerOptions {
   readonly handshakeTimeoutMs: number;
   /** Other processes may listen on the same ports if they allow it, too. The kernel divides the connections. */
   readonly sharesPorts?: boolean;
-  /** Listening sockets that an earlier listener left for this one, or that this one leaves for the next. */
-  readonly keptPorts?: KeptPorts | undefined;
   /** While it returns false, a TLS connection to the server name ONLY_IF_READY is closed before its handshake. */
   readonly isReady?: () => boolean;
   /** Needed for URLs whose scheme uses TLS. */
@@ -74,7 +71,7 @@ type Serve = (socket: Socket) => void;
 /** Accepts connections on several URLs, with and without TLS. */
 export class Listener {
   readonly #options: ListenerOptions;
-  readonly #servers: { readonly name: string; readonly server: Server }[] = [];
+  readonly #servers: Server[] = [];
   readonly #sockets = new Set<Socket>();
   readonly #idle = new IdleConnections();
   readonly #handshakes: HandshakeQueue;
@@ -125,37 +122,33 @@ export class Listener {
 
   /** Open connections are not affected. */
   stopAccepting(): void {
-    if (this.#closed !== undefined) return;
-    const { keptPorts: kept } = this.#options;
-    for (const { name, server } of this.#servers) kept?.keep(name, server);
-    const closed = kept === undefined ? this.#servers : [];
-    this.#closed = Promise.all(
-      closed.map(({ server }) => new Promise<void>((resolve) => server.close(() => resolve()))),
-    );
+    this.#closed ??= Promise.all(this.#servers.map((server) => new Promise((resolve) => server.close(resolve))));
   }
 
   /** Closes all connections. Resolves when the addresses can be used again. */
   async close(): Promise<void> {
     this.stopAccepting();
+    // A server can report its end before its last sockets do.
+    await Promise.all([this.#closed, this.closeConnections()]);
+  }
+
+  async closeConnections(): Promise<void> {
     const sockets = [...this.#sockets];
     const gone = sockets.map((socket) => new Promise<void>((resolve) => socket.once("close", () => resolve())));
     for (const socket of sockets) socket.destroy();
-    // A server can report its end before its last sockets do.
-    await Promise.all([this.#closed, ...gone]);
+    await Promise.all(gone);
   }
 
   async #open(place: Place, start: Serve): Promise<Address[]> {
     const { address, urls, schemes } = place;
-    const accept: Serve = (socket) => this.#accept(socket, start);
-    const name = nameOf(this.#servers.length, place);
-    const { endpoint, logger, keptPorts, sharesPorts } = this.#options;
-    let server = keptPorts?.take(name, accept);
-    if (server === undefined) {
-      server = createServer({ noDelay: true }, accept);
-      await bind(server, place, sharesPorts === true);
-      logFailures(server, urls, endpoint, logger);
-    }
-    this.#servers.push({ name, server });
+    const { endpoint, logger, sharesPorts } = this.#options;
+    const server = createServer({ noDelay: true }, (socket) => this.#accept(socket, start));
+    await bind(server, place, sharesPorts === true);
+    // Accepting can fail later, when no file descriptor is left. Open connections are not affected.
+    server.on("error", ({ message: error }) =>
+      logger.error({ urls, error }, `failed to accept a ${endpoint} connection`),
+    );
+    this.#servers.push(server);
     const actual = actualAddress(address, server);
     return schemes === "both"
       ? [false, true].map((isSecure) => ({ ...actual, isSecure }))
@@ -242,16 +235,6 @@ export class Listener {
   }
 }
 
-/**
- * Accepting can fail later, when no file descriptor is left. Open connections are not affected. This is a function of its own
- * because the handler can outlive the listener, and must not hold it in memory.
- */
-function logFailures(server: Server, urls: readonly string[], endpoint: string, logger: Logger): void {
-  server.on("error", (error) =>
-    logger.error({ urls, error: error.message }, `failed to accept a ${endpoint} connection`),
-  );
-}
-
 /** Returns undefined until the first message of TLS is complete. Until then, a connection needs no memory for TLS. */
 function protocolOf(seen: Buffer): "tls" | "check" | "other" | undefined {
   if (seen[0] !== TLS_HANDSHAKE) return "other";
@@ -286,30 +269,6 @@ function isShared({ address, urls, schemes }: Omit<Place, "isDualStack">, url: s
   if (schemes === "both" || address.isSecure === other.isSecure) return false;
   if (other.kind === "tcp" && other.port === 0) return false;
   return urls.some((one) => isSamePlace(one, url));
-}
-
-/** Opens the ports of a later listener that has these URLs and `keptPorts`. No port is open if it rejects. */
-export async function openAhead(
-  urls: readonly string[],
-  keptPorts: KeptPorts,
-  { endpoint, logger, sharesPorts }: Pick<ListenerOptions, "endpoint" | "logger" | "sharesPorts">,
-): Promise<void> {
-  try {
-    for (const [position, place] of placesOf(urls).entries()) {
-      const server = createServer({ noDelay: true });
-      await bind(server, place, sharesPorts === true);
-      logFailures(server, place.urls, endpoint, logger);
-      keptPorts.keep(nameOf(position, place), server);
-    }
-  } catch (error) {
-    await keptPorts.close();
-    throw error;
-  }
-}
-
-/** Several URLs can be equal if they have port 0. */
-function nameOf(position: number, { urls }: Place): string {
-  return `${position} ${urls.join()}`;
 }
 
 async function bind(server: Server, { address, isDualStack }: Place, isShared: boolean): Promise<void> {

@@ -1,79 +1,77 @@
 import { afterEach, beforeEach, expect, test, vi } from "vitest";
-import type { Config } from "../../../src/config/config.ts";
-import type { Host, Life, LifeEvents } from "../../../src/member/lifecycle/incarnation.ts";
+import { type MemberData, release } from "../../../src/datadir/member-data.ts";
+import type { Host } from "../../../src/member/lifecycle/host.ts";
 import { MemberRunner } from "../../../src/member/lifecycle/runner.ts";
-import { createNodeEnv } from "../../../src/platform/node-env.ts";
+import type { MemberDeps } from "../../../src/member/member.ts";
+import { Observer } from "../../../src/platform/metrics/observer.ts";
+import { configWith, Machine } from "../../datadir/machine.ts";
 import { collectGarbage } from "../../support/garbage.ts";
 import { silent } from "../../support/silent-logger.ts";
 
-const opening = vi.hoisted(() => ({ open: undefined as unknown as (events: LifeEvents) => Promise<Life> }));
-vi.mock("../../../src/member/lifecycle/incarnation.ts", () => ({
-  openLife: (_config: Config, _host: Host, events: LifeEvents) => opening.open(events),
+let runner: MemberRunner;
+let machine: Machine;
+let steps: string[];
+let first: WeakRef<object> | undefined;
+/** The number of further incarnations that get a snapshot before their start has returned. */
+let snapshots: number;
+/** Lets the second incarnation open its store. */
+let proceed: (() => void) | undefined;
+
+vi.mock("../../../src/member/member.ts", () => ({
+  async startMember(_config: unknown, data: MemberData, { onReplaced }: MemberDeps) {
+    first ??= new WeakRef(data.machine);
+    const isReplaced = snapshots-- > 0;
+    if (isReplaced) onReplaced();
+    return {
+      server: { status: () => ({}), versions: () => ({}) },
+      ready: isReplaced ? new Promise(() => undefined) : Promise.resolve(),
+      handOver: async () => undefined,
+      stop: () => release(data),
+    };
+  },
 }));
 
-let runner: MemberRunner;
-/** Ends the first life: the member has received a snapshot. */
-let replace: () => void;
-/** The next life has read its data. */
-let opened: (life: Life) => void;
-let isOpening: boolean;
-let steps: string[];
-let first: WeakRef<object>;
-
-const lifeOf = (name: string): Life => ({
-  member: { keys: new Array(1_000_000).fill(0), handOver: async () => undefined } as never,
-  serve: async () => undefined,
-  end: async () => void steps.push(`${name} ended`),
-});
-
 beforeEach(async () => {
-  steps = [];
-  isOpening = false;
-  opening.open = async ({ onReplaced }) => {
-    replace = onReplaced;
-    const life = lifeOf("first");
-    first = new WeakRef(life.member);
-    return life;
+  [steps, first, snapshots, proceed, machine] = [[], undefined, 1, undefined, new Machine()];
+  const { deps } = machine;
+  const host = {
+    ...deps,
+    log: { ...silent, info: ({ state }: { state?: string }) => state && steps.push(state) },
+    observer: new Observer(),
+    attachPorts: async () => ({ ready: () => undefined, close: async () => undefined }),
+    async openBackend(path: string) {
+      if (first && !proceed)
+        await new Promise<void>((resolve) => {
+          proceed = resolve;
+        });
+      return await deps.openBackend(path);
+    },
   };
-  const host = { env: createNodeEnv(), log: silent } as unknown as Host;
-  runner = new MemberRunner({} as Config, host, { onFatal: vi.fn(), onRemoved: vi.fn() });
-  await runner.start();
-  opening.open = () => {
-    isOpening = true;
-    return new Promise((resolve) => {
-      opened = resolve;
-    });
-  };
-  replace();
-  await vi.waitFor(() => expect(isOpening).toBe(true), 60_000);
+  const onFatal = (error?: unknown) => void steps.push(String(error));
+  runner = new MemberRunner(configWith(), host as unknown as Host, { onFatal, onRemoved: onFatal });
+  runner.start().then(() => steps.push("started"), onFatal);
+  await vi.waitFor(() => expect(proceed).toBeDefined(), 60_000);
 });
 afterEach(() => runner.stop());
 
-test("the state of a life leaves the memory before the next one has read its data", async () => {
+test("the state of an incarnation leaves the memory before the next one has read its data", async () => {
   await collectGarbage();
-  expect(first.deref()).toBeUndefined();
-  opened(lifeOf("second"));
+  expect(first?.deref()).toBeUndefined();
 });
 
-test("after a stop, the life that is being opened ends before the member has settled", async () => {
+test("after a stop, the data that is being opened is released before the member has settled", async () => {
   await runner.stop();
-  expect(steps).toEqual(["first ended"]);
-  const settled = runner.settled();
-  opened(lifeOf("second"));
-  await settled;
-  expect(steps).toEqual(["first ended", "second ended"]);
+  await expect(machine.start()).rejects.toThrow("EBUSY");
+  proceed?.();
+  await runner.settled();
+  expect(steps).toEqual(["starting", "opening", "stopping", "started"]);
+  await machine.start();
 });
 
-test("a life that is replaced before it is open ends, and the next one begins", async () => {
-  opening.open = async ({ onReplaced }) => {
-    opening.open = async () => lifeOf("fourth");
-    onReplaced();
-    return lifeOf("third");
-  };
-  opened(lifeOf("second"));
-  await runner.settled();
-  replace();
-  await vi.waitFor(() => expect(steps).toEqual(["first ended", "second ended", "third ended"]), 60_000);
-  await runner.settled();
+test("the start ends only when an incarnation serves", async () => {
+  snapshots = 1;
+  proceed?.();
+  await vi.waitFor(() => expect(steps).toContain("started"), 60_000);
+  expect(steps).toEqual(["starting", "opening", "starting", "opening", "starting", "serving", "started"]);
   expect(runner.member).toBeDefined();
 });

@@ -7,7 +7,7 @@ import { ApiError } from "../../../src/api/errors.ts";
 import { readCatalogs } from "../../../src/archive/catalog.ts";
 import type { Config } from "../../../src/config/config.ts";
 import { ConfigError } from "../../../src/config/flag-values.ts";
-import type { Host } from "../../../src/member/lifecycle/incarnation.ts";
+import type { Host } from "../../../src/member/lifecycle/host.ts";
 import { Channel } from "../../../src/member/lifecycle/joining/channel.ts";
 import { recover } from "../../../src/member/lifecycle/joining/recovery.ts";
 import { Machine } from "../machine.ts";
@@ -56,7 +56,7 @@ export const EXPECTED_WITH_JOIN: Readonly<Record<string, number>> = {
   "histories compared": 50,
   "acknowledged writes found": 1_000,
   "crashes while founding": 0.1,
-  "crashes while taking a seat": 0.05,
+  "crashes while joining": 0.05,
   "crashes while healing": 0.1,
   ...Object.fromEntries([...EPISODES, ...ARCHIVE_EPISODES].map(({ name }) => [`whole after: ${name}`, 0.05])),
 };

@@ -18,7 +18,7 @@ const CHANGES: readonly DiskOperation["kind"][] = [
 /** The log lines that precede work on the data directory, and about how many changes that work makes. */
 const DELICATE = [
   { work: "founding", line: "all founders are empty", changes: 30 },
-  { work: "taking a seat", line: "the cluster has a seat", changes: 20 },
+  { work: "joining", line: "the cluster has a seat", changes: 80 },
   { work: "healing", line: "healing this member", changes: 60 },
   { work: "forcing", line: "forcing a new cluster", changes: 12 },
 ];

@@ -1,6 +1,6 @@
 import { hexId } from "../../../src/api/ids.ts";
 import type { Config } from "../../../src/config/config.ts";
-import type { Host } from "../../../src/member/lifecycle/incarnation.ts";
+import type { Host } from "../../../src/member/lifecycle/host.ts";
 import { MemberRunner } from "../../../src/member/lifecycle/runner.ts";
 import type { Server } from "../../../src/member/server.ts";
 import type { PeerIdentity } from "../../../src/peer/transport.ts";
@@ -105,6 +105,7 @@ export class Process implements Owner {
       openBackend: (directory, onFailure = ignore, isForRepair = false) =>
         openMemoryStore({ ...hardware.store, disk, directory, now: env.now, onFailure, isForRepair }),
       askPeer: (...request) => network.ask(number, this, ...request),
+      answerPeers: (handle) => network.listen(number, this, handle),
       resolveHost: async (host) => host,
       createTransport: async (identity, callbacks) => {
         this.#identity = identity;

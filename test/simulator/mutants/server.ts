@@ -112,8 +112,8 @@ export const serverMutants: readonly Mutant[] = [
   {
     name: "second-life-allowed",
     file: "src/datadir/join.ts",
-    from: `if (!members.some((member) => member.id === id && member.clientURLs.length > 0)) return;`,
-    to: `if (!members.some((member) => member.id === id && member.clientURLs.length > 99)) return;`,
+    from: `if (!hasRun(members.find((member) => member.id === id))) return;`,
+    to: `if (!hasRun(members.find((member) => member.id === -id))) return;`,
     why: "A member that lost its disk returns with the same id, without its acknowledged entries.",
     seenBy: ["second life", "durability"],
     direct: only(["lostDisk"]),

@@ -2,128 +2,130 @@
  * Repairs the data of a member (src/datadir/repair.ts) over the peer ports. The member stays out of Raft meanwhile: for the others,
  * it has crashed. It gives them copies of its intact data, because they may be damaged too.
  */
-import type { Backend } from "../../../../storage/backend.ts";
-import { closing } from "../../../../storage/disk/files.ts";
+import { must } from "../../../../raft/assert.ts";
 import { isDiskFull } from "../../../../storage/store/errors.ts";
+import { hasRun } from "../../../../storage/stored-json.ts";
 import type { LogPoint, WalMetadata } from "../../../../storage/wal/wal.ts";
 import { hexId } from "../../../api/ids.ts";
 import { type Config, requestTimeoutMs } from "../../../config/config.ts";
-import { ConfigError } from "../../../config/flag-values.ts";
-import { incomingDirOf } from "../../../datadir/damaged-data.ts";
+import { asideNumbers, incomingDirOf } from "../../../datadir/damaged-data.ts";
 import { refuseEtcdData } from "../../../datadir/etcd/etcd-refusal.ts";
-import type { JoinDeps } from "../../../datadir/join.ts";
 import { Repair } from "../../../datadir/repair.ts";
 import { StartResources } from "../../../datadir/start-resources.ts";
 import { memberDirOf } from "../../../datadir/state-files.ts";
-import { PeerCallError } from "../../../peer/transport.ts";
+import { HISTORY_HEADER, isHistoryId } from "../../../peer/history-claim.ts";
+import { PeerCallError, type PeerTransport } from "../../../peer/transport.ts";
 import { ETCD_API_VERSION } from "../../../platform/version.ts";
 import { nextTurn } from "../../../replica/timers.ts";
 import { storedPoint } from "../../../state/open-machine.ts";
-import type { MemberDeps } from "../../member.ts";
-import { Copies } from "./copies.ts";
+import type { Fetch, Witness } from "../decide.ts";
+import type { Host } from "../host.ts";
+import type { Damaged } from "../inspect.ts";
+import { historyConflict, reportAt, storedUrls } from "../survey.ts";
+import type { Waiting } from "../waiting.ts";
+import { type AskPeer, Copies } from "./copies.ts";
 import { type Donation, HEAL_PATH } from "./donor.ts";
 import { Intake } from "./intake.ts";
-import { PeerSearch, type Witness } from "./peer-search.ts";
-import { Waiting, type WaitingDeps } from "./waiting.ts";
 
 /** A donor may lay out a file of its whole store before it sends it. After this many election timeouts, the next one is asked. */
 const PATIENCE = { first: 5, most: 60 };
 /** Peers may need the old entries of the log. So they get this many election timeouts to fill a gap, before the log is cut after it. */
 const CUT_PATIENCE = 10;
 
-export interface HealingDeps
-  extends JoinDeps,
-    WaitingDeps,
-    Pick<MemberDeps, "disk" | "observer" | "createTransport" | "answerJoin"> {
-  /** With `isForRepair`, a store with lost rows is opened too. */
-  readonly openBackend: (path: string, onFailure?: undefined, isForRepair?: boolean) => Promise<Backend>;
+export interface HealingDeps extends Host {
+  readonly waiting: Waiting;
+  /** All peer URLs that the surveys know. */
+  readonly urls: ReadonlySet<string>;
+  readonly signal: AbortSignal;
+  readonly cause: string;
+  /** An operator has called `quorate heal`. */
+  readonly isRequested: boolean;
 }
 
-/** The store of this member may have data that the others lack. Nothing was changed. */
-export class OwnDataError extends Error {
-  override readonly name = "OwnDataError";
-}
+/** Only damaged parts were replaced; the store was replaced; or nothing was, because the store may have the last copy of some data. */
+type Outcome = "patched" | "replaced" | "kept";
 
-/** A member with --join must ask for a seat, because no other member lists it. `ids` are those in its log. */
-export class NoSeatError extends Error {
-  override readonly name = "NoSeatError";
-  readonly ids: WalMetadata | undefined;
-
-  constructor(ids: WalMetadata | undefined) {
-    super("no member lists this one");
-    this.ids = ids;
-  }
-}
-
-/**
- * Resolves when the damage is repaired, however long that takes, with whether the store was replaced. Data without visible damage is
- * replaced as a whole. Rejects with the reason of `signal` if it is aborted before.
- */
-export async function heal(config: Config, deps: HealingDeps, cause: string, signal: AbortSignal): Promise<boolean> {
-  await refuseEtcdData(deps.disk, config);
-  return await new Healing(config, deps, cause, signal).run();
-}
-
-/** One examination of the data, and the means to repair it. */
+/** The data, and its connection to the peer port. */
 interface Session {
   readonly repair: Repair;
   readonly ids: WalMetadata;
   readonly copies: Copies;
   readonly intake: Intake;
+  readonly transport: PeerTransport;
 }
 
-class Healing {
+export class Healing {
+  finding: Damaged;
   readonly #config: Config;
   readonly #deps: HealingDeps;
-  readonly #cause: string;
-  readonly #signal: AbortSignal;
-  readonly #search: PeerSearch;
   readonly #locks: StartResources;
   readonly #locked = new Set<string>();
-  readonly #waiting: Waiting;
   readonly #cutsAt: number;
   readonly #aside: string[] = [];
-  #hasPatched = false;
-  #needsNewLog = false;
+  #repair: Repair | undefined;
+  #session: Session | undefined;
+  /** Those of the latest survey that had any. */
+  #witnesses: readonly Witness[] = [];
+  #isAnnounced = false;
   #donors = 0;
 
-  constructor(config: Config, deps: HealingDeps, cause: string, signal: AbortSignal) {
+  constructor(config: Config, deps: HealingDeps) {
+    this.finding = { kind: "damaged", cause: deps.cause, formerCopies: 0, isTried: false };
     this.#config = config;
     this.#deps = deps;
-    this.#cause = cause;
-    this.#signal = signal;
-    this.#waiting = new Waiting(config, deps, signal);
-    this.#search = new PeerSearch(config, deps);
     this.#locks = new StartResources(deps.disk);
     this.#cutsAt = deps.env.now() + CUT_PATIENCE * config.electionMs;
   }
 
-  async run(): Promise<boolean> {
-    const config = this.#config;
-    const { disk, log, openBackend } = this.#deps;
-    const deps = { disk, signal: this.#signal, openStore: (path: string) => openBackend(path, undefined, true) };
-    log.warn({ cause: this.#cause, "data-dir": config.dataDir }, "healing this member");
+  async open(): Promise<Damaged> {
+    const { disk, isRequested } = this.#deps;
+    await refuseEtcdData(disk, this.#config);
+    await this.#lock(false);
+    const repair = await this.#examine();
+    // Data without visible damage may be an older copy.
+    if (isWhole(repair)) repair.distrustLog();
+    if (!isRequested) this.finding = { ...this.finding, formerCopies: (await asideNumbers(disk, this.#config)).length };
+    return this.finding;
+  }
+
+  /** Operators alert on this line, so a member that only joins does not log it. */
+  announce(): void {
+    const { log, cause } = this.#deps;
+    if (!this.#isAnnounced) log.warn({ cause, "data-dir": this.#config.dataDir }, "healing this member");
+    this.#isAnnounced = true;
+  }
+
+  /** Asks the peers once. If that does not end the healing, it pauses and returns undefined. */
+  async attempt(fetch: Fetch): Promise<Outcome | undefined> {
+    if (fetch.state === "healing") this.announce();
+    if (fetch.witnesses.length > 0) this.#witnesses = fetch.witnesses;
+    this.finding = { ...this.finding, isTried: true };
+    const { nodeID, clusterID } = this.#session?.ids ?? fetch.ids;
+    if (nodeID !== fetch.ids.nodeID || clusterID !== fetch.ids.clusterID) await this.disconnect();
     try {
-      await this.#lock(false);
-      for (;;) {
-        const repair = await Repair.open(config, deps);
-        const healed = await closing(repair, () => this.#repair(repair)).catch(this.#waitIfFull);
-        if (healed === undefined) continue;
-        const memberId = hexId(repair.ids?.nodeID ?? 0n);
-        log.warn({ "member-id": memberId, ...healed, "former-data": this.#aside }, "healed this member");
-        return healed.replaced !== "damaged parts";
-      }
-    } finally {
-      this.#deps.setWaiting?.(undefined);
-      await this.#locks.unlock();
+      this.#session ??= await this.#connect(must(this.#repair, "an open repair"), fetch.ids);
+      return await (this.#session.intake.hasNews ? this.#receive(this.#session) : this.#request(this.#session, fetch));
+    } catch (error) {
+      if (!isDiskFull(error)) throw error;
+      await this.#deps.waiting.forRoom(String(error));
+      if (this.#session === undefined) await this.open();
+      return undefined;
     }
   }
 
-  readonly #waitIfFull = async (error: unknown): Promise<undefined> => {
-    if (!isDiskFull(error)) throw error;
-    await this.#waiting.forRoom(String(error));
-    return undefined;
-  };
+  /** Takes and gives no more data until the next attempt. */
+  async disconnect(): Promise<void> {
+    const session = this.#session;
+    this.#session = undefined;
+    await session?.transport.close();
+    await session?.intake.stop();
+  }
+
+  async close(): Promise<void> {
+    await this.disconnect()
+      .finally(() => this.#repair?.close())
+      .finally(this.#locks.unlock);
+  }
 
   /** Without `creates`, an empty disk stays empty. */
   async #lock(creates: boolean): Promise<void> {
@@ -136,79 +138,43 @@ class Healing {
     }
   }
 
-  /** Returns undefined if the data must be examined again. */
-  async #repair(repair: Repair): Promise<(LogPoint & { readonly replaced: string }) | undefined> {
-    if (repair.store !== undefined && repair.isStoreWhole && repair.neededIndex !== undefined) {
-      if (this.#hasPatched) return { ...storedPoint(repair.store), replaced: "damaged parts" };
-      repair.distrustLog();
-    }
-    if (this.#needsNewLog) repair.distrustLog();
-    if (repair.isDisputed) await repair.protectOwnData();
-    this.#search.learn(repair);
-    const isKnown = repair.ids !== undefined;
-    repair.ids ??= await this.#identify();
-    const { point, objection } = await this.#exchange(repair, repair.ids, isKnown);
-    try {
-      if (objection !== undefined) {
-        throw new OwnDataError(
-          `${objection}. Nothing was changed. To keep this member's data, rebuild the other members from it. To give it up, ` +
-            "use quorate rebuild --discard-own-data",
-        );
-      }
-      if (point === undefined) return undefined;
-      this.#aside.push(...(await repair.install(point)).aside);
-      return { ...point, replaced: repair.neededIndex === undefined ? "store and log" : "store" };
-    } finally {
-      if (this.#locked.size > 0) await this.#deps.disk.removeTree(incomingDirOf(this.#config));
-    }
-  }
-
-  async #identify(): Promise<WalMetadata> {
-    for (;;) {
-      this.#refuseIfAlone();
-      const answers = await this.#search.ask();
-      const [first] = witnessesAmong(answers);
-      if (first !== undefined) return { nodeID: first.own.id, clusterID: first.clusterId };
-      await this.#waiting.forPeers(answers.join("; "), "witness");
-      if (this.#deps.answerJoin) throw new NoSeatError(undefined);
-    }
-  }
-
-  #refuseIfAlone(ids?: WalMetadata): void {
-    if (!this.#search.isHopeless) return;
-    // Members that have joined the only founder call it in the lobby.
-    if (this.#deps.answerJoin && this.#config.join?.size !== 1) {
-      const advice = "if the cluster has no other member, restore a backup";
-      this.#deps.log.error({ cause: this.#cause, advice }, "this member knows no other one, and waits for a call");
-      throw new NoSeatError(ids);
-    }
-    throw new ConfigError(
-      `this member cannot heal, because ${this.#config.join ? "--join" : "--initial-cluster"} names no other member: add their peer URLs, or restore a backup if ` +
-        `there is none; nothing was changed. The reason to heal: ${this.#cause}`,
-    );
-  }
-
-  /** Keeps the peer port open until a state has arrived, or the data must be examined again. `isKnown`: the ids are from the log. */
-  async #exchange(repair: Repair, ids: WalMetadata, isKnown: boolean): Promise<Intake> {
-    const config = this.#config;
-    const { env, disk, createTransport } = this.#deps;
-    const { nodeID: memberId, clusterID: clusterId } = ids;
-    const integrity = () => (repair.isDisputed ? undefined : repair.rows);
-    const copies = new Copies({
-      env,
+  async #examine(): Promise<Repair> {
+    const { disk, signal, openBackend } = this.#deps;
+    await this.disconnect();
+    await this.#repair?.close();
+    const repair = await Repair.open(this.#config, {
       disk,
-      config,
-      clusterId,
-      integrity,
-      members: this.#search.members,
-      peers: () => this.#search.peers(),
+      signal,
+      openStore: (path) => openBackend(path, undefined, true),
     });
-    const prepare = async (): Promise<void> => {
-      this.#deps.setWaiting?.(undefined);
-      await this.#lock(true);
-      await disk.makeDirectory(repair.receivingDir);
+    this.#repair = repair;
+    if (repair.isDisputed) await repair.protectOwnData();
+    const { ids, members, history, hardState } = repair;
+    const own = members.find(({ id, name }) => (ids === undefined ? name === this.#config.name : id === ids.nodeID));
+    const isUnnamed = (own ? hasRun(own) : (hardState?.term ?? 0) > 1) && !history.history && !history.candidate;
+    this.finding = { ...this.finding, ids, members, historyId: history.history?.id, isUnnamed };
+    return repair;
+  }
+
+  async #connect(repair: Repair, ids: WalMetadata): Promise<Session> {
+    const [config, deps] = [this.#config, this.#deps];
+    const { nodeID: memberId, clusterID: clusterId } = ids;
+    repair.ids = ids;
+    repair.donorHistory = undefined;
+    const integrity = () => (repair.isDisputed ? undefined : repair.rows);
+    const peers = () => [...deps.urls].map(this.#peerAt);
+    // The settings may still have the addresses of former members, so they count only without any member list.
+    const members = (): AskPeer[] => {
+      const urls = storedUrls(config, { ids, members: this.#witnesses.at(-1)?.members ?? repair.members });
+      return urls.length > 0 ? urls.map(this.#peerAt) : peers();
     };
-    const intake = new Intake({ ...this.#deps, repair, copies, prepare, onEnded: () => this.#waiting.wake() });
+    const copies = new Copies({ ...deps, config, clusterId, integrity, members, peers });
+    const prepare = async (): Promise<void> => {
+      deps.waiting.explain(undefined);
+      await this.#lock(true);
+      await deps.disk.makeDirectory(repair.receivingDir);
+    };
+    const intake = new Intake({ ...deps, repair, copies, prepare, onEnded: deps.waiting.wake });
     const identity = {
       memberId,
       clusterId,
@@ -219,50 +185,81 @@ class Healing {
         return history && { claim: history.id };
       },
     };
-    const transport = await createTransport(identity, intake);
-    try {
-      while (intake.point === undefined && intake.objection === undefined) {
-        if (intake.isReceiving) await this.#waiting.sleep(config.electionMs);
-        else if (intake.failure !== undefined) await this.#waiting.afterTransfer(intake.takeFailure());
-        else if (await this.#attempt({ repair, ids, copies, intake }, isKnown).catch(this.#waitIfFull)) break;
-      }
-      // The donor gets its response first. Otherwise it would report a failure.
-      await nextTurn(env);
-      return intake;
-    } finally {
-      await transport.close();
-      await intake.stop();
-    }
+    return { repair, ids, copies, intake, transport: await deps.createTransport(identity, intake) };
   }
 
-  /** Returns whether the data must be examined again. */
-  async #attempt(session: Session, isKnown: boolean): Promise<boolean> {
-    const { repair, ids, intake } = session;
-    const answers = await this.#search.ask(ids);
-    const startedAt = this.#deps.env.now();
-    const reasons = await this.#patch(session);
-    if (reasons === undefined) {
-      this.#hasPatched = true;
-      return true;
+  readonly #peerAt =
+    (url: string): AskPeer =>
+    async (path, timeoutMs) => {
+      const response = await this.#deps.askPeer(url, path, timeoutMs);
+      const isKnownThere = this.#witnesses.some((witness) => witness.url === url && hasRun(witness.own));
+      const conflict = historyConflict(this.finding, response.headers[HISTORY_HEADER]?.toString(), isKnownThere);
+      if (conflict !== undefined) throw new PeerCallError(`${url}: ${conflict}`, true);
+      return response;
+    };
+
+  /** Asks for copies of the damaged parts, and for a whole state if they are not enough. */
+  async #request(session: Session, { witnesses, reasons, hasMetOtherHistory }: Fetch): Promise<Outcome | undefined> {
+    const { env, waiting, urls } = this.#deps;
+    const { repair, ids } = session;
+    const startedAt = env.now();
+    const damage = await this.#patch(session);
+    const patchMs = env.now() - startedAt;
+    if (damage === undefined) {
+      const patched = await this.#examine();
+      this.finding = { ...this.finding, isTried: false };
+      return patched.store && isWhole(patched)
+        ? this.#done(ids, storedPoint(patched.store), "damaged parts")
+        : undefined;
     }
-    const patchMs = this.#deps.env.now() - startedAt;
-    this.#refuseIfAlone(ids);
-    const witnesses = witnessesAmong(answers);
-    const lacksId = repair.history.history === undefined && witnesses.some(({ historyId }) => historyId !== undefined);
-    if (lacksId && repair.neededIndex !== undefined) {
+    if (urls.size === 0) return undefined;
+    if (
+      !repair.history.history &&
+      repair.neededIndex !== undefined &&
+      witnesses.some(({ claim }) => isHistoryId(claim))
+    ) {
       // Nothing shows that this log and their state have the same history.
-      this.#needsNewLog = true;
-      return true;
+      await this.disconnect();
+      return void repair.distrustLog();
     }
     const refusals = await this.#askDonors(session, witnesses);
-    if (refusals === undefined) return false;
-    reasons.push(...answers.filter((answer) => typeof answer === "string"), ...refusals);
-    const isLeftOut = witnesses.length === 0 && this.#search.hasMetOtherHistory;
+    if (refusals === undefined) return await this.#receive(session);
     const need = repair.neededIndex !== undefined ? "copies" : witnesses.length > 0 ? "majority" : "witness";
-    await this.#waiting.forPeers(reasons.join("; "), isLeftOut ? "history" : need, patchMs);
-    const isUnlisted = witnesses.length === 0 && this.#search.hasMetStranger && !intake.hasNews;
-    if (isKnown && isUnlisted && this.#deps.answerJoin) throw new NoSeatError(ids);
-    return !isKnown && witnesses.length === 0 && !intake.isReceiving;
+    const isLeftOut = witnesses.length === 0 && hasMetOtherHistory;
+    await waiting.forPeers([...damage, ...reasons, ...refusals].join("; "), isLeftOut ? "history" : need, patchMs);
+    return undefined;
+  }
+
+  /** Waits for the end of a transfer, and installs its state. */
+  async #receive({ repair, ids, intake }: Session): Promise<Outcome | undefined> {
+    const { env, disk, log, waiting, isRequested } = this.#deps;
+    while (intake.isReceiving) await waiting.sleep(this.#config.electionMs);
+    const { point, objection } = intake;
+    if (point === undefined && objection === undefined) return void (await waiting.afterTransfer(intake.takeFailure()));
+    // The donor gets its response first. Otherwise it would report a failure.
+    await nextTurn(env);
+    await this.disconnect();
+    try {
+      if (point !== undefined) this.#aside.push(...(await repair.install(point)).aside);
+    } finally {
+      await disk.removeTree(incomingDirOf(this.#config));
+    }
+    if (point !== undefined)
+      return this.#done(ids, point, repair.neededIndex === undefined ? "store and log" : "store");
+    const reason =
+      `${objection}. Nothing was changed. To keep this member's data, rebuild the other members from it. To give it up, ` +
+      "use quorate rebuild --discard-own-data";
+    if (isRequested) throw new Error(reason);
+    // The member must run, so that the operator can compare its data and copy it.
+    log.error({ reason }, "this member does not heal, because it may have the last copy of some data");
+    return "kept";
+  }
+
+  #done({ nodeID }: WalMetadata, point: LogPoint, replaced: string): Outcome {
+    const fields = { "member-id": hexId(nodeID), ...point, replaced, "former-data": this.#aside };
+    if (this.#isAnnounced) this.#deps.log.warn(fields, "healed this member");
+    else this.#deps.log.info(fields, "received the state of the cluster");
+    return replaced === "damaged parts" ? "patched" : "replaced";
   }
 
   /** Returns what is still damaged, or undefined if the store or the log has become intact. */
@@ -274,7 +271,7 @@ class Healing {
       damage.push(left);
     }
     if (repair.isLogDamaged) {
-      const mayCut = this.#search.isHopeless || this.#deps.env.now() >= this.#cutsAt;
+      const mayCut = this.#deps.urls.size === 0 || this.#deps.env.now() >= this.#cutsAt;
       const left = await repair.patchLog(copies.fetchEntries, mayCut, (directory) => this.#aside.push(directory));
       if (left === undefined) return undefined;
       damage.push(left);
@@ -295,25 +292,31 @@ class Healing {
         continue;
       }
       const asked = this.#ask(url, ids, repair.neededIndex);
-      intake.expect(asked.then(indexOf, () => undefined));
+      intake.expect(
+        asked.then(
+          (given) => ("index" in given ? given.index : undefined),
+          () => undefined,
+        ),
+      );
       const donation = await asked;
       if ("refusal" in donation) {
         refusals.push(`${url}: ${donation.refusal}`);
         continue;
       }
       const patience = Math.min(PATIENCE.first * 2 ** this.#donors++, PATIENCE.most);
-      if (!intake.hasNews) await this.#waiting.sleep(patience * this.#config.electionMs);
+      if (!intake.hasNews) await this.#deps.waiting.sleep(patience * this.#config.electionMs);
       return intake.hasNews ? undefined : [`${url}: its state has not arrived at the peer URL of this member`];
     }
     return refusals;
   }
 
   /** Data without a history id takes that of its donor. The peer port then refuses the states of other histories. */
-  async #followHistory(repair: Repair, intake: Intake, witness: Witness): Promise<boolean> {
-    if (repair.history.history !== undefined || witness.historyId === repair.donorHistory?.id) return true;
-    if (repair.donorHistory !== undefined && (await intake.expectsState())) return witness.historyId === undefined;
-    repair.donorHistory = witness.historyId === undefined ? undefined : await this.#search.historyOf(witness);
-    return witness.historyId === repair.donorHistory?.id;
+  async #followHistory(repair: Repair, intake: Intake, { url, claim }: Witness): Promise<boolean> {
+    const id = isHistoryId(claim) ? claim : undefined;
+    if (repair.history.history !== undefined || id === repair.donorHistory?.id) return true;
+    if (repair.donorHistory !== undefined && (await intake.expectsState())) return id === undefined;
+    repair.donorHistory = id === undefined ? undefined : (await reportAt(url, this.#deps))?.history;
+    return id === repair.donorHistory?.id;
   }
 
   async #ask(url: string, ids: WalMetadata, neededIndex?: number): Promise<Donation> {
@@ -332,10 +335,4 @@ class Healing {
   }
 }
 
-function witnessesAmong(answers: readonly (Witness | string)[]): Witness[] {
-  return answers.filter((answer) => typeof answer !== "string");
-}
-
-function indexOf(donation: Donation): number | undefined {
-  return "index" in donation ? donation.index : undefined;
-}
+const isWhole = (repair: Repair): boolean => repair.isStoreWhole && repair.neededIndex !== undefined;

@@ -1,11 +1,10 @@
 import { must } from "../../../../raft/assert.ts";
 import type { LogPoint } from "../../../../storage/wal/wal.ts";
 import type { Repair } from "../../../datadir/repair.ts";
-import { JOIN_PATH } from "../../../peer/history-claim.ts";
 import { type PeerCallbacks, type SnapshotMessage, SnapshotRefusedError } from "../../../peer/transport.ts";
+import { stateText } from "../../../platform/metrics/member-state.ts";
 import { formatAnswer, SNAPSHOT_FORMAT_PATH } from "../../../replica/snapshots/snapshot-format.ts";
 import { SnapshotReceiver, type SnapshotReceiverDeps } from "../../../replica/snapshots/snapshot-receiver.ts";
-import type { PeerRouteDeps } from "../../peer-routes.ts";
 import type { Copies } from "./copies.ts";
 
 export interface IntakeDeps extends Omit<SnapshotReceiverDeps, "commitIndex" | "onReceived" | "inspect" | "memberDir"> {
@@ -13,12 +12,11 @@ export interface IntakeDeps extends Omit<SnapshotReceiverDeps, "commitIndex" | "
   readonly prepare: () => Promise<void>;
   readonly repair: Pick<Repair, "receivingDir" | "misfitOf" | "lossThrough">;
   readonly copies: Pick<Copies, "handle">;
-  readonly answerJoin?: PeerRouteDeps["answerJoin"];
   /** Called when a transfer has ended, with or without a result. */
   readonly onEnded: () => void;
 }
 
-/** The peer port of a member that heals. It accepts one state that is recent enough, and takes no part in Raft. */
+/** The peer port of a member that heals or joins. It accepts one state that is recent enough, and takes no part in Raft. */
 export class Intake implements PeerCallbacks {
   /** The received state. It is complete and on disk. */
   point: LogPoint | undefined;
@@ -26,6 +24,7 @@ export class Intake implements PeerCallbacks {
   /** Why the last transfer failed. */
   failure: Error | undefined;
   isReceiving = false;
+  readonly absence: string;
   readonly #deps: IntakeDeps;
   readonly #receiver: SnapshotReceiver;
   /** The lowest index that a donor has named during this healing. */
@@ -33,6 +32,7 @@ export class Intake implements PeerCallbacks {
 
   constructor(deps: IntakeDeps) {
     this.#deps = deps;
+    this.absence = stateText({ name: deps.observer.state.name });
     this.#receiver = new SnapshotReceiver({
       ...deps,
       commitIndex: () => 0,
@@ -95,10 +95,8 @@ export class Intake implements PeerCallbacks {
     return this.#receiver.stop();
   }
 
-  readonly absence = "the member is healing";
-  readonly handle: PeerCallbacks["handle"] = async (_method, path, body, _headers, address) => {
+  readonly handle: PeerCallbacks["handle"] = async (_method, path) => {
     if (path === SNAPSHOT_FORMAT_PATH) return formatAnswer(this.#receiver.receivedFiles);
-    if (path === JOIN_PATH) return await this.#deps.answerJoin?.(body, address);
     return (await this.#deps.copies.handle(path)) ?? { status: 503, body: `${this.absence}\n` };
   };
   readonly isRemoved = (): boolean => false;

@@ -6,32 +6,8 @@ import { abortable } from "../../../client/abortable.ts";
 import type { Config } from "../../../config/config.ts";
 import { asFounder } from "../../../datadir/founding.ts";
 import { createProgress } from "../../../platform/logging/progress.ts";
-import type { Host } from "../incarnation.ts";
-import type { ArchiveFinding, Presence } from "./messages.ts";
-
-export type ArchiveDecision =
-  | { readonly kind: "found" | "restore" }
-  | { readonly kind: "wait"; readonly reason: string };
-
-/**
- * Decides for a founder to which all founders have answered that they are empty. Only the first founder restores, as a cluster of
- * one, and the others join that. So they cannot restore different moments.
- */
-export function decideWithArchive(own: Presence, founders: readonly Presence[], restores: boolean): ArchiveDecision {
-  const wait = (reason: string): ArchiveDecision => ({ kind: "wait", reason: `all founders are empty, ${reason}` });
-  const [first = ""] = own.founders;
-  const having = (finding: ArchiveFinding) => [own, ...founders].find(({ archive }) => archive === finding);
-  const [user, unsure] = [having("used"), having("unknown")];
-  if (user === undefined) return unsure ? wait(`and ${unsure.name} has not read the archive yet`) : { kind: "found" };
-  if (!restores) {
-    return wait(
-      `but the archive of ${user.name} has data: start all with --archive-restore, use \`quorate restore\`, or choose ` +
-        "another --archive for an empty cluster",
-    );
-  }
-  if (!own.urls.includes(first)) return wait(`and ${first} restores the archive`);
-  return user === own ? { kind: "restore" } : wait(`but only the archive of ${user.name} has data`);
-}
+import type { Host } from "../host.ts";
+import type { ArchiveFinding } from "./messages.ts";
 
 /** Each failed restore doubles the pause before the next, because it may have downloaded much. */
 const LONGEST_PAUSE_MS = 300_000;
@@ -39,7 +15,6 @@ const LONGEST_PAUSE_MS = 300_000;
 export class ArchivedCluster {
   /** Only a finding from before the last survey counts. A later one may show the cluster that the others have just founded. */
   finding: ArchiveFinding = "unknown";
-  isRestoring = false;
   readonly #config: Config;
   readonly #host: Host;
   readonly #archive: Archive;
@@ -63,18 +38,21 @@ export class ArchivedCluster {
   }
 
   /** Creates the data of this member. Returns the reason if that has failed, or if `confirm` has rejected at its end. */
-  async restore(signal: AbortSignal, confirm: () => Promise<void>): Promise<string | undefined> {
-    const { env, log, disk, openBackend, setWaiting } = this.#host;
+  async restore(
+    signal: AbortSignal,
+    onProgress: (line: string) => void,
+    confirm: () => Promise<void>,
+  ): Promise<string | undefined> {
+    const { env, log, disk, openBackend } = this.#host;
     const archive = this.#archive;
     if (env.now() < this.#failure.until) return this.#failure.reason;
     const { name, advertisePeerUrls: urls } = asFounder(this.#config);
     const config = { ...asFounder(this.#config), initialCluster: [{ name, urls }] };
     const report = (line: string): void => {
-      setWaiting?.(`the member restores the archive: ${line.trim()}`);
+      onProgress(line.trim());
       log.info({ archive: archive.url, progress: line.trim() }, "restoring the archive");
     };
     report("all founders are empty");
-    this.isRestoring = true;
     try {
       const deps = {
         archive,
@@ -100,8 +78,6 @@ export class ArchivedCluster {
       const reason = `the archive cannot be restored without \`quorate restore\`, or not yet: ${messageOf(error)}`;
       this.#failure = { reason, pauseMs, until: env.now() + pauseMs };
       return reason;
-    } finally {
-      this.isRestoring = false;
     }
   }
 }

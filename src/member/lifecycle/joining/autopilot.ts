@@ -1,3 +1,4 @@
+import { must } from "../../../../raft/assert.ts";
 import { lastTermOf } from "../../../../raft/raft.ts";
 import { NONE } from "../../../../raft/types.ts";
 import { ApiError, errors } from "../../../api/errors.ts";
@@ -11,10 +12,20 @@ import type { Replica } from "../../../replica/replica.ts";
 import { Timers } from "../../../replica/timers.ts";
 import type { ClusterKeeper } from "../../cluster/cluster-keeper.ts";
 import type { Channel } from "./channel.ts";
-import { Sponsor, timely } from "./join-handler.ts";
-import { type Application, hasUrls, idOf, isAt, isSameCluster, type Phase, type Seat, type View } from "./messages.ts";
+import { JoinHandler, timely } from "./join-handler.ts";
+import {
+  type Application,
+  hasUrls,
+  idOf,
+  isAt,
+  isSameCluster,
+  type JoinRequest,
+  type MemberRecord,
+  type Phase,
+  type View,
+} from "./messages.ts";
+import { twinRefusal } from "./presences.ts";
 import { Shrinking } from "./shrinking.ts";
-import { twinRefusal } from "./start-decision.ts";
 
 /** A learner becomes a voter after it has lagged by less than an election timeout for this many of them. */
 const STEADY_ELECTIONS = 3;
@@ -27,7 +38,6 @@ const TURN_MS = 20_000;
 
 /** What a running member with --join does for its place in the cluster. */
 export class Autopilot implements Part {
-  readonly sponsor: Sponsor;
   /** Resolves when this member is a voter. Rejects if it stops before. */
   readonly ready: Promise<void>;
   phase: Phase = "starting";
@@ -38,6 +48,8 @@ export class Autopilot implements Part {
   readonly #channel: Channel;
   readonly #join: JoinConfig;
   readonly #onFatal: (error: unknown) => void;
+  readonly #onForce: () => void;
+  readonly #joinHandler: JoinHandler;
   readonly #timers: Timers;
   readonly #quietLog: QuietLog;
   #shrinking: Shrinking | undefined;
@@ -45,16 +57,17 @@ export class Autopilot implements Part {
   constructor(
     replica: Replica,
     cluster: ClusterKeeper,
-    { channel, join, onFatal }: { channel: Channel; join: JoinConfig; onFatal: (error: unknown) => void },
+    { channel, onFatal, onForce }: { channel: Channel; onFatal: (error: unknown) => void; onForce: () => void },
   ) {
     this.#replica = replica;
     this.#cluster = cluster;
     this.#channel = channel;
-    this.#join = join;
+    this.#join = must(replica.config.join, "the flag --join");
+    this.#onForce = onForce;
     this.#onFatal = onFatal;
     this.#timers = new Timers(replica.env);
     this.#quietLog = new QuietLog(replica.env, replica.log);
-    this.sponsor = new Sponsor(replica, cluster.membership, channel, this.view);
+    this.#joinHandler = new JoinHandler(replica, cluster.membership, channel, this.view);
     this.application = { memberId: hexId(replica.memberId), limit: 0, mayReplace: false };
     this.ready = cluster.ready.then(() => this.#settle());
   }
@@ -66,7 +79,7 @@ export class Autopilot implements Part {
       historyId: this.#cluster.history.summary.history?.id,
       memberId: hexId(memberId),
       leaderId: role.leader === NONE || this.#cluster.departure.isLeaving ? undefined : hexId(role.leader),
-      seats: machine.cluster
+      records: machine.cluster
         .members()
         .map(({ id, name, peerURLs: urls, isLearner }) => ({ id: hexId(id), name, urls, isLearner })),
       surplus: this.#shrinking?.surplus ?? [],
@@ -85,11 +98,25 @@ export class Autopilot implements Part {
     this.#timers.stop();
   }
 
+  async serve({ from, applies }: JoinRequest) {
+    if (from !== undefined) this.#shrinking?.heard(from);
+    return applies && from ? await this.#joinHandler.serve(from) : {};
+  }
+
+  /** For `quorate force-new-cluster`. Returns false if the log no longer ends at this index, or if there is a leader. */
+  continueAlone(lastIndex: number): boolean {
+    const view = this.view();
+    if (view.lastIndex !== lastIndex || view.leaderId !== undefined) return false;
+    // The reply leaves before the connections close.
+    this.#timers.after(this.#replica.config.heartbeatMs, this.#onForce);
+    return true;
+  }
+
   /** With --cluster-size, an orchestrator may stop several members at once. Resolves when the others can do without this one. */
   async waitForTurn(): Promise<void> {
     const { env, log, config } = this.#replica;
     const shrinking = this.#shrinking;
-    if (shrinking !== undefined && this.view().seats.length > 1) {
+    if (shrinking !== undefined && this.view().records.length > 1) {
       const end = env.now() + TURN_MS;
       this.phase = "stopping";
       // The others get their signals at about the same time.
@@ -106,9 +133,9 @@ export class Autopilot implements Part {
     return !this.#timers.isStopped && !this.#cluster.departure.isLeaving && !this.#replica.withdrawn.aborted;
   }
 
-  get #seat(): Seat | undefined {
-    const { seats, memberId } = this.view();
-    return seats.find(({ id }) => id === memberId);
+  get #record(): MemberRecord | undefined {
+    const { records, memberId } = this.view();
+    return records.find(({ id }) => id === memberId);
   }
 
   async #settle(): Promise<void> {
@@ -138,7 +165,7 @@ export class Autopilot implements Part {
     let steadySince = env.now();
     let caughtUpAt = steadySince;
     await this.#until("could not promote this learner yet", async () => {
-      if (this.#seat?.isLearner === false) return true;
+      if (this.#record?.isLearner === false) return true;
       await replica.reads.barrier(timely(replica));
       // Half of an election timeout is the pause between two attempts.
       if (env.now() - caughtUpAt > 1.5 * config.electionMs) {
@@ -155,14 +182,14 @@ export class Autopilot implements Part {
 
   /** Founders that have all lost their disks learn from this call that their cluster still exists. */
   async #callMissing(): Promise<false> {
-    const { seats, memberId } = this.view();
-    const missing = seats.filter(
+    const { records, memberId } = this.view();
+    const missing = records.filter(
       ({ id }) => id !== memberId && this.#replica.transport.activeSince(idOf(id)) === undefined,
     );
-    const urls = missing.flatMap((seat) => seat.urls);
+    const urls = missing.flatMap((record) => record.urls);
     const { founders } = this.#join;
-    // A recovery or `member remove` may have removed all founders. One with a seat would keep the others from founding.
-    if (!seats.some((seat) => isAt(seat, founders))) urls.push(...founders);
+    // A recovery or `member remove` may have removed all founders. One with a record would keep the others from founding.
+    if (!records.some((record) => isAt(record, founders))) urls.push(...founders);
     // An empty founder listens for only one election timeout, so the next calls must not wait for one that hangs.
     this.#channel.survey(urls, CALL_ELECTIONS * this.#replica.config.electionMs).catch(this.#onFatal);
     return false;
@@ -171,35 +198,35 @@ export class Autopilot implements Part {
   /** Another member makes the change, after it has reached the new address. Returns whether nothing is left to do. */
   async #move(): Promise<boolean> {
     const { config } = this.#replica;
-    const seat = this.#seat;
-    if (seat === undefined) return false;
-    if (hasUrls(seat, config.advertisePeerUrls)) {
+    const record = this.#record;
+    if (record === undefined) return false;
+    if (hasUrls(record, config.advertisePeerUrls)) {
       if (this.phase !== "starting") this.application = undefined;
       return this.application === undefined;
     }
     const view = this.view();
     const answers = await this.#channel.surveyAll([
       ...this.#join.founders,
-      ...view.seats.flatMap(({ urls }) => urls),
+      ...view.records.flatMap(({ urls }) => urls),
       ...config.advertisePeerUrls,
     ]);
-    const sponsors = new Map<string, string>();
+    const handlers = new Map<string, string>();
     for (const [url, answer] of answers) {
       if (typeof answer === "string" || answer.view === undefined || !isSameCluster(answer.view, view)) continue;
       if (answer.view.memberId === view.memberId && !hasUrls(answer, config.advertisePeerUrls)) {
         throw new ConfigError(twinRefusal(answer));
       }
-      if (answer.view.memberId !== view.memberId || view.seats.length === 1) sponsors.set(answer.view.memberId, url);
+      if (answer.view.memberId !== view.memberId || view.records.length === 1) handlers.set(answer.view.memberId, url);
     }
-    for (const [id, url] of sponsors) this.#replica.reroute(idOf(id), [url]);
+    for (const [id, url] of handlers) this.#replica.reroute(idOf(id), [url]);
     const replies = await Promise.all(
-      [...sponsors.values()].map((url) => this.#channel.ask(url, { applies: true }, requestTimeoutMs(config))),
+      [...handlers.values()].map((url) => this.#channel.ask(url, { applies: true }, requestTimeoutMs(config))),
     );
     const refusals = replies.map((reply) => (typeof reply === "string" ? reply : reply.refusal));
     if (refusals.includes(undefined)) return false;
     const reason = refusals.join("; ") || "no other member with --join answers";
     this.#quietLog.warn(
-      { "listed-urls": seat.urls, reason },
+      { "listed-urls": record.urls, reason },
       "the member list does not have the address of this member yet",
     );
     await this.#timers.sleep(config.electionMs);

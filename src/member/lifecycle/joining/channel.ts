@@ -7,7 +7,8 @@ import { JOIN_PATH } from "../../../peer/history-claim.ts";
 import { PeerCallError, type PeerHttpAnswer, type PeerResponse } from "../../../peer/transport.ts";
 import type { Env } from "../../../platform/env.ts";
 import { parseAddress } from "../../../platform/network/address.ts";
-import type { Host } from "../incarnation.ts";
+import type { Host } from "../host.ts";
+import { ASK_MS, MAX_URLS } from "../survey.ts";
 import {
   type Answers,
   isJoinReply,
@@ -18,13 +19,16 @@ import {
   SILENT,
 } from "./messages.ts";
 
-const ASK_MS = 2_000;
 const MAC_LENGTH = 64;
 const MAX_BODY_BYTES = 64 << 10;
-/** A process may be told of any number of URLs. */
-export const MAX_URLS = 128;
 const OTHER_TOKEN = "has another --join-token-file";
 const TOO_LARGE = `accepts no request above ${MAX_BODY_BYTES} bytes`;
+
+/** Two fields have other names on the wire, which released versions expect. A quote within a JSON string is escaped, so only keys match. */
+const toWire = (json: string): string =>
+  json.replaceAll(',"records":', ',"seats":').replace(/(?<=[{,])"recordId":/, '"seatId":');
+const fromWire = (json: string): string =>
+  json.replaceAll(',"seats":', ',"records":').replace(/(?<=[{,])"seatId":/, '"recordId":');
 
 export function drawId(env: Pick<Env, "random">): string {
   return Array.from({ length: 3 }, () => env.random(2 ** 32).toString(16)).join("-");
@@ -40,7 +44,7 @@ export class Channel {
   }
 
   /** A text says why there is no reply, and continues a sentence that begins with the URL. */
-  async ask(url: string, request: JoinRequest = {}, timeoutMs = ASK_MS): Promise<JoinReply | string> {
+  async ask(url: string, request: JoinRequest = {}, timeoutMs = ASK_MS.other): Promise<JoinReply | string> {
     if (parseAddress(url) === undefined) return "is not a peer URL";
     const sent = this.#seal("request", { ...request, from: this.#own(), nonce: drawId(this.#host.env) });
     let response: PeerResponse;
@@ -59,7 +63,7 @@ export class Channel {
     return isJoinReply(reply) ? reply : `does not answer like a member (status ${status})`;
   }
 
-  async survey(urls: Iterable<string>, timeoutMs = ASK_MS): Promise<Answers> {
+  async survey(urls: Iterable<string>, timeoutMs = ASK_MS.other): Promise<Answers> {
     const asked = [...new Set(urls)].slice(0, MAX_URLS).map(async (url) => {
       const reply = await this.ask(url, {}, timeoutMs);
       return [url, typeof reply === "string" ? reply : reply.from] as const;
@@ -68,7 +72,7 @@ export class Channel {
   }
 
   /** Also asks the members that the answers name. */
-  async surveyAll(urls: readonly string[], timeoutMs = ASK_MS): Promise<Answers> {
+  async surveyAll(urls: readonly string[], timeoutMs = ASK_MS.other): Promise<Answers> {
     const first = await this.survey(urls, timeoutMs);
     const named = [...first.values()].flatMap((answer) =>
       typeof answer === "string" ? [] : (answer.heardOf ?? memberUrlsOf(answer)),
@@ -98,7 +102,7 @@ export class Channel {
   }
 
   #seal(context: string, message: object): Buffer {
-    const json = Buffer.from(JSON.stringify(message));
+    const json = Buffer.from(toWire(JSON.stringify(message)));
     return Buffer.concat([this.#mac(context, json), json]);
   }
 
@@ -108,7 +112,7 @@ export class Channel {
     const json = body.subarray(MAC_LENGTH);
     if (!timingSafeEqual(body.subarray(0, MAC_LENGTH), this.#mac(context, json))) return undefined;
     try {
-      return JSON.parse(json.toString());
+      return JSON.parse(fromWire(json.toString()));
     } catch {
       return null;
     }
@@ -116,7 +120,7 @@ export class Channel {
 }
 
 export function memberUrlsOf({ view }: Presence): string[] {
-  return view?.seats.flatMap(({ urls }) => urls) ?? [];
+  return view?.records.flatMap(({ urls }) => urls) ?? [];
 }
 
 const macOf = (body: Buffer): string => body.toString("latin1", 0, MAC_LENGTH);

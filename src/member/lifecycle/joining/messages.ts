@@ -1,8 +1,9 @@
 /** What processes with --join tell each other, as JSON. Ids are hexadecimal. Unknown fields are ignored. */
+import type { WalMetadata } from "../../../../storage/wal/wal.ts";
 import { parseAddress } from "../../../platform/network/address.ts";
 
 /** An entry of the member list. The name is empty until a founder, or a member of `member add`, has started. */
-export interface Seat {
+export interface MemberRecord {
   readonly id: string;
   readonly name: string;
   readonly urls: readonly string[];
@@ -15,7 +16,7 @@ export interface View {
   readonly historyId?: string | undefined;
   readonly memberId: string;
   readonly leaderId?: string | undefined;
-  readonly seats: readonly Seat[];
+  readonly records: readonly MemberRecord[];
   /** The members that this one removes when they stop, because of its --cluster-size. */
   readonly surplus: readonly string[];
   /** The end of the log. */
@@ -43,7 +44,7 @@ export interface Presence {
   readonly view?: View | undefined;
   /** In replies to commands: the URLs of the members of which it has heard while it waits. */
   readonly heardOf?: readonly string[] | undefined;
-  /** Set while it asks for a seat. */
+  /** Set while it asks for a record. */
   readonly application?: Application | undefined;
   /** Set while it waits with --archive. */
   readonly archive?: ArchiveFinding | undefined;
@@ -72,8 +73,8 @@ export interface JoinRequest {
 
 export interface JoinReply {
   readonly from: Presence;
-  /** The seat of the applicant. */
-  readonly seatId?: string;
+  /** The record of the applicant. */
+  readonly recordId?: string;
   /** Why the request was not granted. */
   readonly refusal?: string;
 }
@@ -84,7 +85,18 @@ export const SILENT = "does not answer (";
 /** The reply from each URL, or why there was none. */
 export type Answers = ReadonlyMap<string, Presence | string>;
 
-export function presencesIn(answers: Answers): Presence[] {
+/** What one round of questions has shown. */
+export interface JoinSurvey {
+  readonly own: Presence;
+  /** From all founders, and from all members of which this process has heard. */
+  readonly answers: Answers;
+  /** Running members had the time to call this process before the round began. */
+  readonly hasListened: boolean;
+  /** The member record that a join handler has given to this process. */
+  readonly granted: { readonly ids: WalMetadata; readonly historyId: string | undefined } | undefined;
+}
+
+export function presencesIn(answers: Answers = new Map()): Presence[] {
   return [...answers.values()].filter((answer) => typeof answer !== "string");
 }
 
@@ -93,25 +105,26 @@ export function isSameCluster(one: Pick<View, "clusterId" | "historyId">, other:
   return one.clusterId === other.clusterId && (isOpen || one.historyId === other.historyId);
 }
 
-export function isAt({ urls }: Pick<Seat, "urls">, others: readonly string[]): boolean {
+export function isAt({ urls }: Pick<MemberRecord, "urls">, others: readonly string[]): boolean {
   return urls.some((url) => others.includes(url));
 }
 
-export function hasUrls({ urls }: Pick<Seat, "urls">, others: readonly string[]): boolean {
+export function hasUrls({ urls }: Pick<MemberRecord, "urls">, others: readonly string[]): boolean {
   return urls.toSorted().join() === others.toSorted().join();
 }
 
-export const labelOf = ({ name, urls }: Pick<Seat, "name" | "urls">): string => name || urls.join();
+export const labelOf = ({ name, urls }: Pick<MemberRecord, "name" | "urls">): string => name || urls.join();
 export const idOf = (hex: string): bigint => BigInt(`0x${hex}`);
 
 const MAX_ITEMS = 128;
-const MAX_SEAT_URLS = 16;
+const MAX_RECORD_URLS = 16;
 const MAX_URL_LENGTH = 300;
 
 /** `member add` accepts more and longer URLs than fit into a message. */
 export function shortened(view: View): View {
-  const urlsOf = ({ urls }: Seat) => urls.filter(({ length }) => length <= MAX_URL_LENGTH).slice(0, MAX_SEAT_URLS);
-  return { ...view, seats: view.seats.map((seat) => ({ ...seat, urls: urlsOf(seat) })) };
+  const urlsOf = ({ urls }: MemberRecord) =>
+    urls.filter(({ length }) => length <= MAX_URL_LENGTH).slice(0, MAX_RECORD_URLS);
+  return { ...view, records: view.records.map((record) => ({ ...record, urls: urlsOf(record) })) };
 }
 
 type Check = (value: unknown) => boolean;
@@ -151,7 +164,7 @@ const presence = shape<Presence>({
       memberId: id,
       leaderId: optional(id),
       // `member add` accepts URLs that cannot be dialled.
-      seats: list(shape<Seat>({ id, name: text, urls: list(text), isLearner: flag })),
+      records: list(shape<MemberRecord>({ id, name: text, urls: list(text), isLearner: flag })),
       surplus: list(id),
       lastTerm: count,
       lastIndex: count,
@@ -166,4 +179,4 @@ export const isJoinRequest = shape<JoinRequest>({
   force: optional(shape<NonNullable<JoinRequest["force"]>>({ processId: text, lastIndex: count })),
 });
 
-export const isJoinReply = shape<JoinReply>({ from: presence, seatId: optional(id), refusal: optional(text) });
+export const isJoinReply = shape<JoinReply>({ from: presence, recordId: optional(id), refusal: optional(text) });

@@ -5,7 +5,7 @@ import type { Env } from "../../../platform/env.ts";
 import { sleep } from "../../../replica/timers.ts";
 import type { Channel } from "./channel.ts";
 import { type Answers, isSameCluster, labelOf } from "./messages.ts";
-import { attendanceOf, byLatestLog } from "./start-decision.ts";
+import { attendanceOf, runningMembers } from "./presences.ts";
 
 const POLL_MS = 250;
 /** The member reads its data again. */
@@ -48,11 +48,7 @@ export async function recover({ env, channel, urls, isLossConfirmed, say }: Reco
 const refusal = (why: string): ConfigError => new ConfigError(`${why}; nothing was changed`);
 
 export function chooseSurvivor(answers: Answers, isLossConfirmed: boolean) {
-  const survivors = [...answers]
-    .flatMap(([url, each]) =>
-      typeof each !== "string" && each.view && each.phase !== "empty" ? { ...each, view: each.view, url } : [],
-    )
-    .sort((a, b) => byLatestLog(a.view, b.view) || (a.view.memberId < b.view.memberId ? -1 : 1));
+  const survivors = runningMembers(answers);
   const [chosen] = survivors;
   if (chosen === undefined) {
     const all = [...answers].map(([url, each]) => `${url} ${typeof each === "string" ? each : `is ${each.phase}`}`);

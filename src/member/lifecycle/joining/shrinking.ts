@@ -4,7 +4,7 @@ import type { Membership } from "../../cluster/membership.ts";
 import type { Channel } from "./channel.ts";
 import { timely } from "./join-handler.ts";
 import { type Condition, conditionOfConnected, isNeeded, nextToRemove, surplusOf } from "./member-records.ts";
-import { idOf, isAt, isSameCluster, presencesIn, type Seat, type View } from "./messages.ts";
+import { idOf, isAt, isSameCluster, type MemberRecord, type Presence, presencesIn, type View } from "./messages.ts";
 
 /** A member is down after this many election timeouts without an answer. */
 const DOWN_ELECTIONS = 3;
@@ -18,6 +18,8 @@ export class Shrinking {
   readonly #view: () => View;
   readonly #size: number;
   readonly #silentSince = new Map<string, number>();
+  /** By member id: when it last called to say that it stops. */
+  readonly #stopsAt = new Map<string, number>();
 
   /** The member must have caught up. */
   constructor(replica: Replica, channel: Channel, view: () => View, founders: JoinConfig["founders"], size: number) {
@@ -25,13 +27,19 @@ export class Shrinking {
     this.#channel = channel;
     this.#view = view;
     this.#size = size;
-    this.surplus = surplusOf(view().seats, founders, size);
+    this.surplus = surplusOf(view().records, founders, size);
+  }
+
+  /** A member that stops calls the others again and again. So they learn of it even if they cannot reach its peer URL. */
+  heard({ phase, view }: Presence): void {
+    const record = this.#view().records.find(({ id }) => id === view?.memberId);
+    if (record !== undefined && phase === "stopping") this.#stopsAt.set(record.id, this.#replica.env.now());
   }
 
   /** Forgets the surplus once the size is reached, and returns whether it is. */
   finish(): boolean {
-    const { seats } = this.#view();
-    if (seats.length <= this.#size || !seats.some(({ id }) => this.surplus.includes(id))) this.surplus = [];
+    const { records } = this.#view();
+    if (records.length <= this.#size || !records.some(({ id }) => this.surplus.includes(id))) this.surplus = [];
     return this.surplus.length === 0;
   }
 
@@ -41,9 +49,9 @@ export class Shrinking {
     const { conditionOf } = await this.#look();
     await replica.reads.barrier(timely(replica));
     const view = this.#view();
-    const leaving = nextToRemove(view.seats, { ...view, size: this.#size }, conditionOf);
+    const leaving = nextToRemove(view.records, { ...view, size: this.#size }, conditionOf);
     if (leaving === undefined) {
-      return view.seats.every((seat) => !this.surplus.includes(seat.id) || conditionOf(seat) === "running");
+      return view.records.every((record) => !this.surplus.includes(record.id) || conditionOf(record) === "running");
     }
     await membership.remove(idOf(leaving.id), timely(replica));
     const fields = { name: leaving.name, "peer-id": leaving.id, "cluster-size": this.#size };
@@ -53,30 +61,35 @@ export class Shrinking {
 
   async isNeeded(): Promise<boolean> {
     const { conditionOf, presences } = await this.#look();
-    const { seats, memberId } = this.#view();
-    const own = seats.find(({ id }) => id === memberId);
+    const { records, memberId } = this.#view();
+    const own = records.find(({ id }) => id === memberId);
     const isSurplus = presences.some(({ view }) => view?.surplus.includes(memberId));
-    return own !== undefined && isNeeded(seats, own, isSurplus, conditionOf);
+    return own !== undefined && isNeeded(records, own, isSurplus, conditionOf);
   }
 
   async #look() {
     const { env, config, transport } = this.#replica;
     const view = this.#view();
-    const others = view.seats.filter(({ id }) => id !== view.memberId);
+    const others = view.records.filter(({ id }) => id !== view.memberId);
     const askedAt = env.now();
     const answers = await this.#channel.survey(others.flatMap(({ urls }) => urls));
     const presences = presencesIn(answers).filter((each) => each.view === undefined || isSameCluster(each.view, view));
     const conditions = new Map<string, Condition>([[view.memberId, "running"]]);
-    for (const seat of others) {
-      const presence = presences.find((each) => (each.view ? each.view.memberId === seat.id : isAt(seat, each.urls)));
-      const isConnected = transport.activeSince(idOf(seat.id)) !== undefined;
+    for (const record of others) {
+      const presence = presences.find((each) =>
+        each.view ? each.view.memberId === record.id : isAt(record, each.urls),
+      );
+      const isConnected = transport.activeSince(idOf(record.id)) !== undefined;
       const phase =
-        presence?.phase ?? (isConnected ? conditionOfConnected(seat.urls.map((url) => answers.get(url))) : undefined);
-      const since = this.#silentSince.get(seat.id) ?? askedAt;
-      if (phase === undefined) this.#silentSince.set(seat.id, since);
-      else this.#silentSince.delete(seat.id);
-      conditions.set(seat.id, phase ?? (env.now() - since >= DOWN_ELECTIONS * config.electionMs ? "down" : "silent"));
+        presence?.phase ?? (isConnected ? conditionOfConnected(record.urls.map((url) => answers.get(url))) : undefined);
+      const since = this.#silentSince.get(record.id) ?? askedAt;
+      if (phase === undefined || phase === "slow") this.#silentSince.set(record.id, since);
+      else this.#silentSince.delete(record.id);
+      const isLongAgo = (time = Number.NEGATIVE_INFINITY): boolean =>
+        env.now() - time >= DOWN_ELECTIONS * config.electionMs;
+      const stays = phase === "slow" && isLongAgo(since) && isLongAgo(this.#stopsAt.get(record.id));
+      conditions.set(record.id, stays ? "running" : (phase ?? (isLongAgo(since) ? "down" : "silent")));
     }
-    return { presences, conditionOf: ({ id }: Seat): Condition => conditions.get(id) ?? "silent" };
+    return { presences, conditionOf: ({ id }: MemberRecord): Condition => conditions.get(id) ?? "silent" };
   }
 }

@@ -1,8 +1,7 @@
-import { describe, expect, test } from "vitest";
-import { hasMemberData, Lobby, type LobbyDeps } from "../../../../src/member/lifecycle/joining/lobby.ts";
+import { expect, test } from "vitest";
 import {
   type Condition,
-  decideSeat,
+  decideRecord,
   isNeeded,
   nextToRemove,
   surplusOf,
@@ -10,24 +9,24 @@ import {
 import {
   type Application,
   isJoinReply,
+  type MemberRecord,
   type Presence,
-  type Seat,
   shortened,
   type View,
 } from "../../../../src/member/lifecycle/joining/messages.ts";
+import { hasMemberData, isNameInUse } from "../../../../src/member/lifecycle/joining/presences.ts";
 import { chooseSurvivor } from "../../../../src/member/lifecycle/joining/recovery.ts";
 import { Shrinking } from "../../../../src/member/lifecycle/joining/shrinking.ts";
-import { decideStart, isNameInUse, type StartFacts } from "../../../../src/member/lifecycle/joining/start-decision.ts";
 
 const url = (n: number) => `http://m${n}:2380`;
-const seat = (n: number, more: Partial<Seat> = {}): Seat => ({
+const record = (n: number, more: Partial<MemberRecord> = {}): MemberRecord => ({
   id: `${n}`,
   name: `m${n}`,
   urls: [url(n)],
   isLearner: false,
   ...more,
 });
-const seats = (count: number) => Array.from({ length: count }, (_, place) => seat(place + 1));
+const records = (count: number) => Array.from({ length: count }, (_, place) => record(place + 1));
 const empty = (n: number, more: Partial<Presence> = {}): Presence => ({
   processId: `p${n}`,
   name: `m${n}`,
@@ -43,7 +42,7 @@ const member = (n: number, more: Partial<View> = {}): Presence =>
       clusterId: "c",
       historyId: "a",
       memberId: `${n}`,
-      seats: seats(3),
+      records: records(3),
       surplus: [],
       lastTerm: 2,
       lastIndex: 9,
@@ -53,53 +52,25 @@ const member = (n: number, more: Partial<View> = {}): Presence =>
 const answersOf = (...all: (Presence | string)[]) => new Map(all.map((answer, place) => [url(place + 1), answer]));
 const SILENT = "does not answer (refused)";
 
-describe("an empty m1", () => {
-  const decide = (others: (Presence | string)[], more: Partial<StartFacts> = {}) =>
-    decideStart({ own: empty(1), former: {}, founderIds: ["1"], answers: answersOf(empty(1), ...others), ...more });
-
-  test("founds with founders that are empty, or have only the founding entries", () => {
-    expect(decide([empty(2), { ...member(3, { lastTerm: 1 }), phase: "empty" }])).toEqual({ kind: "found" });
-  });
-
-  test("asks the leader for a seat", () => {
-    expect(decide([member(2, { leaderId: "3" }), member(3, { leaderId: "3" })])).toEqual({
-      kind: "apply",
-      url: url(3),
-    });
-  });
-
-  test.for<[string, (Presence | string)[], Partial<StartFacts>?]>([
-    ["m3:2380 does not answer", [empty(2), SILENT]],
-    ["m4:2380 does not answer", [empty(2), empty(3), SILENT]],
-    ["has remains of data", [empty(2), empty(3, { phase: "waiting" })]],
-    ["needs all founders to be empty", [empty(2), empty(3)], { own: empty(1, { phase: "waiting" }) }],
-    ["must have that URL", [empty(2), empty(4)]],
-    ["another process", [empty(2), empty(3)], { own: empty(1, { processId: "second" }) }],
-    ["another --join", [empty(2), empty(3, { founders: [url(3)] })]],
-    ["the same --name", [empty(2), empty(3, { name: "m2" })]],
-    ["with data: m3; without: m1, m2", [empty(2), member(3)]],
-    ["different clusters", [member(2, { leaderId: "2" }), member(3, { leaderId: "3", historyId: "b" })]],
-    ["another history", [member(2, { leaderId: "2" }), SILENT], { former: { clusterId: "c", historyId: "b" } }],
-    ["has no leader", [member(2, { seats: [seat(1, { name: "" }), seat(2)] })]],
-  ])("waits: %s", ([reason, others, more]) => {
-    expect(decide(others, more)).toEqual({ kind: "wait", reason: expect.stringContaining(reason) });
-  });
-});
-
-test.for<[string, string, number, Partial<Application>, Seat[]?]>([
+test.for<[string, string, number, Partial<Application>, MemberRecord[]?]>([
   ["keep", "m1", 1, { limit: 3 }],
-  ["keep", "m4", 4, { memberId: "9", limit: 0 }, [seat(1), seat(4, { name: "" })]],
+  ["keep", "m4", 4, { memberId: "9", limit: 0 }, [record(1), record(4, { name: "" })]],
   ["move", "m1", 7, { memberId: "1" }],
-  ["refuse", "m1", 2, { memberId: "1" }],
+  ["vacate", "m1", 2, { memberId: "1" }],
+  ["refuse", "m1", 2, {}],
+  ["vacate", "m1", 2, { mayReplace: true }],
+  ["refuse", "m9", 2, { mayReplace: true }],
   ["refuse", "m9", 1, {}],
   ["refuse", "m1", 7, {}],
   ["replace", "m1", 7, { mayReplace: true, limit: 3 }],
   ["add", "m4", 4, {}],
   ["refuse", "m4", 4, { limit: 3 }],
   ["add", "m4", 4, { memberId: "9", limit: 4 }],
-  ["refuse", "m4", 4, {}, [seat(1), seat(2, { isLearner: true })]],
-])("%s: %s at address %i with %j", ([kind, name, address, application, listed = seats(3)]) => {
-  expect(decideSeat(listed, { name, urls: [url(address)] }, { mayReplace: false, ...application }, 1).kind).toBe(kind);
+  ["refuse", "m4", 4, {}, [record(1), record(2, { isLearner: true })]],
+])("%s: %s at address %i with %j", ([kind, name, address, application, listed = records(3)]) => {
+  expect(decideRecord(listed, { name, urls: [url(address)] }, { mayReplace: false, ...application }, 1).kind).toBe(
+    kind,
+  );
 });
 
 test.for<[boolean, Presence | string]>([
@@ -112,21 +83,12 @@ test.for<[boolean, Presence | string]>([
   expect(isNameInUse(empty(7, { name: "m1" }), answersOf(answer, member(2)))).toBe(isInUse);
 });
 
-test("a founder is no longer empty after a call from a process with the data of a member", () => {
-  const deps = { host: { env: { now: () => 0 } }, config: { electionMs: 0 }, memberUrls: new Set() };
-  const lobby = new Lobby(deps as LobbyDeps);
-  lobby.heard(empty(4, { phase: "waiting", application: { mayReplace: false } }));
-  expect(lobby.phase).toBe("empty");
-  lobby.heard(empty(4, { phase: "waiting", application: { mayReplace: false, memberId: "4" } }));
-  expect(lobby.phase).toBe("waiting");
-});
-
 test("the founding entries do not keep the other founders waiting", () => {
   expect(hasMemberData(empty(3, { application: { mayReplace: false, memberId: "3" } }))).toBe(false);
 });
 
 test("a member with very many URLs does not make a view invalid", () => {
-  const from = member(1, { seats: [seat(2, { urls: Array.from({ length: 129 }, (_, n) => url(n)) })] });
+  const from = member(1, { records: [record(2, { urls: Array.from({ length: 129 }, (_, n) => url(n)) })] });
   expect(isJoinReply({ from })).toBe(false);
   expect(isJoinReply({ from: { ...from, view: shortened(from.view as View) } })).toBe(true);
 });
@@ -135,11 +97,11 @@ const CONDITIONS: Record<string, Condition> = { r: "running", s: "stopping", l: 
 /** One letter for each member, from m1 on. */
 const conditions =
   (letters: string) =>
-  ({ id }: Seat) =>
+  ({ id }: MemberRecord) =>
     CONDITIONS[letters[Number(id) - 1] as string] as Condition;
 
 test("founders stay, then the lowest names", () => {
-  expect(surplusOf([seat(10), seat(2), seat(3, { name: "" }), seat(11)], [url(11)], 2)).toEqual(["3", "10"]);
+  expect(surplusOf([record(10), record(2), record(3, { name: "" }), record(11)], [url(11)], 2)).toEqual(["3", "10"]);
 });
 
 test.for<[string, number, string | undefined]>([
@@ -151,7 +113,7 @@ test.for<[string, number, string | undefined]>([
   ["rds", 1, "m2"],
   ["rlld", 3, undefined],
 ])("of %s with the size %i, m1 removes %s", ([letters, size, name]) => {
-  const all = seats(letters.length);
+  const all = records(letters.length);
   expect(nextToRemove(all, { memberId: "1", size, surplus: surplusOf(all, [], size) }, conditions(letters))?.name).toBe(
     name,
   );
@@ -170,7 +132,7 @@ test.for([
   ["lls", "m3"],
   ["rls", "m3"],
 ] as const)("of %s, these wait before they stop: %s", ([letters, names]) => {
-  const [all, conditionOf] = [seats(letters.length), conditions(letters)];
+  const [all, conditionOf] = [records(letters.length), conditions(letters)];
   const waiting = all.filter((own) => conditionOf(own) === "stopping" && isNeeded(all, own, false, conditionOf));
   expect(waiting.map(({ name }) => name).join()).toBe(names);
 });
@@ -185,8 +147,25 @@ test.for([
   expect(await shrinking.isNeeded()).toBe(waits);
 });
 
+test.for([true, false])(
+  "a connected peer whose URL is unreachable delays a stop only if it stops too (%s)",
+  async (stops) => {
+    let now = 0;
+    const replica = { env: { now: () => now }, config: { electionMs: 1_000 }, transport: { activeSince: () => 0 } };
+    const channel = { survey: async () => answersOf(member(1), SILENT) };
+    const shrinking = new Shrinking(replica as never, channel as never, () => member(3).view as View, [], 3);
+    expect(await shrinking.isNeeded()).toBe(true);
+    now = 3_000;
+    shrinking.heard({ ...member(2), phase: stops ? "stopping" : "running" });
+    expect(await shrinking.isNeeded()).toBe(stops);
+  },
+);
+
 test("a recovery prefers the later term to the longer log, and refuses while a majority has its data", () => {
-  const survivors = [member(1, { seats: seats(5), lastIndex: 99 }), member(2, { seats: seats(5), lastTerm: 3 })];
+  const survivors = [
+    member(1, { records: records(5), lastIndex: 99 }),
+    member(2, { records: records(5), lastTerm: 3 }),
+  ];
   expect(chooseSurvivor(answersOf(...survivors, empty(3), empty(4), empty(5)), false).chosen.name).toBe("m2");
   expect(() => chooseSurvivor(answersOf(member(1), member(2), empty(3)), true)).toThrow("the majority is not lost");
   expect(() => chooseSurvivor(answersOf(member(1), empty(2), empty(3, { phase: "starting" })), false)).toThrow(

@@ -1,10 +1,11 @@
 import { expect, test } from "vitest";
-import type { Config } from "../../../../src/config/config.ts";
-import { Waiting } from "../../../../src/member/lifecycle/healing/waiting.ts";
-import { SnapshotRefusedError } from "../../../../src/peer/transport.ts";
-import type { Env } from "../../../../src/platform/env.ts";
-import { DISK_FULL } from "../../../../src/replica/snapshots/snapshot-receiver.ts";
-import { silent } from "../../../support/silent-logger.ts";
+import type { Config } from "../../../src/config/config.ts";
+import { Waiting } from "../../../src/member/lifecycle/waiting.ts";
+import { SnapshotRefusedError } from "../../../src/peer/transport.ts";
+import type { Env } from "../../../src/platform/env.ts";
+import { Observer } from "../../../src/platform/metrics/observer.ts";
+import { DISK_FULL } from "../../../src/replica/snapshots/snapshot-receiver.ts";
+import { silent } from "../../support/silent-logger.ts";
 
 test("a member with a full disk asks ever less often, names the disk, and goes on as soon as there is room", async () => {
   let now = 0;
@@ -17,9 +18,10 @@ test("a member with a full disk asks ever less often, names the disk, and goes o
   const deps = {
     env: { now: () => now, setTimer } as unknown as Env,
     log: { ...silent, warn: (fields: unknown) => void lines.push(fields) },
+    observer: new Observer(),
     freeBytes: async () => (now < 40_000 ? 1e6 : 1e9),
   };
-  const waiting = new Waiting({ electionMs: 1_000 } as Config, deps, new AbortController().signal);
+  const waiting = new Waiting({ electionMs: 1_000 } as Config, deps, new AbortController().signal, () => undefined);
   const attempts: number[] = [];
   while (attempts.length < 5) {
     await waiting.afterTransfer(new SnapshotRefusedError(DISK_FULL, "full"));

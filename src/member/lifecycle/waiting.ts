@@ -1,10 +1,9 @@
-import type { Config } from "../../../config/config.ts";
-import { HISTORY_ADVICE } from "../../../datadir/history-text.ts";
-import { SnapshotRefusedError } from "../../../peer/transport.ts";
-import type { Env } from "../../../platform/env.ts";
-import type { Logger } from "../../../platform/logging/log.ts";
-import { DISK_FULL } from "../../../replica/snapshots/snapshot-receiver.ts";
-import { Timers } from "../../../replica/timers.ts";
+import type { Config } from "../../config/config.ts";
+import { HISTORY_ADVICE } from "../../datadir/history-text.ts";
+import { SnapshotRefusedError } from "../../peer/transport.ts";
+import { DISK_FULL } from "../../replica/snapshots/snapshot-receiver.ts";
+import { Timers } from "../../replica/timers.ts";
+import type { Host } from "./host.ts";
 
 /** The reason for waiting is logged when it changes, and again after this time. */
 const REPEAT_MS = 10_000;
@@ -26,25 +25,22 @@ const ADVICE = {
   room: "the disk of this member is full: free room for a second state store and one file of the log",
 };
 
-export interface WaitingDeps {
-  readonly env: Env;
-  readonly log: Logger;
-  /** The free space of the disk with this directory. */
-  readonly freeBytes?: (directory: string) => Promise<number>;
-  /** Tells probes and clients why a member with --join waits. */
-  readonly setWaiting?: (reason: string | undefined) => void;
-}
+type WaitingDeps = Pick<Host, "env" | "log" | "observer" | "freeBytes">;
 
-/** The pauses of a member that cannot heal or join yet, and their log lines. All of them throw if the healing is aborted. */
+/** The pauses of a member that cannot heal or join yet, and their log lines. All of them throw if the member stops. */
 export class Waiting {
+  /** Tells probes and clients why the member waits. */
+  readonly explain: (reason: string | undefined) => void;
   readonly #config: Config;
   readonly #deps: WaitingDeps;
   readonly #signal: AbortSignal;
   readonly #timers: Timers;
   #logged = { reason: "", at: 0 };
   #failures = 0;
+  #joinsSince: number | undefined;
 
-  constructor(config: Config, deps: WaitingDeps, signal: AbortSignal) {
+  constructor(config: Config, deps: WaitingDeps, signal: AbortSignal, explain: Waiting["explain"]) {
+    this.explain = explain;
     this.#config = config;
     this.#deps = deps;
     this.#signal = signal;
@@ -59,7 +55,9 @@ export class Waiting {
   }
 
   /** Members that start together wait for each other for a moment, which is not worth a warning. */
-  forSeat(reason: string, waitedMs: number): Promise<void> {
+  toJoin(reason: string): Promise<void> {
+    this.#joinsSince ??= this.#deps.env.now();
+    const waitedMs = this.#deps.env.now() - this.#joinsSince;
     const { electionMs } = this.#config;
     if (waitedMs >= 2 * electionMs && this.#isNews(reason)) this.#deps.log.warn({ reason }, "cannot join yet");
     return this.sleep(waitedMs < 10 * electionMs ? electionMs / 5 : electionMs);
@@ -88,8 +86,10 @@ export class Waiting {
   }
 
   #log(reason: string, advice: string): void {
-    if (this.#config.join) this.#deps.setWaiting?.(`the member waits to heal: ${reason}`);
-    if (this.#isNews(reason)) this.#deps.log.warn({ reason, advice }, "cannot heal yet");
+    const { log, observer } = this.#deps;
+    this.explain(reason);
+    if (this.#isNews(reason))
+      log.warn({ reason, advice }, observer.state.name === "joining" ? "cannot join yet" : "cannot heal yet");
   }
 
   #isNews(reason: string): boolean {

@@ -1,0 +1,150 @@
+import { must } from "../../../../raft/assert.ts";
+import { clusterIdOf, hexId, memberIdOf } from "../../../api/ids.ts";
+import { type Config, requestTimeoutMs } from "../../../config/config.ts";
+import type { JoinConfig } from "../../../config/join.ts";
+import type { PeerHttpAnswer } from "../../../peer/transport.ts";
+import { earlyDenial } from "../../../platform/logging/audit-line.ts";
+import { QuietLog } from "../../../platform/logging/quiet-log.ts";
+import type { Host } from "../host.ts";
+import type { Finding } from "../inspect.ts";
+import { ASK_MS, MAX_URLS } from "../survey.ts";
+import type { Autopilot } from "./autopilot.ts";
+import { Channel, drawId, memberUrlsOf } from "./channel.ts";
+import { idOf, type JoinReply, type JoinRequest, type JoinSurvey, type Presence, shortened } from "./messages.ts";
+import { hasMemberData, isNameInUse } from "./presences.ts";
+
+/** A member that is down at another address keeps its name for this many election timeouts. */
+const REPLACE_ELECTIONS = 10;
+
+/** What the loop has at this moment. */
+export interface Progress {
+  readonly finding: Finding | undefined;
+  readonly autopilot: Autopilot | undefined;
+  readonly archive: Presence["archive"];
+}
+
+/** This process as other processes with --join see it. It answers them in every state, asks them, and remembers whom it has met. */
+export class JoinEndpoint {
+  readonly channel: Channel;
+  readonly #config: Config;
+  readonly #join: JoinConfig;
+  readonly #host: Host;
+  readonly #progress: () => Progress;
+  readonly #quietLog: QuietLog;
+  readonly #processId: string;
+  /** The URL of each member of which it has heard, and whether that may have data: no empty process has answered there since. */
+  readonly #heard = new Map<string, boolean>();
+  #listensSince: number | undefined;
+  /** Since the holder of its name last responded. */
+  #appliesSince = Number.POSITIVE_INFINITY;
+  #granted: JoinSurvey["granted"];
+
+  constructor(config: Config, host: Host, progress: () => Progress) {
+    this.#config = config;
+    this.#join = must(config.join, "the flag --join");
+    this.#host = host;
+    this.#progress = progress;
+    this.#quietLog = new QuietLog(host.env, host.log);
+    this.#processId = drawId(host.env);
+    this.channel = new Channel(host, this.#presence);
+  }
+
+  get heardOf(): string[] {
+    return [...this.#heard.keys()];
+  }
+
+  /** Called when an incarnation starts, whose member list is more recent. */
+  forget(): void {
+    this.#heard.clear();
+    this.#granted = undefined;
+    this.#appliesSince = Number.POSITIVE_INFINITY;
+  }
+
+  async survey({ kind, members = [] }: Finding): Promise<JoinSurvey> {
+    this.#listensSince ??= this.#host.env.now();
+    const hasListened = this.#hasListened;
+    const urls = [...this.#join.founders, ...members.flatMap(({ peerURLs }) => peerURLs), ...this.heardOf];
+    const answers = await this.channel.surveyAll(urls, kind === "intact" ? ASK_MS.intact : ASK_MS.other);
+    for (const answer of answers.values()) if (typeof answer !== "string") this.#hear(answer);
+    for (const [url, answer] of answers) {
+      if (typeof answer === "string" || !this.#heard.has(url)) continue;
+      this.#heard.set(url, !["empty", "waiting"].includes(answer.phase) || hasMemberData(answer));
+    }
+    const own = this.#presence();
+    if (isNameInUse(own, answers)) this.#appliesSince = Number.POSITIVE_INFINITY;
+    return { own, answers, hasListened, granted: this.#granted };
+  }
+
+  /** Asks for a member record. Returns why that has brought nothing new. */
+  async apply(url: string): Promise<string | undefined> {
+    this.#appliesSince = Math.min(this.#appliesSince, this.#host.env.now());
+    const reply = await this.channel.ask(url, { applies: true }, requestTimeoutMs(this.#config));
+    if (typeof reply === "string") return `${url} ${reply}`;
+    const { view } = reply.from;
+    if (reply.recordId === undefined || view === undefined) return reply.refusal ?? `${url} is starting`;
+    const ids = { nodeID: idOf(reply.recordId), clusterID: idOf(view.clusterId) };
+    const isRepeated = this.#granted?.ids.nodeID === ids.nodeID;
+    this.#granted = { ids, historyId: view.historyId };
+    if (isRepeated) return `${url} has a record for it, but no member list that it can use has that record yet`;
+    this.#host.log.info({}, "the cluster has a seat for this member");
+    return undefined;
+  }
+
+  answer(body: Buffer, address = ""): Promise<PeerHttpAnswer> {
+    return this.channel.answer(body, this.#reply, (error) => {
+      this.#quietLog.warn({ "remote-addr": address, error }, "refused a request to join");
+      this.#host.auditLog?.write(earlyDenial("Join", address, error));
+    });
+  }
+
+  readonly #reply = async (request: JoinRequest): Promise<JoinReply> => {
+    const { autopilot } = this.#progress();
+    const { from, force } = request;
+    if (from !== undefined && autopilot === undefined) this.#hear(from);
+    const isForced = force?.processId === this.#processId && autopilot?.continueAlone(force.lastIndex);
+    const verdict =
+      force && !isForced
+        ? { refusal: "it has restarted or found a leader meanwhile" }
+        : await autopilot?.serve(request);
+    const heardOf = from === undefined && autopilot === undefined ? this.heardOf : undefined;
+    return { ...verdict, from: { ...this.#presence(), heardOf } };
+  };
+
+  #hear(from: Presence): void {
+    if (from.phase === "empty") return;
+    for (const url of [...memberUrlsOf(from), ...(hasMemberData(from) ? from.urls : [])]) {
+      if (!this.#heard.has(url) && this.#heard.size < MAX_URLS / 2) this.#heard.set(url, true);
+    }
+  }
+
+  /** Within an election timeout, each running member calls the members that it misses. */
+  get #hasListened(): boolean {
+    const now = this.#host.env.now();
+    return now - (this.#listensSince ?? now) >= this.#config.electionMs;
+  }
+
+  readonly #presence = (): Presence => {
+    const { name, advertisePeerUrls: urls, electionMs, initialClusterToken } = this.#config;
+    const { founders, size } = this.#join;
+    const { finding, autopilot, archive } = this.#progress();
+    const state = this.#host.observer.state.name;
+    const common = { processId: this.#processId, name, urls, founders };
+    if (autopilot !== undefined) {
+      const view = shortened(autopilot.view());
+      const foundedId = hexId(clusterIdOf(founders.map((url) => memberIdOf([url], initialClusterToken))));
+      // No leader is elected in term 1. A restored cluster has another id.
+      const isFounding = view.clusterId === foundedId && view.lastTerm === 1;
+      return { ...common, phase: isFounding ? "empty" : autopilot.phase, view, application: autopilot.application };
+    }
+    if (finding === undefined || finding.kind === "intact" || finding.kind === "etcd")
+      return { ...common, phase: "starting" };
+    const memberId = finding.ids && hexId(finding.ids.nodeID);
+    // Without a declared size, only a new start shows that a removed member is wanted again.
+    const limit = size ?? (finding.ids && (finding.kind === "removed" && finding.wasRunning ? 0 : founders.length));
+    const mayReplace = !memberId && this.#host.env.now() - this.#appliesSince >= REPLACE_ELECTIONS * electionMs;
+    const knowsData = finding.kind !== "empty" || state === "restoring" || [...this.#heard.values()].includes(true);
+    const isRepairing = finding.kind === "damaged" && state !== "waiting" && state !== "joining";
+    const phase = isRepairing ? "starting" : knowsData || !this.#hasListened ? "waiting" : "empty";
+    return { ...common, phase, archive, application: { memberId, limit, mayReplace } };
+  };
+}

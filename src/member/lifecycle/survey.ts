@@ -1,0 +1,138 @@
+/** Asks the peers for their member lists, which etcd and all releases give. joining/endpoint.ts asks the questions of --join. */
+
+import { crc32c } from "../../../storage/crc32c.ts";
+import { hasRun, type MemberRecord } from "../../../storage/stored-json.ts";
+import { hexId } from "../../api/ids.ts";
+import type { Config } from "../../config/config.ts";
+import { askMembers, assignedId, type Found, type JoinDeps, resolvedUrls } from "../../datadir/join.ts";
+import type { MemberData } from "../../datadir/member-data.ts";
+import { HISTORY_PATH, mayExchange, UNNAMED } from "../../peer/history-claim.ts";
+import { PeerCallError } from "../../peer/transport.ts";
+import { asReport, type Report } from "./history/report.ts";
+import type { Host } from "./host.ts";
+import type { Finding, Identity } from "./inspect.ts";
+
+/** A member with intact data does not wait long, because some peers may be down. One that was added cannot start without an answer. */
+export const ASK_MS = { intact: 1_000, added: 10_000, other: 2_000 };
+/** Peers may name any number of URLs. */
+export const MAX_URLS = 128;
+
+export interface MemberList extends Found {
+  readonly url: string;
+  /** The member at the peer URL of this process. */
+  readonly own?: MemberRecord | undefined;
+  /** For a member that was added: its id if the list has the members of --initial-cluster, or else the difference. */
+  readonly assigned?: bigint | string | undefined;
+}
+
+export interface Survey {
+  readonly lists: readonly MemberList[];
+  /** Why each other URL has given no list. */
+  readonly failures: readonly string[];
+  /** The number of surveys in a row in which no peer was starting or healing. */
+  readonly quietRounds: number;
+}
+
+/** Returns why the data of a peer must not mix with this member's. `isKnownThere`: the peer knows that this member has run. */
+export function historyConflict(own: Identity, claim: string | undefined, isKnownThere: boolean): string | undefined {
+  if (!mayExchange(own.historyId, claim)) return `it has the history ${claim}, and this member ${own.historyId}`;
+  const isStranger = own.isUnnamed && claim !== undefined && claim !== UNNAMED && !isKnownThere;
+  return isStranger ? `it has the history ${claim}, in which this member has never run` : undefined;
+}
+
+/** Returns why the list is not that of this member's cluster. */
+export function conflictWith(own: Identity, list: MemberList): string | undefined {
+  const clusterId = own.ids?.clusterID ?? list.clusterId;
+  return clusterId === list.clusterId
+    ? historyConflict(own, list.claim, hasRun(list.own))
+    : `it belongs to cluster ${hexId(list.clusterId)}, and this member to ${hexId(clusterId)}`;
+}
+
+/** The peer URLs of the other members in the settings. */
+export function configuredUrls({ initialCluster, join, name, advertisePeerUrls }: Config): string[] {
+  const founders = join?.founders.filter((url) => !advertisePeerUrls.includes(url));
+  return founders ?? initialCluster.filter((peer) => peer.name !== name).flatMap(({ urls }) => urls);
+}
+
+/** The peer URLs of the other members in the data. */
+export function storedUrls({ name: ownName }: Config, { ids, members = [] }: Identity): string[] {
+  const others = members.filter(({ id, name }) => (ids === undefined ? name !== ownName : id !== ids.nodeID));
+  return others.flatMap(({ peerURLs }) => peerURLs);
+}
+
+/** Asks the members in the settings and in the data, and from then on also those that these have named. */
+export class Surveyor {
+  readonly urls = new Set<string>();
+  readonly #deps: JoinDeps;
+  #quietRounds = 0;
+
+  constructor(deps: JoinDeps) {
+    this.#deps = deps;
+  }
+
+  /** `isFirstStart`: nothing has shown yet that this member has run before. */
+  async survey(config: Config, finding: Finding, heardOf: readonly string[], isFirstStart: boolean): Promise<Survey> {
+    const deps = this.#deps;
+    const learn = (urls: readonly string[]): void => {
+      for (const url of urls)
+        if (!config.advertisePeerUrls.includes(url) && this.urls.size < MAX_URLS) this.urls.add(url);
+    };
+    learn([...configuredUrls(config), ...storedUrls(config, finding), ...heardOf]);
+    const isAdded = isFirstStart && config.initialClusterState === "existing";
+    const timeoutMs = ASK_MS[finding.kind === "intact" ? "intact" : isAdded ? "added" : "other"];
+    const resolves = finding.kind === "damaged" || (finding.kind === "empty" && config.heal && !config.join);
+    this.#quietRounds++;
+    const ask = async (url: string): Promise<MemberList | string> => {
+      const found = await askMembers(url, timeoutMs, deps);
+      if ("error" in found) {
+        if (found.isBusy) this.#quietRounds = 0;
+        if (isAdded) deps.log.warn({ url, error: found.error }, "failed to get cluster response");
+        else deps.log.debug({ url, error: found.error }, "could not ask a peer for its members");
+        return `${url}: ${found.error}`;
+      }
+      const { members } = found;
+      const own = await this.#memberAt(config.advertisePeerUrls, members, resolves);
+      const list = { ...found, url, own, assigned: isAdded ? await assignedId(config, members, deps) : undefined };
+      if (conflictWith(finding, list) === undefined)
+        learn(members.flatMap((each) => (each === own ? [] : each.peerURLs)));
+      return list;
+    };
+    const answers = await Promise.all([...this.urls].map(ask));
+    return {
+      lists: answers.filter((answer) => typeof answer !== "string"),
+      failures: answers.filter((answer) => typeof answer === "string"),
+      quietRounds: this.#quietRounds,
+    };
+  }
+
+  /** With `resolves`, another name of the same host matches too. */
+  async #memberAt(urls: readonly string[], members: readonly MemberRecord[], resolves: boolean) {
+    const named = members.find(({ peerURLs }) => peerURLs.some((url) => urls.includes(url)));
+    if (named !== undefined || !resolves) return named;
+    const addresses = await resolvedUrls(urls, this.#deps);
+    for (const member of members) {
+      if ((await resolvedUrls(member.peerURLs, this.#deps)).some((url) => addresses.includes(url))) return member;
+    }
+    return undefined;
+  }
+}
+
+/** Returns undefined if the peer does not answer, or knows no histories. */
+export async function reportAt(url: string, { askPeer }: Host, question?: Buffer): Promise<Report | undefined> {
+  try {
+    return asReport(JSON.parse((await askPeer(url, HISTORY_PATH, ASK_MS.other, question)).body.toString()) ?? {});
+  } catch (error) {
+    if (error instanceof PeerCallError || error instanceof SyntaxError) return undefined;
+    throw error;
+  }
+}
+
+/** For a peer that has an entry which this log lacks: whether it shows that the log has also gone on without that entry. */
+export async function differsFrom(url: string, { wal, memberId }: MemberData, host: Host): Promise<boolean> {
+  const { lastIndex } = wal;
+  const report = await reportAt(url, host, Buffer.from(`${memberId} ${lastIndex}`));
+  if (report !== undefined && report.index <= lastIndex) return true;
+  const [, term, checksum] = report?.entries.find(([index]) => index === lastIndex) ?? [];
+  const last = term && (await wal.read(lastIndex, lastIndex, 0))?.entries[0];
+  return typeof last === "object" && (last.term !== term || crc32c(last.data) !== checksum);
+}

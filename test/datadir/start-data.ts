@@ -1,0 +1,15 @@
+import type { Config } from "../../src/config/config.ts";
+import type { BootDeps } from "../../src/datadir/bootstrap.ts";
+import type { MemberData } from "../../src/datadir/member-data.ts";
+import type { Host } from "../../src/member/lifecycle/host.ts";
+import { MemberRunner } from "../../src/member/lifecycle/runner.ts";
+import { Observer } from "../../src/platform/metrics/observer.ts";
+
+/** Runs the loop of a member until it would begin to take part in Raft, and returns its open data instead. */
+export function startData(config: Config, deps: BootDeps): Promise<MemberData> {
+  return new Promise((resolve, reject) => {
+    const onOpened = (data: MemberData) => new Promise<never>(() => resolve(data));
+    const host = { ...deps, observer: new Observer(), onOpened } as unknown as Host;
+    new MemberRunner(config, host, { onFatal: reject, onRemoved: reject }).start().catch(reject);
+  });
+}

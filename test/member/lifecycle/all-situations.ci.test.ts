@@ -1,0 +1,131 @@
+/** Gives `decide` every combination of settings, disk, memory and two peers, for each of three founders. */
+import { expect, test } from "vitest";
+import type { Config } from "../../../src/config/config.ts";
+import { type Action, decide, type Situation } from "../../../src/member/lifecycle/decide.ts";
+import { hasRun } from "../../../storage/stored-json.ts";
+import {
+  CLUSTER,
+  disksOf,
+  FOUNDERS,
+  HISTORY,
+  id,
+  type Memory,
+  NEW_ID,
+  peersAt,
+  settingsOf,
+  situationOf,
+} from "./situations.ts";
+
+interface Case extends Situation {
+  readonly own: number;
+  readonly peers: readonly string[];
+}
+
+const isEmpty = (peer: string): boolean => peer.startsWith("empty") || peer === "has just founded";
+const hasArchivedData = ({ config, join, peers }: Case): boolean =>
+  config.archive !== undefined && (join?.own.archive !== "empty" || peers.some((peer) => peer.includes("archive")));
+
+const INVARIANTS: Record<string, (action: Action, given: Case) => boolean> = {
+  "at most one cluster serves"(action, given) {
+    const { own, peers, finding, join, state } = given;
+    const { lists } = given.survey;
+    const areAllEmpty = peers.every(isEmpty) && join?.hasListened === true;
+    const isKnownAs = (memberId: bigint) => lists.some((list) => list.own?.id === memberId && hasRun(list.own));
+    switch (action.kind) {
+      case "found":
+        if (action.start.clusterId !== CLUSTER) return false;
+        // etcd's flags cannot wait for silent peers.
+        if (join) return areAllEmpty && !hasArchivedData(given);
+        return state !== "healing" && !lists.some((list) => list.clusterId === CLUSTER && list.members.some(hasRun));
+      case "restore":
+        return areAllEmpty && own === 1 && join?.own.archive === "used";
+      case "enter":
+        return !isKnownAs(action.start.memberId);
+      case "apply":
+        return lists.some(({ url, clusterId }) => url === action.url && clusterId === CLUSTER);
+      case "run":
+        if (finding.kind !== "intact" || (join && peers.includes("is its clone"))) return false;
+        if (!finding.isOnlyVoter) return action.isBehind || !peers.includes("has grown");
+        if (join && (!join.hasListened || peers.includes("has another history"))) return false;
+        return lists.every(({ claim }) => claim !== HISTORY);
+      default:
+        return true;
+    }
+  },
+
+  "no last copy is discarded"(action, { finding, survey, join, mayHeal }) {
+    const { kind, historyId } = finding;
+    const fits = ({ claim }: { claim: string | undefined }) => !historyId || !claim || claim === historyId;
+    switch (action.kind) {
+      case "found":
+      case "enter":
+      case "restore":
+        return kind === "empty";
+      case "fetch":
+        if (!mayHeal || kind === "intact" || kind === "etcd") return false;
+        return action.witnesses.every((each) => fits(each) && each.own.id === (finding.ids?.nodeID ?? each.own.id));
+      case "apply":
+      case "distrust":
+        return mayHeal && survey.lists.some((list) => list.url === action.url && fits(list));
+      case "setAside":
+        return kind !== "intact" && join?.granted?.ids.nodeID === NEW_ID;
+      default:
+        return true;
+    }
+  },
+
+  "every wait and every refusal names its reason"(action) {
+    if (action.kind === "fetch") return action.witnesses.length + action.reasons.length === 2;
+    const reason = "reason" in action ? action.reason : "error" in action ? action.error.message : undefined;
+    return reason === undefined || (reason.length > 20 && !/undefined|\[object|[:;] $/.test(reason));
+  },
+
+  "a member with --join gets on beside a healthy cluster"({ kind }, { finding, join, peers }) {
+    const isHealthy =
+      peers.includes("leads") && peers.every((peer) => ["leads", "down", "is another cluster"].includes(peer));
+    return !join || !isHealthy || (kind !== "wait" && (kind !== "refuse" || "formerCopies" in finding));
+  },
+};
+
+function memoriesOf({ join, archive }: Config, own: number): Memory[] {
+  if (!join) return [0, 9].flatMap((quietRounds) => [{ quietRounds }, { quietRounds, state: "healing" } as const]);
+  const findings = archive ? (["unknown", "empty", "used"] as const) : [undefined];
+  return findings.flatMap((finding) =>
+    [undefined, id(own), NEW_ID].flatMap((granted) =>
+      [true, false].map((hasListened) => ({ own: { archive: finding }, granted, hasListened })),
+    ),
+  );
+}
+
+function* casesOf(own: number): Generator<[name: () => string, given: Case]> {
+  const [first = [], second = []] = FOUNDERS.filter((n) => n !== own).map((n) => Object.entries(peersAt(n, own)));
+  const pairs = first.flatMap((one) => second.map((other) => [one, other] as const));
+  for (const [settings, config] of Object.entries(settingsOf(own))) {
+    for (const [disk, finding] of Object.entries(disksOf(own))) {
+      // `inspect` rejects damage without --heal, and a removed member without --join exits.
+      if ((finding.kind === "damaged" && !config.heal) || (finding.kind === "removed" && !config.join)) continue;
+      for (const memory of memoriesOf(config, own).filter(({ state }) => config.heal || !state)) {
+        for (const [[a, one], [b, other]] of pairs) {
+          const given = { ...situationOf(own, config, finding, [one, other], memory), own, peers: [a, b] };
+          yield [() => [settings, disk, a, b, memory.granted, memory.state].join("; "), given];
+        }
+      }
+    }
+  }
+}
+
+test.for(FOUNDERS)("every decision of founder %i keeps the invariants", { timeout: 300_000 }, (own) => {
+  const kinds = new Set<string>();
+  let count = 0;
+  for (const [name, given] of casesOf(own)) {
+    const action = decide(given);
+    kinds.add(action.kind);
+    count++;
+    for (const [invariant, holds] of Object.entries(INVARIANTS)) {
+      if (!holds(action, given)) expect.fail(`${action.kind} breaks "${invariant}": ${name()}`);
+    }
+  }
+  expect(count).toBe(183_388);
+  const expected = "adopt apply distrust enter fetch found readArchive refuse restore run setAside wait".split(" ");
+  expect([...kinds].sort()).toEqual(expected.filter((kind) => kind !== "restore" || own === 1));
+});
